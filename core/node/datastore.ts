@@ -3,10 +3,16 @@ import type { Conf } from "../../conf/schema.ts";
 import { ByteWriter } from "../bytes.ts";
 import type { DataStore } from "../datastore.ts";
 import type { NodeParts } from "./options.ts";
-import { type Protocol, REQUEST_HEAD_BYTES } from "../protocol.ts";
-import { EmbeddedDataStore, Engine, MemcachedExecutor, RedisExecutor } from "../storage/embedded/mod.ts";
+import type { UpstreamParts } from "../net/upstream_options.ts";
+import { type Credentials, type Protocol, REQUEST_HEAD_BYTES } from "../protocol.ts";
+import { EmbeddedDataStore, Engine } from "../storage/embedded/mod.ts";
+import { MemcachedExecutor } from "../storage/embedded/memcached/executor.ts";
+import { RedisExecutor } from "../storage/embedded/redis/executor.ts";
 import { payloadConverter } from "../storage/embedded/redis/dump/conversion.ts";
-import { engineLinks, TcpDataStore } from "../storage/tcp_datastore.ts";
+import type { ReplicaHost } from "../storage/embedded/embedded_datastore.ts";
+import { EmbeddedLogEngine } from "../storage/embedded/replica/embedded_log_engine.ts";
+import { RedisLogEngine } from "../storage/redis_replica/redis_log_engine.ts";
+import { engineLinks, type ReplicationOptions, TcpDataStore } from "../storage/tcp_datastore.ts";
 import { TextWriter } from "../../protocols/memcached/encode.ts";
 import { ReplyFormat, RespWriter } from "../../protocols/redis/encode.ts";
 import { RedisJournalCodec } from "../../protocols/redis/journal_codec.ts";
@@ -23,10 +29,18 @@ export function databasesOf({ dataStore, datastoreDatabase, databases }: Conf): 
 /** Redis' limit for one string, and room for its header. */
 export const ENGINE_REPLY_BYTES_MAX = 512 * 1024 * 1024 + 64;
 
-function redisEffects(protocol: RedisProtocol, ownDatabase: number) {
+function redisReplication(
+  { datastoreDatabase, databases }: Conf,
+  protocol: RedisProtocol,
+  link: { readonly credentials: Credentials; readonly replyBytesMax: number; readonly databases: number },
+  parts: UpstreamParts,
+): ReplicationOptions {
   const effects = new LoggedEffects(protocol.table, protocol.effects);
-  const channel = scriptChannel(ownDatabase);
-  return { effects, scripts: new RedisScriptRecorder(protocol.table, protocol.effects, effects, channel) };
+  const scripts = new RedisScriptRecorder(protocol.table, protocol.effects, effects, scriptChannel(datastoreDatabase));
+  const codec = new RedisReplicaCodec(protocol);
+  const journalCodec = new RedisJournalCodec(protocol, datastoreDatabase, databases);
+  const options = { ...link, protocol, codec, journalCodec, effects, scripts };
+  return { scripts, open: (host) => new RedisLogEngine({ ...host, ...options }, parts) };
 }
 
 const respWriter = () => new RespWriter(new ByteWriter(), ReplyFormat.Resp2);
@@ -60,7 +74,12 @@ export function openDataStore(
         writer: new TextWriter(new ByteWriter()),
       });
     const replication = protocol instanceof RedisProtocol
-      ? { effects: new LoggedEffects(protocol.table, protocol.effects), writer: respWriter() }
+      ? (host: ReplicaHost) =>
+        new EmbeddedLogEngine({
+          ...host,
+          effects: new LoggedEffects(protocol.table, protocol.effects),
+          writer: respWriter(),
+        })
       : undefined;
     const common = { protocol, clock, tick, logger, backpressure, replyBytesMax };
     return new EmbeddedDataStore({ engine, executor, replication, ...common });
@@ -73,17 +92,6 @@ export function openDataStore(
   const replyBytesMax = Math.max(conf.maxRequestBytes, ENGINE_REPLY_BYTES_MAX);
   const { datastoreMessages: messages } = protocol;
   const databases = databasesOf(conf);
-  const replication = protocol instanceof RedisProtocol
-    ? {
-      protocol,
-      codec: new RedisReplicaCodec(protocol),
-      journalCodec: new RedisJournalCodec(protocol, conf.datastoreDatabase, conf.databases),
-      ...redisEffects(protocol, conf.datastoreDatabase),
-      databases,
-      credentials,
-      replyBytesMax,
-    }
-    : undefined;
   return new TcpDataStore(
     server.name,
     {
@@ -104,6 +112,8 @@ export function openDataStore(
     parts,
     protocol,
     messages && { protocol, messages, credentials, replyBytesMax },
-    replication,
+    protocol instanceof RedisProtocol
+      ? redisReplication(conf, protocol, { credentials, replyBytesMax, databases }, parts)
+      : undefined,
   );
 }

@@ -17,14 +17,29 @@ import { Failure, type Reply, type ReplySink } from "../reply.ts";
 import type { Request } from "../request.ts";
 import { HopStats } from "../stats/hop_stats.ts";
 import { EngineStats } from "../stats/upstream_stats.ts";
-import { RedisLogEngine, type RedisLogEngineOptions } from "./redis_replica/redis_log_engine.ts";
+import type { LogEngine } from "../replica_engine.ts";
 import { MessageOrder } from "./message_order.ts";
 import { DatastoreSubscription, type SubscriptionOptions } from "./datastore_subscription.ts";
 
-export type ReplicationOptions = Pick<
-  RedisLogEngineOptions,
-  "protocol" | "codec" | "journalCodec" | "effects" | "scripts" | "databases" | "credentials" | "replyBytesMax"
->;
+/** What replicas use of the datastore that they are stored in. */
+export interface ServerHost extends UpstreamPoolOptions {
+  readonly stats: EngineStats;
+  readonly hop: HopStats;
+  /** When the server has sent something over another connection, monotonic ms. */
+  heardAt(): number;
+  /** The server works on a command of another connection that can take long. */
+  worksElsewhere(): boolean;
+}
+export interface ServerReplicas extends LogEngine {
+  readonly isStarted: boolean;
+  /** Deletes the journal, which no longer belongs to the data. */
+  readonly deleteRequest: Request;
+  close(): Promise<void>;
+}
+export interface ReplicationOptions {
+  readonly scripts: ScriptRecorder;
+  open(host: ServerHost): ServerReplicas;
+}
 
 /** A server that is silent for longer is asked no more before the node starts. */
 const CLUSTER_QUERY_MS = 1_000;
@@ -50,7 +65,7 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
   readonly #preconnects: boolean;
   readonly #unwatch: Request | undefined;
   readonly #subscription: DatastoreSubscription | undefined;
-  readonly logEngine: RedisLogEngine | undefined;
+  readonly logEngine: ServerReplicas | undefined;
   readonly #scripts: ScriptRecorder | undefined;
   #cancelForget: (() => void) | undefined;
   /** Without a reply. */
@@ -111,7 +126,7 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
     const { stats, hop } = this;
     this.#scripts = replication?.scripts;
     const others = { heardAt: () => this.lastByteAt, worksElsewhere: () => this.#slowRequests > 0 };
-    this.logEngine = replication && new RedisLogEngine({ ...options, ...replication, ...others, stats, hop }, parts);
+    this.logEngine = replication?.open({ ...options, ...others, stats, hop });
   }
 
   get neededEvents(): string {

@@ -9,9 +9,11 @@ import { SeededRandom } from "../../core/random.ts";
 import type { LogEngine, ReplicaEngine } from "../../core/replica_engine.ts";
 import type { Reply } from "../../core/reply.ts";
 import { ExpiryMode } from "../../core/storage/embedded/expiry.ts";
-import { EmbeddedDataStore, Engine, RedisExecutor } from "../../core/storage/embedded/mod.ts";
+import { EmbeddedDataStore, Engine } from "../../core/storage/embedded/mod.ts";
+import { RedisExecutor } from "../../core/storage/embedded/redis/executor.ts";
 import { EngineStats } from "../../core/stats/upstream_stats.ts";
 import { readPayload } from "../../core/storage/embedded/redis/dump/payload.ts";
+import { EmbeddedLogEngine } from "../../core/storage/embedded/replica/embedded_log_engine.ts";
 import { EmbeddedReplica } from "../../core/storage/embedded/replica/embedded_replica.ts";
 import { ReplyFormat, RespWriter } from "../../protocols/redis/encode.ts";
 import { LoggedEffects } from "../../protocols/redis/logged_effects.ts";
@@ -35,7 +37,12 @@ export function openStore(path = ":memory:") {
     logger: silentLogger,
     backpressure: new Backpressure(16 << 20),
     replyBytesMax: 1 << 20,
-    replication: { effects: new LoggedEffects(protocol.table, protocol.effects), writer: writer() },
+    replication: (host) =>
+      new EmbeddedLogEngine({
+        ...host,
+        effects: new LoggedEffects(protocol.table, protocol.effects),
+        writer: writer(),
+      }),
   });
   const logEngine: LogEngine = store.logEngine!;
   return { clock, engine, store, logEngine, [Symbol.asyncDispose]: () => store.close() };

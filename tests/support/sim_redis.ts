@@ -5,7 +5,8 @@
  */
 import { ByteWriter, decode, encode, equalsIgnoreCase, LF } from "../../core/bytes.ts";
 import { SeededRandom } from "../../core/random.ts";
-import { Engine, RedisExecutor } from "../../core/storage/embedded/mod.ts";
+import { Engine } from "../../core/storage/embedded/mod.ts";
+import { RedisExecutor } from "../../core/storage/embedded/redis/executor.ts";
 import type { Request } from "../../core/request.ts";
 import type { Address, Connection, Listener } from "../../core/transport.ts";
 import { ReplyFormat, RespWriter } from "../../protocols/redis/encode.ts";

@@ -1,5 +1,5 @@
 import type { Engine } from "../../core/storage/embedded/mod.ts";
-import { readValue } from "../../core/storage/embedded/redis/commands/dump.ts";
+import { readValue } from "../../core/storage/embedded/values.ts";
 
 /** A text for each key of an engine: its database, name, expiry, encoding and value. */
 export function contentsOf(engine: Engine): string[] {

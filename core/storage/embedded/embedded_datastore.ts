@@ -12,7 +12,6 @@
 import type { ByteWriter } from "../../bytes.ts";
 import type { Clock, Tick } from "../../clock.ts";
 import type { DataStore } from "../../datastore.ts";
-import type { ReplicaEffects } from "../../effect_codec.ts";
 import { type Logger, messageOf } from "../../logger.ts";
 import type { Backpressure } from "../../net/backpressure.ts";
 import { Kinds } from "../../node_state.ts";
@@ -27,9 +26,8 @@ import { ChangedKeys } from "./changed_keys.ts";
 import type { Engine } from "./engine.ts";
 import { ExpirySweep, SWEEP_PERIOD_MS } from "./expiry_sweep.ts";
 import { ExpiryMode } from "./expiry.ts";
-import type { ReusableValueWriter } from "./redis/executor.ts";
 import { LargeReads } from "./large_reads.ts";
-import { EmbeddedLogEngine } from "./replica/embedded_log_engine.ts";
+import type { LogEngine } from "../../replica_engine.ts";
 import { ReplyBatch, ReplyTooLarge } from "./reply_batch.ts";
 import type { Watch } from "./watches.ts";
 
@@ -73,8 +71,21 @@ export interface EmbeddedParts {
   readonly backpressure: Backpressure;
   /** Limit of a single reply. */
   readonly replyBytesMax: number;
-  /** For replicas that share a log. Undefined for a protocol without effects. */
-  readonly replication?: { readonly effects: ReplicaEffects; readonly writer: ReusableValueWriter } | undefined;
+  /** Creates the storage of replicas that share a log. Undefined for a protocol without effects. */
+  readonly replication?: ((host: ReplicaHost) => EmbeddedReplicas) | undefined;
+}
+
+/** What replicas use of the datastore that they are stored in. */
+export interface ReplicaHost extends Pick<EmbeddedParts, "engine" | "executor" | "protocol"> {
+  readonly stats: Pick<EngineStats, "countRequest" | "countReply">;
+  /** Writes the changes of the tick to the file. */
+  commit(): void;
+  /** A command has ended with an error that isn't a client's mistake. */
+  onFailure(error: unknown): void;
+}
+export interface EmbeddedReplicas extends LogEngine {
+  /** The data is about to change without a log. */
+  onOtherWrite(): void;
 }
 
 /** Limit of the replies, requests and changes of a batch, without the last one. The next request begins another. */
@@ -92,7 +103,7 @@ export class EmbeddedDataStore implements DataStore {
   readonly name = "embedded";
   readonly stats: EngineStats;
   readonly hop = new HopStats();
-  readonly logEngine: EmbeddedLogEngine | undefined;
+  readonly logEngine: EmbeddedReplicas | undefined;
   onMessage: ((message: Request) => void) | undefined;
   onChanges: ((changes: Request) => void) | undefined;
   /** Messages of scripts and keyspace notifications, which are delivered after the replies of the tick. */
@@ -125,9 +136,8 @@ export class EmbeddedDataStore implements DataStore {
     this.#batch = new ReplyBatch(parts.replyBytesMax);
     this.#nextBatch = new ReplyBatch(parts.replyBytesMax);
     this.#sweep = new ExpirySweep(parts.engine);
-    this.logEngine = parts.replication && new EmbeddedLogEngine({
+    this.logEngine = parts.replication?.({
       ...parts,
-      ...parts.replication,
       stats: this.stats,
       commit: () => this.#commitReplicas(),
       onFailure: (error) => this.#reportFailure(1, error),

@@ -32,5 +32,3 @@
  */
 export { EmbeddedDataStore, type EmbeddedParts } from "./embedded_datastore.ts";
 export { Engine, type EngineOptions } from "./engine.ts";
-export { MemcachedExecutor } from "./memcached/executor.ts";
-export { RedisExecutor } from "./redis/executor.ts";

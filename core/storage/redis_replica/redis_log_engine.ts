@@ -15,6 +15,7 @@ import type { KeyPage, KeyRange, LogEngine, ReplicaEngine } from "../../replica_
 import { type Reply, ReplyKind } from "../../reply.ts";
 import type { Request } from "../../request.ts";
 import { formatAddress } from "../../transport.ts";
+import type { ServerHost } from "../tcp_datastore.ts";
 import { DatastoreSubscription } from "../datastore_subscription.ts";
 import { Journal, type JournalCodec } from "./journal.ts";
 import { RecentOverwrites } from "./recent_overwrites.ts";
@@ -35,15 +36,12 @@ const HEARD_MS = 3_000;
 export interface RedisLogEngineOptions
   extends
     Omit<WriteLinkOptions, "greeting" | "replyFormat" | "createReplyParser">,
+    Pick<ServerHost, "heardAt" | "worksElsewhere">,
     Pick<RedisReplicaParts, "protocol" | "codec" | "effects" | "scripts" | "databases"> {
   readonly credentials: Credentials;
   /** For one reply; 0 for no timeout. */
   readonly timeoutMs: number;
   readonly journalCodec: JournalCodec;
-  /** When the server has sent something over another connection, monotonic ms. */
-  heardAt(): number;
-  /** It works on a command of another connection that can take long. */
-  worksElsewhere(): boolean;
 }
 
 export class RedisLogEngine implements LogEngine, WriteLinkOwner {

@@ -11,8 +11,7 @@ import { idOfBytes } from "../data_types/stream_id.ts";
 import type { StringForm } from "../data_types/strings.ts";
 import type { Dataset } from "../dataset.ts";
 import type { Engine } from "../engine.ts";
-import { writeValue } from "../redis/commands/dump.ts";
-import type { DumpedStream } from "../redis/dump/stream.ts";
+import { type DumpedStream, writeValue } from "../values.ts";
 import type { StoredLogs } from "../replica/stored_logs.ts";
 import { KeyType } from "../schema.ts";
 

@@ -7,18 +7,16 @@
  */
 import { encode, encodeLatin1 } from "../../../bytes.ts";
 import { type ClientCommand, CommandKind, type KeyName } from "../../../effect.ts";
-import type { KeyPage, KeyRange, LogEngine, ReplicaEngine } from "../../../replica_engine.ts";
+import type { KeyPage, KeyRange, ReplicaEngine } from "../../../replica_engine.ts";
+import type { EmbeddedReplicas, ReplicaHost } from "../embedded_datastore.ts";
 import { ExpiryMode } from "../expiry.ts";
 import { asciiText } from "../numbers.ts";
 import { EmbeddedReplica, type ReplicaParts, scanKeys } from "./embedded_replica.ts";
 import { KeyCopies } from "./key_copies.ts";
 
-export interface LogEngineParts extends Omit<ReplicaParts, "pause"> {
-  /** Writes the changes of the tick to the file. */
-  commit(): void;
-}
+type LogEngineParts = ReplicaHost & Pick<ReplicaParts, "effects" | "writer">;
 
-export class EmbeddedLogEngine implements LogEngine {
+export class EmbeddedLogEngine implements EmbeddedReplicas {
   onPause: ((ms: number, run: () => void) => void) | undefined;
   /** It never refuses everything: a full disk refuses only commands that add data. */
   readonly isServing = true;
@@ -36,7 +34,7 @@ export class EmbeddedLogEngine implements LogEngine {
     this.storedLogs = engine.file?.logs.placements ?? [];
   }
 
-  /** The data is about to change without a log. The stored one no longer belongs to it. */
+  /** The stored log no longer belongs to the data. */
   onOtherWrite(): void {
     if (this.storedLogs.length > 0 && !this.#hasReplicas) this.deleteLogs();
   }

@@ -3,7 +3,7 @@ import { ByteWriter, encode } from "../../../bytes.ts";
 import { type Effect, EffectKind } from "../../../effect.ts";
 import type { Dataset } from "../dataset.ts";
 import { asciiText } from "../numbers.ts";
-import { readValue } from "../redis/commands/dump.ts";
+import { readValue } from "../values.ts";
 import { writePayload } from "../redis/dump/payload.ts";
 import type { ReusableValueWriter } from "../redis/executor.ts";
 import { KeyType } from "../schema.ts";

@@ -7,7 +7,7 @@ import { CommandError } from "../../command_error.ts";
 import type { Call, Handler } from "../call.ts";
 import { Digest, digestAll, digestValue } from "../dump/digest.ts";
 import { FOOTER_BYTES, writePayload } from "../dump/payload.ts";
-import { readValue } from "./dump.ts";
+import { readValue } from "../../values.ts";
 import { debugHyperLogLog } from "./hyperloglog.ts";
 
 /** DEBUG PROTOCOL replies with an example of a data type. */

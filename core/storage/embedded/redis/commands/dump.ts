@@ -1,90 +1,10 @@
 /** DUMP and RESTORE. */
 import { ByteWriter } from "../../../../bytes.ts";
 import { CommandError, syntaxError } from "../../command_error.ts";
-import type { Dataset } from "../../dataset.ts";
-import { End } from "../../data_types/lists.ts";
-import { LAST_ID } from "../../data_types/stream_id.ts";
-import { KeyType } from "../../schema.ts";
 import type { Call, Handler } from "../call.ts";
 import { BadPayload } from "../dump/listpack.ts";
-import type { DumpedStream } from "../dump/stream.ts";
-import { type DumpedValue, hasValidFooter, readPayload, writePayload } from "../dump/payload.ts";
-
-/** The value of the key that `keyspace.find` has found. */
-export function readValue(dataset: Dataset, key: Uint8Array): DumpedValue {
-  const { keyspace, strings, lists, sets, hashes, sortedSets } = dataset;
-  const { id, count } = keyspace;
-  const type = keyspace.type as KeyType;
-  switch (type) {
-    case KeyType.List:
-      return { type, elements: lists.all(id, count), scores: [] };
-    case KeyType.Set:
-      return { type, elements: sets.all(id), scores: [] };
-    case KeyType.Hash:
-      return { type, elements: hashes.all(id), scores: [] };
-    case KeyType.SortedSet: {
-      const members = sortedSets.records(id);
-      return {
-        type,
-        elements: members.map((member) => sortedSets.table.nameOf(member).slice()),
-        scores: members.map((member) => sortedSets.sets.scoreOf(member)),
-      };
-    }
-    case KeyType.Stream:
-      return { type, elements: [], scores: [], stream: readStream(dataset, id) };
-    default:
-      return { type, elements: [strings.get(key)!], scores: [] };
-  }
-}
-
-function readStream({ streams, groups }: Dataset, id: number): DumpedStream {
-  return {
-    ...streams.facts(id),
-    entries: streams.range(id, 0n, LAST_ID, -1).map((entry) => streams.read(entry)),
-    groups: groups.groups(id).map((group) => ({
-      ...group,
-      consumers: groups.consumers(id, group.name),
-      pending: groups.pendingRange(id, group.name, undefined, 0n, LAST_ID, -1),
-    })),
-  };
-}
-function writeStream(dataset: Dataset, key: Uint8Array, stream: DumpedStream, expiresAt: number): void {
-  const { streams, groups, keyspace } = dataset;
-  const id = keyspace.create(key, KeyType.Stream);
-  for (const { id: entryId, fields } of stream.entries) {
-    for (const field of fields) streams.addField(field);
-    streams.insert(id, entryId);
-  }
-  streams.setFacts(id, stream);
-  keyspace.setLength(id, stream.entries.length);
-  if (expiresAt !== 0) keyspace.setExpiry(id, expiresAt);
-  for (const group of stream.groups) {
-    groups.putGroup(id, group);
-    for (const consumer of group.consumers) groups.putConsumer(id, group.name, consumer);
-    for (const entry of group.pending) groups.putPending(id, group.name, entry);
-  }
-}
-
-/** Creates a key that doesn't exist. `expiresAt`: wall ms, 0 for never. */
-export function writeValue(dataset: Dataset, key: Uint8Array, value: DumpedValue, expiresAt: number): void {
-  const { type, elements, scores, stream } = value;
-  if (stream !== undefined) return writeStream(dataset, key, stream, expiresAt);
-  if (type === KeyType.String) return dataset.strings.set(key, elements[0]!, expiresAt);
-  const { keyspace, lists, sets, hashes, sortedSets } = dataset;
-  const id = keyspace.create(key, type, expiresAt);
-  let count = 0;
-  for (let i = 0; i < elements.length; i++) {
-    const element = elements[i]!;
-    let isNew = true;
-    if (type === KeyType.List) lists.push(id, End.Right, element);
-    else if (type === KeyType.Set) isNew = sets.add(id, element);
-    else if (type === KeyType.Hash) isNew = hashes.set(id, element, elements[++i]!);
-    else if (sortedSets.member(id, element) !== 0) isNew = false;
-    else sortedSets.add(id, scores[i]!, element);
-    if (isNew) count++;
-  }
-  keyspace.setCount(id, count);
-}
+import { type DumpedValue, readValue, writeValue } from "../../values.ts";
+import { hasValidFooter, readPayload, writePayload } from "../dump/payload.ts";
 
 function dump(call: Call): void {
   const key = call.arg(1);

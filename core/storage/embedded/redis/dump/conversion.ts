@@ -8,9 +8,9 @@
 import { ByteWriter, equalBytes } from "../../../../bytes.ts";
 import type { PayloadConverter } from "../../../../payload_converter.ts";
 import { replaceEnd } from "./crc64.ts";
+import type { DumpedValue } from "../../values.ts";
 import { BadPayload } from "./listpack.ts";
 import {
-  type DumpedValue,
   FOOTER_BYTES,
   readPayload,
   Type,

@@ -7,7 +7,7 @@ import { formatDouble } from "../../../../format_double.ts";
 import type { Dataset } from "../../dataset.ts";
 import { millisecondsOf, sequenceOf } from "../../data_types/stream_id.ts";
 import { KeyType } from "../../schema.ts";
-import { readValue } from "../commands/dump.ts";
+import { readValue } from "../../values.ts";
 
 const DIGEST_BYTES = 20;
 /** Redis' numbers of the types. */

@@ -12,7 +12,8 @@ import { KeyType } from "../../schema.ts";
 import { writeCrc64 } from "./crc64.ts";
 import { BadPayload, readIntegerSet, readListpack } from "./listpack.ts";
 import { decompress } from "./lzf.ts";
-import { type DumpedStream, readStream, StreamForm, writeStream } from "./stream.ts";
+import type { DumpedValue } from "../../values.ts";
+import { readStream, StreamForm, writeStream } from "./stream.ts";
 
 /** Types of values, named as in `rdb.h`. */
 export const Type = {
@@ -54,21 +55,6 @@ export const FOOTER_BYTES = 10;
 const Encoding = { Int8: 0, Int16: 1, Int32: 2, Lzf: 3 } as const;
 /** A node of a quicklist that is one large element instead of a listpack. */
 const PLAIN_NODE = 1;
-
-/** The value of a key. */
-export interface DumpedValue {
-  readonly type: KeyType;
-  /**
-   * A string has one element. A hash has fields and values in turn, a sorted set has members: element i has the score
-   * `scores[i]`.
-   */
-  readonly elements: readonly Uint8Array[];
-  readonly scores: readonly number[];
-  /** Of a hash: when each field expires, in Unix ms; 0 for never. Undefined if none does. */
-  readonly fieldExpiries?: readonly number[] | undefined;
-  /** Of a stream, which has no `elements`. */
-  readonly stream?: DumpedStream;
-}
 
 /** Returns false if the payload is damaged or comes from a later version of Redis. */
 export function hasValidFooter(payload: Uint8Array): boolean {

@@ -4,7 +4,7 @@
  * got something, and the ids by which producers avoid duplicates.
  */
 import { type ByteWriter, encode, equalBytes } from "../../../../bytes.ts";
-import type { Consumer, ConsumerGroup, PendingEntry } from "../../data_types/consumer_groups.ts";
+import type { Consumer, PendingEntry } from "../../data_types/consumer_groups.ts";
 import {
   bytesOfId,
   idOfBytes,
@@ -13,7 +13,8 @@ import {
   type StreamId,
   streamId,
 } from "../../data_types/stream_id.ts";
-import type { StreamEntry, StreamFacts } from "../../data_types/streams.ts";
+import type { StreamEntry } from "../../data_types/streams.ts";
+import type { DumpedGroup, DumpedStream } from "../../values.ts";
 import { BadPayload, ListpackWriter, readListpack } from "./listpack.ts";
 import { countUntil } from "../stream_lag.ts";
 import { type PayloadReader, writeLength, writeString, writeTime } from "./payload.ts";
@@ -28,15 +29,6 @@ export const StreamForm = {
   Released: 4,
 } as const;
 export type StreamForm = typeof StreamForm[keyof typeof StreamForm];
-
-export interface DumpedGroup extends ConsumerGroup {
-  readonly consumers: readonly Consumer[];
-  readonly pending: readonly PendingEntry[];
-}
-export interface DumpedStream extends StreamFacts {
-  readonly entries: readonly StreamEntry[];
-  readonly groups: readonly DumpedGroup[];
-}
 
 const NODE_ENTRIES = 100;
 const NODE_BYTES = 4096;

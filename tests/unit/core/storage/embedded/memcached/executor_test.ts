@@ -1,7 +1,8 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { ByteWriter } from "../../../../../../core/bytes.ts";
 import { SeededRandom } from "../../../../../../core/random.ts";
-import { Engine, MemcachedExecutor } from "../../../../../../core/storage/embedded/mod.ts";
+import { Engine } from "../../../../../../core/storage/embedded/mod.ts";
+import { MemcachedExecutor } from "../../../../../../core/storage/embedded/memcached/executor.ts";
 import { TextWriter } from "../../../../../../protocols/memcached/encode.ts";
 import { MemcachedProtocol } from "../../../../../../protocols/memcached/mod.ts";
 import { bytesOf, textOf } from "../../../../../conformance/protocol.ts";
