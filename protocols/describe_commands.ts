@@ -2,8 +2,8 @@
 import type { Protocol } from "../core/protocol.ts";
 import { Access, type Command, Routing } from "../core/request.ts";
 import { MemcachedProtocol } from "./memcached/mod.ts";
-import { groupOf } from "./redis/command_facts.ts";
-import type { RedisCommand } from "./redis/command_table.ts";
+import { groupOf } from "./redis/commands/command_metadata.ts";
+import type { RedisCommand } from "./redis/commands/command_table.ts";
 import { RedisProtocol } from "./redis/mod.ts";
 
 /** The tables as Markdown, by the names of their markers in the document. */

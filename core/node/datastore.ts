@@ -6,20 +6,20 @@ import type { NodeParts } from "./options.ts";
 import type { UpstreamParts } from "../net/upstream_options.ts";
 import { type Credentials, type Protocol, REQUEST_HEAD_BYTES } from "../protocol.ts";
 import { EmbeddedDataStore, Engine } from "../storage/embedded/mod.ts";
-import { MemcachedExecutor } from "../storage/embedded/memcached/executor.ts";
-import { RedisExecutor } from "../storage/embedded/redis/executor.ts";
-import { payloadConverter } from "../storage/embedded/redis/dump/conversion.ts";
+import { MemcachedExecutor } from "../../protocols/memcached/engine/executor.ts";
+import { RedisExecutor } from "../../protocols/redis/engine/executor.ts";
+import { payloadConverter } from "../../protocols/redis/engine/dump/conversion.ts";
 import type { ReplicaHost } from "../storage/embedded/embedded_datastore.ts";
-import { EmbeddedLogEngine } from "../storage/embedded/replica/embedded_log_engine.ts";
-import { RedisLogEngine } from "../storage/redis_replica/redis_log_engine.ts";
+import { EmbeddedLogEngine } from "../../protocols/redis/engine/replica/embedded_log_engine.ts";
+import { RedisLogEngine } from "../../protocols/redis/server/redis_log_engine.ts";
 import { engineLinks, type ReplicationOptions, TcpDataStore } from "../storage/tcp_datastore.ts";
 import { TextWriter } from "../../protocols/memcached/encode.ts";
-import { ReplyFormat, RespWriter } from "../../protocols/redis/encode.ts";
-import { RedisJournalCodec } from "../../protocols/redis/journal_codec.ts";
-import { LoggedEffects } from "../../protocols/redis/logged_effects.ts";
+import { ReplyFormat, RespWriter } from "../../protocols/redis/wire/encode.ts";
+import { RedisJournalCodec } from "../../protocols/redis/server/journal_codec.ts";
+import { LoggedEffects } from "../../protocols/redis/effects/logged_effects.ts";
 import { RedisProtocol } from "../../protocols/redis/mod.ts";
-import { RedisReplicaCodec, scriptChannel } from "../../protocols/redis/replica_codec.ts";
-import { RedisScriptRecorder } from "../../protocols/redis/script_recorder.ts";
+import { RedisReplicaCodec, scriptChannel } from "../../protocols/redis/server/replica_codec.ts";
+import { RedisScriptRecorder } from "../../protocols/redis/server/script_recorder.ts";
 
 /** Number of databases that clients can select. */
 export function databasesOf({ dataStore, datastoreDatabase, databases }: Conf): number {

@@ -4,14 +4,14 @@ import { type ByteWriter, concatBytes, decode, encode, equalsIgnoreCase, LF } fr
 import type { BlockingCodec } from "../../core/protocol.ts";
 import { Reply, ReplyKind } from "../../core/reply.ts";
 import { type Command, type KeyList, Request } from "../../core/request.ts";
-import { groupOf } from "./command_facts.ts";
-import type { CommandTable, RedisCommand } from "./command_table.ts";
-import { RespWriter } from "./encode.ts";
-import { elementsOf, findKeys, isNil } from "./multi_key.ts";
-import { errorName, isError } from "./reply_parser.ts";
+import { groupOf } from "./commands/command_metadata.ts";
+import type { CommandTable, RedisCommand } from "./commands/command_table.ts";
+import { RespWriter } from "./wire/encode.ts";
+import { elementsOf, findKeys, isNil } from "./commands/multi_key.ts";
+import { errorName, isError } from "./wire/reply_parser.ts";
 import { QueuedTransaction } from "./transaction.ts";
 import { FIRST_COMMAND, readCommand } from "./transaction_codec.ts";
-import { ARRAY, BULK, MAP, SET } from "./type_bytes.ts";
+import { ARRAY, BULK, MAP, SET } from "./wire/type_bytes.ts";
 
 const STREAM = "stream";
 /** They pop from their first key and push to the second. */

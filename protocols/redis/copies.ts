@@ -4,12 +4,12 @@ import type { CopyCodec, CopyDigest } from "../../core/copy_codec.ts";
 import type { Question, QuestionPart } from "../../core/protocol.ts";
 import type { Reply } from "../../core/reply.ts";
 import { Request } from "../../core/request.ts";
-import type { CommandTable } from "./command_table.ts";
-import { CommandWriter } from "./command_writer.ts";
+import type { CommandTable } from "./commands/command_table.ts";
+import { CommandWriter } from "./wire/command_writer.ts";
 import { addDigests, digestPart, FIRST, readsOf } from "./digests.ts";
-import { integerAt, ReplyCursor } from "./reply_cursor.ts";
-import { errorName } from "./reply_parser.ts";
-import { ERROR } from "./type_bytes.ts";
+import { integerAt, ReplyCursor } from "./wire/reply_cursor.ts";
+import { errorName } from "./wire/reply_parser.ts";
+import { ERROR } from "./wire/type_bytes.ts";
 
 /** Replaces a key by itself. The log then has its value, or that it doesn't exist. */
 const REPLACE = `

@@ -8,8 +8,8 @@
 import { createHash } from "node:crypto";
 import { decode, encode } from "../../core/bytes.ts";
 import type { Reply } from "../../core/reply.ts";
-import { elementsOf } from "./multi_key.ts";
-import { ReplyCursor } from "./reply_cursor.ts";
+import { elementsOf } from "./commands/multi_key.ts";
+import { ReplyCursor } from "./wire/reply_cursor.ts";
 
 const PART_BYTES = 256 * 1024;
 const PART_ELEMENTS = 1000;

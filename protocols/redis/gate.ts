@@ -2,7 +2,7 @@
 import { ByteWriter, decode, encode } from "../../core/bytes.ts";
 import { Access, Request } from "../../core/request.ts";
 import type { GateCodec } from "../../core/request_gate.ts";
-import type { CommandTable, RedisCommand } from "./command_table.ts";
+import type { CommandTable, RedisCommand } from "./commands/command_table.ts";
 import type { RedisSession } from "./session.ts";
 import { countCommands, FIRST_COMMAND, readCommand } from "./transaction_codec.ts";
 

@@ -5,7 +5,7 @@
  */
 import { type ByteWriter, decode } from "../../core/bytes.ts";
 import type { Reply } from "../../core/reply.ts";
-import { INTEGER } from "./type_bytes.ts";
+import { INTEGER } from "./wire/type_bytes.ts";
 
 export interface DatabaseSize {
   keys: number;

@@ -12,17 +12,17 @@ import type {
   Question,
   TransactionCodec,
 } from "../../core/protocol.ts";
-import type { PayloadConverter } from "../../core/payload_converter.ts";
+import type { PayloadConverter } from "./payload_converter.ts";
 import { type Failure, type Reply, ReplyKind } from "../../core/reply.ts";
 import { type Command, type KeyList, Merge, type Request } from "../../core/request.ts";
 import { NO_TOUCH, type Session } from "../../core/session.ts";
 import type { UserDirectory } from "../../core/users.ts";
 import { ScriptGuard } from "./acl/script_guard.ts";
 import { Users } from "./acl/users.ts";
-import { answer } from "./answer.ts";
+import { answer } from "./answers/answer.ts";
 import { explainScriptError } from "./answers/denials.ts";
 import { writeMessage } from "./answers/pubsub.ts";
-import { datastoreMessages } from "./datastore_messages.ts";
+import { datastoreMessages } from "./server/datastore_messages.ts";
 import { embeddedVersion, readVersion } from "./datastore_version.ts";
 import { askNoTouch } from "./answers/client.ts";
 import { askSettings } from "./answers/config.ts";
@@ -30,21 +30,28 @@ import { askInfo } from "./answers/info.ts";
 import { lostMessages } from "./answers/sentinel.ts";
 import { readWait } from "./answers/server.ts";
 import { blockingCodec } from "./blocking.ts";
-import { buildRequest } from "./build_request.ts";
-import { isLegacy, legacyForm } from "./legacy_commands.ts";
-import { CommandTable } from "./command_table.ts";
+import { buildRequest } from "./wire/build_request.ts";
+import { isLegacy, legacyForm } from "./commands/legacy_commands.ts";
+import { CommandTable } from "./commands/command_table.ts";
 import { copyCodec } from "./copies.ts";
-import { RedisEffects } from "./effects.ts";
+import { RedisEffects } from "./effects/effects.ts";
 import { RedisExpiry } from "./effects/expiry.ts";
 import { lateFormIn } from "./effects/late.ts";
-import { isResp3, ReplyFormat, RespWriter } from "./encode.ts";
-import { readCommands } from "./engine_commands.ts";
+import { isResp3, ReplyFormat, RespWriter } from "./wire/encode.ts";
+import { readCommands } from "./commands/datastore_commands.ts";
 import { gateCodec } from "./gate.ts";
-import { equalUnordered, findKeys, findWrittenKeys, mergeReplies, TransactionKeys, writePart } from "./multi_key.ts";
+import {
+  equalUnordered,
+  findKeys,
+  findWrittenKeys,
+  mergeReplies,
+  TransactionKeys,
+  writePart,
+} from "./commands/multi_key.ts";
 import { errorText, readClusterMode, readOutage, RETRY_CODE } from "./failures.ts";
-import { errorName, isError, RedisReplyParser } from "./reply_parser.ts";
-import { RedisRequestParser } from "./request_parser.ts";
-import { datastoreReports, testCommands } from "./routing.ts";
+import { errorName, isError, RedisReplyParser } from "./wire/reply_parser.ts";
+import { RedisRequestParser } from "./wire/request_parser.ts";
+import { datastoreReports, testCommands } from "./commands/routing.ts";
 import { scanCodec } from "./scan.ts";
 import { RedisSession } from "./session.ts";
 import { datastoreChanges, trackingCodec } from "./tracking.ts";

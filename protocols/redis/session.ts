@@ -1,7 +1,7 @@
 import type { Consistency } from "../../core/consistency.ts";
 import { NO_TOUCH, type Session } from "../../core/session.ts";
 import type { User } from "./acl/user.ts";
-import { isResp3, ReplyFormat } from "./encode.ts";
+import { isResp3, ReplyFormat } from "./wire/encode.ts";
 import type { RefusedMode } from "./refused_modes.ts";
 import type { QueuedTransaction, TransactionPool } from "./transaction.ts";
 

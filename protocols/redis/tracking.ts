@@ -4,11 +4,11 @@ import type { ClientView } from "../../core/node_view.ts";
 import { ChangeKind, type Credentials, type Greeting, type Protocol } from "../../core/protocol.ts";
 import type { TrackingCodec } from "../../core/pubsub/tracking.ts";
 import { Access, KeyList, Request } from "../../core/request.ts";
-import { buildRequest } from "./build_request.ts";
-import type { CommandTable } from "./command_table.ts";
-import { isResp3, ReplyFormat, RespWriter } from "./encode.ts";
-import { findKeys, findWrittenKeys } from "./multi_key.ts";
-import { RedisRequestParser } from "./request_parser.ts";
+import { buildRequest } from "./wire/build_request.ts";
+import type { CommandTable } from "./commands/command_table.ts";
+import { isResp3, ReplyFormat, RespWriter } from "./wire/encode.ts";
+import { findKeys, findWrittenKeys } from "./commands/multi_key.ts";
+import { RedisRequestParser } from "./wire/request_parser.ts";
 import type { RedisSession } from "./session.ts";
 import { FIRST_COMMAND, readCommand } from "./transaction_codec.ts";
 

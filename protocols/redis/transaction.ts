@@ -7,7 +7,7 @@ import { ByteWriter, LF } from "../../core/bytes.ts";
 import { Pool } from "../../core/pool.ts";
 import type { Transaction } from "../../core/protocol.ts";
 import { type Command, Request, Routing } from "../../core/request.ts";
-import type { CommandTable, RedisCommand } from "./command_table.ts";
+import type { CommandTable, RedisCommand } from "./commands/command_table.ts";
 import { FIRST_COMMAND, numberAt } from "./transaction_codec.ts";
 
 /** A node accepts no request with more. */

@@ -10,8 +10,8 @@
 import { ByteWriter, encode, equalsIgnoreCase, NINE, ZERO } from "../../core/bytes.ts";
 import type { Reply } from "../../core/reply.ts";
 import { Request } from "../../core/request.ts";
-import type { CommandTable } from "./command_table.ts";
-import { ARRAY } from "./type_bytes.ts";
+import type { CommandTable } from "./commands/command_table.ts";
+import { ARRAY } from "./wire/type_bytes.ts";
 
 const MULTI = encode("*1\r\n$5\r\nMULTI\r\n");
 const EXEC = encode("*1\r\n$4\r\nEXEC\r\n");

@@ -7,11 +7,11 @@ import type { ClientView, NodeView } from "../../core/node_view.ts";
 import type { TransactionObserver } from "../../core/protocol.ts";
 import { Reply, ReplyKind } from "../../core/reply.ts";
 import { Request, Routing } from "../../core/request.ts";
-import { answer } from "./answer.ts";
-import type { CommandTable } from "./command_table.ts";
-import { RespWriter } from "./encode.ts";
-import { elementsOf, firstElement, isNil, valueEnd } from "./multi_key.ts";
-import { errorName, isError } from "./reply_parser.ts";
+import { answer } from "./answers/answer.ts";
+import type { CommandTable } from "./commands/command_table.ts";
+import { RespWriter } from "./wire/encode.ts";
+import { elementsOf, firstElement, isNil, valueEnd } from "./commands/multi_key.ts";
+import { errorName, isError } from "./wire/reply_parser.ts";
 import type { QueuedTransaction } from "./transaction.ts";
 import { FIRST_COMMAND, readCommand, standalone } from "./transaction_codec.ts";
 

@@ -17,8 +17,8 @@ import type { Request } from "../../core/request.ts";
 import { type Synchronous, synchronousLevels } from "../../core/storage/embedded/file/data_file.ts";
 import { Backpressure } from "../../core/net/backpressure.ts";
 import { EmbeddedDataStore, Engine } from "../../core/storage/embedded/mod.ts";
-import { RedisExecutor } from "../../core/storage/embedded/redis/executor.ts";
-import { ReplyFormat, RespWriter } from "../../protocols/redis/encode.ts";
+import { RedisExecutor } from "../../protocols/redis/engine/executor.ts";
+import { ReplyFormat, RespWriter } from "../../protocols/redis/wire/encode.ts";
 import { RedisProtocol } from "../../protocols/redis/mod.ts";
 import { redisRequest } from "../support/redis_request.ts";
 

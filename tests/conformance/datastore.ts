@@ -9,7 +9,7 @@ import { assert, assertEquals } from "@std/assert";
 import { decode, encode } from "../../core/bytes.ts";
 import type { DataStore } from "../../core/datastore.ts";
 import { type Failure, FailureKind, type Reply, ReplyKind, type ReplySink } from "../../core/reply.ts";
-import { ReplyFormat } from "../../protocols/redis/encode.ts";
+import { ReplyFormat } from "../../protocols/redis/wire/encode.ts";
 import { until } from "../support/until.ts";
 import { redisRequest } from "../support/redis_request.ts";
 

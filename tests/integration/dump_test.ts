@@ -4,8 +4,8 @@ import { REDIS_7_0, startRedis, testWith } from "../support/real_servers.ts";
 import { type Args, RespClient } from "../support/resp_client.ts";
 import { fromLatin1 } from "../support/resp_value.ts";
 import { startEmbeddedNode } from "../support/test_node.ts";
-import { convertPayload } from "../../core/storage/embedded/redis/dump/conversion.ts";
-import { versionOf } from "../../core/storage/embedded/redis/dump/payload.ts";
+import { convertPayload } from "../../protocols/redis/engine/dump/conversion.ts";
+import { versionOf } from "../../protocols/redis/engine/dump/payload.ts";
 
 const text = (length: number) => "abcdefgh, and again: ".repeat(length / 20).slice(0, length);
 const LATER = 4_000_000_000_000;

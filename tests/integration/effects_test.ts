@@ -5,7 +5,7 @@
  */
 import { assert, assertEquals, fail } from "@std/assert";
 import { SeededRandom } from "../../core/random.ts";
-import { type CommandFacts, commandFacts } from "../../protocols/redis/command_facts.ts";
+import { type CommandFacts, commandFacts } from "../../protocols/redis/commands/command_metadata.ts";
 import { showCommand } from "../support/differential.ts";
 import {
   EffectPair,

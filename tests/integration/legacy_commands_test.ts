@@ -1,6 +1,6 @@
 /** isLegacy() against a real C Dynomite node. Needs its program: `DYNOMITE_C=/path/to/dynomite`. */
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import { isLegacy } from "../../protocols/redis/legacy_commands.ts";
+import { isLegacy } from "../../protocols/redis/commands/legacy_commands.ts";
 import classic from "../fixtures/legacy_commands.json" with { type: "json" };
 import { c, MixedRing } from "../support/mixed_ring.ts";
 import { testWithOriginal } from "../support/real_servers.ts";

@@ -6,7 +6,7 @@
  */
 import { assertEquals } from "@std/assert";
 import { SeededRandom } from "../../core/random.ts";
-import { refusals } from "../../protocols/redis/routing.ts";
+import { refusals } from "../../protocols/redis/commands/routing.ts";
 import { Choose } from "../support/generators/choose.ts";
 import { isHarmless, request, rule } from "../support/generators/rights.ts";
 import { REDIS_7_0, startRedis, testWith } from "../support/real_servers.ts";

@@ -1,4 +1,4 @@
-/** What a Redis server stores of the logs, and what a replica makes of it: core/storage/redis_replica/journal.ts. */
+/** What a Redis server stores of the logs, and what a replica makes of it: protocols/redis/server/journal.ts. */
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { CommandKind } from "../../core/effect.ts";
 import { LogMemory } from "../../core/replication/log/log_memory.ts";

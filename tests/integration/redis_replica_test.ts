@@ -1,4 +1,4 @@
-/** Replicas that share a log, on Redis servers: see core/storage/redis_replica/. */
+/** Replicas that share a log, on Redis servers: see protocols/redis/server/. */
 import { assert, assertEquals, assertMatch, fail } from "@std/assert";
 import { CommandKind, type Effect, EffectKind } from "../../core/effect.ts";
 import { SeededRandom } from "../../core/random.ts";

@@ -2,7 +2,7 @@
 import { assertEquals, assertNotEquals } from "@std/assert";
 import { Consistency } from "../../core/consistency.ts";
 import { Access, Routing } from "../../core/request.ts";
-import { CommandTable } from "../../protocols/redis/command_table.ts";
+import { CommandTable } from "../../protocols/redis/commands/command_table.ts";
 import { testOrdered } from "../support/ordered_cluster.ts";
 import { racks } from "../support/sim_cluster.ts";
 

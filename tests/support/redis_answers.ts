@@ -3,7 +3,7 @@ import { ByteWriter } from "../../core/bytes.ts";
 import type { ClientView } from "../../core/node_view.ts";
 import type { After } from "../../core/protocol.ts";
 import { Reply, ReplyKind } from "../../core/reply.ts";
-import { answer } from "../../protocols/redis/answer.ts";
+import { answer } from "../../protocols/redis/answers/answer.ts";
 import { RedisProtocol } from "../../protocols/redis/mod.ts";
 import type { Users } from "../../protocols/redis/acl/users.ts";
 import type { RedisSession } from "../../protocols/redis/session.ts";

@@ -1,6 +1,6 @@
 import { ByteWriter, encode } from "../../core/bytes.ts";
 import type { Request } from "../../core/request.ts";
-import { ReplyFormat } from "../../protocols/redis/encode.ts";
+import { ReplyFormat } from "../../protocols/redis/wire/encode.ts";
 import { RedisProtocol } from "../../protocols/redis/mod.ts";
 
 const protocol = new RedisProtocol();

@@ -6,12 +6,12 @@
 import { ByteWriter, decode, encode, equalsIgnoreCase, LF } from "../../core/bytes.ts";
 import { SeededRandom } from "../../core/random.ts";
 import { Engine } from "../../core/storage/embedded/mod.ts";
-import { RedisExecutor } from "../../core/storage/embedded/redis/executor.ts";
+import { RedisExecutor } from "../../protocols/redis/engine/executor.ts";
 import type { Request } from "../../core/request.ts";
 import type { Address, Connection, Listener } from "../../core/transport.ts";
-import { ReplyFormat, RespWriter } from "../../protocols/redis/encode.ts";
+import { ReplyFormat, RespWriter } from "../../protocols/redis/wire/encode.ts";
 import { RedisProtocol } from "../../protocols/redis/mod.ts";
-import commands from "../../protocols/redis/commands.json" with { type: "json" };
+import commands from "../../protocols/redis/commands/commands.json" with { type: "json" };
 import type { MemoryNetwork } from "./memory_transport.ts";
 import type { SimClock } from "./sim_clock.ts";
 

@@ -4,7 +4,7 @@
  */
 import { equalsIgnoreCase } from "../../../core/bytes.ts";
 import type { Request } from "../../../core/request.ts";
-import type { CommandTable, RedisCommand } from "../command_table.ts";
+import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
 import { problems } from "./problems.ts";
 
 const ALL = "@all";

@@ -4,9 +4,9 @@
  */
 import { equalsIgnoreCase } from "../../../core/bytes.ts";
 import { KeyList, type Request } from "../../../core/request.ts";
-import type { KeySpec } from "../command_facts.ts";
-import type { RedisCommand } from "../command_table.ts";
-import { findKeysOf } from "../multi_key.ts";
+import type { KeySpec } from "../commands/command_metadata.ts";
+import type { RedisCommand } from "../commands/command_table.ts";
+import { findKeysOf } from "../commands/multi_key.ts";
 import { numberAt } from "../transaction_codec.ts";
 
 export const READ = 1;

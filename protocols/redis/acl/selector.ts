@@ -6,7 +6,7 @@
 import { encodeLatin1 } from "../../../core/bytes.ts";
 import { Glob } from "../../../core/glob.ts";
 import type { Request } from "../../../core/request.ts";
-import type { CommandTable, RedisCommand } from "../command_table.ts";
+import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
 import { CommandRules } from "./command_rules.ts";
 import { type KeyAccesses, READ, WRITE } from "./key_accesses.ts";
 import { problems } from "./problems.ts";

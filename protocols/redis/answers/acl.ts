@@ -6,9 +6,9 @@ import { ChannelKind, Request } from "../../../core/request.ts";
 import type { Selector } from "../acl/selector.ts";
 import type { User } from "../acl/user.ts";
 import { DEFAULT, usersOf } from "../acl/users.ts";
-import type { Call, Handler } from "../answer.ts";
-import type { RespWriter } from "../encode.ts";
-import { isInteger } from "../integers.ts";
+import type { Call, Handler } from "./answer.ts";
+import type { RespWriter } from "../wire/encode.ts";
+import { isInteger } from "../wire/integers.ts";
 import type { RedisSession } from "../session.ts";
 import { note } from "./denials.ts";
 

@@ -2,8 +2,8 @@
 import type { ClientView, NodeView } from "../../../core/node_view.ts";
 import { ChannelKind } from "../../../core/request.ts";
 import { usersOf } from "../acl/users.ts";
-import type { Call } from "../answer.ts";
-import { isResp3 } from "../encode.ts";
+import type { Call } from "./answer.ts";
+import { isResp3 } from "../wire/encode.ts";
 import { RedisSession } from "../session.ts";
 
 /** The fields in their order. Features that this node doesn't have are shown as unused. */

@@ -1,11 +1,11 @@
 /** COMMAND: the command table. */
 import { decode } from "../../../core/bytes.ts";
 import { KeyList, Request, Routing } from "../../../core/request.ts";
-import type { Call, Handler } from "../answer.ts";
-import type { CommandFacts, KeySpec } from "../command_facts.ts";
-import type { CommandTable, RedisCommand } from "../command_table.ts";
-import type { RespWriter } from "../encode.ts";
-import { findKeys, findKeysOf } from "../multi_key.ts";
+import type { Call, Handler } from "./answer.ts";
+import type { CommandFacts, KeySpec } from "../commands/command_metadata.ts";
+import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
+import type { RespWriter } from "../wire/encode.ts";
+import { findKeys, findKeysOf } from "../commands/multi_key.ts";
 
 /** The commands and subcommands that this node supports. */
 export function listed(table: CommandTable): RedisCommand[] {

@@ -10,11 +10,11 @@ import type { Question } from "../../../core/protocol.ts";
 import type { Command, Request } from "../../../core/request.ts";
 import { ReplyKind } from "../../../core/reply.ts";
 import { usersOf } from "../acl/users.ts";
-import type { Call, Handler } from "../answer.ts";
-import { buildRequest } from "../build_request.ts";
-import type { CommandTable } from "../command_table.ts";
+import type { Call, Handler } from "./answer.ts";
+import { buildRequest } from "../wire/build_request.ts";
+import type { CommandTable } from "../commands/command_table.ts";
 import { datastoreSettings, hiddenSettings, readSettings } from "../datastore_settings.ts";
-import { RespWriter } from "../encode.ts";
+import { RespWriter } from "../wire/encode.ts";
 import { globPattern } from "./commands.ts";
 
 interface Parameter {

@@ -4,10 +4,10 @@ import { consistencyNames, parseConsistency } from "../../../core/consistency.ts
 import { After } from "../../../core/protocol.ts";
 import { Scope } from "../../../core/request.ts";
 import { usersOf } from "../acl/users.ts";
-import type { Call, Handler } from "../answer.ts";
-import { CONNECTION_CONSISTENCY } from "../routing.ts";
-import { isResp3, ReplyFormat } from "../encode.ts";
-import { isInteger } from "../integers.ts";
+import type { Call, Handler } from "./answer.ts";
+import { CONNECTION_CONSISTENCY } from "../commands/routing.ts";
+import { isResp3, ReplyFormat } from "../wire/encode.ts";
+import { isInteger } from "../wire/integers.ts";
 import { legacyPeersError, outOfRange } from "../databases.ts";
 import { missingDatabase, refuseMode, unknownLevel } from "../refused_modes.ts";
 import { logIn } from "./acl.ts";

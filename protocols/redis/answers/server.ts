@@ -1,9 +1,9 @@
 /** Commands about the server: TIME, ROLE, WAIT, LATENCY, MEMORY, ACL and others that tools expect an answer to. */
 import { decode } from "../../../core/bytes.ts";
 import type { Request } from "../../../core/request.ts";
-import type { Call, Handler } from "../answer.ts";
-import { commandFacts } from "../command_facts.ts";
-import { isInteger } from "../integers.ts";
+import type { Call, Handler } from "./answer.ts";
+import { commandFacts } from "../commands/command_metadata.ts";
+import { isInteger } from "../wire/integers.ts";
 import { info, memory } from "./info.ts";
 
 /** WAIT, if it is valid. */

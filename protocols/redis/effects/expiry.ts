@@ -12,10 +12,10 @@ import { ByteWriter, decode, equalsIgnoreCase, NINE, ZERO } from "../../../core/
 import type { ExpiryCodec } from "../../../core/effect_codec.ts";
 import type { Reply } from "../../../core/reply.ts";
 import { type Command, Request } from "../../../core/request.ts";
-import type { CommandTable } from "../command_table.ts";
-import { buildRequest } from "../build_request.ts";
-import { ReplyCursor } from "../reply_cursor.ts";
-import { CommandWriter, digitsOf } from "../command_writer.ts";
+import type { CommandTable } from "../commands/command_table.ts";
+import { buildRequest } from "../wire/build_request.ts";
+import { ReplyCursor } from "../wire/reply_cursor.ts";
+import { CommandWriter, digitsOf } from "../wire/command_writer.ts";
 
 const MINUS = 45;
 /** Longer numbers can be above the range in which JavaScript is exact. */

@@ -9,8 +9,8 @@
  */
 import { equalsIgnoreCase } from "../../../core/bytes.ts";
 import { KeyList, type Request } from "../../../core/request.ts";
-import type { CommandWriter } from "../command_writer.ts";
-import { integerAt, type ReplyCursor } from "../reply_cursor.ts";
+import type { CommandWriter } from "../wire/command_writer.ts";
+import { integerAt, type ReplyCursor } from "../wire/reply_cursor.ts";
 import { integerArg } from "./expiry.ts";
 
 /** They keep the expiry time of the field, and need these effects only where fields expire. */

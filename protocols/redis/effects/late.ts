@@ -1,9 +1,9 @@
 /** Effects of other datacenters that would fail if they arrive behind newer changes of their key. */
 import { equalsIgnoreCase } from "../../../core/bytes.ts";
 import type { Effect } from "../../../core/effect.ts";
-import { commandOf } from "../build_request.ts";
-import type { CommandTable } from "../command_table.ts";
-import { RedisRequestParser } from "../request_parser.ts";
+import { commandOf } from "../wire/build_request.ts";
+import type { CommandTable } from "../commands/command_table.ts";
+import { RedisRequestParser } from "../wire/request_parser.ts";
 import { idArgOf } from "./streams.ts";
 
 /** Redis refuses an ID that isn't above the last one of the stream. Then the entry gets the next one. */

@@ -14,7 +14,7 @@
 import { createHash } from "node:crypto";
 import { concatBytes, encode } from "../../../core/bytes.ts";
 import { Access } from "../../../core/request.ts";
-import type { CommandTable } from "../command_table.ts";
+import type { CommandTable } from "../commands/command_table.ts";
 import { knownOptions } from "./options.ts";
 
 export interface RecordedScript {

@@ -3,8 +3,8 @@
  * pop removes the elements that the reply names.
  */
 import type { Request } from "../../../core/request.ts";
-import type { CommandWriter } from "../command_writer.ts";
-import type { ReplyCursor } from "../reply_cursor.ts";
+import type { CommandWriter } from "../wire/command_writer.ts";
+import type { ReplyCursor } from "../wire/reply_cursor.ts";
 import { type EffectWriter, Outcome, popOf } from "./writers.ts";
 
 /** LPOP key [count], RPOP, ZPOPMIN, ZPOPMAX: the reply has the elements only. */

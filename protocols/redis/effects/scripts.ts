@@ -8,7 +8,7 @@
 import { createHash } from "node:crypto";
 import { decode, equalBytes } from "../../../core/bytes.ts";
 import { Access, type Request, Routing } from "../../../core/request.ts";
-import type { CommandTable, RedisCommand } from "../command_table.ts";
+import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
 import { expiringCommands } from "./table.ts";
 
 export interface Script {

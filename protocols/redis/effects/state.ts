@@ -10,10 +10,10 @@
  */
 import { equalsIgnoreCase } from "../../../core/bytes.ts";
 import { KeyList, type Request } from "../../../core/request.ts";
-import type { RedisCommand } from "../command_table.ts";
-import type { CommandWriter } from "../command_writer.ts";
-import { findWrittenKeys } from "../multi_key.ts";
-import { integerAt, type ReplyCursor } from "../reply_cursor.ts";
+import type { RedisCommand } from "../commands/command_table.ts";
+import type { CommandWriter } from "../wire/command_writer.ts";
+import { findWrittenKeys } from "../commands/multi_key.ts";
+import { integerAt, type ReplyCursor } from "../wire/reply_cursor.ts";
 import { writeFieldsQuery } from "./fields.ts";
 
 /** Ordered: that of a transaction is the highest of its commands. */

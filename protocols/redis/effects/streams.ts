@@ -11,8 +11,8 @@
  */
 import { equalBytes, equalsIgnoreCase, NINE, ZERO } from "../../../core/bytes.ts";
 import type { Request } from "../../../core/request.ts";
-import type { CommandWriter } from "../command_writer.ts";
-import { integerAt, type ReplyCursor } from "../reply_cursor.ts";
+import type { CommandWriter } from "../wire/command_writer.ts";
+import { integerAt, type ReplyCursor } from "../wire/reply_cursor.ts";
 import { integerArg } from "./expiry.ts";
 import { type EffectWriter, Outcome } from "./writers.ts";
 

@@ -2,9 +2,9 @@
 import { equalsIgnoreCase } from "../../../core/bytes.ts";
 import { Needs } from "../../../core/effect_codec.ts";
 import { KeyList, type Request } from "../../../core/request.ts";
-import type { CommandWriter } from "../command_writer.ts";
-import { findWrittenKeys } from "../multi_key.ts";
-import { integerAt, type ReplyCursor } from "../reply_cursor.ts";
+import type { CommandWriter } from "../wire/command_writer.ts";
+import { findWrittenKeys } from "../commands/multi_key.ts";
+import { integerAt, type ReplyCursor } from "../wire/reply_cursor.ts";
 import { optionsOf, SetOption, timeArgOf, timeAt } from "./expiry.ts";
 import { deletedMessages, xadd, xautoclaim, xclaim, xreadgroup, xtrim } from "./streams.ts";
 import type { WrittenRule } from "./table.ts";

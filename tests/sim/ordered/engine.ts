@@ -17,10 +17,10 @@ import type {
   StoredReplica,
 } from "../../../core/replica_engine.ts";
 import { Reply, ReplyKind } from "../../../core/reply.ts";
-import { RecentOverwrites } from "../../../core/storage/redis_replica/recent_overwrites.ts";
-import { ReportedKeys } from "../../../core/storage/redis_replica/reported_keys.ts";
-import { KeptEntries, withKeptEntries } from "../../../core/storage/redis_replica/kept_entries.ts";
-import { readRecord, ReplicaJournal } from "../../../core/storage/redis_replica/replica_journal.ts";
+import { RecentOverwrites } from "../../../protocols/redis/server/recent_overwrites.ts";
+import { ReportedKeys } from "../../../protocols/redis/server/reported_keys.ts";
+import { KeptEntries, withKeptEntries } from "../../../protocols/redis/server/kept_entries.ts";
+import { readRecord, ReplicaJournal } from "../../../protocols/redis/server/replica_journal.ts";
 import { addsData, apply, copyOf, type Data, evaluate, expiryOf, isLease, keysOf, keysOfEffect } from "./data.ts";
 
 export type EngineState =

@@ -1,5 +1,5 @@
 /** Random rules of users and random commands, to compare access control with Redis. */
-import { commandFacts } from "../../../protocols/redis/command_facts.ts";
+import { commandFacts } from "../../../protocols/redis/commands/command_metadata.ts";
 import type { Args } from "../resp_client.ts";
 import type { Choose } from "./choose.ts";
 

@@ -9,7 +9,7 @@ import type { End } from "../data_types/lists.ts";
 import { StringForm } from "../data_types/strings.ts";
 import type { Dataset } from "../dataset.ts";
 import type { Engine } from "../engine.ts";
-import type { StoredLogs } from "../replica/stored_logs.ts";
+import type { StoredLogs } from "./stored_logs.ts";
 import { hashOf } from "../memory/hash.ts";
 import { KeyType } from "../schema.ts";
 import { ChangeKind } from "./change_buffer.ts";

@@ -11,7 +11,7 @@
  */
 import type { Dataset } from "../dataset.ts";
 import type { Engine } from "../engine.ts";
-import type { StoredLogs } from "../replica/stored_logs.ts";
+import type { StoredLogs } from "./stored_logs.ts";
 import { type DataFile, slotOfSegment } from "./data_file.ts";
 import { recordKey } from "./key_state.ts";
 

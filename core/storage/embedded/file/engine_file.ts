@@ -8,7 +8,7 @@
  */
 import { type Logger, messageOf } from "../../../logger.ts";
 import type { Engine } from "../engine.ts";
-import { StoredLogs } from "../replica/stored_logs.ts";
+import { StoredLogs } from "./stored_logs.ts";
 import type { ChangeBuffer } from "./change_buffer.ts";
 import { ChangeReader } from "./change_reader.ts";
 import { Compaction } from "./compaction.ts";

@@ -12,7 +12,7 @@ import type { StringForm } from "../data_types/strings.ts";
 import type { Dataset } from "../dataset.ts";
 import type { Engine } from "../engine.ts";
 import { type DumpedStream, writeValue } from "../values.ts";
-import type { StoredLogs } from "../replica/stored_logs.ts";
+import type { StoredLogs } from "./stored_logs.ts";
 import { KeyType } from "../schema.ts";
 
 /** `PRAGMA application_id`: "DynD". */

@@ -3,7 +3,7 @@ import type { BinaryReader } from "../../../binary_codec.ts";
 import { integer } from "../../../binary_codec.ts";
 import { decode, encode } from "../../../bytes.ts";
 import type { Engine } from "../engine.ts";
-import type { StoredLogs } from "../replica/stored_logs.ts";
+import type { StoredLogs } from "./stored_logs.ts";
 import { type ChangeBuffer, ChangeKind } from "./change_buffer.ts";
 
 export class NodeChanges {

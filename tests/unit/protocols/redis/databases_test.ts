@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { RedisRequestParser } from "../../../../protocols/redis/request_parser.ts";
+import { RedisRequestParser } from "../../../../protocols/redis/wire/request_parser.ts";
 import { newSession, resp, table } from "../../../support/redis_requests.ts";
 import { fromLatin1 } from "../../../support/resp_value.ts";
 

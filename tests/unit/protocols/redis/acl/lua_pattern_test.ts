@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import { encode } from "../../../../../core/bytes.ts";
 import { Glob } from "../../../../../core/glob.ts";
 import { SeededRandom } from "../../../../../core/random.ts";
-import { Lua } from "../../../../../core/storage/embedded/lua/interpreter.ts";
+import { Lua } from "../../../../../protocols/redis/engine/lua/interpreter.ts";
 import { luaPattern, luaText } from "../../../../../protocols/redis/acl/lua_pattern.ts";
 
 Deno.test("luaPattern() matches what the glob pattern matches", () => {

@@ -1,7 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { Routing } from "../../../../../core/request.ts";
-import { docsOf, formatArguments } from "../../../../../protocols/redis/command_docs.ts";
-import { commandFacts } from "../../../../../protocols/redis/command_facts.ts";
+import { docsOf, formatArguments } from "../../../../../protocols/redis/commands/command_docs.ts";
+import { commandFacts } from "../../../../../protocols/redis/commands/command_metadata.ts";
 import { RedisAnswers } from "../../../../support/redis_answers.ts";
 import { fromLatin1, parseReply, type RespValue } from "../../../../support/resp_value.ts";
 

@@ -1,0 +1,151 @@
+/**
+ * The logs of this node's replicas in the file of the engine: they are changes in the same batches as the data. So
+ * after a crash, the data is exactly what the log has produced, and the replica continues where it was.
+ *
+ * Only the places of entries are kept in memory: a replica has the entries itself while it runs.
+ */
+import { BinaryReader, type Codec, flag, integer, list, struct } from "../../../binary_codec.ts";
+import { ByteWriter, NO_BYTES } from "../../../bytes.ts";
+import { Deque } from "../../../deque.ts";
+import { epochStart, logBase } from "../../../log_codec.ts";
+import type { ReplicaState, StoredReplica } from "../../../replica_engine.ts";
+import { type DataFile, slotOfPlace } from "./data_file.ts";
+import type { NodeChanges } from "./node_changes.ts";
+
+/** -1 stands for no epoch, and is written as 0. */
+const epochOrNone: Codec<number> = {
+  write: (value, out) => integer.write(value + 1, out),
+  read: (input) => integer.read(input) - 1,
+};
+
+const stateCodec = struct<ReplicaState>({
+  promised: integer,
+  candidateFor: epochOrNone,
+  knowsPromises: flag,
+  canVote: flag,
+  isConsistent: flag,
+  isCopying: flag,
+  lateEntries: integer,
+  epochs: list(epochStart),
+  base: logBase,
+});
+
+interface StoredLog {
+  /** In its binary form; empty if it is unknown. */
+  state: Uint8Array;
+  /** The entries follow this position. */
+  after: number;
+  /** Of each entry in the file. 0 while the file is read, if the entry comes later. */
+  readonly places: Deque<number>;
+}
+
+/** Entries that `move` looks at in a step. */
+const STEP_ENTRIES = 100;
+
+export class StoredLogs {
+  /** By the id of the placement. */
+  readonly #logs = new Map<number, StoredLog>();
+  readonly #changes: NodeChanges;
+  readonly #file: DataFile;
+  readonly #out = new ByteWriter(1024);
+  /** Number of entries in each segment of the file, by its slot. */
+  readonly #live = new Int32Array(256);
+
+  constructor(changes: NodeChanges, file: DataFile) {
+    this.#changes = changes;
+    this.#file = file;
+  }
+
+  /** The placements that have a log. */
+  get placements(): readonly number[] {
+    return [...this.#logs].filter(([, { state }]) => state.length > 0).map(([placement]) => placement);
+  }
+
+  /** Returns undefined if there is none. */
+  load(placement: number): StoredReplica | undefined {
+    const log = this.#logs.get(placement);
+    if (log === undefined || log.state.length === 0) return undefined;
+    const entries = log.places.slice(0).map((place) => this.#file.readBytes(place));
+    return { state: stateCodec.read(new BinaryReader(log.state)), after: log.after, entries };
+  }
+
+  saveState(placement: number, state: ReplicaState): void {
+    const out = this.#out;
+    out.clear();
+    stateCodec.write(state, out);
+    this.create(placement, this.#logs.get(placement)?.after ?? 0, out.bytes.subarray(0, out.length));
+  }
+  /** Stores the state in its binary form. `after` matters only for a new log. */
+  create(placement: number, after: number, state: Uint8Array): void {
+    this.restoreState(placement, after, state);
+    this.#changes.logState(placement, after, state);
+  }
+  /** Behind all others. */
+  saveEntry(placement: number, position: number, entry: Uint8Array): void {
+    this.restoreEntry(placement, position, this.#file.placeOf(this.#changes.logEntry(placement, position, entry)));
+  }
+  /** Removes the entries up to `after` and those behind `end`. */
+  trim(placement: number, after: number, end: number): void {
+    const log = this.#logs.get(placement);
+    if (log === undefined) return;
+    this.#changes.trimLog(placement, after, end);
+    const { places } = log;
+    const length = Math.max(0, end - log.after);
+    while (places.length > length) this.#count(places.pop(), -1);
+    for (; log.after < after && places.length > 0; log.after++) this.#count(places.shift(), -1);
+    log.after = after;
+  }
+  delete(placement: number): void {
+    const log = this.#logs.get(placement);
+    if (log === undefined) return;
+    this.#changes.removeLog(placement);
+    while (log.places.length > 0) this.#count(log.places.pop(), -1);
+    this.#logs.delete(placement);
+  }
+
+  // ---- Reading the file
+  restoreState(placement: number, after: number, state: Uint8Array): void {
+    const log = this.#logs.get(placement);
+    if (log !== undefined) log.state = state.slice();
+    else this.#logs.set(placement, { state: state.slice(), after, places: new Deque() });
+  }
+  restoreEntry(placement: number, position: number, place: number): void {
+    let log = this.#logs.get(placement);
+    if (log === undefined) {
+      log = { state: NO_BYTES, after: position - 1, places: new Deque() };
+      this.#logs.set(placement, log);
+    }
+    // Dropped later, in a segment that is read already.
+    if (position <= log.after) return;
+    const index = position - log.after - 1;
+    while (log.places.length <= index) log.places.push(0);
+    this.#count(log.places.at(index), -1);
+    log.places.set(index, place);
+    this.#count(place, 1);
+  }
+  #count(place: number | undefined, difference: number): void {
+    if (place) this.#live[slotOfPlace(place)]! += difference;
+  }
+
+  // ---- Segments of the file
+  /** Number of entries in the segment `slot`. */
+  liveIn(slot: number): number {
+    return this.#live[slot]!;
+  }
+  /** Writes the states to the file again. */
+  record(): void {
+    for (const [placement, { after, state }] of this.#logs) this.#changes.logState(placement, after, state);
+  }
+  /** Copies the entries of the segments that `isLeft` names to the end of the file, in steps. */
+  *move(isLeft: (slot: number) => boolean): Generator<void> {
+    for (const [placement, log] of this.#logs) {
+      for (let position = log.after + 1; position <= log.after + log.places.length; position++) {
+        const place = log.places.at(position - log.after - 1);
+        if (place === undefined) continue;
+        if (isLeft(slotOfPlace(place))) this.saveEntry(placement, position, this.#file.readBytes(place));
+        if (position % STEP_ENTRIES === 0) yield;
+      }
+    }
+    yield;
+  }
+}

@@ -1,0 +1,91 @@
+import type { ByteWriter } from "../../../core/bytes.ts";
+import type { ItemWriter } from "../../../core/reply_writer.ts";
+import type { Command, Request } from "../../../core/request.ts";
+import type { Items } from "../../../core/storage/embedded/data_types/items.ts";
+import type { Executor } from "../../../core/storage/embedded/embedded_datastore.ts";
+import type { Engine } from "../../../core/storage/embedded/engine.ts";
+import { asciiText } from "../../../core/storage/embedded/numbers.ts";
+import type { ItemCall, ItemHandler } from "./call.ts";
+import { classicCommands } from "./classic_commands.ts";
+import { metaCommands } from "./meta_commands.ts";
+
+/** A writer that is pointed at another buffer for each request. */
+export interface ReusableItemWriter extends ItemWriter {
+  out: ByteWriter;
+}
+
+const handlers: Readonly<Record<string, ItemHandler>> = { ...classicCommands, ...metaCommands };
+
+export interface MemcachedExecutorOptions {
+  /** The protocol's command table. */
+  readonly commands: readonly Command[];
+  /** Encodes replies in the protocol's wire format. */
+  readonly writer: ReusableItemWriter;
+  /** Limit of a key and its value together. Default: that of memcached, 1 MB with what it stores beside them. */
+  readonly itemBytesMax?: number;
+}
+
+const ITEM_BYTES_MAX = 1024 * 1024 - 59;
+
+/** Runs Memcached requests: calls the handler of the command. */
+export class MemcachedExecutor implements Executor {
+  readonly #engine: Engine;
+  readonly #writer: ReusableItemWriter;
+  /** By command id; undefined if the engine doesn't support the command. */
+  readonly #handlers: readonly (ItemHandler | undefined)[];
+  readonly #call: RequestItemCall;
+
+  constructor(engine: Engine, { commands, writer, itemBytesMax = ITEM_BYTES_MAX }: MemcachedExecutorOptions) {
+    this.#engine = engine;
+    this.#writer = writer;
+    this.#handlers = commands.map(({ name }) => Object.hasOwn(handlers, name) ? handlers[name] : undefined);
+    this.#call = new RequestItemCall(engine, writer, itemBytesMax);
+  }
+
+  execute(request: Request, _replyFormat: number, out: ByteWriter): void {
+    this.#writer.out = out;
+    const handler = this.#handlers[request.command.id];
+    if (handler === undefined) {
+      return this.#writer.line(`SERVER_ERROR the embedded engine does not support ${request.command.name}`);
+    }
+    const { eviction, items } = this.#engine;
+    items.flushIfDue();
+    eviction.makeRoom();
+    if (eviction.isFull && this.refuse(request)) return this.#writer.line(this.refusalText(undefined));
+    this.#call.request = request;
+    this.#call.now = this.#engine.clock.wall();
+    this.#engine.usage.setTime(this.#call.now);
+    handler(this.#call);
+  }
+
+  refusalText(problem: string | undefined): string {
+    return problem === undefined ? "SERVER_ERROR out of memory storing object" : `SERVER_ERROR ${problem}`;
+  }
+
+  /** Removes the old value as memcached does, so that a cache doesn't return stale data. */
+  refuse(request: Request): boolean {
+    const { name, denyOom } = request.command;
+    const { items } = this.#engine;
+    if ((name === "set" || name === "ms") && items.load(request.arg(1)) !== 0) items.remove(items.id);
+    return denyOom === true;
+  }
+}
+
+class RequestItemCall implements ItemCall {
+  declare request: Request;
+  now = 0;
+  readonly items: Items;
+  readonly out: ItemWriter;
+  readonly itemBytesMax: number;
+
+  constructor(engine: Engine, out: ItemWriter, itemBytesMax: number) {
+    this.items = engine.items;
+    this.out = out;
+    this.itemBytesMax = itemBytesMax;
+  }
+
+  // Arrow functions, because handlers destructure them from the call.
+  readonly arg = (index: number): Uint8Array => this.request.arg(index);
+  readonly number = (index: number, skip = 0): number => Number(asciiText(this.arg(index).subarray(skip)));
+  readonly unsigned = (index: number, skip = 0): bigint => BigInt(asciiText(this.arg(index).subarray(skip)));
+}

@@ -1,0 +1,454 @@
+/**
+ * The command table: all commands of Redis 7.0 as its COMMAND reply describes them (commands.json: arity, flags,
+ * positions of the keys), combined with this node's routing (routing.ts).
+ */
+import { equalsIgnoreCase } from "../../../core/bytes.ts";
+import { Access, ChannelKind, type Command, Merge, type Request, Routing } from "../../../core/request.ts";
+import { buildRequest } from "../wire/build_request.ts";
+import { type CommandFacts, commandFacts } from "./command_metadata.ts";
+import { databaseCommands } from "../databases.ts";
+import { type DatastoreVersion, embeddedVersion } from "../datastore_version.ts";
+import { type KnownOptions, knownOptions } from "../effects/options.ts";
+import { type EffectRule, effectRules, expiringCommands } from "../effects/table.ts";
+import {
+  allNodesCommands,
+  CONNECTION_CONSISTENCY,
+  datastoreReports,
+  moduleCommands,
+  notifyingCommands,
+  refusals,
+  routingOf,
+  slowCommands,
+  spanningCommands,
+  splitCommands,
+  testCommands,
+  unflaggedWrites,
+  unorderedCommands,
+} from "./routing.ts";
+import { NameTable } from "./name_table.ts";
+import { isTransaction } from "../transaction_codec.ts";
+
+export interface RedisCommand extends Command {
+  readonly facts: CommandFacts;
+  /** `facts.arity`. Every request reads it, and `facts` has several shapes. */
+  readonly arity: number;
+  /** Argument index of the first key; 0 if there is none or its position varies. */
+  readonly firstKey: number;
+  readonly subcommands: NameTable | undefined;
+  /** Some arguments can be numbers of databases (databases.ts). */
+  readonly namesDatabases: boolean;
+  /** The datastore has it, but this program doesn't know it. */
+  readonly isLearned: boolean;
+  /** A module of the datastore has it. */
+  readonly isOfModule: boolean;
+  /** How a write is logged; undefined for commands that change no data. */
+  readonly effect: EffectRule | undefined;
+  /** For writes whose effect depends on them, except SET, which has a faster function. */
+  readonly options: KnownOptions | undefined;
+  /** The row for a call with the option BLOCK (XREAD, XREADGROUP). */
+  readonly whenBlocking: RedisCommand | undefined;
+}
+
+/** For commands of the datastore. Statistics have room for all rows. */
+const SPARE_ROWS = 500;
+
+export class CommandTable {
+  /** Of the datastore whose commands it has. */
+  version: DatastoreVersion = embeddedVersion;
+  readonly rows: readonly RedisCommand[];
+  readonly #rows: RedisCommand[];
+  readonly #all: Map<string, RedisCommand>;
+  readonly byName: ReadonlyMap<string, RedisCommand>;
+  /** Rows for invalid requests, which get Redis' error text. */
+  readonly unknown: RedisCommand;
+  readonly wrongArity: RedisCommand;
+  readonly unknownSubcommand: RedisCommand;
+  readonly missingDatabase: RedisCommand;
+  /** The client's user may not send the request (acl/users.ts). */
+  readonly denied: RedisCommand;
+  /** `POST` and `Host:`: a browser was tricked into sending HTTP to this port. Redis rejects the same words. */
+  readonly http: RedisCommand;
+  /** A whole transaction (transaction_codec.ts). Only other nodes can send it. */
+  readonly transaction: RedisCommand;
+  /** Compares a copy of a key (copies.ts). Only other nodes can send it. */
+  readonly digest: RedisCommand;
+  /** Tells which keys have changed (ChangeKind). Only other nodes and the datastore can send it. */
+  readonly changes: RedisCommand;
+  /** Questions of this node to the datastores. */
+  readonly info: RedisCommand;
+  readonly infoKeyspace: RedisCommand;
+  readonly size: RedisCommand;
+  readonly configGet: RedisCommand;
+  readonly configSet: RedisCommand;
+  /** Any request that the node's datastore gets as it is. */
+  readonly passedOn: RedisCommand;
+  /** A command of a transaction that fails when it is executed, because it names a missing database. */
+  readonly selectMissing: Request;
+  #names: NameTable;
+  readonly #top: Map<string, RedisCommand>;
+  /** Id of the first row that `learn` can use. */
+  #spareId: number;
+  readonly #multi: RedisCommand;
+  /** The datastore has modules. */
+  hasModules = false;
+  /** Changes when rows do. 0 until the commands of a datastore are known. */
+  generation = 0;
+  #categories = new Set<string>();
+
+  constructor() {
+    const rows: RedisCommand[] = [];
+    const top = new Map<string, RedisCommand>();
+    const all = new Map<string, RedisCommand>();
+    const put = (row: RedisCommand): RedisCommand => {
+      rows.push(row);
+      return row;
+    };
+    const add = (name: string, facts: CommandFacts, subcommands: NameTable | undefined): RedisCommand => {
+      const whenBlocking = hasBlockOption(facts)
+        ? put({ ...buildRow(rows.length, name, facts, undefined, undefined), byPrimary: "block" })
+        : undefined;
+      const row = put(buildRow(rows.length, name, facts, subcommands, whenBlocking));
+      all.set(name, row);
+      return row;
+    };
+    const placeholder = (name: string) =>
+      put({ ...buildRow(rows.length, name, noKeys, undefined, undefined), isPlaceholder: true });
+    this.unknown = placeholder("(unknown)");
+    this.wrongArity = placeholder("(wrong arity)");
+    this.unknownSubcommand = placeholder("(unknown subcommand)");
+    this.missingDatabase = placeholder("(missing database)");
+    this.denied = placeholder("(denied)");
+    this.http = placeholder("(http)");
+    this.transaction = put({
+      ...buildRow(rows.length, "(transaction)", noKeys, undefined, undefined),
+      access: Access.Write,
+      routing: Routing.SameOwner,
+      byPrimary: "transaction",
+      effect: "transaction",
+      isPlaceholder: true,
+    });
+    this.digest = put({
+      ...buildRow(rows.length, "dynomite.digest", noKeys, undefined, undefined),
+      asksDatastores: true,
+      isPlaceholder: true,
+    });
+    this.changes = put({
+      ...buildRow(rows.length, "dynomite.changes", noKeys, undefined, undefined),
+      routing: Routing.Subscribers,
+      isPlaceholder: true,
+    });
+    top.set("post", this.http);
+    top.set("host:", this.http);
+    for (const [name, facts] of Object.entries({ ...commandFacts, ...extraFacts })) {
+      let subcommands: NameTable | undefined;
+      if (facts.subcommands !== undefined) {
+        const inner = new Map<string, RedisCommand>();
+        for (const [sub, subFacts] of Object.entries({ ...facts.subcommands, ...extraSubcommands[name] })) {
+          inner.set(sub, add(`${name}|${sub}`, subFacts, undefined));
+        }
+        subcommands = new NameTable(inner);
+      }
+      top.set(name, add(name, facts, subcommands));
+    }
+    const question = (name: string, merge: Merge): RedisCommand => {
+      const { facts } = all.get(name)!;
+      const row = buildRow(rows.length, name, facts, undefined, undefined);
+      const { access, routing } = { access: Access.Read, routing: Routing.AllNodes };
+      return put({
+        ...row,
+        access,
+        routing,
+        merge,
+        nondeterministic: true,
+        ignoresDatabase: true,
+        isPlaceholder: true,
+      });
+    };
+    this.info = question("info", Merge.None);
+    this.infoKeyspace = question("info", Merge.Keyspace);
+    this.size = question("dbsize", Merge.Sum);
+    this.configGet = question("config|get", Merge.None);
+    this.configSet = question("config|set", Merge.None);
+    this.passedOn = question("debug", Merge.None);
+    this.#spareId = rows.length;
+    for (let i = 0; i < SPARE_ROWS; i++) placeholder("(spare)");
+    this.rows = this.#rows = rows;
+    this.byName = this.#all = all;
+    this.#top = top;
+    this.#names = new NameTable(top);
+    this.#multi = all.get("multi")!;
+    this.selectMissing = buildRequest(all.get("select")!, "SELECT", "-1");
+    this.#findCategories();
+  }
+
+  /** Those of access control, such as `string` and `dangerous`. */
+  get categories(): ReadonlySet<string> {
+    return this.#categories;
+  }
+  #findCategories(): void {
+    this.#categories = new Set([...this.#all.values()].flatMap(({ facts }) => facts.categories));
+  }
+  /** Whether a rule of access control names a command, `command|argument` or `@category` that exists. */
+  knows(name: string): boolean {
+    if (name.startsWith("@")) return name === "@all" || this.#categories.has(name.slice(1));
+    const command = this.#all.get(name.split("|")[0]!);
+    return this.#all.has(name) || (command !== undefined && command.subcommands === undefined);
+  }
+
+  /**
+   * Adds the commands of a datastore that aren't known yet (engine_commands.ts). Without a key they concern the data of
+   * one node, so they need racks with one node each.
+   */
+  learn(commands: ReadonlyMap<string, CommandFacts>): void {
+    for (const [name, facts] of commands) {
+      this.hasModules ||= facts.flags.includes("module");
+      const known = this.#top.get(name);
+      if (known !== undefined) {
+        this.#widen(known, facts);
+        continue;
+      }
+      if (this.#spareId === this.#rows.length) continue;
+      const row = buildRow(this.#spareId, name, facts, undefined, undefined);
+      const isWrite = facts.flags.includes("write");
+      const learned: RedisCommand = {
+        ...row,
+        isLearned: true,
+        routing: row.routing === Routing.Local ? Routing.SameOwner : row.routing,
+        access: isWrite ? Access.Write : Access.Read,
+        effect: isWrite ? effectRules.get(name) ?? "values" : undefined,
+      };
+      this.#rows[this.#spareId++] = learned;
+      this.#all.set(name, learned);
+      this.#top.set(name, learned);
+    }
+    this.#names = new NameTable(this.#top);
+    this.#findCategories();
+    this.generation++;
+  }
+
+  /**
+   * Later versions give commands options that had none, such as ZRANK. Only the server knows the categories of a
+   * module's command.
+   */
+  #widen(known: RedisCommand, { arity, categories }: CommandFacts): void {
+    if (known.isLearned) return;
+    const hasOptions = known.arity >= 0 && arity < 0 && known.access !== Access.None;
+    const isUncategorized = known.facts.categories.length === 0 && categories.length > 0;
+    if (!hasOptions && !isUncategorized) return;
+    const wider = {
+      ...known,
+      arity: hasOptions ? arity : known.arity,
+      facts: {
+        ...known.facts,
+        arity: hasOptions ? arity : known.arity,
+        categories: isUncategorized ? categories : known.facts.categories,
+      },
+    };
+    this.#rows[known.id] = wider;
+    this.#all.set(known.name, wider);
+    this.#top.set(known.name, wider);
+  }
+
+  /** True if argument `arg` of a request names a command of a module. */
+  isOfModule(request: Request, arg: number): boolean {
+    return this.#names.find(request.bytes, request.argStart(arg), request.argEnd(arg))?.isOfModule === true;
+  }
+
+  /** Sets `command` and `keyArg` of a request with all arguments. */
+  resolve(request: Request): void {
+    const { bytes } = request;
+    let row = this.#names.find(bytes, request.argStart(0), request.argEnd(0));
+    request.keyArg = 0;
+    if (row === undefined) {
+      request.command = this.unknown;
+      return;
+    }
+    const { argCount } = request;
+    if (row.subcommands !== undefined && argCount > 1) {
+      row = row.subcommands.find(bytes, request.argStart(1), request.argEnd(1));
+      if (row === undefined) {
+        request.command = this.unknownSubcommand;
+        return;
+      }
+    }
+    const { arity } = row;
+    if (arity >= 0 ? argCount !== arity : argCount < -arity) {
+      request.command = this.wrongArity;
+      return;
+    }
+    request.command = row.whenBlocking !== undefined && isBlocking(request) ? row.whenBlocking : row;
+    request.keyArg = row.firstKey;
+  }
+
+  /** The same for a request of another node, whose transactions are single requests. */
+  resolveFromNode(request: Request): void {
+    this.resolve(request);
+    const { command } = request;
+    if (command === this.unknown) {
+      const [start, end] = [request.argStart(0), request.argEnd(0)];
+      if (equalsIgnoreCase(request.bytes, start, end, this.changes.name)) request.command = this.changes;
+      const isDigest = request.argCount > 2 && equalsIgnoreCase(request.bytes, start, end, this.digest.name);
+      if (isDigest) request.command = this.digest;
+      return;
+    }
+    if (command !== this.wrongArity && command !== this.#multi) return;
+    if (this.commandNamedBy(request) !== this.#multi) return;
+    request.command = isTransaction(request) ? this.transaction : this.wrongArity;
+  }
+
+  /** The command that an invalid request (wrong arity, BLOCK) names; undefined if it is unknown. */
+  commandNamedBy(request: Request): RedisCommand | undefined {
+    const { command, bytes, argCount } = request;
+    const row = this.#names.find(bytes, request.argStart(0), request.argEnd(0));
+    if (row === undefined || command === this.http || command === this.unknownSubcommand) return undefined;
+    if (row.subcommands === undefined || argCount < 2) return row;
+    return row.subcommands.find(bytes, request.argStart(1), request.argEnd(1));
+  }
+
+  /** By lower-case name, `container|subcommand` for a subcommand. */
+  find(name: string): RedisCommand | undefined {
+    return this.byName.get(name);
+  }
+}
+
+/** True for XREAD and XREADGROUP. All other blocking commands always block. */
+function hasBlockOption(facts: CommandFacts): boolean {
+  return facts.flags.includes("blocking") && facts.categories.includes("stream");
+}
+
+/** True if BLOCK is among the options, which end at STREAMS. The two arguments of GROUP are names, not options. */
+function isBlocking(request: Request): boolean {
+  for (let arg = 1; arg < request.argCount; arg++) {
+    const [start, end] = [request.argStart(arg), request.argEnd(arg)];
+    if (equalsIgnoreCase(request.bytes, start, end, "streams")) return false;
+    if (equalsIgnoreCase(request.bytes, start, end, "block")) return true;
+    if (equalsIgnoreCase(request.bytes, start, end, "group")) arg += 2;
+  }
+  return false;
+}
+
+const publishingCommands: ReadonlyMap<string, Command["publishesTo"]> = new Map([
+  ["publish", ChannelKind.Channel],
+  ["spublish", ChannelKind.Shard],
+]);
+
+/** Each row gets every field (`Protocol.commands`). */
+function buildRow(
+  id: number,
+  name: string,
+  facts: CommandFacts,
+  subcommands: NameTable | undefined,
+  whenBlocking: RedisCommand | undefined,
+): RedisCommand {
+  const specs = facts.key_specs ?? [];
+  const hasKeys = specs.length > 0 || facts.keys.first > 0;
+  const routing = routingOf(name) ??
+    (subcommands !== undefined || !hasKeys
+      ? Routing.Local
+      : hasOneKey(facts) && !facts.flags.includes("blocking")
+      ? Routing.Owner
+      : Routing.SameOwner);
+  const isBlockingRow = facts.flags.includes("blocking") && !hasBlockOption(facts);
+  const merge = splitCommands.get(name) ?? allNodesCommands.get(name) ?? notifyingCommands.get(name) ?? Merge.None;
+  const isWrite = facts.flags.includes("write") || unflaggedWrites.has(name);
+  const access = routing === Routing.Local || routing === Routing.Refused || routing === Routing.Subscribers
+    ? Access.None
+    : isWrite
+    ? Access.Write
+    : Access.Read;
+  const interrupts = routing === Routing.AllNodes && facts.flags.includes("allow_busy");
+  const mayTakeLong = slowCommands.has(name);
+  const ignoresDatabase = /^(script\||function\||unwatch$|bg|lastsave$)/.test(name);
+  const [spec] = specs;
+  const firstKey = spec?.begin_search.type === "index" && spec.find_keys.type === "range"
+    ? spec.begin_search.spec.index
+    : facts.keys.first;
+  return {
+    id,
+    name,
+    access,
+    routing,
+    merge,
+    unordered: unorderedCommands.has(name),
+    nondeterministic: facts.tips?.includes("nondeterministic_output") ?? false,
+    byPrimary: name === "watch" ? "watch" : isBlockingRow ? "block" : undefined,
+    denyOom: facts.flags.includes("denyoom"),
+    isDeniedInScripts: facts.flags.includes("noscript"),
+    expiresFrom: expiringCommands.get(name),
+    refusal: refusals.get(name),
+    isBrief: facts.flags.includes("fast") || name === "set" || name === "mset",
+    untimed: name === "ping" || name === "multi",
+    publishesTo: publishingCommands.get(name),
+    subscribes: ["subscribe", "psubscribe", "ssubscribe", "client|tracking"].includes(name),
+    changesUsers: ["acl|setuser", "acl|deluser", "acl|load", "acl|save"].includes(name),
+    asksDatastores: /^(wait|info|client\|no-touch|config\|(get|set|resetstat))$/.test(name) || testCommands.has(name) ||
+      datastoreReports.has(name),
+    awaitsCopies: name === "wait",
+    spans: spanningCommands.get(name),
+    interrupts,
+    scripts: /^(eval|fcall)/.test(name)
+      ? "run"
+      : /^(script|function)\|(load|flush|delete|restore)$/.test(name)
+      ? "change"
+      : undefined,
+    ignoresDatabase,
+    isIntercepted: interrupts || ignoresDatabase || mayTakeLong || expiringCommands.has(name),
+    mayTakeLong,
+    isPlaceholder: false,
+    isLearned: false,
+    isOfModule: facts.flags.includes("module") || moduleCommands.some(([command]) => command === name),
+    facts,
+    arity: facts.arity,
+    firstKey,
+    subcommands,
+    namesDatabases: databaseCommands.has(name),
+    effect: effectRules.get(name),
+    options: name === "set" ? undefined : knownOptions.get(name),
+    whenBlocking,
+  };
+}
+
+function hasOneKey(facts: CommandFacts): boolean {
+  const specs = facts.key_specs ?? [];
+  if (specs.length === 0) return facts.keys.first === facts.keys.last;
+  if (specs.length > 1) return false;
+  const find = specs[0]!.find_keys;
+  return specs[0]!.begin_search.type === "index" && find.type === "range" && find.spec.lastkey === 0;
+}
+
+const noKeys: CommandFacts = { arity: -1, flags: [], keys: { first: 0, last: 0, step: 0 }, categories: [] };
+const oneKey = (isWrite: boolean, arity: number): CommandFacts => ({
+  arity,
+  flags: [isWrite ? "write" : "readonly"],
+  keys: { first: 1, last: 1, step: 1 },
+  categories: [],
+});
+
+const connection = ["slow", "connection"];
+
+/** Commands that Redis itself doesn't have. */
+const extraFacts: Readonly<Record<string, CommandFacts>> = {
+  ...Object.fromEntries(moduleCommands.map(([name, isWrite, arity]) => [name, oneKey(isWrite, arity)])),
+  [CONNECTION_CONSISTENCY]: { ...noKeys, arity: 2, categories: connection },
+  // As a sentinel has it (answers/sentinel.ts).
+  sentinel: {
+    ...noKeys,
+    arity: -2,
+    categories: connection,
+    subcommands: Object.fromEntries([
+      ...["masters", "myid"].map((name) => [name, { ...noKeys, arity: 2, categories: connection }]),
+      ...["get-master-addr-by-name", "master", "replicas", "slaves", "sentinels", "ckquorum"].map((name) => [
+        name,
+        { ...noKeys, arity: 3, categories: connection },
+      ]),
+    ]),
+  },
+};
+
+/** Subcommands of Redis 7.2 that clients send when they connect. */
+const extraSubcommands: Readonly<Record<string, Readonly<Record<string, CommandFacts>>>> = {
+  client: {
+    setinfo: { ...noKeys, arity: 4, categories: connection },
+    "no-touch": { ...noKeys, arity: 3, categories: connection },
+  },
+};

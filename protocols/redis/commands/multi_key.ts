@@ -1,0 +1,400 @@
+/**
+ * Requests with several keys: finds the keys, splits a request into one part per owner, and merges the replies of the
+ * parts.
+ *
+ * Keys are found by Redis' key specifications (https://redis.io/docs/latest/develop/reference/key-specs/).
+ */
+import { type ByteWriter, CR, decode, equalBytes, equalsIgnoreCase, NINE, ZERO } from "../../../core/bytes.ts";
+import { type Reply, ReplyKind } from "../../../core/reply.ts";
+import { KeyList, Merge, Request, Routing } from "../../../core/request.ts";
+import type { KeySpec } from "./command_metadata.ts";
+import type { CommandTable, RedisCommand } from "./command_table.ts";
+import { mergeKeyspace } from "../keyspace.ts";
+import { FIRST_COMMAND, readCommand } from "../transaction_codec.ts";
+import { ARRAY, BULK, BULK_ERROR, INTEGER, MAP, NULL, SET, VERBATIM } from "../wire/type_bytes.ts";
+
+const MINUS = 45;
+const STAR = 42;
+
+/**
+ * Adds the argument indexes of all keys to `keys`, in order. Invalid arguments add none, and the engine replies with
+ * the error.
+ */
+export function findKeys(request: Request, keys: KeyList): void {
+  const { facts, isLearned } = request.command as RedisCommand;
+  for (const spec of facts.key_specs ?? []) findKeysOf(spec, request, keys);
+  if (keys.count === 0 && facts.keys.first > 0) {
+    const last = facts.keys.last < 0 ? request.argCount + facts.keys.last : facts.keys.last;
+    for (let arg = facts.keys.first; arg <= last && arg < request.argCount; arg += facts.keys.step) keys.add(arg);
+  }
+  keys.complete = !hasKeyPattern(request) && !(isLearned && keys.count === 0);
+}
+
+/** Adds the keys that a request may change. */
+export function findWrittenKeys(request: Request, keys: KeyList): void {
+  const { name, facts } = request.command as RedisCommand;
+  for (const spec of facts.key_specs ?? []) {
+    // Redis calls the keys of XREADGROUP read-only, although it changes their consumer groups.
+    if (!spec.flags.includes("RO") || name === "xreadgroup") findKeysOf(spec, request, keys);
+  }
+}
+
+/** Finds the keys of all commands in a transaction. */
+export class TransactionKeys {
+  readonly #table: CommandTable;
+  readonly #request: Request;
+  readonly #found = new KeyList();
+
+  constructor(table: CommandTable) {
+    this.#table = table;
+    this.#request = new Request(table.unknown);
+  }
+
+  /** Adds them to `keys`. */
+  find(transaction: Request, keys: KeyList): void {
+    const request = this.#request;
+    for (let arg = FIRST_COMMAND; arg < transaction.argCount;) {
+      const next = readCommand(this.#table, transaction, arg, request);
+      const { routing } = request.command;
+      if (routing === Routing.Owner && request.keyArg > 0) keys.add(arg + 1 + request.keyArg);
+      else this.#addKeys(arg, keys);
+      // FLUSHALL and KEYS concern the keys of all nodes.
+      if (routing === Routing.AllNodes) keys.complete = false;
+      arg = next;
+    }
+  }
+  #addKeys(arg: number, keys: KeyList): void {
+    const found = this.#found;
+    found.clear();
+    findKeys(this.#request, found);
+    for (let i = 0; i < found.count; i++) keys.add(arg + 1 + found.args[i]!);
+    if (!found.complete) keys.complete = false;
+  }
+}
+
+/** Adds the keys of one key specification. */
+export function findKeysOf(spec: KeySpec, request: Request, keys: KeyList): void {
+  const { begin_search: begin, find_keys: find } = spec;
+  // Only SORT has unknown specifications: for the patterns of BY and GET, and for STORE, which is flagged OW
+  // (overwrite).
+  if (begin.type === "unknown" && spec.flags.includes("OW")) return findSortStore(request, keys);
+  let first = -1;
+  if (begin.type === "index") first = begin.spec.index;
+  else if (begin.type === "keyword") {
+    first = findKeyword(request, begin.spec.keyword.toLowerCase(), begin.spec.startfrom);
+  }
+  if (first < 1 || first >= request.argCount) return;
+  if (find.type === "range") {
+    const { lastkey, keystep, limit } = find.spec;
+    let last = lastkey >= 0 ? first + lastkey : request.argCount + lastkey;
+    // A limit of 2 is the first half of the arguments: XREAD has as many IDs after its keys.
+    if (limit > 1) last = first + Math.floor((request.argCount - first) / limit) - 1;
+    for (let arg = first; arg <= last && arg < request.argCount; arg += keystep) keys.add(arg);
+  } else if (find.type === "keynum") {
+    const { keynumidx, firstkey, keystep } = find.spec;
+    const countArg = first + keynumidx;
+    if (countArg >= request.argCount) return;
+    const text = decode(request.arg(countArg));
+    if (!/^\d{1,7}$/.test(text)) return;
+    for (let left = Number(text), arg = first + firstkey; left > 0 && arg < request.argCount; left--, arg += keystep) {
+      keys.add(arg);
+    }
+  }
+}
+
+/**
+ * True for SORT with a pattern after BY or GET: it reads keys that aren't arguments. `BY nosort` and `GET #` read none.
+ */
+function hasKeyPattern(request: Request): boolean {
+  const { name } = request.command;
+  if (name !== "sort" && name !== "sort_ro") return false;
+  for (let arg = 2; arg + 1 < request.argCount; arg++) {
+    const [start, end] = [request.argStart(arg), request.argEnd(arg)];
+    if (equalsIgnoreCase(request.bytes, start, end, "limit")) arg += 2;
+    else if (equalsIgnoreCase(request.bytes, start, end, "store")) arg++;
+    else if (equalsIgnoreCase(request.bytes, start, end, "by") || equalsIgnoreCase(request.bytes, start, end, "get")) {
+      if (request.arg(++arg).includes(STAR)) return true;
+    }
+  }
+  return false;
+}
+
+/**
+ * Index of the argument after `keyword`, searched from index `from`, or backwards if it is negative; -1 if there is
+ * none.
+ */
+function findKeyword(request: Request, keyword: string, from: number): number {
+  const step = from < 0 ? -1 : 1;
+  for (let arg = from < 0 ? request.argCount + from : from; arg > 0 && arg < request.argCount; arg += step) {
+    if (equalsIgnoreCase(request.bytes, request.argStart(arg), request.argEnd(arg), keyword)) return arg + 1;
+  }
+  return -1;
+}
+
+/** Adds the destination of SORT ... STORE. If STORE is repeated, Redis uses the last one. */
+function findSortStore(request: Request, keys: KeyList): void {
+  let store = 0;
+  for (let arg = 2; arg + 1 < request.argCount; arg++) {
+    const [start, end] = [request.argStart(arg), request.argEnd(arg)];
+    if (equalsIgnoreCase(request.bytes, start, end, "limit")) arg += 2;
+    else if (equalsIgnoreCase(request.bytes, start, end, "by") || equalsIgnoreCase(request.bytes, start, end, "get")) {
+      arg++;
+    } else if (equalsIgnoreCase(request.bytes, start, end, "store")) store = ++arg;
+  }
+  if (store > 0) keys.add(store);
+}
+
+/** Writes the part with the keys whose `partOf` is `part`, each with its other arguments (the values of MSET). */
+export function writePart(
+  request: Request,
+  keys: KeyList,
+  partOf: Int32Array,
+  part: number,
+  target: Request,
+  out: ByteWriter,
+): void {
+  const argsPerKey = (request.command as RedisCommand).facts.keys.step;
+  let count = 0;
+  for (let i = 0; i < keys.count; i++) if (partOf[i] === part) count++;
+  out.byte(ARRAY);
+  out.decimal(1 + count * argsPerKey);
+  out.ascii("\r\n");
+  let index = 0;
+  const copyArg = (arg: number) => {
+    const start = request.argStart(arg);
+    const end = request.argEnd(arg);
+    out.byte(BULK);
+    out.decimal(end - start);
+    out.ascii("\r\n");
+    target.setArg(index++, out.length, out.length + end - start);
+    out.copy(request.bytes, start, end);
+    out.ascii("\r\n");
+  };
+  copyArg(0);
+  for (let i = 0; i < keys.count; i++) {
+    if (partOf[i] !== part) continue;
+    for (let j = 0; j < argsPerKey; j++) copyArg(keys.args[i]! + j);
+  }
+  target.command = request.command;
+  target.start = 0;
+  target.end = out.length;
+  target.argCount = index;
+  target.keyArg = 1;
+  target.cutStart = target.cutEnd = 0;
+  target.quiet = 0;
+}
+
+/** Merges the replies of the parts into one. */
+export function mergeReplies(
+  merge: Merge,
+  parts: readonly Reply[],
+  partOf: Int32Array,
+  keyCount: number,
+  out: ByteWriter,
+): void {
+  if (merge === Merge.AnySucceeded) return copyReply(replyOfBusyServer(parts), out);
+  const failed = parts.find((part) => part.kind === ReplyKind.Error);
+  if (failed !== undefined) return copyReply(failed, out);
+  switch (merge) {
+    case Merge.Sum:
+      return writeInteger(parts.reduce((sum, part) => sum + integerOf(part), 0), out);
+    case Merge.Min:
+      return writeInteger(Math.min(...parts.map(integerOf)), out);
+    case Merge.KeyOrder:
+      return mergeInKeyOrder(parts, partOf, keyCount, out);
+    case Merge.Concat:
+      return concatenate(parts, out);
+    case Merge.Keyspace:
+      return mergeKeyspace(parts, out);
+    case Merge.And:
+      return mergeAnd(parts, out);
+    case Merge.AnyValue:
+      return copyReply(parts.find((part) => !isNil(part)) ?? parts[0]!, out);
+    case Merge.Union:
+      return mergeUnion(parts, out);
+    case Merge.UnionSize:
+      return writeInteger(unionOf(parts).size, out);
+    case Merge.SumByName:
+      return sumByName(parts, out);
+    default:
+      return copyReply(parts[0]!, out);
+  }
+}
+
+/** Chooses the reply of a server that runs, or ran, a script, if there is one: the others say that they run none. */
+function replyOfBusyServer(parts: readonly Reply[]): Reply {
+  const succeeded = parts.filter((part) => part.kind !== ReplyKind.Error);
+  if (succeeded.length === 0) return parts.find((part) => !isNotBusy(part)) ?? parts[0]!;
+  return succeeded.find(namesScript) ?? succeeded[0]!;
+}
+
+function isNotBusy({ bytes, start, end }: Reply): boolean {
+  return decode(bytes.subarray(start, end)).startsWith("-NOTBUSY");
+}
+
+/** Whether this is a reply to FUNCTION STATS with a script: `running_script` is its first field. */
+function namesScript(reply: Reply): boolean {
+  const { bytes, start } = reply;
+  if (bytes[start] !== ARRAY && bytes[start] !== MAP) return false;
+  const value = valueEnd(bytes, firstElement(bytes, start));
+  return bytes[value] !== NULL && bytes[value + 1] !== MINUS;
+}
+
+function copyReply(reply: Reply, out: ByteWriter): void {
+  out.copy(reply.bytes, reply.start, reply.end);
+}
+
+function writeInteger(value: number, out: ByteWriter): void {
+  out.byte(INTEGER);
+  out.decimal(value);
+  out.ascii("\r\n");
+}
+
+/** The integer on a reply's first line. */
+function integerOf({ bytes, start }: Reply): number {
+  return integerAt(bytes, start);
+}
+/** The number in the line at `offset`, behind its type. */
+function integerAt(bytes: Uint8Array, offset: number): number {
+  const isNegative = bytes[offset + 1] === MINUS;
+  let value = 0;
+  for (let i = offset + (isNegative ? 2 : 1); bytes[i]! >= ZERO && bytes[i]! <= NINE; i++) {
+    value = value * 10 + bytes[i]! - ZERO;
+  }
+  return isNegative ? -value : value;
+}
+
+export function isNil({ bytes, start }: Reply): boolean {
+  // `_`, `$-1` or `*-1`
+  return bytes[start] === NULL || bytes[start + 1] === MINUS;
+}
+
+/** Offset of the CR that ends the line at `offset`. */
+function lineEnd(bytes: Uint8Array, offset: number): number {
+  while (offset < bytes.length && bytes[offset] !== CR) offset++;
+  return offset;
+}
+
+/** Offset after the value at `offset`, nested elements included. */
+export function valueEnd(bytes: Uint8Array, offset: number): number {
+  let left = 1;
+  while (left > 0) {
+    const type = bytes[offset]!;
+    const end = lineEnd(bytes, offset);
+    const isBulk = type === BULK || type === BULK_ERROR || type === VERBATIM;
+    const isAggregate = type === ARRAY || type === SET || type === MAP;
+    const count = isBulk || isAggregate ? integerAt(bytes, offset) : 0;
+    offset = end + 2;
+    left--;
+    if (isBulk && count >= 0) offset += count + 2;
+    if (isAggregate && count > 0) left += type === MAP ? count * 2 : count;
+  }
+  return offset;
+}
+
+/** Offset of the first element of the aggregate at `offset`. */
+export function firstElement(bytes: Uint8Array, offset: number): number {
+  return lineEnd(bytes, offset) + 2;
+}
+
+/** Element i of an aggregate reply is at [offsets[i], offsets[i + 1]). */
+export function elementsOf({ bytes, start }: Pick<Reply, "bytes" | "start">): number[] {
+  let count = integerAt(bytes, start);
+  if (bytes[start] === MAP) count *= 2;
+  const offsets = [firstElement(bytes, start)];
+  for (let i = 0; i < count; i++) offsets.push(valueEnd(bytes, offsets[i]!));
+  return offsets;
+}
+
+function mergeInKeyOrder(parts: readonly Reply[], partOf: Int32Array, keyCount: number, out: ByteWriter): void {
+  const elements = parts.map(elementsOf);
+  const next = parts.map(() => 0);
+  out.byte(ARRAY);
+  out.decimal(keyCount);
+  out.ascii("\r\n");
+  for (let i = 0; i < keyCount; i++) {
+    const part = partOf[i]!;
+    const element = next[part]!++;
+    out.copy(parts[part]!.bytes, elements[part]![element]!, elements[part]![element + 1]!);
+  }
+}
+
+function concatenate(parts: readonly Reply[], out: ByteWriter): void {
+  const elements = parts.map(elementsOf);
+  const type = parts[0]!.bytes[parts[0]!.start]!;
+  const values = elements.reduce((sum, offsets) => sum + offsets.length - 1, 0);
+  out.byte(type);
+  out.decimal(type === MAP ? values / 2 : values);
+  out.ascii("\r\n");
+  parts.forEach((part, index) => {
+    const offsets = elements[index]!;
+    out.copy(part.bytes, offsets[0]!, offsets[offsets.length - 1]!);
+  });
+}
+
+/** Where the elements of all arrays are, by their bytes as text. */
+function unionOf(parts: readonly Reply[]): Map<string, readonly [bytes: Uint8Array, start: number, end: number]> {
+  const union = new Map<string, readonly [Uint8Array, number, number]>();
+  for (const part of parts) {
+    const offsets = elementsOf(part);
+    for (let i = 0; i + 1 < offsets.length; i++) {
+      const [start, end] = [offsets[i]!, offsets[i + 1]!];
+      union.set(latin1.decode(part.bytes.subarray(start, end)), [part.bytes, start, end]);
+    }
+  }
+  return union;
+}
+const latin1 = new TextDecoder("latin1");
+
+function mergeUnion(parts: readonly Reply[], out: ByteWriter): void {
+  const union = unionOf(parts);
+  out.byte(ARRAY);
+  out.decimal(union.size);
+  out.ascii("\r\n");
+  for (const [bytes, start, end] of union.values()) out.copy(bytes, start, end);
+}
+
+/** Merges arrays of names and integers. All have the names in the same order. */
+function sumByName(parts: readonly Reply[], out: ByteWriter): void {
+  const elements = parts.map(elementsOf);
+  const [first, offsets] = [parts[0]!, elements[0]!];
+  out.copy(first.bytes, first.start, offsets[0]);
+  for (let i = 0; i + 2 < offsets.length; i += 2) {
+    out.copy(first.bytes, offsets[i]!, offsets[i + 1]!);
+    writeInteger(parts.reduce((sum, { bytes }, part) => sum + integerAt(bytes, elements[part]![i + 1]!), 0), out);
+  }
+}
+
+/** Merges arrays of 0 and 1 with a logical and for each element. */
+function mergeAnd(parts: readonly Reply[], out: ByteWriter): void {
+  const elements = parts.map(elementsOf);
+  const count = elements[0]!.length - 1;
+  out.byte(ARRAY);
+  out.decimal(count);
+  out.ascii("\r\n");
+  for (let i = 0; i < count; i++) {
+    const all = parts.every((part, index) => part.bytes[elements[index]![i]! + 1] === ZERO + 1);
+    writeInteger(all ? 1 : 0, out);
+  }
+}
+
+/**
+ * Compares two aggregates of equal length as sets. `isMap`: an array of alternating fields and values (HGETALL in
+ * RESP2).
+ */
+export function equalUnordered(a: Reply, b: Reply, isMap: boolean): boolean {
+  const [first, second] = [elementsOf(a), elementsOf(b)];
+  if (first.length !== second.length) return false;
+  const step = isMap || a.bytes[a.start] === MAP ? 2 : 1;
+  const used = new Set<number>();
+  for (let i = 0; i + step < first.length; i += step) {
+    let match = -1;
+    for (let j = 0; j + step < second.length && match < 0; j += step) {
+      if (used.has(j)) continue;
+      if (equalBytes(a.bytes, first[i]!, first[i + step]!, b.bytes, second[j]!, second[j + step]!)) match = j;
+    }
+    if (match < 0) return false;
+    used.add(match);
+  }
+  return true;
+}

@@ -1,0 +1,443 @@
+/**
+ * The effects of Redis commands: see core/effect_codec.ts for their use, effects/table.ts for the rule of each command.
+ *
+ * An error reply means that nothing has changed, except for a script, which may have failed in the middle. A
+ * transaction has the effects of all its commands.
+ *
+ * Effects use options of later versions of Redis: KEEPTTL (6.0), PXAT (6.2) and PEXPIRETIME (7.0).
+ */
+import { decode } from "../../../core/bytes.ts";
+import { type EffectCodec, Needs } from "../../../core/effect_codec.ts";
+import type { Reply } from "../../../core/reply.ts";
+import { Access, Request, Routing } from "../../../core/request.ts";
+import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
+import { CommandWriter } from "../wire/command_writer.ts";
+import { otherDatabaseOf } from "../databases.ts";
+import { RedisExpiry } from "./expiry.ts";
+import { fieldIncrements, writeFields, writeFieldsQuery } from "./fields.ts";
+import { hasUnknownOption } from "./options.ts";
+import { remoteWriters } from "./remote.ts";
+import { type Script, Scripts } from "./scripts.ts";
+import { hasUndefinedOrder, State, writeQuery, writeState, writtenKeys } from "./state.ts";
+import { trimsApproximately, writeCappedXadd } from "./streams.ts";
+import type { WrittenRule } from "./table.ts";
+import { needsOfSet, Outcome, writers } from "./writers.ts";
+import { integerAt, ReplyCursor } from "../wire/reply_cursor.ts";
+import { errorName } from "../wire/reply_parser.ts";
+import { FIRST_COMMAND, numberAt, readCommand } from "../transaction_codec.ts";
+
+/** Of a script that isn't expected to take long. */
+const QUICK_RUNS = 20;
+
+const EXPIRE_FIELD = "hpexpireat";
+/** The size of a database with hashes whose fields expire, as Redis 7.4 and Valkey 9 tell it. */
+const EXPIRING_FIELDS = /,(?:subexpiry|keys_with_volatile_items)=[1-9]/;
+
+/** Commands that remove what their arguments name. */
+const removals: ReadonlySet<string> = new Set(["del", "unlink", "hdel", "srem", "zrem"]);
+
+export class RedisEffects implements EffectCodec {
+  /** See ReplicaEffects. */
+  logsAbsent = false;
+  readonly #table: CommandTable;
+  readonly #times: RedisExpiry;
+  /** For effects, so that a request of `withAbsoluteTimes` stays valid. */
+  readonly #effectTimes: RedisExpiry;
+  readonly scripts: Scripts;
+  /** How often each script was quick since it last wasn't, up to `QUICK_RUNS`. */
+  readonly #quickRuns = new WeakMap<Script, number>();
+  #hasExpiringFields = false;
+  readonly #effect: CommandWriter;
+  readonly #remoteEffect: CommandWriter;
+  readonly #query: CommandWriter;
+  readonly #transaction: CommandWriter;
+  readonly #reply = new ReplyCursor();
+  /** The replies to the commands of a transaction. */
+  readonly #replies = new ReplyCursor();
+  readonly #state = new ReplyCursor();
+  /** One command of a transaction. */
+  readonly #part: Request;
+
+  constructor(table: CommandTable) {
+    this.#table = table;
+    this.#times = new RedisExpiry(table);
+    this.#effectTimes = new RedisExpiry(table);
+    this.scripts = new Scripts(table);
+    this.#effect = new CommandWriter(table);
+    this.#remoteEffect = new CommandWriter(table);
+    this.#query = new CommandWriter(table);
+    this.#transaction = new CommandWriter(table);
+    this.#part = new Request(table.unknown);
+  }
+
+  withAbsoluteTimes(write: Request, nowMs: number): Request {
+    if (write.command !== this.#table.transaction) return this.#times.withAbsoluteTimes(write, nowMs);
+    const out = this.#transaction;
+    const part = this.#part;
+    let isChanged = false;
+    out.clear();
+    for (let arg = FIRST_COMMAND; arg < write.argCount;) {
+      arg = readCommand(this.#table, write, arg, part);
+      const fixed = this.#times.withAbsoluteTimes(part, nowMs);
+      if (fixed !== part) isChanged = true;
+      out.copy(fixed);
+    }
+    return isChanged ? out.finish(write, true) : write;
+  }
+
+  runsScript(write: Request): boolean {
+    const { effect } = write.command as RedisCommand;
+    if (effect !== "transaction") return effect === "script";
+    for (let arg = FIRST_COMMAND; arg < write.argCount;) {
+      arg = readCommand(this.#table, write, arg, this.#part);
+      if ((this.#part.command as RedisCommand).effect === "script") return true;
+    }
+    return false;
+  }
+
+  needsOf(write: Request): Needs {
+    const { command } = write;
+    if (command.ignoresDatabase === true) this.learn(write);
+    const { effect } = command as RedisCommand;
+    if (effect === "set") return needsOfSet(write);
+    if (this.#needsFields(write)) return Needs.State;
+    if (this.#stateOf(write) !== State.None) return Needs.State;
+    return effect === "as is" || effect === "restore" ? Needs.Nothing : Needs.Reply;
+  }
+
+  /** True from when fields of hashes can have an expiry time in the datastore. It has to have such commands. */
+  get expiresFields(): boolean {
+    return this.#hasExpiringFields && this.#table.find(EXPIRE_FIELD) !== undefined;
+  }
+  /** True for an increment of a field that may expire, also in a transaction. */
+  #needsFields(write: Request): boolean {
+    const { command } = write;
+    // It is logged as HSET, which would remove an expiry time. So it isn't enough to know of none.
+    if (command.name === "hincrbyfloat") return this.#table.find(EXPIRE_FIELD) !== undefined;
+    if (!this.#hasExpiringFields || !this.expiresFields) return false;
+    if (command !== this.#table.transaction) return fieldIncrements.has(command.name);
+    for (let arg = FIRST_COMMAND; arg < write.argCount;) {
+      arg = readCommand(this.#table, write, arg, this.#part);
+      if (fieldIncrements.has(this.#part.command.name)) return true;
+    }
+    return false;
+  }
+  /** Takes note of the reply to INFO keyspace. */
+  learnKeyspace({ bytes, start, end }: Reply): void {
+    this.#hasExpiringFields ||= EXPIRING_FIELDS.test(decode(bytes.subarray(start, end)));
+  }
+
+  /** Takes note of the scripts and functions that a request loads or removes. */
+  learn(request: Request): void {
+    const { name } = request.command;
+    if (name === "script|load") this.scripts.learn(request, 2);
+    else if (name === "script|flush") this.scripts.clear();
+    else if (name.startsWith("function|")) this.scripts.learnFunctions(request);
+  }
+  /** The script of EVAL, EVALSHA or FCALL, if it is known. */
+  scriptOf(write: Request): Script | undefined {
+    const { name } = write.command;
+    if (name === "eval") return this.scripts.learn(write, 1);
+    return name === "evalsha" ? this.scripts.find(write) : this.scripts.findFunction(write);
+  }
+
+  mayTakeLong(write: Request): boolean {
+    let mayTakeLong = false;
+    this.#forEachScript(
+      write,
+      (script) => mayTakeLong ||= !script.isSimple && (this.#quickRuns.get(script) ?? 0) < QUICK_RUNS,
+    );
+    return mayTakeLong;
+  }
+  ran(write: Request, wasQuick: boolean): void {
+    this.#forEachScript(write, (script) => {
+      const before = this.#quickRuns.get(script) ?? 0;
+      if (!wasQuick) this.#quickRuns.set(script, 0);
+      else if (before < QUICK_RUNS) this.#quickRuns.set(script, before + 1);
+    });
+  }
+  #forEachScript(write: Request, visit: (script: Script) => void): void {
+    const visitOne = (command: Request) => {
+      const script = (command.command as RedisCommand).effect === "script" ? this.scriptOf(command) : undefined;
+      if (script !== undefined) visit(script);
+    };
+    if (write.command !== this.#table.transaction) return visitOne(write);
+    for (let arg = FIRST_COMMAND; arg < write.argCount;) {
+      arg = readCommand(this.#table, write, arg, this.#part);
+      visitOne(this.#part);
+    }
+  }
+
+  /** What the effect needs to know about the keys, besides the reply. */
+  #stateOf(write: Request): State {
+    const { command } = write;
+    const { effect, options, name } = command as RedisCommand;
+    if (options !== undefined && hasUnknownOption(write, options)) return State.Values;
+    switch (effect) {
+      case "set":
+        return needsOfSet(write) === Needs.State ? State.Values : State.None;
+      case "xadd":
+      case "xtrim":
+        return trimsApproximately(write) ? State.Length : State.None;
+      case "store":
+        return name === "sort" && hasUndefinedOrder(write) ? State.Values : State.None;
+      case "fields":
+        this.#hasExpiringFields = true;
+        return State.Fields;
+      case "values":
+        return writtenKeys(write).count === 0 ? State.None : State.Values;
+      case "script": {
+        const script = this.scriptOf(write);
+        return script?.writes === true && script.setsExpiry ? State.Expiry : State.None;
+      }
+      case "transaction": {
+        let state: State = State.None;
+        for (let arg = FIRST_COMMAND; arg < write.argCount;) {
+          arg = readCommand(this.#table, write, arg, this.#part);
+          const own = this.#stateOf(this.#part);
+          // Other commands can change the same fields.
+          if (own > state) state = own === State.Fields ? State.Values : own;
+        }
+        return state;
+      }
+      default:
+        return State.None;
+    }
+  }
+
+  queryFor(write: Request): Request {
+    const out = this.#query;
+    out.clear();
+    if (fieldIncrements.has(write.command.name)) {
+      writeFieldsQuery(write, out);
+      return out.finish(write);
+    }
+    const state = this.#stateOf(write);
+    if (write.command !== this.#table.transaction) {
+      writeQuery(write, state, out);
+      return out.finish(write);
+    }
+    if (state !== State.None) this.#writeQueries(write, state, out);
+    if (state !== State.Values && this.#needsFields(write)) {
+      writeSelect(write.database, out);
+      this.#forEachIncrement(write, (part, isSelect) => {
+        if (isSelect) out.copy(part);
+        else writeFieldsQuery(part, out);
+      });
+    }
+    return out.finish(write);
+  }
+  #writeQueries(write: Request, state: State, out: CommandWriter): void {
+    let { database } = write;
+    for (let arg = FIRST_COMMAND; arg < write.argCount;) {
+      const part = this.#part;
+      arg = readCommand(this.#table, write, arg, part);
+      if (part.command.name === "select") {
+        database = databaseAfter(part, database);
+        out.copy(part);
+        continue;
+      }
+      const own = this.#stateOfPart(state);
+      writeQuery(part, own, out);
+      const other = own === State.Values ? otherDatabaseOf(part) : undefined;
+      if (other === undefined) continue;
+      writeSelect(other, out);
+      writeQuery(part, own, out);
+      writeSelect(database, out);
+    }
+  }
+  /** Visits the increments of fields in a transaction, and the commands that select databases. */
+  #forEachIncrement(transaction: Request, visit: (part: Request, isSelect: boolean) => void): void {
+    for (let arg = FIRST_COMMAND; arg < transaction.argCount;) {
+      const part = this.#part;
+      arg = readCommand(this.#table, transaction, arg, part);
+      const isSelect = part.command.name === "select";
+      if (isSelect || fieldIncrements.has(part.command.name)) visit(part, isSelect);
+    }
+  }
+  /**
+   * What the fields are that a transaction has incremented, if `state` tells it. To be called directly after `effectOf` or
+   * `remoteEffectOf`.
+   */
+  fieldsOf(transaction: Request, { end }: Reply): Request | undefined {
+    const cursor = this.#state;
+    if (cursor.offset === end) return undefined;
+    const out = this.#effect;
+    out.clear();
+    cursor.next();
+    writeSelect(transaction.database, out);
+    this.#forEachIncrement(transaction, (part, isSelect) => {
+      if (isSelect) {
+        cursor.next();
+        out.copy(part);
+      } else writeFields(part, cursor, out);
+    });
+    return out.finish(transaction);
+  }
+  /** If the values of some keys are needed, those of all are: other commands may have used them. */
+  #stateOfPart(state: State): State {
+    if (state !== State.Values) return state === State.None ? state : this.#stateOf(this.#part);
+    return this.#part.command.access === Access.Write ? state : State.None;
+  }
+
+  effectOf(write: Request, nowMs: number, reply: Reply, state?: Reply): Request | undefined {
+    return this.#write(write, nowMs, reply, state, false);
+  }
+  remoteEffectOf(write: Request, nowMs: number, reply: Reply, state?: Reply): Request | undefined {
+    return this.#write(write, nowMs, reply, state, true);
+  }
+
+  #write(
+    write: Request,
+    nowMs: number,
+    reply: Reply,
+    state: Reply | undefined,
+    isRemote: boolean,
+  ): Request | undefined {
+    const out = isRemote ? this.#remoteEffect : this.#effect;
+    out.clear();
+    const cursor = this.#reply.begin(reply);
+    if (state !== undefined) this.#state.begin(state);
+    if (write.command === this.#table.transaction) {
+      return this.#writeAll(write, nowMs, state !== undefined, isRemote, out) ? out.finish(write) : undefined;
+    }
+    if (hasNotRun(write, cursor)) return undefined;
+    const fixed = this.#effectTimes.withAbsoluteTimes(write, nowMs);
+    if (state === undefined) {
+      const outcome = this.#writeOne(fixed, cursor, nowMs, isRemote, out);
+      return outcome === Outcome.Written ? out.finish(write) : outcome === Outcome.AsIs ? fixed : undefined;
+    }
+    if (fieldIncrements.has(write.command.name)) {
+      if (isRemote) return fixed;
+      writeFields(write, this.#state, out);
+      return out.finish(write);
+    }
+    const needed = this.#stateOf(write);
+    if (needed === State.Fields) {
+      writeFields(write, this.#state, out);
+      return out.count === 0 ? undefined : out.finish(write);
+    }
+    if (needed === State.Length && write.command.name === "xadd") {
+      if (cursor.isNull) return undefined;
+      writeCappedXadd(write, cursor, integerAt(this.#state.bytes, this.#state.start), out);
+      return out.finish(write);
+    }
+    if (needed !== State.Values && this.#writeOne(fixed, cursor, nowMs, isRemote, out) === Outcome.AsIs) {
+      out.copy(fixed);
+    }
+    writeState(write, needed, this.#state, this.#state.count >= 0, out);
+    return out.count === 0 ? undefined : out.finish(write);
+  }
+
+  /** Writes the effects of all commands in a transaction. Returns false if there are none. */
+  #writeAll(transaction: Request, nowMs: number, hasState: boolean, isRemote: boolean, out: CommandWriter): boolean {
+    const replies = this.#replies;
+    const cursor = this.#reply;
+    // An error, or null because a watched key has changed.
+    if (cursor.count < 0) return false;
+    const part = this.#part;
+    const state = hasState ? this.#stateOf(transaction) : State.None;
+    let selectCount = 0;
+    replies.goTo(cursor.offset);
+    replies.bytes = cursor.bytes;
+    for (let arg = FIRST_COMMAND; arg < transaction.argCount;) {
+      arg = readCommand(this.#table, transaction, arg, part);
+      cursor.goTo(replies.offset);
+      replies.next().skip();
+      if (part.command.name === "select") {
+        selectCount++;
+        out.copy(part);
+      } else if (state !== State.Values || part.command.routing === Routing.AllNodes) {
+        if (hasNotRun(part, cursor.next())) continue;
+        const fixed = this.#effectTimes.withAbsoluteTimes(part, nowMs);
+        if (this.#writeOne(fixed, cursor, nowMs, isRemote, out) === Outcome.AsIs) out.copy(fixed);
+      }
+    }
+    if (state !== State.None) selectCount += this.#writeStates(transaction, state, selectCount > 0, out);
+    return out.count > selectCount;
+  }
+
+  /** Returns the number of databases that it selects. */
+  #writeStates(transaction: Request, state: State, selects: boolean, out: CommandWriter): number {
+    const part = this.#part;
+    let selectCount = 0;
+    let { database } = transaction;
+    if (selects) {
+      selectCount++;
+      writeSelect(database, out);
+    }
+    const isArray = this.#state.count >= 0;
+    for (let arg = FIRST_COMMAND; arg < transaction.argCount;) {
+      arg = readCommand(this.#table, transaction, arg, part);
+      if (part.command.name === "select") {
+        selectCount++;
+        if (isArray) this.#state.next();
+        database = databaseAfter(part, database);
+        out.copy(part);
+        continue;
+      }
+      const own = this.#stateOfPart(state);
+      writeState(part, own, this.#state, isArray, out);
+      const other = own === State.Values ? otherDatabaseOf(part) : undefined;
+      if (other === undefined) continue;
+      selectCount += 2;
+      writeSelect(other, out);
+      this.#state.next();
+      writeState(part, own, this.#state, isArray, out);
+      writeSelect(database, out);
+      this.#state.next();
+    }
+    return selectCount;
+  }
+
+  /** Writes the effect of one command, without what depends on the state. */
+  #writeOne(write: Request, reply: ReplyCursor, nowMs: number, isRemote: boolean, out: CommandWriter): Outcome {
+    const { effect, name } = write.command as RedisCommand;
+    if (effect === undefined) return Outcome.Unchanged;
+    if (effect === "script") return this.#writeScript(write, out);
+    const remote = isRemote ? remoteWriters.get(name) : undefined;
+    if (remote !== undefined) return remote(write, reply, nowMs, out);
+    switch (effect) {
+      case "as is":
+      case "values":
+      case "fields":
+        return Outcome.AsIs;
+      case "as is, unless 0":
+        return integerAt(reply.bytes, reply.start) > 0 || (this.logsAbsent && removals.has(name))
+          ? Outcome.AsIs
+          : Outcome.Unchanged;
+      case "as is, unless empty":
+        return reply.isEmpty ? Outcome.Unchanged : Outcome.AsIs;
+      default:
+        return writers[effect as WrittenRule](write, reply, nowMs, out);
+    }
+  }
+
+  /** Of a simple script (effects/scripts.ts). */
+  #writeScript(write: Request, out: CommandWriter): Outcome {
+    const script = this.scriptOf(write);
+    if (script?.isSimple === true && !script.writes) return Outcome.Unchanged;
+    if (write.command.name !== "evalsha" || script === undefined) return Outcome.AsIs;
+    // A replica may not have the script.
+    out.begin("EVAL");
+    out.bytes(script.text, 0, script.text.length);
+    out.copyArgs(write, 2);
+    return Outcome.Written;
+  }
+}
+
+/** A SELECT that names no database fails, and changes nothing. */
+function databaseAfter(select: Request, before: number): number {
+  const selected = numberAt(select, 1);
+  return selected < 0 ? before : selected;
+}
+
+function writeSelect(database: number, out: CommandWriter): void {
+  out.begin("SELECT");
+  out.number(database);
+}
+
+/** True if the reply is an error that says so. A script may have changed data before it failed. */
+function hasNotRun({ command }: Request, { bytes, start, end, isError }: ReplyCursor): boolean {
+  return isError && ((command as RedisCommand).effect !== "script" || errorName(bytes, start - 1, end) === "NOSCRIPT");
+}

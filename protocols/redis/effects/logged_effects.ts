@@ -1,0 +1,312 @@
+/**
+ * The effects of a write as the log of a placement has them (core/effect.ts): one for each command, and for each key
+ * where a command treats its keys alike. Merging needs to know what kind of change each one is.
+ *
+ *     MSET a 1 b 2     ->  SET a 1 | SET b 2
+ *     LPOP jobs        ->  LREM jobs 1 x          a pop removes the element that it returned
+ *     LMOVE a b ...    ->  LREM a 1 x | RPUSH b x
+ */
+import { flag, integer } from "../../../core/binary_codec.ts";
+import { type ByteWriter, decodeLatin1, encode } from "../../../core/bytes.ts";
+import { EffectKind } from "../../../core/effect.ts";
+import { type EffectList, writeEffect } from "../../../core/effect_list.ts";
+import type { Needs } from "../../../core/effect_codec.ts";
+import { Access, KeyList, Request, Routing } from "../../../core/request.ts";
+import type { Reply } from "../../../core/reply.ts";
+import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
+import { CommandWriter, digitsOf } from "../wire/command_writer.ts";
+import { otherDatabaseOf } from "../databases.ts";
+import type { RedisEffects } from "./effects.ts";
+import { findKeys, findWrittenKeys } from "../commands/multi_key.ts";
+import { ReplyCursor } from "../wire/reply_cursor.ts";
+import { FIRST_COMMAND, readCommand } from "../transaction_codec.ts";
+import { ARRAY } from "../wire/type_bytes.ts";
+
+const kinds: ReadonlyMap<string, EffectKind> = new Map(
+  ([
+    [EffectKind.Overwrite, "set del restore flushall flushdb"],
+    [EffectKind.Commutative, "incr incrby decr decrby incrbyfloat hincrby hincrbyfloat sadd pfadd zincrby"],
+    [EffectKind.Add, "lpush rpush lpushx rpushx zadd"],
+    [EffectKind.Remove, "lrem srem zrem"],
+    [EffectKind.Expiry, "pexpireat persist"],
+  ] as const).flatMap(([kind, names]) => names.split(" ").map((name) => [name, kind] as const)),
+);
+/** `SET k v KEEPTTL`; with another expiry time it has 5 arguments. */
+const KEEPTTL_ARGS = 4;
+/** Their results have more or fewer digits on some machines. */
+const floats: ReadonlySet<string> = new Set(["incrbyfloat", "hincrbyfloat"]);
+/** Needs an exact result only where fields expire. Until then it is its own effect. */
+const HINCRBY = "hincrby";
+/** They are logged as other datacenters need them: a pop removes the elements that it returned, a float is added. */
+const remoteForms: ReadonlySet<string> = new Set([
+  ..."lpop rpop lmpop zpopmin zpopmax zmpop blpop brpop blmpop bzpopmin bzpopmax bzmpop".split(" "),
+  ...floats,
+  HINCRBY,
+]);
+const moves: ReadonlySet<string> = new Set(["lmove", "rpoplpush"]);
+const severalEffects: ReadonlySet<string> = new Set(["mset", "del", "unlink", "move", "copy", ...moves]);
+
+/** A command that is its own effect, and whose only key is its first argument. */
+interface OwnEffect {
+  readonly kind: EffectKind;
+  /** All arguments from this one on are elements; 0 if it has none. */
+  readonly elementsFrom: number;
+  /** 0 for any. */
+  readonly argCount: number;
+}
+
+function ownEffectOf({ name, effect, routing, firstKey, expiresFrom }: RedisCommand): OwnEffect | undefined {
+  const isSet = name === "set";
+  const isOwn = isSet || (effect === "as is" && expiresFrom === undefined && !severalEffects.has(name));
+  if (!isOwn || routing !== Routing.Owner || firstKey !== 1) return undefined;
+  const elementsFrom = name === "lpush" || name === "rpush" ? 2 : 0;
+  return { kind: kinds.get(name) ?? EffectKind.Other, elementsFrom, argCount: isSet ? 3 : 0 };
+}
+
+const firstArg = new KeyList();
+firstArg.add(1);
+
+export class LoggedEffects {
+  readonly #table: CommandTable;
+  readonly #codec: RedisEffects;
+  readonly #out: CommandWriter;
+  readonly #part: Request;
+  readonly #keys = new KeyList();
+  readonly #elements = new KeyList();
+  readonly #reply = new ReplyCursor();
+  /** By `Command.id`. */
+  readonly #own: (OwnEffect | undefined)[];
+  readonly #hincrbyId: number;
+
+  constructor(table: CommandTable, codec: RedisEffects) {
+    this.#table = table;
+    this.#own = table.rows.map(ownEffectOf);
+    this.#hincrbyId = table.find(HINCRBY)!.id;
+    this.#codec = codec;
+    this.#out = new CommandWriter(table);
+    this.#part = new Request(table.unknown);
+  }
+
+  get logsAbsent(): boolean {
+    return this.#codec.logsAbsent;
+  }
+  set logsAbsent(isWanted: boolean) {
+    this.#codec.logsAbsent = isWanted;
+  }
+  withAbsoluteTimes(write: Request, nowMs: number): Request {
+    return this.#codec.withAbsoluteTimes(write, nowMs);
+  }
+  runsScript(write: Request): boolean {
+    return this.#codec.runsScript(write);
+  }
+  mayTakeLong(write: Request): boolean {
+    return this.#codec.mayTakeLong(write);
+  }
+  ran(write: Request, wasQuick: boolean): void {
+    this.#codec.ran(write, wasQuick);
+  }
+  needsOf(write: Request): Needs {
+    const needs = this.#codec.needsOf(write);
+    this.#checkFields();
+    return needs;
+  }
+  learnKeyspace(reply: Reply): void {
+    this.#codec.learnKeyspace(reply);
+    this.#checkFields();
+  }
+  #checkFields(): void {
+    if (this.#own[this.#hincrbyId] !== undefined && this.#codec.expiresFields) this.#own[this.#hincrbyId] = undefined;
+  }
+  queryFor(write: Request): Request {
+    return this.#codec.queryFor(write);
+  }
+
+  isOwnEffect({ command: { id }, argCount }: Request): boolean {
+    const own = this.#own[id];
+    return own !== undefined && (own.argCount === 0 || own.argCount === argCount);
+  }
+  writeOwnEffect(write: Request, out: ByteWriter): void {
+    const { kind, elementsFrom } = this.#own[write.command.id]!;
+    const elements = this.#elements;
+    elements.clear();
+    if (elementsFrom > 0) addArgs(write, elementsFrom, 1, elements);
+    writeEffect(kind, write, write.database, firstArg, elements, false, out);
+  }
+
+  /** Adds the effects of a write to `out`: none if it changed nothing. See `EffectCodec.effectOf`. */
+  addEffects(write: Request, nowMs: number, reply: Reply, state: Reply | undefined, out: EffectList): void {
+    if (write.command.publishesTo !== undefined) return addMessage(write, out);
+    const isRemote = remoteForms.has(write.command.name) || write.command === this.#table.transaction;
+    const effect = isRemote
+      ? this.#codec.remoteEffectOf(write, nowMs, reply, state)
+      : this.#codec.effectOf(write, nowMs, reply, state);
+    // A script can be the first to let fields expire.
+    if (state !== undefined) this.#checkFields();
+    if (effect === undefined) return;
+    const { name } = effect.command;
+    if (effect.command !== this.#table.transaction) {
+      if (floats.has(name) || (name === HINCRBY && state !== undefined)) {
+        this.#describe(effect, effect.database, out);
+        this.#addExact(this.#codec.effectOf(write, nowMs, reply, state)!, out);
+      } else if (!severalEffects.has(name)) this.#describe(effect, effect.database, out);
+      else if (moves.has(name)) this.#addMove(effect, reply, out);
+      else this.#add(effect, effect.database, out);
+      return;
+    }
+    let { database } = effect;
+    for (let arg = FIRST_COMMAND; arg < effect.argCount;) {
+      const part = this.#part;
+      arg = readCommand(this.#table, effect, arg, part);
+      if (part.command.name === "select") database = Number(textOf(part, 1));
+      else this.#add(part, database, out);
+    }
+    const fields = state && this.#codec.fieldsOf(write, state);
+    if (fields !== undefined) this.#addExact(fields, out);
+  }
+
+  #addExact(effect: Request, effects: EffectList): void {
+    let { database } = effect;
+    if (effect.command !== this.#table.transaction) return this.#describe(effect, database, effects, EffectKind.Exact);
+    const part = this.#part;
+    for (let arg = FIRST_COMMAND; arg < effect.argCount;) {
+      arg = readCommand(this.#table, effect, arg, part);
+      if (part.command.name === "select") database = Number(textOf(part, 1));
+      else this.#describe(part, database, effects, EffectKind.Exact);
+    }
+  }
+  #add(command: Request, database: number, effects: EffectList): void {
+    const { command: { name }, argCount } = command;
+    if (name === "mset") {
+      for (let arg = 1; arg < argCount; arg += 2) this.#addWithArgs("SET", command, arg, 2, database, effects);
+    } else if (name === "del" || name === "unlink") {
+      for (let arg = 1; arg < argCount; arg++) writeDeletion(command, arg, database, effects.out);
+      effects.added();
+    } else {
+      const out = this.#out;
+      out.clear();
+      out.copy(command);
+      this.#describe(out.finish(command), database, effects);
+      const other = otherDatabaseOf(command);
+      // This changes nothing, but names the key that has changed there.
+      if (other !== undefined) this.#addWithArgs("TOUCH", command, name === "move" ? 1 : 2, 1, other, effects);
+    }
+  }
+  /** A command with `count` arguments of another one. */
+  #addWithArgs(
+    name: string,
+    source: Request,
+    arg: number,
+    count: number,
+    database: number,
+    effects: EffectList,
+  ): void {
+    const out = this.#out;
+    out.clear();
+    out.begin(name);
+    out.copyArgs(source, arg, arg + count);
+    this.#describe(out.finish(source), database, effects);
+  }
+  /** LMOVE source destination LEFT | RIGHT LEFT | RIGHT, RPOPLPUSH source destination. The reply is the element. */
+  #addMove(command: Request, reply: Reply, effects: EffectList): void {
+    const isMove = command.command.name === "lmove";
+    const isLeft = (arg: number) => isMove && textOf(command, arg).toLowerCase() === "left";
+    let { bytes, start, end, count } = this.#reply.begin(reply);
+    // That of a transaction, for a command that could wait.
+    if (count > 0) ({ bytes, start, end } = this.#reply.next());
+    const out = this.#out;
+    out.clear();
+    out.begin("LREM");
+    out.copyArg(command, 1);
+    out.text(isLeft(3) ? "1" : "-1");
+    out.bytes(bytes, start, end);
+    this.#describe(out.finish(command), command.database, effects);
+    out.clear();
+    out.begin(!isMove || isLeft(4) ? "LPUSH" : "RPUSH");
+    out.copyArg(command, 2);
+    out.bytes(bytes, start, end);
+    this.#describe(out.finish(command), command.database, effects);
+  }
+
+  #describe(effect: Request, database: number, out: EffectList, exact?: typeof EffectKind.Exact): void {
+    const { name } = effect.command;
+    // A command of a transaction has no first line.
+    if (effect.bytes[effect.start] !== ARRAY) {
+      this.#out.clear();
+      this.#out.copy(effect);
+      effect = this.#out.finish(effect);
+    }
+    const keys = this.#keys;
+    keys.clear();
+    findKeys(effect, keys);
+    const readCount = keys.count;
+    if (effect.command.access === Access.Write) {
+      keys.clear();
+      findWrittenKeys(effect, keys);
+    }
+    const elements = this.#elements;
+    elements.clear();
+    findElements(effect, elements);
+    let kind = exact ?? kinds.get(name) ?? EffectKind.Other;
+    const hasOptions = kind === EffectKind.Add && elements.count === 0;
+    const keepsTime = kind === EffectKind.Overwrite && name === "set" && effect.argCount === KEEPTTL_ARGS;
+    if (hasOptions || keepsTime) kind = EffectKind.Other;
+    writeEffect(kind, effect, database, keys, elements, readCount > 1, out.out);
+    out.added();
+  }
+}
+
+/** No client uses this key. An effect without any would count as a change of all keys. */
+const MESSAGE_KEYS: readonly string[] = ["dynomite:message"];
+
+/** A script has published a message, which the clients of all racks get. */
+function addMessage({ bytes, start, end, database }: Request, out: EffectList): void {
+  const message = { bytes: bytes.slice(start, end), database, keys: MESSAGE_KEYS, elements: [], readsOtherKeys: false };
+  out.add({ kind: EffectKind.Other, ...message });
+}
+
+const DEL = encode("*2\r\n$3\r\nDEL\r\n$");
+
+/** Writes DEL with one key, as `writeEffect` does. Scripts delete many keys at once. */
+function writeDeletion(command: Request, arg: number, database: number, out: ByteWriter): void {
+  const [start, end] = [command.argStart(arg), command.argEnd(arg)];
+  const length = end - start;
+  out.byte(EffectKind.Overwrite);
+  integer.write(DEL.length + digitsOf(length) + length + 4, out);
+  out.copy(DEL);
+  out.decimal(length);
+  out.ascii("\r\n");
+  out.copy(command.bytes, start, end);
+  out.ascii("\r\n");
+  integer.write(database, out);
+  integer.write(1, out);
+  integer.write(length, out);
+  out.copy(command.bytes, start, end);
+  // It has no elements, and reads no other keys.
+  integer.write(0, out);
+  flag.write(false, out);
+}
+
+/** Finds the arguments that a command of the kinds `Add` and `Remove` adds or removes. */
+function findElements(effect: Request, elements: KeyList): void {
+  switch (effect.command.name) {
+    case "lpush":
+    case "rpush":
+    case "lpushx":
+    case "rpushx":
+    case "srem":
+    case "zrem":
+      return addArgs(effect, 2, 1, elements);
+    case "lrem":
+      return addArgs(effect, 3, 1, elements);
+    case "zadd":
+      if (/^[+-]?(\d|\.|inf)/i.test(textOf(effect, 2))) addArgs(effect, 3, 2, elements);
+  }
+}
+function addArgs({ argCount }: Request, first: number, step: number, args: KeyList): void {
+  for (let arg = first; arg < argCount; arg += step) args.add(arg);
+}
+
+/** An argument in latin-1. */
+function textOf(request: Request, arg: number): string {
+  return decodeLatin1(request.bytes, request.argStart(arg), request.argEnd(arg));
+}

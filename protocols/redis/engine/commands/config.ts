@@ -1,0 +1,137 @@
+/**
+ * CONFIG for the settings of a Redis server that concern its data: those of the engine (settings.ts), and those that
+ * tools ask for, which are fixed here. And BGSAVE, BGREWRITEAOF and LASTSAVE: if the engine has a file, every
+ * acknowledged write is in it already.
+ */
+import { decode } from "../../../../core/bytes.ts";
+import { CommandError } from "../../../../core/storage/embedded/command_error.ts";
+import type { Engine } from "../../../../core/storage/embedded/engine.ts";
+import { evictionPolicies } from "../../../../core/storage/embedded/eviction.ts";
+import type { EngineFile } from "../../../../core/storage/embedded/file/engine_file.ts";
+import { parseClasses } from "../keyspace_events.ts";
+import { parseInteger } from "../../../../core/storage/embedded/numbers.ts";
+import type { Call, Handler } from "../call.ts";
+
+const EVENTS = "notify-keyspace-events";
+const POLICY = "maxmemory-policy";
+const SYNC = "appendfsync";
+/** The values of `appendfsync`, and what they are for a file of the engine. */
+const syncLevels = { always: "full", everysec: "normal", no: "off" } as const;
+const syncNames = { full: "always", normal: "everysec", off: "no" } as const;
+/** The units that CONFIG SET accepts for memory. */
+const units: Readonly<Record<string, number>> = {
+  "": 1,
+  b: 1,
+  k: 1000,
+  kb: 1 << 10,
+  m: 1000 ** 2,
+  mb: 1 << 20,
+  g: 1000 ** 3,
+  gb: 1 << 30,
+};
+/** Settings that can't be changed. */
+function fixedSettings({ file }: Engine): Readonly<Record<string, string>> {
+  return {
+    save: "",
+    // Every write is stored before its reply, if there is a file.
+    appendonly: file === undefined ? "no" : "yes",
+    "aof-use-rdb-preamble": "no",
+  };
+}
+
+/** `CONFIG GET name`, or `CONFIG GET *`. The node selects what its client has asked for. */
+function get(call: Call): void {
+  const wanted = call.word(2);
+  const { engine } = call.dataset;
+  const { settings } = engine;
+  const sync = syncNames[engine.file?.synchronous ?? "normal"];
+  const own = { ...settings.values, [EVENTS]: settings.notifiedEvents, [POLICY]: settings.policy, [SYNC]: sync };
+  const found = Object.entries({ ...fixedSettings(engine), ...own })
+    .filter(([name]) => wanted === "*" || wanted === name);
+  const name = settings.find(wanted);
+  if (name !== undefined && name !== wanted) found.push([wanted, settings.values[name]]);
+  call.out.map(found.length);
+  for (const [name, value] of found) {
+    call.out.bulkText(name);
+    call.out.bulkText(String(value));
+  }
+}
+
+function set(call: Call): void {
+  const { engine } = call.dataset;
+  const { settings } = engine;
+  const fixed = fixedSettings(engine);
+  const changes = new Map<string, () => void>();
+  for (let i = 2; i + 1 < call.argCount; i += 2) {
+    if (changes.has(call.word(i))) throw refusal(call, i, "duplicate parameter");
+    changes.set(call.word(i), () => {});
+  }
+  for (let i = 2; i + 1 < call.argCount; i += 2) {
+    const word = call.word(i);
+    const name = settings.find(word);
+    const text = decode(call.arg(i + 1));
+    if (name !== undefined) {
+      const value = name === "maxmemory" ? readMemory(call, i) : readLimit(call, i, minima[name] ?? 0);
+      changes.set(word, () => settings.values[name] = value);
+    } else if (word === POLICY) {
+      const policy = evictionPolicies.find((name) => name === text.toLowerCase());
+      if (policy === undefined) {
+        throw refusal(call, i, `argument(s) must be one of the following: ${evictionPolicies.join(", ")}`);
+      }
+      changes.set(word, () => engine.setEvictionPolicy(policy));
+    } else if (word === SYNC) {
+      const value = text.toLowerCase();
+      if (!Object.hasOwn(syncLevels, value)) {
+        throw refusal(call, i, "argument(s) must be one of the following: everysec, always, no");
+      }
+      const { file } = engine;
+      if (file !== undefined) changes.set(word, () => file.synchronous = syncLevels[value as keyof typeof syncLevels]);
+    } else if (word === EVENTS) {
+      const classes = parseClasses(text);
+      if (classes === undefined) throw refusal(call, i, "Invalid event class character. Use 'Ag$lshzxeKEtmdn'.");
+      changes.set(word, () => settings.notifiedEvents = classes);
+    } else if (fixed[word] === undefined) throw refusal(call, i, "the embedded engine doesn't have it");
+    else if (fixed[word] !== text.toLowerCase()) throw refusal(call, i, `it is always "${fixed[word]}"`);
+  }
+  for (const change of changes.values()) change();
+  engine.eviction.makeRoom();
+  call.out.status("OK");
+}
+function refusal(call: Call, arg: number, problem: string): CommandError {
+  const name = decode(call.arg(arg));
+  return new CommandError(`ERR CONFIG SET failed (possibly related to argument '${name}') - ${problem}`);
+}
+/** Settings that don't begin at 0. */
+const minima: Readonly<Record<string, number>> = { "list-max-listpack-size": -5, "maxmemory-samples": 1 };
+function readMemory(call: Call, arg: number): number {
+  const [, digits, unit] = /^(\d{1,15})([kmg]?b?)$/.exec(call.word(arg + 1)) ?? [];
+  const value = Number(digits) * (units[unit ?? ""] ?? NaN);
+  if (Number.isSafeInteger(value)) return value;
+  throw refusal(call, arg, "argument must be a memory value");
+}
+function readLimit(call: Call, arg: number, min: number): number {
+  const value = parseInteger(call.arg(arg + 1));
+  if (typeof value !== "number") throw refusal(call, arg, "argument couldn't be parsed into an integer");
+  if (value >= min) return value;
+  throw refusal(call, arg, `argument must be between ${min} and ${Number.MAX_SAFE_INTEGER} inclusive`);
+}
+
+/** With a file, every acknowledged write is in it already. */
+function checkFile({ dataset: { engine: { file } } }: Call): EngineFile {
+  if (file !== undefined) return file;
+  throw new CommandError("ERR the data is in memory only; the option servers can name a file: embedded:PATH");
+}
+
+export const configCommands: Record<string, Handler> = {
+  "config|get": get,
+  "config|set": set,
+  bgsave(call) {
+    checkFile(call);
+    call.out.status("Background saving started");
+  },
+  bgrewriteaof(call) {
+    checkFile(call).compact();
+    call.out.status("Background append only file rewriting started");
+  },
+  lastsave: ({ dataset, out }) => out.integer(Math.floor(dataset.clock.wall() / 1000)),
+};

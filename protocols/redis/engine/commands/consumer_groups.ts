@@ -1,0 +1,327 @@
+/** XGROUP, XACK, XPENDING, XCLAIM and XAUTOCLAIM. */
+import { decode, decodeToZero } from "../../../../core/bytes.ts";
+import { CommandError, syntaxError, wrongSubcommand } from "../../../../core/storage/embedded/command_error.ts";
+import type { ConsumerGroup, PendingEntry } from "../../../../core/storage/embedded/data_types/consumer_groups.ts";
+import { LAST_ID, parseId, type StreamId } from "../../../../core/storage/embedded/data_types/stream_id.ts";
+import { KeyType } from "../../../../core/storage/embedded/schema.ts";
+import { findKey } from "../arguments.ts";
+import type { Call, Handler } from "../call.ts";
+import { readFirst, readId, readInteger, readLast, writeId } from "../stream_arguments.ts";
+
+interface Found {
+  /** Id of the key. */
+  readonly stream: number;
+  readonly group: ConsumerGroup;
+}
+
+const now = ({ dataset: { clock } }: Call) => Math.floor(clock.wall());
+
+// ---- XGROUP
+/** The group that the arguments 2 and 3 of XGROUP name. */
+function findGroup(call: Call): Found {
+  const { groups } = call.dataset;
+  const stream = findKey(call, 2, KeyType.Stream);
+  if (stream === 0) throw missingStream();
+  const group = groups.group(stream, call.arg(3));
+  if (group !== undefined) return { stream, group };
+  throw new CommandError(
+    `NOGROUP No such consumer group '${decodeToZero(call.arg(3))}' for key name '${decodeToZero(call.arg(2))}'`,
+  );
+}
+function missingStream(): CommandError {
+  return new CommandError(
+    "ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to use the MKSTREAM " +
+      "option to create an empty stream automatically.",
+  );
+}
+
+function readGroupOptions(call: Call, subcommand: "CREATE" | "SETID") {
+  let createsStream = false;
+  let readCount: number | undefined;
+  for (let i = 5; i < call.argCount; i++) {
+    const word = call.word(i);
+    if (word === "mkstream" && subcommand === "CREATE") createsStream = true;
+    else if (word === "entriesread" && i + 1 < call.argCount) {
+      const count = readInteger(call, ++i);
+      if (count < -1) throw new CommandError("ERR value for ENTRIESREAD must be positive or -1");
+      readCount = count === -1 ? undefined : count;
+    } else throw wrongSubcommand(call);
+  }
+  return { createsStream, readCount };
+}
+
+function create(call: Call): void {
+  const { dataset: { streams, groups, keyspace }, out } = call;
+  const { createsStream, readCount } = readGroupOptions(call, "CREATE");
+  const key = call.arg(2);
+  let stream = findKey(call, 2, KeyType.Stream);
+  if (stream === 0 && !createsStream) throw missingStream();
+  const isLast = decode(call.arg(4)) === "$";
+  const lastId = !isLast ? readId(call.arg(4)) : stream === 0 ? 0n : streams.facts(stream).lastId;
+  if (stream === 0) stream = keyspace.create(key, KeyType.Stream);
+  if (groups.group(stream, call.arg(3)) !== undefined) {
+    throw new CommandError("BUSYGROUP Consumer Group name already exists");
+  }
+  groups.putGroup(stream, { name: call.arg(3), lastId, readCount });
+  out.status("OK");
+}
+
+function setid(call: Call): void {
+  const { readCount } = readGroupOptions(call, "SETID");
+  const { stream, group } = findGroup(call);
+  const { streams, groups } = call.dataset;
+  const word = decode(call.arg(4));
+  const lastId = word === "$"
+    ? streams.facts(stream).lastId
+    : word === "-" || word === "+"
+    ? readFirst(call.arg(4))
+    : readId(call.arg(4));
+  groups.putGroup(stream, { name: group.name, lastId, readCount });
+  call.out.status("OK");
+}
+
+function destroy(call: Call): void {
+  const { groups } = call.dataset;
+  const stream = findKey(call, 2, KeyType.Stream);
+  if (stream === 0) throw missingStream();
+  const exists = groups.group(stream, call.arg(3)) !== undefined;
+  if (exists) groups.deleteGroup(stream, call.arg(3));
+  call.out.integer(exists ? 1 : 0);
+}
+
+function createconsumer(call: Call): void {
+  const { stream, group: { name: group } } = findGroup(call);
+  const { groups } = call.dataset;
+  const name = call.arg(4);
+  const exists = groups.hasConsumer(stream, group, name);
+  if (!exists) groups.putConsumer(stream, group, { name, seenAt: now(call) });
+  call.out.integer(exists ? 0 : 1);
+}
+
+function delconsumer(call: Call): void {
+  const { stream, group: { name: group } } = findGroup(call);
+  const { groups } = call.dataset;
+  const pending = groups.countPending(stream, group, call.arg(4));
+  if (groups.hasConsumer(stream, group, call.arg(4))) groups.deleteConsumer(stream, group, call.arg(4));
+  call.out.integer(pending);
+}
+
+// ---- Pending entries
+/** The group that the arguments 1 and 2 name. */
+function findNamed(call: Call): Found | undefined {
+  const { groups } = call.dataset;
+  const stream = findKey(call, 1, KeyType.Stream);
+  const group = stream === 0 ? undefined : groups.group(stream, call.arg(2));
+  return group && { stream, group };
+}
+function noGroup(call: Call): CommandError {
+  return new CommandError(
+    `NOGROUP No such key '${decodeToZero(call.arg(1))}' or consumer group '${decodeToZero(call.arg(2))}'`,
+  );
+}
+
+function xack(call: Call): void {
+  const found = findNamed(call);
+  if (found === undefined) return call.out.integer(0);
+  const ids = Array.from({ length: call.argCount - 3 }, (_, i) => readId(call.arg(i + 3)));
+  const { groups } = call.dataset;
+  call.out.integer(ids.filter((id) => groups.deletePending(found.stream, found.group.name, id)).length);
+}
+
+function xpending(call: Call): void {
+  if (call.argCount !== 3 && (call.argCount < 6 || call.argCount > 9)) throw new CommandError(syntaxError);
+  if (call.argCount === 3) return summarize(call);
+  let start = 3;
+  let idleMin = 0;
+  if (call.word(3) === "idle") {
+    idleMin = readInteger(call, 4);
+    if (call.argCount < 8) throw new CommandError(syntaxError);
+    start = 5;
+  }
+  const count = Math.max(0, readInteger(call, start + 2));
+  const first = readFirst(call.arg(start));
+  const last = readLast(call.arg(start + 1));
+  const consumer = start + 3 < call.argCount ? call.arg(start + 3) : undefined;
+  const found = findNamed(call);
+  if (found === undefined) throw noGroup(call);
+  const { groups } = call.dataset;
+  const time = now(call);
+  const until = idleMin === 0 ? undefined : time - idleMin;
+  const entries = groups.pendingRange(found.stream, found.group.name, consumer, first, last, count, until);
+  const { out } = call;
+  out.array(entries.length);
+  for (const { id, consumer, deliveredAt, deliveries } of entries) {
+    out.array(4);
+    writeId(out, id);
+    out.bulk(consumer);
+    out.integer(Math.max(0, time - deliveredAt));
+    out.integer(deliveries);
+  }
+}
+
+/** XPENDING without a range. */
+function summarize(call: Call): void {
+  const found = findNamed(call);
+  if (found === undefined) throw noGroup(call);
+  const { dataset: { groups }, out } = call;
+  const { stream, group: { name: group } } = found;
+  const entries = groups.pendingRange(stream, group, undefined, 0n, LAST_ID, -1);
+  out.array(4);
+  out.integer(entries.length);
+  if (entries.length === 0) {
+    out.nil();
+    out.nil();
+    return out.nilArray();
+  }
+  writeId(out, entries[0]!.id);
+  writeId(out, entries.at(-1)!.id);
+  const counts = groups.consumers(stream, group).map(({ name }) =>
+    [name, groups.countPending(stream, group, name)] as const
+  ).filter(([, count]) => count > 0);
+  out.array(counts.length);
+  for (const [name, count] of counts) {
+    out.array(2);
+    out.bulk(name);
+    out.bulkText(String(count));
+  }
+}
+
+// ---- Claims
+interface ClaimOptions {
+  readonly deliveredAt: number;
+  readonly deliveries: number | undefined;
+  readonly isForced: boolean;
+  readonly onlyIds: boolean;
+  readonly lastId: StreamId;
+}
+
+function readClaimOptions(call: Call, first: number, time: number): ClaimOptions {
+  let deliveredAt = time;
+  let deliveries: number | undefined;
+  let isForced = false;
+  let onlyIds = false;
+  let lastId = 0n;
+  const value = (i: number, option: string) => readInteger(call, i, `ERR Invalid ${option} option argument for XCLAIM`);
+  for (let i = first; i < call.argCount; i++) {
+    const word = call.word(i);
+    const hasValue = i + 1 < call.argCount;
+    if (word === "force") isForced = true;
+    else if (word === "justid") onlyIds = true;
+    else if (word === "idle" && hasValue) deliveredAt = time - value(++i, "IDLE");
+    else if (word === "time" && hasValue) deliveredAt = value(++i, "TIME");
+    else if (word === "retrycount" && hasValue) {
+      const count = value(++i, "RETRYCOUNT");
+      deliveries = count < 0 ? undefined : count;
+    } else if (word === "lastid" && hasValue) lastId = readId(call.arg(++i));
+    else throw new CommandError(`ERR Unrecognized XCLAIM option '${decodeToZero(call.arg(i))}'`);
+  }
+  if (deliveredAt < 0 || deliveredAt > time) deliveredAt = time;
+  return { deliveredAt, deliveries, isForced, onlyIds, lastId };
+}
+
+/** Gives the pending entry to another consumer. */
+function claim(call: Call, { stream, group }: Found, consumer: Uint8Array, entry: PendingEntry): void {
+  const { groups } = call.dataset;
+  groups.putConsumer(stream, group.name, { name: consumer, seenAt: now(call) });
+  groups.putPending(stream, group.name, { ...entry, consumer });
+}
+
+function writeClaimed(call: Call, stream: number, ids: readonly StreamId[], onlyIds: boolean): void {
+  const { dataset: { streams }, out } = call;
+  out.array(ids.length);
+  for (const id of ids) {
+    if (onlyIds) writeId(out, id);
+    else streams.write(streams.find(stream, id), out);
+  }
+}
+
+function xclaim(call: Call): void {
+  const found = findNamed(call);
+  if (found === undefined) throw noGroup(call);
+  const { streams, groups } = call.dataset;
+  const { stream, group } = found;
+  const idleMin = Math.max(0, readInteger(call, 4, "ERR Invalid min-idle-time argument for XCLAIM"));
+  const ids: StreamId[] = [];
+  let arg = 5;
+  for (; arg < call.argCount; arg++) {
+    const id = parseId(decode(call.arg(arg)), 0n);
+    if (id === undefined) break;
+    ids.push(id);
+  }
+  const time = now(call);
+  const options = readClaimOptions(call, arg, time);
+  if (options.lastId > group.lastId) groups.putGroup(stream, { ...group, lastId: options.lastId });
+  const claimed: StreamId[] = [];
+  for (const id of ids) {
+    const pending = groups.pending(stream, group.name, id);
+    if (streams.find(stream, id) === 0) {
+      if (pending !== undefined) groups.deletePending(stream, group.name, id);
+      continue;
+    }
+    if (pending === undefined ? !options.isForced : idleMin > 0 && time - pending.deliveredAt < idleMin) continue;
+    // Redis counts a new entry as delivered once before.
+    const before = pending?.deliveries ?? 1;
+    const deliveries = options.deliveries ?? (options.onlyIds ? before : before + 1);
+    claim(call, found, call.arg(3), { id, consumer: call.arg(3), deliveredAt: options.deliveredAt, deliveries });
+    claimed.push(id);
+  }
+  writeClaimed(call, stream, claimed, options.onlyIds);
+}
+
+/** Entries that XAUTOCLAIM looks at, for each that it may return. */
+const ATTEMPTS = 10;
+const COUNT_MAX = Number.MAX_SAFE_INTEGER - 1;
+
+function xautoclaim(call: Call): void {
+  const idleMin = Math.max(0, readInteger(call, 4, "ERR Invalid min-idle-time argument for XAUTOCLAIM"));
+  const first = readFirst(call.arg(5));
+  let count = 100;
+  let onlyIds = false;
+  for (let i = 6; i < call.argCount; i++) {
+    const word = call.word(i);
+    if (word === "count" && i + 1 < call.argCount) {
+      const error = "ERR COUNT must be > 0";
+      count = readInteger(call, ++i, error);
+      if (count < 1 || count > COUNT_MAX) throw new CommandError(error);
+    } else if (word === "justid") onlyIds = true;
+    else throw new CommandError(syntaxError);
+  }
+  const found = findNamed(call);
+  if (found === undefined) throw noGroup(call);
+  const { dataset: { streams, groups }, out } = call;
+  const { stream, group: { name: group } } = found;
+  const time = now(call);
+  const limit = Math.min(count * ATTEMPTS, Number.MAX_SAFE_INTEGER - 1);
+  const entries = groups.pendingRange(stream, group, undefined, first, LAST_ID, limit + 1);
+  const claimed: StreamId[] = [];
+  const deleted: StreamId[] = [];
+  let next = 0;
+  for (; next < Math.min(limit, entries.length) && claimed.length + deleted.length < count; next++) {
+    const entry = entries[next]!;
+    if (streams.find(stream, entry.id) === 0) {
+      groups.deletePending(stream, group, entry.id);
+      deleted.push(entry.id);
+    } else if (idleMin === 0 || time - entry.deliveredAt >= idleMin) {
+      const deliveries = onlyIds ? entry.deliveries : entry.deliveries + 1;
+      claim(call, found, call.arg(3), { ...entry, deliveredAt: time, deliveries });
+      claimed.push(entry.id);
+    }
+  }
+  out.array(3);
+  writeId(out, entries[next]?.id ?? 0n);
+  writeClaimed(call, stream, claimed, onlyIds);
+  out.array(deleted.length);
+  for (const id of deleted) writeId(out, id);
+}
+
+export const consumerGroupCommands: Record<string, Handler> = {
+  "xgroup|create": create,
+  "xgroup|setid": setid,
+  "xgroup|destroy": destroy,
+  "xgroup|createconsumer": createconsumer,
+  "xgroup|delconsumer": delconsumer,
+  xack,
+  xpending,
+  xclaim,
+  xautoclaim,
+};

@@ -1,0 +1,116 @@
+/**
+ * DEBUG, for tests: the subcommands that make sense for this engine. Clients may use it only if the option
+ * `enable_debug_command` allows it.
+ */
+import { ByteWriter, decode } from "../../../../core/bytes.ts";
+import { CommandError } from "../../../../core/storage/embedded/command_error.ts";
+import type { Call, Handler } from "../call.ts";
+import { Digest, digestAll, digestValue } from "../dump/digest.ts";
+import { FOOTER_BYTES, writePayload } from "../dump/payload.ts";
+import { readValue } from "../../../../core/storage/embedded/values.ts";
+import { debugHyperLogLog } from "./hyperloglog.ts";
+
+/** DEBUG PROTOCOL replies with an example of a data type. */
+const examples: Readonly<Record<string, (out: Call["out"]) => void>> = {
+  string: (out) => out.bulkText("Hello World"),
+  integer: (out) => out.integer(12345),
+  double: (out) => out.double(3.141),
+  bignum: (out) => out.bigNumber("1234567999999999999999999999999999999"),
+  null: (out) => out.nil(),
+  array: (out) => {
+    out.array(3);
+    for (let i = 0; i < 3; i++) out.integer(i);
+  },
+  set: (out) => {
+    out.set(3);
+    for (let i = 0; i < 3; i++) out.integer(i);
+  },
+  map: (out) => {
+    out.map(3);
+    for (let i = 0; i < 3; i++) {
+      out.integer(i);
+      out.boolean(i === 1);
+    }
+  },
+  // Without an attribute, which no other reply of this engine has.
+  attrib: (out) => out.bulkText("Some real reply following the attribute"),
+  verbatim: (out) => out.verbatim("This is a verbatim\nstring"),
+  true: (out) => out.boolean(true),
+  false: (out) => out.boolean(false),
+};
+
+function describe(call: Call): void {
+  const { dataset, out } = call;
+  const { keyspace, encodings } = dataset;
+  const id = keyspace.find(call.arg(2));
+  if (id === 0) throw new CommandError("ERR no such key");
+  const encoding = encodings.nameOf(id, keyspace.type || 1, keyspace.count);
+  const payload = new ByteWriter();
+  writePayload(readValue(dataset, call.arg(2)), payload);
+  // Without the type and the footer.
+  const length = payload.length - 1 - FOOTER_BYTES;
+  out.status(`Value at:0x${id.toString(16)} refcount:1 encoding:${encoding} serializedlength:${length}`);
+}
+
+/** The number of arguments behind each subcommand, and what it does. */
+const subcommands: Readonly<Record<string, readonly [argCount: number, run: Handler, help: string]>> = {
+  help: [0, ({ out }) => {
+    const all = Object.entries(subcommands);
+    out.array(1 + all.length);
+    out.status("DEBUG <subcommand> [<arg> ...]. Subcommands are:");
+    for (const [name, [, , help]] of all) out.status(`${name.toUpperCase()} ${help}`);
+  }, "- this text"],
+  object: [1, (call) => call.dataset.expiry.ignoreDuring(() => describe(call)), "<key> - describes the value of a key"],
+  digest: [0, ({ dataset, out }) => out.status(String(digestAll(dataset.engine.datasets))), "- a hash of all data"],
+  "digest-value": [Infinity, (call) => {
+    call.out.array(call.argCount - 2);
+    for (let i = 2; i < call.argCount; i++) {
+      const digest = new Digest();
+      digestValue(call.dataset, call.arg(i), digest);
+      call.out.status(String(digest));
+    }
+  }, "<key> [<key> ...] - a hash of each value"],
+  protocol: [1, (call) => {
+    const example = examples[call.word(2)];
+    if (example === undefined) {
+      throw new CommandError(`ERR Wrong protocol type name. Please use one of: ${Object.keys(examples).join("|")}`);
+    }
+    example(call.out);
+  }, `<${Object.keys(examples).join("|")}> - an example of a reply`],
+  error: [1, (call) => call.out.error(decode(call.arg(2))), "<text> - replies with an error"],
+  // Blocks the node, too.
+  sleep: [1, (call) => {
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1000 * call.float(2));
+    call.out.status("OK");
+  }, "<seconds> - blocks the node"],
+  "set-active-expire": [1, (call) => {
+    call.dataset.engine.expiry.isSweeping = call.integer(2) !== 0n;
+    call.out.status("OK");
+  }, "<0|1> - with 0, expired keys stay until a command looks them up"],
+  "set-disable-deny-scripts": [1, (call) => {
+    call.dataset.engine.settings.allowsDeniedCommands = call.integer(2) !== 0n;
+    call.out.status("OK");
+  }, "<0|1> - with 1, scripts may call any command"],
+  reload: [Infinity, reload, "- reads the file again; has no effect on an engine in memory"],
+  loadaof: [0, reload, "- like RELOAD"],
+  // For lists with large elements, which this engine stores like others.
+  "quicklist-packed-threshold": [1, (call) => call.out.status("OK"), "<bytes> - has no effect here"],
+};
+
+function reload(call: Call): void {
+  call.dataset.engine.file?.reload();
+  call.out.status("OK");
+}
+
+/** DEBUG, and PFDEBUG, which comes as the same command. */
+function debug(call: Call): void {
+  if (call.word(0) === "pfdebug") return debugHyperLogLog(call);
+  const [argCount, run] = subcommands[call.word(1)] ?? [-1];
+  if (run === undefined || (argCount !== Infinity && call.argCount !== 2 + argCount)) {
+    const name = decode(call.arg(1));
+    throw new CommandError(`ERR unknown subcommand or wrong number of arguments for '${name}'. Try DEBUG HELP.`);
+  }
+  run(call);
+}
+
+export const debugCommands: Record<string, Handler> = { debug };

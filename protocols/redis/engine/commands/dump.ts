@@ -1,0 +1,84 @@
+/** DUMP and RESTORE. */
+import { ByteWriter } from "../../../../core/bytes.ts";
+import { CommandError, syntaxError } from "../../../../core/storage/embedded/command_error.ts";
+import type { Call, Handler } from "../call.ts";
+import { BadPayload } from "../dump/listpack.ts";
+import { type DumpedValue, readValue, writeValue } from "../../../../core/storage/embedded/values.ts";
+import { hasValidFooter, readPayload, writePayload } from "../dump/payload.ts";
+
+function dump(call: Call): void {
+  const key = call.arg(1);
+  if (call.dataset.keyspace.find(key) === 0) return call.out.nil();
+  const payload = new ByteWriter();
+  writePayload(readValue(call.dataset, key), payload);
+  call.out.bulk(payload.bytes.subarray(0, payload.length));
+}
+
+interface RestoreOptions {
+  readonly replace: boolean;
+  readonly isAbsolute: boolean;
+  /** In seconds; -1 if it isn't given. */
+  readonly idleTime: number;
+  readonly frequency: number;
+}
+
+function readOptions(call: Call): RestoreOptions {
+  let replace = false;
+  let isAbsolute = false;
+  let idleTime = -1;
+  let frequency = -1;
+  for (let i = 4; i < call.argCount; i++) {
+    const word = call.word(i);
+    const hasValue = i + 1 < call.argCount && idleTime < 0 && frequency < 0;
+    if (word === "replace") replace = true;
+    else if (word === "absttl") isAbsolute = true;
+    else if (word === "idletime" && hasValue) {
+      idleTime = call.count(++i);
+      if (idleTime < 0) throw new CommandError("ERR Invalid IDLETIME value, must be >= 0");
+    } else if (word === "freq" && hasValue) {
+      frequency = call.count(++i);
+      if (frequency < 0 || frequency > 255) {
+        throw new CommandError("ERR Invalid FREQ value, must be >= 0 and <= 255");
+      }
+    } else throw new CommandError(syntaxError);
+  }
+  return { replace, isAbsolute, idleTime, frequency };
+}
+
+function restore(call: Call): void {
+  const { dataset } = call;
+  const { keyspace } = dataset;
+  const key = call.arg(1);
+  const { replace, isAbsolute, idleTime, frequency } = readOptions(call);
+  if (!replace && keyspace.find(key) !== 0) throw new CommandError("BUSYKEY Target key name already exists.");
+  const expiry = call.count(2);
+  if (expiry < 0) throw new CommandError("ERR Invalid TTL value, must be >= 0");
+  const payload = call.arg(3);
+  if (!hasValidFooter(payload)) throw new CommandError("ERR DUMP payload version or checksum are wrong");
+  const value = readOrRefuse(payload);
+  const now = Math.floor(dataset.expiry.wall());
+  const expiresAt = expiry === 0 || isAbsolute ? expiry : now + expiry;
+  if (replace) keyspace.delete(key);
+  if (expiresAt === 0 || expiresAt > now) {
+    writeValue(dataset, key, value, expiresAt);
+    const { usage } = dataset.engine;
+    if (usage.countsUses ? frequency >= 0 : idleTime >= 0) {
+      keyspace.records.setUsage(
+        keyspace.peek(key),
+        usage.countsUses ? usage.ofFrequency(frequency) : usage.ofIdleSeconds(idleTime),
+      );
+    }
+  }
+  call.out.status("OK");
+}
+
+function readOrRefuse(payload: Uint8Array): DumpedValue {
+  try {
+    return readPayload(payload);
+  } catch (error) {
+    if (error instanceof BadPayload) throw new CommandError("ERR Bad data format");
+    throw error;
+  }
+}
+
+export const dumpCommands: Record<string, Handler> = { dump, restore };

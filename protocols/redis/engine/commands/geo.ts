@@ -1,0 +1,297 @@
+/** Geo commands: places are members of a sorted set, whose scores are geohashes. */
+import { decodeToZero, encode } from "../../../../core/bytes.ts";
+import { CommandError, notFloat, syntaxError } from "../../../../core/storage/embedded/command_error.ts";
+import {
+  type Area,
+  distanceBetween,
+  distanceWithin,
+  geohashOf,
+  LATITUDES,
+  LONGITUDES,
+  type Place,
+  placeOf,
+  rangesOf,
+  scoreOf,
+} from "../../../../core/storage/embedded/data_types/geohash.ts";
+import { ListedCall } from "../call_with_arguments.ts";
+import type { Call, Handler } from "../call.ts";
+import { readInteger } from "../stream_arguments.ts";
+import { sortedSetCommands } from "./sorted_sets.ts";
+
+/** Meters. */
+const units: Readonly<Record<string, number>> = { m: 1, km: 1000, ft: 0.3048, mi: 1609.34 };
+
+function readUnit(call: Call, index: number): number {
+  const meters = units[call.word(index)];
+  if (meters === undefined) throw new CommandError("ERR unsupported unit provided. please use M, KM, FT, MI");
+  return meters;
+}
+function readPlace(call: Call, index: number): Place {
+  const [longitude, latitude] = [call.float(index), call.float(index + 1)];
+  const isValid = longitude >= LONGITUDES.min && longitude <= LONGITUDES.max && latitude >= LATITUDES.min &&
+    latitude <= LATITUDES.max;
+  if (isValid) return { longitude, latitude };
+  throw new CommandError(`ERR invalid longitude,latitude pair ${longitude.toFixed(6)},${latitude.toFixed(6)}`);
+}
+function readLength(call: Call, index: number, error: string): number {
+  try {
+    return call.float(index);
+  } catch (problem) {
+    if (problem instanceof CommandError && problem.message === notFloat) throw new CommandError(error);
+    throw problem;
+  }
+}
+
+/** Converts the places to scores, and adds them as ZADD does. */
+function geoadd(call: Call): void {
+  let first = 2;
+  while (first < call.argCount && ["nx", "xx", "ch"].includes(call.word(first))) first++;
+  const options = Array.from({ length: first - 2 }, (_, i) => call.word(i + 2));
+  if ((call.argCount - first) % 3 !== 0 || (options.includes("nx") && options.includes("xx"))) {
+    throw new CommandError(syntaxError);
+  }
+  const args = Array.from({ length: first }, (_, i) => call.arg(i));
+  for (let i = first; i < call.argCount; i += 3) {
+    args.push(encode(String(scoreOf(readPlace(call, i)))), call.arg(i + 2));
+  }
+  sortedSetCommands.zadd!(new ListedCall(call, args));
+}
+
+function placeOfMember({ dataset: { sortedSets } }: Call, id: number, member: Uint8Array): Place | undefined {
+  const score = id === 0 ? undefined : sortedSets.score(id, member);
+  return score === undefined ? undefined : placeOf(score);
+}
+
+/** With 4 digits behind the point. Halves are rounded to the even digit. */
+function writeDistance({ out }: Call, distance: number): void {
+  const scaled = distance * 1e4;
+  const rounded = Math.round(scaled);
+  const value = rounded - scaled === 0.5 && rounded % 2 !== 0 ? rounded - 1 : rounded;
+  const digits = String(value).padStart(5, "0");
+  out.bulkText(`${digits.slice(0, -4)}.${digits.slice(-4)}`);
+}
+function writePlace({ out }: Call, { longitude, latitude }: Place): void {
+  out.array(2);
+  for (const value of [longitude, latitude]) out.double(value, value.toFixed(17).replace(/\.?0+$/, ""));
+}
+
+function geopos(call: Call): void {
+  const id = call.dataset.sortedSets.find(call.arg(1));
+  call.out.array(call.argCount - 2);
+  for (let i = 2; i < call.argCount; i++) {
+    const place = placeOfMember(call, id, call.arg(i));
+    if (place === undefined) call.out.nilArray();
+    else writePlace(call, place);
+  }
+}
+
+function geohash(call: Call): void {
+  const id = call.dataset.sortedSets.find(call.arg(1));
+  call.out.array(call.argCount - 2);
+  for (let i = 2; i < call.argCount; i++) {
+    const place = placeOfMember(call, id, call.arg(i));
+    if (place === undefined) call.out.nil();
+    else call.out.bulkText(geohashOf(place));
+  }
+}
+
+function geodist(call: Call): void {
+  const unit = call.argCount === 5 ? readUnit(call, 4) : 1;
+  if (call.argCount > 5) throw new CommandError(syntaxError);
+  const id = call.dataset.sortedSets.find(call.arg(1));
+  const [from, to] = [2, 3].map((arg) => placeOfMember(call, id, call.arg(arg)));
+  if (from === undefined || to === undefined) call.out.nil();
+  else writeDistance(call, distanceBetween(from, to) / unit);
+}
+
+// ---- Searches
+interface SearchKind {
+  /** Index of the key. */
+  readonly source: number;
+  readonly center: "coordinates" | "member" | "option";
+  readonly canStore: boolean;
+}
+
+interface Search {
+  /** Undefined if the key of the center doesn't exist. */
+  area: Area | undefined;
+  /** Meters of the unit for distances. */
+  unit: number;
+  order: "" | "asc" | "desc";
+  count: number;
+  isAny: boolean;
+  hasDistance: boolean;
+  hasHash: boolean;
+  hasPlace: boolean;
+  /** Stores the result instead of replying with it. */
+  target: Uint8Array | undefined;
+  storesDistances: boolean;
+}
+
+function readDistance(call: Call, index: number): { readonly radius: number; readonly unit: number } {
+  const distance = readLength(call, index, "ERR need numeric radius");
+  if (distance < 0) throw new CommandError("ERR radius cannot be negative");
+  const unit = readUnit(call, index + 1);
+  return { radius: distance * unit, unit };
+}
+function readBox(call: Call, index: number) {
+  const width = readLength(call, index, "ERR need numeric width");
+  const height = readLength(call, index + 1, "ERR need numeric height");
+  if (width < 0 || height < 0) throw new CommandError("ERR height or width cannot be negative");
+  const unit = readUnit(call, index + 2);
+  return { width: width * unit, height: height * unit, unit };
+}
+
+function readSearch(call: Call, { source, center: from, canStore }: SearchKind, id: number): Search {
+  const search: Search = {
+    area: undefined,
+    unit: 1,
+    order: "",
+    count: 0,
+    isAny: false,
+    hasDistance: false,
+    hasHash: false,
+    hasPlace: false,
+    target: source === 2 ? call.arg(1) : undefined,
+    storesDistances: false,
+  };
+  const isOption = from === "option";
+  let center: Place | undefined;
+  let hasCenter = !isOption;
+  let isMember = false;
+  let shape: { readonly radius: number } | { readonly width: number; readonly height: number } | undefined;
+  const memberPlace = (arg: number) => {
+    if (id === 0) return undefined;
+    const place = placeOfMember(call, id, call.arg(arg));
+    if (place === undefined) throw new CommandError("ERR could not decode requested zset member");
+    return place;
+  };
+  let i = source + 1;
+  if (!isOption) {
+    center = from === "member" ? memberPlace(2) : readPlace(call, 2);
+    i = from === "member" ? 5 : 6;
+    if (from === "coordinates" || id !== 0) {
+      const { radius, unit } = readDistance(call, i - 2);
+      shape = { radius };
+      search.unit = unit;
+    }
+  }
+  for (; i < call.argCount; i++) {
+    const word = call.word(i);
+    const more = call.argCount - i - 1;
+    if (word === "withdist") search.hasDistance = true;
+    else if (word === "withhash") search.hasHash = true;
+    else if (word === "withcoord") search.hasPlace = true;
+    else if (word === "any") search.isAny = true;
+    else if (word === "asc" || word === "desc") search.order = word;
+    else if (word === "count" && more > 0) {
+      search.count = readInteger(call, ++i);
+      if (search.count <= 0) throw new CommandError("ERR COUNT must be > 0");
+    } else if ((word === "store" || word === "storedist") && more > 0 && canStore && !isOption) {
+      search.target = call.arg(++i);
+      search.storesDistances = word === "storedist";
+    } else if (word === "storedist" && isOption && source === 2) search.storesDistances = true;
+    else if (word === "frommember" && more > 0 && isOption && (!hasCenter || isMember)) {
+      center = memberPlace(++i);
+      hasCenter = isMember = true;
+    } else if (word === "fromlonlat" && more > 1 && isOption && !isMember) {
+      center = readPlace(call, i + 1);
+      hasCenter = true;
+      i += 2;
+    } else if (word === "byradius" && more > 1 && isOption && !(shape !== undefined && "width" in shape)) {
+      const { radius, unit } = readDistance(call, i + 1);
+      shape = { radius };
+      search.unit = unit;
+      i += 2;
+    } else if (word === "bybox" && more > 2 && isOption && !(shape !== undefined && "radius" in shape)) {
+      const { width, height, unit } = readBox(call, i + 1);
+      shape = { width, height };
+      search.unit = unit;
+      i += 3;
+    } else throw new CommandError(syntaxError);
+  }
+  const name = decodeToZero(call.arg(0));
+  if (search.target !== undefined && (search.hasDistance || search.hasHash || search.hasPlace)) {
+    const option = isOption ? "GEOSEARCHSTORE" : "STORE option in GEORADIUS";
+    throw new CommandError(`ERR ${option} is not compatible with WITHDIST, WITHHASH and WITHCOORD options`);
+  }
+  if (!hasCenter) {
+    throw new CommandError(`ERR exactly one of FROMMEMBER or FROMLONLAT can be specified for ${name}`);
+  }
+  if (isOption && shape === undefined) {
+    throw new CommandError(`ERR exactly one of BYRADIUS and BYBOX can be specified for ${name}`);
+  }
+  if (search.isAny && search.count === 0) throw new CommandError("ERR the ANY argument requires COUNT argument");
+  if (center !== undefined && shape !== undefined) search.area = { center, ...shape };
+  return search;
+}
+
+interface Found {
+  readonly member: Uint8Array;
+  readonly score: number;
+  readonly place: Place;
+  /** Meters. */
+  readonly distance: number;
+}
+
+function find({ dataset: { sortedSets } }: Call, id: number, search: Search): Found[] {
+  const { sets } = sortedSets;
+  const { area, count, isAny, order } = search;
+  if (id === 0 || area === undefined) return [];
+  const found: Found[] = [];
+  const limit = isAny ? count : Infinity;
+  for (const { min, max } of rangesOf(area)) {
+    sortedSets.selectScores(id, { min, max, minExcluded: false, maxExcluded: true });
+    sortedSets.read(id);
+    for (let member = sortedSets.next(); member !== 0 && found.length < limit; member = sortedSets.next()) {
+      const score = sets.scoreOf(member);
+      const place = placeOf(score);
+      const distance = distanceWithin(area, place);
+      if (distance !== undefined) found.push({ member: sets.members.nameOf(member).slice(), score, place, distance });
+    }
+  }
+  const sorted = order !== "" ? order : count > 0 && !isAny ? "asc" : "";
+  if (sorted !== "") found.sort((a, b) => sorted === "asc" ? a.distance - b.distance : b.distance - a.distance);
+  return count > 0 ? found.slice(0, count) : found;
+}
+
+function store({ dataset: { sortedSets }, out }: Call, found: readonly Found[], search: Search): void {
+  const set = sortedSets.sets.create();
+  for (const { member, score, distance } of found) {
+    sortedSets.sets.add(set, search.storesDistances ? distance / search.unit : score, member);
+  }
+  out.integer(sortedSets.store(search.target!, set));
+}
+
+function searchCommand(kind: SearchKind): Handler {
+  return (call) => {
+    const { out } = call;
+    const id = call.dataset.sortedSets.find(call.arg(kind.source));
+    const search = readSearch(call, kind, id);
+    const found = find(call, id, search);
+    if (search.target !== undefined) return store(call, found, search);
+    const { hasDistance, hasHash, hasPlace, unit } = search;
+    const options = [hasDistance, hasHash, hasPlace].filter((isWanted) => isWanted).length;
+    out.array(found.length);
+    for (const { member, score, place, distance } of found) {
+      if (options > 0) out.array(options + 1);
+      out.bulk(member);
+      if (hasDistance) writeDistance(call, distance / unit);
+      if (hasHash) out.integer(score);
+      if (hasPlace) writePlace(call, place);
+    }
+  };
+}
+
+export const geoCommands: Record<string, Handler> = {
+  geoadd,
+  geopos,
+  geohash,
+  geodist,
+  georadius: searchCommand({ source: 1, center: "coordinates", canStore: true }),
+  georadius_ro: searchCommand({ source: 1, center: "coordinates", canStore: false }),
+  georadiusbymember: searchCommand({ source: 1, center: "member", canStore: true }),
+  georadiusbymember_ro: searchCommand({ source: 1, center: "member", canStore: false }),
+  geosearch: searchCommand({ source: 1, center: "option", canStore: false }),
+  geosearchstore: searchCommand({ source: 2, center: "option", canStore: true }),
+};

@@ -1,0 +1,204 @@
+/** Hash commands. */
+import { encode } from "../../../../core/bytes.ts";
+import {
+  CommandError,
+  notFloat,
+  wouldOverflow,
+  wrongArgumentCount,
+} from "../../../../core/storage/embedded/command_error.ts";
+import { pickRecords } from "../../../../core/storage/embedded/data_types/random_picks.ts";
+import { INT64_MAX, INT64_MIN, parseInteger } from "../../../../core/storage/embedded/numbers.ts";
+import { KeyType } from "../../../../core/storage/embedded/schema.ts";
+import { findKey, findOrCreateKey, readRandomOptions } from "../arguments.ts";
+import type { Call, Handler } from "../call.ts";
+import { LongDouble } from "../long_double.ts";
+import { scanElements } from "./scan.ts";
+
+/** Sets the field-value pairs from argument 2 on. Returns the number of new fields. */
+function setPairs(call: Call): number {
+  const { keyspace } = call.dataset;
+  const id = findOrCreateKey(call, 1, KeyType.Hash);
+  let added = 0;
+  for (let i = 2; i < call.argCount; i += 2) if (setPair(call, id, i)) added++;
+  if (added > 0) keyspace.setCount(id, keyspace.count + added);
+  return added;
+}
+
+/** Sets the field in argument `index` to the value in the next one. Returns true if the field is new. */
+function setPair(call: Call, id: number, index: number): boolean {
+  return call.dataset.hashes.setRange(
+    id,
+    call.bytesOf(index),
+    call.startOf(index),
+    call.endOf(index),
+    call.bytesOf(index + 1),
+    call.startOf(index + 1),
+    call.endOf(index + 1),
+  );
+}
+
+function hset(call: Call): void {
+  if (call.argCount % 2 !== 0) throw wrongArgumentCount("hset");
+  call.out.integer(setPairs(call));
+}
+
+function hmset(call: Call): void {
+  if (call.argCount % 2 !== 0) throw wrongArgumentCount("hmset");
+  setPairs(call);
+  call.out.status("OK");
+}
+
+function hsetnx(call: Call): void {
+  const { hashes, keyspace } = call.dataset;
+  const id = findOrCreateKey(call, 1, KeyType.Hash);
+  const added = hashes.insert(id, call.arg(2), call.arg(3));
+  if (added) keyspace.setCount(id, keyspace.count + 1);
+  call.out.integer(added ? 1 : 0);
+}
+
+/** Looks up the field in argument `index` of the hash `id`. */
+function findField(call: Call, id: number, index: number): number {
+  return call.dataset.hashes.find(id, call.bytesOf(index), call.startOf(index), call.endOf(index));
+}
+
+function writeValue(call: Call, id: number, index: number): void {
+  const { hashes } = call.dataset;
+  const record = findField(call, id, index);
+  if (record === 0) call.out.nil();
+  else hashes.writeValue(record, call.out);
+}
+
+function hget(call: Call): void {
+  writeValue(call, findKey(call, 1, KeyType.Hash), 2);
+}
+
+function hmget(call: Call): void {
+  const id = findKey(call, 1, KeyType.Hash);
+  call.out.array(call.argCount - 2);
+  for (let i = 2; i < call.argCount; i++) writeValue(call, id, i);
+}
+
+/** HGETALL, HKEYS and HVALS. */
+function writeAll(names: boolean, values: boolean): Handler {
+  return (call) => {
+    const { hashes, keyspace } = call.dataset;
+    const { out } = call;
+    const id = findKey(call, 1, KeyType.Hash);
+    if (names && values) out.map(keyspace.count);
+    else out.array(keyspace.count);
+    for (let record = id === 0 ? 0 : hashes.first(id); record !== 0; record = hashes.next(record)) {
+      if (names) hashes.writeName(record, out);
+      if (values) hashes.writeValue(record, out);
+    }
+  };
+}
+
+function hdel(call: Call): void {
+  const { hashes, keyspace } = call.dataset;
+  const id = findKey(call, 1, KeyType.Hash);
+  if (id === 0) return call.out.integer(0);
+  let removed = 0;
+  for (let i = 2; i < call.argCount; i++) if (hashes.delete(id, call.arg(i))) removed++;
+  if (removed > 0) keyspace.setCount(id, keyspace.count - removed);
+  call.out.integer(removed);
+}
+
+function hexists(call: Call): void {
+  call.out.integer(findField(call, findKey(call, 1, KeyType.Hash), 2) === 0 ? 0 : 1);
+}
+
+function hstrlen(call: Call): void {
+  const { hashes } = call.dataset;
+  const record = findField(call, findKey(call, 1, KeyType.Hash), 2);
+  call.out.integer(record === 0 ? 0 : hashes.lengthOf(record));
+}
+
+function hlen(call: Call): void {
+  const { keyspace } = call.dataset;
+  call.out.integer(findKey(call, 1, KeyType.Hash) === 0 ? 0 : keyspace.count);
+}
+
+/** Stores the result of HINCRBY or HINCRBYFLOAT. */
+function store(call: Call, value: Uint8Array): void {
+  const { hashes, keyspace } = call.dataset;
+  const id = findOrCreateKey(call, 1, KeyType.Hash);
+  if (hashes.set(id, call.arg(2), value)) keyspace.setCount(id, keyspace.count + 1);
+}
+
+function hincrby(call: Call): void {
+  const { hashes } = call.dataset;
+  const increment = call.integer(3);
+  const old = hashes.get(findKey(call, 1, KeyType.Hash), call.arg(2));
+  const value = old === undefined ? 0 : parseInteger(old);
+  if (value === undefined) throw new CommandError("ERR hash value is not an integer");
+  const sum = BigInt(value) + increment;
+  if (sum > INT64_MAX || sum < INT64_MIN) throw new CommandError(wouldOverflow);
+  store(call, encode(sum.toString()));
+  call.out.integer(sum);
+}
+
+function hincrbyfloat(call: Call): void {
+  const { hashes } = call.dataset;
+  const increment = LongDouble.parse(call.arg(3));
+  if (increment === undefined) throw new CommandError(notFloat);
+  if (!increment.isFinite) throw new CommandError("ERR value is NaN or Infinity");
+  const old = hashes.get(findKey(call, 1, KeyType.Hash), call.arg(2));
+  const value = LongDouble.parse(old ?? ZERO);
+  if (value === undefined) throw new CommandError("ERR hash value is not a float");
+  const sum = value.plus(increment);
+  if (sum === undefined) throw new CommandError("ERR increment would produce NaN or Infinity");
+  const text = encode(sum.toString());
+  store(call, text);
+  call.out.bulk(text);
+}
+
+const ZERO = encode("0");
+
+function hrandfield(call: Call): void {
+  const { hashes, random } = call.dataset;
+  const { out } = call;
+  if (call.argCount === 2) {
+    const id = findKey(call, 1, KeyType.Hash);
+    if (id === 0) out.nil();
+    else hashes.writeName(hashes.table.random(hashes.tableOf(id), random), out);
+    return;
+  }
+  const { count, paired: withValues } = readRandomOptions(call, "withvalues");
+  const id = findKey(call, 1, KeyType.Hash);
+  if (id === 0 || count === 0) return out.array(0);
+  const records = pickRecords(hashes, id, count, random);
+  const nested = withValues && out.replyFormat === 1;
+  out.array(withValues && !nested ? records.length * 2 : records.length);
+  for (const record of records) {
+    if (nested) out.array(2);
+    hashes.writeName(record, out);
+    if (withValues) hashes.writeValue(record, out);
+  }
+}
+
+function hscan(call: Call): void {
+  const { hashes } = call.dataset;
+  scanElements(call, KeyType.Hash, hashes, 2, (record) => {
+    hashes.writeName(record, call.out);
+    hashes.writeValue(record, call.out);
+  });
+}
+
+export const hashCommands: Record<string, Handler> = {
+  hset,
+  hmset,
+  hsetnx,
+  hget,
+  hmget,
+  hgetall: writeAll(true, true),
+  hkeys: writeAll(true, false),
+  hvals: writeAll(false, true),
+  hdel,
+  hexists,
+  hstrlen,
+  hlen,
+  hincrby,
+  hincrbyfloat,
+  hrandfield,
+  hscan,
+};

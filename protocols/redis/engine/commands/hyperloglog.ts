@@ -1,0 +1,58 @@
+import { CommandError } from "../../../../core/storage/embedded/command_error.ts";
+import { HyperLogLog, isHyperLogLog } from "../../../../core/storage/embedded/data_types/hyperloglog.ts";
+import { StringForm } from "../../../../core/storage/embedded/data_types/strings.ts";
+import type { Call, Handler } from "../call.ts";
+
+/** Merges the HyperLogLog of a key, if that exists. Returns false if it doesn't. Throws if it isn't one. */
+function merge(call: Call, arg: number, target: HyperLogLog): boolean {
+  const value = call.dataset.strings.get(call.arg(arg));
+  if (value === undefined) return false;
+  if (!isHyperLogLog(value)) throw new CommandError("WRONGTYPE Key is not a valid HyperLogLog string value.");
+  if (!target.merge(value)) throw new CommandError("INVALIDOBJ Corrupted HLL object detected");
+  return true;
+}
+function store(call: Call, value: HyperLogLog): void {
+  const { strings, engine } = call.dataset;
+  strings.load(call.arg(1));
+  strings.store(call.arg(1), value.encode(engine.settings.values["hll-sparse-max-bytes"]), StringForm.Changed);
+}
+
+function pfadd(call: Call): void {
+  const value = new HyperLogLog();
+  let hasChanged = !merge(call, 1, value);
+  for (let arg = 2; arg < call.argCount; arg++) hasChanged = value.add(call.arg(arg)) || hasChanged;
+  if (hasChanged) store(call, value);
+  call.out.integer(hasChanged ? 1 : 0);
+}
+
+function pfcount(call: Call): void {
+  const union = new HyperLogLog();
+  for (let arg = 1; arg < call.argCount; arg++) merge(call, arg, union);
+  call.out.integer(union.count());
+}
+
+function pfmerge(call: Call): void {
+  const union = new HyperLogLog();
+  for (let arg = 1; arg < call.argCount; arg++) merge(call, arg, union);
+  store(call, union);
+  call.out.status("OK");
+}
+
+/** `PFDEBUG GETREG | ENCODING | TODENSE key` */
+export function debugHyperLogLog(call: Call): void {
+  const { strings } = call.dataset;
+  const value = new HyperLogLog();
+  if (!merge(call, 2, value)) throw new CommandError("ERR The specified key does not exist");
+  const word = call.word(1);
+  if (word === "encoding") call.out.status(value.isDense ? "dense" : "sparse");
+  else if (word === "getreg") {
+    call.out.array(value.registers.length);
+    for (const register of value.registers) call.out.integer(register);
+  } else if (word === "todense") {
+    call.out.integer(value.isDense ? 0 : 1);
+    strings.load(call.arg(2));
+    strings.store(call.arg(2), value.encode(0), StringForm.Changed);
+  } else throw new CommandError(`ERR Unknown PFDEBUG subcommand '${word}'`);
+}
+
+export const hyperLogLogCommands: Record<string, Handler> = { pfadd, pfcount, pfmerge };

@@ -1,0 +1,37 @@
+/** INFO: what only the engine knows. The node that a client is connected to adds the rest. */
+import type { Engine } from "../../../../core/storage/embedded/engine.ts";
+import type { Call, Handler } from "../call.ts";
+
+const sections: Readonly<Record<string, (engine: Engine) => readonly string[]>> = {
+  Memory: ({ arena, lazyRemoval, cachedScripts, libraries, settings }) => [
+    `used_memory:${arena.usedBytes}`,
+    `maxmemory:${settings.values.maxmemory}`,
+    `maxmemory_policy:${settings.policy}`,
+    `lazyfree_pending_objects:${lazyRemoval.pending}`,
+    `lazyfreed_objects:${lazyRemoval.freed}`,
+    `number_of_cached_scripts:${cachedScripts}`,
+    `number_of_libraries:${libraries.codes().length}`,
+  ],
+  Stats: ({ expiry, eviction, usage }) => [
+    `expired_keys:${expiry.expired}`,
+    `evicted_keys:${eviction.evicted}`,
+    `keyspace_hits:${usage.hits}`,
+    `keyspace_misses:${usage.misses}`,
+  ],
+  Persistence: ({ file }) => [`aof_enabled:${file === undefined ? 0 : 1}`],
+  Keyspace: ({ datasets }) =>
+    datasets.filter(({ keyspace }) => keyspace.size() > 0).map(({ number, keyspace }) =>
+      `db${number}:keys=${keyspace.size()},expires=${keyspace.countExpiring()},avg_ttl=0`
+    ),
+};
+
+/** `INFO [section]` */
+function info(call: Call): void {
+  const wanted = call.argCount > 1 ? call.word(1) : undefined;
+  const texts = Object.entries(sections)
+    .filter(([name]) => wanted === undefined || wanted === name.toLowerCase())
+    .map(([name, read]) => [`# ${name}`, ...read(call.dataset.engine), ""].join("\r\n"));
+  call.out.bulkText(texts.join("\r\n"));
+}
+
+export const infoCommands: Record<string, Handler> = { info };

@@ -1,0 +1,145 @@
+/** Commands on keys of any type. */
+import { compareBytes } from "../../../../core/bytes.ts";
+import { CommandError, syntaxError } from "../../../../core/storage/embedded/command_error.ts";
+import { KeyType } from "../../../../core/storage/embedded/schema.ts";
+import { typeNames } from "../../../../core/storage/embedded/schema.ts";
+import type { Call, Handler } from "../call.ts";
+import { readDatabase, sameObject } from "./databases.ts";
+
+const noSuchKey = "ERR no such key";
+/** In Redis smaller integers are shared objects, with a fixed reference count. */
+const SHARED_INTEGERS = 10000;
+const SHARED_REFCOUNT = 2147483647;
+
+function del(call: Call): void {
+  let removed = 0;
+  for (let i = 1; i < call.argCount; i++) if (call.dataset.keyspace.delete(call.arg(i))) removed++;
+  call.out.integer(removed);
+}
+
+/** A key that is given twice counts twice. */
+function exists(call: Call): void {
+  let found = 0;
+  for (let i = 1; i < call.argCount; i++) if (call.dataset.keyspace.peek(call.arg(i)) !== 0) found++;
+  call.out.integer(found);
+}
+function touch(call: Call): void {
+  let found = 0;
+  for (let i = 1; i < call.argCount; i++) if (call.dataset.keyspace.find(call.arg(i)) !== 0) found++;
+  call.out.integer(found);
+}
+
+function type(call: Call): void {
+  const { keyspace } = call.dataset;
+  keyspace.peek(call.arg(1));
+  call.out.status(typeNames[keyspace.type]);
+}
+
+function rename(call: Call): void {
+  const { keyspace } = call.dataset;
+  const id = keyspace.find(call.arg(1));
+  if (id === 0) throw new CommandError(noSuchKey);
+  keyspace.rename(id, call.arg(2));
+  call.out.status("OK");
+}
+
+function renamenx(call: Call): void {
+  const { keyspace } = call.dataset;
+  const id = keyspace.find(call.arg(1));
+  if (id === 0) throw new CommandError(noSuchKey);
+  if (keyspace.find(call.arg(2)) !== 0) return call.out.integer(0);
+  keyspace.rename(id, call.arg(2));
+  call.out.integer(1);
+}
+
+function copy(call: Call): void {
+  const { keyspace, engine } = call.dataset;
+  let target = keyspace;
+  let replace = false;
+  for (let i = 3; i < call.argCount; i++) {
+    const word = call.word(i);
+    if (word === "replace") replace = true;
+    else if (word === "db" && i + 1 < call.argCount) {
+      target = engine.dataset(readDatabase(call, ++i)).keyspace;
+    } else throw new CommandError(syntaxError);
+  }
+  if (target === keyspace && compareBytes(call.arg(1), call.arg(2)) === 0) throw new CommandError(sameObject);
+  if (keyspace.find(call.arg(1)) === 0) return call.out.integer(0);
+  if (target.find(call.arg(2)) !== 0) {
+    if (!replace) return call.out.integer(0);
+    target.remove(target.id);
+  }
+  const id = keyspace.find(call.arg(1));
+  target.copy(keyspace, id, call.arg(2));
+  call.out.integer(1);
+}
+
+function randomkey(call: Call): void {
+  const key = call.dataset.keyspace.randomKey();
+  if (key === undefined) call.out.nil();
+  else call.out.bulk(key);
+}
+
+/** A subcommand of OBJECT: replies null if the key doesn't exist. */
+function object(reply: (call: Call, id: number, type: KeyType) => void): Handler {
+  return (call) => {
+    const { keyspace } = call.dataset;
+    if (keyspace.peek(call.arg(2)) === 0) call.out.nil();
+    else reply(call, keyspace.id, keyspace.type as KeyType);
+  };
+}
+
+const objectEncoding = object((call, id, keyType) => {
+  call.out.bulkText(call.dataset.encodings.nameOf(id, keyType, call.dataset.keyspace.count));
+});
+
+const objectRefcount = object((call, id, keyType) => {
+  const { encodings } = call.dataset;
+  const value = keyType === KeyType.String ? encodings.integerOf(id) : undefined;
+  const shared = value !== undefined && value >= 0 && value < SHARED_INTEGERS;
+  call.out.integer(shared ? SHARED_REFCOUNT : 1);
+});
+
+const objectIdletime = object(({ dataset: { keyspace, engine: { usage } }, out }, id) => {
+  if (usage.countsUses) throw new CommandError(`ERR An LFU maxmemory policy is selected, idle time not ${tracked}`);
+  out.integer(usage.idleSecondsOf(keyspace.records.usageOf(id)));
+});
+
+const objectFreq = object(({ dataset: { keyspace, engine: { usage } }, out }, id) => {
+  if (!usage.countsUses) {
+    throw new CommandError(`ERR An LFU maxmemory policy is not selected, access frequency not ${tracked}`);
+  }
+  out.integer(usage.frequencyOf(keyspace.records.usageOf(id)));
+});
+const tracked = "tracked. Please note that when switching between policies at runtime LRU and LFU data will take " +
+  "some time to adjust.";
+
+function memoryUsage(call: Call): void {
+  const { keyspace, encodings } = call.dataset;
+  let samples = 5;
+  for (let i = 3; i < call.argCount; i++) {
+    if (call.word(i) !== "samples" || i + 1 >= call.argCount) throw new CommandError(syntaxError);
+    samples = call.count(++i);
+    if (samples < 0) throw new CommandError(syntaxError);
+  }
+  const id = keyspace.peek(call.arg(2));
+  if (id === 0) call.out.nil();
+  else call.out.integer(encodings.bytesOf(id, keyspace.type as KeyType, samples));
+}
+
+export const keyCommands: Record<string, Handler> = {
+  del,
+  unlink: del,
+  exists,
+  touch,
+  type,
+  rename,
+  renamenx,
+  copy,
+  randomkey,
+  "object|encoding": objectEncoding,
+  "object|refcount": objectRefcount,
+  "object|idletime": objectIdletime,
+  "object|freq": objectFreq,
+  "memory|usage": memoryUsage,
+};

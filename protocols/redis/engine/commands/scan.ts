@@ -1,0 +1,128 @@
+/**
+ * KEYS, SCAN, HSCAN, SSCAN and ZSCAN.
+ *
+ * A cursor is a position in the order of a hash table (memory/hash_table.ts), which depends only on the names. So no
+ * state is kept between calls, an element that exists from the first call to the last is returned exactly once, and a
+ * scan can continue on another replica.
+ */
+import { CommandError, syntaxError } from "../../../../core/storage/embedded/command_error.ts";
+import type { Collection } from "../../../../core/storage/embedded/data_types/collection.ts";
+import { asciiText } from "../../../../core/storage/embedded/numbers.ts";
+import { type KeyType, typeNames } from "../../../../core/storage/embedded/schema.ts";
+import type { Call, Handler } from "../call.ts";
+import { Glob } from "../../../../core/glob.ts";
+
+interface ScanOptions {
+  /** Undefined if everything matches. */
+  readonly glob: Glob | undefined;
+  /** How many elements to examine in one call, at least 1. */
+  readonly count: number;
+  /** Only keys of this type, named as in the reply to TYPE. */
+  readonly type: string | undefined;
+}
+
+const UINT64_MAX = 18446744073709551615n;
+
+/** Reads a cursor as C's strtoul does. A cursor that no reply contained is clamped. */
+function readCursor(call: Call, index: number): number {
+  // strtoul stops at a zero byte, and an empty text is 0.
+  const text = asciiText(call.arg(index)).split("\0", 1)[0]!;
+  if (text === "") return 0;
+  if (!/^[+-]?\d+$/.test(text)) throw new CommandError("ERR invalid cursor");
+  const value = BigInt(text.replace(/^[+-]/, ""));
+  if (value > UINT64_MAX) throw new CommandError("ERR invalid cursor");
+  if (text.startsWith("-") && value !== 0n) return Number.MAX_SAFE_INTEGER;
+  return value > BigInt(Number.MAX_SAFE_INTEGER) ? Number.MAX_SAFE_INTEGER : Number(value);
+}
+
+/** Reads the options from argument `first` on. Only SCAN has the option TYPE. */
+function readOptions(call: Call, first: number, allowType: boolean): ScanOptions {
+  let glob: Glob | undefined;
+  let count = 10;
+  let type: string | undefined;
+  for (let i = first; i < call.argCount; i += 2) {
+    const word = call.word(i);
+    if (i + 1 >= call.argCount) throw new CommandError(syntaxError);
+    if (word === "count") {
+      count = call.count(i + 1);
+      if (count < 1) throw new CommandError(syntaxError);
+    } else if (word === "match") {
+      glob = new Glob(call.arg(i + 1));
+      if (glob.matchesAll) glob = undefined;
+    } else if (word === "type" && allowType) type = call.word(i + 1);
+    else throw new CommandError(syntaxError);
+  }
+  return { glob, count, type };
+}
+
+function keys(call: Call): void {
+  const glob = new Glob(call.arg(1));
+  const { keyspace } = call.dataset;
+  if (glob.literal) {
+    const found = keyspace.find(call.arg(1)) !== 0;
+    call.out.array(found ? 1 : 0);
+    if (found) call.out.bulk(call.arg(1));
+    return;
+  }
+  const found: Uint8Array[] = [];
+  for (const key of keyspace.keys()) {
+    if (glob.matchesAll || glob.matches(key)) found.push(key);
+  }
+  writeKeys(call, found);
+}
+
+function scan(call: Call): void {
+  const { keyspace } = call.dataset;
+  const cursor = readCursor(call, 1);
+  const { glob, count, type } = readOptions(call, 2, true);
+  const found: Uint8Array[] = [];
+  const next = keyspace.scan(cursor, count, (key, keyType) => {
+    if (type !== undefined && typeNames[keyType] !== type) return;
+    if (glob === undefined || glob.matches(key)) found.push(key);
+  });
+  call.out.array(2);
+  call.out.bulkText(String(next));
+  writeKeys(call, found);
+}
+
+function writeKeys(call: Call, found: readonly Uint8Array[]): void {
+  call.out.array(found.length);
+  for (const key of found) call.out.bulk(key);
+}
+
+/**
+ * Redis keeps a collection up to this size in compact form: it has an order of its own, and a scan returns it in one
+ * reply.
+ */
+const SMALL_MAX = 512;
+
+/** Runs HSCAN, SSCAN or ZSCAN. `write` writes the `width` values of an element. */
+export function scanElements(
+  call: Call,
+  type: KeyType,
+  source: Collection,
+  width: number,
+  write: (record: number) => void,
+): void {
+  const { keyspace } = call.dataset;
+  const { out } = call;
+  const cursor = readCursor(call, 2);
+  const id = keyspace.find(call.arg(1), type);
+  out.array(2);
+  if (id === 0) {
+    // Redis doesn't check the options of a missing key.
+    out.bulkText("0");
+    return out.array(0);
+  }
+  const { glob, count } = readOptions(call, 3, false);
+  let found: number[] = [];
+  let next = 0;
+  if (keyspace.count <= SMALL_MAX) found = source.records(id);
+  else next = source.table.scan(source.tableOf(id), cursor, count, (record) => void found.push(record));
+  if (glob !== undefined) found = found.filter((record) => glob.matches(source.table.nameOf(record)));
+  out.bulkText(String(next));
+  out.array(found.length * width);
+  for (const record of found) write(record);
+}
+
+export const scanCommands: Record<string, Handler> = { keys, scan };

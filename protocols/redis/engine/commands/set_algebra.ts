@@ -1,0 +1,68 @@
+/** Commands that combine several sets. */
+import { CommandError, syntaxError } from "../../../../core/storage/embedded/command_error.ts";
+import { KeyType } from "../../../../core/storage/embedded/schema.ts";
+import { findKey, readCount, readKeyCount } from "../arguments.ts";
+import type { Call, Handler } from "../call.ts";
+import { writeMembers } from "./sets.ts";
+
+/** Methods of `SetAlgebra`. */
+type Operation = "intersection" | "union" | "difference";
+
+/** The tables of the sets named by the arguments [first, end). Throws WRONGTYPE if any key has another type. */
+function readOperands(call: Call, first: number, end: number): number[] {
+  const { sets } = call.dataset;
+  const operands: number[] = [];
+  for (let i = first; i < end; i++) {
+    const id = findKey(call, i, KeyType.Set);
+    operands.push(id === 0 ? 0 : sets.tableOf(id));
+  }
+  return operands;
+}
+
+function reply(operation: Operation): Handler {
+  return (call) => {
+    const { sets, setAlgebra } = call.dataset;
+    const result = setAlgebra[operation](readOperands(call, 1, call.argCount));
+    try {
+      const records = sets.recordsOf(result);
+      call.out.set(records.length);
+      writeMembers(call, records);
+    } finally {
+      sets.free(result);
+    }
+  };
+}
+
+function store(operation: Operation): Handler {
+  return (call) => {
+    const { sets, setAlgebra, keyspace } = call.dataset;
+    const result = setAlgebra[operation](readOperands(call, 2, call.argCount));
+    const count = sets.table.size(result);
+    keyspace.replace(call.arg(1), KeyType.Set, result, count);
+    call.out.integer(count);
+  };
+}
+
+function sintercard(call: Call): void {
+  const keys = readKeyCount(call, 1);
+  if (keys > call.argCount - 2) throw new CommandError("ERR Number of keys can't be greater than number of args");
+  let limit = 0;
+  for (let i = 2 + keys; i < call.argCount; i += 2) {
+    if (call.word(i) !== "limit" || i + 1 >= call.argCount) throw new CommandError(syntaxError);
+    limit = readCount(call, i + 1, 0, "ERR LIMIT can't be negative");
+  }
+  const { sets, setAlgebra } = call.dataset;
+  const result = setAlgebra.intersection(readOperands(call, 2, 2 + keys), limit === 0 ? Infinity : limit);
+  call.out.integer(sets.table.size(result));
+  sets.free(result);
+}
+
+export const setAlgebraCommands: Record<string, Handler> = {
+  sinter: reply("intersection"),
+  sunion: reply("union"),
+  sdiff: reply("difference"),
+  sinterstore: store("intersection"),
+  sunionstore: store("union"),
+  sdiffstore: store("difference"),
+  sintercard,
+};

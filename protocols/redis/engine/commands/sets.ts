@@ -1,0 +1,130 @@
+/** Commands on a single set. Those that combine several sets are in set_algebra.ts. */
+import { CommandError, syntaxError } from "../../../../core/storage/embedded/command_error.ts";
+import { pickRecords } from "../../../../core/storage/embedded/data_types/random_picks.ts";
+import { KeyType } from "../../../../core/storage/embedded/schema.ts";
+import { findKey, findOrCreateKey, readCount, readRandomCount } from "../arguments.ts";
+import type { Call, Handler } from "../call.ts";
+import { scanElements } from "./scan.ts";
+
+function sadd(call: Call): void {
+  const { sets, keyspace } = call.dataset;
+  const id = findOrCreateKey(call, 1, KeyType.Set);
+  let added = 0;
+  for (let i = 2; i < call.argCount; i++) if (sets.add(id, call.bytesOf(i), call.startOf(i), call.endOf(i))) added++;
+  if (added > 0) keyspace.setCount(id, keyspace.count + added);
+  call.out.integer(added);
+}
+
+function srem(call: Call): void {
+  const { sets, keyspace } = call.dataset;
+  const id = findKey(call, 1, KeyType.Set);
+  let removed = 0;
+  if (id !== 0) { for (let i = 2; i < call.argCount; i++) if (sets.delete(id, call.arg(i))) removed++; }
+  if (removed > 0) keyspace.setCount(id, keyspace.count - removed);
+  call.out.integer(removed);
+}
+
+function scard(call: Call): void {
+  const { keyspace } = call.dataset;
+  findKey(call, 1, KeyType.Set);
+  call.out.integer(keyspace.count);
+}
+
+function sismember(call: Call): void {
+  call.out.integer(hasMember(call, findKey(call, 1, KeyType.Set), 2) ? 1 : 0);
+}
+
+function smismember(call: Call): void {
+  const id = findKey(call, 1, KeyType.Set);
+  call.out.array(call.argCount - 2);
+  for (let i = 2; i < call.argCount; i++) call.out.integer(hasMember(call, id, i) ? 1 : 0);
+}
+
+/** Whether the set `id` has the member in argument `index`. */
+function hasMember(call: Call, id: number, index: number): boolean {
+  return call.dataset.sets.has(id, call.bytesOf(index), call.startOf(index), call.endOf(index));
+}
+
+function smembers(call: Call): void {
+  const { sets } = call.dataset;
+  const id = findKey(call, 1, KeyType.Set);
+  const records = id === 0 ? [] : sets.records(id);
+  call.out.set(records.length);
+  writeMembers(call, records);
+}
+
+export function writeMembers(call: Call, records: readonly number[]): void {
+  for (const record of records) call.dataset.sets.write(record, call.out);
+}
+
+function smove(call: Call): void {
+  const { sets, keyspace } = call.dataset;
+  const member = call.arg(3);
+  const source = findKey(call, 1, KeyType.Set);
+  if (source === 0) return call.out.integer(0);
+  const size = keyspace.count;
+  const destination = findKey(call, 2, KeyType.Set);
+  const destinationSize = keyspace.count;
+  if (source === destination) return call.out.integer(sets.has(source, member) ? 1 : 0);
+  if (!sets.delete(source, member)) return call.out.integer(0);
+  keyspace.setCount(source, size - 1);
+  const id = destination !== 0 ? destination : keyspace.create(call.arg(2), KeyType.Set);
+  if (sets.add(id, member)) keyspace.setCount(id, destinationSize + 1);
+  call.out.integer(1);
+}
+
+function spop(call: Call): void {
+  const { sets, keyspace, random } = call.dataset;
+  if (call.argCount > 3) throw new CommandError(syntaxError);
+  if (call.argCount === 3) return popMany(call);
+  const id = findKey(call, 1, KeyType.Set);
+  if (id === 0) return call.out.nil();
+  const record = sets.table.random(sets.tableOf(id), random);
+  sets.write(record, call.out);
+  sets.remove(id, record);
+  keyspace.setCount(id, keyspace.count - 1);
+}
+
+function popMany(call: Call): void {
+  const { sets, keyspace, random } = call.dataset;
+  const count = readCount(call, 2, 0);
+  const id = findKey(call, 1, KeyType.Set);
+  const size = keyspace.count;
+  const records = id === 0 || count === 0 ? [] : pickRecords(sets, id, count, random);
+  call.out.set(records.length);
+  writeMembers(call, records);
+  if (records.length < size) { for (const record of records) sets.remove(id, record); }
+  if (records.length > 0) keyspace.setCount(id, size - records.length);
+}
+
+function srandmember(call: Call): void {
+  const { sets, random } = call.dataset;
+  if (call.argCount > 3) throw new CommandError(syntaxError);
+  const hasCount = call.argCount === 3;
+  const count = hasCount ? readRandomCount(call, 2) : 1;
+  const id = findKey(call, 1, KeyType.Set);
+  if (hasCount) {
+    const records = id === 0 || count === 0 ? [] : pickRecords(sets, id, count, random);
+    call.out.array(records.length);
+    writeMembers(call, records);
+  } else if (id === 0) call.out.nil();
+  else sets.write(sets.table.random(sets.tableOf(id), random), call.out);
+}
+
+function sscan(call: Call): void {
+  const { sets } = call.dataset;
+  scanElements(call, KeyType.Set, sets, 1, (record) => sets.write(record, call.out));
+}
+
+export const setCommands: Record<string, Handler> = {
+  sadd,
+  srem,
+  scard,
+  sismember,
+  smismember,
+  smembers,
+  smove,
+  spop,
+  srandmember,
+  sscan,
+};

@@ -1,0 +1,220 @@
+/** Commands on single members of a sorted set. */
+import { formatDouble } from "../../../../core/format_double.ts";
+import { CommandError, syntaxError } from "../../../../core/storage/embedded/command_error.ts";
+import { pickRecords } from "../../../../core/storage/embedded/data_types/random_picks.ts";
+import { KeyType } from "../../../../core/storage/embedded/schema.ts";
+import { findKey, readRandomOptions } from "../arguments.ts";
+import type { Call, Handler } from "../call.ts";
+import { MemberForm, usualForm, writeHead, writeMember } from "../member_replies.ts";
+import { scanElements } from "./scan.ts";
+
+/** Options of ZADD. */
+interface AddOptions {
+  onlyNew: boolean;
+  onlyExisting: boolean;
+  onlyGreater: boolean;
+  onlyLess: boolean;
+  countChanged: boolean;
+  increment: boolean;
+  /** Argument with the first score. */
+  firstScore: number;
+}
+
+const noOptions: Readonly<AddOptions> = {
+  onlyNew: false,
+  onlyExisting: false,
+  onlyGreater: false,
+  onlyLess: false,
+  countChanged: false,
+  increment: false,
+  firstScore: 2,
+};
+const incrementOnly: Readonly<AddOptions> = { ...noOptions, increment: true };
+const LETTER_A = 65;
+
+/** `options`: those that the command has by its name. */
+function readAddOptions(call: Call, defaults: Readonly<AddOptions>): Readonly<AddOptions> {
+  // Most commands have one member and no options.
+  if (call.argCount === 4 && call.bytesOf(2)[call.startOf(2)]! < LETTER_A) return defaults;
+  const options: AddOptions = { ...defaults };
+  for (; options.firstScore < call.argCount; options.firstScore++) {
+    const word = call.word(options.firstScore);
+    if (word === "nx") options.onlyNew = true;
+    else if (word === "xx") options.onlyExisting = true;
+    else if (word === "gt") options.onlyGreater = true;
+    else if (word === "lt") options.onlyLess = true;
+    else if (word === "ch") options.countChanged = true;
+    else if (word === "incr") options.increment = true;
+    else break;
+  }
+  checkAddOptions(options, call.argCount - options.firstScore);
+  return options;
+}
+
+function checkAddOptions(options: AddOptions, argCount: number): void {
+  const { onlyNew, onlyExisting, onlyGreater, onlyLess, increment } = options;
+  if (argCount % 2 !== 0 || argCount === 0) throw new CommandError(syntaxError);
+  if (onlyNew && onlyExisting) {
+    throw new CommandError("ERR XX and NX options at the same time are not compatible");
+  }
+  if ((onlyGreater && onlyNew) || (onlyLess && onlyNew) || (onlyGreater && onlyLess)) {
+    throw new CommandError("ERR GT, LT, and/or NX options at the same time are not compatible");
+  }
+  if (increment && argCount > 2) {
+    throw new CommandError("ERR INCR option supports a single increment-element pair");
+  }
+}
+
+function zadd(call: Call): void {
+  addMembers(call, readAddOptions(call, noOptions));
+}
+
+function zincrby(call: Call): void {
+  addMembers(call, readAddOptions(call, incrementOnly));
+}
+
+function addMembers(call: Call, options: Readonly<AddOptions>): void {
+  const { sortedSets, keyspace } = call.dataset;
+  // Throws for an invalid score before anything is changed.
+  for (let i = options.firstScore; i < call.argCount; i += 2) call.float(i);
+  const found = findKey(call, 1, KeyType.SortedSet);
+  if (found === 0 && options.onlyExisting) {
+    if (options.increment) call.out.nil();
+    else call.out.integer(0);
+    return;
+  }
+  const id = found !== 0 ? found : keyspace.create(call.arg(1), KeyType.SortedSet);
+  let added = 0;
+  let changed = 0;
+  /** Undefined if the options excluded every member. */
+  let lastScore: number | undefined;
+  for (let i = options.firstScore; i < call.argCount; i += 2) {
+    const member = findMember(call, id, i + 1);
+    const old = member === 0 ? undefined : sortedSets.sets.scoreOf(member);
+    const score = newScore(options, old, call.float(i));
+    if (score === undefined) continue;
+    lastScore = score;
+    if (member === 0) {
+      sortedSets.add(id, score, call.bytesOf(i + 1), call.startOf(i + 1), call.endOf(i + 1));
+      added++;
+    } else if (score !== old) {
+      sortedSets.setScore(id, member, score);
+      changed++;
+    }
+  }
+  if (added > 0) keyspace.setCount(id, keyspace.count + added);
+  if (!options.increment) call.out.integer(options.countChanged ? added + changed : added);
+  else if (lastScore === undefined) call.out.nil();
+  else call.out.double(lastScore);
+}
+
+/** Returns undefined if the options exclude the member. Throws if the score would be NaN. */
+function newScore(options: AddOptions, old: number | undefined, argument: number): number | undefined {
+  if (old === undefined) return options.onlyExisting ? undefined : argument;
+  if (options.onlyNew) return undefined;
+  const score = options.increment ? old + argument : argument;
+  if (Number.isNaN(score)) throw new CommandError("ERR resulting score is not a number (NaN)");
+  if ((options.onlyLess && score >= old) || (options.onlyGreater && score <= old)) return undefined;
+  return score;
+}
+
+/** The member in argument `index`; 0 if it doesn't exist or `id` is 0. */
+function findMember(call: Call, id: number, index: number): number {
+  return call.dataset.sortedSets.member(id, call.bytesOf(index), call.startOf(index), call.endOf(index));
+}
+
+function zrem(call: Call): void {
+  const { sortedSets, keyspace } = call.dataset;
+  const id = findKey(call, 1, KeyType.SortedSet);
+  let removed = 0;
+  for (let i = 2; i < call.argCount; i++) {
+    const member = findMember(call, id, i);
+    if (member === 0) continue;
+    sortedSets.remove(id, member);
+    removed++;
+  }
+  if (removed > 0) keyspace.setCount(id, keyspace.count - removed);
+  call.out.integer(removed);
+}
+
+function zscore(call: Call): void {
+  writeScore(call, findMember(call, findKey(call, 1, KeyType.SortedSet), 2));
+}
+
+function zmscore(call: Call): void {
+  const id = findKey(call, 1, KeyType.SortedSet);
+  call.out.array(call.argCount - 2);
+  for (let i = 2; i < call.argCount; i++) writeScore(call, findMember(call, id, i));
+}
+
+function writeScore({ out, dataset }: Call, member: number): void {
+  if (member === 0) out.nil();
+  else out.double(dataset.sortedSets.sets.scoreOf(member));
+}
+
+function zcard(call: Call): void {
+  findKey(call, 1, KeyType.SortedSet);
+  call.out.integer(call.dataset.keyspace.count);
+}
+
+function rank(fromEnd: boolean): Handler {
+  return (call) => {
+    const { sortedSets, keyspace } = call.dataset;
+    const id = findKey(call, 1, KeyType.SortedSet);
+    const member = findMember(call, id, 2);
+    if (member === 0) return call.out.nil();
+    const before = sortedSets.rank(id, member);
+    call.out.integer(fromEnd ? keyspace.count - 1 - before : before);
+  };
+}
+
+function zrandmember(call: Call): void {
+  const { sortedSets, random } = call.dataset;
+  if (call.argCount === 2) {
+    const id = findKey(call, 1, KeyType.SortedSet);
+    if (id === 0) call.out.nil();
+    else writeMember(call, pickRecords(sortedSets, id, 1, random)[0]!, MemberForm.Names);
+    return;
+  }
+  const { count, paired: withScores } = readRandomOptions(call, "withscores");
+  const id = findKey(call, 1, KeyType.SortedSet);
+  const members = id === 0 ? [] : pickRecords(sortedSets, id, count, random);
+  const form = usualForm(call.out, withScores);
+  writeHead(call.out, members.length, form);
+  for (const member of members) writeMember(call, member, form);
+}
+
+function zscan(call: Call): void {
+  const { sortedSets } = call.dataset;
+  scanElements(call, KeyType.SortedSet, sortedSets, 2, (member) => {
+    writeMember(call, member, MemberForm.Names);
+    // A string, in RESP3 too.
+    call.out.bulkText(formatScanned(call, sortedSets.sets.scoreOf(member)));
+  });
+}
+
+/** From this size on `%.17g` prints an exponent. */
+const EXPONENT_MIN = 1e17;
+/** A larger integer is stored in a listpack as text. */
+const LISTPACK_INTEGER_MAX = 2 ** 62;
+
+/** Formats a score for ZSCAN. From a listpack, Redis prints large integers with all digits. */
+function formatScanned({ dataset: { encodings, keyspace } }: Call, score: number): string {
+  const magnitude = Math.abs(score);
+  if (magnitude < EXPONENT_MIN || magnitude > LISTPACK_INTEGER_MAX) return formatDouble(score);
+  const isListpack = encodings.nameOf(keyspace.id, KeyType.SortedSet, keyspace.count) === "listpack";
+  return isListpack ? BigInt(score).toString() : formatDouble(score);
+}
+
+export const sortedSetCommands: Record<string, Handler> = {
+  zadd,
+  zincrby,
+  zrem,
+  zscore,
+  zmscore,
+  zcard,
+  zrank: rank(false),
+  zrevrank: rank(true),
+  zrandmember,
+  zscan,
+};

@@ -1,0 +1,186 @@
+/** XREAD and XREADGROUP. With BLOCK they reply at once, too: the node lets the client wait, and sends them again. */
+import { decode, decodeToZero } from "../../../../core/bytes.ts";
+import { CommandError, syntaxError } from "../../../../core/storage/embedded/command_error.ts";
+import type { Dataset } from "../../../../core/storage/embedded/dataset.ts";
+import type { ConsumerGroup } from "../../../../core/storage/embedded/data_types/consumer_groups.ts";
+import { LAST_ID, type StreamId } from "../../../../core/storage/embedded/data_types/stream_id.ts";
+import { KeyType } from "../../../../core/storage/embedded/schema.ts";
+import { findKey } from "../arguments.ts";
+import type { Call, Handler } from "../call.ts";
+import { readId, readInteger, writeEntries, writeId } from "../stream_arguments.ts";
+import { advance, type StreamState } from "../stream_lag.ts";
+
+interface ReadOptions {
+  readonly group: Uint8Array | undefined;
+  readonly consumer: Uint8Array;
+  readonly isAcknowledged: boolean;
+  /** -1 for all. */
+  readonly count: number;
+  /** Index of the first key, and the number of keys. */
+  readonly firstKey: number;
+  readonly keyCount: number;
+}
+
+function readOptions(call: Call, isGroup: boolean): ReadOptions {
+  const onlyForGroups = (option: string) =>
+    new CommandError(`ERR The ${option} option is only supported by XREADGROUP. You called XREAD instead.`);
+  let group: Uint8Array | undefined;
+  let consumer = new Uint8Array(0);
+  let isAcknowledged = false;
+  let count = 0;
+  for (let i = 1; i < call.argCount; i++) {
+    const word = call.word(i);
+    const more = call.argCount - i - 1;
+    if (word === "block" && more > 0) {
+      if (readInteger(call, ++i, "ERR timeout is not an integer or out of range") < 0) {
+        throw new CommandError("ERR timeout is negative");
+      }
+    } else if (word === "count" && more > 0) count = Math.max(0, readInteger(call, ++i));
+    else if (word === "group" && more > 1) {
+      if (!isGroup) throw onlyForGroups("GROUP");
+      group = call.arg(++i);
+      consumer = call.arg(++i).slice();
+    } else if (word === "noack") {
+      if (!isGroup) throw onlyForGroups("NOACK");
+      isAcknowledged = true;
+    } else if (word === "streams" && more > 0) {
+      if (more % 2 === 1) {
+        throw new CommandError(
+          "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified.",
+        );
+      }
+      if (isGroup && group === undefined) throw new CommandError("ERR Missing GROUP option for XREADGROUP");
+      return {
+        group,
+        consumer,
+        isAcknowledged,
+        count: count === 0 ? -1 : count,
+        firstKey: i + 1,
+        keyCount: more / 2,
+      };
+    } else throw new CommandError(syntaxError);
+  }
+  throw new CommandError(syntaxError);
+}
+
+/** The replies for the streams that have something to read. */
+function writeStreams(call: Call, found: readonly (readonly [key: Uint8Array, write: () => void])[]): void {
+  const { out } = call;
+  if (found.length === 0) return out.nilArray();
+  const isMap = out.replyFormat !== 0;
+  if (isMap) out.map(found.length);
+  else out.array(found.length);
+  for (const [key, write] of found) {
+    if (!isMap) out.array(2);
+    out.bulk(key);
+    write();
+  }
+}
+
+function xread(call: Call): void {
+  const { streams } = call.dataset;
+  const { firstKey, keyCount, count } = readOptions(call, false);
+  const reads = Array.from({ length: keyCount }, (_, i) => {
+    const stream = findKey(call, firstKey + i, KeyType.Stream);
+    const id = call.arg(firstKey + keyCount + i);
+    const word = decode(id);
+    if (word === ">") {
+      throw new CommandError(
+        "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.",
+      );
+    }
+    const after = word !== "$" ? readId(id) : stream === 0 ? 0n : streams.facts(stream).lastId;
+    return { key: call.arg(firstKey + i), stream, after };
+  });
+  const found: [Uint8Array, () => void][] = [];
+  for (const { key, stream, after } of reads) {
+    if (stream === 0 || after === LAST_ID) continue;
+    const entries = streams.range(stream, after + 1n, LAST_ID, count);
+    if (entries.length > 0) found.push([key, () => writeEntries(call, entries)]);
+  }
+  writeStreams(call, found);
+}
+
+/** What consumer groups need to know about the stream `id`, which must have been found last. */
+export function stateOf({ streams, keyspace }: Dataset, id: number): StreamState {
+  return { ...streams.facts(id), length: keyspace.count, firstId: streams.firstId(id) };
+}
+
+/** Gives a consumer new entries. */
+function deliver(
+  dataset: Dataset,
+  stream: number,
+  state: StreamState,
+  group: ConsumerGroup,
+  { consumer, isAcknowledged, count }: ReadOptions,
+): number[] {
+  const { streams, groups, clock } = dataset;
+  const entries = streams.range(stream, group.lastId + 1n, LAST_ID, count);
+  if (!isAcknowledged) groups.deliver(stream, group.name, consumer, entries, Math.floor(clock.wall()));
+  groups.putGroup(stream, advance(group, state, entries.map((entry) => streams.idOf(entry))));
+  return entries;
+}
+
+/** Writes the entries behind `after` that a consumer hasn't acknowledged, and counts their delivery. */
+function writeHistory(call: Call, stream: number, group: Uint8Array, options: ReadOptions, after: StreamId): void {
+  const { dataset: { streams, groups, clock }, out } = call;
+  const { consumer, count } = options;
+  const deliveredAt = Math.floor(clock.wall());
+  const pending = after === LAST_ID ? [] : groups.pendingRange(stream, group, consumer, after + 1n, LAST_ID, count);
+  out.array(pending.length);
+  for (const entry of pending) {
+    const found = streams.find(stream, entry.id);
+    if (found === 0) {
+      out.array(2);
+      writeId(out, entry.id);
+      out.nilArray();
+    } else {
+      groups.putPending(stream, group, { ...entry, deliveredAt, deliveries: entry.deliveries + 1 });
+      streams.write(found, out);
+    }
+  }
+}
+
+function xreadgroup(call: Call): void {
+  const { dataset } = call;
+  const { streams, groups, keyspace, clock } = dataset;
+  const options = readOptions(call, true);
+  const { firstKey, keyCount } = options;
+  const name = options.group!;
+  const reads = Array.from({ length: keyCount }, (_, i) => {
+    const key = call.arg(firstKey + i);
+    const stream = findKey(call, firstKey + i, KeyType.Stream);
+    const group = stream === 0 ? undefined : groups.group(stream, name);
+    if (group === undefined) {
+      throw new CommandError(
+        `NOGROUP No such key '${decodeToZero(key)}' or consumer group '${decodeToZero(name)}' in XREADGROUP with ` +
+          "GROUP option",
+      );
+    }
+    const id = call.arg(firstKey + keyCount + i);
+    const word = decode(id);
+    if (word === "$") {
+      throw new CommandError(
+        "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by " +
+          "specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set.",
+      );
+    }
+    return { key, stream, group, after: word === ">" ? undefined : readId(id) };
+  });
+  const found: [Uint8Array, () => void][] = [];
+  for (const { key, stream, group, after } of reads) {
+    keyspace.find(key);
+    const state = stateOf(dataset, stream);
+    if (after === undefined && streams.topId(stream) <= group.lastId) continue;
+    groups.putConsumer(stream, name, { name: options.consumer, seenAt: Math.floor(clock.wall()) });
+    if (after !== undefined) {
+      found.push([key, () => writeHistory(call, stream, name, options, after)]);
+      continue;
+    }
+    const entries = deliver(dataset, stream, state, group, options);
+    found.push([key, () => writeEntries(call, entries)]);
+  }
+  writeStreams(call, found);
+}
+
+export const streamReadCommands: Record<string, Handler> = { xread, xreadgroup };

@@ -1,0 +1,239 @@
+/** Streams without consumer groups: XADD, XTRIM, XDEL, XRANGE and others. XREAD is in stream_reads.ts. */
+import { decode } from "../../../../core/bytes.ts";
+import { CommandError, syntaxError, wrongArgumentCount } from "../../../../core/storage/embedded/command_error.ts";
+import {
+  LAST_ID,
+  millisecondsOf,
+  sequenceOf,
+  type StreamId,
+} from "../../../../core/storage/embedded/data_types/stream_id.ts";
+import { KeyType } from "../../../../core/storage/embedded/schema.ts";
+import { findKey } from "../arguments.ts";
+import type { Call, Handler } from "../call.ts";
+import { readFirst, readId, readInteger, readLast, writeEntries } from "../stream_arguments.ts";
+
+/** With `~`, Redis looks at this many nodes. */
+const TRIMMED_NODES_MAX = 100;
+const SEQUENCE_MAX = 2n ** 64n - 1n;
+
+interface Trimming {
+  readonly lengthMax: number | undefined;
+  readonly idMin: StreamId | undefined;
+  readonly isApproximate: boolean;
+  /** Entries that may be removed. */
+  readonly limit: number;
+}
+
+interface AddOptions {
+  readonly trimming: Trimming | undefined;
+  readonly createsStream: boolean;
+  /** Index of the id. */
+  readonly id: number;
+  /** The id is `*`. */
+  readonly isAutomatic: boolean;
+}
+
+/** Redis removes only whole nodes if it may, which have this many entries if they are small. */
+function nodeEntries({ dataset: { engine } }: Call): number {
+  return engine.settings.values["stream-node-max-entries"] || Infinity;
+}
+
+/** Reads the options of XADD up to the id, or all of XTRIM. */
+function readOptions(call: Call, isAdd: boolean): AddOptions {
+  let lengthMax: number | undefined;
+  let idMin: StreamId | undefined;
+  let isApproximate = false;
+  let limit: number | undefined;
+  let createsStream = true;
+  let isAutomatic = false;
+  let i = 2;
+  for (; i < call.argCount; i++) {
+    const word = call.word(i);
+    const hasValue = i + 1 < call.argCount;
+    isAutomatic = isAdd && word === "*";
+    if (isAutomatic) break;
+    if ((word === "maxlen" || word === "minid") && hasValue) {
+      if (lengthMax !== undefined || idMin !== undefined) {
+        throw new CommandError("ERR syntax error, MAXLEN and MINID options at the same time are not compatible");
+      }
+      const sign = i + 2 < call.argCount ? call.word(i + 1) : "";
+      isApproximate = sign === "~";
+      if (sign === "~" || sign === "=") i++;
+      if (word === "minid") idMin = readId(call.arg(++i));
+      else {
+        lengthMax = readInteger(call, ++i);
+        if (lengthMax < 0) throw new CommandError("ERR The MAXLEN argument must be >= 0.");
+      }
+    } else if (word === "limit" && hasValue) {
+      limit = readInteger(call, ++i);
+      if (limit < 0) throw new CommandError("ERR The LIMIT argument must be >= 0.");
+    } else if (isAdd && word === "nomkstream") createsStream = false;
+    else if (isAdd) break;
+    else throw new CommandError(syntaxError);
+  }
+  const hasStrategy = lengthMax !== undefined || idMin !== undefined;
+  if (limit && !hasStrategy) {
+    throw new CommandError("ERR syntax error, LIMIT cannot be used without specifying a trimming strategy");
+  }
+  if (!isAdd && !hasStrategy) {
+    throw new CommandError("ERR syntax error, XTRIM must be called with a trimming strategy");
+  }
+  if (limit !== undefined && !isApproximate) {
+    throw new CommandError("ERR syntax error, LIMIT cannot be used without the special ~ option");
+  }
+  const trimming = hasStrategy
+    ? { lengthMax, idMin, isApproximate, limit: limit ?? TRIMMED_NODES_MAX * nodeEntries(call) }
+    : undefined;
+  return { trimming, createsStream, id: i, isAutomatic };
+}
+
+/** Removes the oldest entries of the stream that was found last. Returns how many. */
+function trim(call: Call, stream: number, trimming: Trimming): number {
+  const { streams, keyspace } = call.dataset;
+  const { lengthMax, idMin, isApproximate, limit } = trimming;
+  const { count: length } = keyspace;
+  let surplus = idMin === undefined ? Math.max(0, length - lengthMax!) : streams.countBelow(stream, idMin);
+  if (isApproximate && surplus > 0) {
+    if (limit > 0) surplus = Math.min(surplus, limit);
+    // Nodes are filled one after the other, so the first one may have lost some entries, and the last one isn't full.
+    const before = Math.max(0, streams.facts(stream).added - length);
+    if (surplus < length) surplus = Math.max(0, surplus - (before + surplus) % nodeEntries(call));
+  }
+  streams.removeFirst(stream, surplus);
+  if (surplus > 0) keyspace.setLength(stream, length - surplus);
+  return surplus;
+}
+
+const exhausted = "ERR The stream has exhausted the last possible ID, unable to add more items";
+
+/** The id of a new entry, as XADD has it. */
+interface NewId {
+  readonly id: StreamId;
+  /** Written as `ms-*`. */
+  readonly isPartial: boolean;
+}
+
+function readNewId(text: Uint8Array): NewId {
+  const isPartial = decode(text).endsWith("-*");
+  return { id: readId(isPartial ? text.subarray(0, -2) : text), isPartial };
+}
+
+/** The complete id for a stream whose highest one is `lastId`. */
+function completeId({ id, isPartial }: NewId, lastId: StreamId): StreamId {
+  if (lastId === LAST_ID) throw new CommandError(exhausted);
+  if (isPartial && millisecondsOf(id) === millisecondsOf(lastId) && sequenceOf(lastId) < SEQUENCE_MAX) {
+    return lastId + 1n;
+  }
+  if (id > lastId) return id;
+  throw new CommandError("ERR The ID specified in XADD is equal or smaller than the target stream top item");
+}
+
+function xadd(call: Call): void {
+  const { dataset: { streams, keyspace, clock }, out } = call;
+  const { trimming, createsStream, id: idArg, isAutomatic } = readOptions(call, true);
+  const newId = isAutomatic || idArg === call.argCount ? undefined : readNewId(call.arg(idArg));
+  const fields = call.argCount - idArg - 1;
+  if (fields < 2 || fields % 2 === 1) throw wrongArgumentCount("xadd");
+  if (newId?.id === 0n && !newId.isPartial) {
+    throw new CommandError("ERR The ID specified in XADD must be greater than 0-0");
+  }
+  let stream = findKey(call, 1, KeyType.Stream);
+  if (stream === 0 && !createsStream) return out.nil();
+  if (stream === 0) stream = keyspace.create(call.arg(1), KeyType.Stream);
+  const id = newId && completeId(newId, streams.facts(stream).lastId);
+  for (let i = idArg + 1; i < call.argCount; i++) streams.addField(call.bytesOf(i), call.startOf(i), call.endOf(i));
+  const entry = id === undefined ? streams.insertAt(stream, Math.floor(clock.wall())) : streams.insert(stream, id);
+  if (entry === 0) throw new CommandError(exhausted);
+  // The entry itself may be trimmed.
+  streams.writeId(entry, out);
+  keyspace.setLength(stream, keyspace.count + 1);
+  if (trimming !== undefined) trim(call, stream, trimming);
+}
+
+function xtrim(call: Call): void {
+  const { trimming } = readOptions(call, false);
+  const stream = findKey(call, 1, KeyType.Stream);
+  call.out.integer(stream === 0 ? 0 : trim(call, stream, trimming!));
+}
+
+function xdel(call: Call): void {
+  const { dataset: { streams, keyspace }, out } = call;
+  const stream = findKey(call, 1, KeyType.Stream);
+  if (stream === 0) return out.integer(0);
+  const ids = Array.from({ length: call.argCount - 2 }, (_, i) => readId(call.arg(i + 2)));
+  const removed = ids.filter((id) => streams.remove(stream, id));
+  if (removed.length > 0) {
+    const facts = streams.facts(stream);
+    const deletedId = removed.reduce((highest, id) => id > highest ? id : highest, facts.deletedId);
+    streams.setFacts(stream, { ...facts, deletedId });
+    keyspace.setLength(stream, keyspace.count - removed.length);
+  }
+  out.integer(removed.length);
+}
+
+function xlen(call: Call): void {
+  const { keyspace } = call.dataset;
+  call.out.integer(findKey(call, 1, KeyType.Stream) === 0 ? 0 : keyspace.count);
+}
+
+function range(isBackward: boolean): Handler {
+  return (call) => {
+    const { streams } = call.dataset;
+    const first = readFirst(call.arg(isBackward ? 3 : 2));
+    const last = readLast(call.arg(isBackward ? 2 : 3));
+    let count = Infinity;
+    for (let i = 4; i < call.argCount; i += 2) {
+      if (call.word(i) !== "count" || i + 1 >= call.argCount) throw new CommandError(syntaxError);
+      count = Math.max(0, readInteger(call, i + 1));
+    }
+    const stream = findKey(call, 1, KeyType.Stream);
+    if (stream === 0) return call.out.array(0);
+    if (count === 0) return call.out.nilArray();
+    writeEntries(call, streams.range(stream, first, last, count === Infinity ? -1 : count, isBackward));
+  };
+}
+
+function xsetid(call: Call): void {
+  const { dataset: { streams, keyspace }, out } = call;
+  const lastId = readId(call.arg(2));
+  let added: number | undefined;
+  let deletedId = 0n;
+  for (let i = 3; i < call.argCount; i += 2) {
+    const word = call.word(i);
+    if (i + 1 >= call.argCount) throw new CommandError(syntaxError);
+    if (word === "entriesadded") {
+      added = readInteger(call, i + 1);
+      if (added < 0) throw new CommandError("ERR entries_added must be positive");
+    } else if (word === "maxdeletedid") {
+      deletedId = readId(call.arg(i + 1));
+      if (lastId < deletedId) {
+        throw new CommandError("ERR The ID specified in XSETID is smaller than the provided max_deleted_entry_id");
+      }
+    } else throw new CommandError(syntaxError);
+  }
+  const stream = findKey(call, 1, KeyType.Stream);
+  if (stream === 0) throw new CommandError("ERR no such key");
+  if (lastId < streams.topId(stream)) {
+    throw new CommandError("ERR The ID specified in XSETID is smaller than the target stream top item");
+  }
+  if (added !== undefined && keyspace.count > added) {
+    throw new CommandError("ERR The entries_added specified in XSETID is smaller than the target stream length");
+  }
+  const facts = streams.facts(stream);
+  streams.setFacts(stream, {
+    lastId,
+    added: added ?? facts.added,
+    deletedId: deletedId === 0n ? facts.deletedId : deletedId,
+  });
+  out.status("OK");
+}
+
+export const streamCommands: Record<string, Handler> = {
+  xadd,
+  xtrim,
+  xdel,
+  xlen,
+  xrange: range(false),
+  xrevrange: range(true),
+  xsetid,
+};

@@ -1,0 +1,305 @@
+/** String commands. */
+import { encode, NO_BYTES } from "../../../../core/bytes.ts";
+import {
+  CommandError,
+  notFloat,
+  notInteger,
+  syntaxError,
+  wouldOverflow,
+  wrongArgumentCount,
+} from "../../../../core/storage/embedded/command_error.ts";
+import { STRING_BYTES_MAX, StringForm } from "../../../../core/storage/embedded/data_types/strings.ts";
+import { INT64_MAX, INT64_MIN, parseInteger } from "../../../../core/storage/embedded/numbers.ts";
+import { KeyType } from "../../../../core/storage/embedded/schema.ts";
+import type { Call, Handler } from "../call.ts";
+import { readExpireTime, type TimeUnit, timeUnits } from "../expire_time.ts";
+import { LongDouble } from "../long_double.ts";
+
+function checkLength(length: number): void {
+  if (length > STRING_BYTES_MAX) {
+    throw new CommandError("ERR string exceeds maximum allowed size (proto-max-bulk-len)");
+  }
+}
+
+function get(call: Call): void {
+  const { keyspace } = call.dataset;
+  const id = keyspace.findRange(call.bytesOf(1), call.startOf(1), call.endOf(1), KeyType.String);
+  if (id === 0) call.out.nil();
+  else writeString(call, id);
+}
+/** Replies with the string that `keyspace` has found. */
+function writeString({ out, dataset: { strings, keyspace } }: Call, id: number): void {
+  const start = strings.startOf(id);
+  out.bulk(strings.bytesOf(id), start, start + keyspace.count);
+}
+
+function set(call: Call): void {
+  if (call.argCount > 3) return setWithOptions(call);
+  setArgs(call, 1);
+  call.out.status("OK");
+}
+/** Sets the key in argument `arg` to the value in the next one. */
+function setArgs(call: Call, arg: number): void {
+  call.dataset.strings.setRange(
+    call.bytesOf(arg),
+    call.startOf(arg),
+    call.endOf(arg),
+    call.bytesOf(arg + 1),
+    call.startOf(arg + 1),
+    call.endOf(arg + 1),
+  );
+}
+
+interface SetOptions {
+  onlyNew: boolean;
+  onlyExisting: boolean;
+  get: boolean;
+  keepExpiry: boolean;
+  persist: boolean;
+  /** Option of the expiry (EX, PX, EXAT, PXAT), its unit, and the argument with the time. */
+  timeOption: string;
+  timeUnit: TimeUnit | undefined;
+  timeArg: number;
+}
+
+/**
+ * Reads the options of SET or GETEX from argument `first` on. Throws the syntax error for options that exclude each
+ * other.
+ */
+function readOptions(call: Call, first: number, isSet: boolean): SetOptions {
+  const options: SetOptions = {
+    onlyNew: false,
+    onlyExisting: false,
+    get: false,
+    keepExpiry: false,
+    persist: false,
+    timeOption: "",
+    timeUnit: undefined,
+    timeArg: 0,
+  };
+  for (let i = first; i < call.argCount; i++) {
+    const word = call.word(i);
+    const timeUnit = Object.hasOwn(timeUnits, word) ? timeUnits[word as keyof typeof timeUnits] : undefined;
+    const timed = options.timeUnit !== undefined;
+    if (isSet && word === "nx" && !options.onlyExisting) options.onlyNew = true;
+    else if (isSet && word === "xx" && !options.onlyNew) options.onlyExisting = true;
+    else if (isSet && word === "get") options.get = true;
+    else if (isSet && word === "keepttl" && !timed) options.keepExpiry = true;
+    else if (!isSet && word === "persist" && !timed) options.persist = true;
+    else if (
+      timeUnit !== undefined && i + 1 < call.argCount && !options.keepExpiry && !options.persist &&
+      (!timed || options.timeOption === word)
+    ) {
+      options.timeOption = word;
+      options.timeUnit = timeUnit;
+      options.timeArg = ++i;
+    } else throw new CommandError(syntaxError);
+  }
+  return options;
+}
+
+function setWithOptions(call: Call): void {
+  const { strings, keyspace } = call.dataset;
+  const key = call.arg(1);
+  const options = readOptions(call, 3, true);
+  const expiresAt = options.timeUnit === undefined ? 0 : readExpireTime(call, options.timeArg, options.timeUnit, "set");
+  const old = options.get ? strings.get(key) : undefined;
+  let skipped = false;
+  if (options.onlyNew || options.onlyExisting) skipped = (keyspace.find(key) !== 0) === options.onlyNew;
+  if (!skipped) {
+    if (options.keepExpiry) strings.setKeepingExpiry(key, call.arg(2));
+    else strings.set(key, call.arg(2), expiresAt);
+  }
+  if (options.get ? old === undefined : skipped) call.out.nil();
+  else if (options.get) call.out.bulk(old!);
+  else call.out.status("OK");
+}
+
+function setWithExpiry(unit: TimeUnit, command: string): Handler {
+  return (call) => {
+    call.dataset.strings.set(call.arg(1), call.arg(3), readExpireTime(call, 2, unit, command));
+    call.out.status("OK");
+  };
+}
+
+function setnx(call: Call): void {
+  const { strings, keyspace } = call.dataset;
+  const isNew = keyspace.find(call.arg(1)) === 0;
+  if (isNew) strings.set(call.arg(1), call.arg(2));
+  call.out.integer(isNew ? 1 : 0);
+}
+
+function getex(call: Call): void {
+  const { strings, keyspace, expiry } = call.dataset;
+  const options = readOptions(call, 2, false);
+  const id = strings.load(call.arg(1));
+  if (id === 0) return call.out.nil();
+  const { value, expiresAt: before } = strings;
+  if (options.timeUnit !== undefined) {
+    const expiresAt = readExpireTime(call, options.timeArg, options.timeUnit, "getex");
+    if (!options.timeUnit.relative && expiresAt <= expiry.wall()) keyspace.remove(id);
+    else keyspace.setExpiry(id, expiresAt);
+  } else if (options.persist && before !== 0) keyspace.setExpiry(id, 0);
+  call.out.bulk(value);
+}
+
+function getdel(call: Call): void {
+  const { strings, keyspace } = call.dataset;
+  const id = strings.load(call.arg(1));
+  if (id === 0) return call.out.nil();
+  keyspace.remove(id);
+  call.out.bulk(strings.value);
+}
+
+function getset(call: Call): void {
+  const { strings } = call.dataset;
+  const old = strings.get(call.arg(1));
+  strings.set(call.arg(1), call.arg(2));
+  if (old === undefined) call.out.nil();
+  else call.out.bulk(old);
+}
+
+function mget(call: Call): void {
+  const { keyspace } = call.dataset;
+  call.out.array(call.argCount - 1);
+  for (let i = 1; i < call.argCount; i++) {
+    const id = keyspace.findRange(call.bytesOf(i), call.startOf(i), call.endOf(i));
+    if (id === 0 || keyspace.type !== KeyType.String) call.out.nil();
+    else writeString(call, id);
+  }
+}
+
+function mset(call: Call): void {
+  if (call.argCount % 2 === 0) throw wrongArgumentCount("mset");
+  setAll(call);
+  call.out.status("OK");
+}
+
+function msetnx(call: Call): void {
+  if (call.argCount % 2 === 0) throw wrongArgumentCount("msetnx");
+  for (let i = 1; i < call.argCount; i += 2) {
+    if (call.dataset.keyspace.find(call.arg(i)) !== 0) return call.out.integer(0);
+  }
+  setAll(call);
+  call.out.integer(1);
+}
+
+function setAll(call: Call): void {
+  for (let i = 1; i < call.argCount; i += 2) setArgs(call, i);
+}
+
+function append(call: Call): void {
+  const { strings, keyspace } = call.dataset;
+  const tail = call.arg(2);
+  const id = keyspace.find(call.arg(1), KeyType.String);
+  const length = keyspace.count;
+  checkLength(length + tail.length);
+  if (id === 0) strings.set(call.arg(1), tail);
+  else strings.patch(call.arg(1), id, length, tail);
+  call.out.integer(length + tail.length);
+}
+
+function strlen(call: Call): void {
+  const { keyspace } = call.dataset;
+  keyspace.findRange(call.bytesOf(1), call.startOf(1), call.endOf(1), KeyType.String);
+  call.out.integer(keyspace.count);
+}
+
+function getrange(call: Call): void {
+  let start = call.count(2);
+  let end = call.count(3);
+  const { strings, keyspace } = call.dataset;
+  const id = keyspace.find(call.arg(1), KeyType.String);
+  const length = keyspace.count;
+  if (start < 0 && end < 0 && start > end) return call.out.bulk(NO_BYTES);
+  start = Math.max(0, start < 0 ? start + length : start);
+  end = Math.min(length - 1, Math.max(0, end < 0 ? end + length : end));
+  if (start > end) return call.out.bulk(NO_BYTES);
+  const first = strings.startOf(id);
+  call.out.bulk(strings.bytesOf(id), first + start, first + end + 1);
+}
+
+function setrange(call: Call): void {
+  const { strings, keyspace } = call.dataset;
+  const offset = call.count(2);
+  const patch = call.arg(3);
+  if (offset < 0) throw new CommandError("ERR offset is out of range");
+  const id = keyspace.find(call.arg(1), KeyType.String);
+  const length = keyspace.count;
+  if (patch.length === 0) return call.out.integer(length);
+  checkLength(offset + patch.length);
+  strings.patch(call.arg(1), id, offset, patch);
+  call.out.integer(Math.max(length, offset + patch.length));
+}
+
+/** INCR, DECR, INCRBY and DECRBY. */
+function add(call: Call, increment: number | bigint): void {
+  const { strings, keyspace } = call.dataset;
+  const name = call.bytesOf(1);
+  const nameStart = call.startOf(1);
+  const nameEnd = call.endOf(1);
+  const id = keyspace.findRange(name, nameStart, nameEnd, KeyType.String);
+  const start = id === 0 ? 0 : strings.startOf(id);
+  const old = id === 0 ? 0 : parseInteger(strings.bytesOf(id), start, start + keyspace.count);
+  if (old === undefined) throw new CommandError(notInteger);
+  let sum: number | bigint;
+  if (typeof old === "number" && typeof increment === "number" && Number.isSafeInteger(old + increment)) {
+    sum = old + increment;
+  } else {
+    sum = BigInt(old) + BigInt(increment);
+    if (sum > INT64_MAX || sum < INT64_MIN) throw new CommandError(wouldOverflow);
+  }
+  strings.writeInteger(id, name, nameStart, nameEnd, sum);
+  call.out.integer(sum);
+}
+
+function readIncrement(call: Call): number | bigint {
+  const value = parseInteger(call.arg(2));
+  if (value === undefined) throw new CommandError(notInteger);
+  return value;
+}
+
+function decrby(call: Call): void {
+  const value = readIncrement(call);
+  if (value === INT64_MIN) throw new CommandError("ERR decrement would overflow");
+  add(call, -value);
+}
+
+function incrbyfloat(call: Call): void {
+  const { strings } = call.dataset;
+  const isNew = strings.load(call.arg(1)) === 0;
+  const old = LongDouble.parse(isNew ? ZERO : strings.value);
+  const increment = LongDouble.parse(call.arg(2));
+  if (old === undefined || increment === undefined) throw new CommandError(notFloat);
+  const sum = old.plus(increment);
+  if (sum === undefined) throw new CommandError("ERR increment would produce NaN or Infinity");
+  const text = encode(sum.toString());
+  strings.store(call.arg(1), text, StringForm.Text);
+  call.out.bulk(text);
+}
+
+const ZERO = encode("0");
+
+export const stringCommands: Record<string, Handler> = {
+  get,
+  set,
+  setex: setWithExpiry(timeUnits.ex, "setex"),
+  psetex: setWithExpiry(timeUnits.px, "psetex"),
+  setnx,
+  getex,
+  getdel,
+  getset,
+  mget,
+  mset,
+  msetnx,
+  append,
+  strlen,
+  getrange,
+  substr: getrange,
+  setrange,
+  incr: (call) => add(call, 1),
+  decr: (call) => add(call, -1),
+  incrby: (call) => add(call, readIncrement(call)),
+  decrby,
+  incrbyfloat,
+};

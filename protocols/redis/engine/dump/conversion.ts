@@ -1,0 +1,103 @@
+/**
+ * Payloads for servers of other versions. A server refuses those of a later version than its own, and Valkey those of
+ * Redis 7.4 and later, also where it knows the type of the value. So a payload gets
+ *
+ *     another version in its footer     if the server knows the type
+ *     an older type                     small sets and streams for Redis 7.0; hashes whose fields expire for Valkey
+ */
+import { ByteWriter, equalBytes } from "../../../../core/bytes.ts";
+import type { PayloadConverter } from "../../payload_converter.ts";
+import { replaceEnd } from "./crc64.ts";
+import type { DumpedValue } from "../../../../core/storage/embedded/values.ts";
+import { BadPayload } from "./listpack.ts";
+import {
+  FOOTER_BYTES,
+  readPayload,
+  Type,
+  VALKEY_VERSION,
+  versionOf,
+  writeFooter,
+  writeLength,
+  writePayload,
+  writeString,
+  writeTime,
+} from "./payload.ts";
+
+/** Redis 7.0. */
+const OLDEST_VERSION = 10;
+/** The last version that Redis and Valkey have in common: that of Redis 7.2. */
+const COMMON_VERSION = 11;
+/** The first version with each type, from the newest on. */
+const firstVersions: readonly (readonly [type: number, version: number])[] = [
+  [Type.Array + 1, Infinity],
+  [Type.StreamOfReleased, 14],
+  [Type.StreamOfProducers, 13],
+  [Type.ExpiringHash, 12],
+  [Type.SetListpack, COMMON_VERSION],
+  [0, OLDEST_VERSION],
+];
+
+/** How vector sets begin: they are values of a module that Redis has since 8.0, which writes version 12 as 7.4 does. */
+const VECTOR_SET = Uint8Array.of(7, 0x81, 0xbd, 0xe7, 0x2d, 0xa2, 0xbb, 0x1e);
+const VECTOR_SET_VERSION = 12;
+
+function firstVersionOf(payload: Uint8Array): number {
+  const type = payload[0]!;
+  if (type === Type.ValkeyHash) return VALKEY_VERSION;
+  if (equalBytes(payload, 0, VECTOR_SET.length, VECTOR_SET)) return VECTOR_SET_VERSION;
+  return firstVersions.find(([from]) => type >= from)![1];
+}
+
+/** True if a server of version `server` reads payloads of `version`. */
+export function reads(server: number, version: number): boolean {
+  return version <= server && (version <= COMMON_VERSION || (version >= VALKEY_VERSION) === (server >= VALKEY_VERSION));
+}
+
+/**
+ * Returns the payload for a server of version `server`, or undefined if that has no such type. Redis 7.0 and 7.2 get
+ * hashes without the expiry times of their fields.
+ */
+export function convertPayload(payload: Uint8Array, server: number): Uint8Array | undefined {
+  const version = versionOf(payload);
+  if (version === 0 || reads(server, version)) return payload;
+  const first = firstVersionOf(payload);
+  if (reads(server, first)) {
+    const copy = payload.slice();
+    replaceEnd(copy, copy.length - FOOTER_BYTES + 2, [first, 0]);
+    return copy;
+  }
+  try {
+    const out = new ByteWriter(payload.length + 64);
+    writeFor(server, readPayload(payload), out);
+    return out.take();
+  } catch (error) {
+    if (error instanceof BadPayload) return undefined;
+    throw error;
+  }
+}
+
+/** See PayloadConverter. */
+export function portablePayload(payload: Uint8Array): Uint8Array {
+  const hasExpiringFields = payload[0]! >= Type.ValkeyHash && payload[0]! <= Type.ExpiringHashListpack;
+  return hasExpiringFields ? payload : convertPayload(payload, OLDEST_VERSION) ?? payload;
+}
+
+export const payloadConverter: PayloadConverter = { versionOf, convert: convertPayload, portable: portablePayload };
+
+function writeFor(server: number, value: DumpedValue, out: ByteWriter): void {
+  const { elements, fieldExpiries = [] } = value;
+  const isForValkey = server >= VALKEY_VERSION;
+  const version = isForValkey ? VALKEY_VERSION : 12;
+  const first = fieldExpiries.reduce((min, time) => time > 0 ? Math.min(min, time) : min, Infinity);
+  if (first === Infinity || !reads(server, version)) return writePayload(value, out);
+  out.byte(isForValkey ? Type.ValkeyHash : Type.ExpiringHash);
+  if (!isForValkey) writeTime(first, out);
+  writeLength(fieldExpiries.length, out);
+  for (const [i, time] of fieldExpiries.entries()) {
+    if (!isForValkey) writeLength(time === 0 ? 0 : time - first + 1, out);
+    writeString(elements[2 * i]!, out);
+    writeString(elements[2 * i + 1]!, out);
+    if (isForValkey) writeTime(time === 0 ? -1 : time, out);
+  }
+  writeFooter(0, out, version);
+}

@@ -1,0 +1,345 @@
+/**
+ * The payload of DUMP and RESTORE, in the format of Redis' RDB files: a key can be copied between this engine and a
+ * Redis server in either direction.
+ *
+ *     type | value | RDB version (2 bytes) | CRC-64 of all that (8 bytes)
+ *
+ * Written are the plain types, which every Redis since 4.0 reads. The compact ones (listpack.ts) are read only.
+ * The format is defined by `rdb.c` of Redis and of Valkey. Valkey numbers its versions from 80 on.
+ */
+import { ByteWriter, encode, equalBytes } from "../../../../core/bytes.ts";
+import { KeyType } from "../../../../core/storage/embedded/schema.ts";
+import { writeCrc64 } from "./crc64.ts";
+import { BadPayload, readIntegerSet, readListpack } from "./listpack.ts";
+import { decompress } from "./lzf.ts";
+import type { DumpedValue } from "../../../../core/storage/embedded/values.ts";
+import { readStream, StreamForm, writeStream } from "./stream.ts";
+
+/** Types of values, named as in `rdb.h`. */
+export const Type = {
+  String: 0,
+  List: 1,
+  Set: 2,
+  Hash: 4,
+  SortedSet: 5,
+  IntegerSet: 11,
+  HashListpack: 16,
+  SortedSetListpack: 17,
+  Quicklist: 18,
+  SetListpack: 20,
+  /** Before Redis 7.0. */
+  PlainStream: 15,
+  Stream: 19,
+  /** With the time when a consumer last got something. */
+  StreamOfActive: 21,
+  /** With the ids of idempotent producers. */
+  StreamOfProducers: 26,
+  /** With pending entries that consumers have given back. */
+  StreamOfReleased: 27,
+  /** Hashes with fields that expire. */
+  ValkeyHash: 22,
+  ExpiringHash: 24,
+  ExpiringHashListpack: 25,
+  Array: 28,
+} as const;
+
+/** That of Redis 7.0, in which payloads are written. */
+const VERSION = 10;
+/** The first version of Valkey that isn't one of Redis. */
+export const VALKEY_VERSION = 80;
+/** The newest whose types are known: Redis 8.8, Valkey 9.1. */
+const VERSION_MAX = 14;
+const VALKEY_VERSION_MAX = 80;
+export const FOOTER_BYTES = 10;
+/** Encodings of a string, in place of its length. */
+const Encoding = { Int8: 0, Int16: 1, Int32: 2, Lzf: 3 } as const;
+/** A node of a quicklist that is one large element instead of a listpack. */
+const PLAIN_NODE = 1;
+
+/** Returns false if the payload is damaged or comes from a later version of Redis. */
+export function hasValidFooter(payload: Uint8Array): boolean {
+  const footer = payload.length - FOOTER_BYTES;
+  if (footer < 0) return false;
+  const version = versionOf(payload);
+  if (version > (version < VALKEY_VERSION ? VERSION_MAX : VALKEY_VERSION_MAX)) return false;
+  const checksum = new Uint8Array(8);
+  writeCrc64(payload, 0, footer + 2, checksum, 0);
+  return equalBytes(payload, footer + 2, payload.length, checksum);
+}
+
+/** The version in the footer; 0 if there is none. */
+export function versionOf(payload: Uint8Array): number {
+  const footer = payload.length - FOOTER_BYTES;
+  return footer < 0 ? 0 : payload[footer]! + 256 * payload[footer + 1]!;
+}
+
+/** Appends the payload of a value to `out`. Fields of a hash don't expire there. */
+export function writePayload({ type, elements, scores, stream }: DumpedValue, out: ByteWriter): void {
+  const start = out.length;
+  switch (type) {
+    case KeyType.String:
+      out.byte(Type.String);
+      writeString(elements[0]!, out);
+      break;
+    case KeyType.List:
+    case KeyType.Set:
+      out.byte(type === KeyType.List ? Type.List : Type.Set);
+      writeLength(elements.length, out);
+      for (const element of elements) writeString(element, out);
+      break;
+    case KeyType.Hash:
+      out.byte(Type.Hash);
+      writeLength(elements.length / 2, out);
+      for (const element of elements) writeString(element, out);
+      break;
+    case KeyType.SortedSet:
+      out.byte(Type.SortedSet);
+      writeLength(elements.length, out);
+      for (const [i, member] of elements.entries()) {
+        writeString(member, out);
+        out.reserve(8);
+        new DataView(out.bytes.buffer).setFloat64(out.length, scores[i]!, true);
+        out.length += 8;
+      }
+      break;
+    case KeyType.Stream:
+      out.byte(Type.Stream);
+      writeStream(stream!, out);
+      break;
+    default:
+      throw new BadPayload("a Memcached item has no payload");
+  }
+  writeFooter(start, out);
+}
+
+/** Ends the payload that begins at `start`. */
+export function writeFooter(start: number, out: ByteWriter, version: number = VERSION): void {
+  out.byte(version);
+  out.byte(0);
+  out.reserve(8);
+  writeCrc64(out.bytes, start, out.length, out.bytes, out.length);
+  out.length += 8;
+}
+
+/** Reads a payload with a valid footer. Throws `BadPayload`. The elements share its memory. */
+export function readPayload(payload: Uint8Array): DumpedValue {
+  const reader = new PayloadReader(payload.subarray(0, payload.length - FOOTER_BYTES));
+  const value = readValue(reader, versionOf(payload) >= VALKEY_VERSION);
+  if (reader.offset !== reader.bytes.length) throw new BadPayload("bytes behind the value");
+  const isEmpty = value.type !== KeyType.String && value.stream === undefined && value.elements.length === 0;
+  if (isEmpty || (value.type === KeyType.Hash && value.elements.length % 2 !== 0)) throw new BadPayload("no elements");
+  return value;
+}
+
+function readValue(reader: PayloadReader, isOfValkey: boolean): DumpedValue {
+  const withoutScores = (type: KeyType, elements: readonly Uint8Array[]) => ({ type, elements, scores: [] });
+  const stream = (form: StreamForm) => ({ ...withoutScores(KeyType.Stream, []), stream: readStream(reader, form) });
+  const type = reader.byte();
+  switch (type) {
+    case Type.String:
+      return withoutScores(KeyType.String, [reader.string()]);
+    case Type.List:
+      return withoutScores(KeyType.List, reader.strings(reader.length()));
+    case Type.Set:
+      return withoutScores(KeyType.Set, reader.strings(reader.length()));
+    case Type.Hash:
+      return withoutScores(KeyType.Hash, reader.strings(2 * reader.length()));
+    case Type.SortedSet:
+      return readSortedSet(reader);
+    case Type.IntegerSet:
+      return withoutScores(KeyType.Set, readIntegerSet(reader.string()));
+    case Type.SetListpack:
+      return withoutScores(KeyType.Set, readListpack(reader.string()));
+    case Type.HashListpack:
+      return withoutScores(KeyType.Hash, readListpack(reader.string()));
+    case Type.SortedSetListpack: {
+      const pairs = readListpack(reader.string());
+      if (pairs.length % 2 !== 0) throw new BadPayload("a member without a score");
+      const scores = pairs.filter((_, i) => i % 2 === 1).map(readScore);
+      return { type: KeyType.SortedSet, elements: pairs.filter((_, i) => i % 2 === 0), scores };
+    }
+    case Type.Quicklist: {
+      const elements: Uint8Array[] = [];
+      for (let nodes = reader.length(); nodes > 0; nodes--) {
+        const isPlain = reader.length() === PLAIN_NODE;
+        const node = reader.string();
+        if (isPlain) elements.push(node);
+        else for (const element of readListpack(node)) elements.push(element);
+      }
+      return withoutScores(KeyType.List, elements);
+    }
+    case Type.ValkeyHash:
+    case Type.ExpiringHash:
+    case Type.ExpiringHashListpack:
+      if ((type === Type.ValkeyHash) !== isOfValkey) throw new BadPayload("an unknown type");
+      return readExpiringHash(reader, type);
+    case Type.PlainStream:
+      return stream(StreamForm.Plain);
+    case Type.Stream:
+      return stream(StreamForm.Counted);
+    case Type.StreamOfActive:
+      return stream(StreamForm.Active);
+    case Type.StreamOfProducers:
+      return stream(StreamForm.Producers);
+    case Type.StreamOfReleased:
+      return stream(StreamForm.Released);
+    default:
+      throw new BadPayload("an unknown type");
+  }
+}
+
+function readSortedSet(reader: PayloadReader): DumpedValue {
+  const elements: Uint8Array[] = [];
+  const scores: number[] = [];
+  for (let count = reader.length(); count > 0; count--) {
+    elements.push(reader.string());
+    const score = reader.take(8);
+    scores.push(new DataView(score.buffer, score.byteOffset).getFloat64(0, true));
+  }
+  if (scores.some(Number.isNaN)) throw new BadPayload("a score that isn't a number");
+  return { type: KeyType.SortedSet, elements, scores };
+}
+
+function readExpiringHash(reader: PayloadReader, type: number): DumpedValue {
+  const elements: Uint8Array[] = [];
+  const fieldExpiries: number[] = [];
+  if (type === Type.ExpiringHashListpack) {
+    reader.time();
+    const listpack = readListpack(reader.string());
+    if (listpack.length % 3 !== 0) throw new BadPayload("a field without an expiry time");
+    for (let i = 0; i < listpack.length; i += 3) {
+      elements.push(listpack[i]!, listpack[i + 1]!);
+      fieldExpiries.push(readScore(listpack[i + 2]!));
+    }
+  } else if (type === Type.ValkeyHash) {
+    for (let count = reader.length(); count > 0; count--) {
+      elements.push(reader.string(), reader.string());
+      fieldExpiries.push(Math.max(0, reader.time()));
+    }
+  } else {
+    // Times are written as the distance to the first one, plus 1.
+    const first = reader.time();
+    for (let count = reader.length(); count > 0; count--) {
+      const distance = reader.length();
+      elements.push(reader.string(), reader.string());
+      fieldExpiries.push(distance === 0 ? 0 : first + distance - 1);
+    }
+  }
+  return { type: KeyType.Hash, elements, scores: [], fieldExpiries };
+}
+
+function readScore(text: Uint8Array): number {
+  const score = new TextDecoder().decode(text);
+  const value = Number(score.replace(/^(-?)inf$/, "$1Infinity"));
+  if (score === "" || Number.isNaN(value)) throw new BadPayload("a score that isn't a number");
+  return value;
+}
+
+/** Checks every length against what is left, before it is used. */
+export class PayloadReader {
+  offset = 0;
+  readonly bytes: Uint8Array;
+  /** `length` found the encoding of a string. */
+  #isEncoded = false;
+
+  constructor(bytes: Uint8Array) {
+    this.bytes = bytes;
+  }
+
+  byte(): number {
+    return this.take(1)[0]!;
+  }
+  take(count: number): Uint8Array {
+    const end = this.offset + count;
+    if (!(end <= this.bytes.length)) throw new BadPayload("it ends too early");
+    const taken = this.bytes.subarray(this.offset, end);
+    this.offset = end;
+    return taken;
+  }
+
+  /** Unix time in ms; -1 for never. */
+  time(): number {
+    const bytes = this.take(8);
+    return Number(new DataView(bytes.buffer, bytes.byteOffset).getBigInt64(0, true));
+  }
+
+  /** 6 bits, 14 bits, or 4 or 8 more bytes. */
+  length(): number {
+    const first = this.byte();
+    this.#isEncoded = first >= 0xc0;
+    if (this.#isEncoded || first < 0x40) return first & 0x3f;
+    if (first < 0x80) return (first & 0x3f) * 256 + this.byte();
+    if (first > 0x81) throw new BadPayload("an unknown length");
+    let length = 0;
+    for (const byte of this.take(first === 0x80 ? 4 : 8)) length = length * 256 + byte;
+    return length;
+  }
+  /** A length that can have 64 bits. */
+  integer(): bigint {
+    if (this.bytes[this.offset] !== 0x81) return BigInt(this.length());
+    this.offset++;
+    const bytes = this.take(8);
+    return new DataView(bytes.buffer, bytes.byteOffset).getBigUint64(0);
+  }
+  /** The number of elements that follow. Each takes at least one byte. */
+  count(): number {
+    const count = this.length();
+    if (count > this.bytes.length - this.offset) throw new BadPayload("it ends too early");
+    return count;
+  }
+
+  string(): Uint8Array {
+    const length = this.length();
+    if (!this.#isEncoded) return this.take(length);
+    if (length === Encoding.Lzf) {
+      const compressed = this.length();
+      const size = this.length();
+      const value = decompress(this.take(compressed), size);
+      if (value === undefined) throw new BadPayload("a string that can't be decompressed");
+      return value;
+    }
+    if (length > Encoding.Int32) throw new BadPayload("an unknown encoding");
+    const bytes = this.take(2 ** length);
+    const view = new DataView(bytes.buffer, bytes.byteOffset);
+    const value = length === Encoding.Int8
+      ? view.getInt8(0)
+      : length === Encoding.Int16
+      ? view.getInt16(0, true)
+      : view.getInt32(0, true);
+    return encode(String(value));
+  }
+
+  strings(count: number): Uint8Array[] {
+    if (count > this.bytes.length - this.offset) throw new BadPayload("it ends too early");
+    return Array.from({ length: count }, () => this.string());
+  }
+}
+
+export function writeLength(length: number | bigint, out: ByteWriter): void {
+  if (length > 0xffffffff) {
+    out.byte(0x81);
+    out.reserve(8);
+    new DataView(out.bytes.buffer).setBigUint64(out.length, BigInt(length));
+    out.length += 8;
+    return;
+  }
+  length = Number(length);
+  if (length < 0x40) return out.byte(length);
+  if (length < 0x4000) {
+    out.byte(0x40 | (length >> 8));
+    return out.byte(length);
+  }
+  out.byte(0x80);
+  for (let shift = 24; shift >= 0; shift -= 8) out.byte(length >>> shift);
+}
+
+export function writeTime(ms: number, out: ByteWriter): void {
+  out.reserve(8);
+  new DataView(out.bytes.buffer).setBigInt64(out.length, BigInt(ms), true);
+  out.length += 8;
+}
+
+export function writeString(bytes: Uint8Array, out: ByteWriter): void {
+  writeLength(bytes.length, out);
+  out.copy(bytes);
+}

@@ -1,0 +1,228 @@
+/**
+ * A stream in the payload of DUMP: its entries in listpacks of up to 100, then its facts and consumer groups. It is
+ * written as Redis 7.0 does it. The forms of other versions are read, without what only they have: when a consumer last
+ * got something, and the ids by which producers avoid duplicates.
+ */
+import { type ByteWriter, encode, equalBytes } from "../../../../core/bytes.ts";
+import type { Consumer, PendingEntry } from "../../../../core/storage/embedded/data_types/consumer_groups.ts";
+import {
+  bytesOfId,
+  idOfBytes,
+  millisecondsOf,
+  sequenceOf,
+  type StreamId,
+  streamId,
+} from "../../../../core/storage/embedded/data_types/stream_id.ts";
+import type { StreamEntry } from "../../../../core/storage/embedded/data_types/streams.ts";
+import type { DumpedGroup, DumpedStream } from "../../../../core/storage/embedded/values.ts";
+import { BadPayload, ListpackWriter, readListpack } from "./listpack.ts";
+import { countUntil } from "../stream_lag.ts";
+import { type PayloadReader, writeLength, writeString, writeTime } from "./payload.ts";
+
+/** Each has what those before it have, and more. */
+export const StreamForm = {
+  Plain: 0,
+  /** Redis 7.0. */
+  Counted: 1,
+  Active: 2,
+  Producers: 3,
+  Released: 4,
+} as const;
+export type StreamForm = typeof StreamForm[keyof typeof StreamForm];
+
+const NODE_ENTRIES = 100;
+const NODE_BYTES = 4096;
+/** Flags of an entry in a listpack. */
+const DELETED = 1;
+const SAME_FIELDS = 2;
+/** A number that is unknown, as an unsigned integer of 64 bits. */
+const UNKNOWN = 2n ** 64n - 1n;
+
+export function writeStream(stream: DumpedStream, out: ByteWriter): void {
+  const nodes = nodesOf(stream.entries);
+  writeLength(nodes.length, out);
+  for (const node of nodes) {
+    writeString(bytesOfId(node[0]!.id), out);
+    writeString(writeNode(node), out);
+  }
+  writeLength(stream.entries.length, out);
+  writeId(stream.lastId, out);
+  writeId(stream.entries[0]?.id ?? 0n, out);
+  writeId(stream.deletedId, out);
+  writeLength(stream.added, out);
+  writeLength(stream.groups.length, out);
+  for (const { name, lastId, readCount, consumers, pending } of stream.groups) {
+    writeString(name, out);
+    writeId(lastId, out);
+    writeLength(readCount ?? UNKNOWN, out);
+    writeLength(pending.length, out);
+    for (const { id, deliveredAt, deliveries } of pending) {
+      out.copy(bytesOfId(id));
+      writeTime(deliveredAt, out);
+      writeLength(deliveries, out);
+    }
+    writeLength(consumers.length, out);
+    for (const { name, seenAt } of consumers) {
+      writeString(name, out);
+      writeTime(seenAt, out);
+      const own = pending.filter(({ consumer }) => equalBytes(consumer, 0, consumer.length, name));
+      writeLength(own.length, out);
+      for (const { id } of own) out.copy(bytesOfId(id));
+    }
+  }
+}
+function writeId(id: StreamId, out: ByteWriter): void {
+  writeLength(millisecondsOf(id), out);
+  writeLength(sequenceOf(id), out);
+}
+
+function nodesOf(entries: readonly StreamEntry[]): StreamEntry[][] {
+  const nodes: StreamEntry[][] = [];
+  let bytes = Infinity;
+  for (const entry of entries) {
+    if (bytes >= NODE_BYTES || nodes.at(-1)!.length >= NODE_ENTRIES) {
+      nodes.push([]);
+      bytes = 0;
+    }
+    nodes.at(-1)!.push(entry);
+    bytes += entry.fields.reduce((sum, { length }) => sum + length, 0);
+  }
+  return nodes;
+}
+const namesOf = ({ fields }: StreamEntry) => fields.filter((_, i) => i % 2 === 0);
+const valuesOf = ({ fields }: StreamEntry) => fields.filter((_, i) => i % 2 === 1);
+
+/** The first entry says the names of the fields, and most others have the same. */
+function writeNode(entries: readonly StreamEntry[]): Uint8Array {
+  const pack = new ListpackWriter();
+  const first = entries[0]!;
+  const names = namesOf(first);
+  pack.integer(entries.length);
+  pack.integer(0);
+  pack.integer(names.length);
+  for (const name of names) pack.string(name);
+  pack.integer(0);
+  for (const entry of entries) {
+    const own = namesOf(entry);
+    const isSame = own.length === names.length && own.every((name, i) => equalBytes(name, 0, name.length, names[i]!));
+    pack.integer(isSame ? SAME_FIELDS : 0);
+    pack.integer(Number(millisecondsOf(entry.id) - millisecondsOf(first.id)));
+    pack.integer(BigInt.asIntN(64, sequenceOf(entry.id) - sequenceOf(first.id)));
+    if (!isSame) pack.integer(own.length);
+    for (const field of isSame ? valuesOf(entry) : entry.fields) pack.string(field);
+    pack.integer(isSame ? own.length + 3 : 2 * own.length + 4);
+  }
+  return pack.finish();
+}
+
+export function readStream(reader: PayloadReader, form: StreamForm): DumpedStream {
+  const hasCounters = form >= StreamForm.Counted;
+  const entries: StreamEntry[] = [];
+  for (let nodes = reader.length(); nodes > 0; nodes--) readNode(idIn(reader.string()), reader.string(), entries);
+  if (reader.length() !== entries.length) throw new BadPayload("a stream with a wrong length");
+  const lastId = readId(reader);
+  let deletedId = 0n;
+  let added = entries.length;
+  if (hasCounters) {
+    readId(reader);
+    deletedId = readId(reader);
+    added = reader.length();
+  }
+  const groups = Array.from({ length: reader.count() }, () => readGroup(reader, form));
+  if (form >= StreamForm.Producers) skipProducers(reader);
+  if (hasCounters) return { entries, lastId, deletedId, added, groups };
+  const state = { lastId, deletedId, added, length: entries.length, firstId: entries[0]?.id ?? 0n };
+  const counted = groups.map((group) => ({ ...group, readCount: countUntil(state, group.lastId) }));
+  return { entries, lastId, deletedId, added, groups: counted };
+}
+function readId(reader: PayloadReader): StreamId {
+  const milliseconds = reader.integer();
+  return streamId(milliseconds, reader.integer());
+}
+function idIn(bytes: Uint8Array): StreamId {
+  if (bytes.length !== 16) throw new BadPayload("an id without 16 bytes");
+  return idOfBytes(bytes);
+}
+function skipProducers(reader: PayloadReader): void {
+  // For how long, and how many ids a stream remembers.
+  reader.length();
+  reader.length();
+  for (let producers = reader.length(); producers > 0; producers--) {
+    reader.string();
+    for (let ids = reader.length(); ids > 0; ids--) {
+      reader.string();
+      readId(reader);
+    }
+  }
+  // Entries with such an id, and duplicates.
+  reader.integer();
+  reader.integer();
+}
+
+function readGroup(reader: PayloadReader, form: StreamForm): DumpedGroup {
+  const name = reader.string();
+  const lastId = readId(reader);
+  const count = form >= StreamForm.Counted ? reader.integer() : UNKNOWN;
+  const deliveries = new Map<StreamId, Omit<PendingEntry, "consumer">>();
+  for (let left = reader.count(); left > 0; left--) {
+    const id = idIn(reader.take(16));
+    deliveries.set(id, { id, deliveredAt: reader.time(), deliveries: reader.length() });
+  }
+  const pending: PendingEntry[] = [];
+  const consumers = Array.from({ length: reader.count() }, () => {
+    const consumer = { name: reader.string(), seenAt: reader.time() };
+    if (form >= StreamForm.Active) reader.time();
+    for (let left = reader.count(); left > 0; left--) {
+      const delivery = deliveries.get(idIn(reader.take(16)));
+      if (delivery === undefined) throw new BadPayload("an entry that isn't pending");
+      pending.push({ ...delivery, consumer: consumer.name });
+    }
+    return consumer;
+  });
+  if (form >= StreamForm.Released) addReleased(reader, deliveries, consumers, pending);
+  if (pending.length !== deliveries.size) throw new BadPayload("a pending entry without a consumer");
+  return { name, lastId, readCount: count === UNKNOWN ? undefined : Number(count), consumers, pending };
+}
+
+/**
+ * Entries that consumers have given back are pending without a consumer. Here and in older versions each has one: the
+ * first, from which others can claim it at once.
+ */
+function addReleased(
+  reader: PayloadReader,
+  deliveries: ReadonlyMap<StreamId, Omit<PendingEntry, "consumer">>,
+  consumers: Consumer[],
+  pending: PendingEntry[],
+): void {
+  for (let left = reader.count(); left > 0; left--) {
+    const delivery = deliveries.get(idIn(reader.take(16)));
+    if (delivery === undefined) throw new BadPayload("an entry that isn't pending");
+    if (consumers.length === 0) consumers.push({ name: encode("released"), seenAt: 0 });
+    pending.push({ ...delivery, consumer: consumers[0]!.name });
+  }
+}
+
+function readNode(first: StreamId, bytes: Uint8Array, entries: StreamEntry[]): void {
+  const elements = readListpack(bytes);
+  let index = 0;
+  const next = () => elements[index++] ?? fail();
+  const integer = () => BigInt(new TextDecoder().decode(next()) || fail());
+  const fail = (): never => {
+    throw new BadPayload("a stream entry ends too early");
+  };
+  const total = Number(integer()) + Number(integer());
+  const names = Array.from({ length: Number(integer()) }, next);
+  next();
+  for (let left = total; left > 0; left--) {
+    const flags = Number(integer());
+    const milliseconds = millisecondsOf(first) + integer();
+    const id = streamId(milliseconds, BigInt.asUintN(64, sequenceOf(first) + integer()));
+    const fields = (flags & SAME_FIELDS) !== 0
+      ? names.flatMap((name) => [name, next()])
+      : Array.from({ length: 2 * Number(integer()) }, next);
+    next();
+    if ((flags & DELETED) !== 0) continue;
+    if (id <= (entries.at(-1)?.id ?? 0n)) throw new BadPayload("entries in the wrong order");
+    entries.push({ id, fields });
+  }
+}

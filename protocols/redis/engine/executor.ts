@@ -1,0 +1,275 @@
+import { assert } from "../../../core/assert.ts";
+import type { ByteWriter } from "../../../core/bytes.ts";
+import { Reply, ReplyKind } from "../../../core/reply.ts";
+import type { TransactionCodec } from "../../../core/protocol.ts";
+import { Access, type Command, type KeyList, Request } from "../../../core/request.ts";
+import type { Logger } from "../../../core/logger.ts";
+import type { ValueWriter } from "../../../core/reply_writer.ts";
+import { NO_TOUCH } from "../../../core/session.ts";
+import {
+  CommandError,
+  diskFailed,
+  diskFull,
+  noSuchDatabase,
+  outOfMemory,
+} from "../../../core/storage/embedded/command_error.ts";
+import type { Executor, WriteRecorder } from "../../../core/storage/embedded/embedded_datastore.ts";
+import type { Dataset } from "../../../core/storage/embedded/dataset.ts";
+import type { Engine } from "../../../core/storage/embedded/engine.ts";
+import type { Watch } from "../../../core/storage/embedded/watches.ts";
+import type { Handler } from "./call.ts";
+import { CallWithArguments } from "./call_with_arguments.ts";
+import { handlers } from "./commands/mod.ts";
+import { KeyspaceEvents } from "./keyspace_events.ts";
+import { Scripts } from "./scripts/eval.ts";
+import { Functions } from "./scripts/functions.ts";
+import { RecordedReply } from "./scripts/recorded_reply.ts";
+import type { ScriptHost } from "./scripts/runner.ts";
+
+const changesAll = new Set(["flushall", "flushdb", "swapdb"]);
+
+/** A writer that is pointed at another buffer and reply format for each request. */
+export interface ReusableValueWriter extends ValueWriter {
+  out: ByteWriter;
+  replyFormat: number;
+}
+
+/** What the executor needs of the Redis protocol. */
+export interface RedisCommands {
+  /** Finds the commands of scripts. */
+  readonly table: ScriptHost["table"];
+  readonly commands: readonly Command[];
+  readonly transactions: TransactionCodec;
+  isError(bytes: Uint8Array, start: number, end: number): boolean;
+  /** Adds the argument indexes of the keys that a request may change. */
+  findWrittenKeys(request: Request, keys: KeyList): void;
+  /** Returns a PUBLISH. */
+  buildMessage(channel: Uint8Array, message: Uint8Array): Request;
+}
+
+/** Runs Redis requests: calls the handler of the command, and turns a `CommandError` into an error reply. */
+export class RedisExecutor implements Executor {
+  /** Called with each message that a script publishes, and with keyspace notifications, as a borrowed request. */
+  onMessage: ((message: Request) => void) | undefined;
+  recorder: WriteRecorder | undefined;
+  /** Called with each key that has changed, or without one if any may have. */
+  onChange: ((key?: Uint8Array) => void) | undefined;
+  /** By command id; undefined if the engine doesn't support the command. */
+  readonly #handlers: readonly (Handler | undefined)[];
+  readonly #engine: Engine;
+  readonly #call: RequestCall;
+  /** A command of a script, which runs within another one. */
+  readonly #scriptCall: RequestCall;
+  /** Of a recorder, which runs within the others. */
+  readonly #queryCall: RequestCall;
+  readonly #recordedReply: RecordedReply;
+  readonly #reply = new Reply();
+  readonly #protocol: RedisCommands;
+  readonly #events: KeyspaceEvents;
+  /** One command of a transaction. */
+  readonly #part: Request;
+
+  /** `writer` encodes replies in the wire format of `protocol`. `logger` gets what scripts log. */
+  constructor(engine: Engine, protocol: RedisCommands, writer: ReusableValueWriter, logger?: Logger) {
+    const { commands, table } = protocol;
+    this.#protocol = protocol;
+    this.#part = new Request(commands[0]!);
+    this.#engine = engine;
+    this.#call = new RequestCall(engine.dataset(0), writer);
+    this.#scriptCall = new RequestCall(engine.dataset(0), writer);
+    this.#queryCall = new RequestCall(engine.dataset(0), writer);
+    this.#recordedReply = new RecordedReply(writer);
+    this.#events = new KeyspaceEvents(engine, {
+      findWrittenKeys: protocol.findWrittenKeys,
+      publish: (channel, message) => this.onMessage?.(protocol.buildMessage(channel, message)),
+      onChange: (key) => this.onChange?.(key),
+    });
+    const { clock, settings } = engine;
+    const host: ScriptHost = {
+      clock,
+      timeMax: () => settings.values["lua-time-limit"] || Infinity,
+      isMemoryFull: () => engine.eviction.isFull,
+      allowsDenied: () => settings.allowsDeniedCommands,
+      logger,
+      table,
+      execute: (request, out) => this.#executeOfScript(request, out),
+    };
+    const all: Readonly<Record<string, Handler>> = {
+      ...handlers,
+      ...new Scripts(host, engine).commands,
+      ...new Functions(host, engine).commands,
+    };
+    this.#handlers = commands.map(({ name }) => Object.hasOwn(all, name) ? all[name] : undefined);
+  }
+
+  execute(request: Request, replyFormat: number, out: ByteWriter, watch?: Watch): void {
+    const isMissing = request.database >= this.#engine.databases;
+    const writer = this.#call.out;
+    writer.out = out;
+    writer.replyFormat = replyFormat & ~NO_TOUCH;
+    const { eviction, usage } = this.#engine;
+    usage.isIgnored = (replyFormat & NO_TOUCH) !== 0 && request.command.name !== "touch";
+    eviction.makeRoom();
+    if (eviction.isFull && this.refuse(request, watch)) {
+      const isTransaction = request.command.byPrimary === "transaction";
+      return writer.error(isTransaction ? `EXECABORT Transaction discarded because of: ${outOfMemory}` : outOfMemory);
+    }
+    if (!isMissing && request.command.byPrimary === undefined) return this.#execute(this.#call, request);
+    if (isMissing) writer.error(noSuchDatabase);
+    else if (request.command.byPrimary === "transaction") this.#executeAll(request, watch);
+    else {
+      assert(watch !== undefined, "a client that watches keys has a link of its own");
+      for (let arg = 1; arg < request.argCount; arg++) {
+        this.#engine.watches.add(watch, request.database, request.arg(arg));
+      }
+      writer.status("OK");
+    }
+  }
+
+  refusalText(problem: string | undefined): string {
+    return problem === undefined ? diskFull : diskFailed + problem;
+  }
+
+  /** A transaction with such a command is refused as a whole. */
+  refuse(request: Request, watch?: Watch): boolean {
+    if (request.command.byPrimary !== "transaction") return request.command.denyOom === true;
+    const { firstCommand, readCommand } = this.#protocol.transactions;
+    for (let arg = firstCommand; arg < request.argCount;) {
+      arg = readCommand(request, arg, this.#part);
+      if (this.#part.command.denyOom !== true) continue;
+      if (watch !== undefined) this.#engine.watches.clear(watch);
+      return true;
+    }
+    return false;
+  }
+
+  /** The commands run one after the other, and the changes of all are committed together. An error doesn't end them. */
+  #executeAll(transaction: Request, watch: Watch | undefined): void {
+    const { watches } = this.#engine;
+    if (watch !== undefined) {
+      const hasChanged = watches.hasChanged(watch);
+      watches.clear(watch);
+      if (hasChanged) return this.#call.out.nilArray();
+    }
+    this.#call.out.array(this.#protocol.transactions.countCommands(transaction));
+    this.#executeParts(this.#call, transaction, this.recorder);
+  }
+  #executeParts(call: RequestCall, transaction: Request, recorder?: WriteRecorder): void {
+    const { firstCommand, readCommand } = this.#protocol.transactions;
+    // A recorder runs queries in between, which may be transactions.
+    const part = recorder === undefined ? this.#part : new Request(this.#part.command);
+    let { database } = transaction;
+    for (let arg = firstCommand; arg < transaction.argCount;) {
+      arg = readCommand(transaction, arg, part);
+      part.database = database;
+      const write = part.command.access === Access.Write ? recorder?.prepare(part) : undefined;
+      const { out } = call.out;
+      const start = out.length;
+      this.#execute(call, write ?? part);
+      database = call.dataset.number;
+      if (write !== undefined) recorder!.ran(write, this.#replyAt(out, start), this.#query);
+    }
+  }
+  #replyAt({ bytes, length }: ByteWriter, start: number): Reply {
+    const kind = this.#protocol.isError(bytes, start, length) ? ReplyKind.Error : ReplyKind.Value;
+    return this.#reply.set(bytes, start, length, kind);
+  }
+  readonly #query = (request: Request, out: ByteWriter): void => {
+    const call = this.#queryCall;
+    const writer = call.out;
+    const { out: before, replyFormat } = writer;
+    writer.out = out;
+    writer.replyFormat = 0;
+    if (request.command.byPrimary !== "transaction") this.#execute(call, request);
+    else {
+      writer.array(this.#protocol.transactions.countCommands(request));
+      this.#executeParts(call, request);
+    }
+    writer.out = before;
+    writer.replyFormat = replyFormat;
+  };
+
+  /** A script has checked that it may call the command. */
+  #executeOfScript(request: Request, out: ReusableValueWriter): void {
+    const { command } = request;
+    const call = this.#scriptCall;
+    const isChange = command.access === Access.Write || command.publishesTo !== undefined;
+    const write = isChange ? this.recorder?.prepare(request) : undefined;
+    if (write === undefined) {
+      call.out = out;
+      this.#execute(call, request);
+      // After SELECT.
+      request.database = call.dataset.number;
+      return;
+    }
+    const recorded = call.out = this.#recordedReply.begin(out);
+    this.#execute(call, write);
+    recorded.end();
+    this.recorder!.ran(write, this.#replyAt(recorded.out, 0), this.#query);
+  }
+
+  #execute(call: RequestCall, request: Request): void {
+    // Of a script, or logged by a replica that has run one.
+    if (request.command.publishesTo !== undefined) {
+      this.onMessage?.(request);
+      return call.out.integer(0);
+    }
+    const { out } = call.out;
+    const start = out.length;
+    const { watches, usage } = this.#engine;
+    usage.isReading = request.command.access === Access.Read;
+    const changeCount = watches.changeCount;
+    call.begin(request, this.#engine.dataset(request.database));
+    try {
+      const handler = this.#handlers[request.command.id];
+      if (handler === undefined) throw notSupported(request.command);
+      const isObserved = this.onChange !== undefined || this.#engine.settings.notifiedEvents !== "";
+      if (isObserved) this.#events.begin(request);
+      handler(call);
+      if (isObserved) this.#events.end(request);
+      if (this.onChange !== undefined && changesAll.has(request.command.name)) this.onChange();
+    } catch (error) {
+      if (!(error instanceof CommandError)) throw error;
+      // The handler may have written the head of an array.
+      out.length = start;
+      call.out.error(error.message);
+    }
+    if (changeCount >= 0) watches.onCommand(request, changeCount, this.#protocol.findWrittenKeys);
+  }
+}
+
+function notSupported(command: Command): CommandError {
+  const name = command.name.replace("|", " ").toUpperCase();
+  return new CommandError(`ERR the embedded engine does not support ${name}`);
+}
+
+class RequestCall extends CallWithArguments {
+  dataset: Dataset;
+  out: ReusableValueWriter;
+  argCount = 0;
+  #request!: Request;
+
+  constructor(dataset: Dataset, writer: ReusableValueWriter) {
+    super();
+    this.dataset = dataset;
+    this.out = writer;
+  }
+
+  begin(request: Request, dataset: Dataset): void {
+    this.#request = request;
+    this.dataset = dataset;
+    this.argCount = request.argCount;
+  }
+  arg(index: number): Uint8Array {
+    return this.#request.arg(index);
+  }
+  bytesOf(): Uint8Array {
+    return this.#request.bytes;
+  }
+  startOf(index: number): number {
+    return this.#request.argStart(index);
+  }
+  endOf(index: number): number {
+    return this.#request.argEnd(index);
+  }
+}

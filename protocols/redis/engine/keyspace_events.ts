@@ -1,0 +1,171 @@
+/**
+ * Keyspace notifications (https://redis.io/docs/latest/develop/pubsub/keyspace-notifications/): messages about changed
+ * keys, with Redis' names for the events.
+ *
+ *     CONFIG SET notify-keyspace-events KEA
+ *     SET a 1      the channel __keyspace@0__:a gets "set", and __keyevent@0__:set gets "a"
+ *
+ * The events of a command are derived from its name, and from what it did to its keys.
+ */
+import { compareBytes, concatBytes, decode, encode } from "../../../core/bytes.ts";
+import { KeyList, type Request } from "../../../core/request.ts";
+import type { Engine } from "../../../core/storage/embedded/engine.ts";
+import { KeyType } from "../../../core/storage/embedded/schema.ts";
+
+/** Classes of events, in the order in which CONFIG GET shows them. `A` stands for the first ten. */
+const classes = "g$lshzxetdnKEm";
+const allClasses = classes.slice(0, 10);
+
+/** Returns the classes as CONFIG GET shows them. Undefined if one is unknown. */
+export function parseClasses(text: string): string | undefined {
+  const wanted = new Set(text.replaceAll("A", allClasses));
+  const found = [...classes].filter((one) => wanted.delete(one)).join("");
+  if (wanted.size > 0) return undefined;
+  return found.startsWith(allClasses) ? found.replace(allClasses, "A").replace("n", "") : found;
+}
+
+/**
+ * By command: the class of its events, then the event of each written key. The last one is that of all further keys.
+ * `%` stands for the name of the command. `lpop|rpop` depends on the words behind the keys, such as LEFT.
+ */
+const events: Readonly<Record<string, readonly string[]>> = Object.fromEntries(
+  Object.entries({
+    "g del": "del unlink getdel",
+    "g expire": "expire pexpire expireat pexpireat getex",
+    "g rename_from rename_to": "rename renamenx",
+    "g %": "move persist restore",
+    "g copy_to": "copy",
+    "$ set": "set setex psetex setnx getset mset msetnx bitop",
+    "$ incrby": "incr decr incrby decrby",
+    "$ setbit": "setbit bitfield",
+    "$ pfadd": "pfadd pfmerge",
+    "$ %": "setrange append incrbyfloat",
+    "l lpush": "lpush lpushx",
+    "l rpush": "rpush rpushx",
+    "l lpop": "lpop blpop",
+    "l rpop": "rpop brpop",
+    "l lpop|rpop": "lmpop blmpop",
+    "l rpop lpush": "rpoplpush brpoplpush",
+    "l lpop|rpop lpush|rpush": "lmove blmove",
+    "l sortstore": "sort",
+    "l %": "linsert lset lrem ltrim",
+    "s srem sadd": "smove",
+    "s %": "sadd srem spop sinterstore sunionstore sdiffstore",
+    "h hset": "hset hmset hsetnx",
+    "h %": "hincrby hincrbyfloat hdel",
+    "z zadd": "zadd geoadd",
+    "z zincr": "zincrby",
+    "z zpopmin": "zpopmin bzpopmin",
+    "z zpopmax": "zpopmax bzpopmax",
+    "z zpopmin|zpopmax": "zmpop bzmpop",
+    "z georadiusstore": "georadius georadiusbymember",
+    "z %": "zrem zremrangebyscore zremrangebyrank zremrangebylex " +
+      "zunionstore zinterstore zdiffstore zrangestore geosearchstore",
+    "t %": "xadd xtrim xdel xsetid xgroup|create xgroup|setid xgroup|destroy xgroup|createconsumer xgroup|delconsumer",
+  }).flatMap(([value, commands]) =>
+    commands.split(" ").map((name) => [name, value.replace("%", name.replace("|", "-")).split(" ")])
+  ),
+);
+/** If the result is empty, they delete the key, and that is the only event. */
+const storing = /store$|^(?:sort|bitop|georadius)/;
+
+export interface EventTarget {
+  /** Adds the argument indexes of the keys that a request may change. */
+  findWrittenKeys(request: Request, keys: KeyList): void;
+  publish(channel: Uint8Array, message: Uint8Array): void;
+  /** A key has changed. */
+  onChange(key: Uint8Array): void;
+}
+
+export class KeyspaceEvents {
+  readonly #engine: Engine;
+  readonly #target: EventTarget;
+  readonly #keys = new KeyList();
+  /** By written key: its id, or 0, and its number of elements before the command. */
+  readonly #before: (readonly [id: number, count: number])[] = [];
+  #changes = -1;
+
+  constructor(engine: Engine, target: EventTarget) {
+    this.#engine = engine;
+    this.#target = target;
+    engine.expiry.onExpired = (database, key) => this.#publish("x", "expired", database, key);
+    engine.eviction.onEvicted = (database, key) => this.#publish("e", "evicted", database, key);
+  }
+
+  /** To be called before each command. */
+  begin(request: Request): void {
+    this.#changes = -1;
+    if (!Object.hasOwn(events, request.command.name)) return;
+    this.#keys.clear();
+    this.#target.findWrittenKeys(request, this.#keys);
+    for (let i = 0; i < this.#keys.count; i++) this.#before[i] = this.#find(request, i);
+    this.#changes = this.#engine.changeCount;
+  }
+
+  /** To be called after it. */
+  end(request: Request): void {
+    const changes = this.#changes;
+    // A script ends after its commands.
+    this.#changes = -1;
+    if (changes === -1 || changes === this.#engine.changeCount) return;
+    const { command: { name }, database } = request;
+    if (name === "move") return this.#endMove(request.arg(1), database, Number(decode(request.arg(2))));
+    const [kind, ...names] = events[name]!;
+    const { args, count } = this.#keys;
+    // LMOVE from a list to itself.
+    const isRotation = count === 2 && compareBytes(request.arg(args[0]!), request.arg(args[1]!)) === 0;
+    for (let turn = 0; turn < count; turn++) {
+      // Between lists, the element is added before it is removed.
+      const i = kind === "l" && names.length === 2 ? 1 - turn : turn;
+      const [id, length] = this.#before[i]!;
+      const [newId, newLength] = this.#find(request, i);
+      const { type, expiresAt } = this.#engine.dataset(database).keyspace;
+      if (id === 0 && newId === 0) continue;
+      // Of several keys, a command may have changed one. It replaces strings in place.
+      if (count > 1 && !isRotation && id === newId && length === newLength && type !== KeyType.String) continue;
+      const key = request.arg(args[i]!);
+      const publish = (kind: string, event: string) => this.#publish(kind, event, database, key);
+      if (id === 0) publish("n", "new");
+      const event = nameOf(request, names[Math.min(i, names.length - 1)]!, args[count - 1]! + 1 + i);
+      if (newId === 0 && (event === "expire" || storing.test(name))) publish("g", "del");
+      else if (name === "getex" && expiresAt === 0) publish("g", "persist");
+      else {
+        publish(kind!, event);
+        if (newId === 0 && kind !== "g") publish("g", "del");
+        if (event === "set" && expiresAt !== 0 && !hasWord(request, "keepttl")) publish("g", "expire");
+      }
+    }
+  }
+
+  #endMove(key: Uint8Array, from: number, to: number): void {
+    this.#publish("n", "new", to, key);
+    this.#publish("g", "move_from", from, key);
+    this.#publish("g", "move_to", to, key);
+  }
+
+  #find(request: Request, index: number): readonly [id: number, count: number] {
+    const { keyspace } = this.#engine.dataset(request.database);
+    const id = keyspace.peek(request.arg(this.#keys.args[index]!));
+    return [id, id === 0 ? 0 : keyspace.count];
+  }
+
+  #publish(kind: string, event: string, database: number, key: Uint8Array): void {
+    this.#target.onChange(key);
+    const { notifiedEvents } = this.#engine.settings;
+    if (!notifiedEvents.includes(kind) && !(notifiedEvents.includes("A") && allClasses.includes(kind))) return;
+    if (notifiedEvents.includes("K")) {
+      this.#target.publish(concatBytes(encode(`__keyspace@${database}__:`), key), encode(event));
+    }
+    if (notifiedEvents.includes("E")) this.#target.publish(encode(`__keyevent@${database}__:${event}`), key);
+  }
+}
+
+/** Chooses between two events by the word at `arg`, which is LEFT, RIGHT, MIN or MAX. */
+function nameOf(request: Request, names: string, arg: number): string {
+  const [first, second] = names.split("|");
+  return second !== undefined && /^(?:right|max)$/i.test(decode(request.arg(arg))) ? second : first!;
+}
+function hasWord(request: Request, word: string): boolean {
+  for (let arg = 3; arg < request.argCount; arg++) if (decode(request.arg(arg)).toLowerCase() === word) return true;
+  return false;
+}

@@ -1,0 +1,346 @@
+/**
+ * Lua 5.1 in WebAssembly, through Lua's own C API (https://www.lua.org/manual/5.1/manual.html#3): values are passed on
+ * a stack, and an index counts from its bottom (1) or its top (-1).
+ *
+ * The module (lua_module.ts) is the sandbox: it has its own memory, with a limit, and no access to anything else.
+ *
+ * An error in Lua unwinds the stack with a JavaScript exception, through host functions too. Other exceptions of a host
+ * function pass through Lua, whose state is then undefined: `isBroken`.
+ */
+import { copyBytes, decode, encode } from "../../../../core/bytes.ts";
+import { type LuaFunctions, LuaModule, wrap } from "./lua_module.ts";
+
+/** Types of values, as `typeOf` returns them. */
+export const LuaType = {
+  None: -1,
+  Nil: 0,
+  Boolean: 1,
+  LightUserdata: 2,
+  Number: 3,
+  String: 4,
+  Table: 5,
+  Function: 6,
+} as const;
+
+/** Called by a script. Its arguments are on the stack. Returns how many results it has pushed. */
+export type HostFunction = (lua: Lua) => number;
+
+const REGISTRY = -10000;
+const GLOBALS = -10002;
+const FIRST_UPVALUE = GLOBALS - 1;
+const MULTIPLE_RESULTS = -1;
+/** The first byte of compiled code. */
+const COMPILED = 27;
+const MASK_LINE = 4;
+const MASK_COUNT = 8;
+
+/** `pushBytes` keeps a buffer of this size. */
+const RETAINED_BYTES = 64 * 1024;
+
+export class Lua {
+  /** A host function has thrown an exception of its own, or Lua has crashed. The interpreter can't be used any more. */
+  isBroken = false;
+  readonly #module = new LuaModule();
+  readonly #wasm: LuaFunctions = this.#module.functions;
+  /** The Lua state (lua_State) of the running coroutine. */
+  #state: number;
+  readonly #hostFunctions: HostFunction[] = [];
+  readonly #callHost: number;
+  readonly #hook: number;
+  #onInterrupt: (() => void) | undefined;
+  /** Zero-terminated names, which never change. */
+  readonly #names = new Map<string, number>();
+  #buffer = 0;
+  #bufferBytes = 0;
+  readonly #length: number;
+
+  /** With the libraries base, table, string, math and debug. */
+  constructor() {
+    this.#callHost = this.#module.pointerTo(wrap([1, 0x7f, 1, 0x7f], (state) => this.#runHost(state!)));
+    this.#hook = this.#module.pointerTo(wrap([2, 0x7f, 0x7f, 0], (state) => this.#interrupt(state!)));
+    this.#length = this.#wasm.malloc(4);
+    this.#state = this.#wasm.luaL_newstate();
+    for (const library of ["base", "table", "string", "math", "debug"] as const) {
+      this.#wasm.lua_pushcclosure(this.#state, this.#module.pointerTo(this.#wasm[`luaopen_${library}`]), 0);
+      this.call(0, 0);
+    }
+  }
+
+  #runHost(state: number): number {
+    const before = this.#state;
+    this.#state = state;
+    try {
+      return this.#hostFunctions[this.#wasm.lua_tonumber(state, FIRST_UPVALUE)]!(this);
+    } catch (error) {
+      // Values that are nested too deeply for JavaScript's stack.
+      if (error instanceof RangeError) this.error("stack overflow");
+      throw error;
+    } finally {
+      this.#state = before;
+    }
+  }
+  #interrupt(state: number): void {
+    const before = this.#state;
+    this.#state = state;
+    try {
+      this.#onInterrupt?.();
+    } finally {
+      this.#state = before;
+    }
+  }
+
+  // ---- The stack
+  get top(): number {
+    return this.#wasm.lua_gettop(this.#state);
+  }
+  set top(index: number) {
+    this.#wasm.lua_settop(this.#state, index);
+  }
+  pop(count = 1): void {
+    this.#wasm.lua_settop(this.#state, -count - 1);
+  }
+  /** Pushes a copy of the value at `index`. */
+  copy(index: number): void {
+    this.#wasm.lua_pushvalue(this.#state, index);
+  }
+  remove(index: number): void {
+    this.#wasm.lua_remove(this.#state, index);
+  }
+  /** Moves the top value to `index`. */
+  insert(index: number): void {
+    this.#wasm.lua_insert(this.#state, index);
+  }
+  /**
+   * Makes room for `count` more values. Raises an error if there is none. Each call of a host function has room for 20.
+   */
+  reserve(count: number): void {
+    if (this.#wasm.lua_checkstack(this.#state, count) === 0) this.error("stack overflow");
+  }
+
+  // ---- Reading values
+  typeOf(index: number): number {
+    return this.#wasm.lua_type(this.#state, index);
+  }
+  /** True for a number, and for a string that Lua can convert to one. */
+  isNumber(index: number): boolean {
+    return this.#wasm.lua_isnumber(this.#state, index) !== 0;
+  }
+  toNumber(index: number): number {
+    return this.#wasm.lua_tonumber(this.#state, index);
+  }
+  toBoolean(index: number): boolean {
+    return this.#wasm.lua_toboolean(this.#state, index) !== 0;
+  }
+  /** For light userdata: the pointer. */
+  toPointer(index: number): number {
+    return this.#wasm.lua_touserdata(this.#state, index);
+  }
+  /**
+   * The bytes of a string, borrowed until the next call that can allocate memory. Converts a number at `index` to a
+   * string. Undefined for other types.
+   */
+  toBytes(index: number): Uint8Array | undefined {
+    const start = this.#wasm.lua_tolstring(this.#state, index, this.#length);
+    if (start === 0) return undefined;
+    const memory = this.#module.memory;
+    const length = new DataView(memory.buffer).getUint32(this.#length, true);
+    return memory.subarray(start, start + length);
+  }
+  /** As `toBytes`, up to the first zero byte, as C reads it. Empty for other types. */
+  toText(index: number): string {
+    const bytes = this.toBytes(index);
+    if (bytes === undefined) return "";
+    const end = bytes.indexOf(0);
+    return decode(bytes, 0, end < 0 ? bytes.length : end);
+  }
+  lengthOf(index: number): number {
+    return this.#wasm.lua_objlen(this.#state, index);
+  }
+
+  // ---- Pushing values
+  pushNil(): void {
+    this.#wasm.lua_pushnil(this.#state);
+  }
+  pushNumber(value: number): void {
+    this.#wasm.lua_pushnumber(this.#state, value);
+  }
+  pushBoolean(value: boolean): void {
+    this.#wasm.lua_pushboolean(this.#state, value ? 1 : 0);
+  }
+  pushPointer(pointer: number): void {
+    this.#wasm.lua_pushlightuserdata(this.#state, pointer);
+  }
+  pushBytes(bytes: Uint8Array, start = 0, end: number = bytes.length): void {
+    const length = end - start;
+    const isLarge = length > RETAINED_BYTES;
+    if (!isLarge && this.#bufferBytes < length) {
+      this.#wasm.free(this.#buffer);
+      this.#bufferBytes = Math.min(RETAINED_BYTES, Math.max(1024, length * 2));
+      this.#buffer = this.#allocate(this.#bufferBytes);
+    }
+    const target = isLarge ? this.#allocate(length) : this.#buffer;
+    copyBytes(bytes, start, end, this.#module.memory, target);
+    try {
+      this.#wasm.lua_pushlstring(this.#state, target, length);
+    } finally {
+      if (isLarge) this.#wasm.free(target);
+    }
+  }
+  pushText(text: string): void {
+    this.pushBytes(encode(text));
+  }
+  pushFunction(call: HostFunction): void {
+    this.pushNumber(this.#hostFunctions.push(call) - 1);
+    this.#wasm.lua_pushcclosure(this.#state, this.#callHost, 1);
+  }
+  #allocate(bytes: number): number {
+    const pointer = this.#wasm.malloc(bytes);
+    if (pointer === 0) this.error("not enough memory");
+    return pointer;
+  }
+
+  // ---- Tables
+  /** Pushes a new table, with room for `elements` and `fields`. */
+  pushTable(elements = 0, fields = 0): void {
+    this.#wasm.lua_createtable(this.#state, elements, fields);
+  }
+  /** Pushes `table[name]`. */
+  getField(table: number, name: string): void {
+    this.#wasm.lua_getfield(this.#state, table, this.#name(name));
+  }
+  /** Sets `table[name]` to the top value, and pops it. */
+  setField(table: number, name: string): void {
+    this.#wasm.lua_setfield(this.#state, table, this.#name(name));
+  }
+  /** Replaces the key on top by its value, without metamethods. */
+  rawGet(table: number): void {
+    this.#wasm.lua_rawget(this.#state, table);
+  }
+  /** Pushes `table[name]`, without metamethods. */
+  rawGetField(table: number, name: string): void {
+    this.pushText(name);
+    this.rawGet(table - 1);
+  }
+  /** Pops a value and below it a key, and sets it, without metamethods. */
+  rawSet(table: number): void {
+    this.#wasm.lua_rawset(this.#state, table);
+  }
+  rawGetIndex(table: number, index: number): void {
+    this.#wasm.lua_rawgeti(this.#state, table, index);
+  }
+  rawSetIndex(table: number, index: number): void {
+    this.#wasm.lua_rawseti(this.#state, table, index);
+  }
+  /** Replaces the key on top by the next key and its value. At the end it only pops the key, and returns false. */
+  next(table: number): boolean {
+    return this.#wasm.lua_next(this.#state, table) !== 0;
+  }
+  #name(name: string): number {
+    let pointer = this.#names.get(name);
+    if (pointer === undefined) {
+      const bytes = encode(`${name}\0`);
+      pointer = this.#allocate(bytes.length);
+      this.#module.memory.set(bytes, pointer);
+      this.#names.set(name, pointer);
+    }
+    return pointer;
+  }
+
+  getGlobal(name: string): void {
+    this.getField(GLOBALS, name);
+  }
+  setGlobal(name: string): void {
+    this.setField(GLOBALS, name);
+  }
+  /** Makes the table on top the one of all global variables, and pops it. */
+  replaceGlobals(): void {
+    this.#wasm.lua_replace(this.#state, GLOBALS);
+  }
+  /** Pops a value and keeps it. Returns the number by which `pushReference` finds it. */
+  reference(): number {
+    return this.#wasm.luaL_ref(this.#state, REGISTRY);
+  }
+  pushReference(reference: number): void {
+    this.rawGetIndex(REGISTRY, reference);
+  }
+  release(reference: number): void {
+    this.#wasm.luaL_unref(this.#state, REGISTRY, reference);
+  }
+
+  // ---- Code
+  /**
+   * Compiles `code` and pushes it as a function, or else an error. `name` appears in errors, without its first
+   * character (`@`). Returns whether it was compiled. Refuses compiled code, with which a script could leave the rules
+   * of Lua.
+   */
+  load(code: Uint8Array, name: string): boolean {
+    if (code[0] === COMPILED) {
+      this.pushText("attempt to load compiled code");
+      return false;
+    }
+    const pointer = this.#allocate(code.length + 1);
+    this.#module.memory.set(code, pointer);
+    const status = this.#wasm.luaL_loadbuffer(this.#state, pointer, code.length, this.#name(name));
+    this.#wasm.free(pointer);
+    return status === 0;
+  }
+  /**
+   * Calls the function below its `args` arguments, and replaces all of them by its results, or by an error. Returns
+   * whether it succeeded. `handler`: the index of a function that gets an error first. `results`: by default all.
+   */
+  call(args: number, results: number = MULTIPLE_RESULTS, handler = 0): boolean {
+    try {
+      return this.#wasm.lua_pcall(this.#state, args, results, handler) === 0;
+    } catch (error) {
+      this.isBroken = true;
+      throw error;
+    }
+  }
+  /** Calls `onInterrupt` after every `instructions` instructions, or before each line if that is 0. */
+  setInterrupt(instructions: number, onInterrupt: (() => void) | undefined): void {
+    this.#onInterrupt = onInterrupt;
+    const mask = onInterrupt === undefined ? 0 : instructions === 0 ? MASK_LINE : MASK_COUNT;
+    this.#wasm.lua_sethook(this.#state, onInterrupt === undefined ? 0 : this.#hook, mask, instructions);
+  }
+  /** Memory that scripts use, bytes. */
+  get usedBytes(): number {
+    return this.#wasm.lua_gc(this.#state, 3, 0) * 1024;
+  }
+  /** Frees some of the memory that isn't used any more. */
+  collectGarbage(): void {
+    this.#wasm.lua_gc(this.#state, 5, 50);
+  }
+
+  // ---- Errors. They never return.
+  /** Raises the top value as an error. */
+  raise(): never {
+    this.#wasm.lua_error(this.#state);
+    throw new Error("invariant violated: lua_error doesn't return");
+  }
+  /** Raises a text that begins with the place in the script. */
+  error(text: string): never {
+    this.#wasm.luaL_where(this.#state, 1);
+    this.pushText(text);
+    this.#wasm.lua_concat(this.#state, 2);
+    this.raise();
+  }
+  /** The argument number `arg` is wrong. */
+  argumentError(arg: number, text: string): never {
+    this.#wasm.luaL_argerror(this.#state, arg, this.#name(text));
+    throw new Error("invariant violated: luaL_argerror doesn't return");
+  }
+  typeError(arg: number, expected: string): never {
+    this.#wasm.luaL_typerror(this.#state, arg, this.#name(expected));
+    throw new Error("invariant violated: luaL_typerror doesn't return");
+  }
+
+  // ---- Arguments of host functions
+  checkNumber(arg: number): number {
+    if (!this.isNumber(arg)) this.typeError(arg, "number");
+    return this.toNumber(arg);
+  }
+  /** As `toBytes`. */
+  checkBytes(arg: number): Uint8Array {
+    return this.toBytes(arg) ?? this.typeError(arg, "string");
+  }
+}

@@ -1,0 +1,31 @@
+/** Replies with members of sorted sets, written straight from where they are stored. */
+import type { ValueWriter } from "../../../core/reply_writer.ts";
+import type { Call } from "./call.ts";
+
+/** Only names; names and scores in turn; or an array for each pair. */
+export const MemberForm = { Names: 0, Flat: 1, Pairs: 2 } as const;
+export type MemberForm = typeof MemberForm[keyof typeof MemberForm];
+
+/** How most commands reply: RESP3 has pairs. */
+export function usualForm({ replyFormat }: ValueWriter, withScores: boolean): MemberForm {
+  if (!withScores) return MemberForm.Names;
+  return replyFormat === 1 ? MemberForm.Pairs : MemberForm.Flat;
+}
+
+/** Begins an array of `count` members. */
+export function writeHead(out: ValueWriter, count: number, form: MemberForm): void {
+  out.array(form === MemberForm.Flat ? 2 * count : count);
+}
+export function writeMember({ out, dataset: { sortedSets: { sets } } }: Call, member: number, form: MemberForm): void {
+  if (form === MemberForm.Pairs) out.array(2);
+  sets.writeName(member, out);
+  if (form !== MemberForm.Names) out.double(sets.scoreOf(member));
+}
+
+/** Writes the members that are selected. */
+export function writeSelected(call: Call, id: number, form: MemberForm): void {
+  const { sortedSets } = call.dataset;
+  writeHead(call.out, sortedSets.count, form);
+  sortedSets.read(id);
+  for (let member = sortedSets.next(); member !== 0; member = sortedSets.next()) writeMember(call, member, form);
+}

@@ -1,0 +1,472 @@
+/**
+ * The embedded engine as the storage of a placement's replica (core/replica_engine.ts). Each call is answered before it
+ * returns. Its changes, and those of the log, are committed at the end of the tick, before anything leaves the node.
+ *
+ * All replicas of a node share one engine, and each sees only its own keys.
+ */
+import { ByteWriter, encodeLatin1, equalsIgnoreCase, NO_BYTES } from "../../../../core/bytes.ts";
+import {
+  type ClientCommand,
+  CommandKind,
+  copyCommand,
+  type Effect,
+  isBlocking,
+  type KeyName,
+} from "../../../../core/effect.ts";
+import { Deque } from "../../../../core/deque.ts";
+import { Needs, type ReplicaEffects } from "../../../../core/effect_codec.ts";
+import { EffectList } from "../../../../core/effect_list.ts";
+import { messageOf } from "../../../../core/logger.ts";
+import type { Protocol, RequestParser } from "../../../../core/protocol.ts";
+import type {
+  ApplyTask,
+  CopyTask,
+  ExecuteTask,
+  KeyRange,
+  ReplicaEngine,
+  ReplicaState,
+  StoredReplica,
+} from "../../../../core/replica_engine.ts";
+import { Reply, ReplyKind } from "../../../../core/reply.ts";
+import { Access, KeyList, type Request } from "../../../../core/request.ts";
+import type { EngineStats } from "../../../../core/stats/upstream_stats.ts";
+import type { Dataset } from "../../../../core/storage/embedded/dataset.ts";
+import type { Executor, WriteRecorder } from "../../../../core/storage/embedded/embedded_datastore.ts";
+import type { Engine } from "../../../../core/storage/embedded/engine.ts";
+import { ExpiryMode } from "../../../../core/storage/embedded/expiry.ts";
+import type { ReusableValueWriter } from "../executor.ts";
+import { KeyCopies } from "./key_copies.ts";
+import type { StoredLogs } from "../../../../core/storage/embedded/file/stored_logs.ts";
+
+const cannotSwap = "ERR SWAPDB needs racks whose nodes have equal tokens (option replication)";
+/** `copyNext` reads this many keys at a time, and stops after this many bytes. */
+const SCANNED_KEYS = 16;
+const COPIED_BYTES_MAX = 1 << 20;
+/** Scripts are stopped after 5 s. */
+const PAUSE_MS = 6_000;
+/** A script that took less than this so often is expected to do so again, ms. */
+const QUICK_MS = 50;
+
+export interface ReplicaParts {
+  readonly engine: Engine;
+  readonly executor: Executor;
+  readonly protocol: Protocol;
+  readonly effects: ReplicaEffects;
+  readonly stats: Pick<EngineStats, "countRequest" | "countReply">;
+  /** Writes replies in the format of the protocol. */
+  readonly writer: ReusableValueWriter;
+  /** See `LogEngine.onPause`. */
+  pause(ms: number, run: () => void): void;
+  /** A command has ended with an error that isn't a client's mistake. */
+  onFailure(error: unknown): void;
+}
+
+export class EmbeddedReplica implements ReplicaEngine {
+  readonly #parts: ReplicaParts;
+  readonly #range: KeyRange;
+  readonly #parser: RequestParser;
+  readonly #copies: KeyCopies;
+  /** Undefined for an engine in memory: its log would be lost with it. */
+  readonly #stored: StoredLogs | undefined;
+  readonly #out = new ByteWriter(1024);
+  readonly #reply = new Reply();
+  /** Of the current command. Begins with the deletions of keys that it has found expired. */
+  readonly #effects = new EffectList();
+  /** The write inside a script or a transaction that is running. */
+  #running: Request | undefined;
+  /** Calls that wait for a script; undefined if there is none. */
+  #held: Deque<() => void> | undefined;
+  /** The command that was to be executed has to wait. */
+  #isPostponed = false;
+  /** The other nodes are told. */
+  #isPausing = false;
+  /** They know that the next script can take long. */
+  #isAnnounced = false;
+  /** The next call is one that has waited. */
+  #isReleased = false;
+  #runningNeeds: Needs = Needs.Nothing;
+  #runningSince = 0;
+
+  constructor(parts: ReplicaParts, range: KeyRange) {
+    this.#parts = parts;
+    this.#range = range;
+    const { engine, protocol, writer } = parts;
+    this.#parser = protocol.createRequestParser({ maxRequestBytes: Infinity });
+    this.#copies = new KeyCopies(writer);
+    this.#stored = engine.file?.logs;
+  }
+
+  get keyCount(): number | undefined {
+    return this.#range.isWhole ? this.#parts.engine.keyCount : undefined;
+  }
+
+  // ---- Commands
+  /**
+   * A script that can take long runs a little later, when the other nodes know that this one will be silent. Later
+   * calls wait for it, also those that are made while it is answered: the answers have the order of the calls.
+   */
+  #executeLater(command: ClientCommand, task: ExecuteTask): void {
+    const copy = copyCommand(command);
+    this.#held ??= new Deque<() => void>();
+    this.#isPausing = true;
+    this.#parts.pause(PAUSE_MS, () => {
+      this.#isPausing = false;
+      this.#isAnnounced = this.#isReleased = true;
+      this.execute(copy, task);
+      this.#release();
+    });
+  }
+  /** One of the calls can be such a script itself. Then the others wait for it. */
+  #release(): void {
+    const held = this.#held;
+    if (held === undefined) return;
+    while (!this.#isPausing && held.length > 0) {
+      this.#isReleased = true;
+      held.shift()!();
+    }
+    if (!this.#isPausing) this.#held = undefined;
+  }
+  /** True if a call has to wait. It is false once for each call that is released. */
+  get #mustWait(): boolean {
+    if (this.#held === undefined) return false;
+    const mustWait = !this.#isReleased;
+    this.#isReleased = false;
+    return mustWait;
+  }
+  execute(command: ClientCommand, task: ExecuteTask): void {
+    if (this.#mustWait) {
+      const copy = copyCommand(command);
+      return this.#held!.push(() => this.execute(copy, task));
+    }
+    const { expiry, eviction } = this.#parts.engine;
+    expiry.mode = ExpiryMode.Remove;
+    expiry.onRemoved = this.#onExpired;
+    eviction.owns = this.#owns;
+    this.#effects.clear();
+    try {
+      this.#execute(command);
+    } catch (error) {
+      this.#recover(command, error);
+    } finally {
+      expiry.mode = ExpiryMode.Hide;
+      expiry.onRemoved = undefined;
+      eviction.owns = undefined;
+      this.#parts.executor.recorder = this.#running = undefined;
+    }
+    if (this.#isPostponed) {
+      this.#isPostponed = false;
+      return this.#executeLater(command, task);
+    }
+    const reply = this.#reply;
+    task.executed(reply.start === reply.end ? undefined : reply, this.#effects);
+  }
+  readonly #owns = (key: Uint8Array): boolean => this.#range.owns(key);
+  readonly #onExpired = (database: number, key: Uint8Array): void => {
+    this.#effects.add(this.#copies.deletionOf(database, key));
+  };
+
+  /** Adds the effects of the writes inside a script or a transaction. */
+  readonly #recorder: WriteRecorder = {
+    prepare: (request) => {
+      const { engine, effects } = this.#parts;
+      if (effects.runsScript(request)) return undefined;
+      const now = this.#runningSince = engine.clock.wall();
+      const write = effects.withAbsoluteTimes(request, now);
+      this.#runningNeeds = effects.needsOf(write);
+      return this.#running = write;
+    },
+    ran: (write, reply, query) => {
+      this.#running = undefined;
+      const { effects } = this.#parts;
+      let state: Reply | undefined;
+      if (this.#runningNeeds === Needs.State) {
+        const out = new ByteWriter();
+        query(effects.queryFor(write), out);
+        state = Reply.of(out.bytes.subarray(0, out.length));
+      }
+      effects.addEffects(write, this.#runningSince, reply, state, this.#effects);
+    },
+  };
+
+  /**
+   * The command has ended in the middle. Whatever it has done to its keys, all replicas get their present values. What
+   * a script did before is in the effects already.
+   */
+  #recover(command: ClientCommand, error: unknown): void {
+    this.#parts.onFailure(error);
+    const isRecorded = this.#parts.executor.recorder !== undefined;
+    const request = isRecorded ? this.#running : this.#parseCommand(command);
+    if (request !== undefined && command.kind !== CommandKind.Read) {
+      const dataset = this.#parts.engine.dataset(request.database);
+      const keys = new KeyList();
+      this.#parts.protocol.findKeys(request, keys);
+      for (let i = 0; i < keys.count; i++) {
+        this.#effects.add(this.#copies.copyOf(dataset, request.arg(keys.args[i]!)));
+      }
+    }
+    this.#refuse(`ERR ${messageOf(error)}`);
+  }
+
+  /** Fills `#reply`, which is empty if the command has to wait, and `#effects`. */
+  #execute(command: ClientCommand): void {
+    const { engine, effects } = this.#parts;
+    const request = this.#parseCommand(command);
+    const refusal = this.#refusalOf(request);
+    if (refusal !== undefined) return this.#refuse(refusal);
+    if (command.kind === CommandKind.Read) return this.#run(request);
+    const databases = this.#flushedBy(request);
+    if (databases !== undefined) return this.#flush(request, databases);
+    if (effects.isOwnEffect(request)) {
+      this.#run(request);
+      if (this.#reply.kind === ReplyKind.Error) return;
+      effects.writeOwnEffect(request, this.#effects.out);
+      return this.#effects.added();
+    }
+    if (effects.runsScript(request)) {
+      this.#isPostponed = !this.#isAnnounced && effects.mayTakeLong(request);
+      if (this.#isPostponed) return;
+      this.#isAnnounced = false;
+      this.#parts.executor.recorder = this.#recorder;
+      const begunAt = engine.clock.now();
+      this.#run(request);
+      return effects.ran(request, engine.clock.now() - begunAt < QUICK_MS);
+    }
+    const now = engine.clock.wall();
+    const write = effects.withAbsoluteTimes(request, now);
+    const needs = effects.needsOf(write);
+    if (write.command.byPrimary !== "block") this.#run(write);
+    else if (!this.#runOnce(write, command.kind === CommandKind.BlockAgain) && isBlocking(command.kind)) {
+      this.#reply.set(NO_BYTES, 0, 0, ReplyKind.Value);
+      return;
+    }
+    const state = needs === Needs.State ? this.#query(effects.queryFor(write)) : undefined;
+    effects.addEffects(write, now, this.#reply, state, this.#effects);
+  }
+  #parse(bytes: Uint8Array, start: number, end: number, database: number, replyFormat: number): Request {
+    const parser = this.#parser;
+    parser.reset();
+    if (parser.parse(bytes, start, end) !== end) throw new Error(`a logged command is malformed: ${parser.problem}`);
+    const { request } = parser;
+    request.database = request.linkDatabase = database;
+    request.replyFormat = replyFormat;
+    return request;
+  }
+  #parseCommand({ request, bytes, start, end, database, replyFormat }: ClientCommand): Request {
+    return request ?? this.#parse(bytes, start, end, database, replyFormat);
+  }
+  #run(request: Request): void {
+    const out = this.#out;
+    out.clear();
+    this.#parts.executor.execute(request, request.replyFormat, out);
+    const kind = this.#parts.protocol.isError(out.bytes, 0, out.length) ? ReplyKind.Error : ReplyKind.Value;
+    this.#reply.set(out.bytes, 0, out.length, kind);
+    this.#parts.stats.countRequest(request);
+    this.#parts.stats.countReply(request.command.access === Access.Write, out.length);
+  }
+  /** Runs a command that may have to wait. Returns false if it has found nothing. */
+  #runOnce(request: Request, hasWaited: boolean): boolean {
+    const codec = this.#parts.protocol.blocking!;
+    this.#run(codec.copy(request));
+    const reply = new Reply();
+    const isDone = codec.readReply(request.command, this.#reply, hasWaited, reply);
+    this.#reply.set(reply.bytes, reply.start, reply.end, reply.kind);
+    return isDone;
+  }
+  #query(request: Request): Reply {
+    const out = new ByteWriter();
+    this.#parts.executor.execute(request, 0, out);
+    return new Reply().set(out.bytes, 0, out.length, ReplyKind.Value);
+  }
+  #refusalOf(request: Request): string | undefined {
+    const { engine, executor } = this.#parts;
+    if (engine.isFull && executor.refuse(request)) return executor.refusalText(engine.file?.problem);
+    return request.command.name === "swapdb" && !this.#range.isWhole ? cannotSwap : undefined;
+  }
+  #refuse(text: string): void {
+    const { writer } = this.#parts;
+    const out = writer.out = this.#out;
+    out.clear();
+    writer.error(text);
+    this.#reply.set(out.bytes, 0, out.length, ReplyKind.Error);
+  }
+
+  read(command: ClientCommand, task: ExecuteTask): void {
+    if (this.#mustWait) {
+      const copy = copyCommand(command);
+      return this.#held!.push(() => this.read(copy, task));
+    }
+    this.#effects.clear();
+    try {
+      this.#run(this.#parseCommand(command));
+    } catch (error) {
+      this.#recover(command, error);
+    }
+    task.executed(this.#reply, this.#effects);
+  }
+
+  // ---- Effects and keys
+  apply(effects: EffectList, task: ApplyTask): void {
+    if (this.#mustWait) {
+      const copies = EffectList.of(effects.decode());
+      return this.#held!.push(() => this.apply(copies, task));
+    }
+    const { engine: { expiry, isFull } } = this.#parts;
+    expiry.mode = ExpiryMode.Ignore;
+    try {
+      if (isFull && this.#refuses(effects)) return task.applied(true);
+      effects.rewind();
+      while (effects.next()) this.#apply(this.#parseEffect(effects));
+    } finally {
+      expiry.mode = ExpiryMode.Hide;
+    }
+    task.applied(false);
+  }
+  #apply(request: Request): void {
+    const databases = this.#flushedBy(request);
+    if (databases !== undefined) return this.#removeKeys(databases);
+    try {
+      this.#run(request);
+    } catch (error) {
+      return this.#parts.onFailure(error);
+    }
+    if (this.#reply.kind === ReplyKind.Error && request.command.name === "restore") this.#deleteUnreadable(request);
+  }
+  /** The value comes from a server whose version has more types. */
+  #deleteUnreadable(restore: Request): void {
+    const { bytes, database } = this.#copies.deletionOf(restore.database, restore.arg(1));
+    this.#run(this.#parse(bytes, 0, bytes.length, database, 0));
+    this.#parts.onFailure(new Error("a value has a type that only newer servers know, so its key is missing here"));
+  }
+  #refuses(effects: EffectList): boolean {
+    effects.rewind();
+    while (effects.next()) if (this.#parts.executor.refuse(this.#parseEffect(effects))) return true;
+    return false;
+  }
+  #parseEffect({ bytes, start, end, database }: EffectList): Request {
+    return this.#parse(bytes, start, end, database, 0);
+  }
+
+  copyKeys(keys: readonly KeyName[], task: CopyTask): void {
+    this.#copy(task, () => {
+      const { engine } = this.#parts;
+      const values = keys.map(({ database, key }) => this.#copies.copyOf(engine.dataset(database), encodeLatin1(key)));
+      return [values, undefined];
+    });
+  }
+
+  copyNext(cursor: string | undefined, count: number, task: CopyTask): void {
+    this.#copy(task, () => {
+      const { engine } = this.#parts;
+      const values: Effect[] = [];
+      let bytes = 0;
+      do {
+        const page = scanKeys(engine, cursor, SCANNED_KEYS);
+        for (const { dataset, key } of page.keys) {
+          if (!this.#range.owns(key)) continue;
+          const value = this.#copies.copyOf(dataset, key);
+          bytes += value.bytes.length;
+          values.push(value);
+        }
+        cursor = page.cursor;
+      } while (cursor !== undefined && values.length < count && bytes < COPIED_BYTES_MAX);
+      return [values, cursor];
+    });
+  }
+  #copy(task: CopyTask, read: () => [values: readonly Effect[], cursor: string | undefined]): void {
+    if (this.#mustWait) return this.#held!.push(() => this.#copy(task, read));
+    const { expiry } = this.#parts.engine;
+    let result;
+    // Keys that have expired are copied, too: the primary logs their deletion later.
+    expiry.mode = ExpiryMode.Ignore;
+    try {
+      result = read();
+    } catch (error) {
+      return this.#fail(error, task);
+    } finally {
+      expiry.mode = ExpiryMode.Hide;
+    }
+    task.copied(...result);
+  }
+
+  clear(task: ApplyTask, isIncluded?: (key: Uint8Array) => boolean): void {
+    if (this.#mustWait) return this.#held!.push(() => this.clear(task, isIncluded));
+    try {
+      this.#removeKeys(this.#parts.engine.datasets, isIncluded);
+    } catch (error) {
+      return this.#fail(error, task);
+    }
+    task.applied(false);
+  }
+
+  /** The databases that FLUSHDB or FLUSHALL empties; undefined for other commands. */
+  #flushedBy(request: Request): readonly Dataset[] | undefined {
+    const { name } = request.command;
+    if (name !== "flushdb" && name !== "flushall") return undefined;
+    const { engine } = this.#parts;
+    return name === "flushdb" ? [engine.dataset(request.database)] : engine.datasets;
+  }
+  /** Of the keys of this placement only. */
+  #flush(request: Request, databases: readonly Dataset[]): void {
+    const { writer, effects } = this.#parts;
+    const option = request.argCount > 1 ? request.arg(1) : undefined;
+    const isValid = request.argCount < 3 && (option === undefined ||
+      equalsIgnoreCase(option, 0, option.length, "sync") || equalsIgnoreCase(option, 0, option.length, "async"));
+    const out = writer.out = this.#out;
+    out.clear();
+    if (isValid) {
+      this.#removeKeys(databases);
+      writer.status("OK");
+    } else writer.error("ERR syntax error");
+    this.#reply.set(out.bytes, 0, out.length, isValid ? ReplyKind.Value : ReplyKind.Error);
+    effects.addEffects(request, this.#parts.engine.clock.wall(), this.#reply, undefined, this.#effects);
+  }
+  #removeKeys(databases: readonly Dataset[], isIncluded?: (key: Uint8Array) => boolean): void {
+    const { engine, executor } = this.#parts;
+    executor.onChange?.();
+    if (this.#range.isWhole && isIncluded === undefined) {
+      if (databases.length === engine.datasets.length) engine.clear();
+      else for (const { keyspace } of databases) keyspace.clear();
+      return;
+    }
+    for (const { keyspace } of databases) {
+      keyspace.scanIds(0, Infinity, (id) => {
+        const key = keyspace.records.nameOf(id);
+        if (this.#range.owns(key) && isIncluded?.(key) !== false) keyspace.remove(id);
+      });
+    }
+  }
+
+  #fail(error: unknown, task: { failed(): void }): void {
+    this.#parts.onFailure(error);
+    task.failed();
+  }
+
+  // ---- The log
+  load(): StoredReplica | undefined {
+    return this.#stored?.load(this.#range.placement);
+  }
+  saveState(state: ReplicaState): void {
+    this.#stored?.saveState(this.#range.placement, state);
+  }
+  saveEntry(position: number, bytes: Uint8Array, start: number, end: number): void {
+    this.#stored?.saveEntry(this.#range.placement, position, bytes.subarray(start, end));
+  }
+  trimEntries(after: number, end: number): void {
+    this.#stored?.trim(this.#range.placement, after, end);
+  }
+}
+
+export interface FoundKey {
+  readonly dataset: Dataset;
+  readonly key: Uint8Array;
+}
+
+/** The next keys of all databases. A cursor is a database and a cursor in it: `0 1234`. */
+export function scanKeys(engine: Engine, cursor: string | undefined, count: number) {
+  const [database, after] = cursor === undefined ? [0, 0] : cursor.split(" ").map(Number) as [number, number];
+  const dataset = engine.dataset(database);
+  const keys: FoundKey[] = [];
+  const last = dataset.keyspace.scan(after, count, (key) => void keys.push({ dataset, key }));
+  const next = last === 0 ? database + 1 : database;
+  return { keys, cursor: next === engine.databases ? undefined : `${next} ${last}` };
+}

@@ -1,0 +1,131 @@
+/** EVAL, EVALSHA, their read-only forms, and SCRIPT. Scripts are kept in memory only, as in Redis. */
+import { createHash } from "node:crypto";
+import { CommandError } from "../../../../core/storage/embedded/command_error.ts";
+import { decodeToZero } from "../../../../core/bytes.ts";
+import type { Engine } from "../../../../core/storage/embedded/engine.ts";
+import type { Call, Handler } from "../call.ts";
+import { type Header, readHeader } from "./flags.ts";
+import { type ScriptHost, ScriptRunner } from "./runner.ts";
+
+interface Script {
+  readonly text: Uint8Array;
+  readonly header: Header;
+  /** The compiled function. */
+  readonly reference: number;
+}
+
+/** Memory for the texts of all scripts. Beyond it the oldest are forgotten; clients then send them again. */
+const BYTES_MAX = 32 * 1024 * 1024;
+const HASH_LENGTH = 40;
+const noScript = "NOSCRIPT No matching script. Please use EVAL.";
+
+export class Scripts {
+  readonly #engine: Engine;
+  readonly #runner: ScriptRunner;
+  /** By SHA-1. */
+  readonly #scripts = new Map<string, Script>();
+  /** The sandbox for which they were compiled. */
+  #sandbox: unknown;
+  #bytes = 0;
+
+  constructor(host: ScriptHost, engine: Engine) {
+    this.#engine = engine;
+    this.#runner = new ScriptRunner(host);
+  }
+
+  readonly commands: Readonly<Record<string, Handler>> = {
+    eval: (call) => this.#eval(call, () => this.#load(call.arg(1)), false),
+    eval_ro: (call) => this.#eval(call, () => this.#load(call.arg(1)), true),
+    evalsha: (call) => this.#evalHash(call, false),
+    evalsha_ro: (call) => this.#evalHash(call, true),
+    "script|load": (call) => call.out.bulkText(this.#load(call.arg(2))),
+    "script|exists": (call) => {
+      call.out.array(call.argCount - 2);
+      for (let arg = 2; arg < call.argCount; arg++) call.out.integer(this.#find(call.word(arg)) === undefined ? 0 : 1);
+    },
+    "script|flush": (call) => {
+      const word = call.argCount === 3 ? call.word(2) : "sync";
+      if (call.argCount > 3 || (word !== "sync" && word !== "async")) {
+        throw new CommandError("ERR SCRIPT FLUSH only support SYNC|ASYNC option");
+      }
+      this.#clear();
+      this.#runner.reset();
+      call.out.status("OK");
+    },
+    "script|kill": refuseKill,
+  };
+
+  #clear(): void {
+    this.#scripts.clear();
+    this.#engine.cachedScripts = this.#bytes = 0;
+  }
+  #find(hash: string): Script | undefined {
+    // After a script that has crashed the interpreter, all are compiled again.
+    if (this.#sandbox !== this.#runner.sandbox) this.#clear();
+    this.#sandbox = this.#runner.sandbox;
+    return this.#scripts.get(hash);
+  }
+  #evalHash(call: Call, isReadOnly: boolean): void {
+    const hash = call.word(1);
+    const refuse = () => {
+      throw new CommandError(noScript);
+    };
+    if (hash.length !== HASH_LENGTH) refuse();
+    this.#eval(call, () => this.#find(hash) === undefined ? refuse() : hash, isReadOnly);
+  }
+  /** Compiles a script unless it is known. Returns its SHA-1. */
+  #load(text: Uint8Array): string {
+    const hash = createHash("sha1").update(text).digest("hex");
+    if (this.#find(hash) !== undefined) return hash;
+    const header = readHeader(text);
+    const code = text.subarray(header.codeStart);
+    const reference = this.#runner.compile(code, "@user_script", "Error compiling script (new function)");
+    this.#scripts.set(hash, { text: text.slice(), header, reference });
+    this.#bytes += text.length;
+    for (const [old, { text, reference }] of this.#scripts) {
+      if (this.#bytes <= BYTES_MAX || old === hash) break;
+      this.#scripts.delete(old);
+      this.#bytes -= text.length;
+      this.#runner.sandbox.lua.release(reference);
+    }
+    this.#engine.cachedScripts = this.#scripts.size;
+    return hash;
+  }
+
+  /** `find` returns the hash of the script. */
+  #eval(call: Call, find: () => string, isReadOnly: boolean): void {
+    const keyCount = call.count(2);
+    checkKeyCount(keyCount, call.argCount);
+    const name = find();
+    const { reference, header: { flags } } = this.#find(name)!;
+    if (isReadOnly && flags !== undefined && !flags.has("no-writes")) throw new CommandError(cannotWrite);
+    const execution = {
+      name,
+      firstKey: 3,
+      keyCount,
+      isReadOnly: isReadOnly || flags?.has("no-writes") === true,
+      flags,
+    };
+    this.#runner.run(reference, call, execution, true);
+  }
+}
+
+export const cannotWrite = "ERR Can not execute a script with write flag using *_ro command.";
+
+/** Throws a CommandError if the number of keys isn't possible. */
+export function checkKeyCount(keyCount: number, argCount: number): void {
+  if (keyCount > argCount - 3) throw new CommandError("ERR Number of keys can't be greater than number of args");
+  if (keyCount < 0) throw new CommandError("ERR Number of keys can't be negative");
+}
+
+/**
+ * SCRIPT KILL and FUNCTION KILL. They come when no script runs, because one blocks the node until it ends or is
+ * stopped.
+ */
+export function refuseKill(): never {
+  throw new CommandError("NOTBUSY No scripts in execution right now.");
+}
+
+export function unknownArgument(call: Call, arg: number): CommandError {
+  return new CommandError(`ERR Unknown argument ${decodeToZero(call.arg(arg))}`);
+}

@@ -1,0 +1,96 @@
+/** The functions of the library `redis` that need nothing of a running script. */
+import { createHash } from "node:crypto";
+import { decode } from "../../../../core/bytes.ts";
+import { type HostFunction, type Lua, LuaType } from "../lua/interpreter.ts";
+import type { ScriptHost } from "./runner.ts";
+import { pushError } from "./values.ts";
+
+export const versions = {
+  REDIS_VERSION: "7.0.15",
+  REDIS_VERSION_NUM: 0x0007000f,
+  LOG_DEBUG: 0,
+  LOG_VERBOSE: 1,
+  LOG_NOTICE: 2,
+  LOG_WARNING: 3,
+};
+const REPLICATION_MAX = 3;
+
+/** Raises an error as redis.call does. */
+function fail(lua: Lua, text: string): never {
+  pushError(lua, `ERR ${text}`);
+  return lua.raise();
+}
+
+function sha1hex(lua: Lua): number {
+  const bytes = lua.top === 1 ? lua.toBytes(1) : undefined;
+  if (bytes === undefined) return fail(lua, "wrong number of arguments");
+  lua.pushText(createHash("sha1").update(bytes).digest("hex"));
+  return 1;
+}
+
+/** For `redis.error_reply("CODE text")`: adds the code ERR to a text of one word, and to one that begins with `-`. */
+function errorReply(lua: Lua): number {
+  if (lua.top !== 1 || lua.typeOf(1) !== LuaType.String) {
+    pushError(lua, "ERR wrong number or type of arguments");
+    return 1;
+  }
+  const text = lua.toText(1).replace(/^-/, "").replace(/^[\r\n]+|[\r\n]+$/g, "");
+  pushError(lua, text.includes(" ") ? text : `ERR ${text}`);
+  return 1;
+}
+function statusReply(lua: Lua): number {
+  if (lua.top !== 1 || lua.typeOf(1) !== LuaType.String) {
+    pushError(lua, "ERR wrong number or type of arguments");
+    return 1;
+  }
+  lua.pushTable(0, 1);
+  lua.copy(1);
+  lua.setField(-2, "ok");
+  return 1;
+}
+
+/** Redis can keep the writes of a script from its replicas. Here replicas always get them. */
+function setReplication(lua: Lua): number {
+  if (lua.top !== 1) return fail(lua, "redis.set_repl() requires two arguments.");
+  if ((lua.toNumber(1) & ~REPLICATION_MAX) !== 0) {
+    return fail(lua, "Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.");
+  }
+  return 0;
+}
+const answer = (value: boolean): HostFunction => (lua) => {
+  lua.pushBoolean(value);
+  return 1;
+};
+
+function log({ logger }: ScriptHost): HostFunction {
+  return (lua) => {
+    const count = lua.top;
+    if (count < 2) return fail(lua, "redis.log() requires two arguments or more.");
+    if (!lua.isNumber(1)) return fail(lua, "First argument must be a number (log level).");
+    const level = lua.toNumber(1);
+    if (level < versions.LOG_DEBUG || level > versions.LOG_WARNING) return fail(lua, "Invalid debug level.");
+    if (level < versions.LOG_NOTICE) return 0;
+    const words = Array.from({ length: count - 1 }, (_, i) => decode(lua.toBytes(i + 2) ?? new Uint8Array(0)));
+    logger?.notice("a script says: {text}", { text: words.join(" ") });
+    return 0;
+  };
+}
+
+export const redisLibrary = {
+  log,
+  functions: {
+    sha1hex,
+    error_reply: errorReply,
+    status_reply: statusReply,
+    set_repl: setReplication,
+    replicate_commands: answer(true),
+    breakpoint: answer(false),
+    debug: () => 0,
+    acl_check_cmd: answer(true),
+    REPL_NONE: 0,
+    REPL_AOF: 1,
+    REPL_SLAVE: 2,
+    REPL_REPLICA: 2,
+    REPL_ALL: REPLICATION_MAX,
+  },
+};

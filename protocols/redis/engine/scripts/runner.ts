@@ -1,0 +1,302 @@
+/**
+ * Runs scripts: gives them their keys and arguments, executes the commands that they call, and stops those that take
+ * too long. While a script runs, the node does nothing else, as Redis.
+ */
+import { assert } from "../../../../core/assert.ts";
+import type { Clock } from "../../../../core/clock.ts";
+import { ByteWriter, decode, decodeToZero, encode } from "../../../../core/bytes.ts";
+import { formatDouble } from "../../../../core/format_double.ts";
+import type { Logger } from "../../../../core/logger.ts";
+import { Access, type Command, Request } from "../../../../core/request.ts";
+import { CommandError, outOfMemory } from "../../../../core/storage/embedded/command_error.ts";
+import { type HostFunction, type Lua, LuaType } from "../lua/interpreter.ts";
+import type { Call } from "../call.ts";
+import type { ReusableValueWriter } from "../executor.ts";
+import type { ScriptFlag } from "./flags.ts";
+import { Lrand48 } from "./lrand48.ts";
+import { redisLibrary, versions } from "./redis_library.ts";
+import { Sandbox } from "./sandbox.ts";
+import { LuaValueWriter, pushError, writeResult } from "./values.ts";
+
+/** What scripts need of the engine. */
+export interface ScriptHost {
+  readonly clock: Pick<Clock, "now">;
+  /** `lua-time-limit`, ms: a script that has written nothing is stopped. */
+  readonly timeMax: () => number;
+  /** `maxmemory` is reached. */
+  readonly isMemoryFull: () => boolean;
+  /** Scripts may call commands that Redis denies them. */
+  readonly allowsDenied: () => boolean;
+  readonly logger: Logger | undefined;
+  /** The command table of the protocol. `resolve` finds the command of a request. */
+  readonly table: {
+    readonly unknown: Command;
+    readonly wrongArity: Command;
+    resolve(request: Request): void;
+  };
+  /** Runs a command, and writes its reply to `out`. */
+  execute(request: Request, out: ReusableValueWriter): void;
+}
+
+/** A script that has written is stopped after this time. What it has done stays. */
+const WRITING_TIME_MAX = 5000;
+/** Between two looks at the clock. */
+const INSTRUCTIONS = 100_000;
+/** Scripts between two collections of garbage. */
+const COLLECTION_PERIOD = 50;
+const needsMemory = "OOM allow-oom flag is not set on the script, can not run it when used memory > 'maxmemory'";
+/** The first byte of a bulk string. */
+const BULK = 36;
+
+export interface Execution {
+  /** In errors: the SHA-1 of a script, or the name of a function. */
+  readonly name: string;
+  /** The arguments of the command: `count` keys from argument `first` on, then values. */
+  readonly firstKey: number;
+  readonly keyCount: number;
+  readonly isReadOnly: boolean;
+  /** Undefined for a script that doesn't declare any. */
+  readonly flags: ReadonlySet<ScriptFlag> | undefined;
+}
+
+export class ScriptRunner {
+  readonly host: ScriptHost;
+  readonly #whileLoading: Readonly<Record<string, HostFunction>>;
+  #sandbox: Sandbox | undefined;
+  #writer: LuaValueWriter | undefined;
+  readonly #request: Request;
+  readonly #arguments = new ByteWriter(256);
+  readonly #numbers = new Lrand48();
+  /** Of the running script. */
+  #isRunning = false;
+  #isReadOnly = false;
+  #allowsFullMemory = false;
+  #hasWritten = false;
+  #startedAt = 0;
+  #count = 0;
+  /** Chosen by redis.setresp: 0 or 1. */
+  #replyFormat = 0;
+
+  /** `whileLoading`: functions of `redis` that exist only while `load` runs. */
+  constructor(host: ScriptHost, whileLoading: Readonly<Record<string, HostFunction>> = {}) {
+    this.host = host;
+    this.#whileLoading = whileLoading;
+    this.#request = new Request(host.table.unknown);
+  }
+
+  get sandbox(): Sandbox {
+    if (this.#sandbox !== undefined) return this.#sandbox;
+    const log = redisLibrary.log(this.host);
+    this.#sandbox = new Sandbox(
+      {
+        ...versions,
+        ...redisLibrary.functions,
+        log,
+        call: (lua) => this.#call(lua, true),
+        pcall: (lua) => this.#call(lua, false),
+        setresp: (lua) => this.#setFormat(lua),
+      },
+      { ...versions, log, ...this.#whileLoading },
+      { random: (lua) => this.#numbers.random(lua), randomseed: (lua) => this.#numbers.seed(lua) },
+    );
+    this.#writer = new LuaValueWriter(this.#sandbox.lua);
+    return this.#sandbox;
+  }
+  /** Forgets all functions. */
+  reset(): void {
+    assert(!this.#isRunning, "no command of a script resets the scripts");
+    this.#sandbox = undefined;
+  }
+  get usedBytes(): number {
+    return this.#sandbox?.lua.usedBytes ?? 0;
+  }
+
+  /** Compiles code. Throws a CommandError if it is invalid. Returns a reference to the function. */
+  compile(code: Uint8Array, name: string, problem: string): number {
+    const { lua } = this.sandbox;
+    if (lua.load(code, name)) return lua.reference();
+    const text = lua.toText(-1);
+    lua.pop();
+    throw new CommandError(`ERR ${problem}: ${text}`);
+  }
+
+  /**
+   * Calls a function, and replies with its result. `hasGlobals`: it gets KEYS and ARGV as global variables, as scripts
+   * do; otherwise as its two arguments.
+   */
+  run(reference: number, call: Call, execution: Execution, hasGlobals: boolean): void {
+    const { name, firstKey, keyCount, isReadOnly, flags } = execution;
+    this.#allowsFullMemory = flags?.has("allow-oom") === true;
+    if (flags !== undefined && !this.#allowsFullMemory && !isReadOnly && this.host.isMemoryFull()) {
+      throw new CommandError(needsMemory);
+    }
+    const { sandbox } = this;
+    const { lua } = sandbox;
+    const bottom = lua.top;
+    this.#isReadOnly = isReadOnly;
+    this.#replyFormat = 0;
+    this.#request.database = call.dataset.number;
+    sandbox.pushHandler();
+    lua.pushReference(reference);
+    pushArguments(lua, call, firstKey, firstKey + keyCount);
+    if (hasGlobals) sandbox.setGlobal("KEYS");
+    pushArguments(lua, call, firstKey + keyCount, call.argCount);
+    if (hasGlobals) sandbox.setGlobal("ARGV");
+    const { expiry } = call.dataset;
+    const succeeded = expiry.stopDuring(() => this.#limited(lua, () => lua.call(hasGlobals ? 0 : 2, 1, bottom + 1)));
+    if (succeeded) writeResult(lua, call.out, this.#replyFormat);
+    else call.out.error(describeError(lua, name));
+    lua.top = bottom;
+    if (++this.#count % COLLECTION_PERIOD === 0) lua.collectGarbage();
+  }
+
+  /** Runs the code of a library, which registers its functions. Throws a CommandError if it fails. */
+  load(reference: number): void {
+    const { sandbox } = this;
+    const { lua } = sandbox;
+    sandbox.setLoading(true);
+    lua.pushReference(reference);
+    const succeeded = this.#limited(lua, () => lua.call(0, 0), "FUNCTION LOAD timeout");
+    sandbox.setLoading(false);
+    lua.release(reference);
+    if (succeeded) return;
+    const text = textOf(lua);
+    lua.pop();
+    throw new CommandError(`ERR Error registering functions: ${text}`);
+  }
+
+  /** `problem`: the error if it takes too long. */
+  #limited(lua: Lua, run: () => boolean, problem?: string): boolean {
+    this.#isRunning = true;
+    this.#hasWritten = false;
+    this.#startedAt = this.host.clock.now();
+    lua.setInterrupt(INSTRUCTIONS, () => this.#checkTime(lua, problem));
+    try {
+      return run();
+    } finally {
+      this.#isRunning = false;
+      if (lua.isBroken) this.#sandbox = undefined;
+      else lua.setInterrupt(0, undefined);
+    }
+  }
+  #checkTime(lua: Lua, problem: string | undefined): void {
+    const duration = this.host.clock.now() - this.#startedAt;
+    const limit = this.host.timeMax();
+    if (duration <= limit) return;
+    if (!this.#hasWritten) {
+      const text = problem ?? `Script stopped: it took longer than lua-time-limit, ${limit} ms`;
+      // From now on at each line, so that the script can't catch the error and go on.
+      lua.setInterrupt(0, () => raise(lua, text));
+      raise(lua, text);
+    }
+    if (duration > WRITING_TIME_MAX) {
+      throw new Error(`a script that has changed data didn't end within ${WRITING_TIME_MAX} ms`);
+    }
+  }
+
+  // ---- Commands of a script
+  #call(lua: Lua, raises: boolean): number {
+    const problem = this.#readRequest(lua) ?? this.#check();
+    const request = this.#request;
+    if (problem !== undefined || this.#lacksMemory(request.command)) {
+      pushError(lua, problem === undefined ? outOfMemory : `ERR ${problem}`);
+      return raises ? lua.raise() : 1;
+    }
+    if (request.command.access === Access.Write) this.#hasWritten = true;
+    const writer = this.#writer!;
+    writer.begin(this.#replyFormat);
+    this.host.execute(request, writer);
+    return raises && writer.isError ? lua.raise() : 1;
+  }
+  /** Reads the arguments of redis.call, and removes them from the stack. Returns what is wrong with them. */
+  #readRequest(lua: Lua): string | undefined {
+    const count = lua.top;
+    if (!this.#isRunning) return "redis.call/pcall can only be called inside a script invocation";
+    if (count === 0) return "Please specify at least one argument for this redis lib call";
+    const request = this.#request;
+    const out = this.#arguments;
+    // A whole frame, because the message of a PUBLISH is forwarded.
+    out.clear();
+    out.ascii(`*${count}\r\n`);
+    for (let index = 1; index <= count; index++) {
+      const type = lua.typeOf(index);
+      if (type !== LuaType.Number && type !== LuaType.String) {
+        return "Lua redis lib command arguments must be strings or integers";
+      }
+      const arg = type === LuaType.Number ? encode(formatDouble(lua.toNumber(index))) : lua.toBytes(index)!;
+      out.byte(BULK);
+      out.decimal(arg.length);
+      out.ascii("\r\n");
+      request.setArg(index - 1, out.length, out.length + arg.length);
+      out.copy(arg);
+      out.ascii("\r\n");
+    }
+    lua.top = 0;
+    request.bytes = out.bytes;
+    request.end = out.length;
+    request.argCount = count;
+    this.host.table.resolve(request);
+    return undefined;
+  }
+  #check(): string | undefined {
+    const { table } = this.host;
+    const { command } = this.#request;
+    if (command.byPrimary === "block" && command.name.startsWith("xread")) {
+      return `${decodeToZero(this.#request.arg(0))} command is not allowed with BLOCK option from scripts`;
+    }
+    if (command === table.wrongArity) return "Wrong number of args calling Redis command from script";
+    if (command.isPlaceholder === true) return "Unknown Redis command called from script";
+    if (command.isDeniedInScripts === true && !this.host.allowsDenied()) {
+      return "This Redis command is not allowed from script";
+    }
+    const changes = command.access === Access.Write || command.publishesTo !== undefined;
+    if (this.#isReadOnly && changes) return "Write commands are not allowed from read-only scripts.";
+    return undefined;
+  }
+  /** A script that has written may finish. */
+  #lacksMemory(command: Command): boolean {
+    return command.denyOom === true && !this.#allowsFullMemory && !this.#hasWritten && this.host.isMemoryFull();
+  }
+  #setFormat(lua: Lua): number {
+    if (lua.top !== 1) raise(lua, "redis.setresp() requires one argument.");
+    const version = lua.toNumber(1);
+    if (version !== 2 && version !== 3) raise(lua, "RESP version must be 2 or 3.");
+    this.#replyFormat = version - 2;
+    return 0;
+  }
+}
+
+function raise(lua: Lua, text: string): never {
+  pushError(lua, `ERR ${text}`);
+  return lua.raise();
+}
+
+function pushArguments(lua: Lua, call: Call, start: number, end: number): void {
+  lua.reserve(4);
+  lua.pushTable(end - start);
+  for (let arg = start; arg < end; arg++) {
+    lua.pushBytes(call.arg(arg));
+    lua.rawSetIndex(-2, arg - start + 1);
+  }
+}
+
+/** The text of an error: a string, or a table with the field `err`. */
+function textOf(lua: Lua): string {
+  if (lua.typeOf(-1) !== LuaType.Table) return `ERR ${lua.toText(-1)}`;
+  lua.rawGetField(-1, "err");
+  const text = lua.toText(-1);
+  lua.pop();
+  return text;
+}
+/** The error on top, with the place in the script. */
+function describeError(lua: Lua, name: string): string {
+  if (lua.typeOf(-1) !== LuaType.Table) {
+    return `ERR Error running script ${name}, ${decode(lua.toBytes(-1) ?? new Uint8Array(0)).slice(0, 100)}`;
+  }
+  const text = textOf(lua);
+  lua.rawGetField(-1, "source");
+  lua.rawGetField(-2, "line");
+  const place = lua.typeOf(-1) === LuaType.Nil ? "" : ` script: ${name}, on ${lua.toText(-2)}:${lua.toText(-1)}.`;
+  lua.pop(2);
+  return text + place;
+}

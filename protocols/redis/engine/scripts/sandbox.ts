@@ -1,0 +1,204 @@
+/**
+ * A Lua interpreter with the libraries that Redis gives to scripts. Scripts can read all libraries and global
+ * variables, but change none: the next script finds everything as it was.
+ *
+ * Redis marks the tables as read-only, with a Lua of its own. Here, scripts get an empty table in place of each, which
+ * passes on reads.
+ */
+import { encode } from "../../../../core/bytes.ts";
+import { openBit } from "../lua/bit.ts";
+import { openCjson } from "../lua/cjson.ts";
+import { openCmsgpack } from "../lua/cmsgpack.ts";
+import { type HostFunction, Lua } from "../lua/interpreter.ts";
+import { pushLibrary } from "../lua/library.ts";
+import { openStruct } from "../lua/struct.ts";
+
+const readOnly = "Attempt to modify a readonly table";
+
+/**
+ * Gets the functions for a write to a protected table and for a missing global variable, and the global variables while
+ * a library of functions is loaded. Returns the error handler, the table with the real global variables, the metatable
+ * of what scripts have in its place, and the global variables while a library is loaded.
+ */
+const protection = `
+local refuse, missing, loading = ...
+local globals = _G
+local raw_pcall, raw_pairs, raw_rawset, raw_setfenv, raw_setmetatable = pcall, pairs, rawset, setfenv, setmetatable
+local type, tostring, next, error, getinfo = type, tostring, next, error, debug.getinfo
+local getmetatable, loadstring, byte, concat = getmetatable, loadstring, string.byte, table.concat
+
+-- From each table that scripts have to the real one.
+local real = setmetatable({}, { __mode = "k" })
+local function protect(target)
+  local proxy = {}
+  real[proxy] = target
+  return raw_setmetatable(proxy, { __index = target, __newindex = refuse })
+end
+local function seal(proxy)
+  getmetatable(proxy).__metatable = protect({})
+  return proxy
+end
+local function check(target)
+  if real[target] then error("${readOnly}", 0) end
+end
+
+local environment = protect(globals)
+local metatable = getmetatable(environment)
+seal(environment)
+raw_setmetatable(globals, { __index = missing })
+raw_setmetatable(loading, { __index = missing })
+raw_setmetatable(loading.redis, { __index = missing })
+loading.redis = seal(protect(loading.redis))
+-- The functions below belong to this environment, too.
+raw_setfenv(1, environment)
+
+for _, name in raw_pairs({ "dofile", "loadfile", "print", "debug" }) do globals[name] = nil end
+local strings = getmetatable("")
+for name, value in raw_pairs(globals) do
+  if type(value) == "table" and value ~= globals then globals[name] = seal(protect(value)) end
+end
+strings.__metatable = seal(protect({ __index = globals.string }))
+globals._G = environment
+
+-- An error of redis.call is a table, but older scripts expect a text.
+local function result(succeeded, value, ...)
+  if succeeded then return succeeded, value, ... end
+  if type(value) == "table" and type(value.err) == "string" then value = value.err end
+  return false, value
+end
+function globals.pcall(...)
+  return result(raw_pcall(...))
+end
+function globals.pairs(target)
+  local values = real[target]
+  if values == nil then return raw_pairs(target) end
+  return function(_, key) return next(values, key) end, target, nil
+end
+function globals.rawset(target, key, value)
+  check(target)
+  return raw_rawset(target, key, value)
+end
+function globals.setmetatable(target, metatable)
+  check(target)
+  return raw_setmetatable(target, metatable)
+end
+function globals.setfenv(target, variables)
+  if target == 0 then error("${readOnly}", 0) end
+  if type(target) == "number" then target = target + 1 end
+  return raw_setfenv(target, variables)
+end
+
+-- Compiled code could leave the rules of Lua.
+function globals.loadstring(code, name)
+  if byte(code) == 27 then return nil, "attempt to load compiled code" end
+  return loadstring(code, name)
+end
+function globals.load(reader, name)
+  local parts = {}
+  for part in reader do
+    if part == "" then break end
+    parts[#parts + 1] = part
+  end
+  return globals.loadstring(concat(parts), name or "=(load)")
+end
+
+local source = getinfo(1, "S").source
+local function describe(err)
+  local level = 2
+  local info = getinfo(level, "Sl")
+  while info and (info.what == "C" or info.source == source) do
+    level = level + 1
+    info = getinfo(level, "Sl")
+  end
+  if type(err) ~= "table" then err = { err = "ERR " .. tostring(err) } end
+  if info then
+    err.source = info.source
+    err.line = info.currentline
+  end
+  return err
+end
+return describe, globals, environment, metatable, loading
+`;
+
+export class Sandbox {
+  readonly lua = new Lua();
+  /** References: the error handler, the real global variables, and the global variables while a library is loaded. */
+  readonly #handler: number;
+  readonly #globals: number;
+  readonly #metatable: number;
+  readonly #loading: number;
+
+  /**
+   * `redis`: the functions of the library `redis`. `whileLoading`: those that a library of functions has while it is
+   * loaded.
+   */
+  constructor(
+    redis: Readonly<Record<string, HostFunction | number | string>>,
+    whileLoading: Readonly<Record<string, HostFunction | number | string>>,
+    random: Readonly<Record<string, HostFunction>>,
+  ) {
+    const { lua } = this;
+    for (
+      const [name, open] of Object.entries({
+        cjson: openCjson,
+        struct: openStruct,
+        cmsgpack: openCmsgpack,
+        bit: openBit,
+      })
+    ) {
+      open(lua);
+      lua.setGlobal(name);
+    }
+    pushRedis(lua, redis);
+    lua.setGlobal("redis");
+    lua.getGlobal("math");
+    for (const [name, call] of Object.entries(random)) {
+      lua.pushFunction(call);
+      lua.setField(-2, name);
+    }
+    lua.pop();
+    if (!lua.load(encode(protection), "=sandbox")) throw new Error(lua.toText(-1));
+    lua.pushFunction((lua) => lua.error(readOnly));
+    lua.pushFunction((lua) => lua.error(`Script attempted to access nonexistent global variable '${lua.toText(2)}'`));
+    lua.pushTable();
+    pushRedis(lua, whileLoading);
+    lua.setField(-2, "redis");
+    if (!lua.call(3, 5)) throw new Error(lua.toText(-1));
+    this.#loading = lua.reference();
+    this.#metatable = lua.reference();
+    lua.replaceGlobals();
+    this.#globals = lua.reference();
+    this.#handler = lua.reference();
+  }
+
+  pushHandler(): void {
+    this.lua.pushReference(this.#handler);
+  }
+  /** Sets a global variable to the top value, and pops it. */
+  setGlobal(name: string): void {
+    const { lua } = this;
+    lua.pushReference(this.#globals);
+    lua.insert(-2);
+    lua.setField(-2, name);
+    lua.pop();
+  }
+  /** Gives scripts the global variables that a library of functions has while it is loaded, or the normal ones. */
+  setLoading(isLoading: boolean): void {
+    const { lua } = this;
+    lua.pushReference(this.#metatable);
+    lua.pushReference(isLoading ? this.#loading : this.#globals);
+    lua.setField(-2, "__index");
+    lua.pop();
+  }
+}
+
+function pushRedis(lua: Lua, fields: Readonly<Record<string, HostFunction | number | string>>): void {
+  const functions = Object.entries(fields).filter(([, value]) => typeof value === "function");
+  pushLibrary(lua, Object.fromEntries(functions) as Record<string, HostFunction>);
+  for (const [name, value] of Object.entries(fields)) {
+    if (typeof value === "number") lua.pushNumber(value);
+    else if (typeof value === "string") lua.pushText(value);
+    else continue;
+    lua.setField(-2, name);
+  }
+}

@@ -1,0 +1,245 @@
+/**
+ * Converts replies of commands to Lua values, and the result of a script to a reply
+ * (https://redis.io/docs/latest/develop/interact/programmability/lua-api/#data-type-conversion).
+ *
+ *     integer      number                    null     false; nil after redis.setresp(3)
+ *     bulk string  string                    status   { ok = text }       error   { err = text }
+ *     array        table                     double   { double = n }      map     { map = {} }      set  { set = {} }
+ */
+import { ByteWriter, encode } from "../../../../core/bytes.ts";
+import { formatDouble } from "../../../../core/format_double.ts";
+import type { ValueWriter } from "../../../../core/reply_writer.ts";
+import { type Lua, LuaType } from "../lua/interpreter.ts";
+import type { ReusableValueWriter } from "../executor.ts";
+
+const Kind = { Array: 0, Map: 1, Set: 2 } as const;
+
+/** An array, map or set whose elements follow. */
+interface Aggregate {
+  readonly kind: typeof Kind[keyof typeof Kind];
+  /** Values that are still missing: a map has two for each element. */
+  missing: number;
+  index: number;
+}
+
+/** Pushes the reply of a command. */
+export class LuaValueWriter implements ReusableValueWriter {
+  /** Not used. */
+  out = new ByteWriter();
+  replyFormat = 0;
+  isError = false;
+  readonly #lua: Lua;
+  #bottom = 0;
+  readonly #open: Aggregate[] = [];
+
+  constructor(lua: Lua) {
+    this.#lua = lua;
+  }
+
+  /** To be called before each reply. */
+  begin(replyFormat: number): void {
+    this.replyFormat = replyFormat;
+    this.isError = false;
+    this.#bottom = this.#lua.top;
+    this.#open.length = 0;
+  }
+
+  status(text: string): void {
+    this.#field("ok", () => this.#lua.pushText(text));
+  }
+  /** A command that fails has no other reply: what it has written so far doesn't count. */
+  error(text: string): void {
+    this.#lua.top = this.#bottom;
+    this.#open.length = 0;
+    this.isError = true;
+    pushError(this.#lua, text);
+  }
+  integer(value: number | bigint): void {
+    this.#lua.pushNumber(Number(value));
+    this.#complete();
+  }
+  double(value: number, text: string = formatDouble(value)): void {
+    if (this.replyFormat === 0) this.bulkText(text);
+    else this.#field("double", () => this.#lua.pushNumber(value));
+  }
+  boolean(value: boolean): void {
+    if (this.replyFormat === 0) return this.integer(value ? 1 : 0);
+    this.#lua.pushBoolean(value);
+    this.#complete();
+  }
+  bigNumber(text: string): void {
+    if (this.replyFormat === 0) this.bulkText(text);
+    else this.#field("big_number", () => this.#lua.pushText(text));
+  }
+  verbatim(text: string | Uint8Array, format = "txt"): void {
+    const bytes = typeof text === "string" ? encode(text) : text;
+    if (this.replyFormat === 0) return this.bulk(bytes);
+    this.#field("verbatim_string", () => {
+      const lua = this.#lua;
+      lua.pushTable(0, 2);
+      lua.pushText(format);
+      lua.setField(-2, "format");
+      lua.pushBytes(bytes);
+      lua.setField(-2, "string");
+    });
+  }
+  bulk(bytes: Uint8Array, start = 0, end: number = bytes.length): void {
+    this.#lua.pushBytes(bytes.subarray(start, end));
+    this.#complete();
+  }
+  bulkText(text: string): void {
+    this.#lua.pushText(text);
+    this.#complete();
+  }
+  nil(): void {
+    if (this.replyFormat === 0) this.#lua.pushBoolean(false);
+    else this.#lua.pushNil();
+    this.#complete();
+  }
+  nilArray(): void {
+    this.nil();
+  }
+  array(count: number): void {
+    this.#begin(Kind.Array, count, count);
+  }
+  map(pairs: number): void {
+    this.#begin(this.replyFormat === 0 ? Kind.Array : Kind.Map, pairs, pairs * 2);
+  }
+  set(count: number): void {
+    this.#begin(this.replyFormat === 0 ? Kind.Array : Kind.Set, count, count);
+  }
+
+  #field(name: string, push: () => void): void {
+    this.#lua.reserve(4);
+    this.#lua.pushTable(0, 1);
+    push();
+    this.#lua.setField(-2, name);
+    this.#complete();
+  }
+  #begin(kind: Aggregate["kind"], size: number, values: number): void {
+    this.#lua.reserve(6);
+    this.#lua.pushTable(kind === Kind.Array ? values : 0, kind === Kind.Array ? 0 : size);
+    this.#open.push({ kind, missing: values, index: 0 });
+    if (values === 0) this.#end();
+  }
+  /** A value is complete, and on top of the stack. */
+  #complete(): void {
+    const aggregate = this.#open.at(-1);
+    if (aggregate === undefined) return;
+    const lua = this.#lua;
+    aggregate.missing--;
+    if (aggregate.kind === Kind.Array) lua.rawSetIndex(-2, ++aggregate.index);
+    else if (aggregate.kind === Kind.Set) {
+      lua.pushBoolean(true);
+      lua.rawSet(-3);
+    } else if (aggregate.missing % 2 === 0) lua.rawSet(-3);
+    if (aggregate.missing === 0) this.#end();
+  }
+  #end(): void {
+    const lua = this.#lua;
+    const { kind } = this.#open.pop()!;
+    if (kind !== Kind.Array) {
+      lua.pushTable(0, 1);
+      lua.insert(-2);
+      lua.setField(-2, kind === Kind.Map ? "map" : "set");
+    }
+    this.#complete();
+  }
+}
+
+/** Pushes `{ err = text }`. */
+export function pushError(lua: Lua, text: string): void {
+  lua.reserve(4);
+  lua.pushTable(0, 1);
+  lua.pushText(text);
+  lua.setField(-2, "err");
+}
+
+/** Tables may be nested this deep in a reply. */
+const DEPTH_MAX = 500;
+
+/** Writes the top value as a reply, and pops it. `scriptFormat`: what the script has chosen with redis.setresp. */
+export function writeResult(lua: Lua, out: ValueWriter, scriptFormat: number, depth = 0): void {
+  if (depth > DEPTH_MAX) {
+    lua.pop();
+    return out.error("ERR reached lua stack limit");
+  }
+  lua.reserve(6);
+  const type = lua.typeOf(-1);
+  if (type === LuaType.String) out.bulk(lua.toBytes(-1)!);
+  else if (type === LuaType.Number) out.integer(toInteger(lua.toNumber(-1)));
+  else if (type === LuaType.Boolean) {
+    const value = lua.toBoolean(-1);
+    if (scriptFormat !== 0) out.boolean(value);
+    else if (value) out.integer(1);
+    else out.nil();
+  } else if (type === LuaType.Table) writeTable(lua, out, scriptFormat, depth + 1);
+  else out.nil();
+  lua.pop();
+}
+
+/** As C converts a double to a 64-bit integer. */
+function toInteger(value: number): number | bigint {
+  if (Number.isSafeInteger(Math.trunc(value))) return Math.trunc(value);
+  return Math.abs(value) < 2 ** 63 ? BigInt(Math.trunc(value)) : -(2n ** 63n);
+}
+
+function writeTable(lua: Lua, out: ValueWriter, scriptFormat: number, depth: number): void {
+  const hasField = (name: string, type: number) => {
+    lua.rawGetField(-1, name);
+    if (lua.typeOf(-1) === type) return true;
+    lua.pop();
+    return false;
+  };
+  if (hasField("err", LuaType.String)) out.error(lua.toText(-1));
+  else if (hasField("ok", LuaType.String)) out.status(lua.toText(-1));
+  else if (hasField("double", LuaType.Number)) out.double(lua.toNumber(-1));
+  else if (hasField("big_number", LuaType.String)) out.bigNumber(lua.toText(-1).replace(/[\r\n]/g, " "));
+  else if (hasField("verbatim_string", LuaType.Table)) {
+    lua.rawGetField(-1, "format");
+    lua.rawGetField(-2, "string");
+    const isComplete = lua.typeOf(-2) === LuaType.String && lua.typeOf(-1) === LuaType.String;
+    if (isComplete) out.verbatim(lua.toBytes(-1)!, lua.toText(-2));
+    else out.array(0);
+    lua.pop(2);
+  } else if (hasField("map", LuaType.Table)) {
+    out.map(countFields(lua));
+    lua.pushNil();
+    while (lua.next(-2)) {
+      lua.copy(-2);
+      writeResult(lua, out, scriptFormat, depth);
+      writeResult(lua, out, scriptFormat, depth);
+    }
+  } else if (hasField("set", LuaType.Table)) {
+    out.set(countFields(lua));
+    lua.pushNil();
+    while (lua.next(-2)) {
+      lua.pop();
+      lua.copy(-1);
+      writeResult(lua, out, scriptFormat, depth);
+    }
+  } else return writeArray(lua, out, scriptFormat, depth);
+  lua.pop();
+}
+
+/** Up to the first nil. */
+function writeArray(lua: Lua, out: ValueWriter, scriptFormat: number, depth: number): void {
+  let count = 0;
+  for (let isNil = false; !isNil; lua.pop()) {
+    lua.rawGetIndex(-1, count + 1);
+    isNil = lua.typeOf(-1) === LuaType.Nil;
+    if (!isNil) count++;
+  }
+  out.array(count);
+  for (let index = 1; index <= count; index++) {
+    lua.rawGetIndex(-1, index);
+    writeResult(lua, out, scriptFormat, depth);
+  }
+}
+
+function countFields(lua: Lua): number {
+  let count = 0;
+  lua.pushNil();
+  for (; lua.next(-2); count++) lua.pop();
+  return count;
+}

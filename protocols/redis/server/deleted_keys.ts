@@ -1,0 +1,138 @@
+/**
+ * Keys that a follower's Redis server has deleted by itself: they had expired, or it needed memory.
+ *
+ * The primary logs the deletion of an expired key. Each follower's server deletes it as well, by its own clock. So a
+ * write can reach it too late:
+ *
+ *     primary     EXPIRE k 100    k expires    SUNIONSTORE d s    s expires
+ *     follower    k expires    EXPIRE k 100    s expires    SUNIONSTORE d s
+ *
+ * The follower then lacks `k`, and `d` is empty. These keys are wrong until the log replaces them, which mostly happens
+ * soon: the key expires on the primary, too. If not, the follower asks the primary for their values.
+ */
+import { decodeLatin1 } from "../../../core/bytes.ts";
+import { type Effect, EffectKind, type KeyName } from "../../../core/effect.ts";
+import type { EffectList } from "../../../core/effect_list.ts";
+import type { Protocol } from "../../../core/protocol.ts";
+import { KeyList, type Request } from "../../../core/request.ts";
+import type { DeletedKey } from "./codec.ts";
+
+/** Missing keys that are remembered; then the oldest are forgotten. */
+const MISSING_MAX = 100_000;
+const NO_KEYS: readonly KeyName[] = [];
+
+/** The request of an effect is `bytes[start, end)`. */
+export interface EffectBytes {
+  readonly bytes: Uint8Array;
+  readonly start: number;
+  readonly end: number;
+}
+
+export interface DeletedKeysParts {
+  /**
+   * When a key expires after an effect that replaces or deletes it: Unix time in ms, Infinity for never, 0 if that
+   * depends on the key before.
+   */
+  expiryOf(effect: EffectBytes): number;
+  /** Called for effects with `readsOtherKeys`. */
+  keysReadBy(effect: Effect): readonly KeyName[];
+  /** A key is wrong. */
+  onWrong(): void;
+  now(): number;
+}
+
+export class DeletedKeys {
+  /** The server lacks them, and the log still has them. */
+  readonly #missing = new Map<string, DeletedKey>();
+  readonly #wrong = new Map<string, KeyName>();
+  #isFound = false;
+  /** When the first of them became wrong. */
+  #wrongSince = 0;
+  readonly #parts: DeletedKeysParts;
+
+  constructor(parts: DeletedKeysParts) {
+    this.#parts = parts;
+  }
+
+  /** The first one is the oldest. */
+  get missing(): Iterable<DeletedKey> {
+    return this.#missing.values();
+  }
+  isMissing(key: KeyName): boolean {
+    return this.#missing.has(nameOf(key));
+  }
+  addMissing(key: DeletedKey): void {
+    this.#missing.set(nameOf(key), key);
+    if (this.#missing.size > MISSING_MAX) this.#missing.delete(this.#missing.keys().next().value!);
+  }
+  /** Its value isn't that of the log, or perhaps not. */
+  addWrong(key: KeyName): void {
+    if (this.#wrong.size === 0) this.#wrongSince = this.#parts.now();
+    this.#wrong.set(nameOf(key), key);
+    this.#parts.onWrong();
+  }
+  get wrong(): readonly KeyName[] {
+    return this.#wrong.size === 0 ? NO_KEYS : [...this.#wrong.values()];
+  }
+  clear(): void {
+    this.#missing.clear();
+    this.#wrong.clear();
+  }
+
+  /** Effects of the log are sent to the server. Finds out which keys they make wrong, or right. */
+  sent(effects: EffectList): void {
+    if (!this.#concern(effects)) return;
+    for (const effect of effects.decode()) {
+      const { database, readsOtherKeys } = effect;
+      const keys = effect.keys.map((key) => ({ database, key }));
+      const needed = readsOtherKeys ? this.#parts.keysReadBy(effect) : this.#replacesKeys(effect) ? [] : keys;
+      const isWrong = needed.some((key) => this.#missing.has(nameOf(key)) || this.#wrong.has(nameOf(key)));
+      for (const key of keys) {
+        this.#missing.delete(nameOf(key));
+        if (isWrong) this.addWrong(key);
+        else this.#wrong.delete(nameOf(key));
+      }
+    }
+  }
+  #replacesKeys({ kind, bytes }: Effect): boolean {
+    if (kind !== EffectKind.Exact) return kind === EffectKind.Overwrite;
+    return this.#parts.expiryOf({ bytes, start: 0, end: bytes.length }) > 0;
+  }
+  /** False if none of these keys is in an effect. Mostly so, and it is faster than to decode the effects. */
+  #concern(effects: EffectList): boolean {
+    if (this.#missing.size === 0 && this.#wrong.size === 0) return false;
+    this.#isFound = false;
+    effects.rewind();
+    while (!this.#isFound && effects.next()) {
+      if (effects.readsOtherKeys) return true;
+      effects.forEachKey(this.#find);
+    }
+    return this.#isFound;
+  }
+  readonly #find = (database: number, bytes: Uint8Array, start: number, end: number): void => {
+    const name = nameOf({ database, key: decodeLatin1(bytes, start, end) });
+    this.#isFound ||= this.#missing.has(name) || this.#wrong.has(name);
+  };
+  /** Returns the wrong keys once, if the first has been wrong for `ageMs`. */
+  takeWrong(ageMs: number): readonly KeyName[] {
+    if (this.#wrong.size === 0 || this.#parts.now() - this.#wrongSince < ageMs) return [];
+    const keys = [...this.#wrong.values()];
+    this.#wrong.clear();
+    return keys;
+  }
+}
+
+/** Those that it reads or changes. */
+export function keysOf(request: Request, protocol: Pick<Protocol, "findKeys">): readonly KeyName[] {
+  const keys = new KeyList();
+  protocol.findKeys(request, keys);
+  const { bytes, database } = request;
+  const nameAt = (arg: number) => ({
+    database,
+    key: decodeLatin1(bytes, request.argStart(arg), request.argEnd(arg)),
+  });
+  return [...keys.args.subarray(0, keys.count)].map(nameAt);
+}
+export function nameOf({ database, key }: KeyName): string {
+  return `${database} ${key}`;
+}

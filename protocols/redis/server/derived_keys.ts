@@ -1,0 +1,61 @@
+/**
+ * Remembers for a moment which keys the log has derived from others (`SUNIONSTORE d s`): if `s` had expired at that
+ * time, `d` can differ between the replicas. That becomes known a little later.
+ */
+import type { Effect, KeyName } from "../../../core/effect.ts";
+import { nameOf } from "./deleted_keys.ts";
+import { LATE_MS } from "./recent_overwrites.ts";
+
+/** Sources that are remembered, and keys for each of them. */
+const SOURCES_MAX = 1_000;
+const KEYS_MAX = 16;
+
+interface Derived {
+  /** When the last one was derived, ms. */
+  readonly at: number;
+  readonly keys: readonly KeyName[];
+}
+
+export class DerivedKeys {
+  /** By the name of the source, the oldest first. */
+  readonly #derived = new Map<string, Derived>();
+  readonly #keysReadBy: (effect: Effect) => readonly KeyName[];
+  readonly #now: () => number;
+
+  /** `keysReadBy` is called for effects with `readsOtherKeys`. */
+  constructor(keysReadBy: (effect: Effect) => readonly KeyName[], now: () => number) {
+    this.#keysReadBy = keysReadBy;
+    this.#now = now;
+  }
+
+  /** Ignores effects that don't read other keys. */
+  add(effects: readonly Effect[]): void {
+    const at = this.#now();
+    for (const effect of effects) {
+      if (!effect.readsOtherKeys) continue;
+      const { database } = effect;
+      const changed = effect.keys.map((key) => ({ database, key }));
+      for (const source of this.#keysReadBy(effect).map(nameOf)) {
+        const before = this.#derived.get(source)?.keys ?? [];
+        const added = changed.filter((key) => nameOf(key) !== source);
+        if (added.length === 0) continue;
+        const others = before.filter((key) => !added.some((other) => nameOf(other) === nameOf(key)));
+        this.#derived.delete(source);
+        this.#derived.set(source, { at, keys: [...added, ...others].slice(0, KEYS_MAX) });
+      }
+    }
+    for (const source of this.#derived.keys()) {
+      if (this.#derived.size <= SOURCES_MAX) return;
+      this.#derived.delete(source);
+    }
+  }
+
+  /** Returns the keys once that were derived from `source`. */
+  take(source: string): readonly KeyName[] {
+    if (this.#derived.size === 0) return [];
+    const derived = this.#derived.get(source);
+    if (derived === undefined) return [];
+    this.#derived.delete(source);
+    return this.#now() - derived.at < LATE_MS ? derived.keys : [];
+  }
+}

@@ -1,0 +1,364 @@
+/**
+ * The journal of a node: what its Redis server has stored of the logs (replica_journal.ts), and whether it can serve.
+ *
+ * Each new connection begins here. The server may be another one, may have lost its data or have an older copy, and may
+ * still run what it was sent over the previous connection. So the journal closes that connection, waits until the
+ * server accepts writes, and reads the records. Then the replicas continue where these say: that counts as a restart.
+ */
+import { ByteWriter, decode, encode } from "../../../core/bytes.ts";
+import type { Clock } from "../../../core/clock.ts";
+import type { EffectList } from "../../../core/effect_list.ts";
+import type { KeyName } from "../../../core/effect.ts";
+import type { Logger } from "../../../core/logger.ts";
+import type { Outage } from "../../../core/outage.ts";
+import { PlacementMap } from "../../../core/placement_map.ts";
+import type { Random } from "../../../core/random.ts";
+import type { EngineStatus, LogPosition, StoredReplica } from "../../../core/replica_engine.ts";
+import { type Reply, ReplyKind, type ReplySink } from "../../../core/reply.ts";
+import { KeyList, type Request } from "../../../core/request.ts";
+import { KeptEntries, withKeptEntries } from "./kept_entries.ts";
+import { readRecord, ReplicaJournal } from "./replica_journal.ts";
+
+/** Sends commands of the journal itself. */
+export interface JournalLink {
+  /** Returns the reply, copied. Rejects if the connection ends. */
+  ask(command: Uint8Array): Promise<Reply>;
+  run(request: Request): Promise<Reply>;
+  /** Replaces the connection. */
+  reset(): void;
+  /** Calls `Journal.writeRecord` at the end of the tick, also if there are no other commands. */
+  scheduleFlush(): void;
+}
+
+/** The commands of the journal. It is a list of fields, in a database that clients can't select. */
+export interface JournalCodec {
+  readonly identityQuery: Uint8Array;
+  /** Undefined if the server doesn't say who it is. */
+  readIdentity(reply: Reply): string | undefined;
+  readonly linkQuery: Uint8Array;
+  readLinkId(reply: Reply): string;
+  killCommand(linkId: string): Uint8Array;
+
+  readonly readCommand: Uint8Array;
+  readFields(reply: Reply): Map<string, Uint8Array>;
+  readonly deleteRequest: Request;
+  readonly memoryQuery: Uint8Array;
+  /** False if the server never refuses writes for lack of memory. Then records can be written in a faster way. */
+  hasMemoryLimit(reply: Reply): boolean;
+
+  /** Begins to write `count` fields, which follow. */
+  beginWrite(count: number, hasMemoryLimit: boolean, out: ByteWriter): void;
+  writeField(name: string, value: ByteWriter, out: ByteWriter): void;
+  /** Returns the number of replies. */
+  endWrite(hasMemoryLimit: boolean, out: ByteWriter): number;
+  /** True if the error only says that there was another one. */
+  isAbort(error: Reply): boolean;
+
+  /**
+   * Writes a command that adds a part to the list of a placement, which it empties first if `isFirst`. Undefined: it only
+   * empties it.
+   */
+  writeEntries(placement: number, isFirst: boolean, part: ByteWriter | undefined, out: ByteWriter): void;
+  entriesQuery(placement: number): Uint8Array;
+  readEntries(reply: Reply): readonly Uint8Array[];
+
+  /** Finds the keys that a request may change, and perhaps more. `keys.complete` is false if it may change any key. */
+  findChangedKeys(request: Request, keys: KeyList): void;
+}
+
+export interface JournalParts {
+  readonly codec: JournalCodec;
+  readonly clock: Pick<Clock, "after">;
+  readonly random: Random;
+  readonly logger: Logger;
+  /** Address of the server, for the log. */
+  readonly datastore: string;
+  /** See `Protocol.readOutage`. */
+  readOutage(error: Reply): Outage | undefined;
+}
+
+/** The field that names the server and the connection of this node. */
+const LINK = "link";
+/** Time until a server that can't serve is asked again. */
+const RETRY_MS = 100;
+
+export class Journal implements EngineStatus, ReplySink {
+  isServing = false;
+  restarts = 0;
+  /** The server can refuse writes for lack of memory. */
+  hasMemoryLimit = true;
+  readonly #parts: JournalParts;
+  #link: JournalLink | undefined;
+  /** What the server had stored when the connection was opened; for each placement until its replica has read it. */
+  #stored = new Map<string, Uint8Array>();
+  readonly #journals = new PlacementMap<ReplicaJournal>();
+  /** Those of the previous connection. */
+  #previous: ReadonlyMap<number, ReplicaJournal> = new Map();
+  /** Undefined for a placement whose list of entries has to be emptied. */
+  readonly #kept = new Map<number, KeptEntries | undefined>();
+  /** Placements whose list of entries has to be changed. */
+  readonly #changedLists = new Set<number>();
+  /** The lists that the server had when the node started, until the replicas have read them. */
+  readonly #storedLists = new Map<number, readonly Uint8Array[]>();
+  /** Placements of which something was written in this tick, or whose record is due for another reason. */
+  readonly #changed = new Set<number>();
+  /** The server can store records. */
+  #isPossible = false;
+  #hasWarned = false;
+  #wasOpened = false;
+  readonly #keys = new KeyList();
+  readonly #record = new ByteWriter(1024);
+
+  constructor(parts: JournalParts) {
+    this.#parts = parts;
+  }
+
+  // ---- The connection
+  /** There is a new connection. The commands of replicas follow when this settles. */
+  async opened(link: JournalLink): Promise<void> {
+    this.#link = link;
+    const { codec, clock } = this.#parts;
+    const identity = codec.readIdentity(await link.ask(codec.identityQuery)) ?? "";
+    const own = `${identity} ${codec.readLinkId(await link.ask(codec.linkQuery))}`;
+    let problem = await this.#begin(link, identity, own);
+    while (problem !== undefined && this.#parts.readOutage(problem) !== undefined) {
+      await new Promise<void>((resolve) => void clock.after(RETRY_MS, resolve));
+      problem = await this.#begin(link, identity, own);
+    }
+    await this.checkMemory(link);
+    this.#isPossible = problem === undefined;
+    if (problem !== undefined) this.#warn(problem);
+    if (!this.#wasOpened) await this.#readLists(link);
+    if (this.#journals.size > 0) this.restarts++;
+    this.#previous = new Map(this.#journals);
+    this.#journals.clear();
+    this.#changed.clear();
+    this.#kept.clear();
+    this.#changedLists.clear();
+    this.isServing = this.#wasOpened = true;
+  }
+  /** Returns the server's error, if there is one. */
+  async #begin(link: JournalLink, identity: string, own: string): Promise<Reply | undefined> {
+    const { codec } = this.#parts;
+    this.#stored.clear();
+    let reply = await link.ask(codec.readCommand);
+    if (reply.kind === ReplyKind.Error) return reply;
+    const [server, previous] = decode(codec.readFields(reply).get(LINK) ?? new Uint8Array(0)).split(" ");
+    // What it still sends must not get into the data behind the records.
+    if (server === identity && previous !== undefined) await link.ask(codec.killCommand(previous));
+    const written = await this.#write(link, own);
+    if (written.kind === ReplyKind.Error) return written;
+    reply = await link.ask(codec.readCommand);
+    if (reply.kind === ReplyKind.Error) return reply;
+    this.#stored = codec.readFields(reply);
+    return undefined;
+  }
+  async #readLists(link: JournalLink): Promise<void> {
+    const { codec } = this.#parts;
+    for (const name of this.#stored.keys()) {
+      if (name === LINK) continue;
+      const parts = codec.readEntries(await link.ask(codec.entriesQuery(Number(name))));
+      if (parts.length > 0) this.#storedLists.set(Number(name), parts);
+    }
+  }
+  #write(link: JournalLink, own: string): Promise<Reply> {
+    const { codec } = this.#parts;
+    const [out, value] = [new ByteWriter(256), new ByteWriter(64)];
+    value.copy(encode(own));
+    codec.beginWrite(1, true, out);
+    codec.writeField(LINK, value, out);
+    codec.endWrite(true, out);
+    return link.ask(out.take());
+  }
+  /** To be called from time to time: the limit can be changed while the server runs. */
+  async checkMemory(link: JournalLink): Promise<void> {
+    const { codec } = this.#parts;
+    this.hasMemoryLimit = codec.hasMemoryLimit(await link.ask(codec.memoryQuery));
+  }
+  #warn(problem: Reply): void {
+    if (this.#hasWarned) return;
+    this.#hasWarned = true;
+    this.#parts.logger.warn(
+      "datastore {datastore} can't store how far its data is: {reason}. After each restart of this node or of the " +
+        "datastore, all keys are copied from another replica",
+      { datastore: this.#parts.datastore, reason: decode(problem.bytes, problem.start + 1, problem.end).trim() },
+    );
+  }
+  /** The connection has ended, or couldn't be opened. */
+  closed(): void {
+    this.isServing = false;
+    this.#link = undefined;
+  }
+  /** The server has refused a command of a replica because it can't serve: `LOADING ...`. */
+  refused(_error: Reply): void {
+    if (!this.isServing) return;
+    this.isServing = false;
+    // A new connection waits until the server accepts writes, and reads what its data is then.
+    this.#link?.reset();
+  }
+
+  // ---- Writes
+  /** The request, borrowed, is sent at the end of this tick, and may change its keys. */
+  willChange(placement: number, request: Request): void {
+    const journal = this.#journals.get(placement);
+    if (journal === undefined) return;
+    const keys = this.#keys;
+    keys.clear();
+    this.#parts.codec.findChangedKeys(request, keys);
+    const { database, bytes } = request;
+    for (let i = 0; i < keys.count; i++) {
+      const arg = keys.args[i]!;
+      journal.addKey(database, bytes, request.argStart(arg), request.argEnd(arg));
+    }
+    if (!keys.complete) journal.addAllKeys();
+    this.#sent(placement, journal);
+  }
+  /** The same for effects. */
+  willApply(placement: number, effects: EffectList): void {
+    const journal = this.#journals.get(placement);
+    if (journal === undefined) return;
+    journal.addEffects(effects);
+    this.#sent(placement, journal);
+  }
+  /** All keys of the placement may be deleted. */
+  willChangeAll(placement: number): void {
+    const journal = this.#journals.get(placement);
+    if (journal === undefined) return;
+    journal.addAllKeys();
+    this.#sent(placement, journal);
+  }
+  #sent(placement: number, journal: ReplicaJournal): void {
+    journal.sent();
+    if (!journal.isDue) this.#setDue(placement, journal);
+  }
+  /** To be called from time to time: replaces records that say that any key may have changed. */
+  renew(): void {
+    for (const [placement, journal] of this.#journals) {
+      if (!journal.isVague || journal.isDue) continue;
+      this.#setDue(placement, journal);
+      this.#link?.scheduleFlush();
+    }
+  }
+  #setDue(placement: number, journal: ReplicaJournal): void {
+    journal.isDue = true;
+    this.#changed.add(placement);
+  }
+  /** Called once for each of these, in order: the replica has logged what was done. */
+  answered(placement: number): void {
+    const journal = this.#journals.get(placement);
+    if (this.#link === undefined) journal?.failed();
+    else journal?.answered();
+  }
+  /**
+   * Writes the commands that must reach the server before the writes of this tick. Returns the number of their replies,
+   * which `onReply` gets.
+   */
+  writeRecord(out: ByteWriter): number {
+    if (!this.#isPossible) return 0;
+    // A record may say that the data has these entries.
+    const listCount = this.#changedLists.size === 0 ? 0 : this.#writeLists(out);
+    if (this.#changed.size === 0) return listCount;
+    const { codec } = this.#parts;
+    codec.beginWrite(this.#changed.size, this.hasMemoryLimit, out);
+    for (const placement of this.#changed) {
+      this.#record.clear();
+      this.#journals.get(placement)!.write(this.#record);
+      codec.writeField(String(placement), this.#record, out);
+    }
+    this.#changed.clear();
+    return listCount + codec.endWrite(this.hasMemoryLimit, out);
+  }
+  #writeLists(out: ByteWriter): number {
+    const { codec } = this.#parts;
+    const { size } = this.#changedLists;
+    for (const placement of this.#changedLists) {
+      const kept = this.#kept.get(placement);
+      if (kept === undefined || kept.isFull) {
+        codec.writeEntries(placement, true, undefined, out);
+        continue;
+      }
+      this.#record.clear();
+      const { isFirst } = kept;
+      kept.write(this.#record);
+      codec.writeEntries(placement, isFirst, this.#record, out);
+    }
+    this.#changedLists.clear();
+    return size;
+  }
+  /** A record was refused, so its writes aren't covered. The next one covers them. */
+  onReply(_target: number, reply: Reply): boolean {
+    if (reply.kind !== ReplyKind.Error) return true;
+    // The limit can be newer than the last check.
+    this.hasMemoryLimit = true;
+    if (this.#parts.readOutage(reply) === undefined && !this.#parts.codec.isAbort(reply)) this.#warn(reply);
+    for (const placement of this.#journals.keys()) this.logChanged(placement);
+    return true;
+  }
+  onFailure(): void {}
+
+  // ---- The logs: see ReplicaEngine
+  /** See LogEngine. */
+  get storedLogs(): readonly number[] | undefined {
+    return !this.#wasOpened
+      ? undefined
+      : [...this.#stored].filter(([name, record]) => name !== LINK && readRecord(record) !== undefined)
+        .map(([name]) => Number(name));
+  }
+  /** `wrongKeys`: see ReplicaJournal. */
+  load(placement: number, log: LogPosition, wrongKeys: () => readonly KeyName[]): StoredReplica | undefined {
+    const present = this.#journals.get(placement);
+    // The node has replaced the replica, and the server answers the commands of the previous one.
+    if (present !== undefined) return present.replaceLog(log);
+    this.#journals.set(placement, new ReplicaJournal(log, this.#parts.random.below(2 ** 32), wrongKeys));
+    const record = this.#stored.get(String(placement));
+    const stored = record && readRecord(record, this.#previous.get(placement));
+    const parts = this.#storedLists.get(placement);
+    this.#storedLists.delete(placement);
+    return stored && parts ? withKeptEntries(stored, parts) : stored;
+  }
+  /** See ReplicaEngine. */
+  keepEntries(placement: number, after: number | undefined): void {
+    const journal = this.#journals.get(placement);
+    const isKnown = this.#kept.has(placement) && (this.#kept.get(placement) === undefined) === (after === undefined);
+    if (journal === undefined || isKnown) return;
+    this.#kept.set(placement, after === undefined ? undefined : new KeptEntries(journal.log, after));
+    this.#listChanged(placement);
+  }
+  saveEntry(placement: number, bytes: Uint8Array, start: number, end: number): void {
+    const kept = this.#kept.get(placement);
+    if (kept === undefined || kept.isFull) return;
+    kept.add(bytes, start, end);
+    this.#listChanged(placement);
+  }
+  /** The log ends here. If it had other entries, the next call of `keepEntries` begins again. */
+  truncated(placement: number, end: number): void {
+    const kept = this.#kept.get(placement);
+    if (kept !== undefined && kept.end !== end) this.#kept.delete(placement);
+  }
+  #listChanged(placement: number): void {
+    this.#changedLists.add(placement);
+    this.#link?.scheduleFlush();
+  }
+  /** To be called when more has changed than entries at the end of the log. */
+  logChanged(placement: number): void {
+    const journal = this.#journals.get(placement);
+    if (journal === undefined) return;
+    journal.onLogChanged();
+    this.#setDue(placement, journal);
+    this.#link?.scheduleFlush();
+  }
+  /** Records of other placements than `except` can stay: their ids aren't used again. */
+  deleteLogs(except?: ReadonlySet<number>): void {
+    const isDeleted = (placement: number) => !except?.has(placement);
+    for (const name of this.#stored.keys()) if (isDeleted(Number(name))) this.#stored.delete(name);
+    for (const placement of this.#journals.keys()) if (isDeleted(placement)) this.#journals.delete(placement);
+    for (const placement of this.#changed) if (isDeleted(placement)) this.#changed.delete(placement);
+    for (const [placement, kept] of this.#kept) {
+      if (!isDeleted(placement)) continue;
+      this.#kept.delete(placement);
+      if (kept !== undefined) this.#listChanged(placement);
+    }
+    if (this.#stored.size + this.#journals.size > 0) return;
+    this.#link?.run(this.#parts.codec.deleteRequest).catch(() => {});
+  }
+}

@@ -1,0 +1,141 @@
+/**
+ * Copies the keys of a placement from its Redis server. The values of a copy belong to one point of the log. A scan
+ * first has the names of keys, and their values with the next request:
+ *
+ *     cursor: none         request: names 1              -> no values
+ *     cursor: names 1      request: values 1, names 2    -> values 1
+ */
+import type { Effect, KeyName } from "../../../core/effect.ts";
+import type { CopyTask } from "../../../core/replica_engine.ts";
+import { type Reply, ReplyKind, type ReplySink } from "../../../core/reply.ts";
+import { type ReplicaCodec, SCAN_START, type ScanPosition } from "./codec.ts";
+import type { WriteLink } from "./write_link.ts";
+
+export interface KeyCopiesParts {
+  readonly link: WriteLink;
+  readonly codec: ReplicaCodec;
+  readonly databases: number;
+  owns(key: KeyName): boolean;
+  /** Called with errors. */
+  refuses(error: Reply): boolean;
+}
+
+interface Cursor {
+  /** Their values come next. */
+  readonly keys: readonly KeyName[];
+  /** Where the scan for names continues; undefined at its end. */
+  readonly scan: ScanPosition | undefined;
+}
+
+/** Size of a copy, as far as the last one tells how large the values are. */
+const BYTES_MAX = 1024 * 1024;
+const FIRST_KEYS = 16;
+
+export class KeyCopies {
+  readonly #parts: KeyCopiesParts;
+  /** Keys whose values probably have `BYTES_MAX`. */
+  #keysMax = FIRST_KEYS;
+
+  constructor(parts: KeyCopiesParts) {
+    this.#parts = parts;
+  }
+
+  /** `counted` gets the number of the keys that exist, or undefined if the server doesn't answer. */
+  countKeys(keys: readonly KeyName[], counted: (count: number | undefined) => void): void {
+    const { link, codec } = this.#parts;
+    if (!link.isOpen) return counted(undefined);
+    link.send(codec.countRequest(keys), {
+      onReply: (_, reply) => {
+        const isError = reply.kind === ReplyKind.Error;
+        if (isError) this.#parts.refuses(reply);
+        counted(isError ? undefined : codec.readCount(reply));
+        return true;
+      },
+      onFailure: () => counted(undefined),
+    }, 0);
+  }
+  /** With several requests, the values still belong to one point of the log: no other command gets between these. */
+  copyKeys(keys: readonly KeyName[], task: CopyTask): void {
+    const count = this.#keysMax;
+    if (keys.length <= count) return this.#send(new Copy(this, keys, undefined, undefined, task), 0);
+    const parts = new CopyParts(Math.ceil(keys.length / count), task);
+    for (let i = 0; i < keys.length; i += count) {
+      this.#send(new Copy(this, keys.slice(i, i + count), undefined, undefined, parts), 0);
+    }
+  }
+  copyNext(cursor: string | undefined, count: number, task: CopyTask): void {
+    const { keys, scan }: Cursor = cursor === undefined
+      ? { keys: [], scan: { database: 0, cursor: SCAN_START } }
+      : JSON.parse(cursor);
+    const isAll = keys.length <= this.#keysMax;
+    const rest = isAll ? undefined : { keys: keys.slice(this.#keysMax), scan };
+    this.#send(new Copy(this, keys.slice(0, this.#keysMax), isAll ? scan : undefined, rest, task), count);
+  }
+  #send(copy: Copy, count: number): void {
+    const { link, codec } = this.#parts;
+    if (link.isOpen) link.send(codec.copyRequest(copy.keys, copy.scan, count), copy, 0);
+    else copy.task.failed();
+  }
+
+  copied({ keys, scan, rest, task }: Copy, reply: Reply): void {
+    const { codec, refuses, owns } = this.#parts;
+    if (reply.kind === ReplyKind.Error) {
+      refuses(reply);
+      return task.failed();
+    }
+    if (keys.length > 0) this.#keysMax = Math.max(1, Math.floor(keys.length * BYTES_MAX / reply.length));
+    const { values, names, cursor } = codec.readCopies(keys, scan, reply);
+    const next: Cursor = rest ?? { keys: names.filter(owns), scan: scan && this.#nextScan(scan, cursor) };
+    const isEnd = next.scan === undefined && next.keys.length === 0;
+    task.copied(values, isEnd ? undefined : JSON.stringify(next));
+  }
+  #nextScan({ database }: ScanPosition, cursor: string): ScanPosition | undefined {
+    if (cursor !== SCAN_START) return { database, cursor };
+    return database + 1 < this.#parts.databases ? { database: database + 1, cursor } : undefined;
+  }
+}
+
+/** Collects the values of several copies. */
+class CopyParts implements CopyTask {
+  #left: number;
+  readonly #task: CopyTask;
+  readonly #values: Effect[] = [];
+  #hasFailed = false;
+
+  constructor(count: number, task: CopyTask) {
+    this.#left = count;
+    this.#task = task;
+  }
+  copied(values: readonly Effect[]): void {
+    for (const value of values) this.#values.push(value);
+    this.#end();
+  }
+  failed(): void {
+    this.#hasFailed = true;
+    this.#end();
+  }
+  #end(): void {
+    if (--this.#left > 0) return;
+    if (this.#hasFailed) this.#task.failed();
+    else this.#task.copied(this.#values, undefined);
+  }
+}
+
+class Copy implements ReplySink {
+  /** `rest`: the cursor, if it doesn't depend on the reply. */
+  constructor(
+    readonly owner: KeyCopies,
+    readonly keys: readonly KeyName[],
+    readonly scan: ScanPosition | undefined,
+    readonly rest: Cursor | undefined,
+    readonly task: CopyTask,
+  ) {}
+
+  onReply(_target: number, reply: Reply): boolean {
+    this.owner.copied(this, reply);
+    return true;
+  }
+  onFailure(): void {
+    this.task.failed();
+  }
+}

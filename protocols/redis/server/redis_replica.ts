@@ -1,0 +1,486 @@
+/**
+ * A Redis server as the storage of a placement's replica (core/replica_engine.ts). The server answers later, and in
+ * order.
+ *
+ * The server deletes keys by itself, when they have expired or to free memory (reported_keys.ts). That gets into the
+ * log with the next command that is answered: there it has the same place as in the data.
+ */
+import { decode, encode, encodeLatin1, equalsIgnoreCase } from "../../../core/bytes.ts";
+import type { Clock } from "../../../core/clock.ts";
+import { Deque } from "../../../core/deque.ts";
+import {
+  type ClientCommand,
+  CommandKind,
+  copyCommand,
+  type Effect,
+  isBlocking,
+  type KeyName,
+} from "../../../core/effect.ts";
+import { Needs, type ReplicaEffects, type ScriptRecorder } from "../../../core/effect_codec.ts";
+import { EffectList } from "../../../core/effect_list.ts";
+import type { Protocol, RequestParser } from "../../../core/protocol.ts";
+import type {
+  ApplyTask,
+  CopyTask,
+  ExecuteTask,
+  KeyRange,
+  LogPosition,
+  ReplicaEngine,
+  StoredReplica,
+} from "../../../core/replica_engine.ts";
+import { noSink, Reply, ReplyKind, type ReplySink } from "../../../core/reply.ts";
+import type { Request } from "../../../core/request.ts";
+import { NO_TOUCH } from "../../../core/session.ts";
+import { Applying, type CallOwner, Execution, Reading } from "./engine_calls.ts";
+import { keysOf } from "./deleted_keys.ts";
+import type { Journal } from "./journal.ts";
+import { KeyCopies } from "./key_copies.ts";
+import { removeKeys } from "./key_removal.ts";
+import { PlainCalls, PlainKind } from "./plain_calls.ts";
+import type { RecentOverwrites } from "./recent_overwrites.ts";
+import type { DeletedKey, ReplicaCodec } from "./codec.ts";
+import { ReportedKeys } from "./reported_keys.ts";
+import { runScript, type ScriptReplica } from "./script_calls.ts";
+import { SlowApply } from "./slow_apply.ts";
+import type { WriteLink } from "./write_link.ts";
+
+export interface RedisReplicaParts {
+  readonly link: WriteLink;
+  readonly journal: Journal;
+  readonly codec: ReplicaCodec;
+  readonly effects: ReplicaEffects;
+  readonly scripts: ScriptRecorder;
+  readonly protocol: Protocol;
+  readonly clock: Pick<Clock, "wall" | "now">;
+  /** Number of databases that clients can select. */
+  readonly databases: number;
+  readonly overwrites: RecentOverwrites;
+  /** Number of keys in the server, as it was a moment ago. */
+  keyCount(): number;
+  /** There is something to log, and perhaps no command with which it will be logged. */
+  onUnlogged(): void;
+}
+
+const cannotSwap = "ERR SWAPDB needs racks whose nodes have equal tokens (option replication)";
+/** Effects that a server needs some 100 ms for. */
+const LARGE_BYTES = 1024 * 1024;
+const syntaxError = "ERR syntax error";
+const SUCCESS = Reply.of(encode("+OK\r\n"));
+
+export class RedisReplica implements ReplicaEngine, CallOwner, ScriptReplica, ReplySink {
+  readonly deletesExpired = true;
+  readonly parts: RedisReplicaParts;
+  readonly #parts: RedisReplicaParts;
+  readonly #range: KeyRange;
+  readonly #parser: RequestParser;
+  readonly #copies: KeyCopies;
+  readonly #reported: ReportedKeys;
+  /** Of the command that was answered. */
+  readonly #effects = new EffectList();
+  readonly #plain = new PlainCalls();
+  readonly #known = new EffectList();
+  #keepsEntries = false;
+  /** Calls that wait for one that needs several steps; undefined if there is none. */
+  #held: Deque<() => void> | undefined;
+
+  constructor(parts: RedisReplicaParts, range: KeyRange) {
+    this.parts = this.#parts = parts;
+    this.#range = range;
+    this.#parser = parts.protocol.createRequestParser({ maxRequestBytes: Infinity });
+    this.#copies = new KeyCopies({ ...parts, owns: (key) => this.owns(key), refuses: (error) => this.refuses(error) });
+    const { codec, clock, overwrites } = parts;
+    this.#reported = new ReportedKeys({
+      countKeys: (keys, counted) => this.#copies.countKeys(keys, counted),
+      copyValues: (keys, copied) => this.#copies.copyKeys(keys, { copied, failed: () => copied(undefined) }),
+      deletionOf: (key) => codec.deletionOf(key),
+      expiryOf: (effect) => codec.expiryOf(effect),
+      keysOf: (effect) => this.#keysOf(effect),
+      findUnextended: (effects, reply) => codec.findUnextended(effects, reply),
+      onChanges: () => parts.onUnlogged(),
+      onWrong: () => parts.journal.logChanged(range.placement),
+      now: () => clock.now(),
+      overwrites,
+    });
+  }
+
+  /** The oldest plain command can take long. */
+  get worksLong(): boolean {
+    return this.#plain.oldest?.mayTakeLong === true;
+  }
+  get keyCount(): number | undefined {
+    return this.#range.isWhole ? this.#parts.keyCount() : undefined;
+  }
+  get canRefuse(): boolean {
+    return this.#parts.journal.hasMemoryLimit;
+  }
+
+  // ---- Commands
+  execute(command: ClientCommand, task: ExecuteTask): void {
+    if (this.#held !== undefined) return this.#hold(command, (copy) => this.execute(copy, task));
+    const { link, journal, codec, effects, clock } = this.#parts;
+    if (!link.isOpen) return task.failed();
+    this.#reported.lead();
+    const request = this.#parse(command);
+    if (command.kind === CommandKind.Read) return this.#read(request, task, true);
+    if (effects.isOwnEffect(request)) {
+      journal.willChange(this.#range.placement, request);
+      this.#plain.pushOwn(request, effects, task);
+      return link.send(request, this, 0);
+    }
+    if (!this.#isOrdinary(request)) return this.#executeInSteps(request.copy(), task);
+    if (effects.runsScript(request) && runScript(this, request, task)) return;
+    const now = Math.floor(clock.wall());
+    const write = codec.toServer(effects.withAbsoluteTimes(request, now));
+    const needs = effects.needsOf(write);
+    if (needs === Needs.Nothing && write.command.byPrimary === undefined) {
+      const changes = this.#noEffects();
+      effects.addEffects(write, now, SUCCESS, undefined, changes);
+      this.#noteDerived(changes);
+      journal.willApply(this.#range.placement, changes);
+      this.#plain.pushKnown(write, changes, task);
+      return link.send(write, this, 0);
+    }
+    const needsState = needs === Needs.State;
+    journal.willChange(this.#range.placement, write);
+    if (needsState || write.command.byPrimary !== undefined) {
+      return this.#executeSpecial(write, now, command.kind, needsState, task);
+    }
+    this.#plain.push(PlainKind.Write, write, now, task);
+    this.#send(write, this);
+  }
+  #send(request: Request, sink: ReplySink): void {
+    const { link, codec } = this.#parts;
+    link.send(codec.toServerRequest(request), sink, 0);
+  }
+  #executeSpecial(write: Request, now: number, kind: CommandKind, needsState: boolean, task: ExecuteTask): void {
+    const { link, effects, protocol } = this.#parts;
+    const execution = new Execution(this, write.copy(), now, kind, needsState, task);
+    // The server must answer at once: the primary knows the requests that wait.
+    this.#send(write.command.byPrimary === "block" ? protocol.blocking!.copy(write) : write, execution);
+    if (needsState) link.send(effects.queryFor(write), execution, 0);
+  }
+  read(command: ClientCommand, task: ExecuteTask): void {
+    if (this.#held !== undefined) return this.#hold(command, (copy) => this.read(copy, task));
+    if (!this.#parts.link.isOpen) return task.failed();
+    this.#read(this.#parse(command), task, false);
+  }
+  #read(request: Request, task: ExecuteTask, isAtPrimary: boolean): void {
+    const { link, codec: { noTouch } } = this.#parts;
+    if ((request.replyFormat & NO_TOUCH) === 0) return this.#sendRead(request, task, isAtPrimary);
+    link.out.copy(noTouch[0]!);
+    link.sent(false, noSink, 0);
+    this.#sendRead(request, task, isAtPrimary);
+    link.out.copy(noTouch[1]!);
+    link.sent(false, noSink, 0);
+  }
+  #sendRead(request: Request, task: ExecuteTask, isAtPrimary: boolean): void {
+    if (request.command.byPrimary !== undefined) {
+      return this.#send(request, new Reading(this, request.copy(), task, isAtPrimary));
+    }
+    this.#plain.push(isAtPrimary ? PlainKind.ReadAtPrimary : PlainKind.Read, request, 0, task);
+    this.#send(request, this);
+  }
+  #hold(command: ClientCommand, run: (copy: ClientCommand) => void): void {
+    this.#held!.push(run.bind(undefined, copyCommand(command)));
+  }
+
+  /** The server has answered the oldest plain command. */
+  onReply(_target: number, reply: Reply): boolean {
+    const { codec, effects, journal } = this.#parts;
+    const plain = this.#plain;
+    plain.shift();
+    const { kind, command, argCount, replyFormat } = plain;
+    const task = plain.task!;
+    if (this.refuses(reply)) task.failed();
+    else {
+      let changes = kind === PlainKind.Read ? this.#noEffects() : this.takeUnlogged();
+      if (kind === PlainKind.Write) {
+        effects.addEffects(this.#parse(plain), plain.now, reply, undefined, changes);
+        this.#noteDerived(changes);
+      } else if (kind === PlainKind.KnownWrite && reply.kind !== ReplyKind.Error) changes = this.#withKnown(changes);
+      task.executed(codec.toClientReply(command!, argCount, replyFormat, reply), changes);
+    }
+    if (kind >= PlainKind.Write) journal.answered(this.#range.placement);
+    return true;
+  }
+  /** Adds the effects of the plain call that was answered. */
+  #withKnown(deletions: EffectList): EffectList {
+    const { bytes, start, end } = this.#plain;
+    const known = this.#known;
+    known.borrow(bytes);
+    known.addPart(start, end);
+    if (deletions.isEmpty) return known;
+    for (const effect of known.decode()) deletions.add(effect);
+    return deletions;
+  }
+  onFailure(): void {
+    const plain = this.#plain;
+    plain.shift();
+    const { kind } = plain;
+    plain.task!.failed();
+    if (kind >= PlainKind.Write) this.#parts.journal.answered(this.#range.placement);
+  }
+
+  /** The server has answered another command, and the query behind it. */
+  executed({ write, now, kind, task }: Execution, reply: Reply, state: Reply | undefined): void {
+    const { effects, protocol } = this.#parts;
+    if (this.refuses(reply)) return this.failed(task);
+    let value = reply;
+    if (write.command.byPrimary === "block") {
+      value = new Reply();
+      const isDone = protocol.blocking!.readReply(write.command, reply, kind === CommandKind.BlockAgain, value);
+      if (!isDone && isBlocking(kind)) return this.#done(() => task.executed(undefined, this.#noEffects()));
+    }
+    const changes = this.takeUnlogged();
+    effects.addEffects(write, now, value, state, changes);
+    this.#noteDerived(changes);
+    this.#done(() => task.executed(this.toClientReply(write, value), changes));
+  }
+  wasRead({ transaction, isAtPrimary, task }: Reading, reply: Reply): void {
+    if (this.refuses(reply)) return task.failed();
+    task.executed(this.toClientReply(transaction, reply), isAtPrimary ? this.takeUnlogged() : this.#noEffects());
+  }
+  toClientReply(request: Request, reply: Reply): Reply {
+    const { command, argCount, replyFormat } = request;
+    const transaction = command.byPrimary === "transaction" ? request : undefined;
+    return this.#parts.codec.toClientReply(command, argCount, replyFormat, reply, transaction);
+  }
+  #done(answer: () => void): void {
+    answer();
+    this.#parts.journal.answered(this.#range.placement);
+  }
+  failed(task: { failed(): void }): void {
+    this.#done(() => task.failed());
+  }
+  refuses(reply: Reply): boolean {
+    if (reply.kind !== ReplyKind.Error) return false;
+    // Without memory it still runs some writes, and all reads.
+    if (this.#parts.protocol.readOutage(reply) === undefined || this.isOutOfMemory(reply)) return false;
+    this.#parts.journal.refused(reply);
+    return true;
+  }
+  isOutOfMemory(error: Reply): boolean {
+    return this.#parts.protocol.readOutage(error)?.failure.text.startsWith("OOM") === true;
+  }
+  #parse({ request: parsed, bytes, start, end, database, replyFormat }: SentRequest): Request {
+    if (parsed !== undefined) return parsed;
+    const parser = this.#parser;
+    parser.reset();
+    if (parser.parse(bytes, start, end) !== end) throw new Error(`a logged command is malformed: ${parser.problem}`);
+    const { request } = parser;
+    request.database = database;
+    request.linkDatabase = 0;
+    request.replyFormat = replyFormat;
+    return request;
+  }
+
+  // ---- Keys that the server deletes
+  owns({ key }: KeyName): boolean {
+    return this.#range.owns(encodeLatin1(key));
+  }
+  /** The server has reported that it has deleted the key. */
+  report(key: DeletedKey): void {
+    this.#reported.add(key);
+  }
+  /** Reports that were dropped. */
+  get droppedReports(): number {
+    return this.#reported.droppedCount;
+  }
+  /** A key whose state gets into the log with the next command. */
+  get unloggedKey(): KeyName | undefined {
+    return this.#reported.unlogged;
+  }
+  takeEvicted(): readonly KeyName[] {
+    return this.#reported.takeEvicted();
+  }
+  follow(): void {
+    this.#reported.follow();
+  }
+  takeWrongKeys(ageMs: number): readonly KeyName[] {
+    return this.#reported.takeWrong(ageMs);
+  }
+  /** Also those that it reads. */
+  #keysOf({ bytes, database }: Effect): readonly KeyName[] {
+    return keysOf(this.#parse({ bytes, start: 0, end: bytes.length, database, replyFormat: 0 }), this.#parts.protocol);
+  }
+  #noEffects(): EffectList {
+    this.#effects.clear();
+    return this.#effects;
+  }
+  /** What the server has done by itself, and isn't logged yet. It comes before the effects of a command. */
+  takeUnlogged(): EffectList {
+    const effects = this.#noEffects();
+    if (this.#reported.hasUnlogged) this.#reported.takeUnlogged(effects);
+    return effects;
+  }
+  #noteDerived(effects: EffectList): void {
+    effects.rewind();
+    while (effects.next()) if (effects.readsOtherKeys) return this.#reported.noteDerived(effects.decode());
+  }
+
+  // ---- Effects
+  apply(effects: EffectList, task: ApplyTask): void {
+    if (this.#held !== undefined) {
+      const copies = EffectList.of(effects.decode());
+      return this.#held.push(() => this.apply(copies, task));
+    }
+    if (!this.#parts.link.isOpen) return task.failed();
+    effects.rewind();
+    while (effects.next()) if (!effects.hasKeys) return this.#applyInSteps(effects.decode(), task);
+    this.#apply(effects, task);
+  }
+  #apply(effects: EffectList, task: ApplyTask): void {
+    const { link, codec, journal } = this.#parts;
+    journal.willApply(this.#range.placement, effects);
+    this.#reported.sent(effects);
+    const replyCount = codec.writeEffects(effects, link.out);
+    const isLarge = effects.byteCount > LARGE_BYTES;
+    const applying = new Applying(this, replyCount, isLarge ? new SlowApply(link, task) : task);
+    applying.hasModuleValues = codec.writesModuleValues;
+    link.sent(true, applying, 0, replyCount);
+  }
+  applied(isRefused: boolean, reply: Reply, { task, hasModuleValues }: Applying): void {
+    if (hasModuleValues) this.#parts.codec.countRefused(reply);
+    if (!isRefused) this.#reported.applied(reply);
+    this.#done(() => task.applied(isRefused));
+  }
+
+  // ---- Keys
+  copyKeys(keys: readonly KeyName[], task: CopyTask): void {
+    if (this.#held === undefined) this.#copies.copyKeys(keys, task);
+    else this.#held.push(() => this.copyKeys(keys, task));
+  }
+  copyNext(cursor: string | undefined, count: number, task: CopyTask): void {
+    if (this.#held === undefined) this.#copies.copyNext(cursor, count, task);
+    else this.#held.push(() => this.copyNext(cursor, count, task));
+  }
+
+  clear(task: ApplyTask, isIncluded?: (key: Uint8Array) => boolean): void {
+    if (this.#held !== undefined) return this.#held.push(() => this.clear(task, isIncluded));
+    if (!this.#parts.link.isOpen) return task.failed();
+    this.inSteps(() => this.#removeKeys(this.#allDatabases, isIncluded), () => task.applied(false), task);
+  }
+
+  // ---- Scripts
+  willChangeAll(): void {
+    this.#parts.journal.willChangeAll(this.#range.placement);
+  }
+  scriptRan(write: Request, reply: Reply, changes: EffectList, task: ExecuteTask): void {
+    this.#noteDerived(changes);
+    this.#done(() => task.executed(this.toClientReply(write, reply), changes));
+  }
+
+  // ---- Calls that need several steps
+  /** Later calls wait until `run` has settled, and `answer` was called. */
+  inSteps(run: () => Promise<void>, answer: () => void, task: { failed(): void }): void {
+    const { journal } = this.#parts;
+    journal.willChangeAll(this.#range.placement);
+    const { link } = this.#parts;
+    const held = this.#held = new Deque<() => void>();
+    link.slowCalls++;
+    const end = (answer: () => void) => {
+      link.slowCalls--;
+      // Calls that are made meanwhile come behind those that wait.
+      this.#done(answer);
+      this.#held = undefined;
+      // One of them can need several steps itself. Then the others wait for it.
+      for (let call = held.shift(); call !== undefined; call = held.shift()) call();
+    };
+    run().then(() => end(answer), () => end(() => task.failed()));
+  }
+
+  #isOrdinary({ command: { name } }: Request): boolean {
+    return name !== "flushdb" && name !== "flushall" && (name !== "swapdb" || this.#range.isWhole);
+  }
+  /** Of FLUSHDB and FLUSHALL, the server must delete only the keys of this placement. */
+  #executeInSteps(request: Request, task: ExecuteTask): void {
+    const { codec, effects, clock } = this.#parts;
+    const databases = this.#flushedBy(request);
+    const option = request.argCount > 1 ? request.arg(1) : undefined;
+    const isValid = request.argCount < 3 && (option === undefined ||
+      equalsIgnoreCase(option, 0, option.length, "sync") || equalsIgnoreCase(option, 0, option.length, "async"));
+    const error = databases === undefined ? cannotSwap : isValid ? undefined : syntaxError;
+    this.inSteps(
+      () => databases === undefined || !isValid ? Promise.resolve() : this.#removeKeys(databases),
+      () => {
+        const reply = codec.statusReply(error);
+        const changes = this.takeUnlogged();
+        effects.addEffects(request, clock.wall(), reply, undefined, changes);
+        task.executed(reply, changes);
+      },
+      task,
+    );
+  }
+  #applyInSteps(effects: readonly Effect[], task: ApplyTask): void {
+    let isRefused = false;
+    const run = async () => {
+      for (let i = 0; i < effects.length && !isRefused;) {
+        const databases = this.#flushedBy(this.#parseEffect(effects[i]!));
+        let end = i + 1;
+        if (databases !== undefined) await this.#removeKeys(databases);
+        else {
+          while (end < effects.length && effects[end]!.keys.length > 0) end++;
+          isRefused = await this.#applyPart(effects.slice(i, end));
+        }
+        i = end;
+      }
+    };
+    this.inSteps(run, () => task.applied(isRefused), task);
+  }
+  /** Returns whether they were refused. */
+  #applyPart(effects: readonly Effect[]): Promise<boolean> {
+    return new Promise((applied, reject) => {
+      this.#apply(EffectList.of(effects), { applied, failed: () => reject(new Error("the server is down")) });
+    });
+  }
+
+  #parseEffect({ bytes, database }: Effect): Request {
+    return this.#parse({ bytes, start: 0, end: bytes.length, database, replyFormat: 0 });
+  }
+  get #allDatabases(): readonly number[] {
+    return Array.from({ length: this.#parts.databases }, (_, database) => database);
+  }
+  /** The databases that FLUSHDB or FLUSHALL empties; undefined for other commands. */
+  #flushedBy({ command: { name }, database }: Request): readonly number[] | undefined {
+    return name === "flushdb" ? [database] : name === "flushall" ? this.#allDatabases : undefined;
+  }
+  #removeKeys(databases: readonly number[], isIncluded?: (key: Uint8Array) => boolean): Promise<void> {
+    this.#reported.clear();
+    const parts = {
+      codec: this.#parts.codec,
+      isWhole: this.#range.isWhole && isIncluded === undefined,
+      run: this.#run.bind(this),
+      owns: (name: KeyName) => this.owns(name) && isIncluded?.(encodeLatin1(name.key)) !== false,
+    };
+    return removeKeys(parts, databases);
+  }
+
+  async #run(request: Request): Promise<Reply> {
+    const reply = await this.#parts.link.run(request);
+    if (reply.kind !== ReplyKind.Error) return reply;
+    this.refuses(reply);
+    throw new Error(decode(reply.bytes));
+  }
+
+  // ---- The log
+  load(log: LogPosition): StoredReplica | undefined {
+    return this.#parts.journal.load(this.#range.placement, log, () => this.#reported.wrongKeys);
+  }
+  saveState(): void {
+    this.#parts.journal.logChanged(this.#range.placement);
+  }
+  /** The next record of the journal includes it. */
+  saveEntry(_position: number, bytes: Uint8Array, start: number, end: number): void {
+    if (this.#keepsEntries) this.#parts.journal.saveEntry(this.#range.placement, bytes, start, end);
+  }
+  trimEntries(_after: number, end: number): void {
+    if (this.#keepsEntries) this.#parts.journal.truncated(this.#range.placement, end);
+    this.#parts.journal.logChanged(this.#range.placement);
+  }
+  keepEntries(after: number | undefined): void {
+    this.#keepsEntries = after !== undefined;
+    this.#parts.journal.keepEntries(this.#range.placement, after);
+  }
+}
+
+type SentRequest = Pick<ClientCommand, "request" | "bytes" | "start" | "end" | "database" | "replyFormat">;

@@ -1,0 +1,211 @@
+/**
+ * What a Redis server stores of a replica's log. Not the entries: it stores which of them the data has.
+ *
+ *     record   id of the journal, number | version | position of the log | the last entries that were sent |
+ *              names of the keys that the commands behind the record may change
+ *
+ * A record is sent before the writes of each tick, over the same connection. So at any time the server has done
+ * everything up to the position of its last record, and may have changed no keys but those that it names. That holds
+ * when the node or the server dies, and also for the data of an older snapshot.
+ *
+ * A record names the keys of all writes that the server hasn't answered yet. It also has the position of the record
+ * before it, not the present one: what was logged since then may not have reached the other replicas.
+ *
+ * The last entries are for replicas in several datacenters. A restarted one would get these entries from another
+ * datacenter, and apply them twice. They count as done, because they leave together with the record.
+ */
+import { BinaryReader, type Codec, integer, list, struct } from "../../../core/binary_codec.ts";
+import { ByteWriter } from "../../../core/bytes.ts";
+import type { KeyName } from "../../../core/effect.ts";
+import type { EffectList } from "../../../core/effect_list.ts";
+import { entryId, epochStart, keyName, logBase } from "../../../core/log_codec.ts";
+import type { EpochStart, LogBase } from "../../../core/log_entry.ts";
+import type { LogPosition, StoredReplica } from "../../../core/replica_engine.ts";
+import { RingBuffer } from "../../../core/ring_buffer.ts";
+
+/** Of the format. Records of other versions are ignored. */
+const VERSION = 2;
+/** In place of a database: any key of the placement may have changed. */
+const ALL_KEYS = 0xffff;
+/** Above this, a record doesn't name them. */
+const WRONG_KEYS_MAX = 1_000;
+
+interface Position {
+  readonly end: number;
+  readonly epochs: readonly EpochStart[];
+  readonly base: LogBase;
+  readonly uncertainKeys: readonly KeyName[];
+}
+const position: Codec<Position> = struct<Position>({
+  end: integer,
+  epochs: list(epochStart),
+  base: logBase,
+  uncertainKeys: list(keyName),
+});
+const entryIds = list(entryId);
+
+export class ReplicaJournal {
+  /** The next record of the node includes one of this journal. */
+  isDue = false;
+  #log: LogPosition;
+  readonly #id: number;
+  readonly #wrongKeys: () => readonly KeyName[];
+  /** Of the last record. */
+  #number = 0;
+  /** Of the record in front of the last write that the server has answered. */
+  #answeredNumber = 0;
+  /** Keys of the writes that the next record names, oldest first. */
+  readonly #names = new ByteWriter(1024);
+  /** How many bytes were removed from the start of `#names`. */
+  #removed = 0;
+  /** The writes that the server hasn't answered. */
+  readonly #inFlight = new RingBuffer((capacity) => this.#grow(capacity));
+  /** For each of them, where its names end; counted with the removed bytes. */
+  #ends = new Float64Array(this.#inFlight.capacity);
+  /** The number of the record in front of each of them. */
+  #numbers = new Float64Array(this.#inFlight.capacity);
+  /** Where the names of the answered writes end. */
+  #answeredEnd = 0;
+  /** Where the last write ends that may have changed any key. */
+  #vagueEnd = 0;
+  #isVague = false;
+  /** The position that the next record has. Empty if it has to be that of the log. */
+  readonly #position = new ByteWriter(256);
+
+  /**
+   * `id`: no other journal in this server has, or had, the same. `wrongKeys`: those whose values aren't those of the
+   * log. After a restart they are uncertain.
+   */
+  constructor(log: LogPosition, id: number, wrongKeys: () => readonly KeyName[] = () => []) {
+    this.#log = log;
+    this.#id = id;
+    this.#wrongKeys = wrongKeys;
+  }
+  get log(): LogPosition {
+    return this.#log;
+  }
+  /** The server has this record, and had answered no write behind a later one. */
+  isLatest(id: number, number: number): boolean {
+    return id === this.#id && number >= this.#answeredNumber;
+  }
+
+  // ---- Writes. Each begins with the names of its keys, which `sent` ends.
+  /** Adds the key `bytes[start, end)`. */
+  addKey(database: number, bytes: Uint8Array, start: number, end: number): void {
+    integer.write(database, this.#names);
+    integer.write(end - start, this.#names);
+    this.#names.copy(bytes, start, end);
+  }
+  /** The write may change any key. */
+  addAllKeys(): void {
+    keyName.write({ database: ALL_KEYS, key: "" }, this.#names);
+    this.#vagueEnd = this.#removed + this.#names.length;
+  }
+  addEffects(effects: EffectList): void {
+    effects.rewind();
+    while (effects.next()) {
+      if (effects.hasKeys) effects.forEachKey(this.#addKey);
+      else this.addAllKeys();
+    }
+  }
+  readonly #addKey = (database: number, bytes: Uint8Array, start: number, end: number): void =>
+    this.addKey(database, bytes, start, end);
+  sent(): void {
+    const index = this.#inFlight.append() & this.#inFlight.mask;
+    this.#ends[index] = this.#removed + this.#names.length;
+    this.#numbers[index] = this.#number + 1;
+  }
+  /** The server has answered the oldest write, and the log has its entries. */
+  answered(): void {
+    this.#answeredNumber = this.#numbers[this.#inFlight.headIndex]!;
+    this.failed();
+  }
+  /** The oldest write gets no answer. */
+  failed(): void {
+    this.#answeredEnd = this.#ends[this.#inFlight.headIndex]!;
+    this.#inFlight.removeHead();
+  }
+  #grow(capacity: number): void {
+    this.#ends = this.#inFlight.moved(this.#ends, new Float64Array(capacity));
+    this.#numbers = this.#inFlight.moved(this.#numbers, new Float64Array(capacity));
+  }
+
+  // ---- Records
+  /** A replica that restarts with the last record needs a copy of all keys. */
+  get isVague(): boolean {
+    return this.#isVague;
+  }
+  /** More has changed than entries at the end of the log. */
+  onLogChanged(): void {
+    this.#position.clear();
+  }
+  /** Another replica takes over, with the data that this one had. Returns what it has to know. */
+  replaceLog(log: LogPosition): StoredReplica | undefined {
+    const out = new ByteWriter();
+    this.write(out);
+    this.#log = log;
+    this.onLogChanged();
+    return readRecord(out.take());
+  }
+  /** Writes the record for the writes that were sent since the last one. */
+  write(out: ByteWriter): void {
+    this.isDue = false;
+    this.#isVague = this.#vagueEnd > this.#removed;
+    if (this.#position.length === 0) this.#notePosition();
+    integer.write(this.#id, out);
+    integer.write(++this.#number, out);
+    out.copy(this.#position.bytes, 0, this.#position.length);
+    entryIds.write(this.#log.sent(this.#inFlight.count), out);
+    out.copy(this.#names.bytes, 0, this.#names.length);
+    this.#notePosition();
+  }
+  /** The next record has the present position, and names the keys of all writes that aren't in the log yet. */
+  #notePosition(): void {
+    const { state: { epochs, isConsistent, isCopying, lateEntries }, end, baseAtEnd, uncertainKeys } = this.#log;
+    const out = this.#position;
+    out.clear();
+    // Where the data isn't that of the log, the record says nothing about it.
+    out.byte(isConsistent && !isCopying && lateEntries === 0 ? VERSION : 0);
+    const wrongKeys = this.#wrongKeys();
+    const uncertain = wrongKeys.length === 0
+      ? uncertainKeys
+      : wrongKeys.length > WRONG_KEYS_MAX
+      ? [{ database: ALL_KEYS, key: "" }]
+      : [...uncertainKeys, ...wrongKeys];
+    position.write({ end, epochs, base: baseAtEnd, uncertainKeys: uncertain }, out);
+    // See ByteQueue.indexOf.
+    const count = (this.#answeredEnd - this.#removed) | 0;
+    this.#names.bytes.copyWithin(0, count, this.#names.length);
+    this.#names.length -= count;
+    this.#removed += count;
+  }
+}
+
+/**
+ * What a restarted replica knows. Undefined if it has to copy all keys. `previous`: the journal of the same process, if
+ * only the server has restarted.
+ */
+export function readRecord(bytes: Uint8Array, previous?: ReplicaJournal): StoredReplica | undefined {
+  const input = new BinaryReader(bytes);
+  const [id, number] = [integer.read(input), integer.read(input)];
+  const isLatest = previous?.isLatest(id, number) === true;
+  if (input.byte() !== VERSION) return undefined;
+  const { end, epochs, base, uncertainKeys } = position.read(input);
+  const sent = entryIds.read(input);
+  const keys = [...uncertainKeys];
+  while (input.offset < input.end) keys.push(keyName.read(input));
+  if (keys.some(({ database }) => database === ALL_KEYS)) return undefined;
+  const state = {
+    // It may have promised more since then, and has forgotten it.
+    promised: epochs.at(-1)!.epoch,
+    candidateFor: -1,
+    knowsPromises: false,
+    canVote: false,
+    isConsistent: true,
+    isCopying: false,
+    lateEntries: 0,
+    epochs,
+    base,
+  };
+  return { state, after: end, entries: [], uncertainKeys: keys, sent, isLatest };
+}

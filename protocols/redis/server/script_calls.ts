@@ -1,0 +1,130 @@
+/**
+ * Runs scripts on the Redis server of a primary, and finds out what they have changed: see ScriptRecorder. While the
+ * changed keys of a watched script are copied, other commands wait, so that these values belong to its place in the log.
+ */
+import type { KeyName } from "../../../core/effect.ts";
+import { ScriptRun } from "../../../core/effect_codec.ts";
+import type { EffectList } from "../../../core/effect_list.ts";
+import type { ExecuteTask } from "../../../core/replica_engine.ts";
+import { Reply, type ReplySink } from "../../../core/reply.ts";
+import type { Request } from "../../../core/request.ts";
+import type { RedisReplicaParts } from "./redis_replica.ts";
+
+/** What scripts need of their replica. */
+export interface ScriptReplica {
+  readonly parts: RedisReplicaParts;
+  owns(key: KeyName): boolean;
+  /** Keys that the script doesn't declare can change, too. */
+  willChangeAll(): void;
+  refuses(reply: Reply): boolean;
+  /** What the server has done by itself, and isn't logged yet. The effects follow it. */
+  takeUnlogged(): EffectList;
+  toClientReply(request: Request, reply: Reply): Reply;
+  /** `reply` is that of the server. */
+  scriptRan(write: Request, reply: Reply, changes: EffectList, task: ExecuteTask): void;
+  failed(task: { failed(): void }): void;
+  inSteps(run: () => Promise<void>, answer: () => void, task: { failed(): void }): void;
+}
+
+/** Keys whose values are copied at once. */
+const KEYS_MAX = 1000;
+
+/** Returns false for a script that runs like any other write. */
+export function runScript(replica: ScriptReplica, request: Request, task: ExecuteTask): boolean {
+  const { scripts, effects, clock, link, protocol } = replica.parts;
+  const run = scripts.runOf(request);
+  if (run === ScriptRun.Plain) return false;
+  const now = Math.floor(clock.wall());
+  const write = effects.withAbsoluteTimes(request, now).copy();
+  if (run === ScriptRun.Watched) runWatched(replica, write, task);
+  else {
+    replica.willChangeAll();
+    const call = new RecordedCall(replica, write, now, task);
+    link.send(scripts.recordedForm(write, now), call, 0);
+    link.out.copy(protocol.peerProbe);
+    link.sent(false, call, 0);
+  }
+  return true;
+}
+
+/** A script that took less than this so often is expected to do so again, ms. */
+const QUICK_MS = 100;
+
+class RecordedCall implements ReplySink {
+  /** The first reply. */
+  #reply: Reply | undefined;
+  #hasFailed = false;
+  readonly #isSlow: boolean;
+
+  constructor(
+    readonly replica: ScriptReplica,
+    readonly write: Request,
+    readonly now: number,
+    readonly task: ExecuteTask,
+  ) {
+    const { effects, link } = replica.parts;
+    this.#isSlow = effects.mayTakeLong(write);
+    if (this.#isSlow) link.slowCalls++;
+  }
+  #answered(): void {
+    const { effects, link, clock } = this.replica.parts;
+    if (this.#isSlow) link.slowCalls--;
+    effects.ran(this.write, clock.wall() - this.now < QUICK_MS);
+  }
+
+  onReply(_target: number, reply: Reply): boolean {
+    if (this.#reply === undefined) {
+      this.#reply = new Reply().set(reply.copyBytes(), 0, reply.length, reply.kind);
+      this.#answered();
+      return true;
+    }
+    const { replica, write, task } = this;
+    const { scripts } = replica.parts;
+    if (replica.refuses(this.#reply)) {
+      scripts.failed();
+      replica.failed(task);
+    } else {
+      const changes = replica.takeUnlogged();
+      const own = scripts.readRecorded(this.#reply, changes);
+      if (own === undefined) replica.failed(task);
+      else replica.scriptRan(write, own, changes, task);
+    }
+    return true;
+  }
+  onFailure(): void {
+    if (this.#hasFailed) return;
+    this.#hasFailed = true;
+    if (this.#reply === undefined) this.#answered();
+    this.replica.parts.scripts.failed();
+    this.replica.failed(this.task);
+  }
+}
+
+function runWatched(replica: ScriptReplica, write: Request, task: ExecuteTask): void {
+  const { link, scripts, codec, databases } = replica.parts;
+  let reply: Reply | undefined;
+  const copies: Reply[] = [];
+  let keys: readonly KeyName[] = [];
+  let changes: EffectList | undefined;
+  const run = async () => {
+    [, reply] = await Promise.all([link.ask(scripts.watchCommand), link.run(write)]);
+    // The server names the keys before this reply.
+    await link.ask(scripts.unwatchCommand);
+    if (replica.refuses(reply)) throw new Error("the server runs nothing");
+    changes = replica.takeUnlogged();
+    // The server names those that other replicas have changed meanwhile, too.
+    keys = scripts.takeWatched(write, databases, changes).filter((key) => replica.owns(key));
+    for (let i = 0; i < keys.length; i += KEYS_MAX) {
+      copies.push(await link.run(codec.copyRequest(keys.slice(i, i + KEYS_MAX), undefined, 0)));
+    }
+  };
+  const answer = () => {
+    copies.forEach((copy, i) => {
+      for (const value of codec.readCopies(keys.slice(i * KEYS_MAX, (i + 1) * KEYS_MAX), undefined, copy).values) {
+        changes!.add(value);
+      }
+    });
+    task.executed(replica.toClientReply(write, reply!), changes!);
+  };
+  replica.inSteps(run, answer, task);
+}

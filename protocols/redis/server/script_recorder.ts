@@ -1,0 +1,353 @@
+/** Finds the effects of the scripts that a Redis server runs. See ScriptRecorder in core/effect_codec.ts. */
+import { ByteWriter, decode, decodeLatin1, encode, encodeLatin1 } from "../../../core/bytes.ts";
+import type { KeyName } from "../../../core/effect.ts";
+import { Needs, ScriptRun } from "../../../core/effect_codec.ts";
+import { Deque } from "../../../core/deque.ts";
+import { EffectList } from "../../../core/effect_list.ts";
+import { Reply, ReplyKind } from "../../../core/reply.ts";
+import { Request } from "../../../core/request.ts";
+import { commandOf } from "../wire/build_request.ts";
+import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
+import { CommandWriter } from "../wire/command_writer.ts";
+import { otherDatabaseOf } from "../databases.ts";
+import type { RedisEffects } from "../effects/effects.ts";
+import { Packed, PackedReader } from "../effects/message_pack.ts";
+import { type RecordedScript, ScriptWriter } from "../effects/recorded_script.ts";
+import type { Script } from "../effects/scripts.ts";
+import type { LoggedEffects } from "../effects/logged_effects.ts";
+import { ReplyCursor } from "../wire/reply_cursor.ts";
+import { errorName } from "../wire/reply_parser.ts";
+import { FIRST_COMMAND, numberAt, readCommand } from "../transaction_codec.ts";
+
+/** Scripts that the server has in its recorded form. Redis 7.4 forgets those of EVAL when it has 500 newer ones. */
+const LOADED_MAX = 250;
+/** Where redis.call has raised an error: `user_script:5: ` */
+const PLACE = /:(\d+): $/;
+/** The end of an error: `script: 5332031c..., on @user_script:5.` */
+const LINE = /(on @user_script:)(\d+)(?=\.\r\n$)/;
+
+/** A write that the server runs in its recorded form. */
+interface Running {
+  readonly write: Request;
+  /** When it runs, wall clock ms. */
+  readonly now: number;
+}
+/** The messages of a script, oldest first: each is `bytes[start, end)` in `#messages`. */
+interface Message {
+  readonly run: number;
+  readonly start: number;
+  readonly end: number;
+}
+
+export class RedisScriptRecorder {
+  readonly watchCommand = commandOf("CLIENT", "TRACKING", "ON", "BCAST");
+  readonly unwatchCommand = commandOf("CLIENT", "TRACKING", "OFF");
+  readonly limitCommand = commandOf("CONFIG", "SET", "client-output-buffer-limit", "pubsub 0 0 0");
+  readonly subscribeCommand: Uint8Array;
+  readonly #table: CommandTable;
+  readonly #codec: RedisEffects;
+  readonly #effects: LoggedEffects;
+  readonly #writer: ScriptWriter;
+  readonly #recorded = new WeakMap<Script, RecordedScript>();
+  #canPublish = true;
+  /** Hashes of recorded forms, those that were used last at the end. */
+  readonly #loaded = new Set<string>();
+  readonly #running = new Deque<Running>();
+  /** The effects of the oldest of them, so far. A script can make many: each message is read when it arrives. */
+  readonly #found = new EffectList();
+  /** The database that it has selected. */
+  #database = 0;
+  /** Where `redis.call` has raised its last error. */
+  #line = 0;
+  /** Those of a transaction. */
+  readonly #messages = new ByteWriter();
+  #index: Message[] = [];
+  /** Names of keys that have changed, in latin-1. */
+  #changed = new Set<string>();
+  #wasFlushed = false;
+  readonly #out: CommandWriter;
+  readonly #command: CommandWriter;
+  readonly #part: Request;
+  readonly #cursor = new ReplyCursor();
+  readonly #packed = new PackedReader();
+  readonly #partReply = new ByteWriter(64);
+  readonly #partState = new ByteWriter(64);
+  readonly #reply = new Reply();
+
+  /** `channel`: the shard channel in which scripts publish, and that the link is subscribed to. */
+  constructor(table: CommandTable, codec: RedisEffects, effects: LoggedEffects, channel: string) {
+    this.#table = table;
+    this.#codec = codec;
+    this.#effects = effects;
+    this.subscribeCommand = commandOf("SSUBSCRIBE", channel);
+    this.#writer = new ScriptWriter(table, channel);
+    this.#out = new CommandWriter(table);
+    this.#command = new CommandWriter(table);
+    this.#part = new Request(table.unknown);
+  }
+
+  connected(canPublish: boolean): void {
+    this.#canPublish = canPublish;
+    this.#loaded.clear();
+    while (this.#running.length > 0) this.#running.pop();
+    this.#clear();
+    this.#changed = new Set();
+    this.#wasFlushed = false;
+  }
+  learn(request: Request): void {
+    this.#codec.learn(request);
+    if (request.command.name === "script|flush") this.#loaded.clear();
+  }
+  #clear(): void {
+    this.#found.clear();
+    this.#line = 0;
+    this.#database = this.#running.at(0)?.write.database ?? 0;
+    this.#messages.clear();
+    this.#index = [];
+  }
+
+  onMessage(message: Reply): boolean {
+    const cursor = this.#cursor.begin(message);
+    const { count } = cursor;
+    cursor.next();
+    const kind = decodeLatin1(cursor.bytes, cursor.start, cursor.end);
+    if (kind === "smessage" && count === 3) {
+      const { bytes, start, end } = cursor.next().next();
+      const run = this.#packed.begin(bytes, start, end);
+      run.next();
+      const running = this.#running.at(0);
+      if (running === undefined) return true;
+      if (running.write.command !== this.#table.transaction) {
+        this.#readMessage(run, running, this.#found);
+        return true;
+      }
+      const messages = this.#messages;
+      const offset = messages.length;
+      messages.copy(bytes, run.offset, end);
+      const number = Number(decodeLatin1(bytes, run.textStart, run.textEnd));
+      this.#index.push({ run: number, start: offset, end: messages.length });
+      return true;
+    }
+    if (kind !== "invalidate") return false;
+    cursor.next();
+    if (cursor.isNull) this.#wasFlushed = true;
+    for (let left = cursor.count; left > 0; left--) {
+      cursor.next();
+      this.#changed.add(decodeLatin1(cursor.bytes, cursor.start, cursor.end));
+    }
+    return true;
+  }
+
+  runOf(write: Request): ScriptRun {
+    if (write.command !== this.#table.transaction) return this.#runOfCommand(write);
+    let run: ScriptRun = ScriptRun.Plain;
+    let needsState = false;
+    for (let arg = FIRST_COMMAND; arg < write.argCount;) {
+      arg = readCommand(this.#table, write, arg, this.#part);
+      run = Math.max(run, this.#runOfCommand(this.#part)) as ScriptRun;
+      if (!isScript(this.#part) && this.#codec.needsOf(this.#part) === Needs.State) needsState = true;
+    }
+    // Its effects depend on more than the replies.
+    return run === ScriptRun.Recorded && needsState ? ScriptRun.Watched : run;
+  }
+  #runOfCommand(write: Request): ScriptRun {
+    if (!isScript(write) || !hasValidKeys(write)) return ScriptRun.Plain;
+    const script = this.#codec.scriptOf(write);
+    const isSimple = script?.isSimple === true && !(script.usesHashes && this.#codec.expiresFields);
+    if (isSimple) return ScriptRun.Plain;
+    const canRecord = this.#canPublish && script?.isRecordable === true && write.command.name !== "fcall";
+    return canRecord ? ScriptRun.Recorded : ScriptRun.Watched;
+  }
+
+  // ---- Recorded scripts
+  recordedForm(write: Request, now: number): Request {
+    this.#running.push({ write, now });
+    if (this.#running.length === 1) this.#database = write.database;
+    const out = this.#out;
+    out.clear();
+    if (write.command !== this.#table.transaction) {
+      this.#writeRecorded(write, 0, out);
+      return out.finish(write);
+    }
+    const part = this.#part;
+    let run = 0;
+    for (let arg = FIRST_COMMAND; arg < write.argCount; run++) {
+      arg = readCommand(this.#table, write, arg, part);
+      if (isScript(part) && hasValidKeys(part)) this.#writeRecorded(part, run, out);
+      else out.copy(part);
+    }
+    return out.finish(write, true);
+  }
+  #writeRecorded(write: Request, run: number, out: CommandWriter): void {
+    const { text, hash } = this.#recordedOf(write);
+    if (this.#loaded.delete(hash)) {
+      out.begin("EVALSHA");
+      out.text(hash);
+    } else {
+      out.begin("EVAL");
+      out.bytes(text, 0, text.length);
+      const [oldest] = this.#loaded;
+      if (this.#loaded.size === LOADED_MAX) this.#loaded.delete(oldest!);
+    }
+    this.#loaded.add(hash);
+    out.copyArgs(write, 2);
+    out.number(run);
+  }
+  #recordedOf(write: Request): RecordedScript {
+    const script = this.#codec.scriptOf(write)!;
+    let recorded = this.#recorded.get(script);
+    if (recorded === undefined || !this.#writer.isCurrent(recorded)) {
+      this.#recorded.set(script, recorded = this.#writer.write(script.text));
+    }
+    return recorded;
+  }
+
+  failed(): void {
+    this.#running.shift();
+    this.#clear();
+  }
+  readRecorded(reply: Reply, out: EffectList): Reply | undefined {
+    const running = this.#running.at(0)!;
+    const { write } = running;
+    const { bytes, start, end, kind } = reply;
+    const isForgotten = kind === ReplyKind.Error && errorName(bytes, start, end) === "NOSCRIPT";
+    if (isForgotten) this.#loaded.clear();
+    let own: Reply | undefined = reply;
+    if (write.command === this.#table.transaction) {
+      if (kind !== ReplyKind.Error) this.#addParts(running, reply, out);
+    } else if (isForgotten) own = undefined;
+    else {
+      this.#found.copyTo(out.out);
+      if (!this.#found.isEmpty) out.added();
+      if (kind === ReplyKind.Error) own = this.#explain(write, reply, this.#line);
+    }
+    this.failed();
+    return own;
+  }
+  /** Adds the effects of a transaction's commands. */
+  #addParts({ write: transaction, now }: Running, reply: Reply, out: EffectList): void {
+    const replies = new ReplyCursor().begin(reply);
+    // A watched key has changed.
+    if (replies.count < 0) return;
+    const part = new Request(this.#table.unknown);
+    let { database } = transaction;
+    let run = 0;
+    for (let arg = FIRST_COMMAND; arg < transaction.argCount; run++) {
+      arg = readCommand(this.#table, transaction, arg, part);
+      part.database = database;
+      const { offset: start } = replies;
+      const { isError } = replies.next();
+      replies.skip();
+      const own = this.#reply.set(reply.bytes, start, replies.offset, isError ? ReplyKind.Error : ReplyKind.Value);
+      if (part.command.name === "select") {
+        if (!isError) database = numberAt(part, 1);
+      } else if (!isScript(part)) {
+        this.#effects.addEffects(part, now, own, undefined, out);
+      } else {
+        if (isError && errorName(own.bytes, own.start, own.end) === "NOSCRIPT") this.#loaded.clear();
+        this.#database = database;
+        for (const message of this.#index) {
+          if (message.run !== run) continue;
+          const packed = this.#packed.begin(this.#messages.bytes, message.start, message.end);
+          this.#readMessage(packed, { write: part, now }, out);
+        }
+      }
+    }
+  }
+
+  /** Adds the effects of a command that a script has called. */
+  #readMessage(packed: PackedReader, { write: script, now }: Running, out: EffectList): void {
+    const command = this.#command;
+    const reply = this.#partReply;
+    reply.clear();
+    packed.copyReply(reply);
+    if (packed.isAtEnd) {
+      const { bytes, textStart, textEnd } = packed;
+      this.#line = Number(PLACE.exec(decode(bytes.subarray(textStart, textEnd)))?.[1] ?? 0);
+      return;
+    }
+    command.clear();
+    // The arguments follow one by one, or as an array, with the state of fields behind it.
+    let left = Infinity;
+    if (packed.next() === Packed.Array) {
+      left = packed.count;
+      packed.next();
+    }
+    command.begin(decodeLatin1(packed.bytes, packed.textStart, packed.textEnd));
+    while (--left > 0 && !packed.isAtEnd) {
+      if (packed.next() === Packed.Text) command.bytes(packed.bytes, packed.textStart, packed.textEnd);
+      else command.text(packed.digits);
+    }
+    const partState = this.#partState;
+    partState.clear();
+    if (!packed.isAtEnd) packed.copyReply(partState);
+    const write = command.finish(script);
+    write.database = this.#database;
+    if (write.command.name === "select") this.#database = numberAt(write, 1);
+    else {
+      this.#effects.addEffects(
+        write,
+        now,
+        this.#reply.set(reply.bytes, 0, reply.length, ReplyKind.Value),
+        partState.length === 0 ? undefined : Reply.of(partState.bytes.subarray(0, partState.length)),
+        out,
+      );
+    }
+  }
+  /** An error names the script and the line. */
+  #explain(write: Request, reply: Reply, line: number): Reply {
+    const { hash, lastLine } = this.#recordedOf(write);
+    const script = this.#codec.scriptOf(write)!;
+    const text = decodeLatin1(reply.bytes, reply.start, reply.end).replaceAll(hash, script.hash)
+      .replace(LINE, (whole, before, at) => Number(at) > lastLine ? `${before}${line || lineOfCall(script)}` : whole);
+    const bytes = encodeLatin1(text);
+    return new Reply().set(bytes, 0, bytes.length, ReplyKind.Error);
+  }
+
+  // ---- Watched scripts
+  takeWatched(write: Request, databases: number, out: EffectList): readonly KeyName[] {
+    const used = this.#databasesOf(write, databases);
+    const changed = this.#changed;
+    if (this.#wasFlushed) {
+      const command = this.#command;
+      for (const database of used) {
+        command.clear();
+        command.begin("FLUSHDB");
+        const flush = command.finish(write);
+        flush.database = database;
+        this.#effects.addEffects(flush, 0, Reply.of(encode("+OK\r\n")), undefined, out);
+      }
+    }
+    this.#changed = new Set();
+    this.#wasFlushed = false;
+    return used.flatMap((database) => [...changed].map((key) => ({ database, key })));
+  }
+  /** The server doesn't say in which databases the keys are. */
+  #databasesOf(write: Request, databases: number): readonly number[] {
+    const all = Array.from({ length: databases }, (_, database) => database);
+    if (write.command !== this.#table.transaction) {
+      return this.#codec.scriptOf(write)?.selects === false ? [write.database] : all;
+    }
+    for (let arg = FIRST_COMMAND; arg < write.argCount;) {
+      arg = readCommand(this.#table, write, arg, this.#part);
+      const { command } = this.#part;
+      if (isScript(this.#part) && this.#codec.scriptOf(this.#part)?.selects !== false) return all;
+      if (command.name === "select" || otherDatabaseOf(this.#part) !== undefined) return all;
+    }
+    return [write.database];
+  }
+}
+
+/** Lua forgets the line of `return redis.call(...)`: the first one in the script. */
+function lineOfCall({ text }: Script): number {
+  return decodeLatin1(text).split(/\breturn\s+[\w.]*call\b/)[0]!.split("\n").length;
+}
+
+function isScript({ command }: Request): boolean {
+  return (command as RedisCommand).effect === "script";
+}
+/** The server refuses others. */
+function hasValidKeys(script: Request): boolean {
+  const keyCount = numberAt(script, 2);
+  return keyCount >= 0 && keyCount <= script.argCount - 3;
+}

@@ -1,0 +1,269 @@
+/**
+ * The connection over which all replicas of this node use their Redis server. There is only one, so the order of the
+ * server's replies is the order of the logs, and the messages of scripts stand where these ran.
+ *
+ *     Down -> Opening -> Open -> Down ...
+ *
+ *     Opening   the journal asks the server what it has stored
+ *     Open      takes the commands of replicas
+ *
+ * What is written in a tick leaves at its end, behind a record of the journal that says what it will change.
+ */
+import { assert } from "../../../core/assert.ts";
+import type { ByteWriter } from "../../../core/bytes.ts";
+import type { Flushable } from "../../../core/clock.ts";
+import { Throttled } from "../../../core/net/backpressure.ts";
+import { RequestBatch } from "../../../core/net/request_batch.ts";
+import { UpstreamConnection } from "../../../core/net/upstream_connection.ts";
+import {
+  ENGINE_IDLE_MS,
+  type Link,
+  linkFailures,
+  type LinkFraming,
+  type SessionEnd,
+  type UpstreamObserver,
+  type UpstreamOptions,
+  type UpstreamParts,
+} from "../../../core/net/upstream_options.ts";
+import { TransactionReplies } from "../../../core/net/transaction_replies.ts";
+import type { UpstreamSession } from "../../../core/net/upstream_session.ts";
+import { writeRequest } from "../../../core/net/in_flight_queue.ts";
+import type { Greeting, Protocol, ReplyParser, TransactionCodec } from "../../../core/protocol.ts";
+import { type Failure, Reply, type ReplySink } from "../../../core/reply.ts";
+import { Access, type Request } from "../../../core/request.ts";
+import type { HopStats } from "../../../core/stats/hop_stats.ts";
+import type { EngineStats } from "../../../core/stats/upstream_stats.ts";
+import { formatAddress } from "../../../core/transport.ts";
+
+export interface WriteLinkOptions extends Pick<UpstreamOptions, "address" | "retryMsMax"> {
+  readonly protocol: Protocol;
+  readonly replyFormat: number;
+  /** `onMessage` gets the messages that the server has sent within a reply. */
+  createReplyParser(maxReplyBytes: number, onMessage: (message: Reply) => void): ReplyParser;
+  readonly replyBytesMax: number;
+  readonly greeting: Greeting;
+  readonly stats: EngineStats;
+  readonly hop: HopStats;
+}
+
+/** No call may throw. */
+export interface WriteLinkOwner {
+  /**
+   * There is a new connection. The commands of replicas follow when the promise settles. If it rejects, it is closed.
+   */
+  onOpening(): Promise<void>;
+  onOpen(): void;
+  /** It has ended, or couldn't be opened. Afterwards, everything without a reply fails. */
+  onDown(end: SessionEnd): void;
+  /** Replies or messages follow. */
+  onReplies(): void;
+  /** A message that the server sends without a request, borrowed. */
+  onMessage(message: Reply): void;
+  /**
+   * The commands of a tick are about to leave. Writes those that must reach the server before them, and returns the
+   * number of their replies, which go to `recordSink`.
+   */
+  writeRecord(out: ByteWriter): number;
+  readonly recordSink: ReplySink;
+}
+
+const SWEEP_MS = 1_000;
+/** Commands that wait for a reply to leave together are sent at this size. */
+const DELAYED_BYTES_MAX = 16 * 1024;
+
+const State = { Down: 0, Opening: 1, Open: 2 } as const;
+type State = typeof State[keyof typeof State];
+
+export class WriteLink implements UpstreamObserver, Flushable {
+  readonly #parts: UpstreamParts;
+  readonly #owner: WriteLinkOwner;
+  readonly #connection: UpstreamConnection;
+  readonly #framing: LinkFraming;
+  readonly #transactions: TransactionCodec;
+  readonly #stats: EngineStats;
+  readonly #batch = new RequestBatch();
+  readonly #record = new RequestBatch();
+  #state: State = State.Down;
+  #session: UpstreamSession | undefined;
+  #isScheduled = false;
+  /** Commands wait for replies to earlier ones. */
+  #isDelayed = false;
+  #stopSweep: (() => void) | undefined;
+  /** Calls without an answer that can take long. */
+  slowCalls = 0;
+
+  constructor(options: WriteLinkOptions, parts: UpstreamParts, owner: WriteLinkOwner) {
+    const { protocol, greeting, replyFormat, replyBytesMax, address, retryMsMax, stats, hop } = options;
+    this.#parts = parts;
+    this.#owner = owner;
+    this.#transactions = protocol.transactions!;
+    this.#stats = stats;
+    const framing: LinkFraming = this.#framing = {
+      parser: options.createReplyParser(replyBytesMax, (message) => owner.onMessage(message)),
+      numbered: false,
+      replyId: 0,
+      // An error is an answer: the replicas must know which command got it.
+      readOutage: () => undefined,
+      greeting,
+      transactions: protocol.transactions,
+      database: 0,
+      writeProbe(_id, out) {
+        out.copy(protocol.peerProbe);
+        return 1;
+      },
+    };
+    this.#connection = new UpstreamConnection(
+      {
+        address,
+        replyFormat,
+        database: 0,
+        framing,
+        // The logs notice a silent server themselves, and need to know if it runs a command later.
+        settings: { timeoutMs: 0, failures: linkFailures("Storage", formatAddress(address), 0) },
+        throttles: Throttled.All,
+        queuesUntilConnected: false,
+        coalesces: false,
+        probeAfterMs: ENGINE_IDLE_MS,
+        retryMsMax,
+        pendingMax: Infinity,
+        ratePerSecond: 0,
+        onPush: (push) => this.#owner.onMessage(push),
+        stats,
+        hop,
+      },
+      parts,
+      this,
+    );
+  }
+
+  get isStarted(): boolean {
+    return this.#stopSweep !== undefined;
+  }
+  /** Takes commands of replicas. */
+  get isOpen(): boolean {
+    return this.#state === State.Open;
+  }
+
+  /** Settles after the first attempt to connect, also if it failed. Later calls do nothing. */
+  async start(): Promise<void> {
+    this.#stopSweep ??= this.#parts.clock.every(SWEEP_MS, () => this.#connection.sweep(this.#parts.clock.now()));
+    await this.#connection.start();
+  }
+  async close(): Promise<void> {
+    this.#stopSweep?.();
+    this.#end();
+    await this.#connection.close();
+  }
+  /** Ends the connection, which fails everything without a reply, and opens another one. */
+  reset(): void {
+    this.#connection.reset();
+  }
+
+  /** Copies the request, a transaction or a single command. `sink` gets one reply or failure. */
+  send(request: Request, sink: ReplySink, target: number): void {
+    const replyCount = writeRequest(this.#framing, 0, request, 0, this.out);
+    const replies = replyCount === 1 ? sink : new TransactionReplies(this.#transactions, request, sink, replyCount);
+    this.sent(request.command.access === Access.Write, replies, target, replyCount);
+    this.#stats.countRequest(request);
+  }
+  /** For commands that are written without a request. `sent` must follow. */
+  get out(): ByteWriter {
+    return this.#batch.out;
+  }
+  /** `sink` gets `replyCount` replies or failures, each with `target`. */
+  sent(isWrite: boolean, sink: ReplySink, target: number, replyCount = 1): void {
+    assert(this.#state !== State.Down, "commands are written while there is a connection");
+    this.#batch.add(isWrite, sink, target, replyCount);
+    this.scheduleFlush();
+  }
+  scheduleFlush(): void {
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    this.#parts.tick.schedule(this);
+  }
+  /** Sends a request of the node itself. Returns its reply, copied. Rejects if the connection ends. */
+  run(request: Request): Promise<Reply> {
+    if (this.#state === State.Down) return Promise.reject(new Error("the connection has ended"));
+    return new Promise((resolve, reject) => this.send(request, new Answer(1, resolve, reject), 0));
+  }
+  /** Sends a command of the node itself. Returns the last of its replies, copied. Rejects if the connection ends. */
+  ask(command: Uint8Array, replyCount = 1): Promise<Reply> {
+    if (this.#state === State.Down) return Promise.reject(new Error("the connection has ended"));
+    return new Promise((resolve, reject) => {
+      this.out.copy(command);
+      this.sent(false, new Answer(replyCount, resolve, reject), 0, replyCount);
+    });
+  }
+
+  flush(): void {
+    this.#isScheduled = false;
+    const session = this.#session;
+    if (session === undefined) return;
+    // The server runs commands one by one anyway: small ones wait for its replies, and leave together.
+    this.#isDelayed = session.expectsReplySoon && this.#batch.out.length < DELAYED_BYTES_MAX;
+    if (this.#isDelayed) return;
+    if (this.#state === State.Open) {
+      const replyCount = this.#owner.writeRecord(this.#record.out);
+      if (replyCount > 0) {
+        this.#record.add(true, this.#owner.recordSink, 0, replyCount);
+        session.sendBatch(this.#record);
+        this.#record.clear();
+      }
+    }
+    if (this.#batch.count === 0) return;
+    session.sendBatch(this.#batch);
+    this.#batch.clear();
+  }
+
+  // ---- Events of the connection
+  onUp(): void {
+    const session = this.#session = this.#connection.session!;
+    this.#state = State.Opening;
+    this.#owner.onOpening().then(() => {
+      if (this.#session !== session) return;
+      this.#state = State.Open;
+      this.#owner.onOpen();
+    }, (error: Error) => session.end("error", error.message));
+  }
+  onAlive(): void {
+    if (this.#state === State.Down) return;
+    this.#owner.onReplies();
+    if (this.#isDelayed) this.scheduleFlush();
+  }
+  onDown(_link: Link, end: SessionEnd): void {
+    this.#end();
+    this.#owner.onDown(end);
+  }
+  #end(): void {
+    this.#state = State.Down;
+    // What wasn't sent fails behind the rest.
+    this.#session?.sendBatch(this.#batch);
+    this.#session = undefined;
+    this.#batch.clear();
+  }
+  onOutage(): void {}
+  onProbeReply(): void {}
+  onSilence(): void {}
+  onTimeouts(): void {}
+  onDropped(): void {}
+}
+
+/** Collects the replies to `ask`. */
+class Answer implements ReplySink {
+  #left: number;
+  readonly #resolve: (reply: Reply) => void;
+  readonly #reject: (error: Error) => void;
+
+  constructor(replyCount: number, resolve: (reply: Reply) => void, reject: (error: Error) => void) {
+    this.#left = replyCount;
+    this.#resolve = resolve;
+    this.#reject = reject;
+  }
+  onReply(_target: number, { bytes, start, end, kind }: Reply): boolean {
+    if (--this.#left === 0) this.#resolve(new Reply().set(bytes.slice(start, end), 0, end - start, kind));
+    return true;
+  }
+  onFailure(_target: number, failure: Failure): void {
+    this.#reject(new Error(failure.text));
+  }
+}

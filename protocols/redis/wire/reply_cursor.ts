@@ -1,0 +1,92 @@
+/** Reads the values of a reply one after the other, without copying them. RESP2 and RESP3 look the same. */
+import { CR, LF, ZERO } from "../../../core/bytes.ts";
+import type { Reply } from "../../../core/reply.ts";
+import { ARRAY, BULK, BULK_ERROR, ERROR, MAP, NULL, PUSH, SET, VERBATIM } from "./type_bytes.ts";
+
+const MINUS = 45;
+
+export class ReplyCursor {
+  bytes: Uint8Array = new Uint8Array(0);
+  /** Of a string, a number or an error: `bytes[start, end)`. Empty for others. */
+  start = 0;
+  end = 0;
+  /** Elements of an aggregate, which are the next values. Those of a map are its keys and values. -1 for others. */
+  count = -1;
+  isMap = false;
+  isNull = false;
+  isError = false;
+  #next = 0;
+
+  /** Goes to the first value. */
+  begin({ bytes, start }: Reply): this {
+    return this.beginAt(bytes, start);
+  }
+  /** Goes to the value at an offset. */
+  beginAt(bytes: Uint8Array, offset: number): this {
+    this.bytes = bytes;
+    this.#next = offset;
+    return this.next();
+  }
+
+  /** `next` is the value at an offset. */
+  goTo(offset: number): void {
+    this.#next = offset;
+  }
+  /** Goes to the next value: after the head of an aggregate to its first element. */
+  next(): this {
+    const { bytes } = this;
+    const type = bytes[this.#next]!;
+    const line = this.#next + 1;
+    let end = line;
+    while (bytes[end] !== CR) end++;
+    this.#next = end + 2;
+    this.start = line;
+    this.end = end;
+    this.count = -1;
+    this.isNull = type === NULL;
+    this.isMap = type === MAP;
+    this.isError = type === ERROR || type === BULK_ERROR;
+    const isAggregate = type === ARRAY || type === SET || type === MAP || type === PUSH;
+    if (!isAggregate && type !== BULK && type !== BULK_ERROR && type !== VERBATIM) return this;
+    this.start = this.end = this.#next;
+    if (bytes[line] === MINUS) {
+      this.isNull = true;
+      return this;
+    }
+    let length = 0;
+    for (let offset = line; offset < end; offset++) length = length * 10 + bytes[offset]! - ZERO;
+    if (isAggregate) this.count = type === MAP ? 2 * length : length;
+    else {
+      this.end = this.start + length;
+      this.#next = this.end + 2;
+    }
+    return this;
+  }
+
+  /** Goes behind the elements of the present value, so that `next` is the value after it. */
+  skip(): void {
+    for (let left = this.count; left > 0; left--) {
+      this.next();
+      if (this.count > 0) left += this.count;
+    }
+  }
+
+  /** True for null, and for an aggregate without elements. */
+  get isEmpty(): boolean {
+    return this.isNull || this.count === 0;
+  }
+  /** Offset behind what was read: the next value. */
+  get offset(): number {
+    return this.#next;
+  }
+}
+
+/** The integer of a reply such as `:12`. */
+export function integerAt(bytes: Uint8Array, start: number): number {
+  const isNegative = bytes[start] === MINUS;
+  let value = 0;
+  for (let offset = isNegative ? start + 1 : start; bytes[offset] !== CR && bytes[offset] !== LF; offset++) {
+    value = value * 10 + bytes[offset]! - ZERO;
+  }
+  return isNegative ? -value : value;
+}

@@ -1,0 +1,272 @@
+/**
+ * Parses one request from a client's bytes: a RESP array of bulk strings, or an inline command as typed into telnet
+ * (https://redis.io/docs/latest/develop/reference/protocol-spec/).
+ *
+ * Like Redis' processMultibulkBuffer, it resumes from two counters: the arguments left, and the length of the one in
+ * progress. It skips over payload bytes without scanning them.
+ */
+import { ByteWriter, CR, LF, NINE, SPACE, ZERO } from "../../../core/bytes.ts";
+import {
+  INCOMPLETE,
+  INVALID,
+  type ParserLimits,
+  REQUEST_HEAD_BYTES,
+  type RequestParser,
+} from "../../../core/protocol.ts";
+import { Request } from "../../../core/request.ts";
+import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
+import { namesMissingDatabase } from "../databases.ts";
+import { InlineArguments } from "./inline.ts";
+import { type RedisSession, Replies } from "../session.ts";
+import { ARRAY, BULK } from "./type_bytes.ts";
+
+const MINUS = 45;
+/** Redis' limit for a line, PROTO_INLINE_MAX_SIZE. */
+const INLINE_BYTES_MAX = 64 * 1024;
+/** Redis 6's limit. Redis 7 has none, but here each argument takes memory for its offsets. */
+const ARGUMENTS_MAX = 1024 * 1024;
+/** Redis' limits for a client that hasn't authenticated yet: enough for HELLO and AUTH. */
+const UNAUTHENTICATED_ARGUMENTS_MAX = 10;
+const UNAUTHENTICATED_BULK_BYTES_MAX = 16 * 1024;
+/** `shrink` frees buffers that are larger than these need. */
+const RETAINED_ARGUMENTS = 1024;
+const RETAINED_INLINE_BYTES = 4096;
+/**
+ * A line of up to this length needs at most RETAINED_INLINE_BYTES as an array: an argument of one letter takes eight
+ * bytes.
+ */
+const SHORT_LINE_BYTES = 512;
+const DIGITS_MAX = 16;
+const UNKNOWN = -1;
+
+export class RedisRequestParser implements RequestParser {
+  readonly request: Request;
+  needed = 0;
+  problem = "";
+  readonly #table: CommandTable;
+  readonly #bytesMax: number;
+  readonly #session: RedisSession | undefined;
+  readonly #databases: number | undefined;
+  /** Bytes of the frame that are parsed. */
+  #parsed = 0;
+  /** UNKNOWN until the first line is complete. */
+  #argCount = UNKNOWN;
+  #argIndex = 0;
+  /** Length of the argument in progress; UNKNOWN until its line is complete. */
+  #bulkBytes = UNKNOWN;
+  #inline = new ByteWriter();
+  readonly #inlineArgs = new InlineArguments();
+  /** True if `shrink`, which runs after every read, may have something to free. */
+  #hasGrown = false;
+
+  /** `session` tells whether the client has authenticated, and which replies it wants. Other nodes have none. */
+  constructor(table: CommandTable, limits: ParserLimits, session?: RedisSession) {
+    this.#table = table;
+    this.#session = session;
+    this.#bytesMax = limits.maxRequestBytes;
+    this.#databases = limits.databases;
+    this.request = new Request(table.unknown);
+  }
+
+  reset(): void {
+    this.#parsed = 0;
+    this.#argCount = UNKNOWN;
+    this.#argIndex = 0;
+    this.#bulkBytes = UNKNOWN;
+    this.needed = 0;
+  }
+
+  shrink(): void {
+    if (!this.#hasGrown || this.#argCount !== UNKNOWN) return;
+    this.#hasGrown = false;
+    if (this.request.offsets.length > 2 * RETAINED_ARGUMENTS) this.request.shrinkArgs();
+    if (this.#inline.bytes.length > RETAINED_INLINE_BYTES) this.#inline = new ByteWriter();
+    this.#inlineArgs.shrink();
+  }
+
+  parse(bytes: Uint8Array, frame: number, end: number): number {
+    if (this.#argCount === UNKNOWN) {
+      if (frame >= end) return INCOMPLETE;
+      if (bytes[frame] !== ARRAY) return this.#parseInline(bytes, frame, end);
+      const offset = this.#parseLength(bytes, frame + 1, end);
+      if (offset < 0) {
+        return offset === INCOMPLETE
+          ? this.#checkLineLength(frame, end, "too big mbulk count string")
+          : this.#fail("invalid multibulk length");
+      }
+      if (this.#value > ARGUMENTS_MAX) return this.#fail("invalid multibulk length");
+      if (this.#value > UNAUTHENTICATED_ARGUMENTS_MAX && this.#isUnauthenticated) {
+        return this.#fail("unauthenticated multibulk length");
+      }
+      if (this.#value <= 0) {
+        this.request.argCount = 0;
+        this.reset();
+        return offset;
+      }
+      this.#argCount = this.#value;
+      if (this.#value > RETAINED_ARGUMENTS) this.#hasGrown = true;
+      this.#parsed = offset - frame;
+    }
+    const request = this.request;
+    let offset = frame + this.#parsed;
+    while (this.#argIndex < this.#argCount) {
+      if (this.#bulkBytes === UNKNOWN) {
+        if (offset >= end) break;
+        if (bytes[offset] !== BULK) return this.#fail(`expected '$', got '${printable(bytes[offset]!)}'`);
+        const after = this.#parseLength(bytes, offset + 1, end);
+        if (after === INCOMPLETE) {
+          this.#parsed = offset - frame;
+          this.needed = 0;
+          return this.#checkLineLength(offset, end, "too big bulk count string");
+        }
+        if (after === INVALID || this.#value < 0) return this.#fail("invalid bulk length");
+        if (this.#value > UNAUTHENTICATED_BULK_BYTES_MAX && this.#isUnauthenticated) {
+          return this.#fail("unauthenticated bulk length");
+        }
+        this.#bulkBytes = this.#value;
+        offset = after;
+      }
+      const after = offset + this.#bulkBytes + 2;
+      if (this.#bulkBytes > this.#bytesMax || after - frame > this.#bytesMax + REQUEST_HEAD_BYTES) {
+        return this.#fail(`invalid bulk length: expected at most ${this.#bytesMax} bytes (max_request_bytes)`);
+      }
+      if (after > end) {
+        this.#parsed = offset - frame;
+        this.needed = after - frame;
+        return INCOMPLETE;
+      }
+      if (bytes[after - 2] !== CR || bytes[after - 1] !== LF) return this.#fail("invalid bulk length");
+      request.setArg(this.#argIndex++, offset - frame, after - 2 - frame);
+      this.#bulkBytes = UNKNOWN;
+      offset = after;
+    }
+    if (this.#argIndex < this.#argCount) {
+      this.#parsed = offset - frame;
+      this.needed = 0;
+      return INCOMPLETE;
+    }
+    request.bytes = bytes;
+    request.start = frame;
+    request.end = offset;
+    request.argCount = this.#argCount;
+    this.#parsed = 0;
+    this.#argCount = UNKNOWN;
+    this.#argIndex = 0;
+    this.needed = 0;
+    this.#resolve();
+    return offset;
+  }
+
+  get #isUnauthenticated(): boolean {
+    return this.#session !== undefined && !this.#session.authenticated;
+  }
+
+  /** The result of #parseLength. */
+  #value = 0;
+
+  /**
+   * Parses `digits CR LF` into `#value`. Returns the offset after it, INCOMPLETE or INVALID. As strict as Redis: no
+   * leading zero and no plus sign.
+   */
+  #parseLength(bytes: Uint8Array, offset: number, end: number): number {
+    let value = 0;
+    let negative = false;
+    let start = offset;
+    for (; offset < end; offset++) {
+      const byte = bytes[offset]!;
+      if (byte >= ZERO && byte <= NINE) {
+        if (offset > start && value === 0) return INVALID;
+        if (offset - start >= DIGITS_MAX) return INVALID;
+        value = value * 10 + byte - ZERO;
+      } else if (byte === CR) {
+        if (offset === start || (negative && value === 0)) return INVALID;
+        if (offset + 1 >= end) return INCOMPLETE;
+        if (bytes[offset + 1] !== LF) return INVALID;
+        this.#value = negative ? -value : value;
+        return offset + 2;
+      } else if (byte === MINUS && offset === start && !negative) {
+        negative = true;
+        start = offset + 1;
+      } else {
+        return INVALID;
+      }
+    }
+    return INCOMPLETE;
+  }
+
+  /** Rejects a line without an end before it fills the memory. */
+  #checkLineLength(from: number, end: number, problem: string): number {
+    return end - from > INLINE_BYTES_MAX ? this.#fail(problem) : INCOMPLETE;
+  }
+
+  /** Converts an inline command to a RESP array, the form in which it is forwarded. */
+  #parseInline(bytes: Uint8Array, frame: number, end: number): number {
+    let offset = frame + this.#parsed;
+    while (offset < end && bytes[offset] !== LF) offset++;
+    if (offset >= end) {
+      this.#parsed = end - frame;
+      return this.#checkLineLength(frame, end, "too big inline request");
+    }
+    this.#parsed = 0;
+    if (offset - frame > INLINE_BYTES_MAX) return this.#fail("too big inline request");
+    if (offset - frame > SHORT_LINE_BYTES) this.#hasGrown = true;
+    const lineEnd = offset > frame && bytes[offset - 1] === CR ? offset - 1 : offset;
+    const request = this.request;
+    let start = frame;
+    while (start < lineEnd && bytes[start] === SPACE) start++;
+    if (start === lineEnd) {
+      request.argCount = 0;
+      return offset + 1;
+    }
+    const args = this.#inlineArgs;
+    if (!args.split(bytes, start, lineEnd)) return this.#fail("unbalanced quotes in request");
+    const out = this.#inline;
+    out.clear();
+    out.byte(ARRAY);
+    out.decimal(args.count);
+    out.ascii("\r\n");
+    for (let i = 0; i < args.count; i++) {
+      const from = args.startOf(i);
+      const to = args.startOf(i + 1);
+      out.byte(BULK);
+      out.decimal(to - from);
+      out.ascii("\r\n");
+      request.setArg(i, out.length, out.length + to - from);
+      out.copy(args.text.bytes, from, to);
+      out.ascii("\r\n");
+    }
+    request.bytes = out.bytes;
+    request.start = 0;
+    request.end = out.length;
+    request.argCount = args.count;
+    if (args.count > 0) this.#resolve();
+    return offset + 1;
+  }
+
+  #resolve(): void {
+    const { request } = this;
+    if (this.#session === undefined) return this.#table.resolveFromNode(request);
+    this.#table.resolve(request);
+    const { user, authenticated } = this.#session;
+    if (!user.isUnrestricted && authenticated && !request.command.isPlaceholder && user.check(request) !== undefined) {
+      request.command = this.#table.denied;
+      request.keyArg = 0;
+    }
+    request.quiet = this.#session.replies === Replies.All ? 0 : this.#session.takeQuiet();
+    const { namesDatabases } = request.command as RedisCommand;
+    if (namesDatabases && this.#databases !== undefined && namesMissingDatabase(request, this.#databases)) {
+      request.command = this.#table.missingDatabase;
+    }
+  }
+
+  #fail(problem: string): number {
+    this.problem = `Protocol error: ${problem}`;
+    return INVALID;
+  }
+}
+
+/** A line break becomes a space, as in all errors of Redis. */
+function printable(byte: number): string {
+  if (byte === CR || byte === LF) return " ";
+  return byte >= 32 && byte < 127 ? String.fromCharCode(byte) : `\\x${byte.toString(16).padStart(2, "0")}`;
+}

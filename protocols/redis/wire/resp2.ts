@@ -1,0 +1,237 @@
+/**
+ * Replies in RESP3, as Redis 7 gives them to a client that speaks RESP2. Most types have one form there:
+ *
+ *     RESP3   _      ,1.5       #t   %2     ~2   =7 txt:abc   (123
+ *     RESP2   $-1    $3 1.5     :1   *4     *2   $3 abc       $3 123
+ *
+ * Some commands differ: their null is `*-1`, their pairs have no arrays of their own, or their map is an array of
+ * pairs.
+ */
+import { ByteWriter, CR, NO_BYTES } from "../../../core/bytes.ts";
+import { Reply } from "../../../core/reply.ts";
+import { type Command, Request } from "../../../core/request.ts";
+import type { CommandTable } from "../commands/command_table.ts";
+import { integerAt } from "./reply_cursor.ts";
+import { FIRST_COMMAND, readCommand } from "../transaction_codec.ts";
+import {
+  ARRAY,
+  ATTRIBUTE,
+  BIG_NUMBER,
+  BOOLEAN,
+  BULK,
+  BULK_ERROR,
+  DOUBLE,
+  ERROR,
+  INTEGER,
+  MAP,
+  NULL,
+  PUSH,
+  SET,
+  STATUS,
+  VERBATIM,
+} from "./type_bytes.ts";
+
+const NULL_BULK = "$-1\r\n";
+const NULL_ARRAY = "*-1\r\n";
+/** `txt:` */
+const FORMAT_BYTES = 4;
+/** A buffer that has grown above this is freed. */
+const BUFFER_BYTES_MAX = 64 * 1024;
+const TRUE = "t".charCodeAt(0);
+
+const setOf = (names: string): ReadonlySet<string> => new Set(names.split(" "));
+/** Their reply is null instead of an array. */
+const nullArrays = setOf("blpop brpop bzpopmin bzpopmax lmpop blmpop zmpop bzmpop xread xreadgroup xrange xrevrange");
+/** The same, if they have an argument more than the key. */
+const countedPops = setOf("lpop rpop");
+/** An element is null instead of an array. */
+const nullElements = setOf("geopos xreadgroup");
+/** Each pair is an array of its own in RESP3 only. */
+const pairs = setOf(
+  "hrandfield zrandmember zrange zrevrange zrangebyscore zrevrangebyscore zpopmin zpopmax zdiff zinter zunion",
+);
+/** A map is an array of pairs in RESP2. */
+const maps = setOf("xread xreadgroup");
+
+export class Resp2Replies {
+  readonly #table: CommandTable;
+  readonly #out = new ByteWriter(1024);
+  readonly #part: Request;
+  readonly #converted = new Reply();
+  #bytes: Uint8Array = NO_BYTES;
+  /** The value that is converted next. */
+  #next = 0;
+  #nullElement = NULL_BULK;
+
+  constructor(table: CommandTable) {
+    this.#table = table;
+    this.#part = new Request(table.unknown);
+  }
+
+  /**
+   * Returns the reply to a command with `argCount` arguments: itself, or a converted one that is valid until the next
+   * call.
+   * `transaction` is needed only for one.
+   */
+  convert(command: Command, argCount: number, reply: Reply, transaction?: Request): Reply {
+    const { bytes, start, kind } = reply;
+    const type = bytes[start]!;
+    if (type === BULK || type === STATUS || type === INTEGER || type === ERROR) return reply;
+    const out = this.#out;
+    if (out.bytes.length > BUFFER_BYTES_MAX) out.bytes = new Uint8Array(1024);
+    out.clear();
+    this.#bytes = bytes;
+    this.#next = start;
+    if (transaction === undefined || type !== ARRAY) this.#reply(command, argCount);
+    else {
+      this.#head(ARRAY, this.#line());
+      for (let arg = FIRST_COMMAND; arg < transaction.argCount;) {
+        arg = readCommand(this.#table, transaction, arg, this.#part);
+        this.#reply(this.#part.command, this.#part.argCount);
+      }
+    }
+    this.#bytes = NO_BYTES;
+    return this.#converted.set(out.bytes, 0, out.length, kind);
+  }
+
+  #reply(command: Command, argCount: number): void {
+    const { name } = command;
+    const bytes = this.#bytes;
+    const type = bytes[this.#next];
+    if (type === NULL) {
+      this.#line();
+      const isArray = nullArrays.has(name) || command.byPrimary === "transaction" ||
+        (argCount > 2 && countedPops.has(name));
+      return this.#out.ascii(isArray ? NULL_ARRAY : NULL_BULK);
+    }
+    this.#nullElement = nullElements.has(name) ? NULL_ARRAY : NULL_BULK;
+    if (type === MAP && maps.has(name)) {
+      const count = this.#line();
+      this.#head(ARRAY, count);
+      for (let i = 0; i < count; i++) {
+        this.#head(ARRAY, 2);
+        this.#value();
+        this.#value();
+      }
+    } else if (type === MAP && name === "vsim") this.#similar();
+    else if (type === ARRAY && pairs.has(name)) this.#pairs();
+    else if (type === ARRAY && name === "xpending") this.#summary();
+    else this.#value();
+  }
+  #pairs(): void {
+    const count = this.#line();
+    const arePairs = count > 0 && this.#bytes[this.#next] === ARRAY;
+    this.#head(ARRAY, arePairs ? 2 * count : count);
+    for (let i = 0; i < count; i++) {
+      if (arePairs) {
+        this.#line();
+        this.#value();
+      }
+      this.#value();
+    }
+  }
+  /** VSIM WITHSCORES WITHATTRIBS: a map of elements to arrays, which is a flat array in RESP2. */
+  #similar(): void {
+    const count = this.#line();
+    const first = this.#next;
+    if (count > 0) this.#skipText();
+    const valueCount = count > 0 && this.#bytes[this.#next] === ARRAY ? this.#line() : 0;
+    this.#next = first;
+    this.#head(ARRAY, count * (1 + (valueCount || 1)));
+    for (let i = 0; i < count; i++) {
+      this.#value();
+      if (valueCount > 0) this.#line();
+      for (let left = valueCount || 1; left > 0; left--) this.#value();
+    }
+  }
+  /** XPENDING without a range: a count, the first and the last ID, and an array of consumers. */
+  #summary(): void {
+    const count = this.#line();
+    this.#head(ARRAY, count);
+    for (let i = 0; i < count; i++) {
+      if (i === 3) this.#nullElement = NULL_ARRAY;
+      this.#value();
+    }
+  }
+
+  /** Converts the next value with its elements. */
+  #value(): void {
+    const bytes = this.#bytes;
+    const out = this.#out;
+    const start = this.#next;
+    const type = bytes[start]!;
+    switch (type) {
+      case BULK:
+        this.#skipText();
+        return out.copy(bytes, start, this.#next);
+      case NULL:
+        this.#line();
+        return out.ascii(this.#nullElement);
+      case BOOLEAN:
+        this.#line();
+        return out.ascii(bytes[start + 1] === TRUE ? ":1\r\n" : ":0\r\n");
+      case DOUBLE:
+      case BIG_NUMBER: {
+        this.#line();
+        const end = this.#next - 2;
+        return this.#bulk(start + 1, end);
+      }
+      case VERBATIM: {
+        const length = this.#skipText();
+        const end = this.#next - 2;
+        return this.#bulk(end - length + FORMAT_BYTES, end);
+      }
+      case BULK_ERROR: {
+        const length = this.#skipText();
+        const end = this.#next - 2;
+        out.byte(ERROR);
+        out.copy(bytes, end - length, end);
+        return out.ascii("\r\n");
+      }
+      case ATTRIBUTE: {
+        const { length } = out;
+        for (let left = 2 * this.#line(); left > 0; left--) this.#value();
+        out.length = length;
+        return this.#value();
+      }
+      case ARRAY:
+      case SET:
+      case PUSH:
+      case MAP: {
+        const count = this.#line() * (type === MAP ? 2 : 1);
+        this.#head(ARRAY, count);
+        for (let i = 0; i < count; i++) this.#value();
+        return;
+      }
+      default:
+        this.#line();
+        return out.copy(bytes, start, this.#next);
+    }
+  }
+
+  /** Goes behind the line, and returns the integer in it. */
+  #line(): number {
+    const bytes = this.#bytes;
+    const start = this.#next + 1;
+    let end = start;
+    while (bytes[end] !== CR) end++;
+    this.#next = end + 2;
+    return integerAt(bytes, start);
+  }
+  /** Goes behind a text that follows its length, and returns the length. */
+  #skipText(): number {
+    const length = this.#line();
+    if (length >= 0) this.#next += length + 2;
+    return length;
+  }
+  #head(type: number, count: number): void {
+    this.#out.byte(type);
+    this.#out.decimal(count);
+    this.#out.ascii("\r\n");
+  }
+  #bulk(start: number, end: number): void {
+    this.#head(BULK, end - start);
+    this.#out.copy(this.#bytes, start, end);
+    this.#out.ascii("\r\n");
+  }
+}

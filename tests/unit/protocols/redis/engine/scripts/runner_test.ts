@@ -1,0 +1,81 @@
+import { assert, assertEquals, assertMatch, assertThrows } from "@std/assert";
+import { EmbeddedRedis } from "../../../../../support/embedded_redis.ts";
+
+Deno.test("a script that has written nothing is stopped at the time limit, whatever it catches", () => {
+  using redis = new EmbeddedRedis();
+  // Each look at the clock takes 200 ms.
+  const { clock } = redis;
+  const now = clock.now.bind(clock);
+  let looks = 0;
+  clock.now = () => now() + 200 * looks++;
+  const endless = "while true do pcall(function() while true do end end) end";
+  assertMatch(redis.args("EVAL", endless, "0"), /^-ERR Script stopped: it took longer than lua-time-limit, 500 ms/);
+  assertEquals(redis.args("EVAL", "return 1", "0"), "1");
+});
+
+Deno.test("a script that has written and doesn't end is stopped", () => {
+  using redis = new EmbeddedRedis();
+  const { clock } = redis;
+  const now = clock.now.bind(clock);
+  let looks = 0;
+  clock.now = () => now() + 1000 * looks++;
+  redis.run("SET k old");
+  const endless = "redis.call('SET', KEYS[1], 'new') while true do end";
+  assertThrows(() => redis.args("EVAL", endless, "1", "k"), Error, "didn't end within 5000 ms");
+  assertEquals(redis.run("GET k"), "new");
+  assertEquals(redis.args("EVAL", "return redis.call('GET', KEYS[1])", "1", "k"), "new");
+});
+
+Deno.test("a script can use a limited amount of memory, and the next one all of it", () => {
+  using redis = new EmbeddedRedis();
+  for (let i = 0; i < 2; i++) {
+    const reply = redis.args("EVAL", "local t = {} for i = 1, 1e9 do t[i] = i end", "0");
+    assertMatch(reply, /not enough memory/);
+  }
+  assertEquals(redis.args("EVAL", "local t = {} for i = 1, 1e5 do t[i] = i end return #t", "0"), "100000");
+});
+
+Deno.test("a script can't change what the next one finds", () => {
+  using redis = new EmbeddedRedis();
+  const attempts = [
+    "string.upper = nil",
+    "rawset(string, 'upper', nil)",
+    "rawset(_G, 'x', 1)",
+    "setfenv(0, {})",
+    "local _, t = pairs(string) t.upper = nil",
+    "getmetatable(_G).__index.string = nil",
+    "getmetatable(redis).__index = nil",
+    "getfenv(pcall).string = nil",
+    "getfenv(string.upper).string = nil",
+    "getfenv(pairs({})).string = nil",
+  ];
+  for (const attempt of attempts) {
+    redis.args("EVAL", attempt, "0");
+    assertEquals(redis.args("EVAL", "return ('a'):upper() .. string.upper('b')", "0"), "AB", attempt);
+    assertMatch(redis.args("EVAL", "return x", "0"), /nonexistent global variable 'x'/, attempt);
+  }
+});
+
+Deno.test("FUNCTION STATS counts libraries, and RESTORE reads what DUMP has written", () => {
+  using redis = new EmbeddedRedis();
+  redis.args("FUNCTION", "LOAD", "#!lua name=mine\nredis.register_function('f', function() return 1 end)");
+  const stats = "[running_script nil engines [LUA [libraries_count 1 functions_count 1]]]";
+  assertEquals(redis.run("FUNCTION STATS"), stats);
+  const payload = redis.dumpFunctions();
+  assertEquals(redis.args("FUNCTION", "RESTORE", payload), "-ERR Library mine already exists");
+  assertEquals(redis.args("FUNCTION", "RESTORE", payload, "REPLACE"), "OK");
+  redis.run("FUNCTION FLUSH");
+  assertEquals(redis.args("FUNCTION", "RESTORE", payload), "OK");
+  assertEquals(redis.run("FCALL f 0"), "1");
+  payload[5]! ^= 1;
+  assertMatch(redis.args("FUNCTION", "RESTORE", payload), /checksum are wrong/);
+  assert(payload.length > 10);
+});
+
+Deno.test("a script with endlessly nested values gets an error, and other requests aren't affected", () => {
+  using redis = new EmbeddedRedis();
+  assertMatch(redis.args("EVAL", "local t = {} t[1] = t return t", "0"), /reached lua stack limit/);
+  const nested = "return cmsgpack.unpack(string.rep('\\145', 1000000))";
+  assertMatch(redis.args("EVAL", nested, "0"), /stack overflow/);
+  assertEquals(redis.args("EVAL", "return 1", "0"), "1");
+});
