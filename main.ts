@@ -23,7 +23,7 @@ import { PidFile } from "./conf/process/pid_file.ts";
 import { handleSignals, systemSignals } from "./conf/process/signals.ts";
 import { summarizeRing } from "./conf/ring_summary.ts";
 import { describeStats } from "./core/admin/stats_table.ts";
-import { messageOf } from "./core/logger.ts";
+import { messageOf } from "./core/system/logger.ts";
 import { evenTokens } from "./core/ring/even_tokens.ts";
 import { seedVariables } from "./gossip/seeds/mod.ts";
 import { type RunningNode, startNode, version } from "./mod.ts";

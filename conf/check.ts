@@ -3,7 +3,7 @@
  * that one mistake gives one error.
  */
 import { Consistency } from "../core/consistency.ts";
-import { type Address, formatAddress } from "../core/transport.ts";
+import { type Address, formatAddress } from "../core/system/transport.ts";
 import { checkTls } from "./check_tls.ts";
 import type { ConfProblem } from "./conf_error.ts";
 import type { Values, WrittenValues } from "./parse.ts";

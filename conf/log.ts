@@ -11,7 +11,7 @@ import {
   LogLevel,
   messageOf,
   type Severity,
-} from "../core/logger.ts";
+} from "../core/system/logger.ts";
 
 export type LogFormat = "text" | "json";
 

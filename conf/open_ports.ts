@@ -1,5 +1,5 @@
 /** Ports that give everybody access to the data, and the options that close them. */
-import { formatAddress, isLocal } from "../core/transport.ts";
+import { formatAddress, isLocal } from "../core/system/transport.ts";
 import type { Conf } from "./schema.ts";
 
 /** Returns a line for each such port. */

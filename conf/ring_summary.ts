@@ -1,6 +1,6 @@
 /** The ring that a configuration describes, as `-t` prints it, and what is probably a mistake in it. */
 import { buildTopology, type Topology } from "../core/ring/topology.ts";
-import { formatAddress } from "../core/transport.ts";
+import { formatAddress } from "../core/system/transport.ts";
 import { describeSelf } from "./own_node.ts";
 import type { Conf } from "./schema.ts";
 

@@ -10,7 +10,7 @@ import {
   type OutputLimits,
   parseOutputLimits,
 } from "../core/output_limits.ts";
-import { type Address, formatAddress } from "../core/transport.ts";
+import { type Address, formatAddress } from "../core/system/transport.ts";
 
 /** Why a text isn't a valid value: `expected an integer from 1 to 255, got "5x"`. */
 export class Problem {

@@ -1,5 +1,5 @@
 /** Requests that wait until a key has what they ask for, such as BLPOP. */
-import type { Logger } from "./logger.ts";
+import type { Logger } from "./system/logger.ts";
 import type { BlockingCodec } from "./protocol.ts";
 import type { Replica } from "./replica.ts";
 import type { Failure, Reply, ReplySink } from "./reply.ts";

@@ -4,7 +4,7 @@
  *
  *     undefined -- nothing heard for 3 s --> unreachable -- heard again --> recovering -- equal again --> undefined
  */
-import { amount, count, duration } from "./amounts.ts";
+import { amount, count, duration } from "./lib/amounts.ts";
 
 /** What a datacenter lacks of the writes of another one. */
 export interface DatacenterBacklog {

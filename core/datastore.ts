@@ -1,6 +1,6 @@
 import type { HopStats } from "./stats/hop_stats.ts";
 import type { Replica } from "./replica.ts";
-import type { LogEngine } from "./replica_engine.ts";
+import type { LogEngine } from "./effects/replica_datastore.ts";
 import type { Request } from "./request.ts";
 import type { EngineStats, QueueGauges } from "./stats/upstream_stats.ts";
 

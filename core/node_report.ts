@@ -2,7 +2,7 @@
  * What a node tells the others of itself: as soon as it connects to them, so that they connect to it at once, and every
  * few seconds, for the dashboard. It is a notice with JSON (peer_codec.ts).
  */
-import { decode, encode } from "./bytes.ts";
+import { decode, encode } from "./lib/bytes.ts";
 import type { DatacenterBacklog, DatacenterLink } from "./datacenter_status.ts";
 import type { Sample } from "./stats/history.ts";
 

@@ -3,14 +3,14 @@
  * the names or formats of one protocol.
  */
 import type { Blockable } from "./blocked_request.ts";
-import type { Clock } from "./clock.ts";
+import type { Clock } from "./system/clock.ts";
 import type { Levels } from "./consistency.ts";
 import type { DataStore } from "./datastore.ts";
-import type { Logger } from "./logger.ts";
+import type { Logger } from "./system/logger.ts";
 import { Kinds } from "./node_state.ts";
 import type { Outage } from "./outage.ts";
 import type { OutputLimits } from "./output_limits.ts";
-import type { ProcessInfo } from "./process_info.ts";
+import type { ProcessInfo } from "./system/process_info.ts";
 import type { KeyChanges } from "./pubsub/key_changes.ts";
 import type { PubSub } from "./pubsub/pubsub.ts";
 import type { Tracking } from "./pubsub/tracking.ts";
@@ -23,7 +23,7 @@ import type { HotKeys } from "./stats/hot_keys.ts";
 import type { Measures } from "./stats/measures.ts";
 import type { SlowLog } from "./stats/slow_log.ts";
 import type { Stats } from "./stats/stats.ts";
-import type { Address } from "./transport.ts";
+import type { Address } from "./system/transport.ts";
 import type { AclFile, UserDirectory, UserSharing } from "./users.ts";
 
 /** One open client connection. */

@@ -1,5 +1,5 @@
 /** Which kinds of request a replica can't serve at the moment, and why. */
-import { decode } from "./bytes.ts";
+import { decode } from "./lib/bytes.ts";
 import { Kinds, type NodeState } from "./node_state.ts";
 import { Failure, FailureKind, type Reply } from "./reply.ts";
 

@@ -2,8 +2,8 @@
  * The envelope around every message between nodes, as the core sees it. protocols/dnode reads and writes its bytes. The
  * payload is a request or reply of the clients' protocol, or a notice: a message of this program that gets no reply.
  */
-import type { ByteWriter } from "./bytes.ts";
-import type { Connection } from "./transport.ts";
+import type { ByteWriter } from "./lib/bytes.ts";
+import type { Connection } from "./system/transport.ts";
 
 export const PeerMessage = {
   /** A kind that this node skips, as the gossip of C Dynomite. */

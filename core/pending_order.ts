@@ -12,7 +12,7 @@
  *
  * The coordinator decides which of them a request is (coordinator/request_order.ts).
  */
-import type { RingBuffer } from "./ring_buffer.ts";
+import type { RingBuffer } from "./lib/ring_buffer.ts";
 
 /** In place of a request's number. */
 const NONE = -1;

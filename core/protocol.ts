@@ -7,10 +7,10 @@
  * payload bytes without scanning them.
  */
 import type { Unblock } from "./blocked_request.ts";
-import type { ByteWriter } from "./bytes.ts";
+import type { ByteWriter } from "./lib/bytes.ts";
 import type { CopyCodec } from "./copy_codec.ts";
-import type { Effect } from "./effect.ts";
-import type { EffectCodec, ExpiryCodec } from "./effect_codec.ts";
+import type { Effect } from "./effects/effect.ts";
+import type { EffectCodec, ExpiryCodec } from "./effects/effect_codec.ts";
 import type { ClientAddress, ClientView, NodeView } from "./node_view.ts";
 import type { Outage } from "./outage.ts";
 import type { TrackingCodec } from "./pubsub/tracking.ts";
@@ -18,7 +18,7 @@ import type { Failure, Reply, ReplyKind } from "./reply.ts";
 import type { Command, KeyCopies, KeyList, Merge, Request } from "./request.ts";
 import type { GateCodec } from "./request_gate.ts";
 import type { Session } from "./session.ts";
-import type { Connection } from "./transport.ts";
+import type { Connection } from "./system/transport.ts";
 import type { UserDirectory } from "./users.ts";
 
 /** The frame isn't complete: call again with more bytes. */

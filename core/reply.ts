@@ -1,5 +1,5 @@
 /** The outcome of a request: a `Reply`, or a `Failure` that says why there is none. Both go to a `ReplySink`. */
-import { decode } from "./bytes.ts";
+import { decode } from "./lib/bytes.ts";
 
 export const ReplyKind = {
   Value: 0,

@@ -6,8 +6,8 @@
  * by a node that waits for this one. Without memory a caller compares digests, or fails its request. Before that
  * happens, clients with many early replies have to wait with their next requests (net/client_connection.ts).
  */
-import { assert } from "./assert.ts";
-import { copyBytes, NO_BYTES } from "./bytes.ts";
+import { assert } from "./lib/assert.ts";
+import { copyBytes, NO_BYTES } from "./lib/bytes.ts";
 import { Failure, FailureKind, Reply, type ReplyKind } from "./reply.ts";
 
 /** Allocates buffers, and reuses those that are released. */

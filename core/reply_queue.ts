@@ -12,15 +12,15 @@
  * thousands of requests in flight, an object per request is a cache miss per request.
  */
 import { type BlockedRequest, Unblock } from "./blocked_request.ts";
-import { ByteWriter } from "./bytes.ts";
+import { ByteWriter } from "./lib/bytes.ts";
 import { PendingOrder } from "./pending_order.ts";
-import type { Pool } from "./pool.ts";
+import type { Pool } from "./lib/pool.ts";
 import type { Protocol } from "./protocol.ts";
 import type { Replica } from "./replica.ts";
 import { type Failure, type FailureKind, Reply, ReplyKind, type ReplySink } from "./reply.ts";
 import { noMemory, type ReplyBuffer } from "./reply_buffer.ts";
 import type { Request } from "./request.ts";
-import { RingBuffer } from "./ring_buffer.ts";
+import { RingBuffer } from "./lib/ring_buffer.ts";
 import type { InboundMeasures } from "./stats/measures.ts";
 import type { RequestTrace } from "./tracer.ts";
 

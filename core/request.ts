@@ -6,7 +6,7 @@
  * offsets from the frame's first byte, so the buffer may move while a frame is still arriving.
  */
 
-import { ByteWriter, copyBytes, encode, equalBytes } from "./bytes.ts";
+import { ByteWriter, copyBytes, encode, equalBytes } from "./lib/bytes.ts";
 
 export const Access = { None: 0, Read: 1, Write: 2 } as const;
 export type Access = typeof Access[keyof typeof Access];

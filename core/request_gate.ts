@@ -7,8 +7,8 @@
  *
  * Otherwise `isActive` is false, and requests don't come here.
  */
-import { ByteWriter } from "./bytes.ts";
-import type { Clock } from "./clock.ts";
+import { ByteWriter } from "./lib/bytes.ts";
+import type { Clock } from "./system/clock.ts";
 import type { ClientView } from "./node_view.ts";
 import type { Tracking } from "./pubsub/tracking.ts";
 import type { Request } from "./request.ts";

@@ -10,7 +10,7 @@
  * silence on a clock that excludes such pauses: `tick` is called at least once per round, and a longer gap between two
  * ticks was a pause.
  */
-import { assert } from "../core/assert.ts";
+import { assert } from "../core/lib/assert.ts";
 
 /** Enough that one outlier hardly moves the mean; few enough that the mean follows a change within about a minute. */
 const SAMPLES_MAX = 64;

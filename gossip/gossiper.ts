@@ -13,11 +13,11 @@
  *
  * No I/O here: messages leave through GossipLinks and arrive through `receive`.
  */
-import { assert } from "../core/assert.ts";
-import type { Clock } from "../core/clock.ts";
-import type { Logger } from "../core/logger.ts";
+import { assert } from "../core/lib/assert.ts";
+import type { Clock } from "../core/system/clock.ts";
+import type { Logger } from "../core/system/logger.ts";
 import type { NodeState } from "../core/node_state.ts";
-import type { Random } from "../core/random.ts";
+import type { Random } from "../core/system/random.ts";
 import { apply, type Delta, type Digest, digestOf, reconcile } from "./digest.ts";
 import {
   ApplicationState,

@@ -16,8 +16,8 @@
  * A node that is down keeps its tokens; one that left loses them at once. A forgotten node leaves a tombstone, so that
  * an old copy of its state doesn't bring it back.
  */
-import type { Clock } from "../core/clock.ts";
-import type { Logger } from "../core/logger.ts";
+import type { Clock } from "../core/system/clock.ts";
+import type { Logger } from "../core/system/logger.ts";
 import { type NodeState, readState } from "../core/node_state.ts";
 import type { NodeDescription } from "../core/ring/topology.ts";
 import type { Digest } from "./digest.ts";

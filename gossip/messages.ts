@@ -10,7 +10,7 @@
  * Anyone who can reach the peer port can send a message, so every count and length is checked against its limit before
  * use.
  */
-import { ByteWriter, encode } from "../core/bytes.ts";
+import { ByteWriter, encode } from "../core/lib/bytes.ts";
 import type { Delta, Digest } from "./digest.ts";
 import type { VersionedValue } from "./endpoint_state.ts";
 import type { AddressRange } from "./sorted_addresses.ts";

@@ -5,11 +5,11 @@
  *     links --bytes--> decode --> Gossiper --newer states--> Membership --ring, nodes down--> node
  *     links <--bytes-- encode <-- Gossiper <--live peers---- Membership <--phi-- FailureDetector
  */
-import type { Clock } from "../core/clock.ts";
+import type { Clock } from "../core/system/clock.ts";
 import type { GossipDescription, GossipPort } from "../core/gossip_port.ts";
-import type { Logger } from "../core/logger.ts";
+import type { Logger } from "../core/system/logger.ts";
 import type { NodeState } from "../core/node_state.ts";
-import type { Random } from "../core/random.ts";
+import type { Random } from "../core/system/random.ts";
 import type { NodeDescription } from "../core/ring/topology.ts";
 import { ApplicationState, valueOf } from "./endpoint_state.ts";
 import { FailureDetector } from "./failure_detector.ts";

@@ -3,7 +3,7 @@
  * state comes from the network, so it is validated as strictly as a line of `dyn_seeds`.
  */
 import type { NodeDescription } from "../core/ring/topology.ts";
-import { formatAddress } from "../core/transport.ts";
+import { formatAddress } from "../core/system/transport.ts";
 import { ApplicationState, type EndpointState, Status, valueOf, type VersionedValue } from "./endpoint_state.ts";
 import { VALUE_BYTES_MAX } from "./messages.ts";
 

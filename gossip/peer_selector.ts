@@ -10,7 +10,7 @@
  * takes longer the larger the cluster is, because the size of a message is bounded. A monitor needn't know that it is
  * one.
  */
-import type { Random } from "../core/random.ts";
+import type { Random } from "../core/system/random.ts";
 import type { GossipMessage } from "./messages.ts";
 
 export interface GossipLinks {

@@ -3,7 +3,7 @@
  * another owner, so an operator must know which racks miss data now and what to do about it.
  */
 import { isContact, isSamePlace, type NodeDescription } from "../core/ring/topology.ts";
-import { formatAddress } from "../core/transport.ts";
+import { formatAddress } from "../core/system/transport.ts";
 
 /** Longer enumerations are cut. */
 const NODES_SHOWN = 20;

@@ -3,7 +3,7 @@
  * nodes claim a token, the one started last owns it, so starting a replacement is enough to take a dead node out. All
  * nodes decide alike, because they decide from the same endpoint states.
  */
-import type { Logger } from "../core/logger.ts";
+import type { Logger } from "../core/system/logger.ts";
 import { isContact, type NodeDescription } from "../core/ring/topology.ts";
 import { addressOf } from "./node_description.ts";
 import { describeMissingData, describeNodeChanges } from "./ring_changes.ts";

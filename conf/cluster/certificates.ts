@@ -1,5 +1,5 @@
 /** The certificates of a cluster: an authority, and one for each node (`--generate-cluster --tls`). */
-import { createKey, pemOf, writeCertificate } from "../../core/certificate.ts";
+import { createKey, pemOf, writeCertificate } from "../../core/system/certificate.ts";
 import { fileNameOf } from "./files.ts";
 import type { PlannedNode } from "./plan.ts";
 

@@ -7,7 +7,7 @@
  * All racks have the same tokens. All nodes of a rack own equal shares, also with several tokens per node.
  */
 import { evenTokens } from "../../core/ring/even_tokens.ts";
-import type { Address } from "../../core/transport.ts";
+import type { Address } from "../../core/system/transport.ts";
 import { findOption, optionRows } from "../schema.ts";
 import { suggest } from "../suggest.ts";
 import { dataStoreAddress, Problem } from "../value_types.ts";

@@ -5,8 +5,8 @@
 import { type IncomingMessage, request } from "node:http";
 import { request as secureRequest } from "node:https";
 import { type GenericSchema, type InferOutput, safeParse } from "valibot";
-import { messageOf } from "../../core/logger.ts";
-import { type Address, formatAddress } from "../../core/transport.ts";
+import { messageOf } from "../../core/system/logger.ts";
+import { type Address, formatAddress } from "../../core/system/transport.ts";
 
 export type TcpAddress = Extract<Address, { kind: "tcp" }>;
 

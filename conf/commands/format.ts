@@ -1,9 +1,9 @@
 /** Values as text for a terminal. */
-import { count } from "../../core/amounts.ts";
-import { formatAddress } from "../../core/transport.ts";
+import { count } from "../../core/lib/amounts.ts";
+import { formatAddress } from "../../core/system/transport.ts";
 import { printable } from "./text_table.ts";
 
-export { amount, count, duration } from "../../core/amounts.ts";
+export { amount, count, duration } from "../../core/lib/amounts.ts";
 
 /** A count per second, with a decimal below ten. */
 export function rate(value: number): string {

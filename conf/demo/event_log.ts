@@ -3,7 +3,7 @@
  * notice the same events, so each event is printed once, and none that follows from the end of a process, which the
  * demo itself reports.
  */
-import { type Clock, SystemClock } from "../../core/clock.ts";
+import { type Clock, SystemClock } from "../../core/system/clock.ts";
 import type { DemoNode } from "./demo_node.ts";
 import { portsOf } from "./ports.ts";
 

@@ -1,5 +1,5 @@
 /** The lines that a started node prints to stdout: its addresses, and how to connect. */
-import type { Address } from "../../core/transport.ts";
+import type { Address } from "../../core/system/transport.ts";
 import type { Conf } from "../schema.ts";
 
 /** The addresses that the node listens on. */

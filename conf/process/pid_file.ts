@@ -3,7 +3,7 @@
  * is replaced.
  */
 import process from "node:process";
-import { messageOf } from "../../core/logger.ts";
+import { messageOf } from "../../core/system/logger.ts";
 
 /** The pid file can't be created. The message is one line. */
 export class PidFileError extends Error {

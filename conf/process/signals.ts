@@ -7,8 +7,8 @@
  *     SIGTTIN, SIGTTOU   raise or lower the log level
  *     SIGUSR1, SIGUSR2   only logged; the runtime may start its inspector on SIGUSR1
  */
-import { type Clock, SystemClock } from "../../core/clock.ts";
-import { messageOf } from "../../core/logger.ts";
+import { type Clock, SystemClock } from "../../core/system/clock.ts";
+import { messageOf } from "../../core/system/logger.ts";
 import type { Log } from "../log.ts";
 
 export interface SignalSource {

@@ -12,7 +12,7 @@
  * data in its file. A node loses its file only while the others have a copy of everything: no database keeps a write
  * whose copies are all deleted.
  */
-import type { Random } from "../../core/random.ts";
+import type { Random } from "../../core/system/random.ts";
 
 export type Fault =
   /** Ends the processes with SIGKILL, and starts them again at the end of the fault. */

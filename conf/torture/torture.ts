@@ -4,7 +4,7 @@
  *     start the cluster -> clients write while nodes and links fail -> everything works again -> audit
  */
 import type { Consistency } from "../../core/consistency.ts";
-import { SeededRandom } from "../../core/random.ts";
+import { SeededRandom } from "../../core/system/random.ts";
 import { ClusterError } from "../cluster/plan.ts";
 import { AdminError } from "../commands/admin_client.ts";
 import type { VerifyBody } from "../commands/bodies.ts";

@@ -13,7 +13,7 @@
  *     tickets:DC     INCR             one datacenter             no number is given twice
  *     jobs:DC        RPUSH, LPOP      one datacenter             no job is lost or given twice
  */
-import type { Random } from "../../core/random.ts";
+import type { Random } from "../../core/system/random.ts";
 import {
   CounterLedger,
   ElementLedger,

@@ -16,7 +16,7 @@
  * such a page doesn't have it.
  */
 import { createHash, timingSafeEqual } from "node:crypto";
-import { isLoopback } from "../transport.ts";
+import { isLoopback } from "../system/transport.ts";
 import type { Route } from "./router.ts";
 
 /** A proxy adds one of them. */

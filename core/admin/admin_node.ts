@@ -15,7 +15,7 @@ import type { Failure } from "../reply.ts";
 import type { Access } from "../request.ts";
 import type { Stats } from "../stats/stats.ts";
 import type { QueueGauges, UpstreamStats } from "../stats/upstream_stats.ts";
-import { formatAddress } from "../transport.ts";
+import { formatAddress } from "../system/transport.ts";
 import type { VerifyOptions, VerifyReport } from "../verify_report.ts";
 
 export interface RingNode {

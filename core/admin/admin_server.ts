@@ -4,10 +4,10 @@
  * `Deno.serve` isn't used because it limits neither the number of connections nor the time for a request, and stops
  * when it can't accept a connection.
  */
-import { AcceptLoop, type AcceptParts } from "../accept_loop.ts";
-import type { InboundPort } from "../descriptor_reserve.ts";
-import { type LogLevelControl, messageOf } from "../logger.ts";
-import { type Address, addressError, type Connection, formatAddress, type Transport } from "../transport.ts";
+import { AcceptLoop, type AcceptParts } from "../system/accept_loop.ts";
+import type { InboundPort } from "../system/descriptor_reserve.ts";
+import { type LogLevelControl, messageOf } from "../system/logger.ts";
+import { type Address, addressError, type Connection, formatAddress, type Transport } from "../system/transport.ts";
 import type { AdminNode } from "./admin_node.ts";
 import { HttpConnection } from "./http_connection.ts";
 import type { HttpRequest } from "./http_request.ts";

@@ -4,8 +4,8 @@
  *     reading  -- end of the head -->  answering  -- sent -->  waiting  -- first byte -->  reading
  *                                                \-- last response sent -->  ending
  */
-import type { Clock } from "../clock.ts";
-import type { Connection } from "../transport.ts";
+import type { Clock } from "../system/clock.ts";
+import type { Connection } from "../system/transport.ts";
 import { type BadRequest, findHeadEnd, HEAD_LENGTH_MAX, type HttpRequest, parseHead } from "./http_request.ts";
 
 /** How long each state may last. Monitoring systems keep a connection open between two scrapes, often a minute. */

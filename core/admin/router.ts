@@ -1,7 +1,7 @@
 /**
  * From a request on the stats port to its response: route, method, access, handler. The table of routes is routes.ts.
  */
-import type { LogLevelControl } from "../logger.ts";
+import type { LogLevelControl } from "../system/logger.ts";
 import { type AccessRules, refusalOf } from "./access.ts";
 import type { AdminNode } from "./admin_node.ts";
 import { text } from "./responses.ts";

@@ -1,6 +1,6 @@
 /** What operators can read and change while the node runs: consistency levels, timeouts, log level, read repair. */
 import { consistencyNames, type Levels, parseConsistency } from "../consistency.ts";
-import { LogLevel, type LogLevelControl } from "../logger.ts";
+import { LogLevel, type LogLevelControl } from "../system/logger.ts";
 import type { AdminNode } from "./admin_node.ts";
 import { badValue, OK, text } from "./responses.ts";
 

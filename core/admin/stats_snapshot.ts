@@ -1,6 +1,6 @@
 /** What the fields of the statistics are computed from. Sums over peers and connections are made once per snapshot. */
 import type { LogReport } from "../node_view.ts";
-import type { ProcessInfo } from "../process_info.ts";
+import type { ProcessInfo } from "../system/process_info.ts";
 import type { Measures } from "../stats/measures.ts";
 import type { Stats } from "../stats/stats.ts";
 import { type EngineStats, type QueueGauges, sumQueues, type UpstreamStats } from "../stats/upstream_stats.ts";

@@ -1,5 +1,5 @@
 /** `/verify`: compares the copies of all keys, for `dynomite verify`. */
-import { decode, encodeLatin1 } from "../bytes.ts";
+import { decode, encodeLatin1 } from "../lib/bytes.ts";
 import type { VerifyReport } from "../verify_report.ts";
 import { addressOf, type AdminNode, type Topology } from "./admin_node.ts";
 import { badValue, json, OK, text } from "./responses.ts";

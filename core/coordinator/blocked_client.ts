@@ -9,8 +9,8 @@
  * client libraries connect again after that, while an error ends some programs.
  */
 import { type BlockedRequest, neverBlocked, Unblock } from "../blocked_request.ts";
-import { ByteWriter } from "../bytes.ts";
-import type { Clock } from "../clock.ts";
+import { ByteWriter } from "../lib/bytes.ts";
+import type { Clock } from "../system/clock.ts";
 import { After, type BlockingCodec } from "../protocol.ts";
 import type { Replica } from "../replica.ts";
 import { Failure, FailureKind, Reply, type ReplySink } from "../reply.ts";

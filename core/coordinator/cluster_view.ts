@@ -6,7 +6,7 @@ import type { Protocol } from "../protocol.ts";
 import type { ReplyBudget } from "../reply_buffer.ts";
 import type { Replica } from "../replica.ts";
 import { hasPrimaries } from "./quorum/key_primary.ts";
-import type { Placement } from "../ring/placement.ts";
+import type { Placement } from "../ring/replica_set.ts";
 import type { Rack, Topology } from "../ring/topology.ts";
 import { RackReplica } from "./rack_replica.ts";
 

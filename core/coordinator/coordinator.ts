@@ -11,12 +11,12 @@
  * Requests of other nodes take the same path. Nothing here waits. For a request with one key nothing is allocated: the
  * plan and the response handlers are reused, and keys are offsets.
  */
-import { assert } from "../assert.ts";
-import { ByteWriter } from "../bytes.ts";
-import type { Clock } from "../clock.ts";
+import { assert } from "../lib/assert.ts";
+import { ByteWriter } from "../lib/bytes.ts";
+import type { Clock } from "../system/clock.ts";
 import { Consistency } from "../consistency.ts";
 import type { NodeView } from "../node_view.ts";
-import { Pool } from "../pool.ts";
+import { Pool } from "../lib/pool.ts";
 import { After, type Protocol } from "../protocol.ts";
 import { Failure, Reply, ReplyKind, type ReplySink } from "../reply.ts";
 import { type ReplyBudget, ReplyBuffer } from "../reply_buffer.ts";

@@ -2,10 +2,10 @@
  * WAIT: asks the primary of each log how many copies have it up to where it was at first, until there are enough or the
  * time is up. The answer is the smallest of these numbers, because the client may have written to any of the logs.
  */
-import { ByteWriter, decode, NO_BYTES } from "../bytes.ts";
+import { ByteWriter, decode, NO_BYTES } from "../lib/bytes.ts";
 import { Consistency } from "../consistency.ts";
-import { type ClientCommand, CommandKind } from "../effect.ts";
-import type { EntryId } from "../log_entry.ts";
+import { type ClientCommand, CommandKind } from "../effects/effect.ts";
+import type { EntryId } from "../effects/log_entry.ts";
 import { Reply, ReplyKind } from "../reply.ts";
 import type { ReplyQueue } from "../reply_queue.ts";
 import type { Request } from "../request.ts";

@@ -12,7 +12,7 @@ import { SendFlags } from "../replica.ts";
 import { noSink, Reply } from "../reply.ts";
 import type { ReplyQueue } from "../reply_queue.ts";
 import type { Request } from "../request.ts";
-import type { Partitioner } from "../ring/placement.ts";
+import type { Partitioner } from "../ring/replica_set.ts";
 import type { ClusterView } from "./cluster_view.ts";
 
 /** What the delivery needs of its node. */

@@ -8,7 +8,7 @@
  *
  * Hedged requests are from Dean and Barroso, "The Tail at Scale", 2013.
  */
-import type { Clock } from "../clock.ts";
+import type { Clock } from "../system/clock.ts";
 import { type Replica, SendFlags } from "../replica.ts";
 import { Failure, FailureKind, type Reply, type ReplySink } from "../reply.ts";
 import { isDown, ReplicaFailures } from "../replication/requests/replica_failures.ts";

@@ -7,7 +7,7 @@ import type { Failure } from "../reply.ts";
 import { failureAt } from "./quorum/availability.ts";
 import { NO_VOTE } from "./quorum/replica_plan.ts";
 import { Access, Request, Routing } from "../request.ts";
-import type { Partitioner } from "../ring/placement.ts";
+import type { Partitioner } from "../ring/replica_set.ts";
 import type { ClusterView } from "./cluster_view.ts";
 import { Action, Plan, Planner } from "./planner.ts";
 

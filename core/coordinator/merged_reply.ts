@@ -8,9 +8,9 @@
  * It also merges the replies of nodes that each answer for their own clients (PUBLISH). There a node that doesn't
  * answer has nothing to add, instead of failing the request.
  */
-import { assert } from "../assert.ts";
-import { ByteWriter } from "../bytes.ts";
-import type { Pool } from "../pool.ts";
+import { assert } from "../lib/assert.ts";
+import { ByteWriter } from "../lib/bytes.ts";
+import type { Pool } from "../lib/pool.ts";
 import type { Protocol } from "../protocol.ts";
 import { type Failure, Reply, ReplyKind, type ReplySink } from "../reply.ts";
 import { noMemory, type ReplyBudget, ReplyBuffer } from "../reply_buffer.ts";

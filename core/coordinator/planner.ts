@@ -28,7 +28,7 @@ import { noQuorum } from "./quorum/reply_comparison.ts";
 import { primaryOf } from "./quorum/key_primary.ts";
 import { firstUp, NO_VOTE, planQuorumRead, planWrite, Reach, ReplicaPlan } from "./quorum/replica_plan.ts";
 import { Access, type Command, KeyList, Merge, type Request, Routing, Scope, Span } from "../request.ts";
-import type { Partitioner, Placement } from "../ring/placement.ts";
+import type { Partitioner, Placement } from "../ring/replica_set.ts";
 import type { Session } from "../session.ts";
 import type { ClusterView } from "./cluster_view.ts";
 import type { Reader } from "./latest_read.ts";

@@ -4,11 +4,11 @@
  *
  *     DBSIZE  ->  rack 1: node A 120, node B 95  ->  215
  */
-import { assert } from "../assert.ts";
-import { ByteWriter } from "../bytes.ts";
+import { assert } from "../lib/assert.ts";
+import { ByteWriter } from "../lib/bytes.ts";
 import { noMemory, type ReplyBudget, ReplyBuffer } from "../reply_buffer.ts";
 import { Kinds } from "../node_state.ts";
-import { Pool } from "../pool.ts";
+import { Pool } from "../lib/pool.ts";
 import type { Protocol } from "../protocol.ts";
 import type { Replica } from "../replica.ts";
 import { Failure, FailureKind, Reply, ReplyKind, type ReplySink } from "../reply.ts";

@@ -7,9 +7,9 @@
  * There are thousands of copies, and hardly any is used. So they are records in one array: an object for each read
  * would cost several cache misses. A copy is parsed again when it is used.
  */
-import { assert } from "../assert.ts";
-import { copyBytes } from "../bytes.ts";
-import type { Clock } from "../clock.ts";
+import { assert } from "../lib/assert.ts";
+import { copyBytes } from "../lib/bytes.ts";
+import type { Clock } from "../system/clock.ts";
 import { Kinds } from "../node_state.ts";
 import type { Protocol, RequestParser } from "../protocol.ts";
 import type { Replica } from "../replica.ts";

@@ -5,11 +5,11 @@
  *     submit -> begin -> Planner.plan -> TracedReplica.send -> Replica.send
  *                                                           -> TracedSink -> ReplyQueue
  */
-import type { Logger } from "../logger.ts";
+import type { Logger } from "../system/logger.ts";
 import type { BlockedRequest } from "../blocked_request.ts";
 import { Kinds } from "../node_state.ts";
 import type { Protocol } from "../protocol.ts";
-import type { Random } from "../random.ts";
+import type { Random } from "../system/random.ts";
 import type { DedicatedLink, Replica } from "../replica.ts";
 import { type Failure, FailureKind, type Reply, ReplyKind, type ReplySink } from "../reply.ts";
 import type { ReplyBudget } from "../reply_buffer.ts";

@@ -7,9 +7,9 @@
  * It answers as soon as the consistency level is met, or can no longer be met. It reports each replica that missed a
  * write, also after the answer. It has no timer: links fail requests that are late.
  */
-import { assert } from "../assert.ts";
+import { assert } from "../lib/assert.ts";
 import { Consistency } from "../consistency.ts";
-import type { Pool } from "../pool.ts";
+import type { Pool } from "../lib/pool.ts";
 import type { Protocol } from "../protocol.ts";
 import type { Replica } from "../replica.ts";
 import { type Failure, failureFrom, FailureKind, type Reply, ReplyKind, type ReplySink } from "../reply.ts";

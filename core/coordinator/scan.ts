@@ -8,7 +8,7 @@
  * once. The cursor has room for 64 racks and 4,096 nodes per rack. 0 begins a scan, and ends it: no other position is
  * 0.
  */
-import { ByteWriter } from "../bytes.ts";
+import { ByteWriter } from "../lib/bytes.ts";
 import { Kinds } from "../node_state.ts";
 import type { Protocol } from "../protocol.ts";
 import type { Replica } from "../replica.ts";

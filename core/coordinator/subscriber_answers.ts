@@ -1,4 +1,4 @@
-import { ByteWriter } from "../bytes.ts";
+import { ByteWriter } from "../lib/bytes.ts";
 import type { Protocol } from "../protocol.ts";
 import { Reply, ReplyKind, type ReplySink } from "../reply.ts";
 import { type Command, KeyCopies, type Request } from "../request.ts";

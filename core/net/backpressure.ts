@@ -33,7 +33,7 @@
  * So every wait ends at a socket, and there a deadline ends it: `UpstreamSession` closes a link that makes no progress,
  * and `Eviction` a connection that others wait for.
  */
-import { assert } from "../assert.ts";
+import { assert } from "../lib/assert.ts";
 import type { BufferUsage } from "../node_view.ts";
 import { ReplyBudget } from "../reply_buffer.ts";
 import { BufferPool } from "./buffer_pool.ts";

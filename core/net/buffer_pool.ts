@@ -5,7 +5,7 @@
  * A buffer in the pool starts with a random mark. So a buffer that is released twice, or written to after its release,
  * is noticed.
  */
-import { assert } from "../assert.ts";
+import { assert } from "../lib/assert.ts";
 
 const MARK_BYTES = 8;
 

@@ -6,7 +6,7 @@
  *
  * While too many requests have no reply, or too many replies are unread, it doesn't read (backpressure.ts).
  */
-import type { Severity } from "../logger.ts";
+import type { Severity } from "../system/logger.ts";
 import { After, INCOMPLETE, INVALID, type RequestParser } from "../protocol.ts";
 import type { Reply } from "../reply.ts";
 import type { ReplyQueue } from "../reply_queue.ts";
@@ -15,7 +15,7 @@ import type { Client } from "../request_sink.ts";
 import type { Session } from "../session.ts";
 import type { Stats } from "../stats/stats.ts";
 import { noQueues, type QueueGauges } from "../stats/upstream_stats.ts";
-import type { Connection } from "../transport.ts";
+import type { Connection } from "../system/transport.ts";
 import type { WatchedKeys } from "../watched_keys.ts";
 import { type Budget, type BusyLink, CONNECTION_BYTES_MIN } from "./backpressure.ts";
 import type { ClientQueueOwner } from "./client_reply_queue.ts";

@@ -3,10 +3,10 @@
  * scarce (descriptor_reserve.ts), a new connection takes the place of an unused one. If there is none, a client gets an
  * error.
  */
-import { AcceptLoop, type AcceptParts } from "../accept_loop.ts";
-import { ByteWriter } from "../bytes.ts";
-import type { InboundPort } from "../descriptor_reserve.ts";
-import type { Connection, Listener } from "../transport.ts";
+import { AcceptLoop, type AcceptParts } from "../system/accept_loop.ts";
+import { ByteWriter } from "../lib/bytes.ts";
+import type { InboundPort } from "../system/descriptor_reserve.ts";
+import type { Connection, Listener } from "../system/transport.ts";
 import { ClientConnection } from "./client_connection.ts";
 import { isUnused } from "./connection_sweep.ts";
 import type { ClientParts, InboundRole } from "./inbound_role.ts";

@@ -10,7 +10,7 @@ import type { Protocol } from "../protocol.ts";
 import { type Reply, ReplyKind } from "../reply.ts";
 import { type Output, ReplyQueue, type ReplyQueueOwner, type ReplyQueueParts } from "../reply_queue.ts";
 import { type Request, type RequestText, Routing, textBytesMax, writeText } from "../request.ts";
-import type { RingBuffer } from "../ring_buffer.ts";
+import type { RingBuffer } from "../lib/ring_buffer.ts";
 import type { Session } from "../session.ts";
 import type { CommandStats } from "../stats/command_stats.ts";
 import type { HotKeys } from "../stats/hot_keys.ts";

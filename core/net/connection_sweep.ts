@@ -1,5 +1,5 @@
 /** Closes connections that are idle, silent or too slow. */
-import type { Severity } from "../logger.ts";
+import type { Severity } from "../system/logger.ts";
 import type { NodeView } from "../node_view.ts";
 import type { ClientConnection } from "./client_connection.ts";
 

@@ -6,7 +6,7 @@ import {
   formatAddress,
   type Listener,
   type Transport,
-} from "../transport.ts";
+} from "../system/transport.ts";
 
 /** Always there, on every system but Windows. */
 const EMPTY_FILE = "/dev/null";

@@ -9,11 +9,11 @@
  * request. A request that times out fails alone. Without numbers its entry stays, so that the replies behind it still
  * match; the late reply is dropped when it arrives. With numbers the entry is removed at once.
  */
-import { assert } from "../assert.ts";
-import type { ByteWriter } from "../bytes.ts";
+import { assert } from "../lib/assert.ts";
+import type { ByteWriter } from "../lib/bytes.ts";
 import type { Failure, ReplySink } from "../reply.ts";
 import { Access, type Request } from "../request.ts";
-import { RingBuffer } from "../ring_buffer.ts";
+import { RingBuffer } from "../lib/ring_buffer.ts";
 import type { HopStats } from "../stats/hop_stats.ts";
 import type { QueueGauges } from "../stats/upstream_stats.ts";
 import type { RequestBatch } from "./request_batch.ts";

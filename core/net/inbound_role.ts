@@ -1,5 +1,5 @@
 /** The differences between the connections of clients and of peers. `ClientConnection` serves both. */
-import type { Tick } from "../clock.ts";
+import type { Tick } from "../system/clock.ts";
 import type { GossipReceiver } from "../gossip_port.ts";
 import type { NodeView } from "../node_view.ts";
 import { type Notice, type NoticeHandler, type PeerCodec, PeerMessage } from "../peer_codec.ts";

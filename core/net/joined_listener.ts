@@ -1,4 +1,4 @@
-import type { Address, Connection, Listener } from "../transport.ts";
+import type { Address, Connection, Listener } from "../system/transport.ts";
 
 /** Several addresses as one listener. Its address is the first one. */
 export class JoinedListener implements Listener {

@@ -1,5 +1,5 @@
-import type { Clock } from "../clock.ts";
-import type { Connection } from "../transport.ts";
+import type { Clock } from "../system/clock.ts";
+import type { Connection } from "../system/transport.ts";
 
 /** How long input is discarded. */
 const LINGER_MS = 5000;

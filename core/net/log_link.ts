@@ -8,11 +8,11 @@
  * Messages keep their order. When a connection ends, those that were under way are lost, and both sides learn that:
  * this side from `onOpen`, the other one from the greeting with which each connection begins.
  */
-import { assert } from "../assert.ts";
-import { ByteWriter } from "../bytes.ts";
-import { type Logger, messageOf } from "../logger.ts";
+import { assert } from "../lib/assert.ts";
+import { ByteWriter } from "../lib/bytes.ts";
+import { type Logger, messageOf } from "../system/logger.ts";
 import { type PeerCodec, PeerMessage } from "../peer_codec.ts";
-import { type Address, type Connection, formatAddress } from "../transport.ts";
+import { type Address, type Connection, formatAddress } from "../system/transport.ts";
 import { newEnvelope } from "./peer_messages.ts";
 import { BackOff } from "./upstream_connection.ts";
 import type { UpstreamParts } from "./upstream_options.ts";

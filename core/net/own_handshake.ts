@@ -1,5 +1,5 @@
-import { messageOf } from "../logger.ts";
-import type { Transport } from "../transport.ts";
+import { messageOf } from "../system/logger.ts";
+import type { Transport } from "../system/transport.ts";
 import { MissingCertificate, type Tls, UnsupportedRuntime } from "./tls.ts";
 
 /**

@@ -1,7 +1,7 @@
 /** Another node as a replica: a pool of links to it. Its own requests arrive over its own links (inbound_role.ts). */
 import { type BlockedRequest, neverBlocked, PutBackSink } from "../blocked_request.ts";
 import type { GossipReceiver } from "../gossip_port.ts";
-import type { Logger } from "../logger.ts";
+import type { Logger } from "../system/logger.ts";
 import { kindOf, Kinds, type NodeState, nodeStates, refusalOf } from "../node_state.ts";
 import type { NodeReport } from "../node_report.ts";
 import type { Outage } from "../outage.ts";
@@ -14,7 +14,7 @@ import { Failure, FailureKind, type ReplySink } from "../reply.ts";
 import type { Request } from "../request.ts";
 import type { HopStats } from "../stats/hop_stats.ts";
 import { UpstreamStats } from "../stats/upstream_stats.ts";
-import { formatAddress } from "../transport.ts";
+import { formatAddress } from "../system/transport.ts";
 import { Throttled } from "./backpressure.ts";
 import { PeerFraming, type PeerIdentity, writeNotice } from "./peer_messages.ts";
 import type { Link, UpstreamParts } from "./upstream_options.ts";

@@ -5,7 +5,7 @@
  *     coordinator    PeerFraming    --- requests, notices --->    PeerRequestParser    replica
  *     (peer.ts)                     <--- replies, notices ---     PeerReplyQueue       (inbound_role.ts)
  */
-import { ByteWriter, decode } from "../bytes.ts";
+import { ByteWriter, decode } from "../lib/bytes.ts";
 import {
   DEFERRAL_TEXT,
   Kinds,

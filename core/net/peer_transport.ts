@@ -9,7 +9,7 @@
  * node of this program answers it, too. Then the link is opened again with TLS.
  */
 import { isSecured, type LinkSecurity, type Location } from "../link_security.ts";
-import type { Logger } from "../logger.ts";
+import type { Logger } from "../system/logger.ts";
 import type { LegacyEncryption } from "../peer_codec.ts";
 import {
   type Address,
@@ -18,7 +18,7 @@ import {
   formatAddress,
   type Listener,
   type Transport,
-} from "../transport.ts";
+} from "../system/transport.ts";
 import { HANDSHAKE, type Tls } from "./tls.ts";
 import { finishWithin, type Handshake, listenWith, TlsTransport } from "./tls_transport.ts";
 

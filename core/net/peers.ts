@@ -3,7 +3,7 @@
  * no more requests, and its links close when it has replied to the last one. Contacts are nodes outside the ring that
  * stay connected.
  */
-import type { Clock } from "../clock.ts";
+import type { Clock } from "../system/clock.ts";
 import type { NodeState } from "../node_state.ts";
 import type { Replica } from "../replica.ts";
 import { type QueueGauges, sumQueues, UpstreamStats } from "../stats/upstream_stats.ts";

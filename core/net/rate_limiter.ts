@@ -5,7 +5,7 @@
  *     take() true   -> link
  *     take() false  -> delayed -> release(), at each sweep -> link
  */
-import { ByteWriter } from "../bytes.ts";
+import { ByteWriter } from "../lib/bytes.ts";
 import type { Budget } from "./backpressure.ts";
 
 export class RateLimiter {

@@ -1,5 +1,5 @@
-import { copyBytes } from "../bytes.ts";
-import type { Connection } from "../transport.ts";
+import { copyBytes } from "../lib/bytes.ts";
+import type { Connection } from "../system/transport.ts";
 
 const BYTES = 16 * 1024;
 

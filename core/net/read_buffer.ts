@@ -8,8 +8,8 @@
  * only for a larger frame, and charged to the budget. Little is read beyond such a frame, so that its memory is free as
  * soon as the frame is parsed.
  */
-import { assert } from "../assert.ts";
-import type { Connection } from "../transport.ts";
+import { assert } from "../lib/assert.ts";
+import type { Connection } from "../system/transport.ts";
 import type { Budget } from "./backpressure.ts";
 import { pooledSize } from "./buffer_pool.ts";
 

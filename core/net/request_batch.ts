@@ -1,5 +1,5 @@
 /** Requests that are written during a tick and leave together at its end, behind others that are written then. */
-import { ByteWriter } from "../bytes.ts";
+import { ByteWriter } from "../lib/bytes.ts";
 import { noSink, type ReplySink } from "../reply.ts";
 
 /** A buffer that has grown above this is freed. */

@@ -4,7 +4,7 @@
 import { createPublicKey, X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import { connect, createServer, type SecureVersion, TLSSocket } from "node:tls";
-import type { Connection } from "../transport.ts";
+import type { Connection } from "../system/transport.ts";
 import { ConnectionStream, TlsConnection } from "./tls_connection.ts";
 
 /** The first byte that a client sends (RFC 8446, 5.1). */

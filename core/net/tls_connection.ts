@@ -5,8 +5,8 @@
  */
 import { Duplex } from "node:stream";
 import type { TLSSocket } from "node:tls";
-import { copyBytes } from "../bytes.ts";
-import type { Connection } from "../transport.ts";
+import { copyBytes } from "../lib/bytes.ts";
+import type { Connection } from "../system/transport.ts";
 
 /** Size of the read buffer of an idle connection, and of a busy one. */
 const READ_BYTES_IDLE = 4 * 1024;

@@ -4,7 +4,7 @@
  * A connection is accepted before its handshake, for which its reads and writes wait. So a slow client delays no other
  * one, and is treated like an idle one.
  */
-import { type Logger, messageOf } from "../logger.ts";
+import { type Logger, messageOf } from "../system/logger.ts";
 import {
   type Address,
   type Connection,
@@ -12,7 +12,7 @@ import {
   formatAddress,
   type Listener,
   type Transport,
-} from "../transport.ts";
+} from "../system/transport.ts";
 import { EndedHandshake, type Tls } from "./tls.ts";
 
 const FIRST_BYTES = 4 * 1024;

@@ -1,4 +1,4 @@
-import { ByteWriter } from "../bytes.ts";
+import { ByteWriter } from "../lib/bytes.ts";
 import type { TransactionCodec } from "../protocol.ts";
 import { type Failure, Reply, ReplyKind, type ReplySink } from "../reply.ts";
 import type { Request } from "../request.ts";

@@ -8,14 +8,14 @@
  *     Running     has a session, or pauses before the next attempt; without a session requests fail at once
  *     Closed      by this node, or because the engine doesn't support the reply format
  */
-import { ByteWriter } from "../bytes.ts";
-import { messageOf } from "../logger.ts";
-import type { Random } from "../random.ts";
+import { ByteWriter } from "../lib/bytes.ts";
+import { messageOf } from "../system/logger.ts";
+import type { Random } from "../system/random.ts";
 import { SendFlags } from "../replica.ts";
 import type { ReplySink } from "../reply.ts";
 import type { Request } from "../request.ts";
 import type { QueueGauges } from "../stats/upstream_stats.ts";
-import { type Connection, formatAddress } from "../transport.ts";
+import { type Connection, formatAddress } from "../system/transport.ts";
 import { InFlightQueue, writeRequest } from "./in_flight_queue.ts";
 import { RateLimiter } from "./rate_limiter.ts";
 import { TransactionReplies } from "./transaction_replies.ts";

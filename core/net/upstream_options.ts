@@ -1,16 +1,16 @@
 /** The contracts of the links to an engine or peer: what the pool sets, what a link needs, and what it reports. */
-import type { ByteWriter } from "../bytes.ts";
-import type { Clock, Tick } from "../clock.ts";
-import type { Logger } from "../logger.ts";
+import type { ByteWriter } from "../lib/bytes.ts";
+import type { Clock, Tick } from "../system/clock.ts";
+import type { Logger } from "../system/logger.ts";
 import { Kinds } from "../node_state.ts";
 import type { Outage } from "../outage.ts";
 import type { BlockingCodec, Greeting, ReplyParser, TransactionCodec } from "../protocol.ts";
-import type { Random } from "../random.ts";
+import type { Random } from "../system/random.ts";
 import { Failure, FailureKind, type FailureSource, type Reply } from "../reply.ts";
 import type { Request } from "../request.ts";
 import type { HopStats } from "../stats/hop_stats.ts";
 import type { UpstreamStats } from "../stats/upstream_stats.ts";
-import type { Address, Transport } from "../transport.ts";
+import type { Address, Transport } from "../system/transport.ts";
 import type { Backpressure, Throttled } from "./backpressure.ts";
 
 /**

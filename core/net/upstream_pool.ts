@@ -12,9 +12,9 @@
  * The other side can also reply, but only to say that it can't serve (outage_tracker.ts). Requests are still sent then;
  * `avoid` tells callers to prefer another replica.
  */
-import { assert } from "../assert.ts";
+import { assert } from "../lib/assert.ts";
 import { type BlockedRequest, neverBlocked, type PutBackSink } from "../blocked_request.ts";
-import type { ByteWriter } from "../bytes.ts";
+import type { ByteWriter } from "../lib/bytes.ts";
 import { Kinds } from "../node_state.ts";
 import { describeOutage, type Outage } from "../outage.ts";
 import { type DedicatedLink, SendFlags } from "../replica.ts";
@@ -22,7 +22,7 @@ import { Failure, FailureKind, type ReplySink } from "../reply.ts";
 import type { Request } from "../request.ts";
 import type { HopStats } from "../stats/hop_stats.ts";
 import { type QueueGauges, sumQueues, type UpstreamStats } from "../stats/upstream_stats.ts";
-import { formatAddress, isLocal } from "../transport.ts";
+import { formatAddress, isLocal } from "../system/transport.ts";
 import { DedicatedLinks } from "./dedicated_links.ts";
 import { OutageTracker } from "./outage_tracker.ts";
 import { leastBusy, LinkGroup } from "./link_group.ts";

@@ -9,17 +9,17 @@
  *
  *     Greeting -> Open <-> Paused -> Ended
  */
-import type { ByteWriter } from "../bytes.ts";
-import { messageOf } from "../logger.ts";
+import type { ByteWriter } from "../lib/bytes.ts";
+import { messageOf } from "../system/logger.ts";
 import type { Outage } from "../outage.ts";
 import { INCOMPLETE, INVALID } from "../protocol.ts";
 import { ReplyKind, type ReplySink } from "../reply.ts";
 import { Access, type Request } from "../request.ts";
-import type { Connection } from "../transport.ts";
+import type { Connection } from "../system/transport.ts";
 import { Throttled } from "./backpressure.ts";
 import { BlockedAtPeer, FIRST_BLOCKED_ID } from "./blocked_at_peer.ts";
 import { EntryKind, type InFlightQueue, writeRequest } from "./in_flight_queue.ts";
-import { readGreeting } from "./greeting.ts";
+import { readGreeting } from "./handshake.ts";
 import { CONGESTED_BYTES_LOW_MEMORY, LinkOutput } from "./link_output.ts";
 import { Liveness } from "./liveness.ts";
 import type { RateLimiter } from "./rate_limiter.ts";

@@ -7,10 +7,10 @@
  * A large run of bytes becomes a chunk of its own, so that the buffer doesn't grow by copying. Only one write is
  * pending at a time. Buffers above a few kilobytes are taken from the pool and returned when they are sent.
  */
-import { assert } from "../assert.ts";
-import { ByteWriter } from "../bytes.ts";
-import type { Flushable, Tick } from "../clock.ts";
-import type { Connection } from "../transport.ts";
+import { assert } from "../lib/assert.ts";
+import { ByteWriter } from "../lib/bytes.ts";
+import type { Flushable, Tick } from "../system/clock.ts";
+import type { Connection } from "../system/transport.ts";
 import type { Budget } from "./backpressure.ts";
 
 /** A run of at least this many bytes becomes a chunk. */

@@ -5,7 +5,7 @@
 import type { ClientAddress } from "../node_view.ts";
 import type { ReportedClientPorts } from "../node_report.ts";
 import type { TopologyNode } from "../ring/topology.ts";
-import { type Address, formatAddress } from "../transport.ts";
+import { type Address, formatAddress } from "../system/transport.ts";
 import type { Node } from "./node.ts";
 import { tlsAddressOf } from "./ports.ts";
 

@@ -2,7 +2,7 @@
  * Watches the links to the other datacenters: notices when one is cut off, tells the other nodes and the log, and knows
  * what operators should see of them (core/datacenter_status.ts).
  */
-import type { Clock } from "../clock.ts";
+import type { Clock } from "../system/clock.ts";
 import {
   type DatacenterBacklog,
   type DatacenterLink,
@@ -11,9 +11,9 @@ import {
   SILENCE_MS,
   sumOfBacklogs,
 } from "../datacenter_status.ts";
-import type { Logger } from "../logger.ts";
-import type { RemoteOutages } from "../remote_outages.ts";
-import { formatAddress } from "../transport.ts";
+import type { Logger } from "../system/logger.ts";
+import type { RemoteOutages } from "./remote_outages.ts";
+import { formatAddress } from "../system/transport.ts";
 
 /** A datacenter that was silent for this long is asked for a sign of life, as often as this, ms. */
 const PROBE_MS = 1_000;

@@ -1,6 +1,6 @@
 /** Opens the datastore of a node, which the option `servers` names. */
 import type { Conf } from "../../conf/schema.ts";
-import { ByteWriter } from "../bytes.ts";
+import { ByteWriter } from "../lib/bytes.ts";
 import type { DataStore } from "../datastore.ts";
 import type { NodeParts } from "./options.ts";
 import type { UpstreamParts } from "../net/upstream_options.ts";
@@ -10,8 +10,8 @@ import { MemcachedExecutor } from "../../protocols/memcached/engine/executor.ts"
 import { RedisExecutor } from "../../protocols/redis/engine/executor.ts";
 import { payloadConverter } from "../../protocols/redis/engine/dump/conversion.ts";
 import type { ReplicaHost } from "../storage/embedded/embedded_datastore.ts";
-import { EmbeddedLogEngine } from "../../protocols/redis/engine/replica/embedded_log_engine.ts";
-import { RedisLogEngine } from "../../protocols/redis/server/redis_log_engine.ts";
+import { EmbeddedLogEngine } from "../../protocols/redis/engine/replica/embedded_log_datastore.ts";
+import { RedisLogEngine } from "../../protocols/redis/server/redis_log_datastore.ts";
 import { engineLinks, type ReplicationOptions, TcpDataStore } from "../storage/tcp_datastore.ts";
 import { TextWriter } from "../../protocols/memcached/encode.ts";
 import { ReplyFormat, RespWriter } from "../../protocols/redis/wire/encode.ts";

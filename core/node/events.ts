@@ -2,9 +2,9 @@
  * Events of a node and its cluster, for a program that embeds the node. They are found by comparing two snapshots a few
  * times a second, so they cost requests nothing, and a burst of changes is one event.
  */
-import { type Logger, messageOf } from "../logger.ts";
+import { type Logger, messageOf } from "../system/logger.ts";
 import type { NodeState } from "../node_state.ts";
-import { formatAddress } from "../transport.ts";
+import { formatAddress } from "../system/transport.ts";
 
 export type NodeEvent =
   /** The ring changed. `nodes` has the addresses (`host:port`) of all its nodes, this one included. */

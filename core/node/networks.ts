@@ -1,12 +1,12 @@
 /** The networks of a node: which of its ports and connections use TLS, and with which certificates. */
 import { type CertificateFiles, readCertificateFiles } from "../../conf/certificate_files.ts";
 import type { Conf } from "../../conf/schema.ts";
-import { messageOf, withFields } from "../logger.ts";
+import { messageOf, withFields } from "../system/logger.ts";
 import { findOwnRefusal } from "../net/own_handshake.ts";
 import { Tls } from "../net/tls.ts";
 import { TlsTransport } from "../net/tls_transport.ts";
 import { openPeerNetwork, type PeerNetworkParts } from "./peer_network.ts";
-import type { Transport } from "../transport.ts";
+import type { Transport } from "../system/transport.ts";
 
 export interface NodeNetworks {
   /** For `listen_tls`. */

@@ -1,28 +1,28 @@
 /** The constructor parameters of a node: its options, and the parts it is built from. */
-import type { Clock, Tick } from "../clock.ts";
+import type { Clock, Tick } from "../system/clock.ts";
 import type { Levels } from "../consistency.ts";
 import type { DataStore } from "../datastore.ts";
-import type { DescriptorReserve } from "../descriptor_reserve.ts";
+import type { DescriptorReserve } from "../system/descriptor_reserve.ts";
 import type { GossipPort } from "../gossip_port.ts";
-import type { LogArchive } from "../log_archive.ts";
-import type { Logger } from "../logger.ts";
+import type { LogArchive } from "../system/log_archive.ts";
+import type { Logger } from "../system/logger.ts";
 import type { Backpressure } from "../net/backpressure.ts";
 import type { PeerOptions } from "../net/peer.ts";
 import type { NodeState } from "../node_state.ts";
 import type { FixedOptions } from "../node_view.ts";
 import type { OutputLimits } from "../output_limits.ts";
 import type { PeerCodec } from "../peer_codec.ts";
-import type { ProcessInfo } from "../process_info.ts";
+import type { ProcessInfo } from "../system/process_info.ts";
 import type { Protocol } from "../protocol.ts";
-import type { Random } from "../random.ts";
-import type { RemoteOutages } from "../remote_outages.ts";
+import type { Random } from "../system/random.ts";
+import type { RemoteOutages } from "./remote_outages.ts";
 import type { HashName } from "../ring/hash/mod.ts";
 import type { NodeDescription, Topology } from "../ring/topology.ts";
 import type { HotKeysOptions } from "../stats/hot_keys.ts";
 import type { SlowLogOptions } from "../stats/slow_log.ts";
 import type { DeferredWriteLimits } from "../storage/deferred_writes.ts";
 import type { Tracer } from "../tracer.ts";
-import type { Address, Transport } from "../transport.ts";
+import type { Address, Transport } from "../system/transport.ts";
 
 /** Options of the same name in the configuration are explained in conf/README.md. */
 export interface NodeOptions extends FixedOptions {

@@ -3,16 +3,16 @@ import { readSharedKey } from "../../conf/certificate_files.ts";
 import type { Conf } from "../../conf/schema.ts";
 import { DnodeEncryption } from "../../protocols/dnode/encryption.ts";
 import { SharedKey } from "../../protocols/dnode/cipher.ts";
-import { deriveIdentity } from "../certificate.ts";
+import { deriveIdentity } from "../system/certificate.ts";
 import { isSecured, type Location } from "../link_security.ts";
-import { type Logger, messageOf, withFields } from "../logger.ts";
+import { type Logger, messageOf, withFields } from "../system/logger.ts";
 import { findOwnRefusal } from "../net/own_handshake.ts";
 import { PeerTransport } from "../net/peer_transport.ts";
 import { Tls } from "../net/tls.ts";
 import { TlsTransport } from "../net/tls_transport.ts";
 import { ENGINE_REPLY_BYTES_MAX } from "./datastore.ts";
 import { type Protocol, REQUEST_HEAD_BYTES } from "../protocol.ts";
-import type { Transport } from "../transport.ts";
+import type { Transport } from "../system/transport.ts";
 
 export interface PeerNetworkParts {
   readonly transport: Transport;

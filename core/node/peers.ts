@@ -1,11 +1,11 @@
 /** The other nodes, as this node connects to them, and what they tell each other. */
-import { withFields } from "../logger.ts";
+import { withFields } from "../system/logger.ts";
 import { Peer } from "../net/peer.ts";
 import type { PeerNode } from "../net/peers.ts";
 import type { Node } from "./node.ts";
 import { linkOptionsOf } from "./options.ts";
 import { createReport, describeHashing, type NodeReport, readReport, writeReport } from "../node_report.ts";
-import { formatAddress } from "../transport.ts";
+import { formatAddress } from "../system/transport.ts";
 
 /** Time between two checks of whether the others have connected. */
 const CHECK_MS = 10;

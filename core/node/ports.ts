@@ -7,7 +7,7 @@ import { inboundPeersMax } from "./options.ts";
 import { receiveReport } from "./peers.ts";
 import type { InboundMeasures } from "../stats/measures.ts";
 import type { Stats } from "../stats/stats.ts";
-import { bind, formatAddress, type Listener } from "../transport.ts";
+import { bind, formatAddress, type Listener } from "../system/transport.ts";
 
 /** Listens on the addresses for clients, as one port. The one with TLS is the last of a `JoinedListener`. */
 export async function bindClients({ options, parts }: Node): Promise<Listener> {

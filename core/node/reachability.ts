@@ -2,8 +2,8 @@
  * Notices that this node reaches others, but they don't reach it: its certificate has the wrong name, for example. It
  * then misses their writes. So reads of its clients go to them, as long as its placements have no logs, which know that.
  */
-import type { Clock } from "../clock.ts";
-import type { Logger } from "../logger.ts";
+import type { Clock } from "../system/clock.ts";
+import type { Logger } from "../system/logger.ts";
 import type { Peer } from "../net/peer.ts";
 
 /** The others tell something every 5 s (peers.ts). */

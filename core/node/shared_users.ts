@@ -9,9 +9,9 @@
  *
  * A node with an ACL file stores the changes, too.
  */
-import { decode, decodeLatin1, encodeLatin1 } from "../bytes.ts";
-import type { Clock } from "../clock.ts";
-import { type Logger, messageOf } from "../logger.ts";
+import { decode, decodeLatin1, encodeLatin1 } from "../lib/bytes.ts";
+import type { Clock } from "../system/clock.ts";
+import { type Logger, messageOf } from "../system/logger.ts";
 import type { Peer } from "../net/peer.ts";
 import { ChangeKind, type Protocol } from "../protocol.ts";
 import { SendFlags } from "../replica.ts";

@@ -11,8 +11,8 @@
  * A node that hasn't read the summary yet sends everything. So when the reply to SUBSCRIBE has come, no later message
  * is missed, whichever node it is published on. A node that doesn't confirm in time is not waited for until it does.
  */
-import { decode, encode } from "../bytes.ts";
-import type { Flushable, Tick } from "../clock.ts";
+import { decode, encode } from "../lib/bytes.ts";
+import type { Flushable, Tick } from "../system/clock.ts";
 import { Reply, type ReplySink } from "../reply.ts";
 import type { Channel } from "./channels.ts";
 import { LocalInterest } from "./interest.ts";

@@ -2,8 +2,8 @@
  * The channels, or patterns, that have subscribers among the clients of this node. A lookup creates no string: it
  * hashes the bytes of the name, and compares them with the names that have the same hash.
  */
-import { equalBytes } from "../bytes.ts";
-import { Glob } from "../glob.ts";
+import { equalBytes } from "../lib/bytes.ts";
+import { Glob } from "../lib/glob.ts";
 import { ChannelKind } from "../request.ts";
 
 /** A client that can subscribe. */

@@ -11,8 +11,8 @@
  *
  * Each message holds whole sections, and `V` ends what belongs together.
  */
-import { ByteWriter, encode } from "../bytes.ts";
-import { Glob } from "../glob.ts";
+import { ByteWriter, encode } from "../lib/bytes.ts";
+import { Glob } from "../lib/glob.ts";
 import { ChannelKind, type Request } from "../request.ts";
 import { Channel, hashName } from "./channels.ts";
 

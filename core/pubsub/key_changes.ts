@@ -9,8 +9,8 @@
  * A datastore doesn't say which client has changed a key. So a node whose clients aren't told about their own writes
  * (NOLOOP) also learns which keys the clients of other nodes write, before these send their requests.
  */
-import { decodeLatin1 } from "../bytes.ts";
-import type { Clock } from "../clock.ts";
+import { decodeLatin1 } from "../lib/bytes.ts";
+import type { Clock } from "../system/clock.ts";
 import type { DataStore } from "../datastore.ts";
 import { ChangeKind, type Protocol } from "../protocol.ts";
 import { type Replica, SendFlags } from "../replica.ts";

@@ -7,8 +7,8 @@
  *             -> the same request to each of the other nodes       -> publish() there   -> Subscriber.push
  *             -> the reply: the sum of the receivers
  */
-import { ByteWriter } from "../bytes.ts";
-import type { Tick } from "../clock.ts";
+import { ByteWriter } from "../lib/bytes.ts";
+import type { Tick } from "../system/clock.ts";
 import type { Protocol } from "../protocol.ts";
 import { ChannelKind, type Request } from "../request.ts";
 import { Announcer } from "./announcer.ts";

@@ -1,8 +1,8 @@
-import type { Flushable } from "../clock.ts";
-import type { Effect } from "../effect.ts";
-import type { HybridClock } from "../hybrid_clock.ts";
-import type { EntryId, RequestId } from "../log_entry.ts";
-import type { Random } from "../random.ts";
+import type { Flushable } from "../system/clock.ts";
+import type { Effect } from "../effects/effect.ts";
+import type { HybridClock } from "./log/hybrid_clock.ts";
+import type { EntryId, RequestId } from "../effects/log_entry.ts";
+import type { Random } from "../system/random.ts";
 import type { Replica } from "../replica.ts";
 import type { Reply } from "../reply.ts";
 import type { KeyNames } from "./log/key_names.ts";

@@ -5,7 +5,7 @@
  * None of them limits a single value: a message, a segment of the log or a link always takes one more entry, as large
  * as a request may be.
  */
-import { assert } from "../assert.ts";
+import { assert } from "../lib/assert.ts";
 
 export interface LogSizes {
   /** Memory for the entries of all logs, bytes. Beyond it, the oldest are dropped. */

@@ -14,7 +14,7 @@
  * So a lost rack isn't replaced by the same one everywhere. The preferred rack gets the writes for its datacenter, and
  * forwards them. It is the one that C Dynomite selects.
  */
-import { type Placement, PlacementTable } from "./placement.ts";
+import { type Placement, PlacementTable } from "./replica_set.ts";
 import { Ring } from "./ring.ts";
 
 /** A node as the configuration, a seeds provider or gossip describes it. */

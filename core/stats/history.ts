@@ -2,7 +2,7 @@
  * What the node did in the last hour, for people who come when something has gone wrong: a sample every five seconds.
  * Rates are those since the sample before, latencies those of the last ten seconds.
  */
-import type { Clock } from "../clock.ts";
+import type { Clock } from "../system/clock.ts";
 import type { Histogram, Recorded } from "./histogram.ts";
 
 const PERIOD_MS = 5_000;

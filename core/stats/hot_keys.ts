@@ -8,10 +8,10 @@
  *     |-- previous ---|- current -|        40 % into the current window:
  *            |####### result ######|       60 % of the previous counts + the current ones
  */
-import { decode } from "../bytes.ts";
-import type { Clock } from "../clock.ts";
+import { decode } from "../lib/bytes.ts";
+import type { Clock } from "../system/clock.ts";
 import type { Protocol } from "../protocol.ts";
-import type { Random } from "../random.ts";
+import type { Random } from "../system/random.ts";
 import { Access, KeyList, type Request, Routing } from "../request.ts";
 import { FrequentItems } from "./frequent_items.ts";
 

@@ -6,11 +6,11 @@
  * An overloaded node logs every request, so adding an entry must be cheap: it copies a few bytes into the entry that is
  * evicted. Arguments are decoded, and secrets removed, when the log is read.
  */
-import { copyBytes, decode, encode } from "../bytes.ts";
-import type { Clock } from "../clock.ts";
+import { copyBytes, decode, encode } from "../lib/bytes.ts";
+import type { Clock } from "../system/clock.ts";
 import type { Protocol } from "../protocol.ts";
 import { readText, type RequestText } from "../request.ts";
-import { RingBuffer } from "../ring_buffer.ts";
+import { RingBuffer } from "../lib/ring_buffer.ts";
 
 export interface SlowEntry {
   /** Rises by one with each entry, for the life of the process. */

@@ -4,7 +4,7 @@
  * Every write looks for its keys here while a request is blocked, so a lookup creates no string: it hashes the bytes of
  * the key.
  */
-import { equalBytes } from "../bytes.ts";
+import { equalBytes } from "../lib/bytes.ts";
 import type { KeyList, Request } from "../request.ts";
 
 /** One queue of requests that wait for a key, oldest first. */

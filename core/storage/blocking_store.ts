@@ -11,9 +11,9 @@
  * Every other request passes through. While no request waits, that costs one comparison.
  */
 import { type BlockedRequest, neverBlocked, putBack, Unblock } from "../blocked_request.ts";
-import { ByteWriter } from "../bytes.ts";
-import type { Clock } from "../clock.ts";
-import type { Logger } from "../logger.ts";
+import { ByteWriter } from "../lib/bytes.ts";
+import type { Clock } from "../system/clock.ts";
+import type { Logger } from "../system/logger.ts";
 import { Kinds } from "../node_state.ts";
 import type { Outage } from "../outage.ts";
 import type { BlockingCodec, Protocol } from "../protocol.ts";

@@ -19,7 +19,7 @@ import type { Reply } from "../reply.ts";
 import type { Request } from "../request.ts";
 import { HopStats } from "../stats/hop_stats.ts";
 import { UpstreamStats } from "../stats/upstream_stats.ts";
-import { formatAddress } from "../transport.ts";
+import { formatAddress } from "../system/transport.ts";
 
 const SWEEP_MS = 1_000;
 /** A failure is logged after this many sweeps. */

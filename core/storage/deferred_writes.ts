@@ -2,11 +2,11 @@
  * A bounded queue of deferred writes, oldest first. Each entry is a copy of a request. The byte limit counts the memory
  * of the copy, not just the request's bytes.
  */
-import { assert } from "../assert.ts";
+import { assert } from "../lib/assert.ts";
 import { SendFlags } from "../replica.ts";
 import type { ReplySink } from "../reply.ts";
 import type { Command, Request } from "../request.ts";
-import { RingBuffer } from "../ring_buffer.ts";
+import { RingBuffer } from "../lib/ring_buffer.ts";
 
 export interface DeferredWriteLimits {
   readonly count: number;

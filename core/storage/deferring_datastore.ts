@@ -12,10 +12,10 @@
  * Replay keeps the order of the writes: batches are sent one after the other, each over a single link. If the engine is
  * unavailable, replay pauses and is retried.
  */
-import { assert } from "../assert.ts";
-import type { Clock } from "../clock.ts";
+import { assert } from "../lib/assert.ts";
+import type { Clock } from "../system/clock.ts";
 import type { DataStore } from "../datastore.ts";
-import type { Logger } from "../logger.ts";
+import type { Logger } from "../system/logger.ts";
 import { kindOf, Kinds, type NodeState, nodeStates, ownRefusals, stateRefusal, writeDeferred } from "../node_state.ts";
 import type { Outage } from "../outage.ts";
 import { type DedicatedLink, SendFlags } from "../replica.ts";

@@ -1,7 +1,7 @@
 /** A Redis or Memcached server as the local engine, over TCP or a unix socket. */
-import type { Clock } from "../clock.ts";
+import type { Clock } from "../system/clock.ts";
 import type { DataStore } from "../datastore.ts";
-import type { ExpiryCodec, ScriptRecorder } from "../effect_codec.ts";
+import type { ExpiryCodec, ScriptRecorder } from "../effects/effect_codec.ts";
 import { Throttled } from "../net/backpressure.ts";
 import {
   ENGINE_IDLE_MS,
@@ -17,7 +17,7 @@ import { Failure, type Reply, type ReplySink } from "../reply.ts";
 import type { Request } from "../request.ts";
 import { HopStats } from "../stats/hop_stats.ts";
 import { EngineStats } from "../stats/upstream_stats.ts";
-import type { LogEngine } from "../replica_engine.ts";
+import type { LogEngine } from "../effects/replica_datastore.ts";
 import { MessageOrder } from "./message_order.ts";
 import { DatastoreSubscription, type SubscriptionOptions } from "./datastore_subscription.ts";
 

@@ -1,10 +1,10 @@
 /** Reads the copies of a key from the nodes that have them: their digests, not their values. */
-import { encodeLatin1 } from "../bytes.ts";
-import type { Clock } from "../clock.ts";
+import { encodeLatin1 } from "../lib/bytes.ts";
+import type { Clock } from "../system/clock.ts";
 import type { CopyCodec, CopyDigest, KeysPage } from "../copy_codec.ts";
 import type { ClusterView } from "../coordinator/cluster_view.ts";
 import { QuestionReply, type SendPart } from "../coordinator/question.ts";
-import type { KeyName } from "../effect.ts";
+import type { KeyName } from "../effects/effect.ts";
 import type { Protocol } from "../protocol.ts";
 import type { Replica } from "../replica.ts";
 import { type Failure, failureFrom, Reply, ReplyKind, type ReplySink } from "../reply.ts";

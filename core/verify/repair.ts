@@ -5,11 +5,11 @@
  * order of the log, and no client's write is lost. Otherwise, the value that most copies have is written to the
  * others. If several are equally frequent, the one in the first rack wins, and a value wins over none.
  */
-import { encodeLatin1 } from "../bytes.ts";
+import { encodeLatin1 } from "../lib/bytes.ts";
 import { Consistency } from "../consistency.ts";
 import { LogPrimary } from "../coordinator/log_primary.ts";
 import type { LogRequests } from "../coordinator/log_requests.ts";
-import type { KeyName } from "../effect.ts";
+import type { KeyName } from "../effects/effect.ts";
 import type { Request } from "../request.ts";
 import { areEqual, type ClusterCopies, type Copy, CopyError } from "./cluster_copies.ts";
 

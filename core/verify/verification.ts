@@ -7,9 +7,9 @@
  *
  * A write reaches the copies one after the other, so a difference counts only if no copy has changed in that second.
  */
-import { decodeLatin1 } from "../bytes.ts";
-import type { KeyName } from "../effect.ts";
-import { messageOf } from "../logger.ts";
+import { decodeLatin1 } from "../lib/bytes.ts";
+import type { KeyName } from "../effects/effect.ts";
+import { messageOf } from "../system/logger.ts";
 import type { Topology } from "../ring/topology.ts";
 import type { DifferentKey, VerifyOptions, VerifyReport } from "../verify_report.ts";
 import { areEqual, type ClusterCopies, type Copy, CopyError } from "./cluster_copies.ts";

@@ -1,12 +1,12 @@
 /** Compares the copies of a cluster when an operator asks for it, one comparison at a time (verification.ts). */
-import { encodeLatin1 } from "../bytes.ts";
-import type { Clock } from "../clock.ts";
+import { encodeLatin1 } from "../lib/bytes.ts";
+import type { Clock } from "../system/clock.ts";
 import type { ClusterView } from "../coordinator/cluster_view.ts";
 import { LogRequests, type LogRouter } from "../coordinator/log_requests.ts";
-import type { KeyName } from "../effect.ts";
-import type { Logger } from "../logger.ts";
+import type { KeyName } from "../effects/effect.ts";
+import type { Logger } from "../system/logger.ts";
 import type { Protocol } from "../protocol.ts";
-import type { Partitioner, Placement } from "../ring/placement.ts";
+import type { Partitioner, Placement } from "../ring/replica_set.ts";
 import type { VerifyOptions, VerifyReport } from "../verify_report.ts";
 import { ClusterCopies } from "./cluster_copies.ts";
 import { Repair } from "./repair.ts";

@@ -10,7 +10,7 @@
  * its owner when an address comes or goes.
  */
 import type { NodeDescription } from "../../core/ring/topology.ts";
-import { formatAddress } from "../../core/transport.ts";
+import { formatAddress } from "../../core/system/transport.ts";
 import { invalidVariable, parsePort, type ReadVariable } from "./environment.ts";
 import type { IsOwnAddress } from "./own_address.ts";
 import type { SeedsProvider } from "./provider.ts";

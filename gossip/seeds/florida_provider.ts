@@ -5,7 +5,7 @@
  * which supports chunked and compressed responses, redirects and proxies.
  */
 import type { NodeDescription } from "../../core/ring/topology.ts";
-import { formatAddress } from "../../core/transport.ts";
+import { formatAddress } from "../../core/system/transport.ts";
 import { invalidVariable, parsePort, type ReadVariable } from "./environment.ts";
 import type { SeedsProvider } from "./provider.ts";
 import { type ParseRecord, readSeedList } from "./seed_list.ts";

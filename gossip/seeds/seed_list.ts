@@ -2,7 +2,7 @@
  * The text format of a seed list, C Dynomite's: records `host:port:rack:datacenter:tokens`, separated by `|`. As an
  * extension, line breaks separate records too and `#` starts a comment, so a file can have one node per line.
  */
-import { ByteWriter } from "../../core/bytes.ts";
+import { ByteWriter } from "../../core/lib/bytes.ts";
 import type { NodeDescription } from "../../core/ring/topology.ts";
 
 /** Parses one record; returns a string if it is invalid: `expected host:port..., got "..."`. */

@@ -7,9 +7,9 @@
  *
  * A running node doesn't depend on its provider: a failure changes nothing.
  */
-import type { Clock } from "../../core/clock.ts";
-import type { Logger } from "../../core/logger.ts";
-import type { Random } from "../../core/random.ts";
+import type { Clock } from "../../core/system/clock.ts";
+import type { Logger } from "../../core/system/logger.ts";
+import type { Random } from "../../core/system/random.ts";
 import type { NodeDescription } from "../../core/ring/topology.ts";
 import { describeMissingData, describeNodeChanges } from "../ring_changes.ts";
 import { type LocalNode, toPeers } from "./peers.ts";

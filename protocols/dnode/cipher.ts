@@ -18,7 +18,7 @@ import {
   privateDecrypt,
   publicEncrypt,
 } from "node:crypto";
-import { ByteWriter, encode } from "../../core/bytes.ts";
+import { ByteWriter, encode } from "../../core/lib/bytes.ts";
 
 const CIPHER = "aes-128-cbc";
 const BLOCK = 16;

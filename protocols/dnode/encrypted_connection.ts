@@ -4,11 +4,11 @@
  *     plain messages   --- write --->   encrypted payloads, flag 1   --->   the other node
  *                      <--- read ---                                 <---
  */
-import { type ByteWriter, copyBytes, encode } from "../../core/bytes.ts";
-import { ByteQueue } from "../../core/byte_queue.ts";
+import { type ByteWriter, copyBytes, encode } from "../../core/lib/bytes.ts";
+import { ByteQueue } from "../../core/lib/byte_queue.ts";
 import { type Envelope, PeerMessage } from "../../core/peer_codec.ts";
 import { INCOMPLETE } from "../../core/protocol.ts";
-import type { Connection } from "../../core/transport.ts";
+import type { Connection } from "../../core/system/transport.ts";
 import { PayloadCipher, type SharedKey } from "./cipher.ts";
 import { DnodeEnvelopeParser, typeOf, VERSION } from "./envelope_parser.ts";
 

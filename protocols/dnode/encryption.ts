@@ -1,9 +1,9 @@
 /** Begins links with C Dynomite that may be encrypted (encrypted_connection.ts). */
-import { ByteWriter, concatBytes } from "../../core/bytes.ts";
+import { ByteWriter, concatBytes } from "../../core/lib/bytes.ts";
 import { type LegacyEncryption, PeerMessage } from "../../core/peer_codec.ts";
 import { INCOMPLETE } from "../../core/protocol.ts";
-import { ReceivedConnection } from "../../core/received_connection.ts";
-import type { Connection } from "../../core/transport.ts";
+import { ReceivedConnection } from "../../core/system/received_connection.ts";
+import type { Connection } from "../../core/system/transport.ts";
 import { EncryptedConnection, type EncryptionOptions } from "./encrypted_connection.ts";
 import { DnodeEnvelopeParser, LINE_BYTES_MAX } from "./envelope_parser.ts";
 import { DnodeCodec } from "./mod.ts";

@@ -6,7 +6,7 @@
  * Bytes that are no envelope are skipped up to the next `$2014$`, as in C Dynomite. An incomplete line is parsed again
  * from its start. Its length is bounded, so that a peer can't make this node buffer more.
  */
-import { CR, equalBytes, LF, NINE, SPACE, ZERO } from "../../core/bytes.ts";
+import { CR, equalBytes, LF, NINE, SPACE, ZERO } from "../../core/lib/bytes.ts";
 import { type Envelope, type EnvelopeParser, PeerMessage } from "../../core/peer_codec.ts";
 import { INCOMPLETE, INVALID } from "../../core/protocol.ts";
 

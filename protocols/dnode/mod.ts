@@ -8,7 +8,7 @@
  *     1        reply format 1, database 0
  *     1.3.0    reply format 1, `Request.database` 3, `Request.linkDatabase` 0
  */
-import { type ByteWriter, encode, SPACE } from "../../core/bytes.ts";
+import { type ByteWriter, encode, SPACE } from "../../core/lib/bytes.ts";
 import { type Envelope, type EnvelopeParser, type PeerCodec, PeerMessage } from "../../core/peer_codec.ts";
 import { DnodeEnvelopeParser, REPLY_FORMATS_MAX, typeOf, VERSION } from "./envelope_parser.ts";
 

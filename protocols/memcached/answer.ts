@@ -1,8 +1,8 @@
 /** Requests that this node answers itself: errors, `version`, `stats`, `quit`. */
-import { type ByteWriter, decode } from "../../core/bytes.ts";
+import { type ByteWriter, decode } from "../../core/lib/bytes.ts";
 import { consistencyNames } from "../../core/consistency.ts";
 import { healthFailure, type NodeView } from "../../core/node_view.ts";
-import { isPassword } from "../../core/password.ts";
+import { isPassword } from "../../core/lib/password.ts";
 import { After } from "../../core/protocol.ts";
 import type { Request } from "../../core/request.ts";
 import type { Session } from "../../core/session.ts";

@@ -8,7 +8,7 @@
  *
  * `noreply` and the flag q aren't forwarded either: the server replies to every request, and this node drops the unwanted replies.
  */
-import { CR, LF } from "../../core/bytes.ts";
+import { CR, LF } from "../../core/lib/bytes.ts";
 import type { Request } from "../../core/request.ts";
 import {
   findCommand,

@@ -1,5 +1,5 @@
 /** Writes replies of the text protocol, for the embedded engine. */
-import type { ByteWriter } from "../../core/bytes.ts";
+import type { ByteWriter } from "../../core/lib/bytes.ts";
 import type { ItemWriter } from "../../core/reply_writer.ts";
 import { encodeBase64 } from "./base64.ts";
 

@@ -5,8 +5,8 @@
  *     set k 0 60 5        set k 0 1766000060 5         also add, replace, cas, touch, gat and gats
  *     ms k 5 T60          ms k 5 T1766000060           also mg and ma, and the flag N
  */
-import { ByteWriter, NINE, ZERO } from "../../core/bytes.ts";
-import type { ExpiryCodec } from "../../core/effect_codec.ts";
+import { ByteWriter, NINE, ZERO } from "../../core/lib/bytes.ts";
+import type { ExpiryCodec } from "../../core/effects/effect_codec.ts";
 import { Request } from "../../core/request.ts";
 import { fixedReplies, type MemcachedCommand, Syntax, timeArgs } from "./commands.ts";
 

@@ -1,5 +1,5 @@
 /** How a memcached server says that it couldn't serve, and how this node says it to its clients. */
-import { LF } from "../../core/bytes.ts";
+import { LF } from "../../core/lib/bytes.ts";
 import { Kinds } from "../../core/node_state.ts";
 import { findOutage, type Outage, type OutageTable } from "../../core/outage.ts";
 import { type Failure, FailureKind, type Reply } from "../../core/reply.ts";

@@ -3,13 +3,13 @@
  * server's replies are matched to its requests by their order, so every forwarded request must get exactly one reply:
  * see command_line.ts.
  */
-import { type ByteWriter, CR, decode, encode, SPACE } from "../../core/bytes.ts";
+import { type ByteWriter, CR, decode, encode, SPACE } from "../../core/lib/bytes.ts";
 import type { ClientView, NodeView } from "../../core/node_view.ts";
 import type { Greeting, ParserLimits, Protocol } from "../../core/protocol.ts";
 import type { Failure, Reply } from "../../core/reply.ts";
 import type { Command, KeyCopies, KeyList, Merge, Request } from "../../core/request.ts";
 import type { Session } from "../../core/session.ts";
-import type { Connection } from "../../core/transport.ts";
+import type { Connection } from "../../core/system/transport.ts";
 import { answer, logIn } from "./answer.ts";
 import { DetectingConnection } from "./binary/connection.ts";
 import { commands, findCommand, Quiet } from "./commands.ts";

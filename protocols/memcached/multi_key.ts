@@ -1,5 +1,5 @@
 /** Requests with several keys: splits them into one part per owner, and merges the replies of the parts. */
-import { type ByteWriter, LF, SPACE } from "../../core/bytes.ts";
+import { type ByteWriter, LF, SPACE } from "../../core/lib/bytes.ts";
 import { type Reply, ReplyKind } from "../../core/reply.ts";
 import { type KeyCopies, type KeyList, Merge, type Request } from "../../core/request.ts";
 import { startsWith } from "./reply_parser.ts";

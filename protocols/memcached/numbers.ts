@@ -3,7 +3,7 @@
  * the rest (a plus sign, overflow). If the server rejected a line that is valid here, it would parse the data block
  * after it as commands.
  */
-import { NINE, ZERO } from "../../core/bytes.ts";
+import { NINE, ZERO } from "../../core/lib/bytes.ts";
 
 const MINUS = 45;
 const INT32_MAX = 2147483647;

@@ -8,7 +8,7 @@
  * It skips over data blocks without scanning them. A line ends with CR LF; it may contain a single LF, because keys of
  * meta commands can have any bytes.
  */
-import { CR, LF, NINE, SPACE, ZERO } from "../../core/bytes.ts";
+import { CR, LF, NINE, SPACE, ZERO } from "../../core/lib/bytes.ts";
 import { INCOMPLETE, INVALID, type ReplyParser } from "../../core/protocol.ts";
 import { Reply, ReplyKind } from "../../core/reply.ts";
 

@@ -8,7 +8,7 @@
  * A `set` or `ms` above the size limit becomes two requests: a quiet `delete`, because memcached deletes the old value
  * too, and the error.
  */
-import { ByteWriter, CR, LF, SPACE } from "../../core/bytes.ts";
+import { ByteWriter, CR, LF, SPACE } from "../../core/lib/bytes.ts";
 import { INCOMPLETE, INVALID, type ParserLimits, type RequestParser } from "../../core/protocol.ts";
 import { Request } from "../../core/request.ts";
 import { CommandLine, NO_DATA } from "./command_line.ts";

@@ -1,5 +1,5 @@
 /** Comparing and repairing the copies of a key: see core/copy_codec.ts. */
-import { decode } from "../../core/bytes.ts";
+import { decode } from "../../core/lib/bytes.ts";
 import type { CopyCodec, CopyDigest } from "../../core/copy_codec.ts";
 import type { Question, QuestionPart } from "../../core/protocol.ts";
 import type { Reply } from "../../core/reply.ts";

@@ -1,5 +1,5 @@
 /** The databases that clients select, and commands that name others. */
-import { decode, equalsIgnoreCase } from "../../core/bytes.ts";
+import { decode, equalsIgnoreCase } from "../../core/lib/bytes.ts";
 import type { Request } from "../../core/request.ts";
 import { numberAt } from "./transaction_codec.ts";
 

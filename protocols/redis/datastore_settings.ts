@@ -2,7 +2,7 @@
  * Parameters of Redis that concern its data. CONFIG passes them on to the datastore of the node; all others, such as
  * `port` and `requirepass`, are the node's own or unknown. None of them can cut the node off from its datastore.
  */
-import { decode } from "../../core/bytes.ts";
+import { decode } from "../../core/lib/bytes.ts";
 import type { Reply } from "../../core/reply.ts";
 import { elementsOf } from "./commands/multi_key.ts";
 

@@ -1,5 +1,5 @@
 /** The version of the datastore, which INFO and HELLO name: clients choose features by it. */
-import { decode } from "../../core/bytes.ts";
+import { decode } from "../../core/lib/bytes.ts";
 import { type Reply, ReplyKind } from "../../core/reply.ts";
 
 export interface DatastoreVersion {

@@ -6,7 +6,7 @@
  * depend on the order in which an engine returns the elements of a set or a hash.
  */
 import { createHash } from "node:crypto";
-import { decode, encode } from "../../core/bytes.ts";
+import { decode, encode } from "../../core/lib/bytes.ts";
 import type { Reply } from "../../core/reply.ts";
 import { elementsOf } from "./commands/multi_key.ts";
 import { ReplyCursor } from "./wire/reply_cursor.ts";

@@ -1,5 +1,5 @@
 /** How a Redis server says that it can't serve, and how this node says it to its clients. */
-import { decode } from "../../core/bytes.ts";
+import { decode } from "../../core/lib/bytes.ts";
 import { Kinds } from "../../core/node_state.ts";
 import { findOutage, type Outage, type OutageTable } from "../../core/outage.ts";
 import { Failure, FailureKind, type Reply } from "../../core/reply.ts";

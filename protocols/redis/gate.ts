@@ -1,5 +1,5 @@
 /** CLIENT PAUSE and MONITOR, as far as they depend on Redis' commands. See core/request_gate.ts. */
-import { ByteWriter, decode, encode } from "../../core/bytes.ts";
+import { ByteWriter, decode, encode } from "../../core/lib/bytes.ts";
 import { Access, Request } from "../../core/request.ts";
 import type { GateCodec } from "../../core/request_gate.ts";
 import type { CommandTable, RedisCommand } from "./commands/command_table.ts";

@@ -1,6 +1,6 @@
 /** The Redis protocol, RESP2 and RESP3, for clients and for a Redis server behind the node. */
-import { assert } from "../../core/assert.ts";
-import { type ByteWriter, decode, encode } from "../../core/bytes.ts";
+import { assert } from "../../core/lib/assert.ts";
+import { type ByteWriter, decode, encode } from "../../core/lib/bytes.ts";
 import type { ClientView, NodeView } from "../../core/node_view.ts";
 import type {
   CopiesWaitCodec,

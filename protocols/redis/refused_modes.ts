@@ -3,7 +3,7 @@
  * a look at the first reply would empty database 0. So all commands for the datastore are refused as well, until the
  * client leaves the mode that it has asked for.
  */
-import { equalsIgnoreCase } from "../../core/bytes.ts";
+import { equalsIgnoreCase } from "../../core/lib/bytes.ts";
 import { type Request, Scope } from "../../core/request.ts";
 import type { RedisSession } from "./session.ts";
 

@@ -1,7 +1,7 @@
 /**
  * The cursor of SCAN: a decimal 64-bit integer, the first argument of the request and the first element of the reply.
  */
-import { type ByteWriter, CR, decode } from "../../core/bytes.ts";
+import { type ByteWriter, CR, decode } from "../../core/lib/bytes.ts";
 import type { ScanCodec } from "../../core/protocol.ts";
 import type { Reply } from "../../core/reply.ts";
 import type { Request } from "../../core/request.ts";

@@ -1,5 +1,5 @@
 /** Client-side caching, as far as it depends on Redis' commands and messages. See core/pubsub/tracking.ts. */
-import { ByteWriter, decode, encode, equalBytes } from "../../core/bytes.ts";
+import { ByteWriter, decode, encode, equalBytes } from "../../core/lib/bytes.ts";
 import type { ClientView } from "../../core/node_view.ts";
 import { ChangeKind, type Credentials, type Greeting, type Protocol } from "../../core/protocol.ts";
 import type { TrackingCodec } from "../../core/pubsub/tracking.ts";

@@ -2,9 +2,9 @@
  * The commands that a client has queued since MULTI. They are checked and copied one by one, and executed by EXEC.
  * Reused (TransactionPool): clients send thousands of short transactions per second.
  */
-import { assert } from "../../core/assert.ts";
-import { ByteWriter, LF } from "../../core/bytes.ts";
-import { Pool } from "../../core/pool.ts";
+import { assert } from "../../core/lib/assert.ts";
+import { ByteWriter, LF } from "../../core/lib/bytes.ts";
+import { Pool } from "../../core/lib/pool.ts";
 import type { Transaction } from "../../core/protocol.ts";
 import { type Command, Request, Routing } from "../../core/request.ts";
 import type { CommandTable, RedisCommand } from "./commands/command_table.ts";

@@ -7,7 +7,7 @@
  * No client can send it: to a client, MULTI with arguments is an error. A Redis server gets `MULTI`, `SET k v`, `INCR
  * n` and `EXEC` at once, and replies to each.
  */
-import { ByteWriter, encode, equalsIgnoreCase, NINE, ZERO } from "../../core/bytes.ts";
+import { ByteWriter, encode, equalsIgnoreCase, NINE, ZERO } from "../../core/lib/bytes.ts";
 import type { Reply } from "../../core/reply.ts";
 import { Request } from "../../core/request.ts";
 import type { CommandTable } from "./commands/command_table.ts";

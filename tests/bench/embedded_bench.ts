@@ -8,10 +8,10 @@
  * the second shows common commands with 16 requests per tick. All numbers are microseconds per request, medians of 5
  * rounds after a warm-up.
  */
-import { ByteWriter } from "../../core/bytes.ts";
-import { SystemClock, Tick } from "../../core/clock.ts";
-import { silentLogger } from "../../core/logger.ts";
-import { systemRandom } from "../../core/random.ts";
+import { ByteWriter } from "../../core/lib/bytes.ts";
+import { SystemClock, Tick } from "../../core/system/clock.ts";
+import { silentLogger } from "../../core/system/logger.ts";
+import { systemRandom } from "../../core/system/random.ts";
 import type { ReplySink } from "../../core/reply.ts";
 import type { Request } from "../../core/request.ts";
 import { type Synchronous, synchronousLevels } from "../../core/storage/embedded/file/data_file.ts";

@@ -8,15 +8,15 @@
  * warm-up.
  */
 import process from "node:process";
-import type { Flushable } from "../../core/clock.ts";
+import type { Flushable } from "../../core/system/clock.ts";
 import { Consistency } from "../../core/consistency.ts";
-import { CommandKind, EffectKind } from "../../core/effect.ts";
-import { EffectList } from "../../core/effect_list.ts";
-import { SeededRandom } from "../../core/random.ts";
-import type { ApplyTask, ExecuteTask, ReplicaEngine } from "../../core/replica_engine.ts";
+import { CommandKind, EffectKind } from "../../core/effects/effect.ts";
+import { EffectList } from "../../core/effects/effect_list.ts";
+import { SeededRandom } from "../../core/system/random.ts";
+import type { ApplyTask, ExecuteTask, ReplicaEngine } from "../../core/effects/replica_datastore.ts";
 import { Reply } from "../../core/reply.ts";
 import { logSizes } from "../../core/replication/log_sizes.ts";
-import { Agreement } from "../../core/replication/agreement.ts";
+import { Agreement } from "../../core/replication/running_logs.ts";
 import { noKeys } from "../support/log_cluster.ts";
 import { SimClock } from "../support/sim_clock.ts";
 import { median } from "./estimate.ts";

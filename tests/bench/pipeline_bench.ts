@@ -6,10 +6,10 @@
  *
  * Prints nanoseconds per request: minimum and median of 9 samples after a warm-up.
  */
-import { ByteWriter, encode } from "../../core/bytes.ts";
-import { SystemClock } from "../../core/clock.ts";
+import { ByteWriter, encode } from "../../core/lib/bytes.ts";
+import { SystemClock } from "../../core/system/clock.ts";
 import { Consistency } from "../../core/consistency.ts";
-import { silentLogger } from "../../core/logger.ts";
+import { silentLogger } from "../../core/system/logger.ts";
 import { ClientReplyQueue } from "../../core/net/client_reply_queue.ts";
 import { Reply, ReplyKind, type ReplySink } from "../../core/reply.ts";
 import type { Replica } from "../../core/replica.ts";

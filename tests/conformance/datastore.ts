@@ -6,7 +6,7 @@
  * The store must be empty at the start of each test.
  */
 import { assert, assertEquals } from "@std/assert";
-import { decode, encode } from "../../core/bytes.ts";
+import { decode, encode } from "../../core/lib/bytes.ts";
 import type { DataStore } from "../../core/datastore.ts";
 import { type Failure, FailureKind, type Reply, ReplyKind, type ReplySink } from "../../core/reply.ts";
 import { ReplyFormat } from "../../protocols/redis/wire/encode.ts";

@@ -8,7 +8,7 @@
  */
 import { assert, assertEquals } from "@std/assert";
 import fc from "fast-check";
-import { ByteWriter } from "../../core/bytes.ts";
+import { ByteWriter } from "../../core/lib/bytes.ts";
 import { INCOMPLETE, INVALID, type Parser, type Protocol } from "../../core/protocol.ts";
 import { Failure, FailureKind, type Reply, ReplyKind } from "../../core/reply.ts";
 import type { Request } from "../../core/request.ts";

@@ -4,8 +4,14 @@
  *     testTransport("MemoryNetwork", () => ({ transport: new MemoryNetwork(), address }));
  */
 import { assert, assertEquals, assertLess, assertNotEquals, assertRejects, assertThrows } from "@std/assert";
-import { decode, encode } from "../../core/bytes.ts";
-import { type Address, type Connection, formatAddress, type Listener, type Transport } from "../../core/transport.ts";
+import { decode, encode } from "../../core/lib/bytes.ts";
+import {
+  type Address,
+  type Connection,
+  formatAddress,
+  type Listener,
+  type Transport,
+} from "../../core/system/transport.ts";
 
 export interface TransportSubject {
   readonly transport: Transport;

@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
-import { ArchiveFile } from "../../core/archive_file.ts";
-import { silentLogger } from "../../core/logger.ts";
+import { ArchiveFile } from "../../core/system/archive_file.ts";
+import { silentLogger } from "../../core/system/logger.ts";
 import { RecordingLogger } from "../support/recording_logger.ts";
 
 const MB = 2 ** 20;

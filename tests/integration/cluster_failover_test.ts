@@ -1,6 +1,6 @@
 /** Clusters of real processes and Redis servers: stored data, and replies to clients while nodes and servers fail. */
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import { SeededRandom } from "../../core/random.ts";
+import { SeededRandom } from "../../core/system/random.ts";
 import { CommandSource } from "../support/cluster_commands.ts";
 import { contentsOf, sortedContents } from "../support/contents.ts";
 import { EmbeddedRedis } from "../support/embedded_redis.ts";

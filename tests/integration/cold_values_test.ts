@@ -1,7 +1,7 @@
 /** Values that leave the memory and stay in the file. */
 import { assert, assertEquals } from "@std/assert";
-import { decode, encode } from "../../core/bytes.ts";
-import { SeededRandom } from "../../core/random.ts";
+import { decode, encode } from "../../core/lib/bytes.ts";
+import { SeededRandom } from "../../core/system/random.ts";
 import { Engine } from "../../core/storage/embedded/mod.ts";
 import { EmbeddedRedis } from "../support/embedded_redis.ts";
 import { SimClock } from "../support/sim_clock.ts";

@@ -1,6 +1,6 @@
 /** The files of the embedded engine: what is found after a crash, and how damage is told from an incomplete write. */
 import { assert, assertEquals, assertStringIncludes, assertThrows } from "@std/assert";
-import { encode } from "../../core/bytes.ts";
+import { encode } from "../../core/lib/bytes.ts";
 import { ChangeBuffer } from "../../core/storage/embedded/file/change_buffer.ts";
 import { DataFile, type Synchronous } from "../../core/storage/embedded/file/data_file.ts";
 

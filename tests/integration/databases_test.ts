@@ -1,6 +1,6 @@
 /** Several databases with real Redis servers: behind one node, and in clusters. */
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import { SeededRandom } from "../../core/random.ts";
+import { SeededRandom } from "../../core/system/random.ts";
 import { contentsOf, sortedContents } from "../support/contents.ts";
 import { ProcessCluster, type ProcessLocation } from "../support/process_cluster.ts";
 import { until } from "../support/program.ts";

@@ -6,7 +6,7 @@
  * `DIFFERENTIAL_SEQUENCES=<count>` makes a run longer. tests/support/seed.ts says how to change the seed.
  */
 import { assertEquals, fail } from "@std/assert";
-import { SeededRandom } from "../../core/random.ts";
+import { SeededRandom } from "../../core/system/random.ts";
 import { report, run, runFromEmpty, type Servers } from "../support/differential.ts";
 import { examples } from "../support/examples/mod.ts";
 import { Choose, withMistake } from "../support/generators/choose.ts";

@@ -4,7 +4,7 @@
  * expiry times: first the examples of each command, then random sequences (tests/support/seed.ts).
  */
 import { assert, assertEquals, fail } from "@std/assert";
-import { SeededRandom } from "../../core/random.ts";
+import { SeededRandom } from "../../core/system/random.ts";
 import { type CommandFacts, commandFacts } from "../../protocols/redis/commands/command_metadata.ts";
 import { showCommand } from "../support/differential.ts";
 import {

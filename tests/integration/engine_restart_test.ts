@@ -1,8 +1,8 @@
 /** What the embedded engine writes to its file, and reads from it at the next start. */
 import { assertEquals } from "@std/assert";
-import { SystemClock } from "../../core/clock.ts";
-import { decode, encode } from "../../core/bytes.ts";
-import { SeededRandom } from "../../core/random.ts";
+import { SystemClock } from "../../core/system/clock.ts";
+import { decode, encode } from "../../core/lib/bytes.ts";
+import { SeededRandom } from "../../core/system/random.ts";
 import { End } from "../../core/storage/embedded/data_types/lists.ts";
 import { StringForm } from "../../core/storage/embedded/data_types/strings.ts";
 import type { Dataset } from "../../core/storage/embedded/dataset.ts";

@@ -26,8 +26,8 @@ const exempt = ["core/node/", "conf/write_docs.ts"];
 /** Where the program meets the machine. Everything else runs in the simulator. */
 const edges = [
   "core/net/deno_transport.ts",
-  "core/deno_process.ts",
-  "core/archive_file.ts",
+  "core/system/deno_process.ts",
+  "core/system/archive_file.ts",
   "core/storage/embedded/file/",
   "core/admin/",
   "gossip/seeds/",

@@ -4,7 +4,7 @@
  * memory of their own.
  */
 import { assert, assertEquals } from "@std/assert";
-import { equalBytes } from "../../core/bytes.ts";
+import { equalBytes } from "../../core/lib/bytes.ts";
 import { pooledSize } from "../../core/net/buffer_pool.ts";
 import type { Conf } from "../../conf/schema.ts";
 import type { RunningNode } from "../../mod.ts";

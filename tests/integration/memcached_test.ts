@@ -5,7 +5,7 @@
  * `DIFFERENTIAL_SEQUENCES=<count>` makes a run longer. tests/support/seed.ts says how to change the seed.
  */
 import { assertEquals, assertMatch, fail } from "@std/assert";
-import { SeededRandom } from "../../core/random.ts";
+import { SeededRandom } from "../../core/system/random.ts";
 import { MemcachedClient } from "../support/memcached_client.ts";
 import { CasClient, compare, invalidRequests, RequestGenerator } from "../support/memcached_differential.ts";
 import { until } from "../support/program.ts";

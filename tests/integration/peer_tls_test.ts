@@ -2,9 +2,9 @@
 import { generateKeyPairSync } from "node:crypto";
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import type { Conf } from "../../conf/schema.ts";
-import { decodeLatin1, encode } from "../../core/bytes.ts";
-import { deriveIdentity } from "../../core/certificate.ts";
-import { silentLogger } from "../../core/logger.ts";
+import { decodeLatin1, encode } from "../../core/lib/bytes.ts";
+import { deriveIdentity } from "../../core/system/certificate.ts";
+import { silentLogger } from "../../core/system/logger.ts";
 import { DenoTransport } from "../../core/net/deno_transport.ts";
 import { Tls } from "../../core/net/tls.ts";
 import { TlsTransport } from "../../core/net/tls_transport.ts";

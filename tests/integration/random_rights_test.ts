@@ -5,7 +5,7 @@
  * `RIGHTS_CASES=100000` makes a run longer. tests/support/seed.ts says how to change the seed.
  */
 import { assertEquals } from "@std/assert";
-import { SeededRandom } from "../../core/random.ts";
+import { SeededRandom } from "../../core/system/random.ts";
 import { refusals } from "../../protocols/redis/commands/routing.ts";
 import { Choose } from "../support/generators/choose.ts";
 import { isHarmless, request, rule } from "../support/generators/rights.ts";

@@ -1,6 +1,6 @@
 /** Clients that disturb: what they do is theirs alone. */
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import { SeededRandom } from "../../core/random.ts";
+import { SeededRandom } from "../../core/system/random.ts";
 import { startRedis, testWith } from "../support/real_servers.ts";
 import { resp } from "../support/redis_requests.ts";
 import { RespClient } from "../support/resp_client.ts";

@@ -1,8 +1,8 @@
 /** What a Redis server stores of the logs, and what a replica makes of it: protocols/redis/server/journal.ts. */
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { CommandKind } from "../../core/effect.ts";
+import { CommandKind } from "../../core/effects/effect.ts";
 import { LogMemory } from "../../core/replication/log/log_memory.ts";
-import { PlacementLog } from "../../core/replication/log/placement_log.ts";
+import { PlacementLog } from "../../core/replication/log/stored_log.ts";
 import { entryAt } from "../support/log_entries.ts";
 import { until } from "../support/program.ts";
 import { type RealServer, startRedis, testWith } from "../support/real_servers.ts";

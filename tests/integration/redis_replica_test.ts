@@ -1,7 +1,7 @@
 /** Replicas that share a log, on Redis servers: see protocols/redis/server/. */
 import { assert, assertEquals, assertMatch, fail } from "@std/assert";
-import { CommandKind, type Effect, EffectKind } from "../../core/effect.ts";
-import { SeededRandom } from "../../core/random.ts";
+import { CommandKind, type Effect, EffectKind } from "../../core/effects/effect.ts";
+import { SeededRandom } from "../../core/system/random.ts";
 import { showCommand } from "../support/differential.ts";
 import { EffectPair, RedisRunner } from "../support/effects.ts";
 import { Choose, withMistake } from "../support/generators/choose.ts";

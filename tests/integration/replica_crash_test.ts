@@ -1,6 +1,6 @@
 /** Replicas in a file: after a crash they continue exactly where their log ends. */
 import { assert, assertEquals } from "@std/assert";
-import { positionOf } from "../../core/entry_codec.ts";
+import { positionOf } from "../../core/effects/entry_codec.ts";
 import { TestPosition } from "../support/log_position.ts";
 import { RecordingSink } from "../support/recording_sink.ts";
 import { redisRequest } from "../support/redis_request.ts";

@@ -1,6 +1,6 @@
-/** Scripts on a Redis server whose data is replicated: see ScriptRecorder in core/effect_codec.ts. */
+/** Scripts on a Redis server whose data is replicated: see ScriptRecorder in core/effects/effect_codec.ts. */
 import { assert, assertEquals } from "@std/assert";
-import type { Effect } from "../../core/effect.ts";
+import type { Effect } from "../../core/effects/effect.ts";
 import { EffectPair, RedisRunner } from "../support/effects.ts";
 import { parse } from "../support/examples/mod.ts";
 import { scripts } from "../support/examples/scripts.ts";

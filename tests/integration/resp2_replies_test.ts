@@ -3,7 +3,7 @@
  * on two servers, over a connection of each protocol, and reads on one: examples of every command, then random ones.
  */
 import { assertEquals, fail } from "@std/assert";
-import { SeededRandom } from "../../core/random.ts";
+import { SeededRandom } from "../../core/system/random.ts";
 import { Reply, ReplyKind } from "../../core/reply.ts";
 import { Access, type Request, Routing } from "../../core/request.ts";
 import { commandFacts } from "../../protocols/redis/commands/command_metadata.ts";

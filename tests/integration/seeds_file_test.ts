@@ -1,7 +1,7 @@
 /** file_provider with real files, replaced as editors and Kubernetes do it. */
 import { assertEquals, assertRejects } from "@std/assert";
-import { SystemClock } from "../../core/clock.ts";
-import { SeededRandom } from "../../core/random.ts";
+import { SystemClock } from "../../core/system/clock.ts";
+import { SeededRandom } from "../../core/system/random.ts";
 import { FileProvider } from "../../gossip/seeds/file_provider.ts";
 import { SeedsPoller } from "../../gossip/seeds/seeds_poller.ts";
 import { testSeedsProvider } from "../conformance/seeds_provider.ts";

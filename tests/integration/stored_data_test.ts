@@ -1,6 +1,6 @@
 /** What the embedded engine has in memory and what it finds in its file must be the same, after any commands. */
 import { assertEquals, assertGreater } from "@std/assert";
-import { SeededRandom } from "../../core/random.ts";
+import { SeededRandom } from "../../core/system/random.ts";
 import { EmbeddedRedis } from "../support/embedded_redis.ts";
 import { Choose } from "../support/generators/choose.ts";
 import { generators } from "../support/generators/mod.ts";

@@ -1,11 +1,11 @@
 import { assert, assertEquals } from "@std/assert";
-import { SystemClock, Tick } from "../../core/clock.ts";
-import { silentLogger } from "../../core/logger.ts";
+import { SystemClock, Tick } from "../../core/system/clock.ts";
+import { silentLogger } from "../../core/system/logger.ts";
 import { DenoTransport } from "../../core/net/deno_transport.ts";
 import { Backpressure } from "../../core/net/backpressure.ts";
 import { engineLinks, TcpDataStore } from "../../core/storage/tcp_datastore.ts";
-import { systemRandom } from "../../core/random.ts";
-import type { Address } from "../../core/transport.ts";
+import { systemRandom } from "../../core/system/random.ts";
+import type { Address } from "../../core/system/transport.ts";
 import { RedisProtocol } from "../../protocols/redis/mod.ts";
 import { testDataStore } from "../conformance/datastore.ts";
 import { until } from "../support/program.ts";

@@ -2,7 +2,7 @@
 import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { Redis } from "ioredis6";
 import { AdminClient } from "../../conf/commands/admin_client.ts";
-import { decode, encode } from "../../core/bytes.ts";
+import { decode, encode } from "../../core/lib/bytes.ts";
 import { CertificateFolder, TestAuthority } from "../support/certificates.ts";
 import { freePort } from "../support/program.ts";
 import { startOnFreePort, testWith } from "../support/real_servers.ts";

@@ -2,9 +2,9 @@ import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
 import { DenoTransport } from "../../core/net/deno_transport.ts";
 import { Tls } from "../../core/net/tls.ts";
 import { TlsTransport } from "../../core/net/tls_transport.ts";
-import type { Address } from "../../core/transport.ts";
+import type { Address } from "../../core/system/transport.ts";
 import { testTransport } from "../conformance/transport.ts";
-import { silentLogger } from "../../core/logger.ts";
+import { silentLogger } from "../../core/system/logger.ts";
 import { TestAuthority } from "../support/certificates.ts";
 
 const files = await (await TestAuthority.create()).issue();

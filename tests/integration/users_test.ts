@@ -1,6 +1,6 @@
 /** Users: ACL has the replies of Redis, and a node enforces the rules, whichever datastore it has. */
 import { assert, assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
-import { encode } from "../../core/bytes.ts";
+import { encode } from "../../core/lib/bytes.ts";
 import { testFramework } from "../support/framework_nodes.ts";
 import { LOOPBACK_ADDRESSES, REDIS_7_0, startRedis, testWith } from "../support/real_servers.ts";
 import { ProcessCluster } from "../support/process_cluster.ts";

@@ -4,7 +4,7 @@
  * `DYNOMITE_SIM_SEEDS=200` runs 200 seeds. The name of a test contains its seed.
  */
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import { SeededRandom } from "../../core/random.ts";
+import { SeededRandom } from "../../core/system/random.ts";
 import { racks, show, SimCluster } from "../support/sim_cluster.ts";
 
 const blockedCount = (cluster: SimCluster, index: number) =>

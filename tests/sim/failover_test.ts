@@ -3,8 +3,14 @@ import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { defaultConf } from "../../conf/mod.ts";
 import type { Conf } from "../../conf/schema.ts";
 import { Consistency } from "../../core/consistency.ts";
-import { SeededRandom } from "../../core/random.ts";
-import { type Address, type Connection, formatAddress, type Listener, type Transport } from "../../core/transport.ts";
+import { SeededRandom } from "../../core/system/random.ts";
+import {
+  type Address,
+  type Connection,
+  formatAddress,
+  type Listener,
+  type Transport,
+} from "../../core/system/transport.ts";
 import { type RunningNode, startNode } from "../../mod.ts";
 import { MemoryNetwork } from "../support/memory_transport.ts";
 import { RecordingLogger } from "../support/recording_logger.ts";

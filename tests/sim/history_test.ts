@@ -12,7 +12,7 @@
  */
 import { assert, assertEquals } from "@std/assert";
 import { Consistency } from "../../core/consistency.ts";
-import { type Random, SeededRandom } from "../../core/random.ts";
+import { type Random, SeededRandom } from "../../core/system/random.ts";
 import { CommandSource } from "../support/cluster_commands.ts";
 import { Faults } from "../support/cluster_faults.ts";
 import { Ledger, NODE_ERROR, WriteOrderCheck } from "../support/cluster_ledger.ts";

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { encode } from "../../core/bytes.ts";
+import { encode } from "../../core/lib/bytes.ts";
 import { Consistency } from "../../core/consistency.ts";
 import { Access } from "../../core/request.ts";
 import { racks, SimCluster } from "../support/sim_cluster.ts";

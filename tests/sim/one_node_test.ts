@@ -7,15 +7,15 @@
  */
 import { assert, assertEquals } from "@std/assert";
 import { Consistency } from "../../core/consistency.ts";
-import { DescriptorReserve } from "../../core/descriptor_reserve.ts";
+import { DescriptorReserve } from "../../core/system/descriptor_reserve.ts";
 import { Node } from "../../core/node/node.ts";
 import { Backpressure } from "../../core/net/backpressure.ts";
-import { Tick } from "../../core/clock.ts";
+import { Tick } from "../../core/system/clock.ts";
 import { defaultOutputLimits } from "../../core/output_limits.ts";
 import { engineLinks, TcpDataStore } from "../../core/storage/tcp_datastore.ts";
-import { SeededRandom } from "../../core/random.ts";
+import { SeededRandom } from "../../core/system/random.ts";
 import { buildTopology } from "../../core/ring/topology.ts";
-import type { Address } from "../../core/transport.ts";
+import type { Address } from "../../core/system/transport.ts";
 import { LineClient } from "../support/line_client.ts";
 import { LineEngine } from "../support/line_engine.ts";
 import { LineProtocol } from "../support/line_protocol.ts";

@@ -1,7 +1,7 @@
 /** Publish/subscribe over a cluster: receivers, their count, and failures. */
 import { assert, assertEquals } from "@std/assert";
 import { defaultOutputLimits } from "../../core/output_limits.ts";
-import { SeededRandom } from "../../core/random.ts";
+import { SeededRandom } from "../../core/system/random.ts";
 import { FakePeer } from "../support/fake_peer.ts";
 import type { Args } from "../support/resp_client.ts";
 import { racks, show, type SimClient, SimCluster } from "../support/sim_cluster.ts";

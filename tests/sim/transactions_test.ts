@@ -5,7 +5,7 @@
  * `DYNOMITE_SIM_SEEDS=200` runs 200 seeds. The name of a test contains its seed.
  */
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import { SeededRandom } from "../../core/random.ts";
+import { SeededRandom } from "../../core/system/random.ts";
 import { racks, show, SimCluster } from "../support/sim_cluster.ts";
 
 /** Sends all commands at once to a node, and returns the replies. */

@@ -5,7 +5,7 @@
  */
 import { assert, assertEquals } from "@std/assert";
 import { Consistency } from "../../core/consistency.ts";
-import { SeededRandom } from "../../core/random.ts";
+import { SeededRandom } from "../../core/system/random.ts";
 import type { LineClient } from "../support/line_client.ts";
 import { racks, show, type SimClient, SimCluster } from "../support/sim_cluster.ts";
 import { callMemcached, connectMemcached } from "../support/sim_memcached.ts";

@@ -1,6 +1,6 @@
 /** Certificate authorities for tests. */
 import type { KeyObject } from "node:crypto";
-import { createKey, pemOf, writeCertificate } from "../../core/certificate.ts";
+import { createKey, pemOf, writeCertificate } from "../../core/system/certificate.ts";
 
 const DAY_MS = 24 * 3600 * 1000;
 const HOSTS = ["127.0.0.1", "localhost"];

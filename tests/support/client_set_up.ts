@@ -1,6 +1,6 @@
 /** ClientConnections to clients and a sink that the test plays, over a network and a clock that the test owns. */
 import { assert, assertEquals } from "@std/assert";
-import { Tick } from "../../core/clock.ts";
+import { Tick } from "../../core/system/clock.ts";
 import { Backpressure } from "../../core/net/backpressure.ts";
 import { ClientConnection } from "../../core/net/client_connection.ts";
 import { clientRole } from "../../core/net/inbound_role.ts";

@@ -5,7 +5,7 @@
  * whatever other clients do. Each value contains the client's name, which reveals replies that belong to another
  * request. Keys with the same hash tag have the same owner, and can be used in one command.
  */
-import type { Random } from "../../core/random.ts";
+import type { Random } from "../../core/system/random.ts";
 import type { EmbeddedRedis } from "./embedded_redis.ts";
 
 /** A command and its expected reply, as printed by `show`. */

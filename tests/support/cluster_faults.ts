@@ -1,5 +1,5 @@
 /** Random crashes, freezes and network partitions in a simulated cluster. */
-import type { Random } from "../../core/random.ts";
+import type { Random } from "../../core/system/random.ts";
 import type { SimCluster } from "./sim_cluster.ts";
 
 export class Faults {

@@ -1,6 +1,6 @@
 /** Checks that a cluster with failing nodes loses no acknowledged write and never returns an older value. */
 import { assert } from "@std/assert";
-import type { Random } from "../../core/random.ts";
+import type { Random } from "../../core/system/random.ts";
 import type { Expected } from "./cluster_commands.ts";
 import type { SimCluster } from "./sim_cluster.ts";
 

@@ -1,4 +1,4 @@
-import { ByteWriter, decode } from "../../core/bytes.ts";
+import { ByteWriter, decode } from "../../core/lib/bytes.ts";
 import type { Output } from "../../core/reply_queue.ts";
 
 /** Output that stays where the test can read it. */

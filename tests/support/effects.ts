@@ -1,16 +1,16 @@
 /**
- * Runs writes on one engine and their effects on another, and compares the data of both: see core/effect_codec.ts.
+ * Runs writes on one engine and their effects on another, and compares the data of both: see core/effects/effect_codec.ts.
  *
  *     const pair = new EffectPair(await RespClient.connect(a), new RedisReplica(await RespClient.connect(b)));
  *     await pair.write("SPOP", "set", 2);      // runs SREM set ... on the other engine
  *     await pair.compare();                    // undefined, or the first difference
  */
-import { Needs } from "../../core/effect_codec.ts";
+import { Needs } from "../../core/effects/effect_codec.ts";
 import { Reply, ReplyKind } from "../../core/reply.ts";
 import { Access, KeyList, type Request } from "../../core/request.ts";
 import { RedisProtocol } from "../../protocols/redis/mod.ts";
 import { QueuedTransaction } from "../../protocols/redis/transaction.ts";
-import { ByteWriter } from "../../core/bytes.ts";
+import { ByteWriter } from "../../core/lib/bytes.ts";
 import type { EmbeddedRedis } from "./embedded_redis.ts";
 import { redisRequest } from "./redis_request.ts";
 import { type Arg, argBytes, type Args, type RespClient } from "./resp_client.ts";

@@ -10,9 +10,9 @@
  * adds maps (`{...}`), sets (`~[...]`) and doubles (`,1.5`).
  */
 import { assertEquals } from "@std/assert";
-import { ByteWriter } from "../../core/bytes.ts";
+import { ByteWriter } from "../../core/lib/bytes.ts";
 import type { Request } from "../../core/request.ts";
-import { SeededRandom } from "../../core/random.ts";
+import { SeededRandom } from "../../core/system/random.ts";
 import { Engine } from "../../core/storage/embedded/mod.ts";
 import { RedisExecutor } from "../../protocols/redis/engine/executor.ts";
 import { ReplyFormat, RespWriter } from "../../protocols/redis/wire/encode.ts";

@@ -1,5 +1,5 @@
 /** A peer in the simulated network whose replies the test chooses. */
-import type { Connection } from "../../core/transport.ts";
+import type { Connection } from "../../core/system/transport.ts";
 import type { MemoryListener, MemoryNetwork } from "./memory_transport.ts";
 import { fromLatin1, latin1 } from "./resp_value.ts";
 import { message } from "./sim_peer_link.ts";

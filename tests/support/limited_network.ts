@@ -1,4 +1,4 @@
-import type { Descriptor } from "../../core/transport.ts";
+import type { Descriptor } from "../../core/system/transport.ts";
 import { MemoryNetwork } from "./memory_transport.ts";
 
 /** A network whose process has few file descriptors. The test itself takes those of connections. */

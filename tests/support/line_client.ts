@@ -1,4 +1,4 @@
-import { decode, encode } from "../../core/bytes.ts";
+import { decode, encode } from "../../core/lib/bytes.ts";
 import type { MemoryConnection } from "./memory_transport.ts";
 
 /** A client in the simulated network that sends text and records the lines it receives. */

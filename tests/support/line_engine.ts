@@ -1,5 +1,5 @@
 /** An engine that speaks the line protocol in the simulated network. The test decides what and when it replies. */
-import type { Address } from "../../core/transport.ts";
+import type { Address } from "../../core/system/transport.ts";
 import { LineClient } from "./line_client.ts";
 import type { MemoryConnection, MemoryListener, MemoryNetwork } from "./memory_transport.ts";
 

@@ -1,12 +1,12 @@
 /** Replicas that share a log. Their engines, and the links between them, need 1 ms each. */
-import { encode } from "../../core/bytes.ts";
+import { encode } from "../../core/lib/bytes.ts";
 import { Consistency } from "../../core/consistency.ts";
-import { type ClientCommand, CommandKind, EffectKind } from "../../core/effect.ts";
-import { EffectList } from "../../core/effect_list.ts";
-import { SeededRandom } from "../../core/random.ts";
-import type { ReplicaEngine } from "../../core/replica_engine.ts";
+import { type ClientCommand, CommandKind, EffectKind } from "../../core/effects/effect.ts";
+import { EffectList } from "../../core/effects/effect_list.ts";
+import { SeededRandom } from "../../core/system/random.ts";
+import type { ReplicaEngine } from "../../core/effects/replica_datastore.ts";
 import { Reply } from "../../core/reply.ts";
-import { Agreement } from "../../core/replication/agreement.ts";
+import { Agreement } from "../../core/replication/running_logs.ts";
 import type { KeyNames } from "../../core/replication/log/key_names.ts";
 import { SimClock } from "./sim_clock.ts";
 

@@ -1,7 +1,7 @@
 /** Log entries and their effects, for tests. */
-import { encode } from "../../core/bytes.ts";
-import { type Effect, EffectKind } from "../../core/effect.ts";
-import type { Entry } from "../../core/log_entry.ts";
+import { encode } from "../../core/lib/bytes.ts";
+import { type Effect, EffectKind } from "../../core/effects/effect.ts";
+import type { Entry } from "../../core/effects/log_entry.ts";
 
 export function effect(kind: EffectKind, key: string, ...elements: readonly string[]): Effect {
   const bytes = encode(`${kind} ${key} ${elements}`);

@@ -1,5 +1,5 @@
-import type { EntryId } from "../../core/log_entry.ts";
-import type { LogPosition } from "../../core/replica_engine.ts";
+import type { EntryId } from "../../core/effects/log_entry.ts";
+import type { LogPosition } from "../../core/effects/replica_datastore.ts";
 
 /** The position of a log of epoch 7, as a test sets it. */
 export class TestPosition implements LogPosition {

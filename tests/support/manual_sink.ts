@@ -1,4 +1,4 @@
-import { ByteWriter, decode } from "../../core/bytes.ts";
+import { ByteWriter, decode } from "../../core/lib/bytes.ts";
 import type { Protocol } from "../../core/protocol.ts";
 import { type Request, Routing } from "../../core/request.ts";
 import type { Client, RequestSink } from "../../core/request_sink.ts";

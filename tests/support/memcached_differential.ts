@@ -4,7 +4,7 @@
  * CAS values differ between the servers. A request therefore contains a placeholder for the last CAS value of a key,
  * and in replies CAS values are replaced by numbers in the order of their first appearance.
  */
-import type { Random } from "../../core/random.ts";
+import type { Random } from "../../core/system/random.ts";
 import type { MemcachedClient } from "./memcached_client.ts";
 
 /** One or more requests. `{cas:KEY}` is replaced by the CAS value that the server last returned for KEY. */

@@ -1,4 +1,4 @@
-import type { ArchivedBytes, LogArchive } from "../../core/log_archive.ts";
+import type { ArchivedBytes, LogArchive } from "../../core/system/log_archive.ts";
 
 /** A LogArchive of `maxBytes` in memory. */
 export class MemoryArchive implements LogArchive {

@@ -1,5 +1,5 @@
 /** A `ReplicaEngine` that runs nothing, and keeps the log in memory. */
-import type { ReplicaEngine, ReplicaState, StoredReplica } from "../../core/replica_engine.ts";
+import type { ReplicaEngine, ReplicaState, StoredReplica } from "../../core/effects/replica_datastore.ts";
 
 export class MemoryEngine implements ReplicaEngine {
   state: ReplicaState | undefined;

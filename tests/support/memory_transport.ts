@@ -12,9 +12,9 @@
  *     const near = await network.connect(listener.address, 1000);
  *     const far = await listener.accept();
  */
-import { compareBytes, concatBytes } from "../../core/bytes.ts";
-import type { Clock } from "../../core/clock.ts";
-import type { Random } from "../../core/random.ts";
+import { compareBytes, concatBytes } from "../../core/lib/bytes.ts";
+import type { Clock } from "../../core/system/clock.ts";
+import type { Random } from "../../core/system/random.ts";
 import {
   type Address,
   type Connection,
@@ -22,7 +22,7 @@ import {
   isLocal,
   type Listener,
   type Transport,
-} from "../../core/transport.ts";
+} from "../../core/system/transport.ts";
 
 export interface MemoryNetworkOptions {
   /** Makes reads and writes partial. Without it, they are complete whenever possible. */

@@ -1,4 +1,4 @@
-import { type ByteWriter, decode, SPACE } from "../../core/bytes.ts";
+import { type ByteWriter, decode, SPACE } from "../../core/lib/bytes.ts";
 import type { LinkFraming } from "../../core/net/upstream_options.ts";
 import type { ReplyParser } from "../../core/protocol.ts";
 import { Reply } from "../../core/reply.ts";

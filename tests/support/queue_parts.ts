@@ -1,5 +1,5 @@
 import { ReadRetries } from "../../core/coordinator/read_retries.ts";
-import { Pool } from "../../core/pool.ts";
+import { Pool } from "../../core/lib/pool.ts";
 import type { Protocol } from "../../core/protocol.ts";
 import { ReplyBuffer } from "../../core/reply_buffer.ts";
 import type { ReplyQueueParts } from "../../core/reply_queue.ts";

@@ -1,4 +1,4 @@
-import { encode } from "../../core/bytes.ts";
+import { encode } from "../../core/lib/bytes.ts";
 import { Reply, ReplyKind } from "../../core/reply.ts";
 import type { ReplyQueue } from "../../core/reply_queue.ts";
 

@@ -1,12 +1,12 @@
 /** Random messages about the logs of placements, of every type. */
-import type { ByteRange } from "../../core/bytes.ts";
-import type { ClientCommand, Effect, KeyName } from "../../core/effect.ts";
-import { ByteWriter } from "../../core/bytes.ts";
-import { entry as entryCodec, type EntryRange } from "../../core/entry_codec.ts";
-import type { Entry, EntryId, EpochStart, LogBase, RequestId } from "../../core/log_entry.ts";
+import type { ByteRange } from "../../core/lib/bytes.ts";
+import type { ClientCommand, Effect, KeyName } from "../../core/effects/effect.ts";
+import { ByteWriter } from "../../core/lib/bytes.ts";
+import { entry as entryCodec, type EntryRange } from "../../core/effects/entry_codec.ts";
+import type { Entry, EntryId, EpochStart, LogBase, RequestId } from "../../core/effects/log_entry.ts";
 import type { Consistency } from "../../core/consistency.ts";
-import type { CommandKind, EffectKind } from "../../core/effect.ts";
-import type { Random } from "../../core/random.ts";
+import type { CommandKind, EffectKind } from "../../core/effects/effect.ts";
+import type { Random } from "../../core/system/random.ts";
 import { type Announcement, Phase } from "../../core/replication/cluster/log_mode.ts";
 import type { Message, NodeMessage, Outcome } from "../../core/replication/messages/messages.ts";
 

@@ -1,4 +1,4 @@
-import { formatMessage, type LogFields, type Logger, type Severity } from "../../core/logger.ts";
+import { formatMessage, type LogFields, type Logger, type Severity } from "../../core/system/logger.ts";
 
 /** Keeps every line as `level: text`, and its fields. */
 export class RecordingLogger implements Logger {

@@ -1,4 +1,4 @@
-import { decode } from "../../core/bytes.ts";
+import { decode } from "../../core/lib/bytes.ts";
 import type { Failure, Reply, ReplySink } from "../../core/reply.ts";
 
 /** Records replies as `3: text` and failures as `3! Storage: ...`, where 3 is the target. */

@@ -1,5 +1,5 @@
-import { concatBytes } from "../../core/bytes.ts";
-import type { Address, Connection, Listener, Transport } from "../../core/transport.ts";
+import { concatBytes } from "../../core/lib/bytes.ts";
+import type { Address, Connection, Listener, Transport } from "../../core/system/transport.ts";
 import { DenoTransport } from "../../core/net/deno_transport.ts";
 
 /** Sockets that keep a copy of everything that is sent from or to one of `ports`. */

@@ -1,5 +1,5 @@
 /** A Redis client of a TestNodeView, for commands that the node answers itself. */
-import { ByteWriter } from "../../core/bytes.ts";
+import { ByteWriter } from "../../core/lib/bytes.ts";
 import type { ClientView } from "../../core/node_view.ts";
 import type { After } from "../../core/protocol.ts";
 import { Reply, ReplyKind } from "../../core/reply.ts";

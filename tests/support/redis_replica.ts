@@ -4,18 +4,18 @@
  *     await using primary = await TestRedisReplica.open(server);
  *     const { reply, effects } = await primary.execute(["SPOP", "set"]);
  */
-import { SystemClock, Tick } from "../../core/clock.ts";
-import type { CommandKind, Effect } from "../../core/effect.ts";
-import { EffectList } from "../../core/effect_list.ts";
-import type { Logger } from "../../core/logger.ts";
+import { SystemClock, Tick } from "../../core/system/clock.ts";
+import type { CommandKind, Effect } from "../../core/effects/effect.ts";
+import { EffectList } from "../../core/effects/effect_list.ts";
+import type { Logger } from "../../core/system/logger.ts";
 import { Backpressure } from "../../core/net/backpressure.ts";
 import { DenoTransport } from "../../core/net/deno_transport.ts";
-import { systemRandom } from "../../core/random.ts";
-import type { ReplicaEngine } from "../../core/replica_engine.ts";
+import { systemRandom } from "../../core/system/random.ts";
+import type { ReplicaEngine } from "../../core/effects/replica_datastore.ts";
 import { Reply } from "../../core/reply.ts";
 import { HopStats } from "../../core/stats/hop_stats.ts";
 import { EngineStats } from "../../core/stats/upstream_stats.ts";
-import { RedisLogEngine } from "../../protocols/redis/server/redis_log_engine.ts";
+import { RedisLogEngine } from "../../protocols/redis/server/redis_log_datastore.ts";
 import { RedisJournalCodec } from "../../protocols/redis/server/journal_codec.ts";
 import { payloadConverter } from "../../protocols/redis/engine/dump/conversion.ts";
 import { LoggedEffects } from "../../protocols/redis/effects/logged_effects.ts";

@@ -1,4 +1,4 @@
-import { ByteWriter, encode } from "../../core/bytes.ts";
+import { ByteWriter, encode } from "../../core/lib/bytes.ts";
 import type { Request } from "../../core/request.ts";
 import { ReplyFormat } from "../../protocols/redis/wire/encode.ts";
 import { RedisProtocol } from "../../protocols/redis/mod.ts";

@@ -1,19 +1,19 @@
 /** The embedded engine as the storage of a placement's replica, in memory or in a file. */
-import { ByteWriter, decode } from "../../core/bytes.ts";
-import { Tick } from "../../core/clock.ts";
-import { type ClientCommand, CommandKind, type Effect } from "../../core/effect.ts";
-import { EffectList } from "../../core/effect_list.ts";
-import { silentLogger } from "../../core/logger.ts";
+import { ByteWriter, decode } from "../../core/lib/bytes.ts";
+import { Tick } from "../../core/system/clock.ts";
+import { type ClientCommand, CommandKind, type Effect } from "../../core/effects/effect.ts";
+import { EffectList } from "../../core/effects/effect_list.ts";
+import { silentLogger } from "../../core/system/logger.ts";
 import { Backpressure } from "../../core/net/backpressure.ts";
-import { SeededRandom } from "../../core/random.ts";
-import type { LogEngine, ReplicaEngine } from "../../core/replica_engine.ts";
+import { SeededRandom } from "../../core/system/random.ts";
+import type { LogEngine, ReplicaEngine } from "../../core/effects/replica_datastore.ts";
 import type { Reply } from "../../core/reply.ts";
 import { ExpiryMode } from "../../core/storage/embedded/expiry.ts";
 import { EmbeddedDataStore, Engine } from "../../core/storage/embedded/mod.ts";
 import { RedisExecutor } from "../../protocols/redis/engine/executor.ts";
 import { EngineStats } from "../../core/stats/upstream_stats.ts";
 import { readPayload } from "../../protocols/redis/engine/dump/payload.ts";
-import { EmbeddedLogEngine } from "../../protocols/redis/engine/replica/embedded_log_engine.ts";
+import { EmbeddedLogEngine } from "../../protocols/redis/engine/replica/embedded_log_datastore.ts";
 import { EmbeddedReplica } from "../../protocols/redis/engine/replica/embedded_replica.ts";
 import { ReplyFormat, RespWriter } from "../../protocols/redis/wire/encode.ts";
 import { LoggedEffects } from "../../protocols/redis/effects/logged_effects.ts";

@@ -2,10 +2,10 @@
  * A process that writes to a replica in a file until it is killed: `deno run replica_writer.ts <file>`. Each entry of
  * the log increments a counter and appends to a list. After each commit it prints the end of the log.
  */
-import { ByteWriter } from "../../core/bytes.ts";
-import { entry as entryCodec } from "../../core/entry_codec.ts";
-import type { Entry } from "../../core/log_entry.ts";
-import type { ReplicaState } from "../../core/replica_engine.ts";
+import { ByteWriter } from "../../core/lib/bytes.ts";
+import { entry as entryCodec } from "../../core/effects/entry_codec.ts";
+import type { Entry } from "../../core/effects/log_entry.ts";
+import type { ReplicaState } from "../../core/effects/replica_datastore.ts";
 import { TestPosition } from "./log_position.ts";
 import { SimClock } from "./sim_clock.ts";
 import { TestReplica } from "./replica.ts";

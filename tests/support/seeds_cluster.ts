@@ -1,6 +1,6 @@
 /** A simulated cluster whose nodes share a seeds provider. The test controls its list. */
 import { type Conf, defaultConf } from "../../conf/mod.ts";
-import { SeededRandom } from "../../core/random.ts";
+import { SeededRandom } from "../../core/system/random.ts";
 import type { NodeDescription } from "../../core/ring/topology.ts";
 import { type RunningNode, type SeedsProvider, startNode } from "../../mod.ts";
 import { MemoryNetwork } from "./memory_transport.ts";

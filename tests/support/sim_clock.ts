@@ -2,7 +2,7 @@
  * A clock that only the test advances. Timers fire in order of their time, and in the order in which they were set if
  * the time is equal. During its task a timer sees exactly its own time.
  */
-import type { Clock } from "../../core/clock.ts";
+import type { Clock } from "../../core/system/clock.ts";
 import { settled } from "./settled.ts";
 
 interface Timer {

@@ -8,10 +8,10 @@
  */
 import { defaultConf } from "../../conf/mod.ts";
 import type { Conf } from "../../conf/schema.ts";
-import { denoProcess } from "../../core/deno_process.ts";
+import { denoProcess } from "../../core/system/deno_process.ts";
 import { evenTokens } from "../../core/ring/even_tokens.ts";
-import { SeededRandom } from "../../core/random.ts";
-import type { Connection } from "../../core/transport.ts";
+import { SeededRandom } from "../../core/system/random.ts";
+import type { Connection } from "../../core/system/transport.ts";
 import type { Tracer } from "../../core/tracer.ts";
 import { type RunningNode, startNode } from "../../mod.ts";
 import { MemoryArchive } from "./memory_archive.ts";

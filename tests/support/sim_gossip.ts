@@ -2,9 +2,9 @@
  * A cluster of gossipers in one process, without nodes and links: a message arrives at once or is lost, and time
  * advances in rounds. Runs with one seed are identical.
  */
-import type { Clock } from "../../core/clock.ts";
-import { silentLogger } from "../../core/logger.ts";
-import { SeededRandom } from "../../core/random.ts";
+import type { Clock } from "../../core/system/clock.ts";
+import { silentLogger } from "../../core/system/logger.ts";
+import { SeededRandom } from "../../core/system/random.ts";
 import type { NodeDescription } from "../../core/ring/topology.ts";
 import { FailureDetector } from "../../gossip/failure_detector.ts";
 import { Gossiper } from "../../gossip/gossiper.ts";

@@ -5,7 +5,13 @@
  * - `freeze` and `thaw`: connections stay open, but carry no data, as after SIGSTOP.
  * - `cut` and `heal`: a partition from another machine. It must be applied to both machines.
  */
-import { type Address, type Connection, formatAddress, type Listener, type Transport } from "../../core/transport.ts";
+import {
+  type Address,
+  type Connection,
+  formatAddress,
+  type Listener,
+  type Transport,
+} from "../../core/system/transport.ts";
 import type { MemoryConnection, MemoryNetwork } from "./memory_transport.ts";
 
 export class SimHost implements Transport {

@@ -1,5 +1,5 @@
 /** A connection to the peer port of a simulated node, which sends and records raw bytes. */
-import type { Connection } from "../../core/transport.ts";
+import type { Connection } from "../../core/system/transport.ts";
 import { fromLatin1, latin1 } from "./resp_value.ts";
 import type { SimCluster } from "./sim_cluster.ts";
 

@@ -3,12 +3,12 @@
  * real server says that it can't serve: it then refuses the commands that Redis 7 refuses, by the flags of its command
  * table.
  */
-import { ByteWriter, decode, encode, equalsIgnoreCase, LF } from "../../core/bytes.ts";
-import { SeededRandom } from "../../core/random.ts";
+import { ByteWriter, decode, encode, equalsIgnoreCase, LF } from "../../core/lib/bytes.ts";
+import { SeededRandom } from "../../core/system/random.ts";
 import { Engine } from "../../core/storage/embedded/mod.ts";
 import { RedisExecutor } from "../../protocols/redis/engine/executor.ts";
 import type { Request } from "../../core/request.ts";
-import type { Address, Connection, Listener } from "../../core/transport.ts";
+import type { Address, Connection, Listener } from "../../core/system/transport.ts";
 import { ReplyFormat, RespWriter } from "../../protocols/redis/wire/encode.ts";
 import { RedisProtocol } from "../../protocols/redis/mod.ts";
 import commands from "../../protocols/redis/commands/commands.json" with { type: "json" };

@@ -1,14 +1,14 @@
-import { type Clock, Tick } from "../../core/clock.ts";
+import { type Clock, Tick } from "../../core/system/clock.ts";
 import { Consistency } from "../../core/consistency.ts";
-import type { Logger } from "../../core/logger.ts";
+import type { Logger } from "../../core/system/logger.ts";
 import type { ClientView, NodeView, Setting } from "../../core/node_view.ts";
 import type { Outage } from "../../core/outage.ts";
 import { defaultOutputLimits } from "../../core/output_limits.ts";
-import type { ProcessInfo } from "../../core/process_info.ts";
+import type { ProcessInfo } from "../../core/system/process_info.ts";
 import type { Protocol } from "../../core/protocol.ts";
 import { PubSub } from "../../core/pubsub/pubsub.ts";
 import { Tracking } from "../../core/pubsub/tracking.ts";
-import { SeededRandom } from "../../core/random.ts";
+import { SeededRandom } from "../../core/system/random.ts";
 import { RequestGate } from "../../core/request_gate.ts";
 import { Reply, type ReplySink } from "../../core/reply.ts";
 import { SharedUsers } from "../../core/node/shared_users.ts";

@@ -1,4 +1,4 @@
-import { decode } from "../../core/bytes.ts";
+import { decode } from "../../core/lib/bytes.ts";
 import type { Subscriber } from "../../core/pubsub/channels.ts";
 
 /** A subscriber that keeps its messages. */

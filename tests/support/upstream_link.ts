@@ -2,8 +2,8 @@
  * One UpstreamConnection to an engine or peer played by the test, with a network and a clock that the test controls.
  */
 import { assertEquals } from "@std/assert";
-import { Tick } from "../../core/clock.ts";
-import { silentLogger } from "../../core/logger.ts";
+import { Tick } from "../../core/system/clock.ts";
+import { silentLogger } from "../../core/system/logger.ts";
 import { Backpressure, Throttled } from "../../core/net/backpressure.ts";
 import { UpstreamConnection } from "../../core/net/upstream_connection.ts";
 import {
@@ -15,7 +15,7 @@ import {
 } from "../../core/net/upstream_options.ts";
 import { describeOutage, type Outage } from "../../core/outage.ts";
 import type { Credentials } from "../../core/protocol.ts";
-import { SeededRandom } from "../../core/random.ts";
+import { SeededRandom } from "../../core/system/random.ts";
 import { HopStats } from "../../core/stats/hop_stats.ts";
 import { UpstreamStats } from "../../core/stats/upstream_stats.ts";
 import { engineLinks } from "../../core/storage/tcp_datastore.ts";

@@ -1,9 +1,9 @@
 import { assert, assertEquals } from "@std/assert";
-import { Tick } from "../../core/clock.ts";
+import { Tick } from "../../core/system/clock.ts";
 import { Backpressure } from "../../core/net/backpressure.ts";
 import type { UpstreamPoolOptions } from "../../core/net/upstream_options.ts";
 import { UpstreamPool } from "../../core/net/upstream_pool.ts";
-import { SeededRandom } from "../../core/random.ts";
+import { SeededRandom } from "../../core/system/random.ts";
 import { HopStats } from "../../core/stats/hop_stats.ts";
 import { UpstreamStats } from "../../core/stats/upstream_stats.ts";
 import { engineLinks } from "../../core/storage/tcp_datastore.ts";

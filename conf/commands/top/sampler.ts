@@ -6,7 +6,7 @@
  * same on all nodes. That is right if all nodes use the same ports, and if the nodes on one host count their ports up.
  */
 import type { GenericSchema, InferOutput } from "valibot";
-import { formatAddress } from "../../../core/transport.ts";
+import { formatAddress } from "../../../core/system/transport.ts";
 import { AdminError, type TcpAddress } from "../admin_client.ts";
 import {
   type InfoBody,

@@ -8,7 +8,7 @@ import { Kinds } from "../../node_state.ts";
 import type { Outage } from "../../outage.ts";
 import type { Replica } from "../../replica.ts";
 import { Failure, FailureKind } from "../../reply.ts";
-import type { Placement } from "../../ring/placement.ts";
+import type { Placement } from "../../ring/replica_set.ts";
 import { ReplicaFailures } from "../../replication/requests/replica_failures.ts";
 
 /**

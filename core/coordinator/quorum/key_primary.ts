@@ -5,7 +5,7 @@
  * A key with a single copy has its owner. Keys with several copies have none yet: each copy runs the writes in the
  * order in which they arrive there.
  */
-import type { Placement } from "../../ring/placement.ts";
+import type { Placement } from "../../ring/replica_set.ts";
 import type { Topology } from "../../ring/topology.ts";
 
 /** Returns the node index of the primary, or undefined if the keys of this placement have none. */

@@ -1,6 +1,6 @@
 /** Counts the writes that replicas missed. They are logged per replica and every few seconds, not one by one. */
-import type { Clock } from "../../clock.ts";
-import type { Logger } from "../../logger.ts";
+import type { Clock } from "../../system/clock.ts";
+import type { Logger } from "../../system/logger.ts";
 import type { Replica } from "../../replica.ts";
 import type { Failure } from "../../reply.ts";
 import type { Stats } from "../../stats/stats.ts";

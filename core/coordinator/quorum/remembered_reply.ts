@@ -3,7 +3,7 @@
  * agree are equal, so the last one can be sent to the client.
  */
 import { createHash } from "node:crypto";
-import { equalBytes } from "../../bytes.ts";
+import { equalBytes } from "../../lib/bytes.ts";
 import type { Protocol } from "../../protocol.ts";
 import type { Reply } from "../../reply.ts";
 import { OWN_BYTES_MAX, ReplyBuffer } from "../../reply_buffer.ts";

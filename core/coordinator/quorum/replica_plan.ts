@@ -14,7 +14,7 @@
 import { Consistency, majority } from "../../consistency.ts";
 import { Kinds } from "../../node_state.ts";
 import { type Replica, SendFlags } from "../../replica.ts";
-import type { Placement } from "../../ring/placement.ts";
+import type { Placement } from "../../ring/replica_set.ts";
 
 /** In place of a datacenter's number: the reply isn't awaited. */
 export const NO_VOTE = -1;

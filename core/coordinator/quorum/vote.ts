@@ -7,7 +7,7 @@
  *
  * Replies are told apart by a class: the caller compares them, and equal ones have the same class.
  */
-import { assert } from "../../assert.ts";
+import { assert } from "../../lib/assert.ts";
 
 export const Verdict = { Open: 0, Agreed: 1, Differing: 2, Impossible: 3 } as const;
 export type Verdict = typeof Verdict[keyof typeof Verdict];

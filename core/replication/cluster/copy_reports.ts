@@ -1,5 +1,5 @@
 /** Tells operators in the log that other replicas get copies of keys, how far they are, and when they have all. */
-import type { Logger } from "../../logger.ts";
+import type { Logger } from "../../system/logger.ts";
 import type { Replica } from "../../replica.ts";
 import type { PlacementProgress } from "./progress.ts";
 

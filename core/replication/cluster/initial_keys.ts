@@ -1,7 +1,7 @@
 /** What a node has of each placement when all nodes have changed to new logs together (log_mode.ts). */
-import type { Placement } from "../../ring/placement.ts";
+import type { Placement } from "../../ring/replica_set.ts";
 import type { Topology } from "../../ring/topology.ts";
-import type { Agreement } from "../agreement.ts";
+import type { Agreement } from "../running_logs.ts";
 import { Phase, ringId } from "./log_mode.ts";
 import type { InitialKeys } from "../log_node.ts";
 

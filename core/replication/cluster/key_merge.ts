@@ -3,8 +3,8 @@
  * it starts, the others get the data of the preferred one: without this step, they would lose their other keys.
  */
 import { Consistency } from "../../consistency.ts";
-import type { ClientCommand, KeyName } from "../../effect.ts";
-import type { LogEngine } from "../../replica_engine.ts";
+import type { ClientCommand, KeyName } from "../../effects/effect.ts";
+import type { LogEngine } from "../../effects/replica_datastore.ts";
 import { exists } from "../log/key_names.ts";
 
 const KEYS_AT_ONCE = 128;

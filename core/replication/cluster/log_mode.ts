@@ -8,9 +8,9 @@
  *
  * Each change has a number. A node that was away follows the others: the highest number counts.
  */
-import { added, choice, type Codec, flag, integer, list, struct, text } from "../../binary_codec.ts";
+import { added, choice, type Codec, flag, integer, list, struct, text } from "../../lib/binary_codec.ts";
 import { buildTopology, isSamePlace, type NodeDescription, type Place, type Topology } from "../../ring/topology.ts";
-import { hash48, locationOf } from "./log_placements.ts";
+import { hash48, locationOf } from "./log_replica_sets.ts";
 
 export const Phase = {
   /** Every replica gets each write. */

@@ -1,11 +1,11 @@
 /** The connections of the logs to all other nodes, and what each of these has announced. */
 import type { Replica } from "../../replica.ts";
 import { isSamePlace, type Topology, type TopologyNode } from "../../ring/topology.ts";
-import { formatAddress } from "../../transport.ts";
-import type { Agreement } from "../agreement.ts";
+import { formatAddress } from "../../system/transport.ts";
+import type { Agreement } from "../running_logs.ts";
 import type { LogGreeting, LogLinks, PeerLink, PeerObserver } from "../messages/log_links.ts";
 import type { Announcement } from "./log_mode.ts";
-import { locationOf } from "./log_placements.ts";
+import { locationOf } from "./log_replica_sets.ts";
 import type { LogReports } from "./log_reports.ts";
 
 /** A connection to another node (net/log_link.ts). */

@@ -1,9 +1,9 @@
 /** What operators see of the logs of this node, and of those that other nodes lead (progress.ts). */
-import type { EntryId } from "../../log_entry.ts";
-import type { Logger } from "../../logger.ts";
+import type { EntryId } from "../../effects/log_entry.ts";
+import type { Logger } from "../../system/logger.ts";
 import type { LogReport, PlacementReport } from "../../node_view.ts";
 import type { Topology, TopologyNode } from "../../ring/topology.ts";
-import type { Agreement } from "../agreement.ts";
+import type { Agreement } from "../running_logs.ts";
 import type { CopyReports } from "./copy_reports.ts";
 import type { Progress } from "../messages/messages.ts";
 import { type PlacementProgress, progressOf } from "./progress.ts";

@@ -2,8 +2,8 @@
  * Decides when this node changes to another mode (log_mode.ts): when all other nodes that are up come to the same
  * result and are ready, or when they have changed while this one was away.
  */
-import type { Clock } from "../../clock.ts";
-import type { Logger } from "../../logger.ts";
+import type { Clock } from "../../system/clock.ts";
+import type { Logger } from "../../system/logger.ts";
 import type { Place, Topology } from "../../ring/topology.ts";
 import {
   type Announcement,

@@ -1,8 +1,8 @@
 /** Requests that wait for a key, such as BLPOP, wait in the new log of the key after all logs were replaced. */
-import { encodeLatin1, NO_BYTES } from "../../bytes.ts";
-import type { RequestId } from "../../log_entry.ts";
+import { encodeLatin1, NO_BYTES } from "../../lib/bytes.ts";
+import type { RequestId } from "../../effects/log_entry.ts";
 import type { WaitingCommand } from "../requests/pending_request.ts";
-import type { Logs } from "../logs.ts";
+import type { Logs } from "../replication.ts";
 import { textOf } from "../log/entry_log.ts";
 
 interface Moved {

@@ -3,7 +3,7 @@
  * owners have them, so that commands for all keys of a rack (DBSIZE, SCAN) find each key once.
  */
 import type { LogReport } from "../../node_view.ts";
-import type { LogEngine } from "../../replica_engine.ts";
+import type { LogEngine } from "../../effects/replica_datastore.ts";
 
 /** By then, all primaries have said which replicas still lack keys (log_reports.ts). */
 const DELAY_MS = 5_000;

@@ -2,7 +2,7 @@
  * Which peers this node exchanges a large message with. It can take longer than all timeouts, and what was sent behind
  * it isn't lost: requests to such a peer wait.
  */
-import type { AgreementLinks } from "../agreement_links.ts";
+import type { AgreementLinks } from "../running_logs_links.ts";
 
 /** A link that only has heartbeats takes less in a heartbeat interval. */
 export const IDLE_BYTES = 1024;

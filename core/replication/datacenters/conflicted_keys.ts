@@ -10,12 +10,12 @@
  *     dc1    RPUSH k a             RPUSH k b    snapshot: a b
  *     dc2    RPUSH k b    RPUSH k a                            k is a b
  */
-import { NO_BYTES } from "../../bytes.ts";
-import { type Effect, EffectKind } from "../../effect.ts";
-import { EffectList } from "../../effect_list.ts";
-import type { EntryId } from "../../log_entry.ts";
+import { NO_BYTES } from "../../lib/bytes.ts";
+import { type Effect, EffectKind } from "../../effects/effect.ts";
+import { EffectList } from "../../effects/effect_list.ts";
+import type { EntryId } from "../../effects/log_entry.ts";
 import { Copying } from "../replica/catch_up.ts";
-import { EngineCall } from "../replica/engine_link.ts";
+import { EngineCall } from "../replica/datastore_link.ts";
 import { toKeyName } from "../log/entry_log.ts";
 import type { LogReplica } from "../replica/log_replica.ts";
 import { datacenterOf } from "../log_rules.ts";

@@ -10,11 +10,11 @@
  *     unknown        no              the value that it has here
  *     unknown        unknown         the value of the first datacenter
  */
-import { NO_BYTES } from "../../bytes.ts";
-import { type Effect, EffectKind, type KeyName } from "../../effect.ts";
-import { EffectList } from "../../effect_list.ts";
-import type { Entry, EntryId } from "../../log_entry.ts";
-import { EngineCall } from "../replica/engine_link.ts";
+import { NO_BYTES } from "../../lib/bytes.ts";
+import { type Effect, EffectKind, type KeyName } from "../../effects/effect.ts";
+import { EffectList } from "../../effects/effect_list.ts";
+import type { Entry, EntryId } from "../../effects/log_entry.ts";
+import { EngineCall } from "../replica/datastore_link.ts";
 import type { LogReplica } from "../replica/log_replica.ts";
 import { datacenterOf } from "../log_rules.ts";
 import { namesOf, withoutExact } from "../log/merge.ts";

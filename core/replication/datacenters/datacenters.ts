@@ -13,13 +13,13 @@
  * order of the timestamps (log/merge.ts). Other changes are applied when they arrive. Where their order matters, such as
  * for a list that two datacenters change at the same time, one of them settles the value (conflicted_keys.ts).
  */
-import type { KeyName } from "../../effect.ts";
-import { EffectList } from "../../effect_list.ts";
-import type { Entry, EntryId } from "../../log_entry.ts";
+import type { KeyName } from "../../effects/effect.ts";
+import { EffectList } from "../../effects/effect_list.ts";
+import type { Entry, EntryId } from "../../effects/log_entry.ts";
 import { ConflictedKeys } from "./conflicted_keys.ts";
 import { CopiedKeys } from "./copied_keys.ts";
 import { DroppedChanges } from "../log/dropped_changes.ts";
-import { EngineCall } from "../replica/engine_link.ts";
+import { EngineCall } from "../replica/datastore_link.ts";
 import { nameOf } from "../log/entry_log.ts";
 import type { LogReplica } from "../replica/log_replica.ts";
 import { datacenterOf } from "../log_rules.ts";

@@ -8,7 +8,7 @@
  *                     datacenter, which
  *                     normally sends them
  */
-import type { Entry, EntryHead, EntryId } from "../../log_entry.ts";
+import type { Entry, EntryHead, EntryId } from "../../effects/log_entry.ts";
 import type { DatacenterBacklog } from "../../datacenter_status.ts";
 import { STANDS_FOR_COPIES } from "./copied_keys.ts";
 import { BacklogCounter } from "./datacenter_backlog.ts";
@@ -17,7 +17,7 @@ import type { LogReplica } from "../replica/log_replica.ts";
 import { datacenterOf } from "../log_rules.ts";
 import { effectsForOthers } from "../log/merge.ts";
 import type { Message } from "../messages/messages.ts";
-import type { PlacementLog } from "../log/placement_log.ts";
+import type { PlacementLog } from "../log/stored_log.ts";
 import { sharedEnd, VersionVector } from "../log/version_vector.ts";
 
 /** Entries of a third datacenter are forwarded if the log has had them for this time, ms, or up to twice as long. */

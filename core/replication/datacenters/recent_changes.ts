@@ -1,13 +1,13 @@
-import { decodeLatin1 } from "../../bytes.ts";
-import { type Effect, EffectKind } from "../../effect.ts";
-import type { EffectList } from "../../effect_list.ts";
-import type { Entry, EntryHead, EntryId } from "../../log_entry.ts";
+import { decodeLatin1 } from "../../lib/bytes.ts";
+import { type Effect, EffectKind } from "../../effects/effect.ts";
+import type { EffectList } from "../../effects/effect_list.ts";
+import type { Entry, EntryHead, EntryId } from "../../effects/log_entry.ts";
 import { nameOf } from "../log/entry_log.ts";
 import { isNewer, KeyChanges, NEVER, newer, type Time, timeOf } from "../log/key_changes.ts";
 import type { LogPlacement } from "../log_node.ts";
 import { datacenterOf } from "../log_rules.ts";
 import { type Change, changesAllKeys, isSnapshot, namesOf, withNewer, withoutExact } from "../log/merge.ts";
-import type { PlacementLog } from "../log/placement_log.ts";
+import type { PlacementLog } from "../log/stored_log.ts";
 import { sharedEnd, type VersionVector } from "../log/version_vector.ts";
 
 /** Names of keys in the index. Beyond it, and beyond those that the log can have, the index is emptied. */

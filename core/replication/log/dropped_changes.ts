@@ -1,6 +1,6 @@
-import type { Entry } from "../../log_entry.ts";
+import type { Entry } from "../../effects/log_entry.ts";
 import { changesAllKeys, namesOf } from "./merge.ts";
-import type { PlacementLog } from "./placement_log.ts";
+import type { PlacementLog } from "./stored_log.ts";
 
 /** Names that are kept for one placement. */
 const NAMES_MAX = 200_000;

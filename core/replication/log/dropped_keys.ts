@@ -8,8 +8,8 @@
  * Even so, to wait for the memory takes most of the time. Therefore keys are added in batches, whose places are read
  * first: the processor waits for all of them at the same time.
  */
-import { FIXED_BYTES, readFixed, readLength, writeFixed, writeLength } from "../../binary_codec.ts";
-import { copyBytes, decodeLatin1, equalBytes, NO_BYTES } from "../../bytes.ts";
+import { FIXED_BYTES, readFixed, readLength, writeFixed, writeLength } from "../../lib/binary_codec.ts";
+import { copyBytes, decodeLatin1, equalBytes, NO_BYTES } from "../../lib/bytes.ts";
 
 const DATABASE = FIXED_BYTES;
 const LENGTH = DATABASE + 4;

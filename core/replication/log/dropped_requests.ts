@@ -1,4 +1,4 @@
-import { ByteWriter } from "../../bytes.ts";
+import { ByteWriter } from "../../lib/bytes.ts";
 import {
   copyRequest,
   endOfEntry,
@@ -10,8 +10,8 @@ import {
   replyLengthOf,
   replyOf,
   timestampOf,
-} from "../../entry_codec.ts";
-import type { RequestId } from "../../log_entry.ts";
+} from "../../effects/entry_codec.ts";
+import type { RequestId } from "../../effects/log_entry.ts";
 import { RequestIndex } from "./request_index.ts";
 
 /** What a log knows about a request that was done. */

@@ -6,10 +6,10 @@
  *     0              oldest             after                end
  *                      |---- archived ----|
  */
-import { BinaryReader } from "../../binary_codec.ts";
-import { type ByteWriter, decodeLatin1 } from "../../bytes.ts";
-import { EffectKind, type KeyName } from "../../effect.ts";
-import { EffectList } from "../../effect_list.ts";
+import { BinaryReader } from "../../lib/binary_codec.ts";
+import { type ByteWriter, decodeLatin1 } from "../../lib/bytes.ts";
+import { EffectKind, type KeyName } from "../../effects/effect.ts";
+import { EffectList } from "../../effects/effect_list.ts";
 import {
   addEffects,
   addOperations,
@@ -24,8 +24,8 @@ import {
   positionOf,
   replyOf,
   timestampOf,
-} from "../../entry_codec.ts";
-import type { Entry, EntryHead, LogBase, RequestId } from "../../log_entry.ts";
+} from "../../effects/entry_codec.ts";
+import type { Entry, EntryHead, LogBase, RequestId } from "../../effects/log_entry.ts";
 import { DroppedKeys } from "./dropped_keys.ts";
 import { DroppedRequests, type LoggedRequest } from "./dropped_requests.ts";
 import { EntryStore } from "./entry_store.ts";

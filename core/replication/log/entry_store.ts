@@ -9,9 +9,9 @@
  * A follower gets entries as a part of a segment, in one piece. Entries that were dropped can go to an archive, for
  * other datacenters.
  */
-import { assert } from "../../assert.ts";
-import { ByteWriter } from "../../bytes.ts";
-import type { ArchivedBytes, LogArchive } from "../../log_archive.ts";
+import { assert } from "../../lib/assert.ts";
+import { ByteWriter } from "../../lib/bytes.ts";
+import type { ArchivedBytes, LogArchive } from "../../system/log_archive.ts";
 
 /** A larger entry has a segment of its own. */
 const SEGMENT_BYTES = 2 ** 20;

@@ -1,5 +1,5 @@
-import { EffectKind } from "../../effect.ts";
-import type { EntryHead } from "../../log_entry.ts";
+import { EffectKind } from "../../effects/effect.ts";
+import type { EntryHead } from "../../effects/log_entry.ts";
 
 /** When an entry was logged. Entries of different datacenters are merged in this order. */
 export interface Time {

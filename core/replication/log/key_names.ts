@@ -1,5 +1,5 @@
-import type { ClientCommand, KeyName } from "../../effect.ts";
-import type { KeyPage } from "../../replica_engine.ts";
+import type { ClientCommand, KeyName } from "../../effects/effect.ts";
+import type { KeyPage } from "../../effects/replica_datastore.ts";
 
 /** The names of the keys that this node has. With them, two replicas find out which keys one of them lacks. */
 export interface KeyNames {

@@ -1,8 +1,8 @@
-import type { Effect } from "../../effect.ts";
-import { ENTRY_HEAD_BYTES } from "../../entry_codec.ts";
-import type { LogArchive } from "../../log_archive.ts";
-import type { Entry } from "../../log_entry.ts";
-import type { PlacementLog } from "./placement_log.ts";
+import type { Effect } from "../../effects/effect.ts";
+import { ENTRY_HEAD_BYTES } from "../../effects/entry_codec.ts";
+import type { LogArchive } from "../../system/log_archive.ts";
+import type { Entry } from "../../effects/log_entry.ts";
+import type { PlacementLog } from "./stored_log.ts";
 
 /** The share of a log that is dropped at once. */
 const PORTION = 1 / 16;

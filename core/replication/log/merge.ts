@@ -2,10 +2,10 @@
  * Merging: what a divergent entry still does when it gets into the log of a primary that has gone on without it. The
  * result is that of the order of the timestamps. Followers apply the logged operations, so each has the result once.
  */
-import { type Effect, EffectKind } from "../../effect.ts";
-import type { Entry } from "../../log_entry.ts";
+import { type Effect, EffectKind } from "../../effects/effect.ts";
+import type { Entry } from "../../effects/log_entry.ts";
 import { nameOf } from "./entry_log.ts";
-import type { PlacementLog } from "./placement_log.ts";
+import type { PlacementLog } from "./stored_log.ts";
 
 export interface Change {
   readonly timestamp: number;

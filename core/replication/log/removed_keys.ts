@@ -1,6 +1,6 @@
 /** Keys that an engine has to remove by itself, or has removed: their deletion gets into the logs. */
-import type { ClientCommand, KeyName } from "../../effect.ts";
-import type { LogEngine } from "../../replica_engine.ts";
+import type { ClientCommand, KeyName } from "../../effects/effect.ts";
+import type { LogEngine } from "../../effects/replica_datastore.ts";
 
 /** Expired keys that are removed at once. */
 const EXPIRED_KEYS = 1000;

@@ -1,4 +1,4 @@
-import type { RequestId } from "../../log_entry.ts";
+import type { RequestId } from "../../effects/log_entry.ts";
 
 /** Positions of requests in a log. */
 export class RequestIndex {

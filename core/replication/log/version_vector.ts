@@ -1,4 +1,4 @@
-import type { EntryId, EpochStart } from "../../log_entry.ts";
+import type { EntryId, EpochStart } from "../../effects/log_entry.ts";
 import { datacenterOf, REPLICAS_MAX } from "../log_rules.ts";
 
 /** In place of a position: the log has this epoch, and all earlier ones of its datacenter. */

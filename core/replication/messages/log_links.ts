@@ -12,10 +12,10 @@
  * messages leave, and then the replies to clients. So nothing is promised or acknowledged that a crash could undo, and
  * an entry is on its way before its client gets the reply.
  */
-import { BinaryError, BinaryReader, integer, latin1, struct, text } from "../../binary_codec.ts";
-import type { ByteWriter } from "../../bytes.ts";
-import type { Clock, Flushable, Tick } from "../../clock.ts";
-import type { AgreementLinks } from "../agreement_links.ts";
+import { BinaryError, BinaryReader, integer, latin1, struct, text } from "../../lib/binary_codec.ts";
+import type { ByteWriter } from "../../lib/bytes.ts";
+import type { Clock, Flushable, Tick } from "../../system/clock.ts";
+import type { AgreementLinks } from "../running_logs_links.ts";
 import { type Announcement, announcement } from "../cluster/log_mode.ts";
 import { type MessageReceiver, readMessages, writeMessage, writeNodeMessage } from "./message_codec.ts";
 import type { Heartbeat, Message, Progress } from "./messages.ts";

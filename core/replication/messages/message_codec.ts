@@ -23,11 +23,11 @@ import {
   struct,
   union,
   type UnionCodec,
-} from "../../binary_codec.ts";
-import type { ByteWriter } from "../../bytes.ts";
+} from "../../lib/binary_codec.ts";
+import type { ByteWriter } from "../../lib/bytes.ts";
 import { Consistency } from "../../consistency.ts";
-import { entry, entryRange } from "../../entry_codec.ts";
-import { clientCommand, effect, entryId, epochStart, keyName, logBase, requestId } from "../../log_codec.ts";
+import { entry, entryRange } from "../../effects/entry_codec.ts";
+import { clientCommand, effect, entryId, epochStart, keyName, logBase, requestId } from "../../effects/log_codec.ts";
 import { announcement } from "../cluster/log_mode.ts";
 import type { LogSummary, Message, NodeMessage, Outcome, PartialCopy, PrimaryStatus } from "./messages.ts";
 import type { FollowerLag, PlacementProgress } from "../cluster/progress.ts";

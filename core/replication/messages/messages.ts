@@ -4,11 +4,11 @@
  *
  * Numbers are integers below 2 ** 53. `message_codec.ts` has their binary form.
  */
-import type { ByteRange } from "../../bytes.ts";
+import type { ByteRange } from "../../lib/bytes.ts";
 import type { Consistency } from "../../consistency.ts";
-import type { ClientCommand, Effect, KeyName } from "../../effect.ts";
-import type { EntryRange } from "../../entry_codec.ts";
-import type { Entry, EntryId, EpochStart, LogBase, RequestId } from "../../log_entry.ts";
+import type { ClientCommand, Effect, KeyName } from "../../effects/effect.ts";
+import type { EntryRange } from "../../effects/entry_codec.ts";
+import type { Entry, EntryId, EpochStart, LogBase, RequestId } from "../../effects/log_entry.ts";
 import type { Announcement } from "../cluster/log_mode.ts";
 import type { PlacementProgress } from "../cluster/progress.ts";
 

@@ -2,9 +2,9 @@
  * Requests that wait at the primary until a key has what they ask for, such as BLPOP. When one of their keys changes,
  * they are run again: those that have waited longest first, and one at a time, so each element goes to one client.
  */
-import { compareBytes } from "../../bytes.ts";
-import { CommandKind, type Effect, EffectKind } from "../../effect.ts";
-import type { RequestId } from "../../log_entry.ts";
+import { compareBytes } from "../../lib/bytes.ts";
+import { CommandKind, type Effect, EffectKind } from "../../effects/effect.ts";
+import type { RequestId } from "../../effects/log_entry.ts";
 import { nameOf, textOf } from "../log/entry_log.ts";
 import { namesOf } from "../log/merge.ts";
 import type { Message } from "../messages/messages.ts";

@@ -5,12 +5,12 @@
  * The replica hands them over, and the primary merges those that clients know of. Then the primary sends the entries
  * that the replica lacks, and the current values of all keys that the divergent entries touched.
  */
-import { type Effect, EffectKind, type KeyName } from "../../effect.ts";
-import { EffectList } from "../../effect_list.ts";
-import type { Entry, EntryId, LogBase } from "../../log_entry.ts";
+import { type Effect, EffectKind, type KeyName } from "../../effects/effect.ts";
+import { EffectList } from "../../effects/effect_list.ts";
+import type { Entry, EntryId, LogBase } from "../../effects/log_entry.ts";
 import type { Reply } from "../../reply.ts";
 import { STANDS_FOR_COPIES } from "../datacenters/copied_keys.ts";
-import { EngineCall } from "./engine_link.ts";
+import { EngineCall } from "./datastore_link.ts";
 import { nameOf, textOf, toKeyName } from "../log/entry_log.ts";
 import { portionAfter } from "./followers.ts";
 import { KeyCopy, type KeyCopyPlan } from "./key_copy.ts";
@@ -20,7 +20,7 @@ import type { LogReplica } from "./log_replica.ts";
 import { datacenterOf } from "../log_rules.ts";
 import { ChangeIndex, changesAllKeys, namesOf } from "../log/merge.ts";
 import type { Message, PrimaryStatus } from "../messages/messages.ts";
-import { type PlacementLog, sharedLength } from "../log/placement_log.ts";
+import { type PlacementLog, sharedLength } from "../log/stored_log.ts";
 
 type Join = Message & { type: "join" };
 type Catchup = Message & { type: "catchup" };

@@ -1,8 +1,8 @@
-import type { EffectList } from "../../effect_list.ts";
+import type { EffectList } from "../../effects/effect_list.ts";
 import type { Reply } from "../../reply.ts";
-import { EngineCall } from "./engine_link.ts";
+import { EngineCall } from "./datastore_link.ts";
 import type { LogRequest } from "../messages/messages.ts";
-import { PlainRequest } from "../requests/plain_request.ts";
+import { PlainRequest } from "../requests/batched_request.ts";
 import type { Primary } from "./primary.ts";
 
 /** A client's command in the engine. */

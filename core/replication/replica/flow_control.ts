@@ -3,7 +3,7 @@ import type { Followers } from "./followers.ts";
 import { HeldRequests } from "./held_requests.ts";
 import type { LogReplica } from "./log_replica.ts";
 import type { LogRequest } from "../messages/messages.ts";
-import { keepRequest } from "../requests/plain_request.ts";
+import { keepRequest } from "../requests/batched_request.ts";
 import type { PrimaryReplies } from "./primary_replies.ts";
 
 /** A node that gets a reply of this size may have many of them to read. */

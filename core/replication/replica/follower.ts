@@ -4,10 +4,10 @@
  * It acknowledges entries when it has passed them to its engine. Until the engine has answered they aren't in the log,
  * but they will be: elections wait for them, and a replica whose engine fails can't vote.
  */
-import { ByteWriter } from "../../bytes.ts";
-import { EffectList } from "../../effect_list.ts";
-import { addOperations, endOfEntry, epochOf, positionOf, storeEntries } from "../../entry_codec.ts";
-import { EngineCall } from "./engine_link.ts";
+import { ByteWriter } from "../../lib/bytes.ts";
+import { EffectList } from "../../effects/effect_list.ts";
+import { addOperations, endOfEntry, epochOf, positionOf, storeEntries } from "../../effects/entry_codec.ts";
+import { EngineCall } from "./datastore_link.ts";
 import type { LogReplica } from "./log_replica.ts";
 import type { Message } from "../messages/messages.ts";
 

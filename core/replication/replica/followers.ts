@@ -1,13 +1,13 @@
 /** What a primary knows about its followers: it sends them the log in rounds, and counts their acknowledgements. */
 import { Consistency } from "../../consistency.ts";
-import { CommandKind } from "../../effect.ts";
-import { noEntries } from "../../entry_codec.ts";
-import type { Entry } from "../../log_entry.ts";
+import { CommandKind } from "../../effects/effect.ts";
+import { noEntries } from "../../effects/entry_codec.ts";
+import type { Entry } from "../../effects/log_entry.ts";
 import type { KeyCopy } from "./key_copy.ts";
 import type { LogReplica } from "./log_replica.ts";
 import type { LogSizes } from "../log_sizes.ts";
 import type { LogRequest, Message } from "../messages/messages.ts";
-import { PlainRequest } from "../requests/plain_request.ts";
+import { PlainRequest } from "../requests/batched_request.ts";
 import { IDLE_BYTES } from "../cluster/transfers.ts";
 
 type Append = Message & { type: "append" };

@@ -6,7 +6,7 @@
  *
  * So no buffer grows without a limit. The nodes are told that their requests wait, and don't send them again.
  */
-import { Deque } from "../../deque.ts";
+import { Deque } from "../../lib/deque.ts";
 import type { LogRequest } from "../messages/messages.ts";
 
 export class HeldRequests {

@@ -9,9 +9,9 @@
  * Entries applied to a key that wasn't copied yet may leave it wrong. So the keys that changed during a scan are copied
  * again, and then, until there are none left, those that an entry derived from keys that were still wrong.
  */
-import type { Effect, KeyName } from "../../effect.ts";
-import type { KeyPage } from "../../replica_engine.ts";
-import { EngineCall } from "./engine_link.ts";
+import type { Effect, KeyName } from "../../effects/effect.ts";
+import type { KeyPage } from "../../effects/replica_datastore.ts";
+import { EngineCall } from "./datastore_link.ts";
 import { nameOf, toKeyName } from "../log/entry_log.ts";
 import { effectBytes } from "../log/log_memory.ts";
 import type { LogReplica } from "./log_replica.ts";

@@ -1,9 +1,9 @@
 /** Reads at `dc_one`, which any replica answers that has the entry they follow. */
-import { NO_BYTES } from "../../bytes.ts";
-import type { ClientCommand } from "../../effect.ts";
-import type { EntryId } from "../../log_entry.ts";
+import { NO_BYTES } from "../../lib/bytes.ts";
+import type { ClientCommand } from "../../effects/effect.ts";
+import type { EntryId } from "../../effects/log_entry.ts";
 import type { Reply } from "../../reply.ts";
-import { EngineCall } from "./engine_link.ts";
+import { EngineCall } from "./datastore_link.ts";
 import type { LogReplica } from "./log_replica.ts";
 
 export interface LocalReadSink {

@@ -16,12 +16,12 @@
  *
  * None of them has a socket, a clock or a promise: agreement.ts calls them with messages and time.
  */
-import type { ReplicaEngine } from "../../replica_engine.ts";
+import type { ReplicaEngine } from "../../effects/replica_datastore.ts";
 import { majority } from "../../consistency.ts";
 import { CatchUp } from "./catch_up.ts";
 import { Datacenters } from "../datacenters/datacenters.ts";
 import { Election } from "./election.ts";
-import { EngineLink } from "./engine_link.ts";
+import { EngineLink } from "./datastore_link.ts";
 import { Follower } from "./follower.ts";
 import type { KnownPrimary } from "./known_primary.ts";
 import { LocalReads } from "./local_reads.ts";
@@ -29,7 +29,7 @@ import type { LogCoordinator } from "../requests/log_coordinator.ts";
 import type { LogMemory } from "../log/log_memory.ts";
 import type { LogNode, LogPlacement } from "../log_node.ts";
 import type { Message } from "../messages/messages.ts";
-import { PlacementLog } from "../log/placement_log.ts";
+import { PlacementLog } from "../log/stored_log.ts";
 import { Primary } from "./primary.ts";
 
 /** An engine that was full counts as full for this long, in units of `primaryTimeout`. */

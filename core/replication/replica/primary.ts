@@ -4,13 +4,13 @@
  * Entries and rounds of a tick leave in one message to each follower. All replies wait for that: an entry is sent
  * before its client gets the reply.
  */
-import { encode, NO_BYTES } from "../../bytes.ts";
+import { encode, NO_BYTES } from "../../lib/bytes.ts";
 import { Consistency } from "../../consistency.ts";
-import { Deque } from "../../deque.ts";
-import { CommandKind, type Effect, isBlocking } from "../../effect.ts";
-import { EffectList } from "../../effect_list.ts";
-import { EntryFlags } from "../../entry_codec.ts";
-import type { Entry, RequestId } from "../../log_entry.ts";
+import { Deque } from "../../lib/deque.ts";
+import { CommandKind, type Effect, isBlocking } from "../../effects/effect.ts";
+import { EffectList } from "../../effects/effect_list.ts";
+import { EntryFlags } from "../../effects/entry_codec.ts";
+import type { Entry, RequestId } from "../../effects/log_entry.ts";
 import { Reply, ReplyKind } from "../../reply.ts";
 import { BlockedRequests } from "./blocked_requests.ts";
 import { Copying } from "./catch_up.ts";
@@ -21,7 +21,7 @@ import { Followers } from "./followers.ts";
 import type { LogReplica } from "./log_replica.ts";
 import type { LogRequest, Message, Outcome } from "../messages/messages.ts";
 import { Reading } from "./local_reads.ts";
-import { keepRequest } from "../requests/plain_request.ts";
+import { keepRequest } from "../requests/batched_request.ts";
 import { PrimaryReplies } from "./primary_replies.ts";
 import { RefusedRequests } from "./refused_requests.ts";
 import type { OtherRequest } from "./waiting_replies.ts";

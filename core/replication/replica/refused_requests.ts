@@ -4,7 +4,7 @@
  * for replies must run in their order.
  */
 import { Consistency } from "../../consistency.ts";
-import type { RequestId } from "../../log_entry.ts";
+import type { RequestId } from "../../effects/log_entry.ts";
 
 export class RefusedRequests {
   /** By level, then by node. */

@@ -2,12 +2,12 @@
  * Replies of a primary to one node that leave at the end of the tick, when the entries have: those for `dc_one`. The
  * replies to plain requests leave as one range of bytes (requests/plain_reply.ts).
  */
-import { ByteWriter } from "../../bytes.ts";
+import { ByteWriter } from "../../lib/bytes.ts";
 import type { Reply } from "../../reply.ts";
 import type { LogCoordinator } from "../requests/log_coordinator.ts";
 import type { LogRequest } from "../messages/messages.ts";
-import { requestsOf, writePlainReply } from "../requests/plain_reply.ts";
-import { PlainRequest } from "../requests/plain_request.ts";
+import { requestsOf, writePlainReply } from "../requests/batched_reply.ts";
+import { PlainRequest } from "../requests/batched_request.ts";
 import { type OtherRequest, otherRequest } from "./waiting_replies.ts";
 
 /** A larger buffer is freed. */

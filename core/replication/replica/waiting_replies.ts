@@ -2,14 +2,14 @@
  * Replies of a primary to one node that wait for a majority, in the order in which they were added. Those to plain
  * requests that become ready together leave in one message (requests/plain_reply.ts).
  */
-import { ByteQueue } from "../../byte_queue.ts";
-import type { ByteRange } from "../../bytes.ts";
-import type { EntryId, RequestId } from "../../log_entry.ts";
+import { ByteQueue } from "../../lib/byte_queue.ts";
+import type { ByteRange } from "../../lib/bytes.ts";
+import type { EntryId, RequestId } from "../../effects/log_entry.ts";
 import type { Reply } from "../../reply.ts";
-import { RingBuffer } from "../../ring_buffer.ts";
+import { RingBuffer } from "../../lib/ring_buffer.ts";
 import type { LogRequest } from "../messages/messages.ts";
-import { requestsOf, writePlainReply } from "../requests/plain_reply.ts";
-import { PlainRequest } from "../requests/plain_request.ts";
+import { requestsOf, writePlainReply } from "../requests/batched_reply.ts";
+import { PlainRequest } from "../requests/batched_request.ts";
 
 /** A request with a reply of its own, because it isn't plain. */
 export interface OtherRequest {

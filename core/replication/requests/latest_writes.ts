@@ -2,12 +2,12 @@
  * Lets nodes catch up before they answer a read without a key, such as SCAN. The primary of each log says where it
  * ends, and the replica that will answer says when it has everything up to there.
  */
-import { NO_BYTES } from "../../bytes.ts";
+import { NO_BYTES } from "../../lib/bytes.ts";
 import { Consistency } from "../../consistency.ts";
-import { type ClientCommand, CommandKind } from "../../effect.ts";
+import { type ClientCommand, CommandKind } from "../../effects/effect.ts";
 import type { Failure } from "../../reply.ts";
 import type { Topology, TopologyNode } from "../../ring/topology.ts";
-import type { Agreement } from "../agreement.ts";
+import type { Agreement } from "../running_logs.ts";
 import type { LogCoordinator } from "./log_coordinator.ts";
 
 /** These have no bytes: the engine doesn't get them. */

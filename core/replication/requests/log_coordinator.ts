@@ -2,11 +2,11 @@
  * Routes clients' requests to the primary of their placement. A request that got lost is sent again, and another
  * replica relays it if this node can't reach the primary.
  */
-import { BinaryReader } from "../../binary_codec.ts";
-import { copyRange, NO_BYTES } from "../../bytes.ts";
+import { BinaryReader } from "../../lib/binary_codec.ts";
+import { copyRange, NO_BYTES } from "../../lib/bytes.ts";
 import { Consistency } from "../../consistency.ts";
-import { type ClientCommand, CommandKind, isBlocking } from "../../effect.ts";
-import type { EntryId, RequestId } from "../../log_entry.ts";
+import { type ClientCommand, CommandKind, isBlocking } from "../../effects/effect.ts";
+import type { EntryId, RequestId } from "../../effects/log_entry.ts";
 import { textOf } from "../log/entry_log.ts";
 import { KnownPrimary } from "../replica/known_primary.ts";
 import type { LogNode, LogPlacement } from "../log_node.ts";
@@ -14,9 +14,9 @@ import type { LogReplica } from "../replica/log_replica.ts";
 import type { LogRequest, Message, Outcome } from "../messages/messages.ts";
 import { OwnVote } from "./own_vote.ts";
 import { type LogRequestSink, PendingRequest, PlainSink, type WaitingCommand } from "./pending_request.ts";
-import { PlainReply } from "./plain_reply.ts";
-import { PlainRequest } from "./plain_request.ts";
-import { PlainRequests, type TakenRequest } from "./plain_requests.ts";
+import { PlainReply } from "./batched_reply.ts";
+import { PlainRequest } from "./batched_request.ts";
+import { PlainRequests, type TakenRequest } from "./batched_requests.ts";
 import { ReplicaStatuses } from "./replica_statuses.ts";
 import { Relay } from "./relay.ts";
 import { failureOf, forgotten, noLog, type Refusal, stopped } from "./request_failures.ts";

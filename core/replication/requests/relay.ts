@@ -1,4 +1,4 @@
-import type { EntryId, RequestId } from "../../log_entry.ts";
+import type { EntryId, RequestId } from "../../effects/log_entry.ts";
 import type { Outcome } from "../messages/messages.ts";
 import type { LogRequestSink } from "./pending_request.ts";
 

@@ -1,6 +1,6 @@
 /** Why a request to a placement with a log got no reply. */
 import { Consistency, majority } from "../../consistency.ts";
-import { type ClientCommand, CommandKind } from "../../effect.ts";
+import { type ClientCommand, CommandKind } from "../../effects/effect.ts";
 import { Failure, FailureKind } from "../../reply.ts";
 import type { LogNode, LogPlacement } from "../log_node.ts";
 import { describeReplica, isDown, ReplicaFailures } from "./replica_failures.ts";

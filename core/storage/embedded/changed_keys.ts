@@ -1,4 +1,4 @@
-import { decodeLatin1 } from "../../bytes.ts";
+import { decodeLatin1 } from "../../lib/bytes.ts";
 import { ChangeKind, type Protocol } from "../../protocol.ts";
 import type { Request } from "../../request.ts";
 import type { Executor } from "./embedded_datastore.ts";

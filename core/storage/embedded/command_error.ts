@@ -1,5 +1,5 @@
 /** Error replies of the Redis commands. The texts are those of Redis 7.0. */
-import { decodeToZero } from "../../bytes.ts";
+import { decodeToZero } from "../../lib/bytes.ts";
 
 /** Thrown to answer a command with an error reply. The message is the whole reply text with its code. */
 export class CommandError extends Error {

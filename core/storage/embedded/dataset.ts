@@ -1,5 +1,5 @@
-import type { Clock } from "../../clock.ts";
-import type { Random } from "../../random.ts";
+import type { Clock } from "../../system/clock.ts";
+import type { Random } from "../../system/random.ts";
 import type { ConsumerGroups } from "./data_types/consumer_groups.ts";
 import { Encodings } from "./data_types/encodings.ts";
 import { Hashes } from "./data_types/hashes.ts";

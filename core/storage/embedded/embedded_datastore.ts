@@ -9,10 +9,10 @@
  * requests since the first change of the tick fail. Their changes stay, and are written as soon as that is possible:
  * for the client, the result is unknown, as after a lost connection.
  */
-import type { ByteWriter } from "../../bytes.ts";
-import type { Clock, Tick } from "../../clock.ts";
+import type { ByteWriter } from "../../lib/bytes.ts";
+import type { Clock, Tick } from "../../system/clock.ts";
 import type { DataStore } from "../../datastore.ts";
-import { type Logger, messageOf } from "../../logger.ts";
+import { type Logger, messageOf } from "../../system/logger.ts";
 import type { Backpressure } from "../../net/backpressure.ts";
 import { Kinds } from "../../node_state.ts";
 import type { Outage } from "../../outage.ts";
@@ -27,7 +27,7 @@ import type { Engine } from "./engine.ts";
 import { ExpirySweep, SWEEP_PERIOD_MS } from "./expiry_sweep.ts";
 import { ExpiryMode } from "./expiry.ts";
 import { LargeReads } from "./large_reads.ts";
-import type { LogEngine } from "../../replica_engine.ts";
+import type { LogEngine } from "../../effects/replica_datastore.ts";
 import { ReplyBatch, ReplyTooLarge } from "./reply_batch.ts";
 import type { Watch } from "./watches.ts";
 

@@ -1,6 +1,6 @@
-import type { Clock } from "../../clock.ts";
-import { type Logger, messageOf, silentLogger } from "../../logger.ts";
-import type { Random } from "../../random.ts";
+import type { Clock } from "../../system/clock.ts";
+import { type Logger, messageOf, silentLogger } from "../../system/logger.ts";
+import type { Random } from "../../system/random.ts";
 import { Items } from "./data_types/items.ts";
 import { Libraries } from "./libraries.ts";
 import { Dataset } from "./dataset.ts";

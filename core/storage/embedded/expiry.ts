@@ -6,7 +6,7 @@
  *     Hide      lookups don't find it, but it stays
  *     Ignore    it hasn't expired yet: a follower applies what the primary did before the deletion
  */
-import type { Clock } from "../../clock.ts";
+import type { Clock } from "../../system/clock.ts";
 
 export const ExpiryMode = { Remove: 0, Hide: 1, Ignore: 2 } as const;
 export type ExpiryMode = typeof ExpiryMode[keyof typeof ExpiryMode];

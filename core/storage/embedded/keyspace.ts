@@ -10,8 +10,8 @@
  *
  * `find` stores its result in fields instead of returning an object, because nearly every command begins with it.
  */
-import { assert } from "../../assert.ts";
-import type { Random } from "../../random.ts";
+import { assert } from "../../lib/assert.ts";
+import type { Random } from "../../system/random.ts";
 import { CommandError, wrongType } from "./command_error.ts";
 import { type Expiry, ExpiryMode } from "./expiry.ts";
 import type { ChangeBuffer } from "./file/change_buffer.ts";

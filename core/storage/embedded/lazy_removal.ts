@@ -2,7 +2,7 @@
  * Frees the elements of large collections after their keys are gone, and the keys of a database after FLUSHDB: to free
  * millions of blocks at once would stop the event loop for a second. Redis calls this lazy freeing.
  */
-import type { Clock } from "../../clock.ts";
+import type { Clock } from "../../system/clock.ts";
 import type { ValueType } from "./memory/value_type.ts";
 
 /** A collection up to this size is freed at once. */

@@ -1,5 +1,5 @@
 /** The replies of one tick. They are sent when its changes are in the file. */
-import { ByteWriter } from "../../bytes.ts";
+import { ByteWriter } from "../../lib/bytes.ts";
 import type { Failure, ReplySink } from "../../reply.ts";
 
 /**

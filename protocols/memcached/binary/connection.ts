@@ -6,10 +6,10 @@
  *
  * The first byte tells which protocol a client speaks. Those with the text protocol keep their connection.
  */
-import { assert } from "../../../core/assert.ts";
-import { ByteWriter } from "../../../core/bytes.ts";
+import { assert } from "../../../core/lib/assert.ts";
+import { ByteWriter } from "../../../core/lib/bytes.ts";
 import { INCOMPLETE, INVALID } from "../../../core/protocol.ts";
-import type { Connection } from "../../../core/transport.ts";
+import type { Connection } from "../../../core/system/transport.ts";
 import { MemcachedReplyParser } from "../reply_parser.ts";
 import { HEADER_BYTES, REQUEST } from "./packets.ts";
 import { translateReply } from "./replies.ts";

@@ -3,7 +3,7 @@
  *
  *     magic  opcode  key length (2)  extras length  0  status (2)  body length (4)  opaque (4)  CAS (8)  extras  key  value
  */
-import { type ByteWriter, encode } from "../../../core/bytes.ts";
+import { type ByteWriter, encode } from "../../../core/lib/bytes.ts";
 
 export const HEADER_BYTES = 24;
 export const REQUEST = 0x80;

@@ -8,7 +8,7 @@
  *
  * Keys that a line can't have are sent in base64.
  */
-import { type ByteWriter, decode, decodeLatin1, encode } from "../../../core/bytes.ts";
+import { type ByteWriter, decode, decodeLatin1, encode } from "../../../core/lib/bytes.ts";
 import { encodeBase64 } from "../base64.ts";
 import { KEY_BYTES_MAX } from "../command_line.ts";
 import { errorResponse, HEADER_BYTES, type Origin, type Response, Status } from "./packets.ts";

@@ -1,5 +1,5 @@
 /** The numbers that `incr`, `decr` and `ma` work with: unsigned, 64 bits, stored as decimal text. */
-import { SPACE } from "../../../core/bytes.ts";
+import { SPACE } from "../../../core/lib/bytes.ts";
 import type { Items } from "../../../core/storage/embedded/data_types/items.ts";
 import { asciiText } from "../../../core/storage/embedded/numbers.ts";
 

@@ -1,4 +1,4 @@
-import type { ByteWriter } from "../../../core/bytes.ts";
+import type { ByteWriter } from "../../../core/lib/bytes.ts";
 import type { ItemWriter } from "../../../core/reply_writer.ts";
 import type { Command, Request } from "../../../core/request.ts";
 import type { Items } from "../../../core/storage/embedded/data_types/items.ts";

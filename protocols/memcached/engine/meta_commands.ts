@@ -2,7 +2,7 @@
  * Memcached's meta commands (doc/protocol.txt of memcached 1.6). Flags are processed in the order of the request, which
  * matters: `mg k T30 t` returns the new time to live, `mg k t T30` the old one.
  */
-import { encode, NO_BYTES } from "../../../core/bytes.ts";
+import { encode, NO_BYTES } from "../../../core/lib/bytes.ts";
 import { ItemMark } from "../../../core/storage/embedded/data_types/items.ts";
 import { addDelta, nonNumeric, parseItemNumber, writeNumber } from "./arithmetic.ts";
 import type { ItemCall, ItemHandler } from "./call.ts";

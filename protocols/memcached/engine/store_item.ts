@@ -1,5 +1,5 @@
 /** The storage commands: `set`, `add`, `replace`, `append`, `prepend`, `cas` and `ms`. */
-import { concatBytes } from "../../../core/bytes.ts";
+import { concatBytes } from "../../../core/lib/bytes.ts";
 import { ItemMark } from "../../../core/storage/embedded/data_types/items.ts";
 import { type ItemCall, tooLarge } from "./call.ts";
 

@@ -2,7 +2,7 @@
  * The commands that a selector allows: its rules about them, such as `+@read` and `-config|set`, in their order, and what
  * they add up to. A rule about a category also applies to commands that the datastore reports later.
  */
-import { equalsIgnoreCase } from "../../../core/bytes.ts";
+import { equalsIgnoreCase } from "../../../core/lib/bytes.ts";
 import type { Request } from "../../../core/request.ts";
 import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
 import { problems } from "./problems.ts";

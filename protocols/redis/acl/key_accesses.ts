@@ -2,7 +2,7 @@
  * Which keys a command reads and writes, as Redis' access control sees it. Routing needs less: it has to find the keys,
  * but not what happens to them (multi_key.ts).
  */
-import { equalsIgnoreCase } from "../../../core/bytes.ts";
+import { equalsIgnoreCase } from "../../../core/lib/bytes.ts";
 import { KeyList, type Request } from "../../../core/request.ts";
 import type { KeySpec } from "../commands/command_metadata.ts";
 import type { RedisCommand } from "../commands/command_table.ts";

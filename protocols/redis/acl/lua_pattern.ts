@@ -1,5 +1,5 @@
 /** A glob pattern as a pattern of Lua 5.1, for scripts that check the keys of their caller (guard_runtime.ts). */
-import { Glob } from "../../../core/glob.ts";
+import { Glob } from "../../../core/lib/glob.ts";
 
 const STAR = 42;
 const QUESTION = 63;
@@ -46,7 +46,7 @@ export function luaPattern(glob: Uint8Array): string {
   return `'${source}$'`;
 }
 
-/** Offset behind the class that begins before `offset`. See core/glob.ts. */
+/** Offset behind the class that begins before `offset`. See core/lib/glob.ts. */
 function classEnd(glob: Uint8Array, offset: number): number {
   if (glob[offset] === CARET) offset++;
   for (; offset < glob.length && glob[offset] !== CLOSE; offset++) {

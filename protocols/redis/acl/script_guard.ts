@@ -4,7 +4,7 @@
  * become EVAL: the node remembers the texts of SCRIPT LOAD and FUNCTION LOAD.
  */
 import { createHash } from "node:crypto";
-import { concatBytes, encode, encodeLatin1, equalsIgnoreCase } from "../../../core/bytes.ts";
+import { concatBytes, encode, encodeLatin1, equalsIgnoreCase } from "../../../core/lib/bytes.ts";
 import { type Reply, ReplyKind } from "../../../core/reply.ts";
 import { type Request, Routing } from "../../../core/request.ts";
 import { buildRequest } from "../wire/build_request.ts";

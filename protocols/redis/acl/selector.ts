@@ -3,8 +3,8 @@
  * and channels of one selector. A user has a first one, and others in parentheses; each request needs one that allows
  * all of it.
  */
-import { encodeLatin1 } from "../../../core/bytes.ts";
-import { Glob } from "../../../core/glob.ts";
+import { encodeLatin1 } from "../../../core/lib/bytes.ts";
+import { Glob } from "../../../core/lib/glob.ts";
 import type { Request } from "../../../core/request.ts";
 import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
 import { CommandRules } from "./command_rules.ts";

@@ -1,7 +1,7 @@
 /** A user: its passwords, and what it may do. */
 import { createHash } from "node:crypto";
-import { decode, decodeLatin1, encodeLatin1 } from "../../../core/bytes.ts";
-import { isPassword } from "../../../core/password.ts";
+import { decode, decodeLatin1, encodeLatin1 } from "../../../core/lib/bytes.ts";
+import { isPassword } from "../../../core/lib/password.ts";
 import type { Request } from "../../../core/request.ts";
 import type { CommandTable } from "../commands/command_table.ts";
 import { InlineArguments } from "../wire/inline.ts";

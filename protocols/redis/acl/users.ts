@@ -1,5 +1,5 @@
 /** The users of a node. What clients change of them holds at all nodes (core/node/shared_users.ts). */
-import { decodeLatin1, encode, encodeLatin1 } from "../../../core/bytes.ts";
+import { decodeLatin1, encode, encodeLatin1 } from "../../../core/lib/bytes.ts";
 import type { UserDirectory } from "../../../core/users.ts";
 import type { CommandTable } from "../commands/command_table.ts";
 import { KeyAccesses } from "./key_accesses.ts";

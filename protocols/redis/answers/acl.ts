@@ -1,5 +1,5 @@
 /** ACL and logins (protocols/redis/acl). */
-import { decode, decodeLatin1, encodeLatin1 } from "../../../core/bytes.ts";
+import { decode, decodeLatin1, encodeLatin1 } from "../../../core/lib/bytes.ts";
 import type { ClientView, NodeView } from "../../../core/node_view.ts";
 import { After, ChangeKind } from "../../../core/protocol.ts";
 import { ChannelKind, Request } from "../../../core/request.ts";

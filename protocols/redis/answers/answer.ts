@@ -2,7 +2,7 @@
  * Commands that the node answers itself: those about the connection, the node, subscriptions or the command table, and
  * errors for invalid requests. The handlers are in answers/, one file per subject.
  */
-import { ByteWriter, decode, encode } from "../../../core/bytes.ts";
+import { ByteWriter, decode, encode } from "../../../core/lib/bytes.ts";
 import { type ClientView, healthFailure, type NodeView } from "../../../core/node_view.ts";
 import { After, ChangeKind } from "../../../core/protocol.ts";
 import { Access, type Command, type Request, Routing } from "../../../core/request.ts";

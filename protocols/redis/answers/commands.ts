@@ -1,5 +1,5 @@
 /** COMMAND: the command table. */
-import { decode } from "../../../core/bytes.ts";
+import { decode } from "../../../core/lib/bytes.ts";
 import { KeyList, Request, Routing } from "../../../core/request.ts";
 import type { Call, Handler } from "./answer.ts";
 import type { CommandFacts, KeySpec } from "../commands/command_metadata.ts";

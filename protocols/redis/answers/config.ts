@@ -2,7 +2,7 @@
  * CONFIG GET, SET and RESETSTAT: the node's own options by their names in the configuration, the Redis parameters that
  * clients and tools ask for, and the settings of the datastore (datastore_settings.ts).
  */
-import { decode } from "../../../core/bytes.ts";
+import { decode } from "../../../core/lib/bytes.ts";
 import { consistencyNames, parseConsistency } from "../../../core/consistency.ts";
 import type { NodeView } from "../../../core/node_view.ts";
 import { formatOutputLimits, parseOutputLimits } from "../../../core/output_limits.ts";

@@ -1,5 +1,5 @@
 /** Commands about the client's connection: HELLO, AUTH, SELECT, PING, QUIT, RESET and others. */
-import { NO_BYTES } from "../../../core/bytes.ts";
+import { NO_BYTES } from "../../../core/lib/bytes.ts";
 import { consistencyNames, parseConsistency } from "../../../core/consistency.ts";
 import { After } from "../../../core/protocol.ts";
 import { Scope } from "../../../core/request.ts";

@@ -1,5 +1,5 @@
 /** What becomes of requests and scripts that the client's user may not send, and ACL LOG's entries about them. */
-import { decodeLatin1, encodeLatin1 } from "../../../core/bytes.ts";
+import { decodeLatin1, encodeLatin1 } from "../../../core/lib/bytes.ts";
 import type { ClientView, NodeView } from "../../../core/node_view.ts";
 import { Reply } from "../../../core/reply.ts";
 import { Request } from "../../../core/request.ts";

@@ -2,7 +2,7 @@
  * INFO: the sections that Redis clients and tools read, with the figures of this node, and those of its datastore about
  * the data.
  */
-import { decode } from "../../../core/bytes.ts";
+import { decode } from "../../../core/lib/bytes.ts";
 import { consistencyNames } from "../../../core/consistency.ts";
 import type { NodeView } from "../../../core/node_view.ts";
 import type { Question, QuestionPart } from "../../../core/protocol.ts";

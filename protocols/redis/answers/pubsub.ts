@@ -3,8 +3,8 @@
  * and PUBSUB (Routing.Subscribers), also to the replies that need no other node: those of PUBSUB are the input of
  * `Merge`.
  */
-import type { ByteWriter } from "../../../core/bytes.ts";
-import { Glob } from "../../../core/glob.ts";
+import type { ByteWriter } from "../../../core/lib/bytes.ts";
+import { Glob } from "../../../core/lib/glob.ts";
 import { ChannelKind, type Request, Scope } from "../../../core/request.ts";
 import type { Call, Handler } from "./answer.ts";
 import { isResp3 } from "../wire/encode.ts";

@@ -1,5 +1,5 @@
 /** Commands about the server: TIME, ROLE, WAIT, LATENCY, MEMORY, ACL and others that tools expect an answer to. */
-import { decode } from "../../../core/bytes.ts";
+import { decode } from "../../../core/lib/bytes.ts";
 import type { Request } from "../../../core/request.ts";
 import type { Call, Handler } from "./answer.ts";
 import { commandFacts } from "../commands/command_metadata.ts";

@@ -1,5 +1,5 @@
 /** MULTI, EXEC, DISCARD and UNWATCH, and what becomes of the commands between them. */
-import { decode } from "../../../core/bytes.ts";
+import { decode } from "../../../core/lib/bytes.ts";
 import type { ClientView } from "../../../core/node_view.ts";
 import { After } from "../../../core/protocol.ts";
 import { Request } from "../../../core/request.ts";

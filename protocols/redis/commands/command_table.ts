@@ -2,7 +2,7 @@
  * The command table: all commands of Redis 7.0 as its COMMAND reply describes them (commands.json: arity, flags,
  * positions of the keys), combined with this node's routing (routing.ts).
  */
-import { equalsIgnoreCase } from "../../../core/bytes.ts";
+import { equalsIgnoreCase } from "../../../core/lib/bytes.ts";
 import { Access, ChannelKind, type Command, Merge, type Request, Routing } from "../../../core/request.ts";
 import { buildRequest } from "../wire/build_request.ts";
 import { type CommandFacts, commandFacts } from "./command_metadata.ts";

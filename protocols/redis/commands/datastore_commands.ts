@@ -3,7 +3,7 @@
  * modules. The reply to COMMAND says where their keys are, and if they write.
  */
 import type { Reply } from "../../../core/reply.ts";
-import { decode } from "../../../core/bytes.ts";
+import { decode } from "../../../core/lib/bytes.ts";
 import type { CommandFacts, KeySpec } from "./command_metadata.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
 import { INTEGER } from "../wire/type_bytes.ts";

@@ -4,7 +4,7 @@
  *
  * Keys are found by Redis' key specifications (https://redis.io/docs/latest/develop/reference/key-specs/).
  */
-import { type ByteWriter, CR, decode, equalBytes, equalsIgnoreCase, NINE, ZERO } from "../../../core/bytes.ts";
+import { type ByteWriter, CR, decode, equalBytes, equalsIgnoreCase, NINE, ZERO } from "../../../core/lib/bytes.ts";
 import { type Reply, ReplyKind } from "../../../core/reply.ts";
 import { KeyList, Merge, Request, Routing } from "../../../core/request.ts";
 import type { KeySpec } from "./command_metadata.ts";

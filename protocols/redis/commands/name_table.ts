@@ -2,7 +2,7 @@
  * The rows of the command table by name, ignoring case. A lookup creates no string: it hashes the bytes of the name
  * into an open-addressed table.
  */
-import { equalsIgnoreCase } from "../../../core/bytes.ts";
+import { equalsIgnoreCase } from "../../../core/lib/bytes.ts";
 import type { RedisCommand } from "./command_table.ts";
 
 export class NameTable {

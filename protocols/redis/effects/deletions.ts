@@ -2,7 +2,7 @@
  * Writes deletions that follow each other as few commands. The log has one for each key, because the keys are merged
  * one by one, and scripts delete many at once: a server runs them ten times as fast in this form.
  */
-import { ByteWriter, encode, equalBytes } from "../../../core/bytes.ts";
+import { ByteWriter, encode, equalBytes } from "../../../core/lib/bytes.ts";
 
 const DEL = encode("*2\r\n$3\r\nDEL\r\n");
 export const KEYS_MAX = 1000;

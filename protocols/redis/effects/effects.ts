@@ -1,13 +1,13 @@
 /**
- * The effects of Redis commands: see core/effect_codec.ts for their use, effects/table.ts for the rule of each command.
+ * The effects of Redis commands: see core/effects/effect_codec.ts for their use, effects/table.ts for the rule of each command.
  *
  * An error reply means that nothing has changed, except for a script, which may have failed in the middle. A
  * transaction has the effects of all its commands.
  *
  * Effects use options of later versions of Redis: KEEPTTL (6.0), PXAT (6.2) and PEXPIRETIME (7.0).
  */
-import { decode } from "../../../core/bytes.ts";
-import { type EffectCodec, Needs } from "../../../core/effect_codec.ts";
+import { decode } from "../../../core/lib/bytes.ts";
+import { type EffectCodec, Needs } from "../../../core/effects/effect_codec.ts";
 import type { Reply } from "../../../core/reply.ts";
 import { Access, Request, Routing } from "../../../core/request.ts";
 import type { CommandTable, RedisCommand } from "../commands/command_table.ts";

@@ -8,8 +8,8 @@
  *
  * A time that Redis would refuse stays, so that the client gets Redis' error.
  */
-import { ByteWriter, decode, equalsIgnoreCase, NINE, ZERO } from "../../../core/bytes.ts";
-import type { ExpiryCodec } from "../../../core/effect_codec.ts";
+import { ByteWriter, decode, equalsIgnoreCase, NINE, ZERO } from "../../../core/lib/bytes.ts";
+import type { ExpiryCodec } from "../../../core/effects/effect_codec.ts";
 import type { Reply } from "../../../core/reply.ts";
 import { type Command, Request } from "../../../core/request.ts";
 import type { CommandTable } from "../commands/command_table.ts";

@@ -7,7 +7,7 @@
  *     HGETDEL h FIELDS 1 f          the same                                  HDEL h f
  *     HINCRBY h f 1                 the same                                  HSET h f 6, HPEXPIREAT ...
  */
-import { equalsIgnoreCase } from "../../../core/bytes.ts";
+import { equalsIgnoreCase } from "../../../core/lib/bytes.ts";
 import { KeyList, type Request } from "../../../core/request.ts";
 import type { CommandWriter } from "../wire/command_writer.ts";
 import { integerAt, type ReplyCursor } from "../wire/reply_cursor.ts";

@@ -1,6 +1,6 @@
 /** Effects of other datacenters that would fail if they arrive behind newer changes of their key. */
-import { equalsIgnoreCase } from "../../../core/bytes.ts";
-import type { Effect } from "../../../core/effect.ts";
+import { equalsIgnoreCase } from "../../../core/lib/bytes.ts";
+import type { Effect } from "../../../core/effects/effect.ts";
 import { commandOf } from "../wire/build_request.ts";
 import type { CommandTable } from "../commands/command_table.ts";
 import { RedisRequestParser } from "../wire/request_parser.ts";

@@ -1,16 +1,16 @@
 /**
- * The effects of a write as the log of a placement has them (core/effect.ts): one for each command, and for each key
+ * The effects of a write as the log of a placement has them (core/effects/effect.ts): one for each command, and for each key
  * where a command treats its keys alike. Merging needs to know what kind of change each one is.
  *
  *     MSET a 1 b 2     ->  SET a 1 | SET b 2
  *     LPOP jobs        ->  LREM jobs 1 x          a pop removes the element that it returned
  *     LMOVE a b ...    ->  LREM a 1 x | RPUSH b x
  */
-import { flag, integer } from "../../../core/binary_codec.ts";
-import { type ByteWriter, decodeLatin1, encode } from "../../../core/bytes.ts";
-import { EffectKind } from "../../../core/effect.ts";
-import { type EffectList, writeEffect } from "../../../core/effect_list.ts";
-import type { Needs } from "../../../core/effect_codec.ts";
+import { flag, integer } from "../../../core/lib/binary_codec.ts";
+import { type ByteWriter, decodeLatin1, encode } from "../../../core/lib/bytes.ts";
+import { EffectKind } from "../../../core/effects/effect.ts";
+import { type EffectList, writeEffect } from "../../../core/effects/effect_list.ts";
+import type { Needs } from "../../../core/effects/effect_codec.ts";
 import { Access, KeyList, Request, Routing } from "../../../core/request.ts";
 import type { Reply } from "../../../core/reply.ts";
 import type { CommandTable, RedisCommand } from "../commands/command_table.ts";

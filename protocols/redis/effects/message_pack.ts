@@ -2,8 +2,8 @@
  * Reads the values that a script has packed with `cmsgpack.pack` (https://github.com/msgpack/msgpack/blob/master/spec.md),
  * and writes them as a reply of the command that the script has called.
  */
-import { type ByteWriter, decode } from "../../../core/bytes.ts";
-import { formatDouble } from "../../../core/format_double.ts";
+import { type ByteWriter, decode } from "../../../core/lib/bytes.ts";
+import { formatDouble } from "../../../core/lib/format_double.ts";
 
 /** Kinds of values. */
 export const Packed = { Null: 0, Number: 1, Text: 2, Array: 3, Map: 4, True: 5 } as const;

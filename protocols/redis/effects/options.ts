@@ -2,7 +2,7 @@
  * The options of Redis 7.0 for the writes whose effect depends on them, as data, and some later ones. Another word can
  * have any meaning. So of a request with such a word, the log has the values of its keys (state.ts).
  */
-import { equalsIgnoreCase } from "../../../core/bytes.ts";
+import { equalsIgnoreCase } from "../../../core/lib/bytes.ts";
 import type { Request } from "../../../core/request.ts";
 import { integerArg } from "./expiry.ts";
 

@@ -12,7 +12,7 @@
  * The messages go to a shard channel, because clients can't match those with a pattern.
  */
 import { createHash } from "node:crypto";
-import { concatBytes, encode } from "../../../core/bytes.ts";
+import { concatBytes, encode } from "../../../core/lib/bytes.ts";
 import { Access } from "../../../core/request.ts";
 import type { CommandTable } from "../commands/command_table.ts";
 import { knownOptions } from "./options.ts";

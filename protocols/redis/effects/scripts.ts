@@ -6,7 +6,7 @@
  * - Of functions, and of scripts whose code isn't known or that load code, it tells which keys they have changed.
  */
 import { createHash } from "node:crypto";
-import { decode, equalBytes } from "../../../core/bytes.ts";
+import { decode, equalBytes } from "../../../core/lib/bytes.ts";
 import { Access, type Request, Routing } from "../../../core/request.ts";
 import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
 import { expiringCommands } from "./table.ts";

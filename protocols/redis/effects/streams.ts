@@ -9,7 +9,7 @@
  *
  * With options that options.ts lacks, the log has the whole stream.
  */
-import { equalBytes, equalsIgnoreCase, NINE, ZERO } from "../../../core/bytes.ts";
+import { equalBytes, equalsIgnoreCase, NINE, ZERO } from "../../../core/lib/bytes.ts";
 import type { Request } from "../../../core/request.ts";
 import type { CommandWriter } from "../wire/command_writer.ts";
 import { integerAt, type ReplyCursor } from "../wire/reply_cursor.ts";

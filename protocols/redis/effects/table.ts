@@ -1,5 +1,5 @@
 /**
- * How each write of Redis 7.0 is logged, and some later ones, as data: see core/effect_codec.ts. The order of the command table is that of
+ * How each write of Redis 7.0 is logged, and some later ones, as data: see core/effects/effect_codec.ts. The order of the command table is that of
  * Redis; here commands with the same effect stand together. Subcommands are `container|subcommand`.
  */
 

@@ -1,6 +1,6 @@
 /** The functions behind the rules of table.ts that depend on the reply. Streams have a file of their own. */
-import { equalsIgnoreCase } from "../../../core/bytes.ts";
-import { Needs } from "../../../core/effect_codec.ts";
+import { equalsIgnoreCase } from "../../../core/lib/bytes.ts";
+import { Needs } from "../../../core/effects/effect_codec.ts";
 import { KeyList, type Request } from "../../../core/request.ts";
 import type { CommandWriter } from "../wire/command_writer.ts";
 import { findWrittenKeys } from "../commands/multi_key.ts";

@@ -1,9 +1,9 @@
-import { assert } from "../../../core/assert.ts";
-import type { ByteWriter } from "../../../core/bytes.ts";
+import { assert } from "../../../core/lib/assert.ts";
+import type { ByteWriter } from "../../../core/lib/bytes.ts";
 import { Reply, ReplyKind } from "../../../core/reply.ts";
 import type { TransactionCodec } from "../../../core/protocol.ts";
 import { Access, type Command, type KeyList, Request } from "../../../core/request.ts";
-import type { Logger } from "../../../core/logger.ts";
+import type { Logger } from "../../../core/system/logger.ts";
 import type { ValueWriter } from "../../../core/reply_writer.ts";
 import { NO_TOUCH } from "../../../core/session.ts";
 import {

@@ -7,7 +7,7 @@
  *
  * The events of a command are derived from its name, and from what it did to its keys.
  */
-import { compareBytes, concatBytes, decode, encode } from "../../../core/bytes.ts";
+import { compareBytes, concatBytes, decode, encode } from "../../../core/lib/bytes.ts";
 import { KeyList, type Request } from "../../../core/request.ts";
 import type { Engine } from "../../../core/storage/embedded/engine.ts";
 import { KeyType } from "../../../core/storage/embedded/schema.ts";

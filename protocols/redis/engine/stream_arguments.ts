@@ -1,6 +1,6 @@
 /** Ids of streams' entries as commands write them, and the replies that contain entries. */
 import type { ValueWriter } from "../../../core/reply_writer.ts";
-import { decode } from "../../../core/bytes.ts";
+import { decode } from "../../../core/lib/bytes.ts";
 import { CommandError, notInteger } from "../../../core/storage/embedded/command_error.ts";
 import { formatId, LAST_ID, parseId, type StreamId } from "../../../core/storage/embedded/data_types/stream_id.ts";
 import { clampToSafe, parseInteger } from "../../../core/storage/embedded/numbers.ts";

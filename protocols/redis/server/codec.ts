@@ -1,7 +1,7 @@
-/** What replicas need of the Redis protocol, besides effects (core/effect_codec.ts). */
-import type { ByteWriter } from "../../../core/bytes.ts";
-import type { ClientCommand, Effect, KeyName } from "../../../core/effect.ts";
-import type { EffectList } from "../../../core/effect_list.ts";
+/** What replicas need of the Redis protocol, besides effects (core/effects/effect_codec.ts). */
+import type { ByteWriter } from "../../../core/lib/bytes.ts";
+import type { ClientCommand, Effect, KeyName } from "../../../core/effects/effect.ts";
+import type { EffectList } from "../../../core/effects/effect_list.ts";
 import type { Credentials, Greeting, ReplyParser } from "../../../core/protocol.ts";
 import type { Reply } from "../../../core/reply.ts";
 import type { Command, Request } from "../../../core/request.ts";

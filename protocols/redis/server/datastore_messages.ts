@@ -2,7 +2,7 @@
  * Messages that are published in the Redis server itself: by a script, by another program, or by Redis as keyspace
  * notifications. The node subscribes to all of them, and delivers them like those of clients.
  */
-import { ByteWriter, CR, decodeLatin1, encode, encodeLatin1, equalBytes, ZERO } from "../../../core/bytes.ts";
+import { ByteWriter, CR, decodeLatin1, encode, encodeLatin1, equalBytes, ZERO } from "../../../core/lib/bytes.ts";
 import type { Credentials, DatastoreMessages, Greeting } from "../../../core/protocol.ts";
 import { type Command, Request } from "../../../core/request.ts";
 import { ReplyFormat } from "../wire/encode.ts";

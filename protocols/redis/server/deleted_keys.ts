@@ -10,9 +10,9 @@
  * The follower then lacks `k`, and `d` is empty. These keys are wrong until the log replaces them, which mostly happens
  * soon: the key expires on the primary, too. If not, the follower asks the primary for their values.
  */
-import { decodeLatin1 } from "../../../core/bytes.ts";
-import { type Effect, EffectKind, type KeyName } from "../../../core/effect.ts";
-import type { EffectList } from "../../../core/effect_list.ts";
+import { decodeLatin1 } from "../../../core/lib/bytes.ts";
+import { type Effect, EffectKind, type KeyName } from "../../../core/effects/effect.ts";
+import type { EffectList } from "../../../core/effects/effect_list.ts";
 import type { Protocol } from "../../../core/protocol.ts";
 import { KeyList, type Request } from "../../../core/request.ts";
 import type { DeletedKey } from "./codec.ts";

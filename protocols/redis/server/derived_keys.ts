@@ -2,7 +2,7 @@
  * Remembers for a moment which keys the log has derived from others (`SUNIONSTORE d s`): if `s` had expired at that
  * time, `d` can differ between the replicas. That becomes known a little later.
  */
-import type { Effect, KeyName } from "../../../core/effect.ts";
+import type { Effect, KeyName } from "../../../core/effects/effect.ts";
 import { nameOf } from "./deleted_keys.ts";
 import { LATE_MS } from "./recent_overwrites.ts";
 

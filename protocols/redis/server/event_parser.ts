@@ -5,7 +5,7 @@
  *
  * Such events are taken out of the reply, and come before it. The confirmation of SSUBSCRIBE is its reply.
  */
-import { ByteWriter, encode, equalBytes } from "../../../core/bytes.ts";
+import { ByteWriter, encode, equalBytes } from "../../../core/lib/bytes.ts";
 import type { ReplyParser } from "../../../core/protocol.ts";
 import { Reply, ReplyKind } from "../../../core/reply.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";

@@ -5,15 +5,15 @@
  * still run what it was sent over the previous connection. So the journal closes that connection, waits until the
  * server accepts writes, and reads the records. Then the replicas continue where these say: that counts as a restart.
  */
-import { ByteWriter, decode, encode } from "../../../core/bytes.ts";
-import type { Clock } from "../../../core/clock.ts";
-import type { EffectList } from "../../../core/effect_list.ts";
-import type { KeyName } from "../../../core/effect.ts";
-import type { Logger } from "../../../core/logger.ts";
+import { ByteWriter, decode, encode } from "../../../core/lib/bytes.ts";
+import type { Clock } from "../../../core/system/clock.ts";
+import type { EffectList } from "../../../core/effects/effect_list.ts";
+import type { KeyName } from "../../../core/effects/effect.ts";
+import type { Logger } from "../../../core/system/logger.ts";
 import type { Outage } from "../../../core/outage.ts";
-import { PlacementMap } from "../../../core/placement_map.ts";
-import type { Random } from "../../../core/random.ts";
-import type { EngineStatus, LogPosition, StoredReplica } from "../../../core/replica_engine.ts";
+import { PlacementMap } from "../../../core/lib/id_map.ts";
+import type { Random } from "../../../core/system/random.ts";
+import type { EngineStatus, LogPosition, StoredReplica } from "../../../core/effects/replica_datastore.ts";
 import { type Reply, ReplyKind, type ReplySink } from "../../../core/reply.ts";
 import { KeyList, type Request } from "../../../core/request.ts";
 import { KeptEntries, withKeptEntries } from "./kept_entries.ts";

@@ -12,7 +12,7 @@
  * a server that has a limit gets a script. The HDEL in it deletes nothing: the server refuses the first command that
  * adds data, but not one after another write.
  */
-import { type ByteWriter, concatBytes, decode, encode } from "../../../core/bytes.ts";
+import { type ByteWriter, concatBytes, decode, encode } from "../../../core/lib/bytes.ts";
 import type { Reply } from "../../../core/reply.ts";
 import { type KeyList, Request, Routing } from "../../../core/request.ts";
 import { buildRequest, commandOf } from "../wire/build_request.ts";

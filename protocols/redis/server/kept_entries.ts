@@ -2,12 +2,12 @@
  * Entries of a log that the Redis server has, too, while another datacenter lacks them and can't be reached. If all
  * nodes of this datacenter die meanwhile, the log has them again. The server has them in parts, which follow each other.
  */
-import { BinaryError, BinaryReader, type Codec, integer, struct } from "../../../core/binary_codec.ts";
-import { ByteWriter } from "../../../core/bytes.ts";
-import { endOfEntry, type EntryRange, entryRange, epochOf, positionOf } from "../../../core/entry_codec.ts";
-import { logBase } from "../../../core/log_codec.ts";
-import type { LogBase } from "../../../core/log_entry.ts";
-import type { LogPosition, StoredReplica } from "../../../core/replica_engine.ts";
+import { BinaryError, BinaryReader, type Codec, integer, struct } from "../../../core/lib/binary_codec.ts";
+import { ByteWriter } from "../../../core/lib/bytes.ts";
+import { endOfEntry, type EntryRange, entryRange, epochOf, positionOf } from "../../../core/effects/entry_codec.ts";
+import { logBase } from "../../../core/effects/log_codec.ts";
+import type { LogBase } from "../../../core/effects/log_entry.ts";
+import type { LogPosition, StoredReplica } from "../../../core/effects/replica_datastore.ts";
 
 /** Of one placement. If there are more, the server has none. */
 const BYTES_MAX = 32 * 2 ** 20;

@@ -5,8 +5,8 @@
  *     cursor: none         request: names 1              -> no values
  *     cursor: names 1      request: values 1, names 2    -> values 1
  */
-import type { Effect, KeyName } from "../../../core/effect.ts";
-import type { CopyTask } from "../../../core/replica_engine.ts";
+import type { Effect, KeyName } from "../../../core/effects/effect.ts";
+import type { CopyTask } from "../../../core/effects/replica_datastore.ts";
 import { type Reply, ReplyKind, type ReplySink } from "../../../core/reply.ts";
 import { type ReplicaCodec, SCAN_START, type ScanPosition } from "./codec.ts";
 import type { WriteLink } from "./write_link.ts";

@@ -1,5 +1,5 @@
 /** Deletes all keys of a placement from its Redis server, which may have others too. */
-import type { KeyName } from "../../../core/effect.ts";
+import type { KeyName } from "../../../core/effects/effect.ts";
 import type { Reply } from "../../../core/reply.ts";
 import type { Request } from "../../../core/request.ts";
 import { type ReplicaCodec, SCAN_START } from "./codec.ts";

@@ -3,7 +3,7 @@
  * a server has deleted such a key is about the value before. It has a fixed size, so it can forget a key. Very rarely it
  * takes one for another.
  */
-import type { KeyName } from "../../../core/effect.ts";
+import type { KeyName } from "../../../core/effects/effect.ts";
 
 /** How late an event can be, ms. */
 export const LATE_MS = 1_000;

@@ -1,13 +1,13 @@
 /**
- * A Redis server as the storage of a placement's replica (core/replica_engine.ts). The server answers later, and in
+ * A Redis server as the storage of a placement's replica (core/effects/replica_datastore.ts). The server answers later, and in
  * order.
  *
  * The server deletes keys by itself, when they have expired or to free memory (reported_keys.ts). That gets into the
  * log with the next command that is answered: there it has the same place as in the data.
  */
-import { decode, encode, encodeLatin1, equalsIgnoreCase } from "../../../core/bytes.ts";
-import type { Clock } from "../../../core/clock.ts";
-import { Deque } from "../../../core/deque.ts";
+import { decode, encode, encodeLatin1, equalsIgnoreCase } from "../../../core/lib/bytes.ts";
+import type { Clock } from "../../../core/system/clock.ts";
+import { Deque } from "../../../core/lib/deque.ts";
 import {
   type ClientCommand,
   CommandKind,
@@ -15,9 +15,9 @@ import {
   type Effect,
   isBlocking,
   type KeyName,
-} from "../../../core/effect.ts";
-import { Needs, type ReplicaEffects, type ScriptRecorder } from "../../../core/effect_codec.ts";
-import { EffectList } from "../../../core/effect_list.ts";
+} from "../../../core/effects/effect.ts";
+import { Needs, type ReplicaEffects, type ScriptRecorder } from "../../../core/effects/effect_codec.ts";
+import { EffectList } from "../../../core/effects/effect_list.ts";
 import type { Protocol, RequestParser } from "../../../core/protocol.ts";
 import type {
   ApplyTask,
@@ -27,16 +27,16 @@ import type {
   LogPosition,
   ReplicaEngine,
   StoredReplica,
-} from "../../../core/replica_engine.ts";
+} from "../../../core/effects/replica_datastore.ts";
 import { noSink, Reply, ReplyKind, type ReplySink } from "../../../core/reply.ts";
 import type { Request } from "../../../core/request.ts";
 import { NO_TOUCH } from "../../../core/session.ts";
-import { Applying, type CallOwner, Execution, Reading } from "./engine_calls.ts";
+import { Applying, type CallOwner, Execution, Reading } from "./datastore_calls.ts";
 import { keysOf } from "./deleted_keys.ts";
 import type { Journal } from "./journal.ts";
 import { KeyCopies } from "./key_copies.ts";
 import { removeKeys } from "./key_removal.ts";
-import { PlainCalls, PlainKind } from "./plain_calls.ts";
+import { PlainCalls, PlainKind } from "./batched_calls.ts";
 import type { RecentOverwrites } from "./recent_overwrites.ts";
 import type { DeletedKey, ReplicaCodec } from "./codec.ts";
 import { ReportedKeys } from "./reported_keys.ts";

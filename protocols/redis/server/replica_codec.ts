@@ -13,9 +13,15 @@ import {
   equalsIgnoreCase,
   NO_BYTES,
   ZERO,
-} from "../../../core/bytes.ts";
-import { type ClientCommand, CommandKind, type Effect, EffectKind, type KeyName } from "../../../core/effect.ts";
-import type { EffectList } from "../../../core/effect_list.ts";
+} from "../../../core/lib/bytes.ts";
+import {
+  type ClientCommand,
+  CommandKind,
+  type Effect,
+  EffectKind,
+  type KeyName,
+} from "../../../core/effects/effect.ts";
+import type { EffectList } from "../../../core/effects/effect_list.ts";
 import type { Credentials, Greeting } from "../../../core/protocol.ts";
 import { Reply, ReplyKind } from "../../../core/reply.ts";
 import type { Command, Request } from "../../../core/request.ts";

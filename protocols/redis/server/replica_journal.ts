@@ -14,14 +14,14 @@
  * The last entries are for replicas in several datacenters. A restarted one would get these entries from another
  * datacenter, and apply them twice. They count as done, because they leave together with the record.
  */
-import { BinaryReader, type Codec, integer, list, struct } from "../../../core/binary_codec.ts";
-import { ByteWriter } from "../../../core/bytes.ts";
-import type { KeyName } from "../../../core/effect.ts";
-import type { EffectList } from "../../../core/effect_list.ts";
-import { entryId, epochStart, keyName, logBase } from "../../../core/log_codec.ts";
-import type { EpochStart, LogBase } from "../../../core/log_entry.ts";
-import type { LogPosition, StoredReplica } from "../../../core/replica_engine.ts";
-import { RingBuffer } from "../../../core/ring_buffer.ts";
+import { BinaryReader, type Codec, integer, list, struct } from "../../../core/lib/binary_codec.ts";
+import { ByteWriter } from "../../../core/lib/bytes.ts";
+import type { KeyName } from "../../../core/effects/effect.ts";
+import type { EffectList } from "../../../core/effects/effect_list.ts";
+import { entryId, epochStart, keyName, logBase } from "../../../core/effects/log_codec.ts";
+import type { EpochStart, LogBase } from "../../../core/effects/log_entry.ts";
+import type { LogPosition, StoredReplica } from "../../../core/effects/replica_datastore.ts";
+import { RingBuffer } from "../../../core/lib/ring_buffer.ts";
 
 /** Of the format. Records of other versions are ignored. */
 const VERSION = 2;

@@ -11,9 +11,9 @@
  * On the primary, the present state of the key is logged: its deletion, or its value. On a follower it tells whether
  * the key can differ from that of the log (deleted_keys.ts).
  */
-import { decodeLatin1 } from "../../../core/bytes.ts";
-import { type Effect, EffectKind, type KeyName } from "../../../core/effect.ts";
-import { EffectList } from "../../../core/effect_list.ts";
+import { decodeLatin1 } from "../../../core/lib/bytes.ts";
+import { type Effect, EffectKind, type KeyName } from "../../../core/effects/effect.ts";
+import { EffectList } from "../../../core/effects/effect_list.ts";
 import type { Reply } from "../../../core/reply.ts";
 import { DeletedKeys, type EffectBytes, nameOf } from "./deleted_keys.ts";
 import { DerivedKeys } from "./derived_keys.ts";

@@ -2,10 +2,10 @@
  * Runs scripts on the Redis server of a primary, and finds out what they have changed: see ScriptRecorder. While the
  * changed keys of a watched script are copied, other commands wait, so that these values belong to its place in the log.
  */
-import type { KeyName } from "../../../core/effect.ts";
-import { ScriptRun } from "../../../core/effect_codec.ts";
-import type { EffectList } from "../../../core/effect_list.ts";
-import type { ExecuteTask } from "../../../core/replica_engine.ts";
+import type { KeyName } from "../../../core/effects/effect.ts";
+import { ScriptRun } from "../../../core/effects/effect_codec.ts";
+import type { EffectList } from "../../../core/effects/effect_list.ts";
+import type { ExecuteTask } from "../../../core/effects/replica_datastore.ts";
 import { Reply, type ReplySink } from "../../../core/reply.ts";
 import type { Request } from "../../../core/request.ts";
 import type { RedisReplicaParts } from "./redis_replica.ts";

@@ -1,9 +1,9 @@
-/** Finds the effects of the scripts that a Redis server runs. See ScriptRecorder in core/effect_codec.ts. */
-import { ByteWriter, decode, decodeLatin1, encode, encodeLatin1 } from "../../../core/bytes.ts";
-import type { KeyName } from "../../../core/effect.ts";
-import { Needs, ScriptRun } from "../../../core/effect_codec.ts";
-import { Deque } from "../../../core/deque.ts";
-import { EffectList } from "../../../core/effect_list.ts";
+/** Finds the effects of the scripts that a Redis server runs. See ScriptRecorder in core/effects/effect_codec.ts. */
+import { ByteWriter, decode, decodeLatin1, encode, encodeLatin1 } from "../../../core/lib/bytes.ts";
+import type { KeyName } from "../../../core/effects/effect.ts";
+import { Needs, ScriptRun } from "../../../core/effects/effect_codec.ts";
+import { Deque } from "../../../core/lib/deque.ts";
+import { EffectList } from "../../../core/effects/effect_list.ts";
 import { Reply, ReplyKind } from "../../../core/reply.ts";
 import { Request } from "../../../core/request.ts";
 import { commandOf } from "../wire/build_request.ts";

@@ -1,4 +1,4 @@
-import type { ApplyTask } from "../../../core/replica_engine.ts";
+import type { ApplyTask } from "../../../core/effects/replica_datastore.ts";
 
 /** Effects that the server needs long for: its silence is no failure. */
 export class SlowApply implements ApplyTask {

@@ -9,9 +9,9 @@
  *
  * What is written in a tick leaves at its end, behind a record of the journal that says what it will change.
  */
-import { assert } from "../../../core/assert.ts";
-import type { ByteWriter } from "../../../core/bytes.ts";
-import type { Flushable } from "../../../core/clock.ts";
+import { assert } from "../../../core/lib/assert.ts";
+import type { ByteWriter } from "../../../core/lib/bytes.ts";
+import type { Flushable } from "../../../core/system/clock.ts";
 import { Throttled } from "../../../core/net/backpressure.ts";
 import { RequestBatch } from "../../../core/net/request_batch.ts";
 import { UpstreamConnection } from "../../../core/net/upstream_connection.ts";
@@ -33,7 +33,7 @@ import { type Failure, Reply, type ReplySink } from "../../../core/reply.ts";
 import { Access, type Request } from "../../../core/request.ts";
 import type { HopStats } from "../../../core/stats/hop_stats.ts";
 import type { EngineStats } from "../../../core/stats/upstream_stats.ts";
-import { formatAddress } from "../../../core/transport.ts";
+import { formatAddress } from "../../../core/system/transport.ts";
 
 export interface WriteLinkOptions extends Pick<UpstreamOptions, "address" | "retryMsMax"> {
   readonly protocol: Protocol;

@@ -1,4 +1,4 @@
-import { ByteWriter, encode } from "../../../core/bytes.ts";
+import { ByteWriter, encode } from "../../../core/lib/bytes.ts";
 import { type Command, Request } from "../../../core/request.ts";
 
 /** Returns a request of this node itself. */

@@ -9,7 +9,7 @@
  *
  * Several commands become a transaction (transaction_codec.ts).
  */
-import { ByteWriter, ZERO } from "../../../core/bytes.ts";
+import { ByteWriter, ZERO } from "../../../core/lib/bytes.ts";
 import { Request } from "../../../core/request.ts";
 import type { CommandTable } from "../commands/command_table.ts";
 import { FIRST_COMMAND } from "../transaction_codec.ts";

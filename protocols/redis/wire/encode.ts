@@ -3,8 +3,8 @@
  * the types that RESP3 added as Redis does: a map to a flat array, a set to an array, a double to a bulk string, a
  * boolean to 0 or 1, null to `$-1` or `*-1`.
  */
-import { type ByteWriter, copyBytes, CR, LF, SPACE, ZERO } from "../../../core/bytes.ts";
-import { formatDouble } from "../../../core/format_double.ts";
+import { type ByteWriter, copyBytes, CR, LF, SPACE, ZERO } from "../../../core/lib/bytes.ts";
+import { formatDouble } from "../../../core/lib/format_double.ts";
 import type { ValueWriter } from "../../../core/reply_writer.ts";
 import {
   ARRAY,

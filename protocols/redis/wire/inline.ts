@@ -1,5 +1,5 @@
 /** Inline commands: a line of arguments with quotes and escapes, split by the rules of Redis' sdssplitargs. */
-import { ByteWriter } from "../../../core/bytes.ts";
+import { ByteWriter } from "../../../core/lib/bytes.ts";
 
 const escapes: Readonly<Record<string, number>> = { n: 10, r: 13, t: 9, b: 8, a: 7 };
 /** `shrink` frees larger buffers. */

@@ -5,7 +5,7 @@
  * Nested aggregates need no stack, only the number of values left: an aggregate of n elements adds n, every value
  * subtracts 1.
  */
-import { CR, decode, LF, NINE, SPACE, ZERO } from "../../../core/bytes.ts";
+import { CR, decode, LF, NINE, SPACE, ZERO } from "../../../core/lib/bytes.ts";
 import { INCOMPLETE, INVALID, type ReplyParser } from "../../../core/protocol.ts";
 import { Reply, ReplyKind } from "../../../core/reply.ts";
 import {

@@ -5,7 +5,7 @@
  * Like Redis' processMultibulkBuffer, it resumes from two counters: the arguments left, and the length of the one in
  * progress. It skips over payload bytes without scanning them.
  */
-import { ByteWriter, CR, LF, NINE, SPACE, ZERO } from "../../../core/bytes.ts";
+import { ByteWriter, CR, LF, NINE, SPACE, ZERO } from "../../../core/lib/bytes.ts";
 import {
   INCOMPLETE,
   INVALID,

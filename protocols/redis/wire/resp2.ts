@@ -7,7 +7,7 @@
  * Some commands differ: their null is `*-1`, their pairs have no arrays of their own, or their map is an array of
  * pairs.
  */
-import { ByteWriter, CR, NO_BYTES } from "../../../core/bytes.ts";
+import { ByteWriter, CR, NO_BYTES } from "../../../core/lib/bytes.ts";
 import { Reply } from "../../../core/reply.ts";
 import { type Command, Request } from "../../../core/request.ts";
 import type { CommandTable } from "../commands/command_table.ts";

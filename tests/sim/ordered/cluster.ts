@@ -9,7 +9,7 @@
  * The next datacenter has the nodes 5 to 9, and so on.
  */
 import { Consistency } from "../../../core/consistency.ts";
-import type { Random } from "../../../core/random.ts";
+import type { Random } from "../../../core/system/random.ts";
 import type { LogPlacement } from "../../../core/replication/log_node.ts";
 import type { LogRules } from "../../../core/replication/log_rules.ts";
 import { EngineProcess, type LogStorage } from "./engine.ts";

@@ -1,7 +1,7 @@
 /** The data of a simulated engine: its commands, and their effects as the log has them. */
-import { decode, encode } from "../../../core/bytes.ts";
-import type { EntryId } from "../../../core/log_entry.ts";
-import { type ClientCommand, CommandKind, type Effect, EffectKind, isBlocking } from "../../../core/effect.ts";
+import { decode, encode } from "../../../core/lib/bytes.ts";
+import type { EntryId } from "../../../core/effects/log_entry.ts";
+import { type ClientCommand, CommandKind, type Effect, EffectKind, isBlocking } from "../../../core/effects/effect.ts";
 
 /** A counter that can expire. */
 export interface Lease {

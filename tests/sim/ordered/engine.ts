@@ -2,10 +2,10 @@
  * Simulated storage engines. An engine is a process of its own, or part of its node. It answers at once, or a little
  * later, and fails in the ways that real ones do.
  */
-import { ByteWriter, decode, encode } from "../../../core/bytes.ts";
-import type { Flushable, Tick } from "../../../core/clock.ts";
-import { type ClientCommand, copyCommand, EffectKind, type KeyName } from "../../../core/effect.ts";
-import { EffectList } from "../../../core/effect_list.ts";
+import { ByteWriter, decode, encode } from "../../../core/lib/bytes.ts";
+import type { Flushable, Tick } from "../../../core/system/clock.ts";
+import { type ClientCommand, copyCommand, EffectKind, type KeyName } from "../../../core/effects/effect.ts";
+import { EffectList } from "../../../core/effects/effect_list.ts";
 import type {
   ApplyTask,
   CopyTask,
@@ -15,7 +15,7 @@ import type {
   ReplicaEngine,
   ReplicaState,
   StoredReplica,
-} from "../../../core/replica_engine.ts";
+} from "../../../core/effects/replica_datastore.ts";
 import { Reply, ReplyKind } from "../../../core/reply.ts";
 import { RecentOverwrites } from "../../../protocols/redis/server/recent_overwrites.ts";
 import { ReportedKeys } from "../../../protocols/redis/server/reported_keys.ts";

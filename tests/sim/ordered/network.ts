@@ -5,7 +5,7 @@
  * Links behave like TCP connections: messages keep their order, and after a lost one nothing arrives until there is a
  * new connection. What a killed process had sent still arrives. What a machine had sent when its power failed doesn't.
  */
-import { type Random, SeededRandom } from "../../../core/random.ts";
+import { type Random, SeededRandom } from "../../../core/system/random.ts";
 
 export interface Process<M> {
   receive(from: number, message: M): void;

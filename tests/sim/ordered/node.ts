@@ -1,10 +1,10 @@
 /** A node of the simulation: the production code (`Agreement`) on a simulated network, clock and engine. */
-import { ByteWriter } from "../../../core/bytes.ts";
-import type { Flushable } from "../../../core/clock.ts";
+import { ByteWriter } from "../../../core/lib/bytes.ts";
+import type { Flushable } from "../../../core/system/clock.ts";
 import { Consistency } from "../../../core/consistency.ts";
-import { CommandKind } from "../../../core/effect.ts";
-import type { EntryId, RequestId } from "../../../core/log_entry.ts";
-import { Agreement } from "../../../core/replication/agreement.ts";
+import { CommandKind } from "../../../core/effects/effect.ts";
+import type { EntryId, RequestId } from "../../../core/effects/log_entry.ts";
+import { Agreement } from "../../../core/replication/running_logs.ts";
 import type { LogCoordinator } from "../../../core/replication/requests/log_coordinator.ts";
 import type { LogPlacement, LogTimings } from "../../../core/replication/log_node.ts";
 import type { LogReplica } from "../../../core/replication/replica/log_replica.ts";
@@ -12,7 +12,7 @@ import type { LogSizes } from "../../../core/replication/log_sizes.ts";
 import type { LogRules } from "../../../core/replication/log_rules.ts";
 import { readMessages, writeMessage } from "../../../core/replication/messages/message_codec.ts";
 import type { Heartbeat, Message } from "../../../core/replication/messages/messages.ts";
-import { isPlain } from "../../../core/replication/requests/plain_request.ts";
+import { isPlain } from "../../../core/replication/requests/batched_request.ts";
 import type { Reply as SentReply, ReplySink } from "../../../core/reply.ts";
 import { MemoryArchive } from "../../support/memory_archive.ts";
 import { type Command, readReply, type Reply, toClientCommand } from "./data.ts";

@@ -1,5 +1,5 @@
 import { Consistency, consistencyNames } from "../../../core/consistency.ts";
-import { SeededRandom } from "../../../core/random.ts";
+import { SeededRandom } from "../../../core/system/random.ts";
 
 export interface Settings {
   readonly datacenters: number;

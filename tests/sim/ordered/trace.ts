@@ -1,9 +1,9 @@
 /** Prints what happens in one run. */
-import { BinaryReader } from "../../../core/binary_codec.ts";
-import { decode } from "../../../core/bytes.ts";
-import type { Effect } from "../../../core/effect.ts";
-import { entry as entryCodec, type EntryRange } from "../../../core/entry_codec.ts";
-import type { Entry } from "../../../core/log_entry.ts";
+import { BinaryReader } from "../../../core/lib/binary_codec.ts";
+import { decode } from "../../../core/lib/bytes.ts";
+import type { Effect } from "../../../core/effects/effect.ts";
+import { entry as entryCodec, type EntryRange } from "../../../core/effects/entry_codec.ts";
+import type { Entry } from "../../../core/effects/log_entry.ts";
 import type { Packet } from "./node.ts";
 import { type Result, type RunOptions, simulate } from "./simulate.ts";
 

@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import fc from "fast-check";
 import { formatJson, formatText, lineWriter, Log, type LogOutput } from "../../../conf/log.ts";
-import { withFields } from "../../../core/logger.ts";
+import { withFields } from "../../../core/system/logger.ts";
 
 /** Stores the lines; fails while `full` is set. */
 function memoryOutput(): LogOutput & { lines: string[]; full: boolean } {

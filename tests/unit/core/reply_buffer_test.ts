@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import fc from "fast-check";
-import { encode } from "../../../core/bytes.ts";
+import { encode } from "../../../core/lib/bytes.ts";
 import { ReplyBudget, ReplyBuffer } from "../../../core/reply_buffer.ts";
 import { ReplyKind } from "../../../core/reply.ts";
 import { replyMemory } from "../../support/reply_memory.ts";

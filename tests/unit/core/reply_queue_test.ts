@@ -1,7 +1,7 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import fc from "fast-check";
-import { encode } from "../../../core/bytes.ts";
-import { Pool } from "../../../core/pool.ts";
+import { encode } from "../../../core/lib/bytes.ts";
+import { Pool } from "../../../core/lib/pool.ts";
 import { Failure, FailureKind, Reply, type ReplySink } from "../../../core/reply.ts";
 import { ReplyBuffer } from "../../../core/reply_buffer.ts";
 import { ReplyQueue, type Retries } from "../../../core/reply_queue.ts";

@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import fc from "fast-check";
-import { decode, encode } from "../../../core/bytes.ts";
+import { decode, encode } from "../../../core/lib/bytes.ts";
 import { readText, TEXT_BYTES_MAX, textBytesMax, writeText } from "../../../core/request.ts";
 import { redisRequest } from "../../support/redis_request.ts";
 

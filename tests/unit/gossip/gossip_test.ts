@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { SeededRandom } from "../../../core/random.ts";
+import { SeededRandom } from "../../../core/system/random.ts";
 import { Gossip } from "../../../gossip/mod.ts";
 import { RecordingLogger } from "../../support/recording_logger.ts";
 import { SimClock } from "../../support/sim_clock.ts";

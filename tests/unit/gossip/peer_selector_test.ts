@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import { SeededRandom } from "../../../core/random.ts";
+import { SeededRandom } from "../../../core/system/random.ts";
 import type { GossipMessage } from "../../../gossip/messages.ts";
 import { type PeerLists, PeerSelector } from "../../../gossip/peer_selector.ts";
 

@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { decode, encode } from "../../../core/bytes.ts";
-import { SeededRandom } from "../../../core/random.ts";
-import type { Address } from "../../../core/transport.ts";
+import { decode, encode } from "../../../core/lib/bytes.ts";
+import { SeededRandom } from "../../../core/system/random.ts";
+import type { Address } from "../../../core/system/transport.ts";
 import { readExactly, testTransport } from "../../conformance/transport.ts";
 import { MemoryNetwork, type MemoryNetworkOptions } from "../../support/memory_transport.ts";
 import { settled } from "../../support/settled.ts";

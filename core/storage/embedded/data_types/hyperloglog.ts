@@ -10,7 +10,7 @@
  *
  * Estimation: Otmar Ertl, "New cardinality estimation algorithms for HyperLogLog sketches", arXiv:1702.01284.
  */
-import { ByteWriter } from "../../../bytes.ts";
+import { ByteWriter } from "../../../lib/bytes.ts";
 
 const REGISTERS = 16384;
 const INDEX_BITS = 14n;

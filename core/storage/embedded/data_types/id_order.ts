@@ -2,7 +2,7 @@
  * Records in the order of stream ids: the entries of a stream, and those that a consumer group has delivered. A record
  * is a block of the arena that begins with the id: 4 words, the highest first.
  */
-import type { ByteWriter } from "../../../bytes.ts";
+import type { ByteWriter } from "../../../lib/bytes.ts";
 import type { Arena } from "../memory/arena.ts";
 import { OrderIndex, type Target } from "../memory/order_index.ts";
 import { LAST_ID, type StreamId, streamId } from "./stream_id.ts";

@@ -3,9 +3,9 @@
  *
  * `load` stores its result in fields instead of returning an object, because every command begins with it.
  */
-import { readFixed, writeFixed } from "../../../binary_codec.ts";
-import { copyBytes, NO_BYTES } from "../../../bytes.ts";
-import type { Clock } from "../../../clock.ts";
+import { readFixed, writeFixed } from "../../../lib/binary_codec.ts";
+import { copyBytes, NO_BYTES } from "../../../lib/bytes.ts";
+import type { Clock } from "../../../system/clock.ts";
 import type { Changes } from "../file/changes.ts";
 import type { NodeChanges } from "../file/node_changes.ts";
 import type { Keyspace } from "../keyspace.ts";

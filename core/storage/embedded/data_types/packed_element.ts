@@ -2,7 +2,7 @@
  * An element of a list in memory: `length | bytes | length`, so that a list can be read in both directions. A length
  * below `LONG` takes one byte. Other lengths take four, and a byte `LONG` on the outer side.
  */
-import { copyBytes } from "../../../bytes.ts";
+import { copyBytes } from "../../../lib/bytes.ts";
 
 export const LONG = 255;
 

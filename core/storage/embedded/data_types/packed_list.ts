@@ -14,7 +14,7 @@
  *     list.seek(2, size);      // between the second and the third element
  *     list.next();             // the third one is now list.bytes[list.start, list.end)
  */
-import { copyBytes, equalBytes, NO_BYTES } from "../../../bytes.ts";
+import { copyBytes, equalBytes, NO_BYTES } from "../../../lib/bytes.ts";
 import type { ValueWriter } from "../../../reply_writer.ts";
 import type { Arena } from "../memory/arena.ts";
 import { LONG, readLength, sizeOf, writeElement } from "./packed_element.ts";

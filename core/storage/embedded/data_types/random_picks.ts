@@ -1,5 +1,5 @@
 /** Random elements of a collection, for HRANDFIELD, SRANDMEMBER, SPOP and ZRANDMEMBER. */
-import type { Random } from "../../../random.ts";
+import type { Random } from "../../../system/random.ts";
 import { CommandError, outOfRange } from "../command_error.ts";
 import type { Collection } from "./collection.ts";
 

@@ -7,7 +7,7 @@
  *     sortedSets.read(id);
  *     for (let member = sortedSets.next(); member !== 0; member = sortedSets.next()) ...
  */
-import { compareBytes } from "../../../bytes.ts";
+import { compareBytes } from "../../../lib/bytes.ts";
 import type { Keyspace } from "../keyspace.ts";
 import type { Arena } from "../memory/arena.ts";
 import type { HashTable } from "../memory/hash_table.ts";

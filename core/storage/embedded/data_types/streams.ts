@@ -4,8 +4,8 @@
  *     stream    groups (consumer_groups.ts) | index of the entries | last id | highest deleted id | entries ever added
  *     entry     id | length of the fields | fields: each its length and its bytes
  */
-import { BinaryReader, integer } from "../../../binary_codec.ts";
-import { ByteWriter } from "../../../bytes.ts";
+import { BinaryReader, integer } from "../../../lib/binary_codec.ts";
+import { ByteWriter } from "../../../lib/bytes.ts";
 import type { ValueWriter } from "../../../reply_writer.ts";
 import type { Keyspace } from "../keyspace.ts";
 import type { Arena } from "../memory/arena.ts";

@@ -1,5 +1,5 @@
 /** Strings. Commands on the hot path read and write them where they are, without a copy. */
-import { ByteWriter, copyBytes, NO_BYTES } from "../../../bytes.ts";
+import { ByteWriter, copyBytes, NO_BYTES } from "../../../lib/bytes.ts";
 import type { Changes } from "../file/changes.ts";
 import type { Keyspace } from "../keyspace.ts";
 import type { KeyRecords } from "../memory/key_records.ts";

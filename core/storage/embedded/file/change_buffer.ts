@@ -6,8 +6,8 @@
  * Lengths and counts have 7 bits per byte (binary_codec.ts). `Database` and `Key` select the key that the following
  * changes are for; they are written only where it is another one than before.
  */
-import { integer, writeFixed } from "../../../binary_codec.ts";
-import { ByteWriter } from "../../../bytes.ts";
+import { integer, writeFixed } from "../../../lib/binary_codec.ts";
+import { ByteWriter } from "../../../lib/bytes.ts";
 import { BATCH_HEAD_BYTES } from "./segment.ts";
 
 /** The numbers are stored in files: append only. */

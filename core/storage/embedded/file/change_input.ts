@@ -1,5 +1,5 @@
-import { BinaryReader, integer, readFixed } from "../../../binary_codec.ts";
-import { copyBytes } from "../../../bytes.ts";
+import { BinaryReader, integer, readFixed } from "../../../lib/binary_codec.ts";
+import { copyBytes } from "../../../lib/bytes.ts";
 import { idOfBytes, type StreamId } from "../data_types/stream_id.ts";
 
 const TIME_BYTES = 7;

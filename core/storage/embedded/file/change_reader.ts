@@ -2,8 +2,8 @@
  * Makes the changes of a file again, with the methods that made them first. A change of a key that doesn't exist is
  * skipped: its first part was in a segment that is no longer needed, and its full state follows.
  */
-import { BinaryError, byteString, integer } from "../../../binary_codec.ts";
-import { NO_BYTES } from "../../../bytes.ts";
+import { BinaryError, byteString, integer } from "../../../lib/binary_codec.ts";
+import { NO_BYTES } from "../../../lib/bytes.ts";
 import type { ConsumerGroup } from "../data_types/consumer_groups.ts";
 import type { End } from "../data_types/lists.ts";
 import { StringForm } from "../data_types/strings.ts";

@@ -14,8 +14,8 @@
  * data (`Command.denyOom`) until the reserve is complete again. While the disk fails, the changes wait in memory, and
  * are written with the next ones.
  */
-import { BinaryReader, byteString } from "../../../binary_codec.ts";
-import { messageOf } from "../../../logger.ts";
+import { BinaryReader, byteString } from "../../../lib/binary_codec.ts";
+import { messageOf } from "../../../system/logger.ts";
 import { AllocatedFile, isNoSpace } from "./allocated_file.ts";
 import type { ChangeBuffer } from "./change_buffer.ts";
 import { Segment } from "./segment.ts";

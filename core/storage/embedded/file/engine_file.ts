@@ -6,7 +6,7 @@
  *
  * A file of an earlier version is copied to the present form, and kept as `FILE.backup`.
  */
-import { type Logger, messageOf } from "../../../logger.ts";
+import { type Logger, messageOf } from "../../../system/logger.ts";
 import type { Engine } from "../engine.ts";
 import { StoredLogs } from "./stored_logs.ts";
 import type { ChangeBuffer } from "./change_buffer.ts";

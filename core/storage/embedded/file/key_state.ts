@@ -4,7 +4,7 @@
  *
  *     value in memory  -- makeCold -->  state in the file  -- restore -->  value in memory
  */
-import { NO_BYTES } from "../../../bytes.ts";
+import { NO_BYTES } from "../../../lib/bytes.ts";
 import { recordItem } from "../data_types/items.ts";
 import { makeCold as makeStringCold, recordString } from "../data_types/strings.ts";
 import type { Keyspace } from "../keyspace.ts";

@@ -8,7 +8,7 @@
  * Without it, most of a start with many keys is spent waiting for memory (memory/prefetch.ts). Nothing depends on
  * what it finds, so it also reads batches that weren't checked yet.
  */
-import { readLength } from "../../../binary_codec.ts";
+import { readLength } from "../../../lib/binary_codec.ts";
 import type { Dataset } from "../dataset.ts";
 import { hashOf } from "../memory/hash.ts";
 import { prefetch } from "../memory/prefetch.ts";

@@ -1,7 +1,7 @@
 /** The changes that belong to no key: libraries of functions, facts about Memcached items, and logs of replicas. */
-import type { BinaryReader } from "../../../binary_codec.ts";
-import { integer } from "../../../binary_codec.ts";
-import { decode, encode } from "../../../bytes.ts";
+import type { BinaryReader } from "../../../lib/binary_codec.ts";
+import { integer } from "../../../lib/binary_codec.ts";
+import { decode, encode } from "../../../lib/bytes.ts";
 import type { Engine } from "../engine.ts";
 import type { StoredLogs } from "./stored_logs.ts";
 import { type ChangeBuffer, ChangeKind } from "./change_buffer.ts";

@@ -9,8 +9,8 @@
  * Otherwise the process or the machine has stopped before the batch was complete, and the rest of the file is cut off.
  */
 import { crc32 } from "node:zlib";
-import { BinaryReader, integer, readFixed, readLength, writeFixed, writeLength } from "../../../binary_codec.ts";
-import { encode, equalBytes, NO_BYTES } from "../../../bytes.ts";
+import { BinaryReader, integer, readFixed, readLength, writeFixed, writeLength } from "../../../lib/binary_codec.ts";
+import { encode, equalBytes, NO_BYTES } from "../../../lib/bytes.ts";
 
 const MAGIC = encode("DynoData");
 /** Of the format of files. A later one is refused. */

@@ -3,7 +3,7 @@
  * `node.db.next`. Then the last one gets its number, and the new one its name. If the process stops in between, the
  * next start goes on.
  */
-import { encode, equalBytes } from "../../../bytes.ts";
+import { encode, equalBytes } from "../../../lib/bytes.ts";
 import { Segment } from "./segment.ts";
 
 export function numberedPath(path: string, number: number): string {

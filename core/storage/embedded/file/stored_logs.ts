@@ -4,11 +4,11 @@
  *
  * Only the places of entries are kept in memory: a replica has the entries itself while it runs.
  */
-import { BinaryReader, type Codec, flag, integer, list, struct } from "../../../binary_codec.ts";
-import { ByteWriter, NO_BYTES } from "../../../bytes.ts";
-import { Deque } from "../../../deque.ts";
-import { epochStart, logBase } from "../../../log_codec.ts";
-import type { ReplicaState, StoredReplica } from "../../../replica_engine.ts";
+import { BinaryReader, type Codec, flag, integer, list, struct } from "../../../lib/binary_codec.ts";
+import { ByteWriter, NO_BYTES } from "../../../lib/bytes.ts";
+import { Deque } from "../../../lib/deque.ts";
+import { epochStart, logBase } from "../../../effects/log_codec.ts";
+import type { ReplicaState, StoredReplica } from "../../../effects/replica_datastore.ts";
 import { type DataFile, slotOfPlace } from "./data_file.ts";
 import type { NodeChanges } from "./node_changes.ts";
 

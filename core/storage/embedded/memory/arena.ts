@@ -18,8 +18,8 @@
  *
  * So small blocks can take 16 GB. Blocks have no header; their page knows their size.
  */
-import { assert } from "../../../assert.ts";
-import { copyBytes, NO_BYTES } from "../../../bytes.ts";
+import { assert } from "../../../lib/assert.ts";
+import { copyBytes, NO_BYTES } from "../../../lib/bytes.ts";
 
 const UNIT_BITS = 3;
 const SEGMENT_BITS = 20;

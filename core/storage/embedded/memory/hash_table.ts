@@ -14,9 +14,9 @@
  * is the same on every replica, and a place in it, the `position`, is a cursor that stays valid while the table
  * changes.
  */
-import { assert } from "../../../assert.ts";
-import { compareBytes, equalBytes } from "../../../bytes.ts";
-import type { Random } from "../../../random.ts";
+import { assert } from "../../../lib/assert.ts";
+import { compareBytes, equalBytes } from "../../../lib/bytes.ts";
+import type { Random } from "../../../system/random.ts";
 import type { Arena } from "./arena.ts";
 
 /** The words at the start of each record. */

@@ -6,7 +6,7 @@
  * A short string is stored behind the name, so that GET reads one place in memory. If it grows, it moves to a block of
  * its own, whose handle `value` has. The record itself never moves, so its handle is the key's id.
  */
-import { copyBytes } from "../../../bytes.ts";
+import { copyBytes } from "../../../lib/bytes.ts";
 import type { ChangeBuffer } from "../file/change_buffer.ts";
 import type { RecordedKeys } from "../file/changes.ts";
 import { KeyType } from "../schema.ts";

@@ -15,7 +15,7 @@
  *
  * Invariant: no chunk is empty, except the only one of an empty index.
  */
-import { assert } from "../../../assert.ts";
+import { assert } from "../../../lib/assert.ts";
 import type { Arena } from "./arena.ts";
 
 /** What a search looks for. */

@@ -6,7 +6,7 @@
  *
  * Sets and members are blocks of the arena. One `ScoredSets` serves all sets.
  */
-import { compareBytes, NO_BYTES } from "../../../bytes.ts";
+import { compareBytes, NO_BYTES } from "../../../lib/bytes.ts";
 import type { ValueWriter } from "../../../reply_writer.ts";
 import type { Arena } from "./arena.ts";
 import { hashOf } from "./hash.ts";

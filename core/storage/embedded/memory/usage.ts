@@ -8,7 +8,7 @@
  *
  * Also counts the lookups of commands that read.
  */
-import type { Random } from "../../../random.ts";
+import type { Random } from "../../../system/random.ts";
 
 export const USAGE_BITS = 24;
 export const USAGE_MASK = (1 << USAGE_BITS) - 1;

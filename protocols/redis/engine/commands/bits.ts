@@ -1,5 +1,5 @@
 /** Bit commands. Bit 0 is the highest bit of the first byte. */
-import { NO_BYTES } from "../../../../core/bytes.ts";
+import { NO_BYTES } from "../../../../core/lib/bytes.ts";
 import { CommandError, syntaxError } from "../../../../core/storage/embedded/command_error.ts";
 import { STRING_BYTES_MAX, StringForm } from "../../../../core/storage/embedded/data_types/strings.ts";
 import { parseInteger } from "../../../../core/storage/embedded/numbers.ts";

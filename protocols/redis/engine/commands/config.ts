@@ -3,7 +3,7 @@
  * tools ask for, which are fixed here. And BGSAVE, BGREWRITEAOF and LASTSAVE: if the engine has a file, every
  * acknowledged write is in it already.
  */
-import { decode } from "../../../../core/bytes.ts";
+import { decode } from "../../../../core/lib/bytes.ts";
 import { CommandError } from "../../../../core/storage/embedded/command_error.ts";
 import type { Engine } from "../../../../core/storage/embedded/engine.ts";
 import { evictionPolicies } from "../../../../core/storage/embedded/eviction.ts";

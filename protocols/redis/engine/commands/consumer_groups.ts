@@ -1,5 +1,5 @@
 /** XGROUP, XACK, XPENDING, XCLAIM and XAUTOCLAIM. */
-import { decode, decodeToZero } from "../../../../core/bytes.ts";
+import { decode, decodeToZero } from "../../../../core/lib/bytes.ts";
 import { CommandError, syntaxError, wrongSubcommand } from "../../../../core/storage/embedded/command_error.ts";
 import type { ConsumerGroup, PendingEntry } from "../../../../core/storage/embedded/data_types/consumer_groups.ts";
 import { LAST_ID, parseId, type StreamId } from "../../../../core/storage/embedded/data_types/stream_id.ts";

@@ -2,7 +2,7 @@
  * DEBUG, for tests: the subcommands that make sense for this engine. Clients may use it only if the option
  * `enable_debug_command` allows it.
  */
-import { ByteWriter, decode } from "../../../../core/bytes.ts";
+import { ByteWriter, decode } from "../../../../core/lib/bytes.ts";
 import { CommandError } from "../../../../core/storage/embedded/command_error.ts";
 import type { Call, Handler } from "../call.ts";
 import { Digest, digestAll, digestValue } from "../dump/digest.ts";

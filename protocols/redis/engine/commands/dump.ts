@@ -1,5 +1,5 @@
 /** DUMP and RESTORE. */
-import { ByteWriter } from "../../../../core/bytes.ts";
+import { ByteWriter } from "../../../../core/lib/bytes.ts";
 import { CommandError, syntaxError } from "../../../../core/storage/embedded/command_error.ts";
 import type { Call, Handler } from "../call.ts";
 import { BadPayload } from "../dump/listpack.ts";

@@ -1,5 +1,5 @@
 /** Commands that set or return the expiry of a key. */
-import { decodeToZero } from "../../../../core/bytes.ts";
+import { decodeToZero } from "../../../../core/lib/bytes.ts";
 import { CommandError } from "../../../../core/storage/embedded/command_error.ts";
 import type { Call, Handler } from "../call.ts";
 import { type TimeUnit, timeUnits, toWallTime } from "../expire_time.ts";

@@ -1,5 +1,5 @@
 /** Geo commands: places are members of a sorted set, whose scores are geohashes. */
-import { decodeToZero, encode } from "../../../../core/bytes.ts";
+import { decodeToZero, encode } from "../../../../core/lib/bytes.ts";
 import { CommandError, notFloat, syntaxError } from "../../../../core/storage/embedded/command_error.ts";
 import {
   type Area,

@@ -1,5 +1,5 @@
 /** Hash commands. */
-import { encode } from "../../../../core/bytes.ts";
+import { encode } from "../../../../core/lib/bytes.ts";
 import {
   CommandError,
   notFloat,

@@ -1,5 +1,5 @@
 /** Commands on keys of any type. */
-import { compareBytes } from "../../../../core/bytes.ts";
+import { compareBytes } from "../../../../core/lib/bytes.ts";
 import { CommandError, syntaxError } from "../../../../core/storage/embedded/command_error.ts";
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
 import { typeNames } from "../../../../core/storage/embedded/schema.ts";

@@ -3,7 +3,7 @@
  * `i` bytes of one string and the first `j` bytes of the other. Tracing back from the last cell yields the subsequence
  * and its runs.
  */
-import { NO_BYTES } from "../../../../core/bytes.ts";
+import { NO_BYTES } from "../../../../core/lib/bytes.ts";
 import { CommandError, syntaxError } from "../../../../core/storage/embedded/command_error.ts";
 import { STRING_BYTES_MAX } from "../../../../core/storage/embedded/data_types/strings.ts";
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";

@@ -1,5 +1,5 @@
 /** List commands. */
-import { compareBytes } from "../../../../core/bytes.ts";
+import { compareBytes } from "../../../../core/lib/bytes.ts";
 import {
   CommandError,
   notInteger,

@@ -10,7 +10,7 @@ import type { Collection } from "../../../../core/storage/embedded/data_types/co
 import { asciiText } from "../../../../core/storage/embedded/numbers.ts";
 import { type KeyType, typeNames } from "../../../../core/storage/embedded/schema.ts";
 import type { Call, Handler } from "../call.ts";
-import { Glob } from "../../../../core/glob.ts";
+import { Glob } from "../../../../core/lib/glob.ts";
 
 interface ScanOptions {
   /** Undefined if everything matches. */

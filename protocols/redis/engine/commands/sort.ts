@@ -4,7 +4,7 @@
  * Elements that compare equal are ordered by their bytes, so that all replicas return and store the same order. (Redis
  * does so only when it sorts by number.)
  */
-import { compareBytes, concatBytes, equalBytes, NO_BYTES } from "../../../../core/bytes.ts";
+import { compareBytes, concatBytes, equalBytes, NO_BYTES } from "../../../../core/lib/bytes.ts";
 import { CommandError, syntaxError, wrongType } from "../../../../core/storage/embedded/command_error.ts";
 import { End } from "../../../../core/storage/embedded/data_types/lists.ts";
 import type { Dataset } from "../../../../core/storage/embedded/dataset.ts";

@@ -1,5 +1,5 @@
 /** Commands on single members of a sorted set. */
-import { formatDouble } from "../../../../core/format_double.ts";
+import { formatDouble } from "../../../../core/lib/format_double.ts";
 import { CommandError, syntaxError } from "../../../../core/storage/embedded/command_error.ts";
 import { pickRecords } from "../../../../core/storage/embedded/data_types/random_picks.ts";
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";

@@ -1,5 +1,5 @@
 /** XINFO. */
-import { decodeToZero } from "../../../../core/bytes.ts";
+import { decodeToZero } from "../../../../core/lib/bytes.ts";
 import type { ValueWriter } from "../../../../core/reply_writer.ts";
 import { CommandError, wrongSubcommand } from "../../../../core/storage/embedded/command_error.ts";
 import type { ConsumerGroup, PendingEntry } from "../../../../core/storage/embedded/data_types/consumer_groups.ts";

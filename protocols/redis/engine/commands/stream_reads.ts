@@ -1,5 +1,5 @@
 /** XREAD and XREADGROUP. With BLOCK they reply at once, too: the node lets the client wait, and sends them again. */
-import { decode, decodeToZero } from "../../../../core/bytes.ts";
+import { decode, decodeToZero } from "../../../../core/lib/bytes.ts";
 import { CommandError, syntaxError } from "../../../../core/storage/embedded/command_error.ts";
 import type { Dataset } from "../../../../core/storage/embedded/dataset.ts";
 import type { ConsumerGroup } from "../../../../core/storage/embedded/data_types/consumer_groups.ts";

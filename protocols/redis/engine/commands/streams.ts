@@ -1,5 +1,5 @@
 /** Streams without consumer groups: XADD, XTRIM, XDEL, XRANGE and others. XREAD is in stream_reads.ts. */
-import { decode } from "../../../../core/bytes.ts";
+import { decode } from "../../../../core/lib/bytes.ts";
 import { CommandError, syntaxError, wrongArgumentCount } from "../../../../core/storage/embedded/command_error.ts";
 import {
   LAST_ID,

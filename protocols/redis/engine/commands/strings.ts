@@ -1,5 +1,5 @@
 /** String commands. */
-import { encode, NO_BYTES } from "../../../../core/bytes.ts";
+import { encode, NO_BYTES } from "../../../../core/lib/bytes.ts";
 import {
   CommandError,
   notFloat,

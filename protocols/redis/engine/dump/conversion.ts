@@ -5,7 +5,7 @@
  *     another version in its footer     if the server knows the type
  *     an older type                     small sets and streams for Redis 7.0; hashes whose fields expire for Valkey
  */
-import { ByteWriter, equalBytes } from "../../../../core/bytes.ts";
+import { ByteWriter, equalBytes } from "../../../../core/lib/bytes.ts";
 import type { PayloadConverter } from "../../payload_converter.ts";
 import { replaceEnd } from "./crc64.ts";
 import type { DumpedValue } from "../../../../core/storage/embedded/values.ts";

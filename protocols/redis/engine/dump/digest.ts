@@ -3,7 +3,7 @@
  * whichever engine it is in. Defined by `debug.c` of Redis.
  */
 import { createHash } from "node:crypto";
-import { formatDouble } from "../../../../core/format_double.ts";
+import { formatDouble } from "../../../../core/lib/format_double.ts";
 import type { Dataset } from "../../../../core/storage/embedded/dataset.ts";
 import { millisecondsOf, sequenceOf } from "../../../../core/storage/embedded/data_types/stream_id.ts";
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";

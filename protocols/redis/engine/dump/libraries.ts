@@ -1,5 +1,5 @@
 /** The payload of FUNCTION DUMP and RESTORE: the code of each library, in the format of Redis' RDB files. */
-import type { ByteWriter } from "../../../../core/bytes.ts";
+import type { ByteWriter } from "../../../../core/lib/bytes.ts";
 import { CommandError } from "../../../../core/storage/embedded/command_error.ts";
 import { BadPayload } from "./listpack.ts";
 import { FOOTER_BYTES, hasValidFooter, PayloadReader, writeFooter, writeString } from "./payload.ts";

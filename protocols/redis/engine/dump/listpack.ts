@@ -1,5 +1,5 @@
 /** The compact forms in which Redis dumps small collections: `listpack.md` and `intset.c` in its sources. */
-import { ByteWriter, encode } from "../../../../core/bytes.ts";
+import { ByteWriter, encode } from "../../../../core/lib/bytes.ts";
 
 /** Total bytes and number of elements. */
 const LISTPACK_HEADER_BYTES = 6;

@@ -7,7 +7,7 @@
  * Written are the plain types, which every Redis since 4.0 reads. The compact ones (listpack.ts) are read only.
  * The format is defined by `rdb.c` of Redis and of Valkey. Valkey numbers its versions from 80 on.
  */
-import { ByteWriter, encode, equalBytes } from "../../../../core/bytes.ts";
+import { ByteWriter, encode, equalBytes } from "../../../../core/lib/bytes.ts";
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
 import { writeCrc64 } from "./crc64.ts";
 import { BadPayload, readIntegerSet, readListpack } from "./listpack.ts";

@@ -3,7 +3,7 @@
  * written as Redis 7.0 does it. The forms of other versions are read, without what only they have: when a consumer last
  * got something, and the ids by which producers avoid duplicates.
  */
-import { type ByteWriter, encode, equalBytes } from "../../../../core/bytes.ts";
+import { type ByteWriter, encode, equalBytes } from "../../../../core/lib/bytes.ts";
 import type { Consumer, PendingEntry } from "../../../../core/storage/embedded/data_types/consumer_groups.ts";
 import {
   bytesOfId,

@@ -1,6 +1,6 @@
 /** The library `cjson` (https://www.kyne.com.au/~mark/software/lua-cjson-manual.html), version 2.1. */
-import { formatDouble } from "../../../../core/format_double.ts";
-import { ByteWriter } from "../../../../core/bytes.ts";
+import { formatDouble } from "../../../../core/lib/format_double.ts";
+import { ByteWriter } from "../../../../core/lib/bytes.ts";
 import { type Lua, LuaType } from "./interpreter.ts";
 import { JsonReader } from "./json_reader.ts";
 import { pushLibrary } from "./library.ts";

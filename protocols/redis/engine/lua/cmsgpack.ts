@@ -1,5 +1,5 @@
 /** The library `cmsgpack` (https://github.com/antirez/lua-cmsgpack): MessagePack (https://msgpack.org). */
-import { ByteWriter } from "../../../../core/bytes.ts";
+import { ByteWriter } from "../../../../core/lib/bytes.ts";
 import { type Lua, LuaType } from "./interpreter.ts";
 import { pushLibrary } from "./library.ts";
 

@@ -7,7 +7,7 @@
  * An error in Lua unwinds the stack with a JavaScript exception, through host functions too. Other exceptions of a host
  * function pass through Lua, whose state is then undefined: `isBroken`.
  */
-import { copyBytes, decode, encode } from "../../../../core/bytes.ts";
+import { copyBytes, decode, encode } from "../../../../core/lib/bytes.ts";
 import { type LuaFunctions, LuaModule, wrap } from "./lua_module.ts";
 
 /** Types of values, as `typeOf` returns them. */

@@ -2,7 +2,7 @@
  * Reads JSON and pushes it as Lua values, with the errors of cjson. `null` becomes a null pointer, because a table
  * can't hold nil.
  */
-import { ByteWriter, decodeLatin1, encode } from "../../../../core/bytes.ts";
+import { ByteWriter, decodeLatin1, encode } from "../../../../core/lib/bytes.ts";
 import type { JsonOptions } from "./cjson.ts";
 import type { Lua } from "./interpreter.ts";
 

@@ -7,7 +7,7 @@
  *     f d       float, double                 x        a byte 0
  *     c[n]      n characters; c0: as many as the previous number says     s   up to a byte 0
  */
-import { ByteWriter } from "../../../../core/bytes.ts";
+import { ByteWriter } from "../../../../core/lib/bytes.ts";
 import type { Lua } from "./interpreter.ts";
 import { pushLibrary } from "./library.ts";
 

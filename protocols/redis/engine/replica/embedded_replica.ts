@@ -1,10 +1,10 @@
 /**
- * The embedded engine as the storage of a placement's replica (core/replica_engine.ts). Each call is answered before it
+ * The embedded engine as the storage of a placement's replica (core/effects/replica_datastore.ts). Each call is answered before it
  * returns. Its changes, and those of the log, are committed at the end of the tick, before anything leaves the node.
  *
  * All replicas of a node share one engine, and each sees only its own keys.
  */
-import { ByteWriter, encodeLatin1, equalsIgnoreCase, NO_BYTES } from "../../../../core/bytes.ts";
+import { ByteWriter, encodeLatin1, equalsIgnoreCase, NO_BYTES } from "../../../../core/lib/bytes.ts";
 import {
   type ClientCommand,
   CommandKind,
@@ -12,11 +12,11 @@ import {
   type Effect,
   isBlocking,
   type KeyName,
-} from "../../../../core/effect.ts";
-import { Deque } from "../../../../core/deque.ts";
-import { Needs, type ReplicaEffects } from "../../../../core/effect_codec.ts";
-import { EffectList } from "../../../../core/effect_list.ts";
-import { messageOf } from "../../../../core/logger.ts";
+} from "../../../../core/effects/effect.ts";
+import { Deque } from "../../../../core/lib/deque.ts";
+import { Needs, type ReplicaEffects } from "../../../../core/effects/effect_codec.ts";
+import { EffectList } from "../../../../core/effects/effect_list.ts";
+import { messageOf } from "../../../../core/system/logger.ts";
 import type { Protocol, RequestParser } from "../../../../core/protocol.ts";
 import type {
   ApplyTask,
@@ -26,7 +26,7 @@ import type {
   ReplicaEngine,
   ReplicaState,
   StoredReplica,
-} from "../../../../core/replica_engine.ts";
+} from "../../../../core/effects/replica_datastore.ts";
 import { Reply, ReplyKind } from "../../../../core/reply.ts";
 import { Access, KeyList, type Request } from "../../../../core/request.ts";
 import type { EngineStats } from "../../../../core/stats/upstream_stats.ts";

@@ -1,6 +1,6 @@
 /** The values of keys as effects: commands that give another replica the same keys. */
-import { ByteWriter, encode } from "../../../../core/bytes.ts";
-import { type Effect, EffectKind } from "../../../../core/effect.ts";
+import { ByteWriter, encode } from "../../../../core/lib/bytes.ts";
+import { type Effect, EffectKind } from "../../../../core/effects/effect.ts";
 import type { Dataset } from "../../../../core/storage/embedded/dataset.ts";
 import { asciiText } from "../../../../core/storage/embedded/numbers.ts";
 import { readValue } from "../../../../core/storage/embedded/values.ts";

@@ -1,7 +1,7 @@
 /** EVAL, EVALSHA, their read-only forms, and SCRIPT. Scripts are kept in memory only, as in Redis. */
 import { createHash } from "node:crypto";
 import { CommandError } from "../../../../core/storage/embedded/command_error.ts";
-import { decodeToZero } from "../../../../core/bytes.ts";
+import { decodeToZero } from "../../../../core/lib/bytes.ts";
 import type { Engine } from "../../../../core/storage/embedded/engine.ts";
 import type { Call, Handler } from "../call.ts";
 import { type Header, readHeader } from "./flags.ts";

@@ -3,8 +3,8 @@
  * (https://redis.io/docs/latest/develop/interact/programmability/functions-intro/). Their code is stored with the data,
  * and compiled when the first function is called.
  */
-import { ByteWriter, decode, encode } from "../../../../core/bytes.ts";
-import { Glob } from "../../../../core/glob.ts";
+import { ByteWriter, decode, encode } from "../../../../core/lib/bytes.ts";
+import { Glob } from "../../../../core/lib/glob.ts";
 import { CommandError, wrongSubcommand } from "../../../../core/storage/embedded/command_error.ts";
 import type { Engine } from "../../../../core/storage/embedded/engine.ts";
 import { clampToSafe, parseInteger } from "../../../../core/storage/embedded/numbers.ts";

@@ -2,7 +2,7 @@
  * The reply to a command of a script, as a Lua value for the script, and in the wire format for the log: the effect of
  * a command such as SPOP depends on it.
  */
-import { ByteWriter } from "../../../../core/bytes.ts";
+import { ByteWriter } from "../../../../core/lib/bytes.ts";
 import type { ReusableValueWriter } from "../executor.ts";
 
 export class RecordedReply implements ReusableValueWriter {

@@ -1,6 +1,6 @@
 /** The functions of the library `redis` that need nothing of a running script. */
 import { createHash } from "node:crypto";
-import { decode } from "../../../../core/bytes.ts";
+import { decode } from "../../../../core/lib/bytes.ts";
 import { type HostFunction, type Lua, LuaType } from "../lua/interpreter.ts";
 import type { ScriptHost } from "./runner.ts";
 import { pushError } from "./values.ts";

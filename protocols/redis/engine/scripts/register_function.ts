@@ -4,7 +4,7 @@
  *     redis.register_function("name", callback)
  *     redis.register_function{ function_name = "name", callback = f, description = "...", flags = { "no-writes" } }
  */
-import { decode } from "../../../../core/bytes.ts";
+import { decode } from "../../../../core/lib/bytes.ts";
 import { type Lua, LuaType } from "../lua/interpreter.ts";
 import { type ScriptFlag, scriptFlags } from "./flags.ts";
 import { pushError } from "./values.ts";

@@ -2,11 +2,11 @@
  * Runs scripts: gives them their keys and arguments, executes the commands that they call, and stops those that take
  * too long. While a script runs, the node does nothing else, as Redis.
  */
-import { assert } from "../../../../core/assert.ts";
-import type { Clock } from "../../../../core/clock.ts";
-import { ByteWriter, decode, decodeToZero, encode } from "../../../../core/bytes.ts";
-import { formatDouble } from "../../../../core/format_double.ts";
-import type { Logger } from "../../../../core/logger.ts";
+import { assert } from "../../../../core/lib/assert.ts";
+import type { Clock } from "../../../../core/system/clock.ts";
+import { ByteWriter, decode, decodeToZero, encode } from "../../../../core/lib/bytes.ts";
+import { formatDouble } from "../../../../core/lib/format_double.ts";
+import type { Logger } from "../../../../core/system/logger.ts";
 import { Access, type Command, Request } from "../../../../core/request.ts";
 import { CommandError, outOfMemory } from "../../../../core/storage/embedded/command_error.ts";
 import { type HostFunction, type Lua, LuaType } from "../lua/interpreter.ts";

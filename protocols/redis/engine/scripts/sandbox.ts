@@ -5,7 +5,7 @@
  * Redis marks the tables as read-only, with a Lua of its own. Here, scripts get an empty table in place of each, which
  * passes on reads.
  */
-import { encode } from "../../../../core/bytes.ts";
+import { encode } from "../../../../core/lib/bytes.ts";
 import { openBit } from "../lua/bit.ts";
 import { openCjson } from "../lua/cjson.ts";
 import { openCmsgpack } from "../lua/cmsgpack.ts";

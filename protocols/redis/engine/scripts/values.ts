@@ -6,8 +6,8 @@
  *     bulk string  string                    status   { ok = text }       error   { err = text }
  *     array        table                     double   { double = n }      map     { map = {} }      set  { set = {} }
  */
-import { ByteWriter, encode } from "../../../../core/bytes.ts";
-import { formatDouble } from "../../../../core/format_double.ts";
+import { ByteWriter, encode } from "../../../../core/lib/bytes.ts";
+import { formatDouble } from "../../../../core/lib/format_double.ts";
 import type { ValueWriter } from "../../../../core/reply_writer.ts";
 import { type Lua, LuaType } from "../lua/interpreter.ts";
 import type { ReusableValueWriter } from "../executor.ts";

@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { parseConf } from "../../../../conf/parse.ts";
 import { startBanner } from "../../../../conf/process/banner.ts";
-import { formatAddress } from "../../../../core/transport.ts";
+import { formatAddress } from "../../../../core/system/transport.ts";
 
 function bannerOf(listen: string, ...more: string[]): string[] {
   const text = `p:\n  listen: ${listen}\n  servers: ${more[0] ?? "embedded"}\n${

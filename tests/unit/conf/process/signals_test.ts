@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { formatMessage, type LogFields } from "../../../../core/logger.ts";
+import { formatMessage, type LogFields } from "../../../../core/system/logger.ts";
 import { handleSignals, type SignalSource } from "../../../../conf/process/signals.ts";
 
 class FakeSignals implements SignalSource {

@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { Consistency } from "../../../../core/consistency.ts";
-import { SeededRandom } from "../../../../core/random.ts";
+import { SeededRandom } from "../../../../core/system/random.ts";
 import { auditKey, isAllowed } from "../../../../conf/torture/audit.ts";
 import { ErrorReply, type Reply } from "../../../../conf/torture/resp.ts";
 import { Workload } from "../../../../conf/torture/workload.ts";

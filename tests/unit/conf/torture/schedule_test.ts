@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import { SeededRandom } from "../../../../core/random.ts";
+import { SeededRandom } from "../../../../core/system/random.ts";
 import { describeFault } from "../../../../conf/torture/describe_fault.ts";
 import { planFaults } from "../../../../conf/torture/schedule.ts";
 

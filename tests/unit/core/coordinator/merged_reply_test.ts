@@ -2,7 +2,7 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import fc from "fast-check";
 import { MergedReply, type MergedReplyParts } from "../../../../core/coordinator/merged_reply.ts";
 import { Plan } from "../../../../core/coordinator/planner.ts";
-import { Pool } from "../../../../core/pool.ts";
+import { Pool } from "../../../../core/lib/pool.ts";
 import { Failure, FailureKind } from "../../../../core/reply.ts";
 import { ReplyQueue } from "../../../../core/reply_queue.ts";
 import { Merge } from "../../../../core/request.ts";

@@ -1,7 +1,7 @@
 import { assertEquals, assertNotEquals } from "@std/assert";
-import { decode } from "../../../../core/bytes.ts";
+import { decode } from "../../../../core/lib/bytes.ts";
 import { ReadRetries } from "../../../../core/coordinator/read_retries.ts";
-import { Tick } from "../../../../core/clock.ts";
+import { Tick } from "../../../../core/system/clock.ts";
 import { type Replica, SendFlags } from "../../../../core/replica.ts";
 import { Failure, FailureKind, type ReplySink } from "../../../../core/reply.ts";
 import type { Request } from "../../../../core/request.ts";

@@ -1,7 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { Consistency, majority } from "../../../../core/consistency.ts";
 import { ResponseHandler, type ResponseHandlerParts } from "../../../../core/coordinator/response_handler.ts";
-import { Pool } from "../../../../core/pool.ts";
+import { Pool } from "../../../../core/lib/pool.ts";
 import { Failure, FailureKind, ReplyKind } from "../../../../core/reply.ts";
 import { ReplyQueue } from "../../../../core/reply_queue.ts";
 import type { Replica } from "../../../../core/replica.ts";

@@ -1,8 +1,8 @@
 import { assertEquals } from "@std/assert";
 import fc from "fast-check";
-import { decode } from "../../../../core/bytes.ts";
+import { decode } from "../../../../core/lib/bytes.ts";
 import { ChannelKind } from "../../../../core/request.ts";
-import { SeededRandom } from "../../../../core/random.ts";
+import { SeededRandom } from "../../../../core/system/random.ts";
 import { sweepClient } from "../../../../core/net/connection_sweep.ts";
 import { setUp } from "../../../support/client_set_up.ts";
 import { settled } from "../../../support/settled.ts";

@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
-import { Tick } from "../../../../core/clock.ts";
-import { DescriptorReserve } from "../../../../core/descriptor_reserve.ts";
+import { Tick } from "../../../../core/system/clock.ts";
+import { DescriptorReserve } from "../../../../core/system/descriptor_reserve.ts";
 import { Backpressure } from "../../../../core/net/backpressure.ts";
 import { ClientListener } from "../../../../core/net/client_listener.ts";
 import { clientRole } from "../../../../core/net/inbound_role.ts";

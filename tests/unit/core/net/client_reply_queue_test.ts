@@ -1,10 +1,10 @@
 import { assert, assertEquals } from "@std/assert";
 import fc from "fast-check";
-import { decode, encode } from "../../../../core/bytes.ts";
+import { decode, encode } from "../../../../core/lib/bytes.ts";
 import { ClientReplyQueue, PendingRequests } from "../../../../core/net/client_reply_queue.ts";
 import type { Protocol } from "../../../../core/protocol.ts";
 import type { Session } from "../../../../core/session.ts";
-import { RingBuffer } from "../../../../core/ring_buffer.ts";
+import { RingBuffer } from "../../../../core/lib/ring_buffer.ts";
 import { readText, type Request } from "../../../../core/request.ts";
 import { SlowLog } from "../../../../core/stats/slow_log.ts";
 import { RedisProtocol } from "../../../../protocols/redis/mod.ts";

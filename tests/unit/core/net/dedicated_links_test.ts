@@ -1,9 +1,9 @@
 /** Transactions and watched keys on the links to a Redis server, which the test plays. */
 import { assertEquals } from "@std/assert";
-import { Tick } from "../../../../core/clock.ts";
-import { silentLogger } from "../../../../core/logger.ts";
+import { Tick } from "../../../../core/system/clock.ts";
+import { silentLogger } from "../../../../core/system/logger.ts";
 import { Backpressure } from "../../../../core/net/backpressure.ts";
-import { SeededRandom } from "../../../../core/random.ts";
+import { SeededRandom } from "../../../../core/system/random.ts";
 import type { DedicatedLink } from "../../../../core/replica.ts";
 import { Failure } from "../../../../core/reply.ts";
 import { engineLinks, TcpDataStore } from "../../../../core/storage/tcp_datastore.ts";

@@ -1,11 +1,11 @@
 import { assert, assertEquals } from "@std/assert";
-import { decode } from "../../../../core/bytes.ts";
-import { Tick } from "../../../../core/clock.ts";
-import { silentLogger } from "../../../../core/logger.ts";
+import { decode } from "../../../../core/lib/bytes.ts";
+import { Tick } from "../../../../core/system/clock.ts";
+import { silentLogger } from "../../../../core/system/logger.ts";
 import { Backpressure } from "../../../../core/net/backpressure.ts";
 import { LogLink } from "../../../../core/net/log_link.ts";
 import { PeerMessage } from "../../../../core/peer_codec.ts";
-import { SeededRandom } from "../../../../core/random.ts";
+import { SeededRandom } from "../../../../core/system/random.ts";
 import { DnodeCodec } from "../../../../protocols/dnode/mod.ts";
 import { type MemoryConnection, MemoryNetwork } from "../../../support/memory_transport.ts";
 import { settled } from "../../../support/settled.ts";

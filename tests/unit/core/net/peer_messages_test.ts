@@ -1,7 +1,7 @@
 /** Messages between nodes: malformed ones, errors that stand for failures, and gossip between requests and replies. */
 import { assert, assertEquals } from "@std/assert";
 import fc from "fast-check";
-import { ByteWriter, decode, encode } from "../../../../core/bytes.ts";
+import { ByteWriter, decode, encode } from "../../../../core/lib/bytes.ts";
 import {
   countRequests,
   newEnvelope,

@@ -1,8 +1,8 @@
 /** Replies to another node, and the role that creates them. */
 import { assertEquals } from "@std/assert";
 import fc from "fast-check";
-import { decode } from "../../../../core/bytes.ts";
-import { silentLogger } from "../../../../core/logger.ts";
+import { decode } from "../../../../core/lib/bytes.ts";
+import { silentLogger } from "../../../../core/system/logger.ts";
 import { clientRole, peerRole } from "../../../../core/net/inbound_role.ts";
 import { PeerReplyQueue } from "../../../../core/net/peer_reply_queue.ts";
 import { Failure, FailureKind } from "../../../../core/reply.ts";

@@ -1,10 +1,10 @@
 import { assert, assertEquals, assertLessOrEqual, assertRejects } from "@std/assert";
 import fc from "fast-check";
-import { encode } from "../../../../core/bytes.ts";
+import { encode } from "../../../../core/lib/bytes.ts";
 import { Budget } from "../../../../core/net/backpressure.ts";
 import { BufferPool } from "../../../../core/net/buffer_pool.ts";
 import { ReadBuffer } from "../../../../core/net/read_buffer.ts";
-import { SeededRandom } from "../../../../core/random.ts";
+import { SeededRandom } from "../../../../core/system/random.ts";
 import { writeAll } from "../../../conformance/transport.ts";
 import { MemoryNetwork, type MemoryNetworkOptions } from "../../../support/memory_transport.ts";
 import { settled } from "../../../support/settled.ts";

@@ -1,7 +1,7 @@
 /** How a link connects, sends its greeting, and reconnects. */
 import { assert, assertEquals } from "@std/assert";
 import { BackOff } from "../../../../core/net/upstream_connection.ts";
-import { SeededRandom } from "../../../../core/random.ts";
+import { SeededRandom } from "../../../../core/system/random.ts";
 import { settled } from "../../../support/settled.ts";
 import { setUp, TIMEOUT_MS } from "../../../support/upstream_link.ts";
 

@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
-import { encode } from "../../../../core/bytes.ts";
-import { SeededRandom } from "../../../../core/random.ts";
+import { encode } from "../../../../core/lib/bytes.ts";
+import { SeededRandom } from "../../../../core/system/random.ts";
 import { lineRequest } from "../../../support/line_protocol.ts";
 import { settled } from "../../../support/settled.ts";
 import { setUp } from "../../../support/upstream_link.ts";

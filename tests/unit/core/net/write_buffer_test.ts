@@ -1,11 +1,11 @@
 import { assert, assertEquals, assertLess } from "@std/assert";
 import fc from "fast-check";
-import { encode } from "../../../../core/bytes.ts";
-import { Tick } from "../../../../core/clock.ts";
+import { encode } from "../../../../core/lib/bytes.ts";
+import { Tick } from "../../../../core/system/clock.ts";
 import { Budget } from "../../../../core/net/backpressure.ts";
 import { BufferPool } from "../../../../core/net/buffer_pool.ts";
 import { WriteBuffer } from "../../../../core/net/write_buffer.ts";
-import { SeededRandom } from "../../../../core/random.ts";
+import { SeededRandom } from "../../../../core/system/random.ts";
 import { readExactly } from "../../../conformance/transport.ts";
 import { MemoryNetwork, type MemoryNetworkOptions } from "../../../support/memory_transport.ts";
 import { settled } from "../../../support/settled.ts";

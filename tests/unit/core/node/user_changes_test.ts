@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { UserChanges } from "../../../../core/node/user_changes.ts";
-import { SeededRandom } from "../../../../core/random.ts";
+import { SeededRandom } from "../../../../core/system/random.ts";
 
 const DAY = 24 * 3_600_000;
 

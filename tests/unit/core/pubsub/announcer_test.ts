@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
-import { Tick } from "../../../../core/clock.ts";
-import { encode } from "../../../../core/bytes.ts";
+import { Tick } from "../../../../core/system/clock.ts";
+import { encode } from "../../../../core/lib/bytes.ts";
 import { Announcer, confirmationOf, type Watcher, watchMessage } from "../../../../core/pubsub/announcer.ts";
 import { Channel } from "../../../../core/pubsub/channels.ts";
 import { RemoteInterest } from "../../../../core/pubsub/interest.ts";

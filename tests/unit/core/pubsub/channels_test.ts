@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import fc from "fast-check";
-import { encode } from "../../../../core/bytes.ts";
+import { encode } from "../../../../core/lib/bytes.ts";
 import { Channel, ChannelTable, hashName } from "../../../../core/pubsub/channels.ts";
 import { ChannelKind } from "../../../../core/request.ts";
 

@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import fc from "fast-check";
-import { encode } from "../../../../core/bytes.ts";
+import { encode } from "../../../../core/lib/bytes.ts";
 import { NOTICE_BYTES_MAX } from "../../../../core/peer_codec.ts";
 import { Channel, hashName } from "../../../../core/pubsub/channels.ts";
 import { LocalInterest, RemoteInterest } from "../../../../core/pubsub/interest.ts";

@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
-import { encode } from "../../../../core/bytes.ts";
-import { Tick } from "../../../../core/clock.ts";
+import { encode } from "../../../../core/lib/bytes.ts";
+import { Tick } from "../../../../core/system/clock.ts";
 import { PubSub } from "../../../../core/pubsub/pubsub.ts";
 import { ChannelKind } from "../../../../core/request.ts";
 import { RedisProtocol } from "../../../../protocols/redis/mod.ts";

@@ -1,7 +1,7 @@
 /** How long requests take when engines and other nodes need 1 ms each. No timer may have a part in it. */
 import { assertEquals } from "@std/assert";
 import { Consistency } from "../../../../core/consistency.ts";
-import { CommandKind } from "../../../../core/effect.ts";
+import { CommandKind } from "../../../../core/effects/effect.ts";
 import { LogCluster } from "../../../support/log_cluster.ts";
 
 for (const size of [2, 3]) {

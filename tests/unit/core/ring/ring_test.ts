@@ -2,7 +2,7 @@ import { assertEquals, assertThrows } from "@std/assert";
 import fc from "fast-check";
 import { Ring } from "../../../../core/ring/ring.ts";
 import { hashByName, type HashName } from "../../../../core/ring/hash/mod.ts";
-import { Partitioner } from "../../../../core/ring/placement.ts";
+import { Partitioner } from "../../../../core/ring/replica_set.ts";
 import { buildTopology } from "../../../../core/ring/topology.ts";
 import vectors from "../../../fixtures/ring_vectors.json" with { type: "json" };
 

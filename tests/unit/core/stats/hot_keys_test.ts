@@ -1,7 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
-import { encode } from "../../../../core/bytes.ts";
+import { encode } from "../../../../core/lib/bytes.ts";
 import { HotKeys } from "../../../../core/stats/hot_keys.ts";
-import { SeededRandom } from "../../../../core/random.ts";
+import { SeededRandom } from "../../../../core/system/random.ts";
 import type { Request } from "../../../../core/request.ts";
 import { MemcachedProtocol } from "../../../../protocols/memcached/mod.ts";
 import { RedisProtocol } from "../../../../protocols/redis/mod.ts";

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { Tick } from "../../../../core/clock.ts";
+import { Tick } from "../../../../core/system/clock.ts";
 import { SlowLog } from "../../../../core/stats/slow_log.ts";
 import { SimClock } from "../../../support/sim_clock.ts";
 import { redisRequest } from "../../../support/redis_request.ts";

@@ -1,6 +1,6 @@
 /** Each node state with an engine that replies when the test tells it to. */
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import { encode } from "../../../../core/bytes.ts";
+import { encode } from "../../../../core/lib/bytes.ts";
 import type { DataStore } from "../../../../core/datastore.ts";
 import { Kinds, type NodeState } from "../../../../core/node_state.ts";
 import type { Outage } from "../../../../core/outage.ts";

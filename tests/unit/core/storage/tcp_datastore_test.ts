@@ -1,8 +1,8 @@
 import { assertEquals } from "@std/assert";
-import { silentLogger } from "../../../../core/logger.ts";
+import { silentLogger } from "../../../../core/system/logger.ts";
 import { Backpressure } from "../../../../core/net/backpressure.ts";
-import { Tick } from "../../../../core/clock.ts";
-import { SeededRandom } from "../../../../core/random.ts";
+import { Tick } from "../../../../core/system/clock.ts";
+import { SeededRandom } from "../../../../core/system/random.ts";
 import { engineLinks, TcpDataStore } from "../../../../core/storage/tcp_datastore.ts";
 import { LineEngine } from "../../../support/line_engine.ts";
 import { LineProtocol, lineRequest } from "../../../support/line_protocol.ts";

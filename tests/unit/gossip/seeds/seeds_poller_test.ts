@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import { SeededRandom } from "../../../../core/random.ts";
+import { SeededRandom } from "../../../../core/system/random.ts";
 import type { NodeDescription } from "../../../../core/ring/topology.ts";
 import { ownAddresses } from "../../../../gossip/seeds/own_address.ts";
 import type { SeedsProvider } from "../../../../gossip/seeds/provider.ts";

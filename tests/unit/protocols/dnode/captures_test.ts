@@ -1,6 +1,6 @@
 /** Recorded traffic between C Dynomite nodes: parsed in any pieces, and written byte for byte. */
 import { assertEquals } from "@std/assert";
-import { ByteWriter, decode } from "../../../../core/bytes.ts";
+import { ByteWriter, decode } from "../../../../core/lib/bytes.ts";
 import { newEnvelope, PeerFraming, PeerRequestParser } from "../../../../core/net/peer_messages.ts";
 import { PeerMessage } from "../../../../core/peer_codec.ts";
 import { INCOMPLETE } from "../../../../core/protocol.ts";

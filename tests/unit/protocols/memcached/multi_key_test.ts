@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import fc from "fast-check";
-import { ByteWriter } from "../../../../core/bytes.ts";
+import { ByteWriter } from "../../../../core/lib/bytes.ts";
 import { Reply, ReplyKind } from "../../../../core/reply.ts";
 import { KeyCopies, KeyList, Merge, Request } from "../../../../core/request.ts";
 import { MemcachedProtocol } from "../../../../protocols/memcached/mod.ts";

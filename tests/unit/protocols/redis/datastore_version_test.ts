@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { encode } from "../../../../core/bytes.ts";
+import { encode } from "../../../../core/lib/bytes.ts";
 import { Reply, ReplyKind } from "../../../../core/reply.ts";
 import { readVersion } from "../../../../protocols/redis/datastore_version.ts";
 

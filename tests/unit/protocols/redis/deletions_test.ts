@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { ByteWriter, decode, encode } from "../../../../core/bytes.ts";
+import { ByteWriter, decode, encode } from "../../../../core/lib/bytes.ts";
 import { Deletions } from "../../../../protocols/redis/effects/deletions.ts";
 
 Deno.test("Deletions writes DELs with one key as one command", () => {

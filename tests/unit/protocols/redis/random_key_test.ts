@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { ByteWriter } from "../../../../core/bytes.ts";
+import { ByteWriter } from "../../../../core/lib/bytes.ts";
 import { Reply, ReplyKind } from "../../../../core/reply.ts";
 import { Merge } from "../../../../core/request.ts";
 import { RedisProtocol } from "../../../../protocols/redis/mod.ts";

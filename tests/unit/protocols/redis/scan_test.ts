@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { ByteWriter, decode, encode } from "../../../../core/bytes.ts";
+import { ByteWriter, decode, encode } from "../../../../core/lib/bytes.ts";
 import { Reply, ReplyKind } from "../../../../core/reply.ts";
 import { Request } from "../../../../core/request.ts";
 import { scanCodec } from "../../../../protocols/redis/scan.ts";

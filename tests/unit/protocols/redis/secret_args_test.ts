@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { encode } from "../../../../core/bytes.ts";
+import { encode } from "../../../../core/lib/bytes.ts";
 import { secretArgs } from "../../../../protocols/redis/mod.ts";
 import { requestOf } from "../../../support/redis_requests.ts";
 

@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import fc from "fast-check";
-import { ByteWriter, encode } from "../../../../core/bytes.ts";
+import { ByteWriter, encode } from "../../../../core/lib/bytes.ts";
 import { Reply, ReplyKind } from "../../../../core/reply.ts";
 import { KeyList, Request } from "../../../../core/request.ts";
 import { RedisProtocol } from "../../../../protocols/redis/mod.ts";

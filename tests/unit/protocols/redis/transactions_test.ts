@@ -1,5 +1,5 @@
 import { assertEquals, assertMatch } from "@std/assert";
-import { encode } from "../../../../core/bytes.ts";
+import { encode } from "../../../../core/lib/bytes.ts";
 import { After } from "../../../../core/protocol.ts";
 import { Reply, ReplyKind } from "../../../../core/reply.ts";
 import { UNKNOWN_DATABASE } from "../../../../core/session.ts";

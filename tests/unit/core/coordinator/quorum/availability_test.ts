@@ -4,7 +4,7 @@ import { Kinds } from "../../../../../core/node_state.ts";
 import type { Replica } from "../../../../../core/replica.ts";
 import { findClientOutage } from "../../../../../core/coordinator/quorum/availability.ts";
 import { Failure, FailureKind } from "../../../../../core/reply.ts";
-import type { Placement } from "../../../../../core/ring/placement.ts";
+import type { Placement } from "../../../../../core/ring/replica_set.ts";
 
 const [none, reads, writes, all] = [Kinds.None, Kinds.Reads, Kinds.Writes, Kinds.All];
 

@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import fc from "fast-check";
-import { decode } from "../../../../../core/bytes.ts";
+import { decode } from "../../../../../core/lib/bytes.ts";
 import { Consistency, majority } from "../../../../../core/consistency.ts";
 import { QuorumTracker } from "../../../../../core/coordinator/quorum/quorum_tracker.ts";
 import { ReplyComparison } from "../../../../../core/coordinator/quorum/reply_comparison.ts";

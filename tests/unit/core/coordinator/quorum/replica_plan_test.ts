@@ -9,7 +9,7 @@ import {
   Reach,
   ReplicaPlan,
 } from "../../../../../core/coordinator/quorum/replica_plan.ts";
-import type { Placement } from "../../../../../core/ring/placement.ts";
+import type { Placement } from "../../../../../core/ring/replica_set.ts";
 
 const { One, Quorum, SafeQuorum, EachSafeQuorum } = Consistency;
 

@@ -1,8 +1,8 @@
 import { assertEquals } from "@std/assert";
-import type { Effect } from "../../../../../core/effect.ts";
-import type { EntryId } from "../../../../../core/log_entry.ts";
+import type { Effect } from "../../../../../core/effects/effect.ts";
+import type { EntryId } from "../../../../../core/effects/log_entry.ts";
 import { LogMemory } from "../../../../../core/replication/log/log_memory.ts";
-import { PlacementLog } from "../../../../../core/replication/log/placement_log.ts";
+import { PlacementLog } from "../../../../../core/replication/log/stored_log.ts";
 import { RecentChanges } from "../../../../../core/replication/datacenters/recent_changes.ts";
 import { VersionVector } from "../../../../../core/replication/log/version_vector.ts";
 import { entryAt, increment, overwrite, push, remove } from "../../../../support/log_entries.ts";

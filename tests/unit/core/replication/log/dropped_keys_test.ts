@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
-import { encodeLatin1 } from "../../../../../core/bytes.ts";
-import { SeededRandom } from "../../../../../core/random.ts";
+import { encodeLatin1 } from "../../../../../core/lib/bytes.ts";
+import { SeededRandom } from "../../../../../core/system/random.ts";
 import { DroppedKeys } from "../../../../../core/replication/log/dropped_keys.ts";
 
 Deno.test("DroppedKeys has the last position of each key", () => {

@@ -1,8 +1,8 @@
 import { assertEquals } from "@std/assert";
-import type { Effect } from "../../../../../core/effect.ts";
+import type { Effect } from "../../../../../core/effects/effect.ts";
 import { LogMemory } from "../../../../../core/replication/log/log_memory.ts";
 import { ChangeIndex } from "../../../../../core/replication/log/merge.ts";
-import { PlacementLog } from "../../../../../core/replication/log/placement_log.ts";
+import { PlacementLog } from "../../../../../core/replication/log/stored_log.ts";
 import { entryAt, increment, overwrite, push, remove } from "../../../../support/log_entries.ts";
 import { MemoryEngine } from "../../../../support/memory_engine.ts";
 

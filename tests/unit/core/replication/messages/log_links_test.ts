@@ -1,6 +1,6 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
-import { ByteWriter } from "../../../../../core/bytes.ts";
-import { Tick } from "../../../../../core/clock.ts";
+import { ByteWriter } from "../../../../../core/lib/bytes.ts";
+import { Tick } from "../../../../../core/system/clock.ts";
 import { type LogInput, LogLinks, type PeerLink } from "../../../../../core/replication/messages/log_links.ts";
 import { Phase } from "../../../../../core/replication/cluster/log_mode.ts";
 import { writeMessage } from "../../../../../core/replication/messages/message_codec.ts";

@@ -1,8 +1,8 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
-import { BinaryError } from "../../../../../core/binary_codec.ts";
-import { ByteWriter } from "../../../../../core/bytes.ts";
-import { noEntries } from "../../../../../core/entry_codec.ts";
-import { SeededRandom } from "../../../../../core/random.ts";
+import { BinaryError } from "../../../../../core/lib/binary_codec.ts";
+import { ByteWriter } from "../../../../../core/lib/bytes.ts";
+import { noEntries } from "../../../../../core/effects/entry_codec.ts";
+import { SeededRandom } from "../../../../../core/system/random.ts";
 import {
   readMessages,
   writeMessage,

@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
-import { encode } from "../../../../../core/bytes.ts";
-import { CommandKind } from "../../../../../core/effect.ts";
+import { encode } from "../../../../../core/lib/bytes.ts";
+import { CommandKind } from "../../../../../core/effects/effect.ts";
 import { BlockedRequests } from "../../../../../core/replication/replica/blocked_requests.ts";
 import type { Message } from "../../../../../core/replication/messages/messages.ts";
 import { push, remove } from "../../../../support/log_entries.ts";

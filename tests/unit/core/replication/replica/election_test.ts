@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { Consistency } from "../../../../../core/consistency.ts";
-import { CommandKind } from "../../../../../core/effect.ts";
+import { CommandKind } from "../../../../../core/effects/effect.ts";
 import { LogCluster } from "../../../../support/log_cluster.ts";
 
 Deno.test("a primary sends what it has run before it asks for another epoch", () => {

@@ -1,10 +1,10 @@
 import { assertEquals } from "@std/assert";
-import { BinaryReader } from "../../../../../core/binary_codec.ts";
-import { decode, encode } from "../../../../../core/bytes.ts";
-import { CommandKind } from "../../../../../core/effect.ts";
+import { BinaryReader } from "../../../../../core/lib/binary_codec.ts";
+import { decode, encode } from "../../../../../core/lib/bytes.ts";
+import { CommandKind } from "../../../../../core/effects/effect.ts";
 import type { LogRequest } from "../../../../../core/replication/messages/messages.ts";
-import { PlainReply } from "../../../../../core/replication/requests/plain_reply.ts";
-import { PlainRequest } from "../../../../../core/replication/requests/plain_request.ts";
+import { PlainReply } from "../../../../../core/replication/requests/batched_reply.ts";
+import { PlainRequest } from "../../../../../core/replication/requests/batched_request.ts";
 import { type ReadyReplies, WaitingReplies } from "../../../../../core/replication/replica/waiting_replies.ts";
 import { Reply } from "../../../../../core/reply.ts";
 

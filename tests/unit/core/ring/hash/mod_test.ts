@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { encode } from "../../../../../core/bytes.ts";
+import { encode } from "../../../../../core/lib/bytes.ts";
 import { hashByName, type HashName } from "../../../../../core/ring/hash/mod.ts";
 import { hashNames } from "../../../../../conf/schema.ts";
 import vectors from "../../../../fixtures/hash_vectors.json" with { type: "json" };

@@ -1,8 +1,8 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
-import { ByteWriter, decode } from "../../../../../core/bytes.ts";
-import { type Logger, silentLogger } from "../../../../../core/logger.ts";
-import { Tick } from "../../../../../core/clock.ts";
-import { SeededRandom } from "../../../../../core/random.ts";
+import { ByteWriter, decode } from "../../../../../core/lib/bytes.ts";
+import { type Logger, silentLogger } from "../../../../../core/system/logger.ts";
+import { Tick } from "../../../../../core/system/clock.ts";
+import { SeededRandom } from "../../../../../core/system/random.ts";
 import { Backpressure } from "../../../../../core/net/backpressure.ts";
 import { Kinds } from "../../../../../core/node_state.ts";
 import { FailureKind, Reply } from "../../../../../core/reply.ts";

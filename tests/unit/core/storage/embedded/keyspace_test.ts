@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
-import { decode, encode } from "../../../../../core/bytes.ts";
-import { SeededRandom } from "../../../../../core/random.ts";
+import { decode, encode } from "../../../../../core/lib/bytes.ts";
+import { SeededRandom } from "../../../../../core/system/random.ts";
 import { EmbeddedRedis } from "../../../../support/embedded_redis.ts";
 
 Deno.test("Keyspace returns the memory of all keys, however they were changed", () => {

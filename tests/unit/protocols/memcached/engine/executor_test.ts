@@ -1,6 +1,6 @@
 import { assertEquals, assertMatch } from "@std/assert";
-import { ByteWriter } from "../../../../../core/bytes.ts";
-import { SeededRandom } from "../../../../../core/random.ts";
+import { ByteWriter } from "../../../../../core/lib/bytes.ts";
+import { SeededRandom } from "../../../../../core/system/random.ts";
 import { Engine } from "../../../../../core/storage/embedded/mod.ts";
 import { MemcachedExecutor } from "../../../../../protocols/memcached/engine/executor.ts";
 import { TextWriter } from "../../../../../protocols/memcached/encode.ts";

@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
-import { encode } from "../../../../../core/bytes.ts";
-import { Glob } from "../../../../../core/glob.ts";
-import { SeededRandom } from "../../../../../core/random.ts";
+import { encode } from "../../../../../core/lib/bytes.ts";
+import { Glob } from "../../../../../core/lib/glob.ts";
+import { SeededRandom } from "../../../../../core/system/random.ts";
 import { Lua } from "../../../../../protocols/redis/engine/lua/interpreter.ts";
 import { luaPattern, luaText } from "../../../../../protocols/redis/acl/lua_pattern.ts";
 

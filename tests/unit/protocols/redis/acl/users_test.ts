@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { encode } from "../../../../../core/bytes.ts";
+import { encode } from "../../../../../core/lib/bytes.ts";
 import { RedisProtocol } from "../../../../../protocols/redis/mod.ts";
 
 const describe = (rules: readonly string[]) => {

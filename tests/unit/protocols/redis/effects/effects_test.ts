@@ -1,8 +1,8 @@
 /** The effects of Redis commands as text. tests/integration/effects_test.ts compares the data of real engines. */
 import { assert, assertEquals } from "@std/assert";
-import { Needs, ScriptRun } from "../../../../../core/effect_codec.ts";
-import { EffectKind } from "../../../../../core/effect.ts";
-import { EffectList } from "../../../../../core/effect_list.ts";
+import { Needs, ScriptRun } from "../../../../../core/effects/effect_codec.ts";
+import { EffectKind } from "../../../../../core/effects/effect.ts";
+import { EffectList } from "../../../../../core/effects/effect_list.ts";
 import { Reply, ReplyKind } from "../../../../../core/reply.ts";
 import { Access, type Request } from "../../../../../core/request.ts";
 import { commandFacts } from "../../../../../protocols/redis/commands/command_metadata.ts";

@@ -1,5 +1,5 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import { encode } from "../../../../../core/bytes.ts";
+import { encode } from "../../../../../core/lib/bytes.ts";
 import { CommandError } from "../../../../../core/storage/embedded/command_error.ts";
 import { readCount, readRandomCount } from "../../../../../protocols/redis/engine/arguments.ts";
 import type { Call } from "../../../../../protocols/redis/engine/call.ts";

@@ -1,5 +1,5 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import { decode, encode } from "../../../../../core/bytes.ts";
+import { decode, encode } from "../../../../../core/lib/bytes.ts";
 import { clampRange, parseNameRange, parseScoreRange } from "../../../../../protocols/redis/engine/ranges.ts";
 
 Deno.test("clampRange() resolves negative indexes and clamps to the existing elements", () => {

@@ -4,10 +4,10 @@
  * KEYS.
  */
 import { assertEquals } from "@std/assert";
-import { encode } from "../../../../../core/bytes.ts";
-import { formatDouble } from "../../../../../core/format_double.ts";
+import { encode } from "../../../../../core/lib/bytes.ts";
+import { formatDouble } from "../../../../../core/lib/format_double.ts";
 import { parseDouble } from "../../../../../core/storage/embedded/numbers.ts";
-import { Glob } from "../../../../../core/glob.ts";
+import { Glob } from "../../../../../core/lib/glob.ts";
 import { LongDouble } from "../../../../../protocols/redis/engine/long_double.ts";
 import recorded from "../../../../fixtures/redis_numbers_and_globs.json" with { type: "json" };
 

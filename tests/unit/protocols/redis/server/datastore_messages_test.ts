@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { decode, encode } from "../../../../../core/bytes.ts";
+import { decode, encode } from "../../../../../core/lib/bytes.ts";
 import { Reply, ReplyKind } from "../../../../../core/reply.ts";
 import { RedisProtocol } from "../../../../../protocols/redis/mod.ts";
 

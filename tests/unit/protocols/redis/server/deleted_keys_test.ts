@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
-import { type Effect, EffectKind, type KeyName } from "../../../../../core/effect.ts";
-import { EffectList } from "../../../../../core/effect_list.ts";
+import { type Effect, EffectKind, type KeyName } from "../../../../../core/effects/effect.ts";
+import { EffectList } from "../../../../../core/effects/effect_list.ts";
 import { DeletedKeys } from "../../../../../protocols/redis/server/deleted_keys.ts";
 import { effect, increment, overwrite } from "../../../../support/log_entries.ts";
 

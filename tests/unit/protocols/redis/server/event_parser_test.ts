@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { decodeLatin1, encodeLatin1 } from "../../../../../core/bytes.ts";
+import { decodeLatin1, encodeLatin1 } from "../../../../../core/lib/bytes.ts";
 import { INCOMPLETE } from "../../../../../core/protocol.ts";
 import { ReplyKind } from "../../../../../core/reply.ts";
 import { EventReplyParser } from "../../../../../protocols/redis/server/event_parser.ts";

@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
-import { ByteWriter } from "../../../../../core/bytes.ts";
+import { ByteWriter } from "../../../../../core/lib/bytes.ts";
 import { LogMemory } from "../../../../../core/replication/log/log_memory.ts";
-import { PlacementLog } from "../../../../../core/replication/log/placement_log.ts";
+import { PlacementLog } from "../../../../../core/replication/log/stored_log.ts";
 import { KeptEntries, withKeptEntries } from "../../../../../protocols/redis/server/kept_entries.ts";
 import { entryAt, overwrite } from "../../../../support/log_entries.ts";
 import { MemoryEngine } from "../../../../support/memory_engine.ts";

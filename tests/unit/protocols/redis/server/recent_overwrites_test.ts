@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { encodeLatin1 } from "../../../../../core/bytes.ts";
+import { encodeLatin1 } from "../../../../../core/lib/bytes.ts";
 import { RecentOverwrites } from "../../../../../protocols/redis/server/recent_overwrites.ts";
 
 Deno.test("RecentOverwrites.has() finds a key for a second, unless it expires", () => {

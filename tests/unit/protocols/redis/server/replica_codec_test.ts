@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
-import { ByteWriter, decode, encode, encodeLatin1 } from "../../../../../core/bytes.ts";
-import { type Effect, EffectKind } from "../../../../../core/effect.ts";
-import { EffectList } from "../../../../../core/effect_list.ts";
+import { ByteWriter, decode, encode, encodeLatin1 } from "../../../../../core/lib/bytes.ts";
+import { type Effect, EffectKind } from "../../../../../core/effects/effect.ts";
+import { EffectList } from "../../../../../core/effects/effect_list.ts";
 import { Reply } from "../../../../../core/reply.ts";
 import { payloadConverter } from "../../../../../protocols/redis/engine/dump/conversion.ts";
 import { buildRequest } from "../../../../../protocols/redis/wire/build_request.ts";

@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
-import { ByteWriter, encode } from "../../../../../core/bytes.ts";
-import { EffectList } from "../../../../../core/effect_list.ts";
-import type { StoredReplica } from "../../../../../core/replica_engine.ts";
+import { ByteWriter, encode } from "../../../../../core/lib/bytes.ts";
+import { EffectList } from "../../../../../core/effects/effect_list.ts";
+import type { StoredReplica } from "../../../../../core/effects/replica_datastore.ts";
 import { readRecord, ReplicaJournal } from "../../../../../protocols/redis/server/replica_journal.ts";
 import { overwrite } from "../../../../support/log_entries.ts";
 import { TestPosition } from "../../../../support/log_position.ts";

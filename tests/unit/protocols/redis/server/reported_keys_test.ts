@@ -1,7 +1,7 @@
 /** The server and the order in which its answers arrive are simulated: commands, queries and reports in any order. */
 import { assertEquals } from "@std/assert";
-import { type Effect, EffectKind, type KeyName } from "../../../../../core/effect.ts";
-import { EffectList } from "../../../../../core/effect_list.ts";
+import { type Effect, EffectKind, type KeyName } from "../../../../../core/effects/effect.ts";
+import { EffectList } from "../../../../../core/effects/effect_list.ts";
 import { Reply } from "../../../../../core/reply.ts";
 import { RecentOverwrites } from "../../../../../protocols/redis/server/recent_overwrites.ts";
 import { ReportedKeys } from "../../../../../protocols/redis/server/reported_keys.ts";

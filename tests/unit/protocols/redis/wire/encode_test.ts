@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import fc from "fast-check";
-import { ByteWriter, encode } from "../../../../../core/bytes.ts";
+import { ByteWriter, encode } from "../../../../../core/lib/bytes.ts";
 import { ReplyFormat, RespWriter } from "../../../../../protocols/redis/wire/encode.ts";
 import { RedisReplyParser } from "../../../../../protocols/redis/wire/reply_parser.ts";
 import { latin1 } from "../../../../support/resp_value.ts";

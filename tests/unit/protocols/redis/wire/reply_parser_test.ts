@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import fc from "fast-check";
-import { encode } from "../../../../../core/bytes.ts";
+import { encode } from "../../../../../core/lib/bytes.ts";
 import { INCOMPLETE, INVALID } from "../../../../../core/protocol.ts";
 import { ReplyKind } from "../../../../../core/reply.ts";
 import { errorName, RedisReplyParser } from "../../../../../protocols/redis/wire/reply_parser.ts";

@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
-import { decodeLatin1, encodeLatin1 } from "../../../../../../core/bytes.ts";
-import { SeededRandom } from "../../../../../../core/random.ts";
+import { decodeLatin1, encodeLatin1 } from "../../../../../../core/lib/bytes.ts";
+import { SeededRandom } from "../../../../../../core/system/random.ts";
 import { End, PackedList } from "../../../../../../core/storage/embedded/data_types/packed_list.ts";
 import { Arena } from "../../../../../../core/storage/embedded/memory/arena.ts";
 

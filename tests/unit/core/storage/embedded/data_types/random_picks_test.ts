@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
-import { decode, encode } from "../../../../../../core/bytes.ts";
-import { SeededRandom } from "../../../../../../core/random.ts";
+import { decode, encode } from "../../../../../../core/lib/bytes.ts";
+import { SeededRandom } from "../../../../../../core/system/random.ts";
 import { pickIndexes, pickRecords } from "../../../../../../core/storage/embedded/data_types/random_picks.ts";
 import { KeyType } from "../../../../../../core/storage/embedded/schema.ts";
 import { EmbeddedRedis } from "../../../../../support/embedded_redis.ts";

@@ -1,7 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
-import { writeLength } from "../../../../../../core/binary_codec.ts";
-import { encode } from "../../../../../../core/bytes.ts";
-import { SeededRandom } from "../../../../../../core/random.ts";
+import { writeLength } from "../../../../../../core/lib/binary_codec.ts";
+import { encode } from "../../../../../../core/lib/bytes.ts";
+import { SeededRandom } from "../../../../../../core/system/random.ts";
 import { Engine, IN_MEMORY } from "../../../../../../core/storage/embedded/engine.ts";
 import { LookAhead } from "../../../../../../core/storage/embedded/file/look_ahead.ts";
 import { BATCH_HEAD_BYTES } from "../../../../../../core/storage/embedded/file/segment.ts";

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
-import { SeededRandom } from "../../../../../../core/random.ts";
+import { SeededRandom } from "../../../../../../core/system/random.ts";
 import { Arena } from "../../../../../../core/storage/embedded/memory/arena.ts";
 
 const MB = 1 << 20;

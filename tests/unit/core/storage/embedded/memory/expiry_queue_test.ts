@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { SeededRandom } from "../../../../../../core/random.ts";
+import { SeededRandom } from "../../../../../../core/system/random.ts";
 import { Arena } from "../../../../../../core/storage/embedded/memory/arena.ts";
 import { ExpiryQueue } from "../../../../../../core/storage/embedded/memory/expiry_queue.ts";
 import { KeyRecords } from "../../../../../../core/storage/embedded/memory/key_records.ts";

@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
-import { decode, encode } from "../../../../../../core/bytes.ts";
-import { SeededRandom } from "../../../../../../core/random.ts";
+import { decode, encode } from "../../../../../../core/lib/bytes.ts";
+import { SeededRandom } from "../../../../../../core/system/random.ts";
 import { Arena } from "../../../../../../core/storage/embedded/memory/arena.ts";
 import { hashOf } from "../../../../../../core/storage/embedded/memory/hash.ts";
 import { HashTable, Link } from "../../../../../../core/storage/embedded/memory/hash_table.ts";

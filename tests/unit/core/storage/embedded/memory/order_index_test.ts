@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import { SeededRandom } from "../../../../../../core/random.ts";
+import { SeededRandom } from "../../../../../../core/system/random.ts";
 import { Arena } from "../../../../../../core/storage/embedded/memory/arena.ts";
 import { OrderIndex } from "../../../../../../core/storage/embedded/memory/order_index.ts";
 

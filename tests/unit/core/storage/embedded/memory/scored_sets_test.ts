@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
-import { compareBytes, decode, encode } from "../../../../../../core/bytes.ts";
-import { SeededRandom } from "../../../../../../core/random.ts";
+import { compareBytes, decode, encode } from "../../../../../../core/lib/bytes.ts";
+import { SeededRandom } from "../../../../../../core/system/random.ts";
 import { Arena } from "../../../../../../core/storage/embedded/memory/arena.ts";
 import { ScoredSets } from "../../../../../../core/storage/embedded/memory/scored_sets.ts";
 

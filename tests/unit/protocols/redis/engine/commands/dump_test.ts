@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
-import { ByteWriter, encode } from "../../../../../../core/bytes.ts";
-import { SeededRandom } from "../../../../../../core/random.ts";
+import { ByteWriter, encode } from "../../../../../../core/lib/bytes.ts";
+import { SeededRandom } from "../../../../../../core/system/random.ts";
 import { writeCrc64 } from "../../../../../../protocols/redis/engine/dump/crc64.ts";
 import { BadPayload } from "../../../../../../protocols/redis/engine/dump/listpack.ts";
 import { hasValidFooter, readPayload, writePayload } from "../../../../../../protocols/redis/engine/dump/payload.ts";

@@ -1,6 +1,6 @@
 /** List commands. The expected replies are those of Redis 7.0.15. */
 import { assertEquals } from "@std/assert";
-import { SeededRandom } from "../../../../../../core/random.ts";
+import { SeededRandom } from "../../../../../../core/system/random.ts";
 import { EmbeddedRedis } from "../../../../../support/embedded_redis.ts";
 
 const wrongType = "-WRONGTYPE Operation against a key holding the wrong kind of value";

@@ -1,7 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
-import { ByteWriter } from "../../../../../../core/bytes.ts";
-import { CommandKind, type Effect, EffectKind } from "../../../../../../core/effect.ts";
-import { SeededRandom } from "../../../../../../core/random.ts";
+import { ByteWriter } from "../../../../../../core/lib/bytes.ts";
+import { CommandKind, type Effect, EffectKind } from "../../../../../../core/effects/effect.ts";
+import { SeededRandom } from "../../../../../../core/system/random.ts";
 import { Type, writeFooter } from "../../../../../../protocols/redis/engine/dump/payload.ts";
 import { RedisProtocol } from "../../../../../../protocols/redis/mod.ts";
 import { commandOf } from "../../../../../../protocols/redis/wire/build_request.ts";

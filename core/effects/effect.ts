@@ -1,0 +1,122 @@
+/**
+ * Commands and effects, as the log of a placement has them. The primary runs a client's command and logs its effects,
+ * which give the same result on every equal copy: `SET k v NX` that won is logged as `SET k v`.
+ */
+import type { EntryId } from "./log_entry.ts";
+import type { Request } from "../request.ts";
+
+/** A key in latin-1 (one character for each byte), with the number of its database. */
+export interface KeyName {
+  readonly database: number;
+  readonly key: string;
+}
+
+export const CommandKind = {
+  Read: 0,
+  /** Any command or transaction that may change something. */
+  Write: 1,
+  /**
+   * WATCH: the reply is empty. The entry that comes with it is the end of the log, for `WatchedKeys.since` of a later
+   * transaction. The engine doesn't get it.
+   */
+  Watch: 2,
+  /** Waits until one of the keys `awaited` has what it asks for (BLPOP). */
+  Block: 3,
+  /** The same, but it has waited before: a key that got another type since isn't an error. */
+  BlockAgain: 4,
+  /**
+   * Ends a `Block` with the same request id, because its client has gone or has waited long enough. The reply is that
+   * of the command if it was done before, otherwise empty.
+   */
+  Cancel: 5,
+  /**
+   * WAIT: the reply is a decimal number, that of the other replicas whose log reaches `WatchedKeys.since`, or without
+   * it the end of the log, which then comes with the reply as for `Watch`.
+   */
+  CountCopies: 6,
+} as const;
+export type CommandKind = typeof CommandKind[keyof typeof CommandKind];
+
+export function isBlocking(kind: CommandKind): boolean {
+  return kind === CommandKind.Block || kind === CommandKind.BlockAgain;
+}
+
+/**
+ * A client's command. A plain read or write may be borrowed: then it is valid until the call returns that it was passed
+ * to, and who needs it later copies it (`copyCommand`).
+ */
+export interface ClientCommand {
+  readonly kind: CommandKind;
+  /** The same, parsed, as long as it is borrowed from the client; undefined if the engine has to parse it. */
+  readonly request?: Request | undefined;
+  /** `bytes[start, end)` is one frame of the clients' protocol, as request parsers read it. So is a transaction. */
+  readonly bytes: Uint8Array;
+  readonly start: number;
+  readonly end: number;
+  readonly database: number;
+  /** Form of the reply, an index of `Protocol.replyFormats`. */
+  readonly replyFormat: number;
+  /**
+   * For `Block`: the keys that it waits for. For `Watch`: the watched keys, if `bytes` is a read whose reply tells
+   * whether one of them exists. For a transaction: the watched keys, if none of them existed. Otherwise empty.
+   */
+  readonly awaited: readonly KeyName[];
+  /** For a transaction: it isn't run if one of these keys has changed. */
+  readonly watched: WatchedKeys | undefined;
+}
+
+/** Returns a command that owns its bytes. */
+export function copyCommand(command: ClientCommand): ClientCommand {
+  const { kind, bytes, start, end, database, replyFormat, awaited, watched } = command;
+  return { kind, bytes: bytes.slice(start, end), start: 0, end: end - start, database, replyFormat, awaited, watched };
+}
+
+export interface WatchedKeys {
+  readonly keys: readonly KeyName[];
+  /** What the primary answered to `Watch`: the end of its log at that time. In a later epoch they count as changed. */
+  readonly since: EntryId;
+  /** The reply if a key has changed: null. */
+  readonly changedReply: Uint8Array;
+}
+
+/** What merging must know of an effect (log/merge.ts). */
+export const EffectKind = {
+  /** Gives its keys values that don't depend on the previous ones, or deletes them: SET, DEL, RESTORE. */
+  Overwrite: 0,
+  /** Gives the same result in any order with others of this kind: INCRBY, SADD, PFADD. */
+  Commutative: 1,
+  /** Adds `elements` to a collection from which clients take them: RPUSH, ZADD. */
+  Add: 2,
+  /** Removes `elements`: LREM, SREM, ZREM. A pop is logged in this form. */
+  Remove: 3,
+  /** Any other change. */
+  Other: 4,
+  /**
+   * Gives a key the value that it has where the writes ran, so that all replicas of this log have the same: the digits
+   * of a float, or what is left after the key had expired. Merging and other datacenters leave it out.
+   *
+   * With `elements` it is a snapshot for other datacenters, which may have applied the changes of the key in another
+   * order. They name the changes that the value includes (replication/datacenters/conflicted_keys.ts).
+   */
+  Exact: 5,
+  /** Changes when its keys expire: PEXPIREAT, PERSIST. */
+  Expiry: 6,
+} as const;
+export type EffectKind = typeof EffectKind[keyof typeof EffectKind];
+
+/**
+ * A change that gives the same result on every equal copy. A command has one effect for each key that it changes, as
+ * far as they are independent: `MSET a 1 b 2` has two. All effects of an entry are applied in one piece.
+ */
+export interface Effect {
+  readonly kind: EffectKind;
+  /** A request in the clients' protocol. Owned by the effect, and never changed. */
+  readonly bytes: Uint8Array;
+  readonly database: number;
+  /** Each key that it may change, in latin-1. */
+  readonly keys: readonly string[];
+  /** For `Add` and `Remove`, in latin-1, and for snapshots; otherwise empty. */
+  readonly elements: readonly string[];
+  /** The result also depends on other keys, or on several of its own: RENAME, SUNIONSTORE, EVAL. */
+  readonly readsOtherKeys: boolean;
+}

@@ -1,0 +1,266 @@
+/**
+ * Effects in their binary form, one behind the other. So the effect of a write gets from the primary's engine into the
+ * log, and from there into the engines of the followers, without an object of its own.
+ *
+ * ```ts
+ * import { assertEquals } from "@std/assert";
+ * import { encode } from "../lib/bytes.ts";
+ * import { EffectKind } from "./effect.ts";
+ *
+ * const effects = new EffectList();
+ * const request = encode("DEL k\r\n");
+ * effects.add({
+ *   kind: EffectKind.Overwrite,
+ *   bytes: request,
+ *   database: 0,
+ *   keys: ["k"],
+ *   elements: [],
+ *   readsOtherKeys: false,
+ * });
+ * effects.rewind();
+ * while (effects.next()) assertEquals(effects.bytes.slice(effects.start, effects.end), request);
+ * ```
+ */
+import { BinaryReader, flag, integer } from "../lib/binary_codec.ts";
+import { ByteWriter, NO_BYTES } from "../lib/bytes.ts";
+import { type Effect, EffectKind } from "./effect.ts";
+import { effect } from "./log_codec.ts";
+import type { KeyList, Request } from "../request.ts";
+
+const PORTION_BYTES = 128 * 1024;
+
+/**
+ * Belongs to the part that fills it. For all others it is borrowed: valid until the call returns that it was passed to.
+ */
+export class EffectList {
+  /** Of the effect that `next` has found: its request is `bytes[start, end)`. */
+  bytes: Uint8Array = NO_BYTES;
+  kind: EffectKind = EffectKind.Other;
+  start = 0;
+  end = 0;
+  database = 0;
+  /** See `Effect`. */
+  readsOtherKeys = false;
+  readonly #own = new ByteWriter();
+  /** The effects are in these parts of the bytes: the start and the end of each. */
+  #parts = new Uint32Array(16);
+  #partsLength = 0;
+  readonly #input = new BinaryReader(NO_BYTES);
+  #offset = 0;
+  /** Of the effect that `next` has found. */
+  #start = 0;
+  /** Index in `#parts` behind the part that `next` reads. */
+  #next = 0;
+  #partEnd = 0;
+  /** Offset of the keys of the effect that `next` has found. */
+  #keys = 0;
+
+  static of(effects: readonly Effect[]): EffectList {
+    const list = new EffectList();
+    for (const value of effects) list.add(value);
+    return list;
+  }
+  get isEmpty(): boolean {
+    return this.#partsLength === 0;
+  }
+  clear(): void {
+    this.#partsLength = 0;
+    this.#own.length = 0;
+  }
+
+  /** Size in their binary form. */
+  get byteCount(): number {
+    let count = 0;
+    for (let i = 0; i < this.#partsLength; i += 2) count += this.#parts[i + 1]! - this.#parts[i]!;
+    return count;
+  }
+
+  /** They have more than `PORTION_BYTES`. What is between their parts counts, too. */
+  get isLarge(): boolean {
+    const length = this.#partsLength;
+    return length > 0 && this.#parts[length - 1]! - this.#parts[0]! > PORTION_BYTES;
+  }
+  /**
+   * Divides effects that give keys new values or delete them, into lists of about `PORTION_BYTES`. They may be applied
+   * one after the other, and again. The lists borrow their bytes. Returns only this list if there are other effects.
+   */
+  portions(): readonly EffectList[] {
+    const portions: EffectList[] = [];
+    let start = 0;
+    this.rewind();
+    while (this.next()) {
+      const isFirst = portions.length === 0 || this.#start < start || this.#start - start > PORTION_BYTES;
+      if (this.kind !== EffectKind.Overwrite || !this.hasKeys) return [this];
+      if (isFirst) {
+        start = this.#start;
+        const portion = new EffectList();
+        portion.borrow(this.bytes);
+        portions.push(portion);
+      }
+      portions.at(-1)!.#extend(this.#start, this.#offset);
+    }
+    return portions;
+  }
+  /** Adds the effects in these bytes, which often follow the last ones. */
+  #extend(start: number, end: number): void {
+    if (this.#partsLength > 0 && this.#parts[this.#partsLength - 1] === start) this.#parts[this.#partsLength - 1] = end;
+    else this.addPart(start, end);
+  }
+
+  // ---- Writing
+  add(value: Effect): void {
+    effect.write(value, this.#own);
+    this.added();
+  }
+  /** `writeEffect` can write here. `added` must follow. */
+  get out(): ByteWriter {
+    return this.#own;
+  }
+  added(): void {
+    this.bytes = this.#own.bytes;
+    this.#parts[0] = 0;
+    this.#parts[1] = this.#own.length;
+    this.#partsLength = 2;
+  }
+  /** Makes this the effects in some parts of `bytes`, which follow with `addPart`. */
+  borrow(bytes: Uint8Array): void {
+    this.clear();
+    this.bytes = bytes;
+  }
+  addPart(start: number, end: number): void {
+    if (start === end) return;
+    const index = this.#partsLength;
+    if (index === this.#parts.length) this.#reserveParts(2 * index);
+    this.#parts[index] = start;
+    this.#parts[index + 1] = end;
+    this.#partsLength += 2;
+  }
+
+  #reserveParts(count: number): void {
+    const parts = new Uint32Array(count);
+    parts.set(this.#parts);
+    this.#parts = parts;
+  }
+  /** Makes this a copy of another list. What is between its parts is copied, too: that takes one call. */
+  store(list: EffectList): void {
+    this.clear();
+    const length = this.#partsLength = list.#partsLength;
+    if (length === 0) return;
+    if (length > this.#parts.length) this.#reserveParts(list.#parts.length);
+    const start = list.#parts[0]!;
+    this.#own.copy(list.bytes, start, list.#parts[length - 1]);
+    this.bytes = this.#own.bytes;
+    for (let i = 0; i < length; i++) this.#parts[i] = list.#parts[i]! - start;
+  }
+
+  // ---- Reading
+  /** `next` begins with the first effect again. */
+  rewind(): void {
+    this.#next = this.#partEnd = this.#offset = 0;
+  }
+  /** Moves to the next effect. Returns false behind the last one. */
+  next(): boolean {
+    if (this.#offset === this.#partEnd) {
+      if (this.#next === this.#partsLength) return false;
+      this.#offset = this.#parts[this.#next]!;
+      this.#partEnd = this.#parts[this.#next + 1]!;
+      this.#next += 2;
+    }
+    this.#start = this.#offset;
+    this.kind = this.bytes[this.#offset++] as EffectKind;
+    const length = this.#integer();
+    this.start = this.#offset;
+    this.end = this.#offset += length;
+    this.database = this.#integer();
+    this.#keys = this.#offset;
+    this.#skipTexts();
+    this.#skipTexts();
+    this.readsOtherKeys = this.bytes[this.#offset++] === 1;
+    return true;
+  }
+  /** Reads what `integer` has written. The bytes were checked when they arrived. */
+  #integer(): number {
+    const byte = this.bytes[this.#offset++]!;
+    return byte < 128 ? byte : this.#longInteger();
+  }
+  #longInteger(): number {
+    const input = this.#input.set(this.bytes, this.#offset - 1);
+    const value = integer.read(input);
+    this.#offset = input.offset;
+    return value;
+  }
+  #skipTexts(): void {
+    for (let count = this.#integer(); count > 0; count--) {
+      const length = this.#integer();
+      this.#offset += length;
+    }
+  }
+  /** False for an effect that may change all keys, such as FLUSHALL. */
+  get hasKeys(): boolean {
+    return this.bytes[this.#keys]! > 0;
+  }
+  get hasElements(): boolean {
+    const next = this.#offset;
+    this.#offset = this.#keys;
+    this.#skipTexts();
+    const count = this.bytes[this.#offset]!;
+    this.#offset = next;
+    return count > 0;
+  }
+  /** Calls `visit` with each key `bytes[start, end)` of the effect that `next` has found. */
+  forEachKey(visit: (database: number, bytes: Uint8Array, start: number, end: number) => void): void {
+    const next = this.#offset;
+    this.#offset = this.#keys;
+    for (let count = this.#integer(); count > 0; count--) {
+      const length = this.#integer();
+      const start = this.#offset;
+      this.#offset += length;
+      visit(this.database, this.bytes, start, start + length);
+    }
+    this.#offset = next;
+  }
+  /** Copies all effects to `out`. */
+  copyTo(out: ByteWriter): void {
+    const parts = this.#parts;
+    for (let i = 0; i < this.#partsLength; i += 2) out.copy(this.bytes, parts[i], parts[i + 1]);
+  }
+  /** The effects as objects that own their memory. */
+  decode(): Effect[] {
+    const effects: Effect[] = [];
+    const parts = this.#parts;
+    for (let i = 0; i < this.#partsLength; i += 2) {
+      const input = new BinaryReader(this.bytes, parts[i], parts[i + 1]);
+      while (input.offset < input.end) effects.push(effect.read(input));
+    }
+    return effects;
+  }
+}
+
+/** Writes a request that is an effect in its binary form. `keys` and `elements` are arguments of it. */
+export function writeEffect(
+  kind: EffectKind,
+  request: Request,
+  database: number,
+  keys: KeyList,
+  elements: KeyList,
+  readsOtherKeys: boolean,
+  out: ByteWriter,
+): void {
+  const { bytes, start, end } = request;
+  out.byte(kind);
+  integer.write(end - start, out);
+  out.copy(bytes, start, end);
+  integer.write(database, out);
+  writeArgs(request, keys, out);
+  writeArgs(request, elements, out);
+  flag.write(readsOtherKeys, out);
+}
+/** In latin-1, as `Effect` has them. */
+function writeArgs({ bytes, start, offsets }: Request, { args, count }: KeyList, out: ByteWriter): void {
+  integer.write(count, out);
+  for (let i = 0; i < count; i++) {
+    const arg = 2 * args[i]!;
+    integer.write(offsets[arg + 1]! - offsets[arg]!, out);
+    out.copy(bytes, start + offsets[arg]!, start + offsets[arg + 1]!);
+  }
+}

@@ -1,0 +1,101 @@
+/**
+ * The binary form of commands and effects, in messages between nodes. `entry_codec.ts` has that of log entries. These
+ * codecs are written out, because a `struct` takes five times as long.
+ */
+import {
+  type BinaryReader,
+  byteString,
+  choice,
+  type Codec,
+  flag,
+  integer,
+  latin1,
+  list,
+  optional,
+  struct,
+} from "../lib/binary_codec.ts";
+import { type ClientCommand, CommandKind, type Effect, EffectKind, type KeyName, type WatchedKeys } from "./effect.ts";
+import type { EntryId, EpochStart, LogBase, RequestId } from "./log_entry.ts";
+
+export const entryId: Codec<EntryId> = {
+  write({ epoch, position }, out) {
+    integer.write(epoch, out);
+    integer.write(position, out);
+  },
+  read: (input) => ({ epoch: integer.read(input), position: integer.read(input) }),
+};
+export const requestId: Codec<RequestId> = {
+  write({ origin, number }, out) {
+    integer.write(origin, out);
+    integer.write(number, out);
+  },
+  read: (input) => ({ origin: integer.read(input), number: integer.read(input) }),
+};
+
+export const epochStart: Codec<EpochStart> = struct<EpochStart>({ epoch: integer, start: integer, isDegraded: flag });
+export const logBase: Codec<LogBase> = struct<LogBase>({ version: list(entryId), timestamp: integer });
+
+const commandKind = choice<CommandKind>(CommandKind.CountCopies);
+export const keyName: Codec<KeyName> = struct<KeyName>({ database: integer, key: latin1 });
+const keyNames = list(keyName);
+const watchedKeys = optional(struct<WatchedKeys>({ keys: keyNames, since: entryId, changedReply: byteString }));
+
+export const clientCommand: Codec<ClientCommand> = {
+  write({ kind, bytes, start, end, database, replyFormat, awaited, watched }, out) {
+    commandKind.write(kind, out);
+    integer.write(end - start, out);
+    out.copy(bytes, start, end);
+    integer.write(database, out);
+    integer.write(replyFormat, out);
+    keyNames.write(awaited, out);
+    watchedKeys.write(watched, out);
+  },
+  read(input) {
+    const kind = commandKind.read(input);
+    const bytes = byteString.read(input);
+    return {
+      kind,
+      bytes,
+      start: 0,
+      end: bytes.length,
+      database: integer.read(input),
+      replyFormat: integer.read(input),
+      awaited: keyNames.read(input),
+      watched: watchedKeys.read(input),
+    };
+  },
+};
+
+const effectKind = choice<EffectKind>(EffectKind.Expiry);
+const texts = list(latin1);
+
+export const effect: Codec<Effect> = {
+  write({ kind, bytes, database, keys, elements, readsOtherKeys }, out) {
+    effectKind.write(kind, out);
+    byteString.write(bytes, out);
+    integer.write(database, out);
+    texts.write(keys, out);
+    texts.write(elements, out);
+    flag.write(readsOtherKeys, out);
+  },
+  read: (input) => ({
+    kind: effectKind.read(input),
+    bytes: byteString.read(input),
+    database: integer.read(input),
+    keys: texts.read(input),
+    elements: texts.read(input),
+    readsOtherKeys: flag.read(input),
+  }),
+};
+/** Checks the next effect, and skips it. */
+export function skipEffect(input: BinaryReader): void {
+  effectKind.read(input);
+  input.take(integer.read(input));
+  integer.read(input);
+  skipTexts(input);
+  skipTexts(input);
+  flag.read(input);
+}
+export function skipTexts(input: BinaryReader): void {
+  for (let count = integer.read(input); count > 0; count--) input.take(integer.read(input));
+}

@@ -1,0 +1,217 @@
+/**
+ * What a placement's replica needs from its storage engine: it runs commands, applies effects, copies keys, and stores
+ * the replica's log with the data.
+ *
+ * Each call with a task leads to exactly one call of the task, in the order of the calls. The embedded engine answers
+ * before the call returns. A Redis server answers later; until then, more calls can follow.
+ */
+import type { ClientCommand, Effect, KeyName } from "./effect.ts";
+import type { EffectList } from "./effect_list.ts";
+import type { EntryRange } from "./entry_codec.ts";
+import type { EntryId, EpochStart, LogBase } from "./log_entry.ts";
+import type { Reply } from "../reply.ts";
+
+export interface ExecuteTask {
+  /**
+   * The engine has run the command. `reply` is undefined if a command of `Block` found nothing. `effects` is empty if
+   * nothing changed. Keys that the engine found expired come first, as deletions, also for reads. Both are borrowed:
+   * valid until this returns, or until the engine is called again.
+   */
+  executed(reply: Reply | undefined, effects: EffectList): void;
+  /** The engine won't run it: it refuses connections, or all commands. */
+  failed(): void;
+}
+
+export interface ApplyTask {
+  /** `isRefused`: the engine has no room for the effects, and has applied none of them. */
+  applied(isRefused: boolean): void;
+  failed(): void;
+}
+
+export interface CopyTask {
+  /**
+   * Effects that give the keys the values that they have now, or delete them. `cursor` continues a scan; it is
+   * undefined after the last part, and for `copyKeys`.
+   */
+  copied(values: readonly Effect[], cursor: string | undefined): void;
+  failed(): void;
+}
+
+/** What a replica stores beside data and log entries. See log/placement_log.ts for the meaning of the fields. */
+export interface ReplicaState {
+  readonly promised: number;
+  readonly candidateFor: number;
+  readonly knowsPromises: boolean;
+  readonly canVote: boolean;
+  readonly isConsistent: boolean;
+  readonly isCopying: boolean;
+  readonly lateEntries: number;
+  readonly epochs: readonly EpochStart[];
+  readonly base: LogBase;
+}
+
+/** What a replica finds after a restart. */
+export interface StoredReplica {
+  readonly state: ReplicaState;
+  /** `entries` follow this position. */
+  readonly after: number;
+  readonly entries: readonly Uint8Array[];
+  /** Keys that later writes may have changed. Undefined if there are none. */
+  readonly uncertainKeys?: readonly KeyName[];
+  /** See `LogPosition.sent`. Undefined if there are none. */
+  readonly sent?: readonly EntryId[];
+  /** Only the engine has restarted, and it has all that it said to have done, except perhaps for `uncertainKeys`. */
+  readonly isLatest?: boolean;
+}
+
+/** The log of a replica, for an engine that doesn't store its entries, but which of them the data has. */
+export interface LogPosition {
+  readonly end: number;
+  readonly state: ReplicaState;
+  /** What a log that begins behind `end` remembers of this one. */
+  readonly baseAtEnd: LogBase;
+  /** See `StoredReplica`. None after the replica has joined a primary, or is one. */
+  readonly uncertainKeys: readonly KeyName[];
+  /**
+   * The last entry of each epoch that the engine was sent; the log may lack some. Only complete if there are several
+   * datacenters. `writeCount`: the writes that the engine hasn't answered.
+   */
+  sent(writeCount: number): readonly EntryId[];
+  /** What a log that begins behind `end` remembers of this one. `base`: that of `state`. */
+  baseAt(end: number, base: LogBase): LogBase;
+  /** Entries behind `after` in their binary form: as many as are in one piece, up to `bytesMax` and one more. */
+  rangeAfter(after: number, bytesMax: number): EntryRange;
+}
+
+/** The storage engine of a node, which its placements share. */
+export interface EngineStatus {
+  /** False while it refuses connections, or all commands. */
+  readonly isServing: boolean;
+  /** Grows when it is unknown which commands the engine has run: it has restarted. 0 for the embedded engine. */
+  readonly restarts: number;
+  /**
+   * How long it may be silent, ms, because it works on a slow command. 0 or undefined if it should answer soon.
+   */
+  readonly patience?: number;
+}
+
+export interface KeyPage {
+  readonly keys: readonly KeyName[];
+  readonly cursor: string | undefined;
+}
+
+/** The keys that belong to a placement. */
+export interface KeyRange {
+  /** Its id, 48 bits. */
+  readonly placement: number;
+  /** No node has other keys besides those of one placement. */
+  readonly isWhole: boolean;
+  /** Other datacenters have these keys, too. */
+  readonly isShared?: boolean;
+  owns(key: Uint8Array): boolean;
+}
+
+/** The storage engine of a node, as far as replicas share it. */
+export interface LogEngine extends EngineStatus {
+  /** Set by the node. An engine that answers later calls it before its answers, and when its status has changed. */
+  onAnswers?: (() => void) | undefined;
+  /**
+   * Set by the node. An engine in the same process calls it before a command that can block it for up to `ms`. It runs
+   * that in `run`, when the other nodes know that they will hear nothing.
+   */
+  onPause?: ((ms: number, run: () => void) => void) | undefined;
+  /**
+   * To be called before all else. A node without logs needs no connection for them. Settles after the first attempt.
+   */
+  start?(): Promise<void>;
+  /** An operator may have replaced the data. To be called before the replicas are used again. */
+  recheck?(): void;
+  /** Set by the node. Called when `findExpired` has new keys whose deletion should be logged soon. */
+  onExpired?: (() => void) | undefined;
+  openReplica(range: KeyRange): ReplicaEngine;
+  /**
+   * Ends the tick: writes its changes to the disk. Returns false while that fails and they wait to be written. Then
+   * nothing may leave the node that tells them.
+   */
+  commit(): boolean;
+  /**
+   * The placements whose logs it has: they were stored with the data, and nothing else has changed the data since.
+   * Undefined until the engine has said it.
+   */
+  readonly storedLogs: readonly number[] | undefined;
+  /** It has no keys. */
+  readonly isEmpty: boolean;
+  /** The logs have ended, or all but those of these placements. */
+  deleteLogs(except?: ReadonlySet<number>): void;
+  /** Up to `limit` keys that have expired and are still there. */
+  findExpired(limit: number): readonly KeyName[];
+  /**
+   * Keys that the engine has deleted to free memory, and that the log still has. Returns them once. With
+   * `deleteCommand`, the primary deletes them everywhere: a cache is as large as its smallest replica.
+   */
+  takeEvicted?(): readonly KeyName[];
+  deleteCommand?(key: KeyName): ClientCommand;
+  /** The next keys, about `count`. A scan begins without a cursor, and has none after its end. */
+  scanKeys(cursor: string | undefined, count: number): KeyPage | Promise<KeyPage>;
+  /** A read that replies with the integer 1 if the key exists. It also removes the key if that has expired. */
+  existsCommand(key: KeyName): ClientCommand;
+  /** A write that creates the key as this engine has it, but changes no existing one. Undefined if it has none. */
+  createCommand(key: KeyName): ClientCommand | undefined | Promise<ClientCommand | undefined>;
+}
+
+/** The engine of one placement on one node: of all keys, it sees only those of the placement. */
+export interface ReplicaEngine {
+  /** Number of its keys, if the engine knows it without counting. */
+  readonly keyCount?: number | undefined;
+  /** `apply` can refuse effects. Otherwise it applies all of them, unless it fails. */
+  readonly canRefuse?: boolean;
+  /** Also on a follower, it deletes expired keys by itself, perhaps before the log says that they go on to exist. */
+  readonly deletesExpired?: boolean;
+  /**
+   * Only with `deletesExpired`: keys whose values aren't those of the log, because the engine had deleted them too
+   * early. Returns them once, if the first has been wrong for `ageMs`.
+   */
+  takeWrongKeys?(ageMs: number): readonly KeyName[];
+  /** From now on, `apply` gets what a primary has logged; until the next call of `execute`. */
+  follow?(): void;
+  /** On the primary. */
+  execute(command: ClientCommand, task: ExecuteTask): void;
+  /**
+   * On any replica: runs a command of `CommandKind.Read`, and changes nothing. A key that has expired is missing in the
+   * reply, but stays: the primary logs its deletion.
+   */
+  read(command: ClientCommand, task: ExecuteTask): void;
+  /**
+   * Applies effects in one piece: all of them, or none if the engine has no room. An effect that fails otherwise (such
+   * as WRONGTYPE) changes nothing and is no error. `effects` is borrowed: valid until the call returns.
+   */
+  apply(effects: EffectList, task: ApplyTask): void;
+  /** Copies the values of `keys`. */
+  copyKeys(keys: readonly KeyName[], task: CopyTask): void;
+  /**
+   * Copies the next keys of the placement, about `count`. A scan begins without a cursor. It includes each key that
+   * exists all the time; others may be missing, or come twice.
+   */
+  copyNext(cursor: string | undefined, count: number, task: CopyTask): void;
+  /** Deletes all keys of the placement, or those for which `isIncluded` is true. */
+  clear(task: ApplyTask, isIncluded?: (key: Uint8Array) => boolean): void;
+
+  // The log. What is stored here is on disk in the same transaction as the changes of the data in the same tick, before
+  // any message or reply of this tick leaves the node. An engine without a disk ignores these calls.
+
+  /**
+   * Called when the replica starts, and when the engine has restarted. Undefined if it is unknown what the data has:
+   * the replica has lost its memory. `log` is that of the replica from then on.
+   */
+  load(log: LogPosition): StoredReplica | undefined;
+  saveState(state: ReplicaState): void;
+  /** Stores an entry behind all others. It is `bytes[start, end)` (entry_codec.ts), borrowed. */
+  saveEntry(position: number, bytes: Uint8Array, start: number, end: number): void;
+  /** Removes the entries up to `after` and those behind `end`. */
+  trimEntries(after: number, end: number): void;
+  /**
+   * For an engine that stores no entries: those behind `after` have to survive the process. Called again and again while
+   * that is so, and then with undefined.
+   */
+  keepEntries?(after: number | undefined): void;
+}

@@ -1,0 +1,75 @@
+/** Creates what a node needs for placements with a log: see replication/logs.ts. */
+import { LogLink } from "../net/log_link.ts";
+import type { Peers } from "../net/peers.ts";
+import type { NodeOptions, NodeParts } from "./options.ts";
+import { logSizes } from "../replication/log_sizes.ts";
+import { Logs } from "../replication/replication.ts";
+import type { Partitioner } from "../ring/replica_set.ts";
+import type { Stats } from "../stats/stats.ts";
+import type { TopologyNode } from "../ring/topology.ts";
+import { formatAddress } from "../system/transport.ts";
+import { withFields } from "../system/logger.ts";
+
+/** The share of the heap that entries may use, and its limit. */
+const HEAP_SHARE = 1 / 8;
+const LOG_BYTES_MAX = 64 * 1024 * 1024;
+/** Requests of this node's clients that wait for their primary. Beyond it, a client waits with its next one. */
+const REQUEST_BYTES_MAX = 16 * 1024 * 1024;
+
+const PRIMARY_TIMEOUT_MS = 1000;
+const HEARTBEAT_MS = 100;
+const ELECTION_MS = 50;
+const READ_WAIT_MS = 100;
+/** In units of `primary_timeout`. */
+const OUTAGE_TIMEOUTS = 2;
+
+export interface LogsOwner {
+  readonly peers: Peers;
+  readonly partitioner: Partitioner;
+  /** Placements have got logs, or have them no longer. */
+  useTopology(): void;
+  closeClients(): void;
+  readonly isIdle: boolean;
+  readonly stats: Pick<Stats, "missed_writes">;
+  /** Makes the copies of all keys equal. Returns false if that has failed. */
+  repairCopies(): Promise<boolean>;
+}
+
+export function createLogs(options: NodeOptions, parts: NodeParts, owner: LogsOwner): Logs {
+  const { dataStore: { logEngine: engine }, peerCodec, processInfo, backpressure } = parts;
+  const { peers, partitioner } = owner;
+  const peerOf = ({ host, port }: Pick<TopologyNode, "host" | "port">) =>
+    peers.find(formatAddress({ kind: "tcp", host, port }));
+  const logger = withFields(parts.logger, { category: "log" });
+  const primaryTimeout = options.logs?.primaryTimeoutMs ?? PRIMARY_TIMEOUT_MS;
+  const timings = {
+    primaryTimeout,
+    heartbeatInterval: HEARTBEAT_MS,
+    electionTimeout: ELECTION_MS,
+    requestTimeout: options.peers.localTimeoutMs || Infinity,
+    readWait: READ_WAIT_MS,
+    outageWait: OUTAGE_TIMEOUTS * primaryTimeout,
+  };
+  const sizes = logSizes(Math.min(LOG_BYTES_MAX, processInfo.heapLimitBytes * HEAP_SHARE));
+  const requestBytesMax = Math.min(REQUEST_BYTES_MAX, backpressure.requests.limitBytes / 2);
+  return new Logs({ offersLog: options.logs?.areOffered ?? false, timings, sizes, requestBytesMax }, {
+    ...parts,
+    logger,
+    engine,
+    isUp: (node) => peerOf(node)?.up === true,
+    isReady(node) {
+      const peer = peerOf(node);
+      return peer !== undefined && peer.up && !peer.legacy;
+    },
+    connect: ({ host, port }, link) => new LogLink({ kind: "tcp", host, port }, peerCodec, { ...parts, logger }, link),
+    onGreeting: (address) => peerOf(address)?.pool.reconnectNow(),
+    tokenOf: (key) => partitioner.tokenOf(key, 0, key.length),
+    onBusy: (busy) => void (backpressure.busyLink = busy),
+    pauseClients: (isPaused) => backpressure.pauseClients(isPaused),
+    isIdle: () => owner.isIdle,
+    missedWrites: () => owner.stats.missed_writes,
+    repair: () => owner.repairCopies(),
+    onChange: () => owner.useTopology(),
+    onUnwritten: () => owner.closeClients(),
+  }, options.topology);
+}

@@ -1,0 +1,68 @@
+/** The names of placements and nodes that all nodes of a cluster have in common, whatever their own view of it is. */
+import { encode } from "../../lib/bytes.ts";
+import type { Placement } from "../../ring/replica_set.ts";
+import type { Place, Topology, TopologyNode } from "../../ring/topology.ts";
+import type { LogPlacement } from "../log_node.ts";
+import { RACKS_MAX } from "../log_rules.ts";
+
+/** Where a node is in the ring, in latin-1. No other node has the same place. */
+export function locationOf({ datacenter, rack, tokens }: Place): string {
+  const ordered = [...tokens].sort((a, b) => a - b);
+  return String.fromCharCode(...encode(`${datacenter}/${rack}/`)) + ordered.join(",");
+}
+
+/** Every key has several copies, and one of them in each datacenter. */
+export function canShareLogs({ datacenters }: Topology): boolean {
+  const owners = datacenters.map(({ racks }) => racks.filter(({ ring }) => ring.size > 0).length);
+  const isCounted = owners.length <= RACKS_MAX && owners.every((count) => count > 0 && count <= RACKS_MAX);
+  return isCounted && owners.reduce((sum, count) => sum + count) > 1;
+}
+
+/** Ids are below 2 ** 48. Their last bits count how often the logs were started. */
+const START_COUNT = 2 ** 16;
+
+/**
+ * The log of a placement in this datacenter. `start` is the number of the mode (log_mode.ts) that it begins with.
+ * `onlyPreferred`: each datacenter has only its preferred replica.
+ */
+export function logPlacementOf(
+  { nearest }: Placement,
+  { nodes, local }: Topology,
+  numberOf: (node: TopologyNode) => number,
+  start: number,
+  onlyPreferred = false,
+): LogPlacement {
+  const owners = nearest.map((node) => nodes[node]!)
+    .sort((a, b) => compare(a.datacenter, b.datacenter) || compare(a.rack, b.rack));
+  const hash = Math.floor(hash48(owners.map(locationOf).join(";")) / START_COUNT);
+  const datacenters = [...new Set(owners.map(({ datacenter }) => datacenter))].map((name) => {
+    const replicas = owners.filter(({ datacenter }) => datacenter === name);
+    // The first replica is the preferred primary: another one for each placement.
+    const first = hash % replicas.length;
+    const ordered = [...replicas.slice(first), ...replicas.slice(0, first)];
+    return { name, peers: (onlyPreferred ? ordered.slice(0, 1) : ordered).map(numberOf) };
+  });
+  const datacenter = datacenters.findIndex(({ name }) => name === local.datacenter);
+  const remote = datacenters.flatMap(({ peers }, index) => peers.map((peer) => ({ peer, datacenter: index })))
+    .filter((replica) => replica.datacenter !== datacenter);
+  const id = hash * START_COUNT + start % START_COUNT;
+  return { id, replicas: datacenters[datacenter]!.peers, datacenter, remote };
+}
+
+/** The number of the mode that a log began with. */
+export function startOf(id: number): number {
+  return id % START_COUNT;
+}
+
+function compare(a: string, b: string): number {
+  return a < b ? -1 : a > b ? 1 : 0;
+}
+
+/** 48 bits of FNV-1a, never 0. */
+export function hash48(text: string): number {
+  let hash = 0xcbf29ce484222325n;
+  for (let i = 0; i < text.length; i++) {
+    hash = ((hash ^ BigInt(text.charCodeAt(i))) * 0x100000001b3n) & 0xffffffffffffffffn;
+  }
+  return Number(hash >> 16n) || 1;
+}

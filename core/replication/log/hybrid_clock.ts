@@ -1,0 +1,48 @@
+import type { Clock } from "../../system/clock.ts";
+
+/** 2025-01-01 UTC. Times since then fit 40 bits until 2059. */
+const START = Date.UTC(2025, 0, 1);
+const PER_MS = 2 ** 13;
+
+/**
+ * A hybrid logical clock (Kulkarni et al., "Logical physical clocks", 2014). Its timestamps follow the wall clock, and
+ * are later than all that it has seen: 40 bits of milliseconds, then a counter of 13 bits.
+ *
+ * ```ts
+ * import { assert } from "@std/assert";
+ *
+ * const clock = new HybridClock({ wall: () => Date.UTC(2026, 0, 1) });
+ * const first = clock.next();
+ * clock.observe(first + 100);
+ * assert(clock.next() > first + 100);
+ * ```
+ */
+export class HybridClock {
+  #last = 0;
+  /** At the last `refresh`: to read the clock takes as long as to write an entry. */
+  #now = 0;
+  readonly #clock: Pick<Clock, "wall">;
+
+  constructor(clock: Pick<Clock, "wall">) {
+    this.#clock = clock;
+    this.refresh();
+  }
+  /** Reads the clock. To be called for each event. */
+  refresh(): void {
+    this.#now = this.wall * PER_MS;
+  }
+  /** Milliseconds since 2025. */
+  get wall(): number {
+    return Math.max(0, Math.floor(this.#clock.wall() - START));
+  }
+  next(): number {
+    return this.#last = Math.max(this.#now, this.#last + 1);
+  }
+  /** Age of a timestamp, ms. */
+  ageOf(timestamp: number): number {
+    return this.wall - timestamp / PER_MS;
+  }
+  observe(timestamp: number): void {
+    if (timestamp > this.#last) this.#last = timestamp;
+  }
+}

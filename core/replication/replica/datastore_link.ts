@@ -1,0 +1,208 @@
+/**
+ * A replica's link to its storage engine. The engine answers each call, in the order of the calls: at once (embedded),
+ * or later. It can fail while its node lives.
+ *
+ * Some steps need to know all that the engine has done: they wait until it has answered every earlier call, and later
+ * calls wait for them. An engine that answers at once never makes anything wait.
+ */
+import { assert } from "../../lib/assert.ts";
+import { Deque } from "../../lib/deque.ts";
+import type { ClientCommand, Effect, KeyName } from "../../effects/effect.ts";
+import type { EffectList } from "../../effects/effect_list.ts";
+import type { ApplyTask, CopyTask, ExecuteTask, ReplicaEngine } from "../../effects/replica_datastore.ts";
+import type { Reply } from "../../reply.ts";
+
+/** A call that the engine hasn't answered. Subclasses have the methods for the answers that they expect. */
+export abstract class EngineCall {
+  sentAt = 0;
+  /** `failed` was called because the engine was silent. It may answer all the same. */
+  isLate = false;
+  abstract failed(): void;
+  executed(_reply: Reply | undefined, _effects: EffectList): void {
+    throw new Error("invariant violated: the engine answers the call that it got");
+  }
+  applied(_isRefused: boolean): void {
+    throw new Error("invariant violated: the engine answers the call that it got");
+  }
+  copied(_values: readonly Effect[], _cursor: string | undefined): void {
+    throw new Error("invariant violated: the engine answers the call that it got");
+  }
+}
+
+interface HeldTask {
+  readonly run: () => void;
+  readonly failed: () => void;
+  /** It waits until the engine has answered everything. */
+  readonly needsAnswers: boolean;
+}
+
+const ignore = () => {};
+
+export class EngineLink implements ExecuteTask, ApplyTask, CopyTask {
+  isDown = false;
+  readonly #engine: ReplicaEngine;
+  readonly #now: () => number;
+  readonly #inFlight = new Deque<EngineCall>();
+  readonly #held = new Deque<HeldTask>();
+  /** Counts the tasks that had to wait. */
+  heldCount = 0;
+  /** Those of `#held` that need answers. */
+  #barriers = 0;
+  /** Later tasks wait for the answer to this call. */
+  #exclusive: EngineCall | undefined;
+  #isRunningHeld = false;
+  /** When the engine answered last, or this process went on after a pause. */
+  #heardAt = -Infinity;
+
+  constructor(engine: ReplicaEngine, now: () => number) {
+    this.#engine = engine;
+    this.#now = now;
+  }
+
+  /** See ReplicaEngine. */
+  get deletesExpired(): boolean {
+    return this.#engine.deletesExpired === true;
+  }
+  get canRefuse(): boolean {
+    return this.#engine.canRefuse === true;
+  }
+  takeWrongKeys(ageMs: number): readonly KeyName[] {
+    return this.#engine.takeWrongKeys?.(ageMs) ?? [];
+  }
+  follow(): void {
+    this.#engine.follow?.();
+  }
+  /** Number of keys of the placement; undefined if the engine doesn't know it. */
+  get keyCount(): number | undefined {
+    return this.#engine.keyCount;
+  }
+  /** True while the engine still has commands whose clients were told to retry. */
+  get isLate(): boolean {
+    return this.#inFlight.at(0)?.isLate === true;
+  }
+  /** The engine hasn't answered everything. */
+  get isBusy(): boolean {
+    return this.#inFlight.length > 0;
+  }
+  /**
+   * How long the engine has answered nothing although it should, ms. Under load, calls wait for long although it does.
+   */
+  get silence(): number {
+    const oldest = this.#inFlight.at(0);
+    return oldest === undefined ? 0 : this.#now() - Math.max(oldest.sentAt, this.#heardAt);
+  }
+  /** After a pause of the process: the time until now says nothing about the engine. */
+  paused(): void {
+    this.#heardAt = this.#now();
+  }
+  /** True if `inOrder` would make a task wait. */
+  get isHolding(): boolean {
+    return this.#exclusive !== undefined || (this.#held.length > 0 && !this.#isRunningHeld);
+  }
+
+  /** A read can overtake the tasks that wait: it gets data that the log doesn't have yet. */
+  get takesReads(): boolean {
+    return !this.isDown && this.#barriers === 0;
+  }
+
+  /** Runs `run` after all tasks that wait. Calls `failed` instead if the engine is down, or goes down before. */
+  inOrder(run: () => void, failed: () => void = ignore): void {
+    this.#hold({ run, failed, needsAnswers: false });
+  }
+  /** The same, but `run` waits until the engine has answered all earlier calls. */
+  whenAnswered(run: () => void, failed: () => void = ignore): void {
+    this.#hold({ run, failed, needsAnswers: true });
+  }
+  #hold(task: HeldTask): void {
+    if (this.isDown) return task.failed();
+    if (!this.isHolding && !(task.needsAnswers && this.#inFlight.length > 0)) return task.run();
+    this.heldCount++;
+    if (task.needsAnswers) this.#barriers++;
+    this.#held.push(task);
+  }
+  #runHeld(): void {
+    if (this.#isRunningHeld) return;
+    this.#isRunningHeld = true;
+    while (this.#held.length > 0 && this.#exclusive === undefined) {
+      if (this.#held.at(0)!.needsAnswers && this.#inFlight.length > 0) break;
+      const task = this.#held.shift()!;
+      if (task.needsAnswers) this.#barriers--;
+      task.run();
+    }
+    this.#isRunningHeld = false;
+  }
+
+  // ---- Calls. To be made by tasks, or when `isHolding` is false.
+  execute(command: ClientCommand, call: EngineCall): void {
+    this.#sent(call);
+    this.#engine.execute(command, this);
+  }
+  read(command: ClientCommand, call: EngineCall): void {
+    this.#sent(call);
+    this.#engine.read(command, this);
+  }
+  /** Later tasks wait for the answer. */
+  apply(effects: EffectList, call: EngineCall): void {
+    this.#exclusive = call;
+    this.#sent(call);
+    this.#engine.apply(effects, this);
+  }
+  clear(call: EngineCall, isIncluded?: (key: Uint8Array) => boolean): void {
+    this.#exclusive = call;
+    this.#sent(call);
+    this.#engine.clear(this, isIncluded);
+  }
+  copyKeys(keys: readonly KeyName[], call: EngineCall): void {
+    this.#sent(call);
+    this.#engine.copyKeys(keys, this);
+  }
+  copyNext(cursor: string | undefined, count: number, call: EngineCall): void {
+    this.#sent(call);
+    this.#engine.copyNext(cursor, count, this);
+  }
+  #sent(call: EngineCall): void {
+    call.sentAt = this.#now();
+    this.#inFlight.push(call);
+  }
+
+  // ---- Answers
+  executed(reply: Reply | undefined, effects: EffectList): void {
+    this.#answered().executed(reply, effects);
+    if (this.#held.length > 0) this.#runHeld();
+  }
+  applied(isRefused: boolean): void {
+    this.#answered().applied(isRefused);
+    if (this.#held.length > 0) this.#runHeld();
+  }
+  copied(values: readonly Effect[], cursor: string | undefined): void {
+    this.#answered().copied(values, cursor);
+    if (this.#held.length > 0) this.#runHeld();
+  }
+  failed(): void {
+    const call = this.#answered();
+    if (!call.isLate) call.failed();
+    if (this.#held.length > 0) this.#runHeld();
+  }
+  #answered(): EngineCall {
+    const call = this.#inFlight.shift();
+    assert(call !== undefined, "the engine answers each call once");
+    if (this.#exclusive === call) this.#exclusive = undefined;
+    this.#heardAt = this.#now();
+    return call;
+  }
+
+  /** Everything that waits fails. What the engine already has may still be done: it is late. */
+  setDown(isDown: boolean): void {
+    if (isDown === this.isDown) return;
+    this.isDown = isDown;
+    if (!isDown) return;
+    for (let i = 0; i < this.#inFlight.length; i++) {
+      const call = this.#inFlight.at(i)!;
+      if (call.isLate) continue;
+      call.isLate = true;
+      call.failed();
+    }
+    this.#barriers = 0;
+    for (let task = this.#held.shift(); task !== undefined; task = this.#held.shift()) task.failed();
+  }
+}

@@ -1,0 +1,443 @@
+/**
+ * Which placements of this node have a log, and when logs start, end, or move to another ring.
+ *
+ *     None ---- all nodes offer logs ----> Merging ---- all keys are merged ----> Running <--. the ring has changed
+ *       ^                                                                          |  '------'
+ *       '------------- no node offers them any more, or one can't use them --------'
+ *
+ * All nodes change together (cluster/log_mode.ts). A node that restarts takes part at once, so the logs end when the
+ * last node has restarted without the option. After a change of the ring, new owners get a copy of their keys.
+ */
+import { encodeLatin1 } from "../lib/bytes.ts";
+import type { Consistency } from "../consistency.ts";
+import { type DatacenterBacklog, sumOfBacklogs } from "../datacenter_status.ts";
+import { type ClientCommand, CommandKind, type KeyName } from "../effects/effect.ts";
+import type { RequestId } from "../effects/log_entry.ts";
+import { Kinds, type NodeState } from "../node_state.ts";
+import type { LogReport } from "../node_view.ts";
+import type { KeyPage, LogEngine } from "../effects/replica_datastore.ts";
+import type { Failure, ReplySink } from "../reply.ts";
+import type { Placement } from "../ring/replica_set.ts";
+import { isSamePlace, type Topology, type TopologyNode } from "../ring/topology.ts";
+import { Agreement } from "./running_logs.ts";
+import { CopyReports } from "./cluster/copy_reports.ts";
+import { mergeKeys } from "./cluster/key_merge.ts";
+import { type LogInput, LogLinks } from "./messages/log_links.ts";
+import { describeRing, type Mode, Phase, ringId, topologyOf } from "./cluster/log_mode.ts";
+import type { InitialKeys, LogPlacement } from "./log_node.ts";
+import { LogPeers } from "./cluster/log_peers.ts";
+import { findInitialKeys, NO_KEYS } from "./cluster/initial_keys.ts";
+import { awaitLatestWrites } from "./requests/latest_writes.ts";
+import { canShareLogs, locationOf, logPlacementOf, startOf } from "./cluster/log_replica_sets.ts";
+import type { LogsOptions, LogsParts } from "./replication_parts.ts";
+import { ModeChanges } from "./cluster/mode_changes.ts";
+import { logRemovedKeys } from "./log/removed_keys.ts";
+import { MovedRequests } from "./cluster/moved_requests.ts";
+import { StrayKeys } from "./cluster/stray_keys.ts";
+import { LogReports, reportDiscarded } from "./cluster/log_reports.ts";
+import type { LogRequestSink } from "./requests/pending_request.ts";
+import { noLog } from "./requests/request_failures.ts";
+
+/** Interval of updates while the node starts. */
+const UPDATE_MS = 50;
+
+async function hasKeys(engine: LogEngine): Promise<boolean> {
+  let page: KeyPage | undefined;
+  do {
+    page = await engine.scanKeys(page?.cursor, 1);
+    if (page.keys.length > 0) return true;
+  } while (page.cursor !== undefined);
+  return false;
+}
+
+export class Logs {
+  /** The id of the log of each placement, by `Placement.id`. */
+  ids: readonly number[] = [];
+  /** The ring that requests use. With logs, all nodes begin to use a new one together. */
+  topology: Topology;
+  readonly #options: LogsOptions;
+  readonly #parts: LogsParts;
+  readonly #links: LogLinks;
+  readonly #reports: LogReports;
+  readonly #peers: LogPeers;
+  readonly #changes: ModeChanges;
+  readonly #location: string;
+  readonly #startedAt: number;
+  #announced = "";
+  #isInService = true;
+  /** No logs start while an operator copies data to this node. */
+  #isFilled = true;
+  #startingEngine: Promise<void> | undefined;
+  #isEngineStarted = false;
+  #hasMerged = false;
+  /** The engine had no keys when this process started; undefined until that is known. */
+  #wasEmpty: boolean | undefined;
+  #agreement: Agreement | undefined;
+  readonly #moved: MovedRequests;
+  readonly #strays = new StrayKeys();
+
+  constructor(options: LogsOptions, parts: LogsParts, topology: Topology) {
+    this.#options = options;
+    this.#parts = parts;
+    this.topology = topology;
+    const { clock, tick, engine, isIdle } = parts;
+    this.#location = locationOf(topology.local);
+    this.#moved = new MovedRequests((key) => this.#logOf(key), (...request) => this.submit(...request));
+    this.#startedAt = Math.floor(clock.wall());
+    this.#links = new LogLinks({
+      clock,
+      tick,
+      greeting: () => ({
+        location: this.#location,
+        address: topology.local,
+        startedAt: this.#startedAt,
+        announcement: this.#changes.announcement,
+      }),
+      commit() {
+        const isWritten = engine === undefined || engine.commit();
+        if (!isWritten) parts.onUnwritten();
+        return isWritten;
+      },
+      observe: (peer) => this.#peers.observe(peer),
+    });
+    this.#reports = new LogReports(
+      (peer, progress) => this.#links.sendProgress(peer, progress),
+      new CopyReports(parts.logger, (peer) => this.#peers.describe(peer)),
+    );
+    this.#peers = new LogPeers(topology.local.datacenter, {
+      ...parts,
+      links: this.#links,
+      reports: this.#reports,
+      now: () => clock.now(),
+      onAnnouncement: () => this.update(),
+      agreement: () => this.#agreement,
+    });
+    this.#changes = new ModeChanges({
+      ...parts,
+      peers: this.#peers,
+      isPossible: () => this.#isPossible,
+      // After a restart of the whole cluster, what an engine has stored decides how the logs go on.
+      offersLog: () => options.offersLog && engine?.storedLogs !== undefined && (this.hasLogs || this.#isFilled),
+      hasMerged: () => this.#isMerged,
+      isFresh: () => this.#wasEmpty && parts.missedWrites() === 0,
+      startedAt: this.#startedAt,
+      storedMode: () => this.#storedMode,
+      isSettled: () => isIdle() && this.#agreement?.isSettled !== false,
+      hasPrimaries: () => this.#agreement?.hasPrimaries !== false,
+      update: () => this.update(),
+      enter: (mode, last, isPrepared) => this.#enter(mode, last, isPrepared),
+    }, topology);
+    if (engine === undefined) return;
+    engine.onAnswers = () => this.#agreement?.wake();
+    engine.onExpired = () => void (this.#agreement && this.#logRemovedKeys(this.#agreement));
+    engine.onPause = (ms, run) => this.#agreement === undefined ? run() : this.#agreement.pause(ms, run);
+  }
+
+  get hasLogs(): boolean {
+    return this.#changes.mode.phase !== Phase.None;
+  }
+  get #isPossible(): boolean {
+    return this.#parts.engine !== undefined && canShareLogs(this.#changes.known);
+  }
+  get #isMerged(): boolean {
+    return this.#hasMerged || this.#parts.engine?.isEmpty !== false;
+  }
+
+  /** Too many bytes of requests wait for their reply. */
+  throttles(): boolean {
+    return this.#agreement !== undefined && this.#agreement.requestBytes > this.#options.requestBytesMax / 2;
+  }
+  /** Undefined if the request was planned before the ring changed. */
+  #agreementFor(id: number): Agreement | undefined {
+    const agreement = this.#agreement;
+    if (agreement?.coordinatorOf(id) === undefined) return undefined;
+    this.#links.scheduleFlush();
+    if (agreement.requestBytes > this.#options.requestBytesMax) this.#parts.onBusy(this);
+    return agreement;
+  }
+  submit(id: number, command: ClientCommand, level: Consistency, sink: LogRequestSink): RequestId | undefined {
+    const agreement = this.#agreementFor(id);
+    return agreement === undefined ? void sink.failed(noLog) : agreement.submit(id, command, level, sink);
+  }
+  submitPlain(id: number, command: ClientCommand, level: Consistency, sink: ReplySink, target: number): void {
+    const agreement = this.#agreementFor(id);
+    if (agreement === undefined) sink.onFailure(target, noLog);
+    else agreement.submitPlain(id, command, level, sink, target);
+  }
+  awaitLatestWrites(nodes: readonly number[], level: Consistency, done: (failure: Failure | undefined) => void): void {
+    this.#links.scheduleFlush();
+    if (this.#agreement === undefined) return done(noLog);
+    awaitLatestWrites(this.#agreement, this.ids, this.topology, this.#peers.numberOf, nodes, level, done);
+  }
+  readsHere(id: number): boolean {
+    return this.#agreement?.coordinatorOf(id)?.readsHere === true;
+  }
+  leads(id: number): boolean {
+    return this.#agreement?.coordinatorOf(id)?.replica?.isPrimary === true;
+  }
+  cancel(id: number, request: RequestId): void {
+    this.#links.scheduleFlush();
+    const moved = this.#moved.find(request);
+    this.#agreement?.cancel(moved?.log ?? id, moved?.id ?? request);
+  }
+  readonly openInput = (): LogInput => this.#links.openInput();
+
+  /** Connects to the other nodes. Settles when it is known if this node takes part in logs, or after `limitMs`. */
+  async start(limitMs: number): Promise<void> {
+    this.update();
+    if (!this.#options.offersLog || !this.#isPossible || this.#isDecided) return;
+    const { clock } = this.#parts;
+    for (const startedAt = clock.now(); !this.#isDecided; this.update()) {
+      const { known } = this.#changes;
+      const live = this.#peers.liveOf(known);
+      // If all are about to use logs, clients' writes would bypass them until then. Logs don't start without a node.
+      const areAllReady = live.length === known.nodes.length - 1 && live.every((node) => node?.offersLog === true) &&
+        this.#peers.areAllUp;
+      if (clock.now() - startedAt > limitMs * (areAllReady ? 5 : 1)) break;
+      await new Promise<void>((resolve) => void clock.after(UPDATE_MS, resolve));
+    }
+    // From now on, clients' writes bypass them.
+    if (!this.hasLogs && this.#isEngineStarted) this.#parts.engine!.deleteLogs();
+  }
+  get #isDecided(): boolean {
+    const { mode: { phase, ring }, known } = this.#changes;
+    return phase === Phase.Running && ringId(ring) === ringId(known.nodes);
+  }
+  async close(): Promise<void> {
+    this.#changes.close();
+    this.#agreement?.stop();
+    this.#agreement = undefined;
+    await this.#peers.close();
+  }
+
+  report(): LogReport | undefined {
+    if (this.#agreement === undefined) return undefined;
+    return this.#reports.report(this.#agreement, this.ids, this.topology, this.#peers.numberOf);
+  }
+  /** When the node was last heard over its link for logs, monotonic ms; -Infinity for never. */
+  heardAt(node: TopologyNode): number {
+    return this.#links.heardAt(this.#peers.numberOf(node));
+  }
+  /**
+   * What another datacenter lacks of the writes whose primary is this node. `cutMs`: how long ago it was cut off.
+   * Undefined while there are no logs.
+   */
+  backlogOf(datacenter: string, cutMs: number): DatacenterBacklog | undefined {
+    const agreement = this.#agreement;
+    if (agreement === undefined) return undefined;
+    const peers = this.#peers.numbersIn(datacenter);
+    const backlogs = this.ids.flatMap((id) => {
+      const replica = agreement.coordinatorOf(id)?.replica;
+      const remote = replica?.isPrimary && replica.placement.remote.find(({ peer }) => peers.includes(peer));
+      return remote ? [replica.datacenters.streams.backlogOf(remote.datacenter, cutMs)] : [];
+    });
+    return sumOfBacklogs(backlogs);
+  }
+
+  /** In STANDBY, its replicas take no part in their logs. */
+  set nodeState(state: NodeState) {
+    const wasInService = this.#isInService;
+    this.#isInService = state !== "STANDBY";
+    this.#isFilled = this.#isInService && state !== "WRITES_ONLY" && state !== "RESUMING";
+    if (this.#isInService === wasInService) return;
+    if (this.#isInService) this.#parts.engine?.recheck?.();
+    this.#agreement?.wake();
+  }
+
+  // ---- Changes
+  useTopology(topology: Topology): void {
+    this.#changes.known = topology;
+    if (!this.hasLogs) this.topology = topology;
+    this.update();
+  }
+
+  /** Connects to the nodes that have come up, and starts or ends the logs. To be called often. */
+  update(): void {
+    const isWanted = this.hasLogs || (this.#isPossible && this.#isOffered);
+    this.#peers.update([this.#changes.known, this.topology], isWanted);
+    this.#agreement?.usePeers(this.#peers.numbersIn(this.topology.local.datacenter));
+    if (!isWanted || this.#startEngine()) this.#changes.decide();
+    this.#announce();
+    if (this.#agreement !== undefined) this.#removeKeys(this.#agreement);
+  }
+  /** Returns true when it has been started. */
+  #startEngine(): boolean {
+    this.#startingEngine ??= this.#openEngine(this.#parts.engine!);
+    return this.#isEngineStarted;
+  }
+  async #openEngine(engine: LogEngine): Promise<void> {
+    await engine.start?.();
+    this.#isEngineStarted = true;
+    this.update();
+    // This waits for a server that isn't there.
+    this.#wasEmpty = !await hasKeys(engine);
+    this.update();
+  }
+  get #isOffered(): boolean {
+    return this.#options.offersLog || this.#peers.live.some((node) => node?.offersLog === true);
+  }
+  #announce(): void {
+    const { announcement } = this.#changes;
+    const text = JSON.stringify(announcement);
+    if (text === this.#announced) return;
+    this.#announced = text;
+    this.#links.announce(announcement);
+  }
+
+  /** After a restart of the whole cluster, the logs go on with what the engines have stored. */
+  get #storedMode(): Mode | undefined {
+    const { known } = this.#changes;
+    const storedLogs = this.#parts.engine?.storedLogs ?? [];
+    if (storedLogs.length === 0 || !this.#isPossible) return undefined;
+    const mode = { number: Math.max(...storedLogs.map(startOf)), phase: Phase.Running, ring: describeRing(known) };
+    const own = this.#placementsOf(known, mode).filter(({ replicas }) => replicas.includes(this.#self));
+    return own.length > 0 && own.every(({ id }) => storedLogs.includes(id)) ? mode : undefined;
+  }
+
+  get #self(): number {
+    return this.#links.numberOf(this.#location);
+  }
+  #placementsOf(topology: Topology, { phase, number }: Pick<Mode, "phase" | "number">): readonly LogPlacement[] {
+    return topology.placements.placements.map((placement) =>
+      logPlacementOf(placement, topology, this.#peers.numberOf, number, phase === Phase.Merging)
+    );
+  }
+
+  /** `isPrepared`: no request is in flight, and the replicas that are up have the same data. */
+  #enter(mode: Mode, last: Phase, isPrepared: boolean): void {
+    const { phase, ring } = mode;
+    const { known } = this.#changes;
+    const before = this.topology;
+    this.topology = phase === Phase.None || ringId(ring) === ringId(known.nodes) ? known : topologyOf(ring, known);
+    const isStart = isPrepared && last === Phase.None && phase === Phase.Running;
+    const source = isStart ? this.#changes.findSource() : undefined;
+    const initialKeys = source !== undefined
+      ? () => isSamePlace(source, known.local) ? { type: "only", changed: undefined } as const : NO_KEYS
+      : isPrepared
+      ? findInitialKeys(
+        this.topology,
+        { phase: last, topology: before, ids: this.ids },
+        this.#agreement,
+        this.#parts.tokenOf,
+      )
+      : () => undefined;
+    const waiting = this.#agreement?.takeWaiting() ?? [];
+    this.#agreement?.stop();
+    this.#agreement = undefined;
+    this.#announce();
+    if (last === Phase.Running) this.#strays.ringChanged(this.#parts.clock.now());
+    if (phase === Phase.None) this.#end();
+    else this.#startLogs(mode, initialKeys);
+    this.#parts.onChange();
+    this.#moved.move(waiting);
+  }
+  #startLogs(mode: Mode, initialKeys: (placement: Placement) => InitialKeys | undefined): void {
+    const isMerging = mode.phase === Phase.Merging;
+    const logs = this.#placementsOf(this.topology, mode);
+    this.ids = logs.map(({ id }) => id);
+    this.#parts.engine!.deleteLogs(new Set(this.ids));
+    const peers = this.#peers.numbersIn(this.topology.local.datacenter);
+    const replicas = logs.flatMap((log) => log.replicas);
+    const agreement = this.#agreement = this.#createAgreement(!isMerging && new Set(replicas).size === replicas.length);
+    const { placements } = this.topology.placements;
+    const keys = new Map(placements.map((placement, i) => [this.ids[i]!, initialKeys(placement)]));
+    agreement.start(this.#self, peers, logs, keys);
+    for (const peer of this.#peers.refusing) agreement.closed(peer);
+    if (isMerging) this.#merge(agreement, new Map(logs.map(({ id, replicas }) => [id, replicas[0]!])));
+    const next = isMerging ? "merging the keys of this node first" : "writes go through the primary of their key";
+    this.#parts.logger.notice("replicas share a log: {next}", { next });
+  }
+  #end(): void {
+    this.#hasMerged = false;
+    this.ids = [];
+    this.#parts.engine?.deleteLogs();
+    this.#parts.logger.notice("replicas share no log any more: each of them gets every write", {});
+  }
+  #createAgreement(isWhole: boolean): Agreement {
+    const { clock, random, engine, protocol } = this.#parts;
+    const { timings, sizes } = this.#options;
+    const isInService = () => this.#isInService;
+    const status = {
+      get isServing() {
+        return engine!.isServing && isInService();
+      },
+      get restarts() {
+        return engine!.restarts;
+      },
+      get patience() {
+        return engine!.patience ?? 0;
+      },
+    };
+    return new Agreement({
+      clock,
+      tick: this.#links,
+      random,
+      links: this.#links,
+      engine: status,
+      engineOf: ({ id, remote }) =>
+        engine!.openReplica({
+          placement: id,
+          isWhole,
+          isShared: remote.length > 0,
+          owns: (key) => isWhole || this.#logOf(key) === id,
+        }),
+      timings,
+      sizes,
+      archive: this.#parts.archive,
+      keys: {
+        scan: async (placement, cursor, count) => {
+          const { keys, cursor: next } = await engine!.scanKeys(cursor, count);
+          return { keys: keys.filter(({ key }) => this.#logOf(encodeLatin1(key)) === placement), cursor: next };
+        },
+        existsCommand: (key) => ({ ...engine!.existsCommand(key), kind: CommandKind.Read }),
+      },
+      describe: this.#peers.describe,
+      onDiscarded: (ids) => reportDiscarded(ids, this.#parts.logger),
+      isError: (bytes, start, end) => protocol.isError(bytes, start, end),
+      lateForm: (effect) => protocol.lateForm?.(effect) ?? effect,
+      isFull: (error) => protocol.readOutage(error)?.kinds === Kinds.Writes,
+    });
+  }
+  #logOf(key: Uint8Array): number {
+    return this.ids[this.topology.placementOf(this.#parts.tokenOf(key)).id]!;
+  }
+
+  #merge(agreement: Agreement, preferred: ReadonlyMap<number, number>): void {
+    if (this.#isMerged) return;
+    const self = this.#self;
+    const isCancelled = () => this.#agreement !== agreement;
+    const merged = mergeKeys({
+      engine: this.#parts.engine!,
+      run: (key, command, level) =>
+        new Promise((resolve) => {
+          this.submit(this.#logOf(encodeLatin1(key.key)), command, level, {
+            replied: resolve,
+            failed: () => resolve(undefined),
+          });
+        }),
+      isRemote: (key) => preferred.get(this.#logOf(encodeLatin1(key.key))) !== self,
+      isCancelled,
+    });
+    merged.then(() => {
+      if (isCancelled()) return;
+      this.#hasMerged = true;
+      this.update();
+    });
+  }
+
+  #removeKeys(agreement: Agreement): void {
+    const { clock, engine } = this.#parts;
+    this.#reports.share(agreement, this.ids, this.#peers.numbers);
+    this.#logRemovedKeys(agreement);
+    const hasKey = (key: Uint8Array) => agreement.coordinatorOf(this.#logOf(key))?.replica !== undefined;
+    this.#strays.update(clock.now(), () => this.report()!, engine!, hasKey);
+  }
+  #logRemovedKeys(agreement: Agreement): void {
+    const logOf = ({ key }: KeyName) => this.#logOf(encodeLatin1(key));
+    logRemovedKeys(
+      this.#parts.engine!,
+      (key) => agreement.primaryOf(logOf(key)) === agreement.self,
+      (key, command) => void this.submit(logOf(key), command, 0, { replied() {}, failed() {} }),
+    );
+  }
+}

@@ -1,0 +1,119 @@
+/**
+ * A plain request: the first attempt of a read or write that waits for nothing. Nearly all requests are, so they take
+ * no objects. Those of a tick travel in one message (`requests`), and a reader uses one object for all of them:
+ *
+ *     request      flags | database, reply format (if not 0) | length | frame
+ *     flags        level (2 bits) | is a write | has database and reply format
+ */
+import { type BinaryReader, integer } from "../../lib/binary_codec.ts";
+import type { ByteWriter } from "../../lib/bytes.ts";
+import type { Consistency } from "../../consistency.ts";
+import { type ClientCommand, CommandKind, copyCommand, type KeyName } from "../../effects/effect.ts";
+import type { Request } from "../../request.ts";
+import type { LogRequest } from "../messages/messages.ts";
+
+const LEVEL = 3;
+const WRITE = 4;
+const SETTINGS = 8;
+const NO_BYTES = new Uint8Array(0);
+const NO_KEYS: readonly KeyName[] = [];
+
+/** True for a command that can be sent as a plain request. */
+export function isPlain({ kind, watched }: ClientCommand): boolean {
+  return kind <= CommandKind.Write && watched === undefined;
+}
+
+export function writePlainRequest(
+  { kind, bytes, start, end, database, replyFormat }: ClientCommand,
+  level: Consistency,
+  out: ByteWriter,
+): void {
+  const hasSettings = database !== 0 || replyFormat !== 0;
+  out.byte(level | (kind === CommandKind.Write ? WRITE : 0) | (hasSettings ? SETTINGS : 0));
+  if (hasSettings) {
+    integer.write(database, out);
+    integer.write(replyFormat, out);
+  }
+  integer.write(end - start, out);
+  out.copy(bytes, start, end);
+}
+
+class BorrowedCommand implements ClientCommand {
+  kind: CommandKind = CommandKind.Read;
+  request: Request | undefined = undefined;
+  bytes: Uint8Array = NO_BYTES;
+  start = 0;
+  end = 0;
+  database = 0;
+  replyFormat = 0;
+  readonly awaited = NO_KEYS;
+  readonly watched = undefined;
+}
+
+/** Valid until the next one is read, or the call returns that it was passed to. `keepRequest` copies it. */
+export class PlainRequest implements LogRequest {
+  readonly type = "request";
+  readonly id: { origin: number; number: number } = { origin: 0, number: 0 };
+  readonly attempt = 1;
+  level: Consistency = 0;
+  readonly isRetry = false;
+  readonly isRelayed = false;
+  readonly command: BorrowedCommand = new BorrowedCommand();
+  #isKept = false;
+
+  /** Borrows the command. */
+  set(origin: number, number: number, source: ClientCommand, level: Consistency): this {
+    const { command, id } = this;
+    id.origin = origin;
+    id.number = number;
+    this.level = level;
+    command.kind = source.kind;
+    command.request = source.request;
+    command.bytes = source.bytes;
+    command.start = source.start;
+    command.end = source.end;
+    command.database = source.database;
+    command.replyFormat = source.replyFormat;
+    return this;
+  }
+  /** Reads what `writePlainRequest` wrote. */
+  read(origin: number, number: number, input: BinaryReader): this {
+    const { command } = this;
+    this.id.origin = origin;
+    this.id.number = number;
+    const flags = input.byte();
+    this.level = (flags & LEVEL) as Consistency;
+    command.kind = (flags & WRITE) === 0 ? CommandKind.Read : CommandKind.Write;
+    command.request = undefined;
+    const hasSettings = (flags & SETTINGS) !== 0;
+    command.database = hasSettings ? integer.read(input) : 0;
+    command.replyFormat = hasSettings ? integer.read(input) : 0;
+    command.bytes = input.bytes;
+    command.start = input.take(input.count());
+    command.end = input.offset;
+    return this;
+  }
+  /** Copies all but the bytes of the command: what is needed to reply. */
+  describe({ id, level, command }: PlainRequest): this {
+    this.id.origin = id.origin;
+    this.id.number = id.number;
+    this.level = level;
+    this.command.kind = command.kind;
+    return this;
+  }
+  /** Returns a copy that stays valid. */
+  keep(): PlainRequest {
+    if (this.#isKept) return this;
+    const kept = new PlainRequest();
+    kept.#isKept = true;
+    kept.level = this.level;
+    Object.assign(kept.id, this.id);
+    Object.assign(kept.command, copyCommand(this.command));
+    return kept;
+  }
+}
+
+/** Returns a request that stays valid. */
+export function keepRequest(request: LogRequest): LogRequest {
+  return request instanceof PlainRequest ? request.keep() : request;
+}

@@ -1,0 +1,271 @@
+/**
+ * The plain requests of this node's clients to one placement, in the order in which they arrived. Their primary gets
+ * those of a tick as one range of bytes:
+ *
+ *     requests    [ done | sent | done | sent | sent ]  [ new | new ]
+ *                   first                                 first unsent
+ *
+ * One that fails, is lost, or gets no reply in time is taken out: it is sent again like any other request
+ * (log_coordinator.ts). Until those have their replies, later ones wait here, also for another primary: the commands
+ * that a client sends without waiting must run in their order.
+ */
+import { BinaryReader } from "../../lib/binary_codec.ts";
+import { ByteQueue } from "../../lib/byte_queue.ts";
+import { type ByteRange, copyRange } from "../../lib/bytes.ts";
+import type { Flushable } from "../../system/clock.ts";
+import type { Consistency } from "../../consistency.ts";
+import type { ClientCommand } from "../../effects/effect.ts";
+import { noSink, Reply, ReplyKind, type ReplySink } from "../../reply.ts";
+import { RingBuffer } from "../../lib/ring_buffer.ts";
+import type { LogCoordinator } from "./log_coordinator.ts";
+import type { LogNode } from "../log_node.ts";
+import type { Message } from "../messages/messages.ts";
+import { PlainReply } from "./batched_reply.ts";
+import { PlainRequest, writePlainRequest } from "./batched_request.ts";
+
+type Requests = Message & { readonly type: "requests" };
+type Replies = Message & { readonly type: "replies" };
+
+/** In place of a node. */
+const UNSENT = -1;
+const DONE = -2;
+
+/** A request that was taken out. */
+export interface TakenRequest {
+  readonly request: PlainRequest;
+  readonly sink: ReplySink;
+  readonly target: number;
+  /** The node that has it; undefined if it wasn't sent. */
+  readonly peer: number | undefined;
+  readonly sentAt: number;
+}
+
+export class PlainRequests implements Flushable {
+  readonly #node: LogNode;
+  readonly #coordinator: LogCoordinator;
+  /** The requests as they are sent. */
+  readonly #bytes = new ByteQueue();
+  readonly #ring = new RingBuffer((capacity) => this.#grow(capacity));
+  /** Number of the oldest request. */
+  #first = 0;
+  #unsentCount = 0;
+  /** Position of the first unsent request in `#bytes`. */
+  #unsentStart = 0;
+  #isScheduled = false;
+  /** Requests that have no reply yet, and the node that has them. */
+  #sentCount = 0;
+  #sentTo = UNSENT;
+  #sinks = new Array<ReplySink>(this.#ring.capacity).fill(noSink);
+  #targets = new Int32Array(this.#ring.capacity);
+  /** The nodes that have them. */
+  #peers = new Int32Array(this.#ring.capacity);
+  #sentAt = new Float64Array(this.#ring.capacity);
+  #ends = new Float64Array(this.#ring.capacity);
+  // For the request or reply in progress.
+  readonly #request = new PlainRequest();
+  readonly #plainReply = new PlainReply();
+  readonly #reply = new Reply();
+
+  constructor(node: LogNode, coordinator: LogCoordinator) {
+    this.#node = node;
+    this.#coordinator = coordinator;
+  }
+
+  #grow(capacity: number): void {
+    const ring = this.#ring;
+    this.#sinks = ring.moved(this.#sinks, new Array<ReplySink>(capacity).fill(noSink));
+    this.#targets = ring.moved(this.#targets, new Int32Array(capacity));
+    this.#peers = ring.moved(this.#peers, new Int32Array(capacity));
+    this.#sentAt = ring.moved(this.#sentAt, new Float64Array(capacity));
+    this.#ends = ring.moved(this.#ends, new Float64Array(capacity));
+  }
+
+  /** Copies the command. It is sent at the end of the tick, or runs at once if this node is the primary. */
+  add(command: ClientCommand, level: Consistency, sink: ReplySink, target: number): void {
+    const node = this.#node;
+    const ring = this.#ring;
+    const start = this.#bytes.end;
+    writePlainRequest(command, level, this.#bytes.out);
+    const { end } = this.#bytes;
+    node.requestBytes += end - start;
+    const number = this.#first + ring.count;
+    const index = ring.append() & ring.mask;
+    this.#sinks[index] = sink;
+    this.#targets[index] = target;
+    this.#sentAt[index] = node.now;
+    this.#ends[index] = end;
+    if (this.#unsentCount === 0 && this.#coordinator.replica?.isPrimary === true && this.#mayFollow(node.self)) {
+      this.#peers[index] = node.self;
+      this.#sentCount++;
+      return this.#coordinator.onRequest(node.self, this.#request.set(node.plainOrigin, number, command, level));
+    }
+    this.#peers[index] = UNSENT;
+    if (this.#unsentCount++ === 0) this.#unsentStart = start;
+    this.#schedule();
+  }
+  #schedule(): void {
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    this.#node.schedule(this);
+  }
+  /** Requests that wait for others may be sent now. */
+  resume(): void {
+    if (this.#unsentCount > 0) this.#schedule();
+  }
+  /** True if no earlier request can run after those that `target` gets now. */
+  #mayFollow(target: number): boolean {
+    if (this.#coordinator.retriedPlain > 0 || (this.#sentCount > 0 && this.#sentTo !== target)) return false;
+    this.#sentTo = target;
+    return true;
+  }
+
+  flush(): void {
+    this.#isScheduled = false;
+    this.sendNew();
+  }
+  /** Sends the requests that are still here. Without a primary they wait for the next one, in their order. */
+  sendNew(): void {
+    const count = this.#unsentCount;
+    if (count === 0) return;
+    const ring = this.#ring;
+    const { self, plainOrigin, isEngineDown, sizes } = this.#node;
+    const coordinator = this.#coordinator;
+    const target = coordinator.plainTarget;
+    if (target === undefined && coordinator.replica !== undefined && !isEngineDown) {
+      return coordinator.replica.election.start();
+    }
+    if (target !== undefined && !this.#mayFollow(target)) return;
+    this.#unsentCount = 0;
+    const first = this.#first + ring.count - count;
+    if (target === undefined) {
+      for (let i = 0; i < count; i++) coordinator.resendPlain(this.take(first + i)!);
+      return;
+    }
+    for (let i = ring.count - count; i < ring.count; i++) this.#peers[ring.indexAt(i)] = target;
+    this.#sentCount += count;
+    const { out } = this.#bytes;
+    let requests: ByteRange = { bytes: out.bytes, start: this.#bytes.indexOf(this.#unsentStart), end: out.length };
+    // One that is refused at once leaves the queue, which can move its bytes.
+    if (target === self) requests = copyRange(requests);
+    const message = { type: "requests", origin: plainOrigin, first, requests } as const;
+    if (target === self) coordinator.onRequests(self, message);
+    else if (requests.end - requests.start <= sizes.portion) coordinator.send(target, message);
+    else this.#sendPortions(target, message);
+  }
+  /** The primary can begin with the first ones while the others are on their way. */
+  #sendPortions(target: number, { origin, first, requests: { bytes, start, end } }: Requests): void {
+    const { sizes: { portion } } = this.#node;
+    const endOf = (number: number) => this.#bytes.indexOf(this.#ends[this.#ring.indexAt(number - this.#first)]!);
+    while (start < end) {
+      let next = first + 1;
+      while (endOf(next - 1) < end && endOf(next) - start <= portion) next++;
+      const requests = { bytes, start, end: endOf(next - 1) };
+      this.#coordinator.send(target, { type: "requests", origin, first, requests });
+      [first, start] = [next, requests.end];
+    }
+  }
+
+  /** Another request is about to be sent, which must not overtake those that wait for others. */
+  sendAll(): void {
+    this.sendNew();
+    if (this.#coordinator.plainTarget === undefined) return;
+    while (this.#unsentCount > 0) {
+      this.#coordinator.resendPlain(this.take(this.#first + this.#ring.count - this.#unsentCount)!);
+    }
+  }
+
+  /** Passes on replies, which are borrowed. */
+  onReplies(from: number, message: Replies): void {
+    const { bytes, start, end } = message.replies;
+    const input = new BinaryReader(bytes, start, end);
+    const ring = this.#ring;
+    const reply = this.#plainReply;
+    while (input.offset < end) {
+      const { number, start, end } = reply.read(input);
+      const offset = number - this.#first;
+      const index = ring.indexAt(offset);
+      if (offset < 0 || offset >= ring.count || this.#peers[index] !== from) {
+        this.#coordinator.onLateReply(from, number, bytes.slice(start, end), message);
+        continue;
+      }
+      const sink = this.#sinks[index]!;
+      this.#peers[index] = DONE;
+      this.#sinks[index] = noSink;
+      this.#sentCount--;
+      const kind = this.#node.isError(bytes, start, end) ? ReplyKind.Error : ReplyKind.Value;
+      sink.onReply(this.#targets[index]!, this.#reply.set(bytes, start, end, kind));
+    }
+    this.#removeDone();
+    if (this.#sentCount === 0) this.resume();
+  }
+  #removeDone(): void {
+    const ring = this.#ring;
+    const { start } = this.#bytes;
+    let end = start;
+    while (ring.count > 0 && this.#peers[ring.headIndex] === DONE) {
+      end = this.#ends[ring.headIndex]!;
+      ring.removeHead();
+      this.#first++;
+    }
+    this.#node.requestBytes -= end - start;
+    this.#bytes.removeTo(end);
+  }
+
+  /**
+   * Takes out a request. With `from`: only if that node has it. Returns undefined if it isn't there. Of those that
+   * weren't sent, only the oldest can be taken.
+   */
+  take(number: number, from?: number): TakenRequest | undefined {
+    const ring = this.#ring;
+    const offset = number - this.#first;
+    if (offset < 0 || offset >= ring.count) return undefined;
+    const index = ring.indexAt(offset);
+    const peer = this.#peers[index]!;
+    if (peer === DONE || (from !== undefined && peer !== from)) return undefined;
+    if (peer === UNSENT && this.#unsentCount > 0) {
+      this.#unsentCount--;
+      this.#unsentStart = this.#ends[index]!;
+    } else if (peer !== UNSENT) this.#sentCount--;
+    const start = offset === 0 ? this.#bytes.start : this.#ends[ring.indexAt(offset - 1)]!;
+    const { out } = this.#bytes;
+    const input = new BinaryReader(out.bytes, this.#bytes.indexOf(start), out.length);
+    const taken = {
+      request: this.#request.read(this.#node.plainOrigin, number, input).keep(),
+      sink: this.#sinks[index]!,
+      target: this.#targets[index]!,
+      peer: peer === UNSENT ? undefined : peer,
+      sentAt: this.#sentAt[index]!,
+    };
+    this.#peers[index] = DONE;
+    this.#sinks[index] = noSink;
+    this.#removeDone();
+    return taken;
+  }
+  /**
+   * Takes out the requests that have waited in vain for longer than `ms`, and those whose node is lost or not the
+   * primary. `silenceSince`: how long that is for a request that was sent at this time.
+   */
+  takeOverdue(ms: number, silenceSince: (sentAt: number) => number, isLost: (peer: number) => boolean): TakenRequest[] {
+    const { self, timings: { requestTimeout } } = this.#node;
+    const ring = this.#ring;
+    const target = this.#coordinator.plainTarget;
+    const isElsewhere = (peer: number) => target !== undefined && peer !== target;
+    const numbers: number[] = [];
+    for (let i = 0; i < ring.count; i++) {
+      const index = ring.indexAt(i);
+      const peer = this.#peers[index]!;
+      const age = silenceSince(this.#sentAt[index]!);
+      const isOverdue = peer === self || peer === UNSENT
+        ? age > requestTimeout
+        : peer !== DONE && (age > ms || isElsewhere(peer) || isLost(peer));
+      if (isOverdue) numbers.push(this.#first + i);
+    }
+    return numbers.map((number) => this.take(number)!);
+  }
+  /** Takes out all requests. */
+  takeAll(): TakenRequest[] {
+    this.#unsentCount = 0;
+    const numbers = Array.from({ length: this.#ring.count }, (_, i) => this.#first + i);
+    return numbers.map((number) => this.take(number)).filter((taken) => taken !== undefined);
+  }
+}

@@ -1,0 +1,434 @@
+/**
+ * The logs of all placements of a node. It knows which peers are up, has the timer of all logs, and passes messages to
+ * them. Thousands of idle placements cost nothing but memory: heartbeats are about nodes.
+ */
+import { assert } from "../lib/assert.ts";
+import type { Clock, Flushable, Tick } from "../system/clock.ts";
+import type { Consistency } from "../consistency.ts";
+import type { ClientCommand, Effect } from "../effects/effect.ts";
+import { HybridClock } from "./log/hybrid_clock.ts";
+import type { LogArchive } from "../system/log_archive.ts";
+import type { EntryId, RequestId } from "../effects/log_entry.ts";
+import { PlacementMap } from "../lib/id_map.ts";
+import type { Random } from "../system/random.ts";
+import type { EngineStatus, ReplicaEngine } from "../effects/replica_datastore.ts";
+import type { Replica } from "../replica.ts";
+import type { Reply, ReplySink } from "../reply.ts";
+import type { AgreementLinks } from "./running_logs_links.ts";
+import type { KeyNames } from "./log/key_names.ts";
+import { LogCoordinator } from "./requests/log_coordinator.ts";
+import { LogMemory } from "./log/log_memory.ts";
+import {
+  CopyPace,
+  createCounters,
+  type InitialKeys,
+  type LogCounters,
+  type LogNode,
+  type LogPlacement,
+  type LogTimings,
+} from "./log_node.ts";
+import { LogReplica } from "./replica/log_replica.ts";
+import { LogRules } from "./log_rules.ts";
+import { checkSizes, type LogSizes } from "./log_sizes.ts";
+import type { LogRequestSink, WaitingCommand } from "./requests/pending_request.ts";
+import type { Heartbeat, Message } from "./messages/messages.ts";
+import { PeerStates } from "./cluster/peer_states.ts";
+import { Transfers } from "./cluster/transfers.ts";
+
+export interface AgreementOptions {
+  readonly clock: Pick<Clock, "now" | "wall" | "after">;
+  readonly tick: Pick<Tick, "schedule">;
+  readonly random: Random;
+  readonly links: AgreementLinks;
+  readonly engine: EngineStatus;
+  /** Called once for each placement of which this node has a replica. */
+  engineOf(placement: LogPlacement): ReplicaEngine;
+  readonly timings: LogTimings;
+  readonly sizes: LogSizes;
+  /** Undefined: other datacenters get the values of keys whose entries have left the logs. */
+  readonly archive?: LogArchive | undefined;
+  readonly keys: KeyNames;
+  /** True if the reply `bytes[start, end)` is an error. */
+  isError(bytes: Uint8Array, start: number, end: number): boolean;
+  /** See LogNode. */
+  isFull(error: Reply): boolean;
+  /** See LogNode. */
+  lateForm?(effect: Effect): Effect;
+  readonly rules?: LogRules;
+  /** See LogNode. */
+  describe?(peer: number): Pick<Replica, "name" | "rack">;
+  onDiscarded?(ids: readonly EntryId[]): void;
+}
+
+/** Longest wait until the other nodes have been told of a pause. */
+const PAUSE_WAIT_MS = 100;
+/** Bytes per second, to all peers. */
+const COPY_RATE = 32 * 2 ** 20;
+
+export class Agreement implements LogNode, Flushable {
+  readonly timings: LogTimings;
+  readonly sizes: LogSizes;
+  readonly rules: LogRules;
+  readonly random: Random;
+  readonly timestamps: HybridClock;
+  readonly copyPace = new CopyPace(COPY_RATE);
+  readonly keys: KeyNames;
+  readonly counters: LogCounters = createCounters();
+  readonly origin: number;
+  readonly plainOrigin: number;
+  requestBytes = 0;
+  self = -1;
+  peers: readonly number[] = [];
+  now: number;
+  isEngineDown = false;
+
+  readonly #options: AgreementOptions;
+  readonly #memory: LogMemory;
+  readonly #placements = new PlacementMap<LogCoordinator>();
+  #replicas: LogReplica[] = [];
+  #requestCount = 0;
+  #engineRestarts: number;
+  #isStopped = false;
+  /** Cancel the tasks that wait for their time. */
+  readonly #delayed = new Set<() => void>();
+  #stopTimer: (() => void) | undefined;
+  /** Logs that have something to do at the end of the tick. */
+  #scheduled: Flushable[] = [];
+  /** The time of this tick is known. */
+  #isAwake = false;
+
+  /** Nodes of other datacenters that have replicas of the same placements. */
+  #remotePeers: readonly number[] = [];
+  readonly #states: PeerStates;
+  readonly #transfers: Transfers;
+
+  constructor(options: AgreementOptions) {
+    const { clock, random, timings, sizes, rules, engine } = options;
+    this.#options = options;
+    this.timings = timings;
+    this.sizes = checkSizes(sizes);
+    this.keys = options.keys;
+    this.#states = new PeerStates(timings.primaryTimeout);
+    this.#transfers = new Transfers(options.links);
+    this.rules = rules ?? new LogRules();
+    this.random = random;
+    this.timestamps = new HybridClock(clock);
+    this.#memory = new LogMemory(sizes.log, sizes.keyNames, options.archive);
+    this.#engineRestarts = engine.restarts;
+    this.now = clock.now();
+    // 52 random bits: no two processes have the same.
+    this.origin = random.below(2 ** 20) * 2 ** 32 + 2 * random.below(2 ** 31);
+    this.plainOrigin = this.origin + 1;
+  }
+
+  /**
+   * `self`, `peers`: the nodes of this datacenter. `keys`: what this node has of the placements whose logs begin now.
+   */
+  start(
+    self: number,
+    peers: readonly number[],
+    placements: readonly LogPlacement[],
+    keys: ReadonlyMap<number, InitialKeys | undefined> = new Map(),
+  ): void {
+    assert(this.#stopTimer === undefined, "the logs start once");
+    this.self = self;
+    this.peers = peers;
+    const own = placements.filter(({ replicas }) => replicas.includes(self));
+    this.#remotePeers = [...new Set(own.flatMap(({ remote }) => remote.map(({ peer }) => peer)))];
+    for (const peer of [...peers, ...this.#remotePeers]) this.#states.heard(peer, this.now);
+    for (const placement of placements) {
+      const coordinator = new LogCoordinator(this, placement);
+      this.#placements.set(placement.id, coordinator);
+      if (!placement.replicas.includes(self)) continue;
+      const engine = this.#options.engineOf(placement);
+      coordinator.replica = new LogReplica(this, placement, engine, this.#memory, coordinator);
+      this.#replicas.push(coordinator.replica);
+      const initial = keys.get(placement.id);
+      if (initial !== undefined) coordinator.replica.log.begin(initial);
+    }
+    this.#scheduleTimer(this.random.next() * this.timings.heartbeatInterval);
+  }
+  /** To be called when other nodes have joined the datacenter, or left it. */
+  usePeers(peers: readonly number[]): void {
+    this.peers = peers;
+    for (const peer of peers) this.#states.add(peer, this.now);
+  }
+  /** All replicas of the placements that this node leads have their entries, and it follows the other primaries. */
+  get isSettled(): boolean {
+    return this.isEngineDown || this.#replicas.every((replica) => {
+      const { isPrimary, joinedEpoch, primary, placement, datacenters, log } = replica;
+      if (!isPrimary) return joinedEpoch >= 0;
+      const isKnown = placement.remote.length === 0 || datacenters.streams.haveAll(log.version.ids);
+      return primary.followers.replicated === log.end && isKnown;
+    });
+  }
+  get hasPrimaries(): boolean {
+    return [...this.#placements.values()].every(({ known }) => known.live !== undefined);
+  }
+  /** This node has all keys of the placement. */
+  isComplete(placement: number): boolean {
+    const replica = this.#placements.get(placement)?.replica;
+    return replica !== undefined && !this.isEngineDown && !replica.log.isCopying &&
+      (replica.isPrimary || (replica.joinedEpoch >= 0 && replica.log.canVote));
+  }
+  /** The names of the keys that changed since the log of the placement began; undefined if they aren't known. */
+  changedKeys(placement: number): ReadonlySet<string> | undefined {
+    return this.#placements.get(placement)?.replica?.log.changedKeys(0);
+  }
+  takeWaiting(): WaitingCommand[] {
+    return [...this.#placements.values()].flatMap((coordinator) => coordinator.takeWaiting());
+  }
+  /** Fails all requests. What arrives later is ignored. */
+  stop(): void {
+    this.#isStopped = true;
+    this.#stopTimer?.();
+    for (const coordinator of this.#placements.values()) coordinator.stop();
+    for (const cancel of this.#delayed) cancel();
+    for (const { log } of this.#replicas) log.close();
+  }
+
+  /** Runs a client's command on the placement of its keys. Returns its id, for `cancel`. */
+  submit(placement: number, command: ClientCommand, level: Consistency, sink: LogRequestSink): RequestId {
+    this.wake();
+    const coordinator = this.#placements.get(placement);
+    assert(coordinator !== undefined, "a request goes to a placement that has a log");
+    return coordinator.submit(command, level, sink);
+  }
+  /** Runs a plain command at the primary. It is borrowed. `sink` gets its outcome, for `target`. */
+  submitPlain(placement: number, command: ClientCommand, level: Consistency, sink: ReplySink, target: number): void {
+    if (!this.#isAwake) {
+      if (this.#scheduled.length === 0) this.#options.tick.schedule(this);
+      this.#isAwake = true;
+      this.wake();
+    }
+    this.#placements.get(placement)!.plain.add(command, level, sink, target);
+  }
+  describe(peer: number): Pick<Replica, "name" | "rack"> {
+    return this.#options.describe?.(peer) ?? { name: `node ${peer}` };
+  }
+  isError(bytes: Uint8Array, start: number, end: number): boolean {
+    return this.#options.isError(bytes, start, end);
+  }
+  isFull(error: Reply): boolean {
+    return this.#options.isFull(error);
+  }
+  lateForm(effect: Effect): Effect {
+    return this.#options.lateForm?.(effect) ?? effect;
+  }
+  /** Ends a command that waits (`CommandKind.Block`): its sink gets a reply. */
+  cancel(placement: number, id: RequestId): void {
+    this.wake();
+    this.#placements.get(placement)?.cancel(id);
+  }
+
+  /** What this node knows about a placement; undefined if it has no log. */
+  coordinatorOf(placement: number): LogCoordinator | undefined {
+    return this.#placements.get(placement);
+  }
+
+  /** The peer that is the primary of a placement; undefined if it is unknown or down. */
+  primaryOf(placement: number): number | undefined {
+    return this.#placements.get(placement)?.known.live;
+  }
+
+  // ---- Time
+  /**
+   * Every event begins here: an engine that answers later calls it first. After a long pause of the process, silence
+   * says nothing about the peers, and another replica may have become the primary.
+   */
+  wake(): void {
+    const now = this.#options.clock.now();
+    const pause = now - this.now;
+    const wasPaused = pause > this.timings.primaryTimeout / 2;
+    this.now = now;
+    this.timestamps.refresh();
+    // Answers of the engine may have arrived in a shorter pause, too.
+    if (pause > 2 * this.timings.heartbeatInterval) {
+      for (const { engine } of this.#replicas) engine.paused();
+    }
+    if (wasPaused) {
+      this.#states.paused(now);
+      for (const replica of this.#replicas) replica.paused();
+    }
+    this.#checkEngine();
+  }
+  after(ms: number, task: () => void): void {
+    if (this.#isStopped) return;
+    const cancel = this.#options.clock.after(ms, () => {
+      this.#delayed.delete(cancel);
+      this.wake();
+      task();
+    });
+    this.#delayed.add(cancel);
+  }
+  #scheduleTimer(ms: number): void {
+    this.#stopTimer = this.#options.clock.after(ms, () => {
+      this.#scheduleTimer(this.timings.heartbeatInterval);
+      this.wake();
+      this.#tick();
+    });
+  }
+  #tick(): void {
+    const { patience = 0 } = this.#options.engine;
+    if (this.#engineSilence > Math.max(this.timings.primaryTimeout / 2, patience)) this.#setEngineDown(true);
+    this.#sendHeartbeats();
+    this.#transfers.tick(this.peers, this.now, this.timings.heartbeatInterval);
+    const isDown = (peer: number) => this.isDown(peer);
+    for (const coordinator of this.#placements.values()) coordinator.resend(isDown);
+    for (const replica of this.#replicas) replica.tick();
+    this.#trimLogs();
+  }
+  #sendHeartbeats(): void {
+    const heartbeat = { type: "heartbeat", isEngineDown: this.isEngineDown } as const;
+    for (const peer of [...this.peers, ...this.#remotePeers]) this.#options.links.sendHeartbeat(peer, heartbeat);
+  }
+
+  schedule(item: Flushable): void {
+    if (this.#scheduled.length === 0 && !this.#isAwake) this.#options.tick.schedule(this);
+    this.#scheduled.push(item);
+  }
+  flush(): void {
+    if (this.#isStopped) return;
+    this.#isAwake = false;
+    this.wake();
+    const items = this.#scheduled;
+    this.#scheduled = [];
+    for (const item of items) item.flush();
+    this.#trimLogs();
+  }
+  #trimLogs(): void {
+    if (this.#memory.isFull) this.#memory.trim(this.#replicas.map(({ log }) => log));
+  }
+
+  // ---- The storage engine
+  #checkEngine(): void {
+    const { isServing, restarts } = this.#options.engine;
+    if (restarts !== this.#engineRestarts) {
+      this.#engineRestarts = restarts;
+      this.#setEngineDown(true);
+      for (const replica of this.#replicas) replica.engineRestarted();
+    }
+    if (!isServing) this.#setEngineDown(true);
+    // It may have been silent, and answers again.
+    else if (this.isEngineDown) this.#setEngineDown(this.#replicas.some(({ engine }) => engine.isBusy));
+  }
+  get #engineSilence(): number {
+    return this.#replicas.reduce((silence, { engine }) => Math.max(silence, engine.silence), 0);
+  }
+  #setEngineDown(isDown: boolean): void {
+    if (isDown === this.isEngineDown) return;
+    this.isEngineDown = isDown;
+    for (const replica of this.#replicas) {
+      if (isDown) replica.engineDown();
+      else replica.engineUp();
+    }
+    this.#sendHeartbeats();
+  }
+
+  // ---- Peers
+  isDown(peer: number): boolean {
+    return peer === this.self ? this.isEngineDown : this.#states.isDown(peer, this.now);
+  }
+  unsentBytes(peer: number): number {
+    return this.#options.links.unsentBytes(peer);
+  }
+  sentBytes(peer: number): number {
+    return this.#options.links.sentBytes(peer);
+  }
+  send(peer: number, placement: LogPlacement, message: Message): void {
+    this.#options.links.send(peer, placement.id, message);
+  }
+  onDiscarded(ids: readonly EntryId[]): void {
+    this.#options.onDiscarded?.(ids);
+  }
+  nextRequestId(): RequestId {
+    return { origin: this.origin, number: this.#requestCount++ };
+  }
+
+  /** There is a new connection. What was in flight on the old one, in either direction, is lost. */
+  opened(peer: number): void {
+    if (this.#isStopped) return;
+    this.#heard(peer);
+    this.#transfers.onMessage(peer);
+    if (this.peers.includes(peer)) { for (const coordinator of this.#placements.values()) coordinator.opened(peer); }
+    else for (const { datacenters } of this.#replicas) datacenters.opened(peer);
+  }
+  /** The peer refuses connections. Everything that it had sent was received. */
+  closed(peer: number): void {
+    if (this.#isStopped) return;
+    this.wake();
+    this.#states.refused(peer);
+    this.#lost(peer);
+  }
+  #lost(peer: number): void {
+    for (const replica of this.#replicas) replica.lost(peer);
+    for (const coordinator of this.#placements.values()) coordinator.resend((node) => node === peer);
+  }
+  #heard(peer: number): void {
+    this.wake();
+    this.#states.heard(peer, this.now);
+  }
+  /** A part of a large message has arrived. Heartbeats have to wait behind it. */
+  onPart(peer: number): void {
+    if (this.#isStopped) return;
+    this.#heard(peer);
+    this.#transfers.onPart(peer, this.now);
+  }
+  isTransferring(peer: number): boolean {
+    return this.#transfers.has(peer);
+  }
+  onHeartbeat(peer: number, { isEngineDown }: Heartbeat): void {
+    if (this.#isStopped) return;
+    this.#heard(peer);
+    this.#transfers.onMessage(peer);
+    if (this.#states.setEngine(peer, !isEngineDown, this.now)) this.#lost(peer);
+    for (const coordinator of this.#placements.values()) coordinator.statuses.consider(peer);
+  }
+  onPause(peer: number, ms: number): void {
+    if (this.#isStopped) return;
+    this.#heard(peer);
+    this.#states.pauses(peer, this.now, ms);
+  }
+  /** Tells the other nodes that this one may be silent for `ms`, and then calls `run` as an event of its own. */
+  pause(ms: number, run: () => void): void {
+    const peers = [...this.peers, ...this.#remotePeers];
+    const tell = (ms: number) => {
+      for (const peer of peers) this.#options.links.sendPause(peer, ms);
+    };
+    tell(ms);
+    const deadline = this.now + PAUSE_WAIT_MS;
+    const runWhenSent = () => {
+      const isSent = peers.every((peer) => this.isDown(peer) || this.unsentBytes(peer) === 0);
+      if (!isSent && this.now < deadline) return this.after(1, runWhenSent);
+      run();
+      tell(0);
+    };
+    this.after(0, runWhenSent);
+  }
+  receive(peer: number, placement: number, message: Message): void {
+    if (this.#isStopped) return;
+    this.#heard(peer);
+    this.#transfers.onMessage(peer);
+    const coordinator = this.#placements.get(placement);
+    if (coordinator === undefined) return;
+    if (!this.peers.includes(peer)) return coordinator.replica?.datacenters.receive(peer, message);
+    switch (message.type) {
+      case "request":
+        return coordinator.onRequest(peer, message);
+      case "requests":
+        return coordinator.onRequests(peer, message);
+      case "reply":
+        return coordinator.onReply(peer, message);
+      case "replies":
+        return coordinator.onReplies(peer, message);
+      case "read":
+        return coordinator.onRead(peer, message);
+      case "busy":
+        return coordinator.onBusy();
+      case "status":
+        return coordinator.statuses.receive(peer, message);
+      default:
+        coordinator.replica?.receive(peer, message);
+    }
+  }
+}

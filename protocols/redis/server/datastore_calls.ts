@@ -1,0 +1,101 @@
+/** The calls of a replica that its Redis server hasn't answered. Each is the sink of its replies. */
+import type { CommandKind } from "../../../core/effects/effect.ts";
+import type { ApplyTask, ExecuteTask } from "../../../core/effects/replica_datastore.ts";
+import { type Failure, Reply, ReplyKind, type ReplySink } from "../../../core/reply.ts";
+import type { Request } from "../../../core/request.ts";
+
+/** What calls need of their replica. */
+export interface CallOwner {
+  executed(execution: Execution, reply: Reply, state: Reply | undefined): void;
+  wasRead(reading: Reading, reply: Reply): void;
+  /** `reply` is the last one. */
+  applied(isRefused: boolean, reply: Reply, applying: Applying): void;
+  failed(task: { failed(): void }): void;
+  /** True for an error that says that the server runs nothing, or no writes. */
+  refuses(error: Reply): boolean;
+  isOutOfMemory(error: Reply): boolean;
+}
+
+/** A write that isn't plain: a transaction, a command that may have to wait, or one whose effects need a query. */
+export class Execution implements ReplySink {
+  /** The reply to the command, while that to the query behind it is due. */
+  #reply: Reply | undefined;
+  #hasFailed = false;
+
+  /** `write` owns its bytes. It ran at about `now`, in wall clock ms. */
+  constructor(
+    readonly owner: CallOwner,
+    readonly write: Request,
+    readonly now: number,
+    readonly kind: CommandKind,
+    readonly needsState: boolean,
+    readonly task: ExecuteTask,
+  ) {}
+
+  onReply(_target: number, reply: Reply): boolean {
+    if (this.needsState && this.#reply === undefined) {
+      const { bytes, start, end, kind } = reply;
+      this.#reply = new Reply().set(bytes.slice(start, end), 0, end - start, kind);
+    } else if (this.needsState) this.owner.executed(this, this.#reply!, reply);
+    else this.owner.executed(this, reply, undefined);
+    return true;
+  }
+  onFailure(): void {
+    if (!this.#hasFailed) this.owner.failed(this.task);
+    this.#hasFailed = true;
+  }
+}
+
+/** A transaction that only reads. */
+export class Reading implements ReplySink {
+  /** `transaction` owns its bytes. `isAtPrimary`: deletions by the server are logged with it. */
+  constructor(
+    readonly owner: CallOwner,
+    readonly transaction: Request,
+    readonly task: ExecuteTask,
+    readonly isAtPrimary: boolean,
+  ) {}
+
+  onReply(_target: number, reply: Reply): boolean {
+    this.owner.wasRead(this, reply);
+    return true;
+  }
+  onFailure(): void {
+    this.task.failed();
+  }
+}
+
+/**
+ * Effects: a single one, or a transaction. The server replies to each part of that, and tells in its last reply if it
+ * has run.
+ */
+export class Applying implements ReplySink {
+  /** See `writesModuleValues` of the codec. */
+  hasModuleValues = false;
+  #left: number;
+  readonly #isSingle: boolean;
+  #isRefused = false;
+  #hasFailed = false;
+
+  constructor(readonly owner: CallOwner, replyCount: number, readonly task: ApplyTask) {
+    this.#left = replyCount;
+    this.#isSingle = replyCount === 1;
+  }
+
+  onReply(_target: number, reply: Reply): boolean {
+    const isLast = --this.#left === 0;
+    if (this.#hasFailed) return false;
+    if (reply.kind === ReplyKind.Error) {
+      this.#hasFailed = this.owner.refuses(reply);
+      if (this.#hasFailed) this.owner.failed(this.task);
+      // Other errors of a single effect are those that it also had at the primary.
+      this.#isRefused ||= !this.#isSingle || this.owner.isOutOfMemory(reply);
+    }
+    if (isLast && !this.#hasFailed) this.owner.applied(this.#isRefused, reply, this);
+    return true;
+  }
+  onFailure(_target: number, _failure: Failure): void {
+    if (!this.#hasFailed) this.owner.failed(this.task);
+    this.#hasFailed = true;
+  }
+}

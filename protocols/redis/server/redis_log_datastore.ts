@@ -1,0 +1,348 @@
+/**
+ * A Redis server as the storage engine of a node whose placements have logs:
+ *
+ *     RedisReplica    one for each placement: clients' commands, effects, copies of keys
+ *     WriteLink       the connection that all of them share
+ *     Journal         what the server has stored of the logs, and whether it can serve
+ *
+ * Another connection gets events about keys that the server deletes by itself.
+ */
+import { decode } from "../../../core/lib/bytes.ts";
+import type { ClientCommand, KeyName } from "../../../core/effects/effect.ts";
+import type { SessionEnd, UpstreamParts } from "../../../core/net/upstream_options.ts";
+import type { Credentials } from "../../../core/protocol.ts";
+import type { KeyPage, KeyRange, LogEngine, ReplicaEngine } from "../../../core/effects/replica_datastore.ts";
+import { type Reply, ReplyKind } from "../../../core/reply.ts";
+import type { Request } from "../../../core/request.ts";
+import { formatAddress } from "../../../core/system/transport.ts";
+import type { ServerHost } from "../../../core/storage/tcp_datastore.ts";
+import { DatastoreSubscription } from "../../../core/storage/datastore_subscription.ts";
+import { Journal, type JournalCodec } from "./journal.ts";
+import { RecentOverwrites } from "./recent_overwrites.ts";
+import type { DeletedKey } from "./codec.ts";
+import { RedisReplica, type RedisReplicaParts } from "./redis_replica.ts";
+import { WriteLink, type WriteLinkOptions, type WriteLinkOwner } from "./write_link.ts";
+
+const RETRY_MS = 100;
+/** How often the node checks that the server sends events, and if its memory is limited. */
+const CHECK_MS = 5_000;
+/** Time for a command that takes along what isn't logged yet. Then the node runs one. */
+const UNLOGGED_MS = 5;
+/** Redis answers nothing while a command runs, and for the first 5 s of a script (`busy-reply-threshold`). */
+const SILENCE_MS = 7_000;
+/** Other connections ask the server every second. */
+const HEARD_MS = 3_000;
+
+export interface RedisLogEngineOptions
+  extends
+    Omit<WriteLinkOptions, "greeting" | "replyFormat" | "createReplyParser">,
+    Pick<ServerHost, "heardAt" | "worksElsewhere">,
+    Pick<RedisReplicaParts, "protocol" | "codec" | "effects" | "scripts" | "databases"> {
+  readonly credentials: Credentials;
+  /** For one reply; 0 for no timeout. */
+  readonly timeoutMs: number;
+  readonly journalCodec: JournalCodec;
+}
+
+export class RedisLogEngine implements LogEngine, WriteLinkOwner {
+  onAnswers: (() => void) | undefined;
+  onExpired: (() => void) | undefined;
+  /** The number of writes when the server had no keys. */
+  #writesWhenEmpty = -1;
+  /** Their number when it was asked last. */
+  #checkedWrites = -1;
+  readonly journal: Journal;
+  readonly #options: RedisLogEngineOptions;
+  readonly #parts: UpstreamParts;
+  readonly #link: WriteLink;
+  readonly #replicas = new Map<number, RedisReplica>();
+  readonly #events: DatastoreSubscription<DeletedKey>;
+  readonly #overwrites: RecentOverwrites;
+  /** Why the connection for commands has ended, if that for events had not. */
+  #linkProblem: string | undefined;
+  /** When only the connection for events was lost, clock ms. */
+  #eventsLostAt: number | undefined;
+  /** Reports of expired keys that were dropped, when that was logged last. */
+  #droppedReports = 0;
+  #cancelUnlogged: (() => void) | undefined;
+  #keyCount = 0;
+  #hasWarned = false;
+  #isClosed = false;
+  #cancelRetry: (() => void) | undefined;
+  #stopChecks: (() => void) | undefined;
+
+  constructor(options: RedisLogEngineOptions, parts: UpstreamParts) {
+    this.#options = options;
+    this.#parts = parts;
+    const { codec, credentials } = options;
+    const link = {
+      ...options,
+      greeting: codec.greeting(credentials),
+      replyFormat: codec.replyFormat,
+      createReplyParser: codec.createReplyParser.bind(codec),
+    };
+    this.#link = new WriteLink(link, parts, this);
+    this.#overwrites = new RecentOverwrites(() => parts.clock.wall());
+    this.#events = new DatastoreSubscription({
+      ...options,
+      messages: codec.events,
+      warning: "datastore {datastore} doesn't tell this node which keys expire or are evicted: {reason}. Until it " +
+        "does, replicas can differ in such keys",
+      datastoreIsUp: () => this.#link.isOpen,
+      onMessage: (key) => this.#report(key),
+      onInterruption: () => this.#onEventsInterrupted(),
+    }, parts);
+    this.journal = new Journal({
+      codec: options.journalCodec,
+      clock: parts.clock,
+      random: parts.random,
+      logger: parts.logger,
+      datastore: formatAddress(options.address),
+      readOutage: (error) => options.protocol.readOutage(error),
+    });
+  }
+
+  /** Settles after the first attempt to connect, also if it failed. */
+  async start(): Promise<void> {
+    await Promise.all([this.#link.start(), this.#events.start()]);
+  }
+  get isStarted(): boolean {
+    return this.#link.isStarted;
+  }
+  /** Deletes what the server has stored of logs. */
+  get deleteRequest(): Request {
+    return this.#options.journalCodec.deleteRequest;
+  }
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#stopChecks?.();
+    this.#cancelRetry?.();
+    this.#cancelUnlogged?.();
+    await Promise.all([this.#link.close(), this.#events.close()]);
+  }
+
+  recheck(): void {
+    this.#link.reset();
+  }
+  get isEmpty(): boolean {
+    const writes = this.#options.stats.write_requests;
+    // Something was written since the server was asked.
+    if (writes !== this.#checkedWrites && this.#replicas.size === 0 && this.isServing) void this.#checkEmpty(writes);
+    return writes === this.#writesWhenEmpty;
+  }
+  async #checkEmpty(writes: number): Promise<void> {
+    this.#checkedWrites = writes;
+    let page: KeyPage | undefined;
+    do page = await this.scanKeys(page?.cursor, 1); while (page.keys.length === 0 && page.cursor !== undefined);
+    if (page.keys.length === 0) this.#writesWhenEmpty = writes;
+    this.onAnswers?.();
+  }
+  get isServing(): boolean {
+    return this.#link.isOpen && this.journal.isServing;
+  }
+  get patience(): number {
+    const isWorking = this.#link.slowCalls > 0 || this.#options.worksElsewhere() ||
+      this.#replicas.values().some(({ worksLong }) => worksLong);
+    if (!isWorking) return 0;
+    // Later, a server that runs a script refuses the commands of other connections.
+    const isAlive = this.#parts.clock.now() - this.#options.heardAt() < HEARD_MS;
+    return isAlive ? Infinity : SILENCE_MS;
+  }
+  get restarts(): number {
+    return this.journal.restarts;
+  }
+  get storedLogs(): readonly number[] | undefined {
+    return this.journal.storedLogs;
+  }
+
+  openReplica(range: KeyRange): ReplicaEngine {
+    void this.start();
+    if (range.isShared !== undefined) this.#options.effects.logsAbsent = range.isShared;
+    const { journal } = this;
+    const own = {
+      journal,
+      link: this.#link,
+      overwrites: this.#overwrites,
+      keyCount: () => this.#keyCount,
+      onUnlogged: () => this.#onUnlogged(),
+    };
+    const replica = new RedisReplica({ ...this.#options, ...this.#parts, ...own }, range);
+    this.#replicas.set(range.placement, replica);
+    return replica;
+  }
+  /** What a server has run isn't undone. */
+  commit(): boolean {
+    return true;
+  }
+  deleteLogs(except?: ReadonlySet<number>): void {
+    for (const placement of this.#replicas.keys()) if (!except?.has(placement)) this.#replicas.delete(placement);
+    this.journal.deleteLogs(except);
+  }
+
+  /** One key for each replica that has something to log: any command takes that along. */
+  findExpired(limit: number): readonly KeyName[] {
+    const found: KeyName[] = [];
+    for (const { unloggedKey } of this.#replicas.values()) {
+      if (unloggedKey !== undefined && found.length < limit) found.push(unloggedKey);
+    }
+    return found;
+  }
+  #onUnlogged(): void {
+    this.#cancelUnlogged ??= this.#parts.clock.after(UNLOGGED_MS, () => {
+      this.#cancelUnlogged = undefined;
+      this.onExpired?.();
+    });
+  }
+  takeEvicted(): readonly KeyName[] {
+    return [...this.#replicas.values()].flatMap((replica) => replica.takeEvicted());
+  }
+  deleteCommand(key: KeyName): ClientCommand {
+    return this.#options.codec.deleteCommand(key);
+  }
+  async scanKeys(position: string | undefined, count: number): Promise<KeyPage> {
+    const { codec, databases } = this.#options;
+    const [database, cursor] = position === undefined ? [0, "0"] : position.split(" ") as [string, string];
+    const scan = { database: Number(database), cursor };
+    const page = codec.readCopies([], scan, await this.#run(() => codec.copyRequest([], scan, count)));
+    const next = page.cursor === "0" ? scan.database + 1 : scan.database;
+    return { keys: page.names, cursor: next === databases ? undefined : `${next} ${page.cursor}` };
+  }
+  existsCommand(key: KeyName): ClientCommand {
+    return this.#options.codec.existsCommand(key);
+  }
+  async createCommand(key: KeyName): Promise<ClientCommand | undefined> {
+    const { codec } = this.#options;
+    return codec.readCreation(key, await this.#run(() => codec.copyRequest([key], undefined, 0)));
+  }
+
+  /** Waits until the server answers. Doesn't settle after `close`. */
+  async #run(request: () => Request): Promise<Reply> {
+    for (;;) {
+      if (this.isServing) {
+        const reply = await this.#link.run(request()).catch(() => undefined);
+        if (reply?.kind === ReplyKind.Value) return reply;
+      }
+      await new Promise<void>((resolve) => {
+        if (!this.#isClosed) this.#cancelRetry = this.#parts.clock.after(RETRY_MS, resolve);
+      });
+    }
+  }
+
+  // ---- Events of the link
+  get recordSink(): Journal {
+    return this.journal;
+  }
+  async onOpening(): Promise<void> {
+    this.#events.connectNow();
+    const { codec } = this.#options;
+    codec.readPayloadVersion(await this.#link.ask(codec.payloadQuery));
+    await this.#enableEvents();
+    await this.#enableScripts();
+    codec.learnCalls(await this.#link.ask(codec.callQuery));
+    await this.#countKeys();
+    await this.journal.opened(this.#link);
+  }
+  onOpen(): void {
+    if (this.#linkProblem !== undefined) {
+      this.#parts.logger.warn(
+        "datastore {datastore} is up, but the connection for replicas to it was lost: {reason}; it is open again",
+        { datastore: formatAddress(this.#options.address), reason: this.#linkProblem },
+      );
+      this.#linkProblem = undefined;
+    }
+    // Clients can change the settings with CONFIG SET.
+    this.#stopChecks = this.#parts.clock.every(CHECK_MS, () => {
+      this.#logDroppedReports();
+      this.#logUnstorableKeys();
+      this.#link.ask(this.#options.scripts.limitCommand).catch(() => {});
+      this.#enableEvents().then(() => this.journal.checkMemory(this.#link)).then(() => this.#countKeys()).catch(
+        () => {},
+      );
+      this.journal.renew();
+    });
+    this.onAnswers?.();
+  }
+  onDown({ kind, reason }: SessionEnd): void {
+    this.#stopChecks?.();
+    if (this.#events.up && kind !== "reset") this.#linkProblem = reason;
+    // The replicas find out what they have missed.
+    this.#eventsLostAt = undefined;
+    this.journal.closed();
+    this.onAnswers?.();
+  }
+  onReplies(): void {
+    this.onAnswers?.();
+  }
+  writeRecord(out: Parameters<Journal["writeRecord"]>[0]): number {
+    return this.journal.writeRecord(out);
+  }
+  onMessage(message: Reply): void {
+    this.#options.scripts.onMessage(message);
+  }
+  /** The connection for events is lost, or there is a new one. */
+  #onEventsInterrupted(): void {
+    const { clock, logger } = this.#parts;
+    // The server itself was lost, and other connections log that.
+    if (!this.#events.up) this.#linkProblem = undefined;
+    if (!this.#events.up) return void (this.#eventsLostAt ??= this.#link.isOpen ? clock.now() : undefined);
+    if (this.#eventsLostAt === undefined) return;
+    logger.warn(
+      "datastore {datastore} didn't tell this node for {ms} ms which keys expired or were evicted. If such keys were " +
+        "written again at that time, the replicas can differ: `dynomite verify --repair` makes them equal",
+      { datastore: formatAddress(this.#options.address), ms: Math.ceil(clock.now() - this.#eventsLostAt) },
+    );
+    this.#eventsLostAt = undefined;
+  }
+  #logDroppedReports(): void {
+    const dropped = [...this.#replicas.values()].reduce((sum, { droppedReports }) => sum + droppedReports, 0);
+    if (dropped > this.#droppedReports) {
+      this.#parts.logger.warn(
+        "datastore {datastore} deleted expired keys faster than this node could log that: {count} are left out. If " +
+          "they were written again at that time, the replicas can differ: `dynomite verify --repair` makes them equal",
+        { datastore: formatAddress(this.#options.address), count: dropped - this.#droppedReports },
+      );
+    }
+    this.#droppedReports = dropped;
+  }
+  #logUnstorableKeys(): void {
+    const count = this.#options.codec.takeUnstorableKeys();
+    if (count === 0) return;
+    this.#parts.logger.error(
+      "datastore {datastore} can't store {count} keys: it lacks their types, which a newer version or a module has. " +
+        "Install that, and run `dynomite verify --repair`: it copies them",
+      { datastore: formatAddress(this.#options.address), count },
+    );
+  }
+  #report(key: DeletedKey): void {
+    if (key.database < 0 || key.database >= this.#options.databases) return;
+    for (const replica of this.#replicas.values()) if (replica.owns(key)) return replica.report(key);
+  }
+
+  async #countKeys(): Promise<void> {
+    const { codec, effects, databases } = this.#options;
+    const size = await this.#link.ask(codec.sizeQuery);
+    this.#keyCount = codec.readSize(size, databases);
+    effects.learnKeyspace(size);
+  }
+  async #enableScripts(): Promise<void> {
+    const { scripts } = this.#options;
+    const limit = await this.#link.ask(scripts.limitCommand);
+    const canPublish = limit.kind !== ReplyKind.Error &&
+      (await this.#link.ask(scripts.subscribeCommand)).kind !== ReplyKind.Error;
+    scripts.connected(canPublish);
+  }
+  /** Without events, the log learns of an expired key only when the replicas compare their data. */
+  async #enableEvents(): Promise<void> {
+    const { codec, address } = this.#options;
+    const present = await this.#link.ask(codec.eventsQuery);
+    const command = codec.eventsCommand(present);
+    const reply = command === undefined ? present : await this.#link.ask(command);
+    if (reply.kind !== ReplyKind.Error || this.#hasWarned) return;
+    this.#hasWarned = true;
+    this.#parts.logger.warn(
+      "datastore {datastore} doesn't let this node set notify-keyspace-events: {reason}. Set it to Exe there, or " +
+        "replicas can differ in keys that expire or are evicted",
+      { datastore: formatAddress(address), reason: decode(reply.bytes).trim() },
+    );
+  }
+}

@@ -1,0 +1,25 @@
+import { assertEquals, assertThrows } from "@std/assert";
+import { ByteQueue } from "../../../../core/lib/byte_queue.ts";
+import { SeededRandom } from "../../../../core/system/random.ts";
+
+Deno.test("ByteQueue keeps the positions of its bytes while it grows and shrinks", () => {
+  const random = new SeededRandom(1);
+  const queue = new ByteQueue();
+  // The byte at each position is that position, modulo 251.
+  for (let i = 0; i < 2_000; i++) {
+    for (let count = random.below(300); count > 0; count--) queue.out.byte(queue.end % 251);
+    queue.removeTo(random.below(20) === 0 ? queue.end : queue.start + random.below(Math.min(queue.length, 250) + 1));
+    for (const position of [queue.start, queue.end - 1]) {
+      if (queue.length > 0) assertEquals(queue.out.bytes[queue.indexOf(position)], position % 251);
+    }
+    assertEquals(queue.end - queue.start, queue.length);
+  }
+});
+
+Deno.test("ByteQueue.removeTo() refuses positions that aren't in the queue", () => {
+  const queue = new ByteQueue();
+  queue.out.ascii("abc");
+  queue.removeTo(2);
+  assertThrows(() => queue.removeTo(1), Error, "invariant violated");
+  assertThrows(() => queue.removeTo(4), Error, "invariant violated");
+});
