@@ -47,7 +47,7 @@ import type { NodeEvent } from "./core/node/events.ts";
 import { Node } from "./core/node/node.ts";
 import { openNetworks } from "./core/node/networks.ts";
 import { tlsAddressOf } from "./core/node/ports.ts";
-import { databasesOf, ENGINE_REPLY_BYTES_MAX, openDataStore } from "./core/node/datastore.ts";
+import { databasesOf, DATASTORE_REPLY_BYTES_MAX, openDataStore } from "./core/node/datastore.ts";
 import type { NodeOptions } from "./core/node/options.ts";
 import { stateByPath } from "./core/node_state.ts";
 import type { ProcessInfo } from "./core/system/process_info.ts";
@@ -82,7 +82,7 @@ export interface Overrides {
   readonly tracer?: Tracer;
   /** Set to false for a node without a stats port. */
   readonly servesStats?: boolean;
-  /** Used instead of the configured engine. */
+  /** Used instead of the configured datastore. */
   readonly dataStore?: DataStore;
   /** Used instead of the configured `dyn_seed_provider`. */
   readonly seeds?: SeedsProvider;
@@ -302,7 +302,7 @@ function loadUsers({ users, sharedUsers, options, dataStore, logger }: Node, pat
 
 /** Time for gossip to tell all others that this node leaves. */
 const LEAVE_MS = 1_000;
-/** Added to `timeout` for requests to peers, so that a peer can report the timeout of its own engine. */
+/** Added to `timeout` for requests to peers, so that a peer can report the timeout of its own datastore. */
 const LOCAL_ALLOWANCE_MS = 200;
 const REMOTE_ALLOWANCE_MS = 1_000;
 /** C Dynomite's. */
@@ -394,7 +394,7 @@ function nodeOptions(conf: Conf, self: NodeDescription): NodeOptions {
       remoteRatePerSecond: conf.connMsgRate,
       autoEject: conf.autoEjectHosts,
       failureMax: conf.serverFailureLimit,
-      replyBytesMax: Math.max(conf.maxRequestBytes, ENGINE_REPLY_BYTES_MAX),
+      replyBytesMax: Math.max(conf.maxRequestBytes, DATASTORE_REPLY_BYTES_MAX),
     },
     datacenter: conf.datacenter,
     rack: conf.rack,

@@ -213,8 +213,9 @@ dyn_o_mite:
   # FILE.changes. If no node has a file, these changes are lost when all nodes have ended.
   #aclfile:
 
-  # If true, clients can send DEBUG to the engine of the node that they are connected to, for tests.
-  # It can block or crash it. A Redis server must allow it too, with its option enable-debug-command.
+  # If true, clients can send DEBUG to the datastore of the node that they are connected to, for
+  # tests. It can block or crash it. A Redis server must allow it too, with its option
+  # enable-debug-command.
   #enable_debug_command: false
 
   # Token for the stats port, sent as Authorization: Bearer TOKEN. It is required for paths that

@@ -396,7 +396,7 @@ export const options = {
     key: "enable_debug_command",
     group: "Access",
     default: "false",
-    doc: "If true, clients can send DEBUG to the engine of the node that they are connected to, for tests. It can " +
+    doc: "If true, clients can send DEBUG to the datastore of the node that they are connected to, for tests. It can " +
       "block or crash it. A Redis server must allow it too, with its option enable-debug-command.",
   }),
   adminToken: scalar(bearerToken, {

@@ -12,9 +12,9 @@ export interface KeysPage {
   readonly cursor: string | undefined;
 }
 
-/** What is compared of a copy. A large value is read in parts, which no engine takes long for. */
+/** What is compared of a copy. A large value is read in parts, which no datastore takes long for. */
 export interface CopyDigest {
-  /** The sum over all parts (`addDigests`) is equal for equal values, whatever engine has them. */
+  /** The sum over all parts (`addDigests`) is equal for equal values, whatever datastore has them. */
   readonly value: bigint;
   /** When the key expires, wall ms; 0 for never. */
   readonly expiresAt: number;
@@ -54,6 +54,6 @@ export interface CopyCodec {
    * Gives the key the value of another copy, or deletes it if that has none. The arguments are replies to the reads.
    */
   restore(key: Uint8Array, dump: Reply, timeToLive: Reply, nowMs: number): Request;
-  /** A write that changes nothing, but whose effect is the key's present value (effect_codec.ts). */
+  /** A write that changes nothing, but whose effect is the key's current value (effect_codec.ts). */
   logAgain(key: Uint8Array): Request;
 }

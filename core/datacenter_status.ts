@@ -42,7 +42,7 @@ export interface DatacenterLink {
   readonly waited: number;
 }
 
-export interface DatacenterFacts {
+export interface DatacenterMetadata {
   readonly name: string;
   /** The nodes of this datacenter that are up, with their links to the other one. Without a link, all is well. */
   readonly here: readonly { readonly node: string; readonly link: DatacenterLink | undefined }[];
@@ -67,8 +67,8 @@ export interface DatacenterStatus {
 export const SILENCE_MS = 3_000;
 
 /** Returns undefined if there is nothing to tell. */
-export function datacenterStatus(facts: DatacenterFacts): DatacenterStatus | undefined {
-  const { name, here, there, outageMs } = facts;
+export function datacenterStatus(metadata: DatacenterMetadata): DatacenterStatus | undefined {
+  const { name, here, there, outageMs } = metadata;
   const links = here.flatMap(({ link }) => link ?? []);
   const backlogs = links.flatMap(({ backlog }) => backlog ?? []);
   const cut = here.filter(({ link }) => link !== undefined && link.silentMs >= SILENCE_MS);

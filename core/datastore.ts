@@ -1,16 +1,16 @@
 import type { HopStats } from "./stats/hop_stats.ts";
 import type { Replica } from "./replica.ts";
-import type { LogEngine } from "./effects/replica_datastore.ts";
+import type { LogDatastore } from "./effects/replica_datastore.ts";
 import type { Request } from "./request.ts";
-import type { EngineStats, QueueGauges } from "./stats/upstream_stats.ts";
+import type { DatastoreStats, QueueGauges } from "./stats/upstream_stats.ts";
 
-/** The local engine: a Redis or Memcached server behind a pool of links, or the embedded one. */
+/** The local datastore: a Redis or Memcached server behind a pool of links, or the embedded one. */
 export interface DataStore extends Replica {
   /** Rejects if the embedded engine can't be opened. An unreachable server is no error: it is retried until `close`. */
   start(): Promise<void>;
   /** Every request in flight gets its reply or failure before this settles. */
   close(): Promise<void>;
-  readonly stats: EngineStats;
+  readonly stats: DatastoreStats;
   readonly hop: HopStats;
   queues(): QueueGauges;
   /** Multiplies the configured timeout by `factor`. The embedded engine has no timeout. */
@@ -19,8 +19,8 @@ export interface DataStore extends Replica {
   keyCount?(): number;
   /** Number of keys that were removed because they had expired, likewise. */
   readonly expiredKeys?: number;
-  /** For replicas that share a log. Undefined if the engine can't have them. */
-  readonly logEngine?: LogEngine | undefined;
+  /** For replicas that share a log. Undefined if the datastore can't have them. */
+  readonly logDatastore?: LogDatastore | undefined;
   /** The classes of keyspace events that the node itself needs, in Redis' form. */
   readonly neededEvents?: string;
   /** Commands that add data are refused, because the disk is full. */

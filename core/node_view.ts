@@ -98,7 +98,7 @@ export interface ClientProblem {
   readonly reason: string;
 }
 
-/** How far a replica is behind the primary of its placement. */
+/** How far a replica is behind the primary of its replica set. */
 export interface ReplicaLag {
   /** Entries that it lacks, and the age of the oldest of them, ms. */
   readonly entries: number;
@@ -109,9 +109,9 @@ export interface ReplicaLag {
 }
 
 /** The replicas of a key range in one datacenter, which share a log. Nodes are indexes of the topology. */
-export interface PlacementReport {
-  /** `Placement.id` in the topology. */
-  readonly placement: number;
+export interface ReplicaSetReport {
+  /** `ReplicaSet.id` in the topology. */
+  readonly replicaSet: number;
   /** Undefined if there is none. */
   readonly primary: number | undefined;
   /** The primary has no majority of the replicas, and serves `dc_one` only. */
@@ -120,11 +120,14 @@ export interface PlacementReport {
   readonly replicas: readonly { readonly node: number; readonly lag?: ReplicaLag | undefined }[];
 }
 
-/** The logs that the replicas of this node share with others (replication/logs.ts). Counters are since they started. */
+/**
+ * The logs that the replicas of this node share with others (replication/replication.ts). Counters are since they
+ * started.
+ */
 export interface LogReport {
-  /** Placements of which this node is the primary, and those of them that have no majority. */
-  readonly placementsLed: number;
-  readonly placementsDegraded: number;
+  /** Replica sets of which this node is the primary, and those of them that have no majority. */
+  readonly replicaSetsLed: number;
+  readonly replicaSetsDegraded: number;
   /** Epochs of which it was the primary, and those of them that began without a majority. */
   readonly epochs: number;
   readonly degradedEpochs: number;
@@ -142,7 +145,7 @@ export interface LogReport {
   readonly keysCopied: number;
   readonly repliesDiffered: number;
   /** Those of this datacenter and of all others. */
-  readonly placements: readonly PlacementReport[];
+  readonly replicaSets: readonly ReplicaSetReport[];
 }
 
 /** Memory for requests and replies in transit, bytes. */
@@ -176,7 +179,7 @@ export interface NodeView {
   /** For clients that cache keys. */
   readonly tracking: Tracking;
   readonly keyChanges: Pick<KeyChanges, "isPossible" | "receive" | "whenReady">;
-  /** The engine as the state of this node allows it to be used. */
+  /** The datastore as the state of this node allows it to be used. */
   readonly localStore: { readonly outage: Outage | undefined };
   /** What this node can't answer to its clients, with the help of other nodes either. */
   readonly clientOutage: Outage | undefined;
@@ -220,9 +223,9 @@ export interface NodeView {
 /**
  * Why this node fails a health check, such as PING; undefined if it doesn't.
  *
- * A client's fails only if no read can be answered. A node whose engine is down is still useful while other nodes
+ * A client's fails only if no read can be answered. A node whose datastore is down is still useful while other nodes
  * answer for it, and one that can't write serves reads. Another node asks whether this one can serve everything from
- * its own engine.
+ * its own datastore.
  */
 export function healthFailure(request: Request, node: NodeView): Failure | undefined {
   const outage = request.scope === Scope.Ring ? node.clientOutage : node.localStore.outage;

@@ -18,7 +18,7 @@ export function describeOutage({ kinds, failure }: Outage): string {
   return `can't serve ${noun}: ${failure}`;
 }
 
-/** The errors of an engine that can't serve, by how they begin, and the kinds of request that fail. */
+/** The errors of a datastore that can't serve, by how they begin, and the kinds of request that fail. */
 export type OutageTable = readonly (readonly [prefix: string, kinds: Kinds])[];
 
 /** Returns the outage that an error reply stands for. `start` is the offset of its text. */

@@ -8,7 +8,7 @@ import type { Connection } from "./system/transport.ts";
 export const PeerMessage = {
   /** A kind that this node skips, as the gossip of C Dynomite. */
   Other: 0,
-  /** To be executed by the receiver's engine. */
+  /** To be executed by the receiver's datastore. */
   Request: 1,
   /** To be executed in every rack of the receiver's datacenter. */
   Forward: 2,
@@ -21,7 +21,7 @@ export const PeerMessage = {
   Interest: 5,
   /** A request to be answered for the receiver's own clients: publish/subscribe. */
   Publish: 6,
-  /** About the logs of placements (replication/messages/message_codec.ts). */
+  /** About the logs of replica sets (replication/messages/message_codec.ts). */
   Log: 7,
   /** What a node tells of itself (node_report.ts). */
   Report: 8,

@@ -73,7 +73,7 @@ export const After = {
 export type After = typeof After[keyof typeof After];
 
 /** The first requests on a connection to the datastore. */
-export interface Greeting {
+export interface Handshake {
   readonly bytes: Uint8Array;
   /** Number of replies. */
   readonly replies: number;
@@ -122,7 +122,7 @@ export interface TransactionObserver {
 
 /** A transaction is one request wherever it goes, so that no replica executes only a part of it. */
 export interface TransactionCodec {
-  /** Makes an engine forget the keys that a client watches. */
+  /** Makes a datastore forget the keys that a client watches. */
   readonly unwatch: Request;
   /** The reply to a request that watches keys. */
   readonly watchReply: Uint8Array;
@@ -215,7 +215,7 @@ export interface DatastoreMessages {
   /** Of the connection that gets them. */
   readonly replyFormat: number;
   /** Logs in, and subscribes to all messages. */
-  greeting(credentials: Credentials): Greeting;
+  handshake(credentials: Credentials): Handshake;
   /** The key that a message is about, and its database, if it is a keyspace event. */
   eventOf(message: Request): { readonly database: number; readonly key: Uint8Array } | undefined;
   /**
@@ -395,7 +395,7 @@ export interface Protocol {
    * comes late. Mostly the effect itself.
    */
   lateForm?(effect: Effect): Effect;
-  /** What an engine says that it can't serve by this error reply, such as `LOADING`; undefined for other errors. */
+  /** What a datastore says that it can't serve by this error reply, such as `LOADING`; undefined for other errors. */
   readOutage(error: Reply): Outage | undefined;
   /**
    * Called with each request that has `Command.scripts`. Returns the form in which a datastore may run it for the
@@ -420,14 +420,14 @@ export interface Protocol {
   /** Writes the `problem` of a malformed request as an error reply, before the connection is closed. */
   writeProblem(problem: string, out: ByteWriter): void;
 
-  /** The greeting for a connection in this reply format; undefined if it needs none. */
-  greeting(replyFormat: number, credentials: Credentials): Greeting | undefined;
+  /** The handshake for a connection in this reply format; undefined if it needs none. */
+  handshake(replyFormat: number, credentials: Credentials): Handshake | undefined;
   /**
-   * Requests that change nothing, with short replies: an error shows that the engine can't serve. One of them fails
+   * Requests that change nothing, with short replies: an error shows that the datastore can't serve. One of them fails
    * like a write that needs memory.
    */
   readonly probes: readonly Uint8Array[];
-  /** A request that a node answers itself: to another node with an error, if it can't serve from its engine. */
+  /** A request that a node answers itself: to another node with an error, if it can't serve from its datastore. */
   readonly peerProbe: Uint8Array;
   /** A request without side effects that C Dynomite supports too. */
   readonly legacyProbe: Uint8Array;

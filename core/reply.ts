@@ -3,7 +3,7 @@ import { decode } from "./lib/bytes.ts";
 
 export const ReplyKind = {
   Value: 0,
-  /** The engine's own error (`-WRONGTYPE ...`, `CLIENT_ERROR ...`). */
+  /** The datastore's own error (`-WRONGTYPE ...`, `CLIENT_ERROR ...`). */
   Error: 1,
   /** A RESP3 push: it answers no request. */
   Push: 2,
@@ -56,11 +56,11 @@ export const FailureKind = {
   State: 5,
   /** The request's keys have different owners. */
   Keys: 6,
-  /** The engine could not store the data (disk full, I/O error). */
+  /** The datastore could not store the data (disk full, I/O error). */
   Storage: 7,
   /** The write is queued at the node and runs later. */
   Deferred: 8,
-  /** The engine can't serve this kind of request now. `text` begins with its own error, which clients know. */
+  /** The datastore can't serve this kind of request now. `text` begins with its own error, which clients know. */
   Unavailable: 9,
 } as const;
 export type FailureKind = typeof FailureKind[keyof typeof FailureKind];
@@ -100,7 +100,7 @@ export class Failure {
 /** Of an error reply, for logs. */
 const ERROR_BYTES_MAX = 200;
 
-/** An engine's error reply as a failure, for the log of missed writes. */
+/** A datastore's error reply as a failure, for the log of missed writes. */
 export function failureFrom({ bytes, start, end }: Reply): Failure {
   const text = decode(bytes, start, Math.min(end, start + ERROR_BYTES_MAX)).trimEnd();
   return new Failure(FailureKind.Storage, "Storage", text);

@@ -55,5 +55,5 @@ export interface ItemWriter {
   /** Ends the line. Appends `data` if the code is `VA`. */
   metaEnd(data?: Uint8Array): void;
   /** The reply to `me`. */
-  debug(key: Uint8Array, binary: boolean, facts: readonly (readonly [name: string, value: string | number])[]): void;
+  debug(key: Uint8Array, binary: boolean, metadata: readonly (readonly [name: string, value: string | number])[]): void;
 }

@@ -128,7 +128,7 @@ export interface Command {
   /** With `asksDatastores`: it waits until enough copies have the client's writes (CopiesWaitCodec). */
   readonly awaitsCopies?: boolean;
   /**
-   * An engine executes it during another request, so it must not wait behind that one (SCRIPT KILL, FUNCTION STATS).
+   * A datastore executes it during another request, so it must not wait behind that one (SCRIPT KILL, FUNCTION STATS).
    */
   readonly interrupts?: boolean;
   /** It runs a script or a function, or changes those that the datastore has (`Protocol.forUser`). */
@@ -141,7 +141,7 @@ export interface Command {
   /** Its duration counts as 0: this node answers it faster than it reads the clock (PING, MULTI). */
   readonly untimed?: boolean;
   /**
-   * It takes hardly longer than reading the clock, unless it is large: an engine in memory executes it at once (GET,
+   * It takes hardly longer than reading the clock, unless it is large: a datastore in memory executes it at once (GET,
    * SET).
    */
   readonly isBrief?: boolean;
@@ -192,7 +192,7 @@ export class Request {
   scope: Scope = Scope.Ring;
   /** The same for all requests of one connection. A pool chooses the link by it, which keeps their order. */
   affinity = 0;
-  /** An earlier write of the same client has no reply yet. Only set while placements have logs. */
+  /** An earlier write of the same client has no reply yet. Only set while replica sets have logs. */
   followsWrite = false;
   /**
    * The sender wants an error at once if its write is deferred: another node of this program. Else it waits for the

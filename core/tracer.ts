@@ -17,13 +17,13 @@ export interface TracedRequest {
 /** The replica that an attempt is sent to. */
 export interface Hop {
   readonly kind: "engine" | "peer" | "remote_peer";
-  /** `host:port`, or the engine's name. */
+  /** `host:port`, or the datastore's name. */
   readonly address: string;
   readonly rack: string;
   readonly datacenter: string;
 }
 
-/** A good reply, an error reply of the engine, or no reply. */
+/** A good reply, an error reply of the datastore, or no reply. */
 export type HopOutcome = "ok" | "error" | keyof typeof FailureKind;
 
 export interface HopTrace {

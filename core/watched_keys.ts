@@ -24,7 +24,7 @@ function discarded({ kind, text, canRetry }: Failure): Failure {
 }
 
 /**
- * The keys that one client watches. All have the same primary, whose engine decides whether they have changed.
+ * The keys that one client watches. All have the same primary, whose datastore decides whether they have changed.
  *
  * After a WATCH that failed the next transaction is discarded, because the client may have sent it already.
  */
@@ -75,8 +75,8 @@ export class WatchedKeys implements ReplySink {
   }
 
   /**
-   * Sends a transaction, which the engine executes only if no watched key has changed. Ends the watching. `primary` is
-   * that of the transaction's keys, if it has any.
+   * Sends a transaction, which the datastore executes only if no watched key has changed. Ends the watching. `primary`
+   * is that of the transaction's keys, if it has any.
    */
   execute(transaction: Request, primary: Replica | undefined, sink: ReplySink, target: number): void {
     if (primary !== undefined && primary.name !== this.#primary) this.fail(otherOwner);

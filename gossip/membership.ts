@@ -276,8 +276,8 @@ export class Membership {
       const phi = detector.phi(address, now, receivedAt);
       if (phi > detector.threshold) {
         this.#markDown(member, maxVersion(member.state), now);
-        const facts = { peer: address, phi: phi.toFixed(1), ...rackOf(member) };
-        logger.warn(`${subjectOf(member)} is down: no heartbeats (phi {phi})`, facts);
+        const metadata = { peer: address, phi: phi.toFixed(1), ...rackOf(member) };
+        logger.warn(`${subjectOf(member)} is down: no heartbeats (phi {phi})`, metadata);
         wentDown.push(address);
       } else if (phi > detector.suspectThreshold) this.#setLiveness(member, Liveness.Suspect, now);
       else {
@@ -297,8 +297,11 @@ export class Membership {
       detector.onRecovery(member.address, now);
       this.#markAlive(member, now, "it answers again");
     } else if (forgetAfterMs > 0 && downMs >= forgetAfterMs) {
-      const facts = { peer: member.address, ms: Math.round(downMs), ...rackOf(member) };
-      logger.error(`${subjectOf(member)} was down for {ms} ms and is removed from the ring (gos_forget_after)`, facts);
+      const metadata = { peer: member.address, ms: Math.round(downMs), ...rackOf(member) };
+      logger.error(
+        `${subjectOf(member)} was down for {ms} ms and is removed from the ring (gos_forget_after)`,
+        metadata,
+      );
       this.#forget(member, now);
     }
   }
@@ -336,8 +339,8 @@ export class Membership {
     const wasDown = member.liveness === Liveness.Down;
     this.#setLiveness(member, Liveness.Alive, now);
     if (!wasDown) return;
-    const facts = { peer: member.address, reason, ...rackOf(member) };
-    this.#parts.logger.notice(`${subjectOf(member)} is up: {reason}`, facts);
+    const metadata = { peer: member.address, reason, ...rackOf(member) };
+    this.#parts.logger.notice(`${subjectOf(member)} is up: {reason}`, metadata);
     this.#parts.observer.onDown(member.address, false);
   }
 

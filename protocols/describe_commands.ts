@@ -22,7 +22,7 @@ export function describeCommands(): Readonly<Record<string, string>> {
 function describeDataTypes(commands: readonly RedisCommand[]): string {
   const groups = Map.groupBy(
     commands.filter((command) => isForwarded(command) && command.routing !== Routing.Subscribers),
-    ({ name, facts }) => name.split(".")[1] ? "JSON" : groupOf(facts),
+    ({ name, metadata }) => name.split(".")[1] ? "JSON" : groupOf(metadata),
   );
   const rows = [...groups].sort(([a], [b]) => a < b ? -1 : 1).map(([group, members]) => {
     const reads = members.filter(({ access }) => access === Access.Read);

@@ -70,18 +70,18 @@ const ringColumns: readonly Column<RingNode>[] = [
   { title: "", cell: ({ state }) => state },
   { title: "", cell: ({ ownership_percent }) => `owns ${ownership_percent.toFixed(2).padStart(6)}%` },
   { title: "", cell: ({ tokens }) => describeTokens(tokens) },
-  { title: "", cell: describeFacts },
+  { title: "", cell: describeMetadata },
 ];
 
-function describeFacts({ self, problem, missed_writes: missed, replicas }: RingNode): string {
+function describeMetadata({ self, problem, missed_writes: missed, replicas }: RingNode): string {
   const lag = replicas === null ? "" : describeLag(replicas);
-  const facts = [
-    ...replicas?.primaries ? [`primary of ${amount(replicas.primaries, "placement")}`] : [],
+  const metadata = [
+    ...replicas?.primaries ? [`primary of ${amount(replicas.primaries, "replica set")}`] : [],
     ...missed > 0 ? [`missed ${amount(missed, "write")}`] : [],
     ...lag === "" ? [] : [lag],
     ...problem === null ? [] : [problem],
   ];
-  return [...self ? [QUERIED] : [], ...facts.length > 0 ? [facts.join("; ")] : []].join("  ");
+  return [...self ? [QUERIED] : [], ...metadata.length > 0 ? [metadata.join("; ")] : []].join("  ");
 }
 
 function describeTokens(tokens: readonly string[]): string {

@@ -18,17 +18,17 @@ export function describeLag({ lag_entries, lag_ms, keys_copied, keys_left }: Rep
   return lag_ms < NORMAL_LAG_MS ? "" : `${count(lag_entries)} entries behind (${duration(lag_ms)})`;
 }
 
-/** `ordered, all 3 placements have a primary`, or what is wrong. */
+/** `ordered, all 3 replica sets have a primary`, or what is wrong. */
 export function describePrimaries({ placements }: TopologyBody): string {
   if (placements === null) return "leaderless";
-  const cutOff = placements.filter((placement) => placement.cut_off).length;
-  const without = placements.filter((placement) => placement.primary === null && !placement.cut_off).length;
-  const degraded = placements.filter((placement) => placement.degraded).length;
+  const cutOff = placements.filter((replicaSet) => replicaSet.cut_off).length;
+  const without = placements.filter((replicaSet) => replicaSet.primary === null && !replicaSet.cut_off).length;
+  const degraded = placements.filter((replicaSet) => replicaSet.degraded).length;
   const problems = [
     ...cutOff > 0 ? [`${count(cutOff)} can't be reached`] : [],
     ...without > 0 ? [`${count(without)} without a primary`] : [],
     ...degraded > 0 ? [`${count(degraded)} without a majority`] : [],
   ];
-  const all = amount(placements.length, "placement");
+  const all = amount(placements.length, "replica set");
   return `ordered, ${all}${problems.length === 0 ? "" : `: ${problems.join(", ")}`}`;
 }

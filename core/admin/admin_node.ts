@@ -54,7 +54,7 @@ export interface Topology {
   /**
    * `local`, `nearest`: indexes of the owners of a token, one in each rack of this datacenter or of all, nearest first.
    */
-  placementOf(
+  replicaSetOf(
     token: number,
   ): { readonly id: number; readonly local: readonly number[]; readonly nearest: readonly number[] };
 }
@@ -160,7 +160,7 @@ export interface AdminNode extends NodeView {
     readonly pooled: { readonly created: number; readonly idle: number };
   };
 
-  /** Multiplies the timeouts for replies of the engine and of peers. */
+  /** Multiplies the timeouts for replies of the datastore and of peers. */
   timeoutFactor: number;
   /** Returns why the state can't be set, or undefined. */
   setState(state: NodeState): string | undefined;

@@ -6,7 +6,7 @@ import type { ClientProblem, LogReport } from "../node_view.ts";
 import { describeOutage, type Outage } from "../outage.ts";
 import { addressOf, type AdminNode, type RingNode, type Topology } from "./admin_node.ts";
 import { findNotices } from "./notices.ts";
-import { describePlacement, replicasByNode } from "./replicas.ts";
+import { describeReplicaSet, replicasByNode } from "./replicas.ts";
 import { text } from "./responses.ts";
 
 /** The state of a node. In place of NORMAL: what its datastore can't serve. */
@@ -101,7 +101,7 @@ export function describeCluster({ topology, stateOf }: RingView): unknown {
 
 /**
  * `/topology`: all tokens, the percentage of its rack's keys that each node owns, and what operators should know. If replicas share logs, also the
- * primary of each placement, and how far the others are behind; otherwise these are null.
+ * primary of each replica set, and how far the others are behind; otherwise these are null.
  */
 export function describeTopology(view: RingView, hash: string, hashTag: string | undefined): unknown {
   const { topology, logs } = view;
@@ -140,9 +140,9 @@ export function describeTopology(view: RingView, hash: string, hashTag: string |
     })),
     notices: findNotices(view),
     datacenters,
-    placements: logs?.placements.map((placement) => ({
-      ...describePlacement(placement, nameOf),
-      cut_off: placement.replicas.some(({ node }) => view.isCutOff?.(topology.nodes[node]!)),
+    placements: logs?.replicaSets.map((replicaSet) => ({
+      ...describeReplicaSet(replicaSet, nameOf),
+      cut_off: replicaSet.replicas.some(({ node }) => view.isCutOff?.(topology.nodes[node]!)),
     })) ?? null,
   };
 }

@@ -9,9 +9,9 @@ function row(make: typeof counter, name: string, doc: string, key: Count, unit: 
 }
 
 export const logFields: readonly StatField[] = [
-  row(gauge, "placements_led", "# placements of which this node is the primary", "placementsLed"),
-  row(gauge, "placements_degraded", "# placements that it leads without a majority", "placementsDegraded"),
-  row(counter, "epochs", "# times that this node became the primary of a placement", "epochs"),
+  row(gauge, "placements_led", "# replica sets of which this node is the primary", "replicaSetsLed"),
+  row(gauge, "placements_degraded", "# replica sets that it leads without a majority", "replicaSetsDegraded"),
+  row(counter, "epochs", "# times that this node became the primary of a replica set", "epochs"),
   row(counter, "degraded_epochs", "# times that it did so without a majority", "degradedEpochs"),
   row(gauge, "log_bytes", "bytes of log entries in memory", "entryBytes", "bytes"),
   row(gauge, "log_key_names", "# names of keys whose entries have left the logs", "keyNames"),

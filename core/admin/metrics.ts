@@ -152,8 +152,8 @@ function snakeCase(name: string): string {
 }
 
 function writeLatencies({ measures }: StatsSnapshot, out: MetricsText): void {
-  const { clients, inboundPeers, engine, peers, remotePeers, loopLagUs } = measures;
-  const upstream = [["engine", engine], ["peer", peers], ["remote_peer", remotePeers]] as const;
+  const { clients, inboundPeers, datastore, peers, remotePeers, loopLagUs } = measures;
+  const upstream = [["engine", datastore], ["peer", peers], ["remote_peer", remotePeers]] as const;
   out.family(
     "dynomite_latency_seconds",
     "histogram",

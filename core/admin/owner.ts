@@ -47,8 +47,8 @@ function decodeBase64(value: string): Uint8Array | undefined {
 
 export function describeOwners(key: Uint8Array, { topology, stateOf, logs }: RingView, rules: KeyRules): object {
   const token = rules.tokenOf(key, 0, key.length);
-  const { id, nearest } = topology.placementOf(token);
-  const primaries = logs?.placements.filter(({ placement }) => placement === id).map(({ primary }) => primary);
+  const { id, nearest } = topology.replicaSetOf(token);
+  const primaries = logs?.replicaSets.filter(({ replicaSet }) => replicaSet === id).map(({ primary }) => primary);
   const ringOf = new Map(
     topology.datacenters.flatMap(({ racks }) => racks).flatMap(({ nodes, ring }) =>
       nodes.map((node) => [node, ring] as const)

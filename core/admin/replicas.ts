@@ -1,9 +1,9 @@
-/** The replicas that share logs, as operators see them: by node, and by placement. */
-import type { LogReport, PlacementReport, ReplicaLag } from "../node_view.ts";
+/** The replicas that share logs, as operators see them: by node, and by replica set. */
+import type { LogReport, ReplicaLag, ReplicaSetReport } from "../node_view.ts";
 
 /** Of all replicas of a node. */
 export interface NodeReplicas {
-  /** Placements of which it has a replica, and those of which that is the primary. */
+  /** Replica sets of which it has a replica, and those of which that is the primary. */
   readonly placements: number;
   readonly primaries: number;
   /** Of the replica that is furthest behind its primary. */
@@ -17,9 +17,9 @@ export interface NodeReplicas {
 }
 
 /** By node index. */
-export function replicasByNode({ placements }: LogReport): (node: number) => NodeReplicas {
+export function replicasByNode({ replicaSets }: LogReport): (node: number) => NodeReplicas {
   const byNode = Map.groupBy(
-    placements.flatMap(({ primary, replicas }) =>
+    replicaSets.flatMap(({ primary, replicas }) =>
       replicas.map(({ node, lag }) => ({ node, lag, isPrimary: node === primary, isKnown: primary !== undefined }))
     ),
     ({ node }) => node,
@@ -46,8 +46,8 @@ function sumOf(lags: readonly ReplicaLag[], number: (lag: ReplicaLag) => number 
 }
 
 /** `nameOf`: `host:port` of a node index. */
-export function describePlacement(
-  { primary, isDegraded, replicas }: PlacementReport,
+export function describeReplicaSet(
+  { primary, isDegraded, replicas }: ReplicaSetReport,
   nameOf: (node: number) => string,
 ) {
   return {

@@ -3,7 +3,7 @@ import type { LogReport } from "../node_view.ts";
 import type { ProcessInfo } from "../system/process_info.ts";
 import type { Measures } from "../stats/measures.ts";
 import type { Stats } from "../stats/stats.ts";
-import { type EngineStats, type QueueGauges, sumQueues, type UpstreamStats } from "../stats/upstream_stats.ts";
+import { type DatastoreStats, type QueueGauges, sumQueues, type UpstreamStats } from "../stats/upstream_stats.ts";
 import type { AdminNode } from "./admin_node.ts";
 import { type CommandGroup, countGroup } from "./command_groups.ts";
 
@@ -17,9 +17,9 @@ export interface StatsSnapshot {
   readonly clients: Stats;
   readonly inboundPeers: Stats;
   readonly inboundPeerQueues: QueueGauges;
-  /** Requests to the engine. */
-  readonly engine: EngineStats;
-  readonly engineQueues: QueueGauges;
+  /** Requests to the datastore. */
+  readonly datastore: DatastoreStats;
+  readonly datastoreQueues: QueueGauges;
   /** Requests to peers of this datacenter, and to peers of others. */
   readonly peers: UpstreamStats;
   readonly peerQueues: QueueGauges;
@@ -27,7 +27,7 @@ export interface StatsSnapshot {
   readonly remotePeerQueues: QueueGauges;
   /** Undefined while no replicas share a log. */
   readonly logs: LogReport | undefined;
-  /** Commands that the engine got; for `ping`, those that this node answered. 0 with Memcached. */
+  /** Commands that the datastore got; for `ping`, those that this node answered. 0 with Memcached. */
   countCommands(group: CommandGroup): number;
 }
 
@@ -41,8 +41,8 @@ export function takeSnapshot(node: AdminNode): StatsSnapshot {
     clients: node.stats,
     inboundPeers: node.peerStats,
     inboundPeerQueues: sumQueues(node.inboundPeers().map((peer) => peer.queues())),
-    engine: dataStore.stats,
-    engineQueues: node.localStore.queues(),
+    datastore: dataStore.stats,
+    datastoreQueues: node.localStore.queues(),
     peers: peers.totals(true),
     peerQueues: peers.queues(true),
     remotePeers: peers.totals(false),

@@ -6,7 +6,7 @@ import type { Protocol } from "../protocol.ts";
 import type { ReplyBudget } from "../reply_buffer.ts";
 import type { Replica } from "../replica.ts";
 import { hasPrimaries } from "./quorum/key_primary.ts";
-import type { Placement } from "../ring/replica_set.ts";
+import type { ReplicaSet } from "../ring/replica_set.ts";
 import type { Rack, Topology } from "../ring/topology.ts";
 import { RackReplica } from "./rack_replica.ts";
 
@@ -23,12 +23,12 @@ export interface ClusterView {
   /** Every key has a primary. */
   readonly hasPrimaries: boolean;
   /**
-   * The id of each placement's log, by `Placement.id` (replication/logs.ts). Empty if placements have none: then every
-   * replica gets each write.
+   * The id of each replica set's log, by `ReplicaSet.id` (replication/replication.ts). Empty if replica sets have none:
+   * then every replica gets each write.
    */
   readonly logs: readonly number[];
-  /** The placement of commands without a key. Its numbers are indexes of `racks`. */
-  readonly everywhere: Placement;
+  /** The replica set of commands without a key. Its numbers are indexes of `racks`. */
+  readonly everywhere: ReplicaSet;
 }
 
 /** `replicas` are by node index. `memory` is for the replies that a rack combines. */

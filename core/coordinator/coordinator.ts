@@ -59,7 +59,7 @@ export interface CoordinatorParts {
   readonly tracing: RequestTracing;
   /** Limits reads that are sent to several replicas in turn. */
   readonly times?: RetryTimes;
-  /** For placements with a log. */
+  /** For replica sets with a log. */
   readonly logs?: LogRouter;
   /** A replica lacks a write that others may have. */
   onMissedWrite(replica: Replica, failure: Failure): void;
@@ -165,14 +165,14 @@ export class Coordinator implements RequestSink {
           return this.#sendToPrimary(request, client, plan, replies, number);
         }
         this.#send(request, plan, replies, number);
-        // An engine in memory has replied by now.
+        // A datastore in memory has replied by now.
         if (replies.count > 0 && cluster.logs.length > 0) this.#order.sent(request, plan, replies, number);
         return;
       }
     }
   }
 
-  /** Lets the local engine execute a brief request, which then isn't queued. Returns false if it can't. */
+  /** Lets the local datastore execute a brief request, which then isn't queued. Returns false if it can't. */
   #runAtOnce(request: Request, { action, replicas, candidates }: Plan, replies: ReplyQueue): boolean {
     if (action !== Action.One || candidates.length > 1 || request.quiet !== 0 || replies.framed) return false;
     const outcome = replicas[candidates[0]!]!.execute?.(request);
@@ -211,7 +211,7 @@ export class Coordinator implements RequestSink {
     const write = expiry.withAbsoluteTimes(request, now);
     for (let i = 0; i < several.count; i++) {
       const replica = replicas[several.nodes[i]!]!;
-      // C Dynomite passes requests to its engine unchanged, and that may be an old one.
+      // C Dynomite passes requests to its datastore unchanged, and that may be an old one.
       const sent = replica.legacy === true ? expiry.withRelativeTimes(request, now) : write;
       replica.send(sent, sink, i, flags | several.flags[i]!);
     }
@@ -385,19 +385,19 @@ export class Coordinator implements RequestSink {
   /** Sends each group of keys to its own replicas. */
   #split(request: Request, { replies, session, stats }: Client, cluster: ClusterView, plan: Plan): void {
     const { protocol } = this.#parts;
-    const { keys, partOf, placements } = plan;
-    countParts(request, placements.length, stats);
+    const { keys, partOf, replicaSets } = plan;
+    countParts(request, replicaSets.length, stats);
     const merged = this.#merged.acquire();
     const number = replies.push(request.quiet);
     merged.begin(replies, number, request, plan);
     const part = this.#part;
     const partPlan = this.#partPlan;
     const out = this.#scratch;
-    for (let i = 0; i < placements.length; i++) {
+    for (let i = 0; i < replicaSets.length; i++) {
       out.clear();
       protocol.writePart(request, keys, partOf, i, part, out);
       this.#describePart(request, part, out);
-      this.#planner.planPart(part, placements[i]!, session, cluster, partPlan);
+      this.#planner.planPart(part, replicaSets[i]!, session, cluster, partPlan);
       if (partPlan.action === Action.Refuse) merged.onFailure(i, partPlan.failure);
       else this.#send(part, partPlan, merged, i);
     }

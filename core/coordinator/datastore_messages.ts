@@ -35,7 +35,7 @@ export function deliverMessage(message: Request, node: MessageNode): void {
     // Of the node's own data.
     if (event.database >= databases) return;
     if (cluster.logs.length > 0) {
-      const { id } = topology.placementOf(partitioner.tokenOf(event.key, 0, event.key.length));
+      const { id } = topology.replicaSetOf(partitioner.tokenOf(event.key, 0, event.key.length));
       if (!logs.leads(cluster.logs[id]!)) return;
       targets = topology.localRacks.flatMap(({ nodes }) => nodes.map(({ index }) => index));
     }

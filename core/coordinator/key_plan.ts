@@ -42,23 +42,23 @@ export function planKey(key: Uint8Array, access: Access, node: PlanningNode): Ke
   const plan = new Plan();
   new Planner(protocol, partitioner, levels).plan(request, protocol.createSession(true), cluster, plan);
 
-  const placement = topology.placementOf(partitioner.tokenOf(key, 0, key.length));
+  const replicaSet = topology.replicaSetOf(partitioner.tokenOf(key, 0, key.length));
   const [kind, level] = access === Access.Write ? [Kinds.Writes, levels.write] : [Kinds.Reads, levels.read];
   const isLogged = plan.action === Action.Log;
   const failure = plan.action === Action.Refuse
     ? plan.failure
-    : failureAt(isLogged ? { ...placement, nearest: placement.local } : placement, replicas, kind, level);
+    : failureAt(isLogged ? { ...replicaSet, nearest: replicaSet.local } : replicaSet, replicas, kind, level);
   const answer = (nodes: readonly number[], needed: number): KeyPlan => {
     const isUp = (index: number) => replicas[index]!.up && ((replicas[index]!.avoid ?? Kinds.None) & kind) === 0;
     return { nodes: [...nodes.filter(isUp), ...nodes.filter((index) => !isUp(index))], needed, failure };
   };
   if (isLogged && (access === Access.Write || level !== Consistency.One)) {
-    const { primary } = node.logs.report()?.placements.find((report) =>
-      report.placement === placement.id && placement.local.includes(report.primary ?? -1)
+    const { primary } = node.logs.report()?.replicaSets.find((report) =>
+      report.replicaSet === replicaSet.id && replicaSet.local.includes(report.primary ?? -1)
     ) ?? {};
     return answer(primary === undefined ? [] : [primary], 1);
   }
-  if (isLogged) return answer(placement.local, 1);
+  if (isLogged) return answer(replicaSet.local, 1);
   if (plan.action !== Action.Several) return answer(plan.action === Action.One ? plan.candidates : [], 1);
   const { count, nodes, votes, voteCount, required } = plan.several;
   const voters = Array.from(nodes.subarray(0, count)).filter((_, target) => votes[target] !== NO_VOTE);

@@ -1,6 +1,7 @@
 /**
- * A read without a key, such as DBSIZE, KEYS or SCAN, of placements with logs. The nodes of a rack answer it together,
- * each for its own keys. First they have to get the latest writes. If one of them can't, the next rack answers.
+ * A read without a key, such as DBSIZE, KEYS or SCAN, of replica sets with logs. The nodes of a rack answer it
+ * together, each for its own keys. First they have to get the latest writes. If one of them can't, the next rack
+ * answers.
  */
 import type { Consistency } from "../consistency.ts";
 import type { Replica } from "../replica.ts";

@@ -1,5 +1,5 @@
 /**
- * The primary of a placement with a log, for requests that only a primary can run (`Command.byPrimary`). This node
+ * The primary of a replica set with a log, for requests that only a primary can run (`Command.byPrimary`). This node
  * needn't know which replica it is: LogRequests finds it, also when it changes.
  *
  *     WATCH      the primary answers with the end of its log, from which the keys of a later transaction are watched

@@ -1,5 +1,5 @@
 /**
- * Reads at `dc_one` of placements with a log. This node's datastore answers them, as without a log, if it has every
+ * Reads at `dc_one` of replica sets with a log. This node's datastore answers them, as without a log, if it has every
  * write that the node has acknowledged to clients. If it fails or is slow, the primary answers.
  */
 import { Consistency } from "../consistency.ts";

@@ -1,4 +1,4 @@
-/** Clients' requests for placements that have a log (core/replication/replication.ts). */
+/** Clients' requests for replica sets that have a log (core/replication/replication.ts). */
 import type { Consistency } from "../consistency.ts";
 import { type ClientCommand, CommandKind, type KeyName } from "../effects/effect.ts";
 import type { EntryId, RequestId } from "../effects/log_entry.ts";
@@ -11,7 +11,7 @@ import { Access, type Request } from "../request.ts";
 /** Replication by logs, as the coordinator uses it. */
 export interface LogRouter {
   /**
-   * Runs the command on the placement whose log has this id. Calls `sink` exactly once, with a failure if there is no
+   * Runs the command on the replica set whose log has this id. Calls `sink` exactly once, with a failure if there is no
    * such log. Returns the id of the command, for `cancel`.
    */
   submit(log: number, command: ClientCommand, level: Consistency, sink: LogRequestSink): RequestId | undefined;
@@ -19,10 +19,10 @@ export interface LogRouter {
    * Runs a read or write that waits for nothing at the primary. The command is borrowed. `sink` gets one reply or
    * failure, for `target`, maybe before this returns.
    */
-  submitPlain(log: number, command: ClientCommand, level: Consistency, sink: ReplySink, target: number): void;
+  submitBatched(log: number, command: ClientCommand, level: Consistency, sink: ReplySink, target: number): void;
   /**
-   * True if this node's datastore has every write of the placement that the node has acknowledged to clients. So it can
-   * answer reads at `dc_one`.
+   * True if this node's datastore has every write of the replica set that the node has acknowledged to clients. So it
+   * can answer reads at `dc_one`.
    */
   readsHere(log: number): boolean;
   /**
@@ -72,7 +72,7 @@ export class LogRequests {
     command.end = request.end;
     command.database = request.database;
     command.replyFormat = request.replyFormat;
-    this.#router.submitPlain(log, command, level, sink, target);
+    this.#router.submitBatched(log, command, level, sink, target);
   }
   submit(log: number, command: ClientCommand, level: Consistency, reply: LogRequestSink): RequestId | undefined {
     return this.#router.submit(log, command, level, reply);

@@ -61,8 +61,8 @@ export class MergedReply implements RetryingSink {
   }
 
   /** Expects a reply for each part of `plan`. The merged one is that of `number` in `queue`. */
-  begin(queue: ReplyQueue, number: number, request: Request, { keys, partOf, placements }: Plan): void {
-    this.#begin(queue, number, request, placements.length);
+  begin(queue: ReplyQueue, number: number, request: Request, { keys, partOf, replicaSets }: Plan): void {
+    this.#begin(queue, number, request, replicaSets.length);
     this.#isOptional = false;
     this.#keyCount = keys.count;
     if (this.#partOf.length < keys.count) this.#partOf = new Int32Array(2 * keys.count);

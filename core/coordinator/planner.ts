@@ -6,11 +6,11 @@
  *     WATCH, a transaction, BLPOP                                   ->  One      the primary of all keys
  *     one key, or several keys with the same owners                 ->  One      the nearest replica (a read at DC_ONE)
  *                                                                   ->  Several  the replicas of the key, with a quorum
- *     a key whose placement has a log                               ->  Log      the log, which knows its primary
+ *     a key whose replica set has a log                               ->  Log      the log, which knows its primary
  *     several keys (MGET)                                           ->  Split    a part for each group with the same owners
  *     no key (FLUSHALL, DBSIZE)                                     ->  as for one key, with racks as the replicas
  *     no key, and one server's success counts (SCRIPT KILL)         ->  EachRack every rack, whether it has a vote or not
- *     no key, a read of placements with logs (DBSIZE)               ->  Latest   a rack that has the latest writes
+ *     no key, a read of replica sets with logs (DBSIZE)               ->  Latest   a rack that has the latest writes
  *     SCAN                                                          ->  Scan     the node that the cursor names
  *     PUBLISH                                                       ->  Notify   this node, and others with subscribers
  *     keys with different owners in one command                     ->  Refuse
@@ -28,7 +28,7 @@ import { noQuorum } from "./quorum/reply_comparison.ts";
 import { primaryOf } from "./quorum/key_primary.ts";
 import { firstUp, NO_VOTE, planQuorumRead, planWrite, Reach, ReplicaPlan } from "./quorum/replica_plan.ts";
 import { Access, type Command, KeyList, Merge, type Request, Routing, Scope, Span } from "../request.ts";
-import type { Partitioner, Placement } from "../ring/replica_set.ts";
+import type { Partitioner, ReplicaSet } from "../ring/replica_set.ts";
 import type { Session } from "../session.ts";
 import type { ClusterView } from "./cluster_view.ts";
 import type { Reader } from "./latest_read.ts";
@@ -41,7 +41,7 @@ export const Action = {
   One: 1,
   /** The targets of `several` get the request, and their replies are combined. */
   Several: 2,
-  /** Each of `placements` gets a request with its keys, which is planned with `planPart`. */
+  /** Each of `replicaSets` gets a request with its keys, which is planned with `planPart`. */
   Split: 3,
   /** The node of `scan` gets the request with its own cursor. */
   Scan: 4,
@@ -74,12 +74,12 @@ export class Plan {
   readonly several = new ReplicaPlan();
   /** Several: the client gets its reply when all racks of this datacenter have replied. */
   awaitsLocal = false;
-  /** Split: the keys, the part that each belongs to, and the placement of each part. */
+  /** Split: the keys, the part that each belongs to, and the replica set of each part. */
   readonly keys = new KeyList();
   partOf = new Int32Array(16);
-  readonly placements: Placement[] = [];
+  readonly replicaSets: ReplicaSet[] = [];
   scan: ScanStep | undefined;
-  /** Latest. Scan: the node, if its placements have logs. */
+  /** Latest. Scan: the node, if its replica sets have logs. */
   readers: readonly Reader[] = [];
   /** Log: its id. */
   log = 0;
@@ -120,17 +120,17 @@ export class Planner {
     else this.#planKeys(request, session, cluster, plan);
   }
 
-  /** Plans one part of a split request. All of its keys live at `placement`. */
-  planPart(part: Request, placement: Placement, session: Session, cluster: ClusterView, plan: Plan): void {
-    if (cluster.logs.length > 0) return this.#planLog(part, cluster.logs[placement.id]!, session, cluster, plan);
+  /** Plans one part of a split request. All of its keys live at `replicaSet`. */
+  planPart(part: Request, replicaSet: ReplicaSet, session: Session, cluster: ClusterView, plan: Plan): void {
+    if (cluster.logs.length > 0) return this.#planLog(part, cluster.logs[replicaSet.id]!, session, cluster, plan);
     const reach = part.scope === Scope.Datacenter ? Reach.Datacenter : Reach.Cluster;
-    this.#planReplicas(part, placement, cluster.replicas, reach, session, plan);
+    this.#planReplicas(part, replicaSet, cluster.replicas, reach, session, plan);
   }
 
-  #placementOf(request: Request, arg: number, { topology: { placements } }: ClusterView): Placement {
-    const { sole } = placements;
+  #replicaSetOf(request: Request, arg: number, { topology: { replicaSets } }: ClusterView): ReplicaSet {
+    const { sole } = replicaSets;
     if (sole !== undefined) return sole;
-    return placements.at(this.#partitioner.tokenOf(request.bytes, request.argStart(arg), request.argEnd(arg)));
+    return replicaSets.at(this.#partitioner.tokenOf(request.bytes, request.argStart(arg), request.argEnd(arg)));
   }
 
   #levelOf(request: Request, session: Session): Consistency {
@@ -143,7 +143,7 @@ export class Planner {
 
   /** Plans a request whose keys all live where the key in argument `keyArg` does. */
   #planKey(request: Request, keyArg: number, session: Session, cluster: ClusterView, plan: Plan): void {
-    this.planPart(request, this.#placementOf(request, keyArg, cluster), session, cluster, plan);
+    this.planPart(request, this.#replicaSetOf(request, keyArg, cluster), session, cluster, plan);
   }
 
   #planLog(part: Request, log: number, session: Session, { replicas }: ClusterView, plan: Plan): void {
@@ -162,17 +162,17 @@ export class Planner {
     plan.flags = failsIfDeferred ? SendFlags.FailIfDeferred : SendFlags.None;
   }
 
-  /** Chooses among the replicas of one placement. Its numbers are indexes of `replicas`. */
+  /** Chooses among the replicas of one replica set. Its numbers are indexes of `replicas`. */
   #planReplicas(
     request: Request,
-    placement: Placement,
+    replicaSet: ReplicaSet,
     replicas: readonly Replica[],
     reach: Reach,
     session: Session,
     plan: Plan,
   ): void {
     const { command } = request;
-    const { local, nearest } = placement;
+    const { local, nearest } = replicaSet;
     const level = this.#levelOf(request, session);
     const isWrite = command.access === Access.Write;
     plan.replicas = replicas;
@@ -192,9 +192,9 @@ export class Planner {
       if (nearest.length === 0) return plan.refuse(noOwner);
       if (local.length === 0 && level !== Consistency.One) return plan.refuse(noQuorum);
       plan.action = Action.Several;
-      // This is where the write path of a placement is chosen.
-      if (isWrite) planWrite(placement, replicas, level, reach, plan.several);
-      else planQuorumRead(placement, level, plan.several);
+      // This is where the write path of a replica set is chosen.
+      if (isWrite) planWrite(replicaSet, replicas, level, reach, plan.several);
+      else planQuorumRead(replicaSet, level, plan.several);
       plan.flags = flagsFor(request, replicas, plan.several);
     }
   }
@@ -211,9 +211,9 @@ export class Planner {
         return;
       }
     } else {
-      const first = this.#placementOf(request, keys.args[0]!, cluster);
+      const first = this.#replicaSetOf(request, keys.args[0]!, cluster);
       for (let i = 1; i < keys.count; i++) {
-        if (this.#placementOf(request, keys.args[i]!, cluster) !== first) return plan.refuse(differentOwners);
+        if (this.#replicaSetOf(request, keys.args[i]!, cluster) !== first) return plan.refuse(differentOwners);
       }
       const isForPrimary = request.command.byPrimary !== undefined && cluster.logs.length === 0;
       if (isForPrimary) return this.#planPrimary(first, cluster, plan);
@@ -221,37 +221,37 @@ export class Planner {
     this.#planKey(request, keys.args[0]!, session, cluster, plan);
   }
 
-  /** Such as a transaction that only reads the time, or that empties the database: then there is one placement. */
+  /** Such as a transaction that only reads the time, or that empties the database: then there is one replica set. */
   #planWithoutKeys(request: Request, session: Session, cluster: ClusterView, plan: Plan): void {
     const isWrite = request.command.access === Access.Write;
     if (isWrite && cluster.logs.length > 0) this.#planLog(request, cluster.logs[0]!, session, cluster, plan);
     else this.#planLocal(request, cluster, plan);
   }
 
-  #planPrimary(placement: Placement, { replicas }: ClusterView, plan: Plan): void {
-    const primary = primaryOf(placement);
+  #planPrimary(replicaSet: ReplicaSet, { replicas }: ClusterView, plan: Plan): void {
+    const primary = primaryOf(replicaSet);
     if (primary === undefined) return plan.refuse(noPrimary);
     plan.action = Action.One;
     plan.replicas = replicas;
-    plan.candidates = placement.nearest;
-    plan.first = placement.nearest.indexOf(primary);
+    plan.candidates = replicaSet.nearest;
+    plan.first = replicaSet.nearest.indexOf(primary);
     plan.flags = SendFlags.None;
   }
 
   /** Groups the keys by where they live. Returns the number of groups. */
   #split(request: Request, cluster: ClusterView, plan: Plan): number {
-    const { keys, placements } = plan;
+    const { keys, replicaSets } = plan;
     if (keys.count === 1 || cluster.topology.nodes.length === 1) return 1;
     if (plan.partOf.length < keys.count) plan.partOf = new Int32Array(keys.args.length);
-    placements.length = 0;
-    const parts = new Map<Placement, number>();
+    replicaSets.length = 0;
+    const parts = new Map<ReplicaSet, number>();
     for (let i = 0; i < keys.count; i++) {
-      const placement = this.#placementOf(request, keys.args[i]!, cluster);
-      let part = parts.get(placement);
-      if (part === undefined) parts.set(placement, part = placements.push(placement) - 1);
+      const replicaSet = this.#replicaSetOf(request, keys.args[i]!, cluster);
+      let part = parts.get(replicaSet);
+      if (part === undefined) parts.set(replicaSet, part = replicaSets.push(replicaSet) - 1);
       plan.partOf[i] = part;
     }
-    return placements.length;
+    return replicaSets.length;
   }
 
   #planAllNodes(request: Request, session: Session, cluster: ClusterView, plan: Plan): void {
@@ -263,7 +263,7 @@ export class Planner {
       plan.action = Action.EachLog;
       return;
     }
-    // With one placement, each replica has all keys. Otherwise one rack answers.
+    // With one replica set, each replica has all keys. Otherwise one rack answers.
     if (cluster.logs.length > 0 && request.command.spans === Span.Keys) {
       if (readsRack(request.command, cluster)) return this.#planLatest(cluster, plan);
       return this.#planLog(request, cluster.logs[0]!, session, cluster, plan);
@@ -305,7 +305,7 @@ export class Planner {
 
   #planScan(request: Request, cluster: ClusterView, plan: Plan): void {
     const cursor = this.#protocol.scan?.readCursor(request);
-    // The engine refuses a cursor that isn't a number.
+    // The datastore refuses a cursor that isn't a number.
     if (cursor === undefined) return this.#planLocal(request, cluster, plan);
     plan.scan = scanStep(cursor, cluster.racks, cluster.rackNodes);
     if (plan.scan === undefined) return plan.refuse(unknownCursor);

@@ -57,7 +57,7 @@ export class RequestOrder {
     return keys.count > 0 && keys.complete ? keys : undefined;
   }
 
-  /** To be called before a request for placements with logs is added to the replies. */
+  /** To be called before a request for replica sets with logs is added to the replies. */
   begin(request: Request, { order }: ReplyQueue): void {
     request.followsWrite = order.hasWrite;
     if (request.command.access === Access.Write) order.beginWrite();

@@ -1,8 +1,8 @@
 /**
- * A SCAN that visits all nodes of a rack, one after the other. Each engine has cursors of its own, so the cursor that
- * the client gets also names the rack and the node:
+ * A SCAN that visits all nodes of a rack, one after the other. Each datastore has cursors of its own, so the cursor
+ * that the client gets also names the rack and the node:
  *
- *     engine's cursor << 18  |  rack << 12  |  node       rack: index in order of nearness; node: index by lowest token
+ *     datastore's cursor << 18  |  rack << 12  |  node       rack: index in order of nearness; node: index by lowest token
  *
  * A scan stays in the rack that it began in, the nearest whose nodes are all up: the nodes of one rack hold each key
  * once. The cursor has room for 64 racks and 4,096 nodes per rack. 0 begins a scan, and ends it: no other position is
@@ -25,7 +25,7 @@ const RACKS_MAX = 1 << Number(RACK_BITS);
 export interface ScanStep {
   /** Index of the node in its topology. */
   readonly node: number;
-  /** The cursor for that node's engine. */
+  /** The cursor for that node's datastore. */
   readonly cursor: bigint;
   readonly rack: number;
   /** Index of the node in its rack, which has `nodeCount` nodes. */
@@ -47,8 +47,8 @@ export function scanStep(
   const nodes = rackNodes[rack];
   const nodeInRack = Number(cursor & NODE_MASK);
   if (nodes === undefined || nodeInRack >= nodes.length) return undefined;
-  const engineCursor = cursor >> (NODE_BITS + RACK_BITS);
-  return { node: nodes[nodeInRack]!, cursor: engineCursor, rack, nodeInRack, nodeCount: nodes.length };
+  const datastoreCursor = cursor >> (NODE_BITS + RACK_BITS);
+  return { node: nodes[nodeInRack]!, cursor: datastoreCursor, rack, nodeInRack, nodeCount: nodes.length };
 }
 
 /** Returns the client's next cursor, after the node of `step` has replied with `cursor`. */

@@ -1,5 +1,5 @@
 /**
- * Commands and effects, as the log of a placement has them. The primary runs a client's command and logs its effects,
+ * Commands and effects, as the log of a replica set has them. The primary runs a client's command and logs its effects,
  * which give the same result on every equal copy: `SET k v NX` that won is logged as `SET k v`.
  */
 import type { EntryId } from "./log_entry.ts";
@@ -17,7 +17,7 @@ export const CommandKind = {
   Write: 1,
   /**
    * WATCH: the reply is empty. The entry that comes with it is the end of the log, for `WatchedKeys.since` of a later
-   * transaction. The engine doesn't get it.
+   * transaction. The datastore doesn't get it.
    */
   Watch: 2,
   /** Waits until one of the keys `awaited` has what it asks for (BLPOP). */
@@ -42,12 +42,12 @@ export function isBlocking(kind: CommandKind): boolean {
 }
 
 /**
- * A client's command. A plain read or write may be borrowed: then it is valid until the call returns that it was passed
- * to, and who needs it later copies it (`copyCommand`).
+ * A client's command. A batched read or write may be borrowed: then it is valid until the call returns that it was
+ * passed to, and who needs it later copies it (`copyCommand`).
  */
 export interface ClientCommand {
   readonly kind: CommandKind;
-  /** The same, parsed, as long as it is borrowed from the client; undefined if the engine has to parse it. */
+  /** The same, parsed, as long as it is borrowed from the client; undefined if the datastore has to parse it. */
   readonly request?: Request | undefined;
   /** `bytes[start, end)` is one frame of the clients' protocol, as request parsers read it. So is a transaction. */
   readonly bytes: Uint8Array;

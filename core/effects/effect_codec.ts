@@ -14,7 +14,7 @@
  *
  *     write = codec.withAbsoluteTimes(request, now)     keep a copy if the reply comes later
  *     needs = codec.needsOf(write)
- *     run `write` on the engine -> reply
+ *     run `write` on the datastore -> reply
  *     if needs is State: run codec.queryFor(write) directly after it, before any other write -> state
  *     effect = codec.effectOf(write, now, reply, state)
  *
@@ -32,7 +32,7 @@ import type { Request } from "../request.ts";
 export const Needs = {
   /** Nothing: the write changes data and is its own effect. */
   Nothing: 0,
-  /** The engine's reply. */
+  /** The datastore's reply. */
   Reply: 1,
   /** The reply, and that to `queryFor`. */
   State: 2,
@@ -47,12 +47,12 @@ export interface ExpiryCodec {
   /**
    * Returns the write with relative expiry times replaced by absolute ones (`EX 10` by `PXAT 1766000010000`), so that
    * it has the same result whenever it runs. The reply is the same. `nowMs` is Unix time, an integer. Invalid times
-   * stay, and the engine replies with its error.
+   * stay, and the datastore replies with its error.
    */
   withAbsoluteTimes(write: Request, nowMs: number): Request;
-  /** The inverse, as far as older engines need it. A time that is past becomes the shortest one. */
+  /** The inverse, as far as older datastores need it. A time that is past becomes the shortest one. */
   withRelativeTimes(write: Request, nowMs: number): Request;
-  /** A read that tells if an engine knows absolute times. Undefined if all of them do. */
+  /** A read that tells if a datastore knows absolute times. Undefined if all of them do. */
   readonly supportQuery: Request | undefined;
   isSupported(reply: Reply): boolean;
 }
@@ -74,11 +74,11 @@ export interface EffectCodec extends Pick<ExpiryCodec, "withAbsoluteTimes"> {
   remoteEffectOf(write: Request, nowMs: number, reply: Reply, state?: Reply): Request | undefined;
 }
 
-/** Turns the writes of a placement's primary into the effects that its log has. See EffectCodec. */
+/** Turns the writes of a replica set's primary into the effects that its log has. See EffectCodec. */
 export interface ReplicaEffects extends Pick<EffectCodec, "withAbsoluteTimes" | "needsOf" | "queryFor"> {
   /**
    * True for a script that may write, and for a transaction with such a script. Its text doesn't tell what it changes:
-   * an engine that sees the commands inside it adds the effects of each.
+   * a datastore that sees the commands inside it adds the effects of each.
    */
   runsScript(write: Request): boolean;
   /** False if the scripts in it were quick so far. */
@@ -100,8 +100,8 @@ export interface ReplicaEffects extends Pick<EffectCodec, "withAbsoluteTimes" | 
    */
   logsAbsent: boolean;
   /**
-   * Takes note of the engine's reply to `ReplicaCodec.sizeQuery`: some effects depend on whether fields of hashes can
-   * expire.
+   * Takes note of the datastore's reply to `ReplicaCodec.sizeQuery`: some effects depend on whether fields of hashes
+   * can expire.
    */
   learnKeyspace(reply: Reply): void;
 }

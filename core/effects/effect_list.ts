@@ -1,6 +1,6 @@
 /**
- * Effects in their binary form, one behind the other. So the effect of a write gets from the primary's engine into the
- * log, and from there into the engines of the followers, without an object of its own.
+ * Effects in their binary form, one behind the other. So the effect of a write gets from the primary's datastore into
+ * the log, and from there into the datastores of the followers, without an object of its own.
  *
  * ```ts
  * import { assertEquals } from "@std/assert";

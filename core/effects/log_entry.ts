@@ -1,4 +1,4 @@
-/** The entries of a placement's log (replication/log/placement_log.ts). Numbers are integers below 2 ** 53. */
+/** The entries of a replica set's log (log/stored_log.ts). Numbers are integers below 2 ** 53. */
 import type { Effect } from "./effect.ts";
 
 /** The epoch and position at which an entry was first logged. It never changes. */

@@ -1,5 +1,5 @@
 /**
- * What a placement's replica needs from its storage engine: it runs commands, applies effects, copies keys, and stores
+ * What a replica set's replica needs from its datastore: it runs commands, applies effects, copies keys, and stores
  * the replica's log with the data.
  *
  * Each call with a task leads to exactly one call of the task, in the order of the calls. The embedded engine answers
@@ -13,17 +13,17 @@ import type { Reply } from "../reply.ts";
 
 export interface ExecuteTask {
   /**
-   * The engine has run the command. `reply` is undefined if a command of `Block` found nothing. `effects` is empty if
-   * nothing changed. Keys that the engine found expired come first, as deletions, also for reads. Both are borrowed:
-   * valid until this returns, or until the engine is called again.
+   * The datastore has run the command. `reply` is undefined if a command of `Block` found nothing. `effects` is empty
+   * if nothing changed. Keys that the datastore found expired come first, as deletions, also for reads. Both are
+   * borrowed: valid until this returns, or until the datastore is called again.
    */
   executed(reply: Reply | undefined, effects: EffectList): void;
-  /** The engine won't run it: it refuses connections, or all commands. */
+  /** The datastore won't run it: it refuses connections, or all commands. */
   failed(): void;
 }
 
 export interface ApplyTask {
-  /** `isRefused`: the engine has no room for the effects, and has applied none of them. */
+  /** `isRefused`: the datastore has no room for the effects, and has applied none of them. */
   applied(isRefused: boolean): void;
   failed(): void;
 }
@@ -37,7 +37,7 @@ export interface CopyTask {
   failed(): void;
 }
 
-/** What a replica stores beside data and log entries. See log/placement_log.ts for the meaning of the fields. */
+/** What a replica stores beside data and log entries. See log/stored_log.ts for the meaning of the fields. */
 export interface ReplicaState {
   readonly promised: number;
   readonly candidateFor: number;
@@ -60,11 +60,11 @@ export interface StoredReplica {
   readonly uncertainKeys?: readonly KeyName[];
   /** See `LogPosition.sent`. Undefined if there are none. */
   readonly sent?: readonly EntryId[];
-  /** Only the engine has restarted, and it has all that it said to have done, except perhaps for `uncertainKeys`. */
+  /** Only the datastore has restarted, and it has all that it said to have done, except perhaps for `uncertainKeys`. */
   readonly isLatest?: boolean;
 }
 
-/** The log of a replica, for an engine that doesn't store its entries, but which of them the data has. */
+/** The log of a replica, for a datastore that doesn't store its entries, but which of them the data has. */
 export interface LogPosition {
   readonly end: number;
   readonly state: ReplicaState;
@@ -73,8 +73,8 @@ export interface LogPosition {
   /** See `StoredReplica`. None after the replica has joined a primary, or is one. */
   readonly uncertainKeys: readonly KeyName[];
   /**
-   * The last entry of each epoch that the engine was sent; the log may lack some. Only complete if there are several
-   * datacenters. `writeCount`: the writes that the engine hasn't answered.
+   * The last entry of each epoch that the datastore was sent; the log may lack some. Only complete if there are several
+   * datacenters. `writeCount`: the writes that the datastore hasn't answered.
    */
   sent(writeCount: number): readonly EntryId[];
   /** What a log that begins behind `end` remembers of this one. `base`: that of `state`. */
@@ -83,11 +83,11 @@ export interface LogPosition {
   rangeAfter(after: number, bytesMax: number): EntryRange;
 }
 
-/** The storage engine of a node, which its placements share. */
-export interface EngineStatus {
+/** The datastore of a node, which its replica sets share. */
+export interface DatastoreStatus {
   /** False while it refuses connections, or all commands. */
   readonly isServing: boolean;
-  /** Grows when it is unknown which commands the engine has run: it has restarted. 0 for the embedded engine. */
+  /** Grows when it is unknown which commands the datastore has run: it has restarted. 0 for the embedded engine. */
   readonly restarts: number;
   /**
    * How long it may be silent, ms, because it works on a slow command. 0 or undefined if it should answer soon.
@@ -100,24 +100,24 @@ export interface KeyPage {
   readonly cursor: string | undefined;
 }
 
-/** The keys that belong to a placement. */
+/** The keys that belong to a replica set. */
 export interface KeyRange {
   /** Its id, 48 bits. */
-  readonly placement: number;
-  /** No node has other keys besides those of one placement. */
+  readonly replicaSet: number;
+  /** No node has other keys besides those of one replica set. */
   readonly isWhole: boolean;
   /** Other datacenters have these keys, too. */
   readonly isShared?: boolean;
   owns(key: Uint8Array): boolean;
 }
 
-/** The storage engine of a node, as far as replicas share it. */
-export interface LogEngine extends EngineStatus {
-  /** Set by the node. An engine that answers later calls it before its answers, and when its status has changed. */
+/** The datastore of a node, as far as replicas share it. */
+export interface LogDatastore extends DatastoreStatus {
+  /** Set by the node. A datastore that answers later calls it before its answers, and when its status has changed. */
   onAnswers?: (() => void) | undefined;
   /**
-   * Set by the node. An engine in the same process calls it before a command that can block it for up to `ms`. It runs
-   * that in `run`, when the other nodes know that they will hear nothing.
+   * Set by the node. A datastore in the same process calls it before a command that can block it for up to `ms`. It
+   * runs that in `run`, when the other nodes know that they will hear nothing.
    */
   onPause?: ((ms: number, run: () => void) => void) | undefined;
   /**
@@ -128,25 +128,25 @@ export interface LogEngine extends EngineStatus {
   recheck?(): void;
   /** Set by the node. Called when `findExpired` has new keys whose deletion should be logged soon. */
   onExpired?: (() => void) | undefined;
-  openReplica(range: KeyRange): ReplicaEngine;
+  openReplica(range: KeyRange): ReplicaDatastore;
   /**
    * Ends the tick: writes its changes to the disk. Returns false while that fails and they wait to be written. Then
    * nothing may leave the node that tells them.
    */
   commit(): boolean;
   /**
-   * The placements whose logs it has: they were stored with the data, and nothing else has changed the data since.
-   * Undefined until the engine has said it.
+   * The replica sets whose logs it has: they were stored with the data, and nothing else has changed the data since.
+   * Undefined until the datastore has said it.
    */
   readonly storedLogs: readonly number[] | undefined;
   /** It has no keys. */
   readonly isEmpty: boolean;
-  /** The logs have ended, or all but those of these placements. */
+  /** The logs have ended, or all but those of these replica sets. */
   deleteLogs(except?: ReadonlySet<number>): void;
   /** Up to `limit` keys that have expired and are still there. */
   findExpired(limit: number): readonly KeyName[];
   /**
-   * Keys that the engine has deleted to free memory, and that the log still has. Returns them once. With
+   * Keys that the datastore has deleted to free memory, and that the log still has. Returns them once. With
    * `deleteCommand`, the primary deletes them everywhere: a cache is as large as its smallest replica.
    */
   takeEvicted?(): readonly KeyName[];
@@ -155,20 +155,20 @@ export interface LogEngine extends EngineStatus {
   scanKeys(cursor: string | undefined, count: number): KeyPage | Promise<KeyPage>;
   /** A read that replies with the integer 1 if the key exists. It also removes the key if that has expired. */
   existsCommand(key: KeyName): ClientCommand;
-  /** A write that creates the key as this engine has it, but changes no existing one. Undefined if it has none. */
+  /** A write that creates the key as this datastore has it, but changes no existing one. Undefined if it has none. */
   createCommand(key: KeyName): ClientCommand | undefined | Promise<ClientCommand | undefined>;
 }
 
-/** The engine of one placement on one node: of all keys, it sees only those of the placement. */
-export interface ReplicaEngine {
-  /** Number of its keys, if the engine knows it without counting. */
+/** The datastore of one replica set on one node: of all keys, it sees only those of the replica set. */
+export interface ReplicaDatastore {
+  /** Number of its keys, if the datastore knows it without counting. */
   readonly keyCount?: number | undefined;
   /** `apply` can refuse effects. Otherwise it applies all of them, unless it fails. */
   readonly canRefuse?: boolean;
   /** Also on a follower, it deletes expired keys by itself, perhaps before the log says that they go on to exist. */
   readonly deletesExpired?: boolean;
   /**
-   * Only with `deletesExpired`: keys whose values aren't those of the log, because the engine had deleted them too
+   * Only with `deletesExpired`: keys whose values aren't those of the log, because the datastore had deleted them too
    * early. Returns them once, if the first has been wrong for `ageMs`.
    */
   takeWrongKeys?(ageMs: number): readonly KeyName[];
@@ -182,25 +182,25 @@ export interface ReplicaEngine {
    */
   read(command: ClientCommand, task: ExecuteTask): void;
   /**
-   * Applies effects in one piece: all of them, or none if the engine has no room. An effect that fails otherwise (such
-   * as WRONGTYPE) changes nothing and is no error. `effects` is borrowed: valid until the call returns.
+   * Applies effects in one piece: all of them, or none if the datastore has no room. An effect that fails otherwise
+   * (such as WRONGTYPE) changes nothing and is no error. `effects` is borrowed: valid until the call returns.
    */
   apply(effects: EffectList, task: ApplyTask): void;
   /** Copies the values of `keys`. */
   copyKeys(keys: readonly KeyName[], task: CopyTask): void;
   /**
-   * Copies the next keys of the placement, about `count`. A scan begins without a cursor. It includes each key that
+   * Copies the next keys of the replica set, about `count`. A scan begins without a cursor. It includes each key that
    * exists all the time; others may be missing, or come twice.
    */
   copyNext(cursor: string | undefined, count: number, task: CopyTask): void;
-  /** Deletes all keys of the placement, or those for which `isIncluded` is true. */
+  /** Deletes all keys of the replica set, or those for which `isIncluded` is true. */
   clear(task: ApplyTask, isIncluded?: (key: Uint8Array) => boolean): void;
 
   // The log. What is stored here is on disk in the same transaction as the changes of the data in the same tick, before
-  // any message or reply of this tick leaves the node. An engine without a disk ignores these calls.
+  // any message or reply of this tick leaves the node. A datastore without a disk ignores these calls.
 
   /**
-   * Called when the replica starts, and when the engine has restarted. Undefined if it is unknown what the data has:
+   * Called when the replica starts, and when the datastore has restarted. Undefined if it is unknown what the data has:
    * the replica has lost its memory. `log` is that of the replica from then on.
    */
   load(log: LogPosition): StoredReplica | undefined;
@@ -210,8 +210,8 @@ export interface ReplicaEngine {
   /** Removes the entries up to `after` and those behind `end`. */
   trimEntries(after: number, end: number): void;
   /**
-   * For an engine that stores no entries: those behind `after` have to survive the process. Called again and again while
-   * that is so, and then with undefined.
+   * For a datastore that stores no entries: those behind `after` have to survive the process. Called again and again
+   * while that is so, and then with undefined.
    */
   keepEntries?(after: number | undefined): void;
 }

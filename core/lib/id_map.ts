@@ -1,15 +1,16 @@
 /**
- * A map by the ids of placements. V8 takes long to hash such large numbers, and mostly the last id is looked up again.
+ * A map by the ids of replica sets. V8 takes long to hash such large numbers, and mostly the last id is looked up
+ * again.
  *
  * ```ts
  * import { assertEquals } from "@std/assert";
  *
- * const names = new PlacementMap<string>();
+ * const names = new IdMap<string>();
  * names.set(2 ** 47, "a");
  * assertEquals([names.get(2 ** 47), names.get(1)], ["a", undefined]);
  * ```
  */
-export class PlacementMap<T> extends Map<number, T> {
+export class IdMap<T> extends Map<number, T> {
   #lastId = NaN;
   #last: T | undefined;
 

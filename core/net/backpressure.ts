@@ -2,10 +2,10 @@
  * Limits the memory of buffers, and makes only those connections wait that use it. Buffers larger than those of an idle
  * connection are charged to two budgets, which share `buffer_budget`:
  *
- *     requests:  client -> ReadBuffer -> WriteBuffer -> engine
- *     replies:   engine -> ReadBuffer -> WriteBuffer -> client
+ *     requests:  client -> ReadBuffer -> WriteBuffer -> datastore
+ *     replies:   datastore -> ReadBuffer -> WriteBuffer -> client
  *
- * Links to engines and peers go on reading, whether or not a client reads its replies: others wait for the replies
+ * Links to datastores and peers go on reading, whether or not a client reads its replies: others wait for the replies
  * behind them. The unread ones are charged to their connection. Above `Budget.connectionBytesMax` this node accepts no
  * further request from it. It closes the connection at `client_output_buffer_limit`, or when `buffer_budget` is full
  * and no other connection has more unread replies (eviction.ts).
@@ -20,7 +20,7 @@
  * 2. A link starts to read a reply that is larger than its read buffer only while the reply budget isn't exceeded: it
  *    waits for 1, and for large replies that other links have begun to read. Such a reply gets its memory, or exceeds
  *    the budget, one at a time.
- * 3. Requests to an engine wait for that engine, which may wait until this node reads its replies: for 2.
+ * 3. Requests to a datastore wait for that datastore, which may wait until this node reads its replies: for 2.
  * 4. A large request is submitted only while no link is congested: it waits for 3.
  * 5. A large request that has begun gets its memory, or exceeds the budget, one at a time: it waits for its client to
  *    send the rest, then for 4.
@@ -28,7 +28,7 @@
  * It also holds between nodes. Requests of peers and the replies to them have budgets of their own, an eighth of the
  * total each. A link to a peer reads large replies while the budget of the clients' replies isn't exceeded, whatever is
  * owed to peers. So a reply to a peer waits for that peer's clients, and for nothing on this node. A peer's request
- * waits for the engine and for the replies to peers, never for a link to a peer.
+ * waits for the datastore and for the replies to peers, never for a link to a peer.
  *
  * So every wait ends at a socket, and there a deadline ends it: `UpstreamSession` closes a link that makes no progress,
  * and `Eviction` a connection that others wait for.
@@ -43,7 +43,7 @@ const TRIM_MS = 2000;
 
 /** The requests that wait while a link is congested. */
 export const Throttled = {
-  /** Clients and peers: nothing works without the engine. */
+  /** Clients and peers: nothing works without the datastore. */
   All: 0,
   /** Not peers: two nodes could wait for each other forever. */
   Clients: 1,
@@ -142,7 +142,7 @@ export class Backpressure {
     for (const resolve of waiters) resolve();
   }
 
-  /** `wait` before a large reply is read from an engine. */
+  /** `wait` before a large reply is read from a datastore. */
   async waitForReplies(): Promise<void> {
     this.#waitingLinks++;
     const room = this.wait();
@@ -304,7 +304,7 @@ const DEFAULT_BYTES_MAX = 256 * 1024 ** 2;
  * memory is known from the heap limit, which the runtime derives from it (for a container only if DENO_USE_CGROUPS is
  * set):
  *
- *     memory     heap limit     buffers     deferred replies     left for the engine and the process
+ *     memory     heap limit     buffers     deferred replies     left for the datastore and the process
  *     512 MB     262 MB         131 MB       33 MB                86 MB
  *     1 GB       512 MB         256 MB       64 MB               192 MB
  *     16 GB      4 GB           256 MB      512 MB               the rest

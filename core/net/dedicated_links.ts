@@ -1,10 +1,10 @@
 /**
- * Links that carry the requests of one client at a time. An engine remembers by connection which keys a client watches,
- * so a transaction has to arrive on the connection of the WATCH before it.
+ * Links that carry the requests of one client at a time. A datastore remembers by connection which keys a client
+ * watches, so a transaction has to arrive on the connection of the WATCH before it.
  *
  *     open() -> WATCH -> EXEC or DISCARD -> release() -> idle, for the next client
  *
- * A link that is lost isn't opened again, because the engine has forgotten the watched keys.
+ * A link that is lost isn't opened again, because the datastore has forgotten the watched keys.
  */
 import type { DedicatedLink } from "../replica.ts";
 import { type Failure, noSink, type ReplySink } from "../reply.ts";
@@ -19,7 +19,7 @@ export interface DedicatedLinksParts {
   readonly linksMax: number;
   /** For a client above the limit. */
   readonly tooMany: Failure;
-  /** Makes the engine forget the watched keys. */
+  /** Makes the datastore forget the watched keys. */
   readonly unwatch: Request;
   /** Monotonic ms. */
   readonly time: { readonly now: number };
@@ -96,7 +96,7 @@ class PooledLink implements DedicatedLink, UpstreamObserver {
     return this.connection.close();
   }
 
-  /** The links that all clients share show whether the engine is up and can serve. */
+  /** The links that all clients share show whether the datastore is up and can serve. */
   onAlive(): void {}
   onOutage(): void {}
   onProbeReply(): void {}

@@ -5,22 +5,22 @@ import type { ReadBuffer } from "./read_buffer.ts";
 import type { LinkFraming, SessionEnd, UpstreamObserver } from "./upstream_options.ts";
 
 /**
- * Reads the replies to the greeting of a link that have arrived, and returns how many. An error ends the session, if
- * the greeting must succeed; else it shows that the other side can't serve.
+ * Reads the replies to the handshake of a link that have arrived, and returns how many. An error ends the session, if
+ * the handshake must succeed; else it shows that the other side can't serve.
  */
-export function readGreeting(
+export function readHandshake(
   framing: LinkFraming,
   input: ReadBuffer,
   observer: Pick<UpstreamObserver, "onProbeReply">,
   session: { end(kind: SessionEnd["kind"], reason: string): void },
 ): number {
-  const { parser, greeting } = framing;
-  const { mustSucceed, isUnsupported, isMissing } = greeting!;
+  const { parser, handshake } = framing;
+  const { mustSucceed, isUnsupported, isMissing } = handshake!;
   let count = 0;
   while (input.start < input.end) {
     const next = parser.parse(input.bytes, input.start, input.end);
     if (next === INCOMPLETE) break;
-    if (next === INVALID) throw new Error(`malformed reply to the greeting: ${parser.problem}`);
+    if (next === INVALID) throw new Error(`malformed reply to the handshake: ${parser.problem}`);
     const { reply } = parser;
     input.start = next;
     if (reply.kind === ReplyKind.Push) continue;
@@ -31,7 +31,7 @@ export function readGreeting(
       const text = decode(reply.bytes, reply.start, reply.end).trim();
       const lacksDatabase = framing.database !== undefined && framing.database > 0 && isMissing?.(reply);
       const kind = isUnsupported?.(reply) ? "unsupported" : lacksDatabase ? "missing" : "error";
-      session.end(kind, `greeting refused: ${text}`);
+      session.end(kind, `handshake refused: ${text}`);
     }
   }
   return count;

@@ -5,9 +5,9 @@
  *
  * A request is queued when it is written to the link's buffer, and sent once the socket has taken its last byte.
  *
- * Engines reply in order: the next reply belongs to the oldest entry. Replies between nodes carry the number of their
- * request. A request that times out fails alone. Without numbers its entry stays, so that the replies behind it still
- * match; the late reply is dropped when it arrives. With numbers the entry is removed at once.
+ * Datastores reply in order: the next reply belongs to the oldest entry. Replies between nodes carry the number of
+ * their request. A request that times out fails alone. Without numbers its entry stays, so that the replies behind it
+ * still match; the late reply is dropped when it arrives. With numbers the entry is removed at once.
  */
 import { assert } from "../lib/assert.ts";
 import type { ByteWriter } from "../lib/bytes.ts";
@@ -30,9 +30,9 @@ export const EntryKind = {
 } as const;
 export type EntryKind = typeof EntryKind[keyof typeof EntryKind];
 
-/** An engine that works on one request for longer is slow. */
+/** A datastore that works on one request for longer is slow. */
 const SLOW_REPLY_MS = 5;
-/** The link is busy while more bytes of replies are probably due: an engine needs some 10 ms for them. */
+/** The link is busy while more bytes of replies are probably due: a datastore needs some 10 ms for them. */
 const BUSY_REPLY_BYTES = 8 * 1024 * 1024;
 /** What may be due to one connection in any case. */
 const CONNECTION_REPLY_BYTES = 16 * 1024;

@@ -12,10 +12,11 @@ import type { InFlightQueue } from "./in_flight_queue.ts";
 const CONGESTED_BYTES = 4 * 1024 * 1024;
 export const CONGESTED_BYTES_LOW_MEMORY = 64 * 1024;
 /**
- * Unsent bytes above which requests to a peer, or to an engine, fail. For an engine it is the budget if that is more.
+ * Unsent bytes above which requests to a peer, or to a datastore, fail. For a datastore it is the budget if that is
+ * more.
  */
 const PEER_BYTES_MAX = 16 * 1024 * 1024;
-const ENGINE_BYTES_MAX = 64 * 1024 * 1024;
+const DATASTORE_BYTES_MAX = 64 * 1024 * 1024;
 /** A congested peer that accepts no byte for this long is stalled. */
 const STALLED_AFTER_MS = 500;
 
@@ -46,8 +47,8 @@ export class LinkOutput implements BusyLink {
   }
   /** True if new requests fail while `unsentBytes` wait to be sent. */
   isFull(unsentBytes: number): boolean {
-    const engineBytesMax = Math.max(ENGINE_BYTES_MAX, this.#backpressure.requests.limitBytes);
-    return this.isStalled || unsentBytes > (this.#throttled === Throttled.All ? engineBytesMax : PEER_BYTES_MAX);
+    const datastoreBytesMax = Math.max(DATASTORE_BYTES_MAX, this.#backpressure.requests.limitBytes);
+    return this.isStalled || unsentBytes > (this.#throttled === Throttled.All ? datastoreBytesMax : PEER_BYTES_MAX);
   }
 
   /** A request was added although there are many unsent bytes or requests in flight. */

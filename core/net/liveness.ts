@@ -8,7 +8,7 @@
 export class Liveness {
   /** When the last byte arrived. */
   lastByteAt: number;
-  /** When the last reply to a request arrived. A node with a frozen engine still sends gossip. */
+  /** When the last reply to a request arrived. A node with a frozen datastore still sends gossip. */
   lastReplyAt = -Infinity;
   /** When the first request was sent after which no byte has arrived. Later requests don't shorten the silence. */
   requestAt = -Infinity;

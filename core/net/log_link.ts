@@ -1,12 +1,12 @@
 /**
- * Carries this node's messages about the logs of placements to one other node (core/replication). It has a connection
+ * Carries this node's messages about the logs of replica sets to one other node (core/replication). It has a connection
  * of its own, because replicas count a silent node as down: the messages must not wait behind clients' requests. The
  * other node's messages arrive over its own link (inbound_role.ts).
  *
  *     Connecting -> Open -> Connecting ...          -> Closed
  *
  * Messages keep their order. When a connection ends, those that were under way are lost, and both sides learn that:
- * this side from `onOpen`, the other one from the greeting with which each connection begins.
+ * this side from `onOpen`, the other one from the handshake with which each connection begins.
  */
 import { assert } from "../lib/assert.ts";
 import { ByteWriter } from "../lib/bytes.ts";
@@ -33,8 +33,8 @@ const PAYLOAD_BYTES = 1024 * 1024;
 /** No call may throw. */
 export interface LogLinkOwner {
   /** The first payload on each connection: says which node this is. */
-  greet(out: ByteWriter): void;
-  /** There is a new connection. The greeting is written; nothing else is. */
+  sendHandshake(out: ByteWriter): void;
+  /** There is a new connection. The handshake is written; nothing else is. */
   onOpen(): void;
   /** The other node can't be reached: it refuses connections, or doesn't answer. */
   onRefused(): void;
@@ -179,7 +179,7 @@ export class LogLink implements WriteOwner {
     tick.begin();
     this.#state = State.Open;
     this.openedAt = this.#movedAt = clock.now();
-    this.#owner.greet(this.payload);
+    this.#owner.sendHandshake(this.payload);
     this.#writePayloads();
     this.#owner.onOpen();
     out.scheduleFlush();

@@ -28,7 +28,7 @@ import {
 } from "../peer_codec.ts";
 import {
   type BlockingCodec,
-  type Greeting,
+  type Handshake,
   INCOMPLETE,
   INVALID,
   type Parser,
@@ -194,12 +194,12 @@ export interface PeerIdentity {
 /**
  * Requests to another node, and its replies.
  *
- * The greeting is a request that changes nothing. Its reply shows if the other side is C Dynomite, which closes a link
+ * The handshake is a request that changes nothing. Its reply shows if the other side is C Dynomite, which closes a link
  * over a request it doesn't know: nothing else is sent until then.
  */
 export class PeerFraming extends PeerMessageParser<ReplyParser> implements LinkFraming, ReplyParser {
   readonly parser = this;
-  readonly greeting: Greeting;
+  readonly handshake: Handshake;
   readonly reply = new Reply();
   readonly numbered = true;
   readonly blocking: BlockingCodec | undefined;
@@ -225,7 +225,7 @@ export class PeerFraming extends PeerMessageParser<ReplyParser> implements LinkF
     this.#out = newEnvelope(PeerMessage.Request, sameDatacenter);
     const probe = new ByteWriter();
     this.writeProbe(0, probe);
-    this.greeting = { bytes: probe.take(), replies: 1, mustSucceed: false };
+    this.handshake = { bytes: probe.take(), replies: 1, mustSucceed: false };
   }
 
   writeHead(request: Request, flags: number, id: number, payloadBytes: number, out: ByteWriter): void {
@@ -280,8 +280,8 @@ const NODE_ERROR = /^-?(\S+) (Storage|Peer|Dynomite): (.*)/;
 const NODE_ERROR_BYTES_MAX = 1024;
 
 /**
- * What the error of another node stands for; undefined if it is an error of the engine. Another replica may do better.
- * Between nodes only the text says what happened, as in C Dynomite. It is interpreted here and nowhere else.
+ * What the error of another node stands for; undefined if it is an error of the datastore. Another replica may do
+ * better. Between nodes only the text says what happened, as in C Dynomite. It is interpreted here and nowhere else.
  */
 function readNodeError({ bytes, start, end }: Reply, node: string, retryCode: string | undefined): Outage | undefined {
   const match = NODE_ERROR.exec(decode(bytes, start, Math.min(end, start + NODE_ERROR_BYTES_MAX)).trimEnd());

@@ -35,7 +35,7 @@ export class ReadBuffer {
 
   /**
    * `trustsLengths`: a frame gets room by its announced length, without copies while it grows. For this node's own
-   * engine and peers; a client could announce a length to take memory.
+   * datastore and peers; a client could announce a length to take memory.
    */
   constructor(smallBytes: number, usualBytes: number, budget: Budget, trustsLengths = false) {
     this.#trustsLengths = trustsLengths;

@@ -1,12 +1,12 @@
 /**
- * One link to an engine or peer: opens a session (upstream_session.ts), and another one when it ends.
+ * One link to a datastore or peer: opens a session (upstream_session.ts), and another one when it ends.
  *
  *     Idle -> Opening -> Running -> Closed
  *
  *     Idle        not started; the first request starts it, if requests may wait
  *     Opening     the first connection attempt; requests wait for its outcome
  *     Running     has a session, or pauses before the next attempt; without a session requests fail at once
- *     Closed      by this node, or because the engine doesn't support the reply format
+ *     Closed      by this node, or because the datastore doesn't support the reply format
  */
 import { ByteWriter } from "../lib/bytes.ts";
 import { messageOf } from "../system/logger.ts";
@@ -41,7 +41,7 @@ export class UpstreamConnection implements Link {
   readonly #limiter: RateLimiter | undefined;
   readonly #backOff: BackOff;
   #state: State = State.Idle;
-  /** The engine doesn't have its database. It isn't opened again. */
+  /** The datastore doesn't have its database. It isn't opened again. */
   isMissing = false;
   /** Requests that wait for the first connection attempt. */
   #early = new ByteWriter();
@@ -192,7 +192,7 @@ export class UpstreamConnection implements Link {
     );
     if (this.#isClosed) session.end("closed", "closed by this node");
     // `close` may have ended it since.
-    else if (await session.greet() && session.up) {
+    else if (await session.sendHandshake() && session.up) {
       this.#state = State.Running;
       if (this.#early.length > 0) session.sendQueued(this.#early);
       this.#clearEarly();

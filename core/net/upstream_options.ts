@@ -1,10 +1,10 @@
-/** The contracts of the links to an engine or peer: what the pool sets, what a link needs, and what it reports. */
+/** The contracts of the links to a datastore or peer: what the pool sets, what a link needs, and what it reports. */
 import type { ByteWriter } from "../lib/bytes.ts";
 import type { Clock, Tick } from "../system/clock.ts";
 import type { Logger } from "../system/logger.ts";
 import { Kinds } from "../node_state.ts";
 import type { Outage } from "../outage.ts";
-import type { BlockingCodec, Greeting, ReplyParser, TransactionCodec } from "../protocol.ts";
+import type { BlockingCodec, Handshake, ReplyParser, TransactionCodec } from "../protocol.ts";
 import type { Random } from "../system/random.ts";
 import { Failure, FailureKind, type FailureSource, type Reply } from "../reply.ts";
 import type { Request } from "../request.ts";
@@ -17,7 +17,7 @@ import type { Backpressure, Throttled } from "./backpressure.ts";
  * For `UpstreamOptions.probeAfterMs`. A server can close idle connections: Redis after `timeout`, in seconds. So each
  * one is used again before that.
  */
-export const ENGINE_IDLE_MS = 2_000;
+export const DATASTORE_IDLE_MS = 2_000;
 
 export interface UpstreamOptions {
   readonly address: Address;
@@ -35,7 +35,9 @@ export interface UpstreamOptions {
   readonly throttles: Throttled;
   /** Requests wait for the outcome of the first connection attempt; else they fail until the link is up. */
   readonly queuesUntilConnected: boolean;
-  /** Small requests may wait for the replies to earlier ones, to leave in one write. For an engine on this machine. */
+  /**
+   * Small requests may wait for the replies to earlier ones, to leave in one write. For a datastore on this machine.
+   */
   readonly coalesces: boolean;
   /** Size of the read buffer while it is idle; by default that of a busy link. */
   readonly readBytes?: number;
@@ -70,7 +72,7 @@ export interface UpstreamParts {
   readonly logger: Logger;
 }
 
-/** How requests and replies look on a link: the protocol itself to an engine, the same inside envelopes to a peer. */
+/** How requests and replies look on a link: the protocol itself to a datastore, the same inside envelopes to a peer. */
 export interface LinkFraming {
   readonly parser: ReplyParser;
   /** Replies carry the number of their request; else they arrive in the order of the requests. */
@@ -80,7 +82,7 @@ export interface LinkFraming {
   /** What the other side says that it couldn't serve by this error reply; undefined for an ordinary error. */
   readOutage(error: Reply): Outage | undefined;
   /** Sent first on every connection. */
-  readonly greeting: Greeting | undefined;
+  readonly handshake: Handshake | undefined;
   /** Writes what stands before a request of `payloadBytes`. `flags` are `SendFlags`. */
   writeHead?(request: Request, flags: number, id: number, payloadBytes: number, out: ByteWriter): void;
   /** The other side gets a transaction as single commands, and replies to each. */
@@ -101,7 +103,7 @@ export interface LinkFailures {
   readonly notConnected: Failure;
   readonly disconnected: Failure;
   readonly overloaded: Failure;
-  /** For a database that the engine doesn't have. */
+  /** For a database that the datastore doesn't have. */
   readonly noDatabase: Failure;
   readonly timeout: Failure;
 }
@@ -134,9 +136,9 @@ export interface SessionEnd {
     | "eof"
     | "error"
     | "timeout"
-    /** The engine doesn't support the link's reply format. The link isn't opened again. */
+    /** The datastore doesn't support the link's reply format. The link isn't opened again. */
     | "unsupported"
-    /** The engine doesn't have the link's database. The link isn't opened again. */
+    /** The datastore doesn't have the link's database. The link isn't opened again. */
     | "missing"
     /** Closed by this node. */
     | "closed"
@@ -174,7 +176,7 @@ export interface UpstreamObserver {
   onDropped(count: number): void;
 }
 
-/** What differs between the links to an engine and to a peer. */
+/** What differs between the links to a datastore and to a peer. */
 export interface LinkKind
   extends Pick<UpstreamOptions, "throttles" | "queuesUntilConnected" | "coalesces" | "probeAfterMs"> {
   readonly source: FailureSource;

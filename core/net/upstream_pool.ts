@@ -1,5 +1,5 @@
 /**
- * The links to one engine or peer. An engine has `size` links for each reply format and database that clients use,
+ * The links to one datastore or peer. A datastore has `size` links for each reply format and database that clients use,
  * because it keeps both per link: requests of a RESP3 client go over RESP3 links, and their replies need no conversion.
  * A peer has one kind of link: the envelope names format and database.
  *
@@ -341,7 +341,7 @@ export class UpstreamPool implements UpstreamObserver {
   onTimeouts(count: number, silent: boolean): void {
     this.stats.server_timedout_requests += count;
     this.lastError = `no reply within ${this.#settings.timeoutMs} ms`;
-    // An engine that still sends replies is busy, not down.
+    // A datastore that still sends replies is busy, not down.
     if (silent) this.#addFailures(count);
   }
   onDropped(count: number): void {

@@ -1,10 +1,10 @@
 /**
- * One connection to an engine or peer, from its first byte to its end. Requests and replies are pipelined:
+ * One connection to a datastore or peer, from its first byte to its end. Requests and replies are pipelined:
  *
- *     send() -> WriteBuffer -> socket -> engine or peer -> socket -> ReadBuffer -> InFlightQueue -> sink
+ *     send() -> WriteBuffer -> socket -> datastore or peer -> socket -> ReadBuffer -> InFlightQueue -> sink
  *
- * Everything written in one tick leaves in one write. To an engine on this machine, small requests also wait while a
- * reply is due: the engine runs them one by one anyway, and fewer writes cost less. Over a network that would add a
+ * Everything written in one tick leaves in one write. To a datastore on this machine, small requests also wait while a
+ * reply is due: the datastore runs them one by one anyway, and fewer writes cost less. Over a network that would add a
  * round trip.
  *
  *     Greeting -> Open <-> Paused -> Ended
@@ -19,7 +19,7 @@ import type { Connection } from "../system/transport.ts";
 import { Throttled } from "./backpressure.ts";
 import { BlockedAtPeer, FIRST_BLOCKED_ID } from "./blocked_at_peer.ts";
 import { EntryKind, type InFlightQueue, writeRequest } from "./in_flight_queue.ts";
-import { readGreeting } from "./handshake.ts";
+import { readHandshake } from "./handshake.ts";
 import { CONGESTED_BYTES_LOW_MEMORY, LinkOutput } from "./link_output.ts";
 import { Liveness } from "./liveness.ts";
 import type { RateLimiter } from "./rate_limiter.ts";
@@ -42,10 +42,10 @@ const PROBE_AFTER_MS = 15_000;
 /** A silent link ends when a reply has been due for this many timeouts. */
 const DEAD_AFTER_TIMEOUTS = 3;
 const DEAD_AFTER_MS_MIN = 3_000;
-const GREETING_TIMEOUT_MS = 5_000;
+const HANDSHAKE_TIMEOUT_MS = 5_000;
 
 const State = {
-  Greeting: 0,
+  Handshake: 0,
   Open: 1,
   /** A large reply waits for memory. */
   Paused: 2,
@@ -66,7 +66,7 @@ export class UpstreamSession implements WriteOwner {
   readonly #liveness: Liveness;
   /** For peers. */
   readonly blocked: BlockedAtPeer;
-  #state: State = State.Greeting;
+  #state: State = State.Handshake;
   #end: SessionEnd | undefined;
   /** The first error among the replies to a probe. */
   #probeOutage: Outage | undefined;
@@ -109,19 +109,19 @@ export class UpstreamSession implements WriteOwner {
     return this.#out.chargedBytes + this.#in.chargedBytes + (this.#limiter?.delayed.length ?? 0);
   }
 
-  /** Sends the greeting, waits for its replies, and opens the session. Returns false if the session ended instead. */
-  async greet(): Promise<boolean> {
-    const { greeting } = this.#options.framing;
-    if (greeting !== undefined) {
-      this.#out.copy(greeting.bytes);
+  /** Sends the handshake, waits for its replies, and opens the session. Returns false if the session ended instead. */
+  async sendHandshake(): Promise<boolean> {
+    const { handshake } = this.#options.framing;
+    if (handshake !== undefined) {
+      this.#out.copy(handshake.bytes);
       this.#out.scheduleFlush();
-      const cancelTimeout = this.#parts.clock.after(GREETING_TIMEOUT_MS, () => {
-        this.end("timeout", `no reply to the greeting within ${GREETING_TIMEOUT_MS} ms`);
+      const cancelTimeout = this.#parts.clock.after(HANDSHAKE_TIMEOUT_MS, () => {
+        this.end("timeout", `no reply to the handshake within ${HANDSHAKE_TIMEOUT_MS} ms`);
       });
       try {
-        for (let left = greeting.replies; left > 0 && this.#state !== State.Ended;) {
+        for (let left = handshake.replies; left > 0 && this.#state !== State.Ended;) {
           if (await this.#in.fill(this.#connection, 0) === null) this.end("eof", "closed by the other side");
-          left -= readGreeting(this.#options.framing, this.#in, this.#observer, this);
+          left -= readHandshake(this.#options.framing, this.#in, this.#observer, this);
         }
       } catch (error) {
         this.end("error", messageOf(error));
@@ -254,7 +254,7 @@ export class UpstreamSession implements WriteOwner {
   /** Large replies wait in this socket while memory is short. Small ones don't: others may wait for what is behind. */
   get #mustPause(): boolean {
     const { backpressure } = this.#parts;
-    // An engine also replies to other nodes.
+    // A datastore also replies to other nodes.
     const isShort = this.#options.throttles === Throttled.All
       ? backpressure.hasManyReplies
       : backpressure.replies.exceeded;

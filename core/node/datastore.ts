@@ -10,9 +10,9 @@ import { MemcachedExecutor } from "../../protocols/memcached/engine/executor.ts"
 import { RedisExecutor } from "../../protocols/redis/engine/executor.ts";
 import { payloadConverter } from "../../protocols/redis/engine/dump/conversion.ts";
 import type { ReplicaHost } from "../storage/embedded/embedded_datastore.ts";
-import { EmbeddedLogEngine } from "../../protocols/redis/engine/replica/embedded_log_datastore.ts";
-import { RedisLogEngine } from "../../protocols/redis/server/redis_log_datastore.ts";
-import { engineLinks, type ReplicationOptions, TcpDataStore } from "../storage/tcp_datastore.ts";
+import { EmbeddedLogDatastore } from "../../protocols/redis/engine/replica/embedded_log_datastore.ts";
+import { RedisLogDatastore } from "../../protocols/redis/server/redis_log_datastore.ts";
+import { datastoreLinks, type ReplicationOptions, TcpDataStore } from "../storage/tcp_datastore.ts";
 import { TextWriter } from "../../protocols/memcached/encode.ts";
 import { ReplyFormat, RespWriter } from "../../protocols/redis/wire/encode.ts";
 import { RedisJournalCodec } from "../../protocols/redis/server/journal_codec.ts";
@@ -27,7 +27,7 @@ export function databasesOf({ dataStore, datastoreDatabase, databases }: Conf): 
 }
 
 /** Redis' limit for one string, and room for its header. */
-export const ENGINE_REPLY_BYTES_MAX = 512 * 1024 * 1024 + 64;
+export const DATASTORE_REPLY_BYTES_MAX = 512 * 1024 * 1024 + 64;
 
 function redisReplication(
   { datastoreDatabase, databases }: Conf,
@@ -40,7 +40,7 @@ function redisReplication(
   const codec = new RedisReplicaCodec(protocol);
   const journalCodec = new RedisJournalCodec(protocol, datastoreDatabase, databases);
   const options = { ...link, protocol, codec, journalCodec, effects, scripts };
-  return { scripts, open: (host) => new RedisLogEngine({ ...host, ...options }, parts) };
+  return { scripts, open: (host) => new RedisLogDatastore({ ...host, ...options }, parts) };
 }
 
 const respWriter = () => new RespWriter(new ByteWriter(), ReplyFormat.Resp2);
@@ -75,7 +75,7 @@ export function openDataStore(
       });
     const replication = protocol instanceof RedisProtocol
       ? (host: ReplicaHost) =>
-        new EmbeddedLogEngine({
+        new EmbeddedLogDatastore({
           ...host,
           effects: new LoggedEffects(protocol.table, protocol.effects),
           writer: respWriter(),
@@ -89,14 +89,14 @@ export function openDataStore(
     ...(conf.datastorePassword === undefined ? {} : { password: conf.datastorePassword }),
     database: conf.datastoreDatabase,
   };
-  const replyBytesMax = Math.max(conf.maxRequestBytes, ENGINE_REPLY_BYTES_MAX);
+  const replyBytesMax = Math.max(conf.maxRequestBytes, DATASTORE_REPLY_BYTES_MAX);
   const { datastoreMessages: messages } = protocol;
   const databases = databasesOf(conf);
   return new TcpDataStore(
     server.name,
     {
       address: server,
-      kind: engineLinks(protocol, credentials, replyBytesMax, databases),
+      kind: datastoreLinks(protocol, credentials, replyBytesMax, databases),
       ratePerSecond: 0,
       timeoutMs: conf.timeoutMs,
       // As long as it takes to find that the engine of a primary is silent.

@@ -1,9 +1,9 @@
 /**
  * One node: builds the request path from the parts it is given, and starts and stops everything in order. mod.ts
- * decides which protocol, engine, network and clock it gets; in tests that is the simulator.
+ * decides which protocol, datastore, network and clock it gets; in tests that is the simulator.
  *
- *     start()  ports -> engine -> peer port serves -> seeds -> links to peers -> gossip -> client port serves
- *     stop()   gossip -> client port (drained) -> peer port (drained) -> links to peers -> engine
+ *     start()  ports -> datastore -> peer port serves -> seeds -> links to peers -> gossip -> client port serves
+ *     stop()   gossip -> client port (drained) -> peer port (drained) -> links to peers -> datastore
  */
 import { assert } from "../lib/assert.ts";
 import { Unblock } from "../blocked_request.ts";
@@ -24,7 +24,7 @@ import { Peers } from "../net/peers.ts";
 import { readActivity } from "./activity.ts";
 import { type NodeEvent, NodeEvents, takeSnapshot } from "./events.ts";
 import { NodeInsight } from "./insight.ts";
-import { createLogs } from "./replication.ts";
+import { createReplication } from "./replication.ts";
 import { DatacenterWatches } from "./datacenters.ts";
 import type { NodeOptions, NodeParts, StartSteps } from "./options.ts";
 import { awaitPeers, createPeer, sendReports, warnIfEmpty } from "./peers.ts";
@@ -40,7 +40,7 @@ import { Tracking } from "../pubsub/tracking.ts";
 import { Reachability } from "./reachability.ts";
 import { RequestGate } from "../request_gate.ts";
 import { findClientOutage } from "../coordinator/quorum/availability.ts";
-import type { Logs } from "../replication/replication.ts";
+import type { Replication } from "../replication/replication.ts";
 import { MissedWrites } from "../coordinator/quorum/missed_writes.ts";
 import { hashByName } from "../ring/hash/mod.ts";
 import { Partitioner } from "../ring/replica_set.ts";
@@ -103,11 +103,11 @@ export class Node implements NodeView {
   clientIdleMsMax: number;
   outputLimits: OutputLimits;
   readonly missedWrites: MissedWrites;
-  readonly logs: Logs;
+  readonly logs: Replication;
   /** The latest ring. With logs, requests may still use the one before. */
   latestTopology: Topology;
   readonly verifier: Verifier;
-  /** The engine as the node's state allows it to be used. */
+  /** The datastore as the node's state allows it to be used. */
   readonly localStore: DeferringDataStore;
   readonly #blockingStore: BlockingStore;
   readonly #events: NodeEvents;
@@ -163,7 +163,7 @@ export class Node implements NodeView {
     this.tracing = new RequestTracing({ protocol, tracer, random, memory, logger });
     this.tracing.sampleEvery = options.traceSampleEvery;
     this.partitioner = new Partitioner(hashByName[options.hash], options.hashTag, options.hashTagPrefixes);
-    this.logs = createLogs(options, parts, this);
+    this.logs = createReplication(options, parts, this);
     const cluster = createClusterView(options.topology, this.peers.replicasOf(options.topology), protocol, memory);
     this.coordinator = new Coordinator(cluster, new Planner(protocol, this.partitioner, this.levels), {
       protocol,
@@ -189,8 +189,8 @@ export class Node implements NodeView {
   }
 
   /**
-   * Returns when the client port is open. Throws, with nothing left open, if a port can't be bound or the engine can't
-   * be opened, or if other nodes have another hash; an unreachable Redis or Memcached server is no error.
+   * Returns when the client port is open. Throws, with nothing left open, if a port can't be bound or the datastore
+   * can't be opened, or if other nodes have another hash; an unreachable Redis or Memcached server is no error.
    */
   async start({ onListening, findNodes }: StartSteps = {}): Promise<void> {
     const { clock, dataStore } = this;
@@ -311,7 +311,7 @@ export class Node implements NodeView {
     return undefined;
   }
   #onStateChange(): void {
-    this.#blockingStore.engine = this.localStore.passesThrough ? this.dataStore : this.localStore;
+    this.#blockingStore.datastore = this.localStore.passesThrough ? this.dataStore : this.localStore;
     this.useTopology();
     this.logs.nodeState = this.state;
     this.#updateClientOutage();
@@ -330,8 +330,8 @@ export class Node implements NodeView {
   }
 
   #updateClientOutage(): void {
-    const { topology: { placements: { placements } }, replicas } = this.coordinator.cluster;
-    this.clientOutage = findClientOutage(placements, replicas, this.levels, this.logs.hasLogs);
+    const { topology: { replicaSets: { replicaSets } }, replicas } = this.coordinator.cluster;
+    this.clientOutage = findClientOutage(replicaSets, replicas, this.levels, this.logs.hasLogs);
   }
 
   #updateReachability(): void {
@@ -390,7 +390,7 @@ export class Node implements NodeView {
   }
   readonly clients = (): readonly ClientConnection[] => this.#clients?.clients ?? [];
   readonly inboundPeers = (): readonly ClientConnection[] => this.#inboundPeers?.clients ?? [];
-  /** Multiplies the timeouts for replies of the engine and of peers. */
+  /** Multiplies the timeouts for replies of the datastore and of peers. */
   get timeoutFactor(): number {
     return this.#timeoutFactor;
   }

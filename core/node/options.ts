@@ -59,7 +59,7 @@ export interface NodeOptions extends FixedOptions {
   /** The ring at the start. */
   readonly topology: Topology;
   readonly peers: PeerLinkOptions;
-  /** For placements with a log (replication/logs.ts). */
+  /** For replica sets with a log (replication/replication.ts). */
   readonly logs?: {
     /** `replication: ordered`. */
     readonly areOffered: boolean;

@@ -10,7 +10,7 @@ import { findOwnRefusal } from "../net/own_handshake.ts";
 import { PeerTransport } from "../net/peer_transport.ts";
 import { Tls } from "../net/tls.ts";
 import { TlsTransport } from "../net/tls_transport.ts";
-import { ENGINE_REPLY_BYTES_MAX } from "./datastore.ts";
+import { DATASTORE_REPLY_BYTES_MAX } from "./datastore.ts";
 import { type Protocol, REQUEST_HEAD_BYTES } from "../protocol.ts";
 import type { Transport } from "../system/transport.ts";
 
@@ -32,7 +32,7 @@ export async function openPeerNetwork(conf: Conf, tls: Tls | undefined, parts: P
 
   const shared = security === "none" ? undefined : await openSharedKey(conf, { ...parts, logger });
   const requestBytesMax = conf.maxRequestBytes + REQUEST_HEAD_BYTES;
-  const replyBytesMax = Math.max(requestBytesMax, ENGINE_REPLY_BYTES_MAX);
+  const replyBytesMax = Math.max(requestBytesMax, DATASTORE_REPLY_BYTES_MAX);
   return new PeerTransport(transport, {
     security,
     self: conf,

@@ -1,6 +1,7 @@
 /**
  * Notices that this node reaches others, but they don't reach it: its certificate has the wrong name, for example. It
- * then misses their writes. So reads of its clients go to them, as long as its placements have no logs, which know that.
+ * then misses their writes. So reads of its clients go to them, as long as its replica sets have no logs, which know
+ * that.
  */
 import type { Clock } from "../system/clock.ts";
 import type { Logger } from "../system/logger.ts";

@@ -1,9 +1,9 @@
-/** Creates what a node needs for placements with a log: see replication/logs.ts. */
+/** Creates what a node needs for replica sets with a log: see replication/replication.ts. */
 import { LogLink } from "../net/log_link.ts";
 import type { Peers } from "../net/peers.ts";
 import type { NodeOptions, NodeParts } from "./options.ts";
 import { logSizes } from "../replication/log_sizes.ts";
-import { Logs } from "../replication/replication.ts";
+import { Replication } from "../replication/replication.ts";
 import type { Partitioner } from "../ring/replica_set.ts";
 import type { Stats } from "../stats/stats.ts";
 import type { TopologyNode } from "../ring/topology.ts";
@@ -23,10 +23,10 @@ const READ_WAIT_MS = 100;
 /** In units of `primary_timeout`. */
 const OUTAGE_TIMEOUTS = 2;
 
-export interface LogsOwner {
+export interface ReplicationOwner {
   readonly peers: Peers;
   readonly partitioner: Partitioner;
-  /** Placements have got logs, or have them no longer. */
+  /** Replica sets have got logs, or have them no longer. */
   useTopology(): void;
   closeClients(): void;
   readonly isIdle: boolean;
@@ -35,8 +35,8 @@ export interface LogsOwner {
   repairCopies(): Promise<boolean>;
 }
 
-export function createLogs(options: NodeOptions, parts: NodeParts, owner: LogsOwner): Logs {
-  const { dataStore: { logEngine: engine }, peerCodec, processInfo, backpressure } = parts;
+export function createReplication(options: NodeOptions, parts: NodeParts, owner: ReplicationOwner): Replication {
+  const { dataStore: { logDatastore: datastore }, peerCodec, processInfo, backpressure } = parts;
   const { peers, partitioner } = owner;
   const peerOf = ({ host, port }: Pick<TopologyNode, "host" | "port">) =>
     peers.find(formatAddress({ kind: "tcp", host, port }));
@@ -52,17 +52,17 @@ export function createLogs(options: NodeOptions, parts: NodeParts, owner: LogsOw
   };
   const sizes = logSizes(Math.min(LOG_BYTES_MAX, processInfo.heapLimitBytes * HEAP_SHARE));
   const requestBytesMax = Math.min(REQUEST_BYTES_MAX, backpressure.requests.limitBytes / 2);
-  return new Logs({ offersLog: options.logs?.areOffered ?? false, timings, sizes, requestBytesMax }, {
+  return new Replication({ offersLog: options.logs?.areOffered ?? false, timings, sizes, requestBytesMax }, {
     ...parts,
     logger,
-    engine,
+    datastore,
     isUp: (node) => peerOf(node)?.up === true,
     isReady(node) {
       const peer = peerOf(node);
       return peer !== undefined && peer.up && !peer.legacy;
     },
     connect: ({ host, port }, link) => new LogLink({ kind: "tcp", host, port }, peerCodec, { ...parts, logger }, link),
-    onGreeting: (address) => peerOf(address)?.pool.reconnectNow(),
+    onHandshake: (address) => peerOf(address)?.pool.reconnectNow(),
     tokenOf: (key) => partitioner.tokenOf(key, 0, key.length),
     onBusy: (busy) => void (backpressure.busyLink = busy),
     pauseClients: (isPaused) => backpressure.pauseClients(isPaused),

@@ -11,7 +11,7 @@ import type { LogSizes } from "./log_sizes.ts";
 import type { Message } from "./messages/messages.ts";
 
 /** The replicas of a key range. Those of each datacenter share a log. */
-export interface LogPlacement {
+export interface LogReplicaSet {
   /** 48 bits of a hash over the locations of all replicas. */
   readonly id: number;
   /**
@@ -70,7 +70,7 @@ export interface LogCounters {
   divergentMerged: number;
   divergentDiscarded: number;
   keysCopied: number;
-  /** Keys that this node's engine had deleted before the log changed them. */
+  /** Keys that this node's datastore had deleted before the log changed them. */
   repliesDiffered: number;
 }
 
@@ -101,7 +101,7 @@ export class CopyPace {
   }
 }
 
-/** What the logs of all placements of a node share. */
+/** What the logs of all replica sets of a node share. */
 export interface LogNode {
   /** This node's number among its peers. */
   readonly self: number;
@@ -119,8 +119,8 @@ export interface LogNode {
   onDiscarded(ids: readonly EntryId[]): void;
   /** Monotonic ms at the beginning of the current event. */
   readonly now: number;
-  /** The storage engine is unreachable, silent, or refuses everything. */
-  readonly isEngineDown: boolean;
+  /** The datastore is unreachable, silent, or refuses everything. */
+  readonly isDatastoreDown: boolean;
   isDown(peer: number): boolean;
   /** For errors. */
   describe(peer: number): Pick<Replica, "name" | "rack">;
@@ -130,7 +130,7 @@ export interface LogNode {
   sentBytes(peer: number): number;
   /** A large message is on its way to this peer, or from it: others have to wait behind it. */
   isTransferring(peer: number): boolean;
-  send(peer: number, placement: LogPlacement, message: Message): void;
+  send(peer: number, replicaSet: LogReplicaSet, message: Message): void;
   /** Runs `task` as an event of its own. */
   after(ms: number, task: () => void): void;
   /** Calls `flush` at the end of the tick. To be called once per tick and item. */
@@ -138,14 +138,14 @@ export interface LogNode {
   /** A random number of this process. */
   readonly origin: number;
   nextRequestId(): RequestId;
-  /** In place of `origin`, for plain requests: each placement counts its own. */
-  readonly plainOrigin: number;
+  /** In place of `origin`, for batched requests: each replica set counts its own. */
+  readonly batchedOrigin: number;
   /** Of the clients' requests that have no reply, without those that are blocked. */
   requestBytes: number;
   /** True if the reply `bytes[start, end)` is an error. */
   isError(bytes: Uint8Array, start: number, end: number): boolean;
   /** See Protocol. */
   lateForm(effect: Effect): Effect;
-  /** True for an error that says that the engine has no room for a write. It has changed nothing. */
+  /** True for an error that says that the datastore has no room for a write. It has changed nothing. */
   isFull(error: Reply): boolean;
 }

@@ -43,15 +43,15 @@ export class LogRules {
   refusesCandidate(hearsPrimary: boolean, candidateFullEpoch: number, fullEpoch: number): boolean {
     return hearsPrimary && candidateFullEpoch <= fullEpoch;
   }
-  /** Without its engine, a replica has no log that it could promise. */
-  canTakePart(isEngineDown: boolean): boolean {
-    return !isEngineDown;
+  /** Without its datastore, a replica has no log that it could promise. */
+  canTakePart(isDatastoreDown: boolean): boolean {
+    return !isDatastoreDown;
   }
   /** A primary that promised another epoch stops at once. The new one may already run the same requests. */
   handsOver(isPrimary: boolean): boolean {
     return isPrimary;
   }
-  /** A replica whose engine has restarted since its promise no longer has the log that it described. */
+  /** A replica whose datastore has restarted since its promise no longer has the log that it described. */
   hasPromisedLog(candidateFor: number, epoch: number): boolean {
     return candidateFor === epoch;
   }
@@ -77,8 +77,8 @@ export class LogRules {
   mayLeadAlone(isCopying: boolean): boolean {
     return !isCopying;
   }
-  /** An epoch begins when the engine has answered: no replica could join it before. */
-  beginsWithoutEngine(): boolean {
+  /** An epoch begins when the datastore has answered: no replica could join it before. */
+  beginsWithoutDatastore(): boolean {
     return false;
   }
 
@@ -103,8 +103,8 @@ export class LogRules {
   confirmsAfterPause(): boolean {
     return true;
   }
-  /** A primary without its engine hands over. */
-  leavesWithoutEngine(_isPrimary: boolean): boolean {
+  /** A primary without its datastore hands over. */
+  leavesWithoutDatastore(_isPrimary: boolean): boolean {
     return true;
   }
   /** The first attempt of a request may have been done, or may arrive after its retry. */
@@ -127,7 +127,7 @@ export class LogRules {
   repliesEarly(hasMajority: boolean, _isFollower: boolean): boolean {
     return !hasMajority;
   }
-  /** What the engine ran after its client had been told to retry is in the data, so it must be in the log. */
+  /** What the datastore ran after its client had been told to retry is in the data, so it must be in the log. */
   logsLateWrites(): boolean {
     return true;
   }
@@ -139,12 +139,12 @@ export class LogRules {
   isOutdated(epoch: number, promised: number, isDegraded: boolean): boolean {
     return epoch < promised && !isDegraded;
   }
-  /** The log ends before an entry that the engine had no room for. */
+  /** The log ends before an entry that the datastore had no room for. */
   logsRefusedEntry(): boolean {
     return false;
   }
   /**
-   * After it has acknowledged an entry that its engine then refused, a replica lacks an entry that may be committed.
+   * After it has acknowledged an entry that its datastore then refused, a replica lacks an entry that may be committed.
    */
   votesWithoutEntry(): boolean {
     return false;
@@ -161,11 +161,11 @@ export class LogRules {
   trustsLostMemory(): boolean {
     return false;
   }
-  /** Which writes a restarted engine has is unknown. */
-  trustsRestartedEngine(): boolean {
+  /** Which writes a restarted datastore has is unknown. */
+  trustsRestartedDatastore(): boolean {
     return false;
   }
-  /** Keys that the engine may have changed behind the end of the log are replaced, or logged by a new primary. */
+  /** Keys that the datastore may have changed behind the end of the log are replaced, or logged by a new primary. */
   trustsUncertainKeys(): boolean {
     return false;
   }

@@ -1,5 +1,5 @@
 /**
- * Which placements of this node have a log, and when logs start, end, or move to another ring.
+ * Which replica sets of this node have a log, and when logs start, end, or move to another ring.
  *
  *     None ---- all nodes offer logs ----> Merging ---- all keys are merged ----> Running <--. the ring has changed
  *       ^                                                                          |  '------'
@@ -15,21 +15,21 @@ import { type ClientCommand, CommandKind, type KeyName } from "../effects/effect
 import type { RequestId } from "../effects/log_entry.ts";
 import { Kinds, type NodeState } from "../node_state.ts";
 import type { LogReport } from "../node_view.ts";
-import type { KeyPage, LogEngine } from "../effects/replica_datastore.ts";
+import type { KeyPage, LogDatastore } from "../effects/replica_datastore.ts";
 import type { Failure, ReplySink } from "../reply.ts";
-import type { Placement } from "../ring/replica_set.ts";
+import type { ReplicaSet } from "../ring/replica_set.ts";
 import { isSamePlace, type Topology, type TopologyNode } from "../ring/topology.ts";
-import { Agreement } from "./running_logs.ts";
+import { RunningLogs } from "./running_logs.ts";
 import { CopyReports } from "./cluster/copy_reports.ts";
 import { mergeKeys } from "./cluster/key_merge.ts";
 import { type LogInput, LogLinks } from "./messages/log_links.ts";
 import { describeRing, type Mode, Phase, ringId, topologyOf } from "./cluster/log_mode.ts";
-import type { InitialKeys, LogPlacement } from "./log_node.ts";
+import type { InitialKeys, LogReplicaSet } from "./log_node.ts";
 import { LogPeers } from "./cluster/log_peers.ts";
 import { findInitialKeys, NO_KEYS } from "./cluster/initial_keys.ts";
 import { awaitLatestWrites } from "./requests/latest_writes.ts";
-import { canShareLogs, locationOf, logPlacementOf, startOf } from "./cluster/log_replica_sets.ts";
-import type { LogsOptions, LogsParts } from "./replication_parts.ts";
+import { canShareLogs, locationOf, logReplicaSetOf, startOf } from "./cluster/log_replica_sets.ts";
+import type { ReplicationOptions, ReplicationParts } from "./replication_parts.ts";
 import { ModeChanges } from "./cluster/mode_changes.ts";
 import { logRemovedKeys } from "./log/removed_keys.ts";
 import { MovedRequests } from "./cluster/moved_requests.ts";
@@ -41,22 +41,22 @@ import { noLog } from "./requests/request_failures.ts";
 /** Interval of updates while the node starts. */
 const UPDATE_MS = 50;
 
-async function hasKeys(engine: LogEngine): Promise<boolean> {
+async function hasKeys(datastore: LogDatastore): Promise<boolean> {
   let page: KeyPage | undefined;
   do {
-    page = await engine.scanKeys(page?.cursor, 1);
+    page = await datastore.scanKeys(page?.cursor, 1);
     if (page.keys.length > 0) return true;
   } while (page.cursor !== undefined);
   return false;
 }
 
-export class Logs {
-  /** The id of the log of each placement, by `Placement.id`. */
+export class Replication {
+  /** The id of the log of each replica set, by `ReplicaSet.id`. */
   ids: readonly number[] = [];
   /** The ring that requests use. With logs, all nodes begin to use a new one together. */
   topology: Topology;
-  readonly #options: LogsOptions;
-  readonly #parts: LogsParts;
+  readonly #options: ReplicationOptions;
+  readonly #parts: ReplicationParts;
   readonly #links: LogLinks;
   readonly #reports: LogReports;
   readonly #peers: LogPeers;
@@ -67,34 +67,34 @@ export class Logs {
   #isInService = true;
   /** No logs start while an operator copies data to this node. */
   #isFilled = true;
-  #startingEngine: Promise<void> | undefined;
-  #isEngineStarted = false;
+  #startingDatastore: Promise<void> | undefined;
+  #isDatastoreStarted = false;
   #hasMerged = false;
-  /** The engine had no keys when this process started; undefined until that is known. */
+  /** The datastore had no keys when this process started; undefined until that is known. */
   #wasEmpty: boolean | undefined;
-  #agreement: Agreement | undefined;
+  #runningLogs: RunningLogs | undefined;
   readonly #moved: MovedRequests;
   readonly #strays = new StrayKeys();
 
-  constructor(options: LogsOptions, parts: LogsParts, topology: Topology) {
+  constructor(options: ReplicationOptions, parts: ReplicationParts, topology: Topology) {
     this.#options = options;
     this.#parts = parts;
     this.topology = topology;
-    const { clock, tick, engine, isIdle } = parts;
+    const { clock, tick, datastore, isIdle } = parts;
     this.#location = locationOf(topology.local);
     this.#moved = new MovedRequests((key) => this.#logOf(key), (...request) => this.submit(...request));
     this.#startedAt = Math.floor(clock.wall());
     this.#links = new LogLinks({
       clock,
       tick,
-      greeting: () => ({
+      handshake: () => ({
         location: this.#location,
         address: topology.local,
         startedAt: this.#startedAt,
         announcement: this.#changes.announcement,
       }),
       commit() {
-        const isWritten = engine === undefined || engine.commit();
+        const isWritten = datastore === undefined || datastore.commit();
         if (!isWritten) parts.onUnwritten();
         return isWritten;
       },
@@ -110,75 +110,75 @@ export class Logs {
       reports: this.#reports,
       now: () => clock.now(),
       onAnnouncement: () => this.update(),
-      agreement: () => this.#agreement,
+      runningLogs: () => this.#runningLogs,
     });
     this.#changes = new ModeChanges({
       ...parts,
       peers: this.#peers,
       isPossible: () => this.#isPossible,
-      // After a restart of the whole cluster, what an engine has stored decides how the logs go on.
-      offersLog: () => options.offersLog && engine?.storedLogs !== undefined && (this.hasLogs || this.#isFilled),
+      // After a restart of the whole cluster, what a datastore has stored decides how the logs go on.
+      offersLog: () => options.offersLog && datastore?.storedLogs !== undefined && (this.hasLogs || this.#isFilled),
       hasMerged: () => this.#isMerged,
       isFresh: () => this.#wasEmpty && parts.missedWrites() === 0,
       startedAt: this.#startedAt,
       storedMode: () => this.#storedMode,
-      isSettled: () => isIdle() && this.#agreement?.isSettled !== false,
-      hasPrimaries: () => this.#agreement?.hasPrimaries !== false,
+      isSettled: () => isIdle() && this.#runningLogs?.isSettled !== false,
+      hasPrimaries: () => this.#runningLogs?.hasPrimaries !== false,
       update: () => this.update(),
       enter: (mode, last, isPrepared) => this.#enter(mode, last, isPrepared),
     }, topology);
-    if (engine === undefined) return;
-    engine.onAnswers = () => this.#agreement?.wake();
-    engine.onExpired = () => void (this.#agreement && this.#logRemovedKeys(this.#agreement));
-    engine.onPause = (ms, run) => this.#agreement === undefined ? run() : this.#agreement.pause(ms, run);
+    if (datastore === undefined) return;
+    datastore.onAnswers = () => this.#runningLogs?.wake();
+    datastore.onExpired = () => void (this.#runningLogs && this.#logRemovedKeys(this.#runningLogs));
+    datastore.onPause = (ms, run) => this.#runningLogs === undefined ? run() : this.#runningLogs.pause(ms, run);
   }
 
   get hasLogs(): boolean {
     return this.#changes.mode.phase !== Phase.None;
   }
   get #isPossible(): boolean {
-    return this.#parts.engine !== undefined && canShareLogs(this.#changes.known);
+    return this.#parts.datastore !== undefined && canShareLogs(this.#changes.known);
   }
   get #isMerged(): boolean {
-    return this.#hasMerged || this.#parts.engine?.isEmpty !== false;
+    return this.#hasMerged || this.#parts.datastore?.isEmpty !== false;
   }
 
   /** Too many bytes of requests wait for their reply. */
   throttles(): boolean {
-    return this.#agreement !== undefined && this.#agreement.requestBytes > this.#options.requestBytesMax / 2;
+    return this.#runningLogs !== undefined && this.#runningLogs.requestBytes > this.#options.requestBytesMax / 2;
   }
   /** Undefined if the request was planned before the ring changed. */
-  #agreementFor(id: number): Agreement | undefined {
-    const agreement = this.#agreement;
-    if (agreement?.coordinatorOf(id) === undefined) return undefined;
+  #agreementFor(id: number): RunningLogs | undefined {
+    const runningLogs = this.#runningLogs;
+    if (runningLogs?.coordinatorOf(id) === undefined) return undefined;
     this.#links.scheduleFlush();
-    if (agreement.requestBytes > this.#options.requestBytesMax) this.#parts.onBusy(this);
-    return agreement;
+    if (runningLogs.requestBytes > this.#options.requestBytesMax) this.#parts.onBusy(this);
+    return runningLogs;
   }
   submit(id: number, command: ClientCommand, level: Consistency, sink: LogRequestSink): RequestId | undefined {
-    const agreement = this.#agreementFor(id);
-    return agreement === undefined ? void sink.failed(noLog) : agreement.submit(id, command, level, sink);
+    const runningLogs = this.#agreementFor(id);
+    return runningLogs === undefined ? void sink.failed(noLog) : runningLogs.submit(id, command, level, sink);
   }
-  submitPlain(id: number, command: ClientCommand, level: Consistency, sink: ReplySink, target: number): void {
-    const agreement = this.#agreementFor(id);
-    if (agreement === undefined) sink.onFailure(target, noLog);
-    else agreement.submitPlain(id, command, level, sink, target);
+  submitBatched(id: number, command: ClientCommand, level: Consistency, sink: ReplySink, target: number): void {
+    const runningLogs = this.#agreementFor(id);
+    if (runningLogs === undefined) sink.onFailure(target, noLog);
+    else runningLogs.submitBatched(id, command, level, sink, target);
   }
   awaitLatestWrites(nodes: readonly number[], level: Consistency, done: (failure: Failure | undefined) => void): void {
     this.#links.scheduleFlush();
-    if (this.#agreement === undefined) return done(noLog);
-    awaitLatestWrites(this.#agreement, this.ids, this.topology, this.#peers.numberOf, nodes, level, done);
+    if (this.#runningLogs === undefined) return done(noLog);
+    awaitLatestWrites(this.#runningLogs, this.ids, this.topology, this.#peers.numberOf, nodes, level, done);
   }
   readsHere(id: number): boolean {
-    return this.#agreement?.coordinatorOf(id)?.readsHere === true;
+    return this.#runningLogs?.coordinatorOf(id)?.readsHere === true;
   }
   leads(id: number): boolean {
-    return this.#agreement?.coordinatorOf(id)?.replica?.isPrimary === true;
+    return this.#runningLogs?.coordinatorOf(id)?.replica?.isPrimary === true;
   }
   cancel(id: number, request: RequestId): void {
     this.#links.scheduleFlush();
     const moved = this.#moved.find(request);
-    this.#agreement?.cancel(moved?.log ?? id, moved?.id ?? request);
+    this.#runningLogs?.cancel(moved?.log ?? id, moved?.id ?? request);
   }
   readonly openInput = (): LogInput => this.#links.openInput();
 
@@ -197,7 +197,7 @@ export class Logs {
       await new Promise<void>((resolve) => void clock.after(UPDATE_MS, resolve));
     }
     // From now on, clients' writes bypass them.
-    if (!this.hasLogs && this.#isEngineStarted) this.#parts.engine!.deleteLogs();
+    if (!this.hasLogs && this.#isDatastoreStarted) this.#parts.datastore!.deleteLogs();
   }
   get #isDecided(): boolean {
     const { mode: { phase, ring }, known } = this.#changes;
@@ -205,14 +205,14 @@ export class Logs {
   }
   async close(): Promise<void> {
     this.#changes.close();
-    this.#agreement?.stop();
-    this.#agreement = undefined;
+    this.#runningLogs?.stop();
+    this.#runningLogs = undefined;
     await this.#peers.close();
   }
 
   report(): LogReport | undefined {
-    if (this.#agreement === undefined) return undefined;
-    return this.#reports.report(this.#agreement, this.ids, this.topology, this.#peers.numberOf);
+    if (this.#runningLogs === undefined) return undefined;
+    return this.#reports.report(this.#runningLogs, this.ids, this.topology, this.#peers.numberOf);
   }
   /** When the node was last heard over its link for logs, monotonic ms; -Infinity for never. */
   heardAt(node: TopologyNode): number {
@@ -223,12 +223,12 @@ export class Logs {
    * Undefined while there are no logs.
    */
   backlogOf(datacenter: string, cutMs: number): DatacenterBacklog | undefined {
-    const agreement = this.#agreement;
-    if (agreement === undefined) return undefined;
+    const runningLogs = this.#runningLogs;
+    if (runningLogs === undefined) return undefined;
     const peers = this.#peers.numbersIn(datacenter);
     const backlogs = this.ids.flatMap((id) => {
-      const replica = agreement.coordinatorOf(id)?.replica;
-      const remote = replica?.isPrimary && replica.placement.remote.find(({ peer }) => peers.includes(peer));
+      const replica = runningLogs.coordinatorOf(id)?.replica;
+      const remote = replica?.isPrimary && replica.replicaSet.remote.find(({ peer }) => peers.includes(peer));
       return remote ? [replica.datacenters.streams.backlogOf(remote.datacenter, cutMs)] : [];
     });
     return sumOfBacklogs(backlogs);
@@ -240,8 +240,8 @@ export class Logs {
     this.#isInService = state !== "STANDBY";
     this.#isFilled = this.#isInService && state !== "WRITES_ONLY" && state !== "RESUMING";
     if (this.#isInService === wasInService) return;
-    if (this.#isInService) this.#parts.engine?.recheck?.();
-    this.#agreement?.wake();
+    if (this.#isInService) this.#parts.datastore?.recheck?.();
+    this.#runningLogs?.wake();
   }
 
   // ---- Changes
@@ -255,22 +255,22 @@ export class Logs {
   update(): void {
     const isWanted = this.hasLogs || (this.#isPossible && this.#isOffered);
     this.#peers.update([this.#changes.known, this.topology], isWanted);
-    this.#agreement?.usePeers(this.#peers.numbersIn(this.topology.local.datacenter));
-    if (!isWanted || this.#startEngine()) this.#changes.decide();
+    this.#runningLogs?.usePeers(this.#peers.numbersIn(this.topology.local.datacenter));
+    if (!isWanted || this.#startDatastore()) this.#changes.decide();
     this.#announce();
-    if (this.#agreement !== undefined) this.#removeKeys(this.#agreement);
+    if (this.#runningLogs !== undefined) this.#removeKeys(this.#runningLogs);
   }
   /** Returns true when it has been started. */
-  #startEngine(): boolean {
-    this.#startingEngine ??= this.#openEngine(this.#parts.engine!);
-    return this.#isEngineStarted;
+  #startDatastore(): boolean {
+    this.#startingDatastore ??= this.#openDatastore(this.#parts.datastore!);
+    return this.#isDatastoreStarted;
   }
-  async #openEngine(engine: LogEngine): Promise<void> {
-    await engine.start?.();
-    this.#isEngineStarted = true;
+  async #openDatastore(datastore: LogDatastore): Promise<void> {
+    await datastore.start?.();
+    this.#isDatastoreStarted = true;
     this.update();
     // This waits for a server that isn't there.
-    this.#wasEmpty = !await hasKeys(engine);
+    this.#wasEmpty = !await hasKeys(datastore);
     this.update();
   }
   get #isOffered(): boolean {
@@ -284,22 +284,22 @@ export class Logs {
     this.#links.announce(announcement);
   }
 
-  /** After a restart of the whole cluster, the logs go on with what the engines have stored. */
+  /** After a restart of the whole cluster, the logs go on with what the datastores have stored. */
   get #storedMode(): Mode | undefined {
     const { known } = this.#changes;
-    const storedLogs = this.#parts.engine?.storedLogs ?? [];
+    const storedLogs = this.#parts.datastore?.storedLogs ?? [];
     if (storedLogs.length === 0 || !this.#isPossible) return undefined;
     const mode = { number: Math.max(...storedLogs.map(startOf)), phase: Phase.Running, ring: describeRing(known) };
-    const own = this.#placementsOf(known, mode).filter(({ replicas }) => replicas.includes(this.#self));
+    const own = this.#replicaSetsOf(known, mode).filter(({ replicas }) => replicas.includes(this.#self));
     return own.length > 0 && own.every(({ id }) => storedLogs.includes(id)) ? mode : undefined;
   }
 
   get #self(): number {
     return this.#links.numberOf(this.#location);
   }
-  #placementsOf(topology: Topology, { phase, number }: Pick<Mode, "phase" | "number">): readonly LogPlacement[] {
-    return topology.placements.placements.map((placement) =>
-      logPlacementOf(placement, topology, this.#peers.numberOf, number, phase === Phase.Merging)
+  #replicaSetsOf(topology: Topology, { phase, number }: Pick<Mode, "phase" | "number">): readonly LogReplicaSet[] {
+    return topology.replicaSets.replicaSets.map((replicaSet) =>
+      logReplicaSetOf(replicaSet, topology, this.#peers.numberOf, number, phase === Phase.Merging)
     );
   }
 
@@ -317,13 +317,13 @@ export class Logs {
       ? findInitialKeys(
         this.topology,
         { phase: last, topology: before, ids: this.ids },
-        this.#agreement,
+        this.#runningLogs,
         this.#parts.tokenOf,
       )
       : () => undefined;
-    const waiting = this.#agreement?.takeWaiting() ?? [];
-    this.#agreement?.stop();
-    this.#agreement = undefined;
+    const waiting = this.#runningLogs?.takeWaiting() ?? [];
+    this.#runningLogs?.stop();
+    this.#runningLogs = undefined;
     this.#announce();
     if (last === Phase.Running) this.#strays.ringChanged(this.#parts.clock.now());
     if (phase === Phase.None) this.#end();
@@ -331,52 +331,54 @@ export class Logs {
     this.#parts.onChange();
     this.#moved.move(waiting);
   }
-  #startLogs(mode: Mode, initialKeys: (placement: Placement) => InitialKeys | undefined): void {
+  #startLogs(mode: Mode, initialKeys: (replicaSet: ReplicaSet) => InitialKeys | undefined): void {
     const isMerging = mode.phase === Phase.Merging;
-    const logs = this.#placementsOf(this.topology, mode);
+    const logs = this.#replicaSetsOf(this.topology, mode);
     this.ids = logs.map(({ id }) => id);
-    this.#parts.engine!.deleteLogs(new Set(this.ids));
+    this.#parts.datastore!.deleteLogs(new Set(this.ids));
     const peers = this.#peers.numbersIn(this.topology.local.datacenter);
     const replicas = logs.flatMap((log) => log.replicas);
-    const agreement = this.#agreement = this.#createAgreement(!isMerging && new Set(replicas).size === replicas.length);
-    const { placements } = this.topology.placements;
-    const keys = new Map(placements.map((placement, i) => [this.ids[i]!, initialKeys(placement)]));
-    agreement.start(this.#self, peers, logs, keys);
-    for (const peer of this.#peers.refusing) agreement.closed(peer);
-    if (isMerging) this.#merge(agreement, new Map(logs.map(({ id, replicas }) => [id, replicas[0]!])));
+    const runningLogs = this.#runningLogs = this.#createRunningLogs(
+      !isMerging && new Set(replicas).size === replicas.length,
+    );
+    const { replicaSets } = this.topology.replicaSets;
+    const keys = new Map(replicaSets.map((replicaSet, i) => [this.ids[i]!, initialKeys(replicaSet)]));
+    runningLogs.start(this.#self, peers, logs, keys);
+    for (const peer of this.#peers.refusing) runningLogs.closed(peer);
+    if (isMerging) this.#merge(runningLogs, new Map(logs.map(({ id, replicas }) => [id, replicas[0]!])));
     const next = isMerging ? "merging the keys of this node first" : "writes go through the primary of their key";
     this.#parts.logger.notice("replicas share a log: {next}", { next });
   }
   #end(): void {
     this.#hasMerged = false;
     this.ids = [];
-    this.#parts.engine?.deleteLogs();
+    this.#parts.datastore?.deleteLogs();
     this.#parts.logger.notice("replicas share no log any more: each of them gets every write", {});
   }
-  #createAgreement(isWhole: boolean): Agreement {
-    const { clock, random, engine, protocol } = this.#parts;
+  #createRunningLogs(isWhole: boolean): RunningLogs {
+    const { clock, random, datastore, protocol } = this.#parts;
     const { timings, sizes } = this.#options;
     const isInService = () => this.#isInService;
     const status = {
       get isServing() {
-        return engine!.isServing && isInService();
+        return datastore!.isServing && isInService();
       },
       get restarts() {
-        return engine!.restarts;
+        return datastore!.restarts;
       },
       get patience() {
-        return engine!.patience ?? 0;
+        return datastore!.patience ?? 0;
       },
     };
-    return new Agreement({
+    return new RunningLogs({
       clock,
       tick: this.#links,
       random,
       links: this.#links,
-      engine: status,
-      engineOf: ({ id, remote }) =>
-        engine!.openReplica({
-          placement: id,
+      datastore: status,
+      datastoreOf: ({ id, remote }) =>
+        datastore!.openReplica({
+          replicaSet: id,
           isWhole,
           isShared: remote.length > 0,
           owns: (key) => isWhole || this.#logOf(key) === id,
@@ -385,11 +387,11 @@ export class Logs {
       sizes,
       archive: this.#parts.archive,
       keys: {
-        scan: async (placement, cursor, count) => {
-          const { keys, cursor: next } = await engine!.scanKeys(cursor, count);
-          return { keys: keys.filter(({ key }) => this.#logOf(encodeLatin1(key)) === placement), cursor: next };
+        scan: async (replicaSet, cursor, count) => {
+          const { keys, cursor: next } = await datastore!.scanKeys(cursor, count);
+          return { keys: keys.filter(({ key }) => this.#logOf(encodeLatin1(key)) === replicaSet), cursor: next };
         },
-        existsCommand: (key) => ({ ...engine!.existsCommand(key), kind: CommandKind.Read }),
+        existsCommand: (key) => ({ ...datastore!.existsCommand(key), kind: CommandKind.Read }),
       },
       describe: this.#peers.describe,
       onDiscarded: (ids) => reportDiscarded(ids, this.#parts.logger),
@@ -399,15 +401,15 @@ export class Logs {
     });
   }
   #logOf(key: Uint8Array): number {
-    return this.ids[this.topology.placementOf(this.#parts.tokenOf(key)).id]!;
+    return this.ids[this.topology.replicaSetOf(this.#parts.tokenOf(key)).id]!;
   }
 
-  #merge(agreement: Agreement, preferred: ReadonlyMap<number, number>): void {
+  #merge(runningLogs: RunningLogs, preferred: ReadonlyMap<number, number>): void {
     if (this.#isMerged) return;
     const self = this.#self;
-    const isCancelled = () => this.#agreement !== agreement;
+    const isCancelled = () => this.#runningLogs !== runningLogs;
     const merged = mergeKeys({
-      engine: this.#parts.engine!,
+      datastore: this.#parts.datastore!,
       run: (key, command, level) =>
         new Promise((resolve) => {
           this.submit(this.#logOf(encodeLatin1(key.key)), command, level, {
@@ -425,18 +427,18 @@ export class Logs {
     });
   }
 
-  #removeKeys(agreement: Agreement): void {
-    const { clock, engine } = this.#parts;
-    this.#reports.share(agreement, this.ids, this.#peers.numbers);
-    this.#logRemovedKeys(agreement);
-    const hasKey = (key: Uint8Array) => agreement.coordinatorOf(this.#logOf(key))?.replica !== undefined;
-    this.#strays.update(clock.now(), () => this.report()!, engine!, hasKey);
+  #removeKeys(runningLogs: RunningLogs): void {
+    const { clock, datastore } = this.#parts;
+    this.#reports.share(runningLogs, this.ids, this.#peers.numbers);
+    this.#logRemovedKeys(runningLogs);
+    const hasKey = (key: Uint8Array) => runningLogs.coordinatorOf(this.#logOf(key))?.replica !== undefined;
+    this.#strays.update(clock.now(), () => this.report()!, datastore!, hasKey);
   }
-  #logRemovedKeys(agreement: Agreement): void {
+  #logRemovedKeys(runningLogs: RunningLogs): void {
     const logOf = ({ key }: KeyName) => this.#logOf(encodeLatin1(key));
     logRemovedKeys(
-      this.#parts.engine!,
-      (key) => agreement.primaryOf(logOf(key)) === agreement.self,
+      this.#parts.datastore!,
+      (key) => runningLogs.primaryOf(logOf(key)) === runningLogs.self,
       (key, command) => void this.submit(logOf(key), command, 0, { replied() {}, failed() {} }),
     );
   }

@@ -4,13 +4,13 @@ import type { LogArchive } from "../system/log_archive.ts";
 import type { Logger } from "../system/logger.ts";
 import type { Protocol } from "../protocol.ts";
 import type { Random } from "../system/random.ts";
-import type { LogEngine } from "../effects/replica_datastore.ts";
+import type { LogDatastore } from "../effects/replica_datastore.ts";
 import type { LogTimings } from "./log_node.ts";
 import type { LogSizes } from "./log_sizes.ts";
 import type { LogPeersParts } from "./cluster/log_peers.ts";
 import type { ModeParts } from "./cluster/mode_changes.ts";
 
-export interface LogsOptions {
+export interface ReplicationOptions {
   /** `replication: ordered`. */
   readonly offersLog: boolean;
   readonly timings: LogTimings;
@@ -19,9 +19,9 @@ export interface LogsOptions {
   readonly requestBytesMax: number;
 }
 
-export interface LogsParts
+export interface ReplicationParts
   extends
-    Pick<LogPeersParts, "isUp" | "isReady" | "connect" | "onGreeting">,
+    Pick<LogPeersParts, "isUp" | "isReady" | "connect" | "onHandshake">,
     Pick<ModeParts, "pauseClients" | "repair"> {
   readonly clock: Clock;
   readonly tick: Tick;
@@ -29,8 +29,8 @@ export interface LogsParts
   readonly logger: Logger;
   /** Of the entries that another datacenter lacks. */
   readonly archive?: LogArchive | undefined;
-  /** Undefined if this node's engine can't be replicated by a log. */
-  readonly engine: LogEngine | undefined;
+  /** Undefined if this node's datastore can't be replicated by a log. */
+  readonly datastore: LogDatastore | undefined;
   tokenOf(key: Uint8Array): number;
   readonly protocol: Pick<Protocol, "isError" | "readOutage" | "lateForm">;
   /** The client whose request is submitted should wait with its next one while `busy.throttles` returns true. */
@@ -39,7 +39,7 @@ export interface LogsParts
   missedWrites(): number;
   /** No request of this node's clients is in flight, except for those that wait for a key. */
   isIdle(): boolean;
-  /** The topology has changed, or placements have got logs, or have them no longer. */
+  /** The topology has changed, or replica sets have got logs, or have them no longer. */
   onChange(): void;
   /** What clients are told in this tick isn't on the disk: they must not get it. */
   onUnwritten(): void;

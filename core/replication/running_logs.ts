@@ -1,6 +1,6 @@
 /**
- * The logs of all placements of a node. It knows which peers are up, has the timer of all logs, and passes messages to
- * them. Thousands of idle placements cost nothing but memory: heartbeats are about nodes.
+ * The logs of all replica sets of a node. It knows which peers are up, has the timer of all logs, and passes messages
+ * to them. Thousands of idle replica sets cost nothing but memory: heartbeats are about nodes.
  */
 import { assert } from "../lib/assert.ts";
 import type { Clock, Flushable, Tick } from "../system/clock.ts";
@@ -9,12 +9,12 @@ import type { ClientCommand, Effect } from "../effects/effect.ts";
 import { HybridClock } from "./log/hybrid_clock.ts";
 import type { LogArchive } from "../system/log_archive.ts";
 import type { EntryId, RequestId } from "../effects/log_entry.ts";
-import { PlacementMap } from "../lib/id_map.ts";
+import { IdMap } from "../lib/id_map.ts";
 import type { Random } from "../system/random.ts";
-import type { EngineStatus, ReplicaEngine } from "../effects/replica_datastore.ts";
+import type { DatastoreStatus, ReplicaDatastore } from "../effects/replica_datastore.ts";
 import type { Replica } from "../replica.ts";
 import type { Reply, ReplySink } from "../reply.ts";
-import type { AgreementLinks } from "./running_logs_links.ts";
+import type { RunningLogsLinks } from "./running_logs_links.ts";
 import type { KeyNames } from "./log/key_names.ts";
 import { LogCoordinator } from "./requests/log_coordinator.ts";
 import { LogMemory } from "./log/log_memory.ts";
@@ -24,7 +24,7 @@ import {
   type InitialKeys,
   type LogCounters,
   type LogNode,
-  type LogPlacement,
+  type LogReplicaSet,
   type LogTimings,
 } from "./log_node.ts";
 import { LogReplica } from "./replica/log_replica.ts";
@@ -35,14 +35,14 @@ import type { Heartbeat, Message } from "./messages/messages.ts";
 import { PeerStates } from "./cluster/peer_states.ts";
 import { Transfers } from "./cluster/transfers.ts";
 
-export interface AgreementOptions {
+export interface RunningLogsOptions {
   readonly clock: Pick<Clock, "now" | "wall" | "after">;
   readonly tick: Pick<Tick, "schedule">;
   readonly random: Random;
-  readonly links: AgreementLinks;
-  readonly engine: EngineStatus;
-  /** Called once for each placement of which this node has a replica. */
-  engineOf(placement: LogPlacement): ReplicaEngine;
+  readonly links: RunningLogsLinks;
+  readonly datastore: DatastoreStatus;
+  /** Called once for each replica set of which this node has a replica. */
+  datastoreOf(replicaSet: LogReplicaSet): ReplicaDatastore;
   readonly timings: LogTimings;
   readonly sizes: LogSizes;
   /** Undefined: other datacenters get the values of keys whose entries have left the logs. */
@@ -65,7 +65,7 @@ const PAUSE_WAIT_MS = 100;
 /** Bytes per second, to all peers. */
 const COPY_RATE = 32 * 2 ** 20;
 
-export class Agreement implements LogNode, Flushable {
+export class RunningLogs implements LogNode, Flushable {
   readonly timings: LogTimings;
   readonly sizes: LogSizes;
   readonly rules: LogRules;
@@ -75,19 +75,19 @@ export class Agreement implements LogNode, Flushable {
   readonly keys: KeyNames;
   readonly counters: LogCounters = createCounters();
   readonly origin: number;
-  readonly plainOrigin: number;
+  readonly batchedOrigin: number;
   requestBytes = 0;
   self = -1;
   peers: readonly number[] = [];
   now: number;
-  isEngineDown = false;
+  isDatastoreDown = false;
 
-  readonly #options: AgreementOptions;
+  readonly #options: RunningLogsOptions;
   readonly #memory: LogMemory;
-  readonly #placements = new PlacementMap<LogCoordinator>();
+  readonly #replicaSets = new IdMap<LogCoordinator>();
   #replicas: LogReplica[] = [];
   #requestCount = 0;
-  #engineRestarts: number;
+  #datastoreRestarts: number;
   #isStopped = false;
   /** Cancel the tasks that wait for their time. */
   readonly #delayed = new Set<() => void>();
@@ -97,13 +97,13 @@ export class Agreement implements LogNode, Flushable {
   /** The time of this tick is known. */
   #isAwake = false;
 
-  /** Nodes of other datacenters that have replicas of the same placements. */
+  /** Nodes of other datacenters that have replicas of the same replica sets. */
   #remotePeers: readonly number[] = [];
   readonly #states: PeerStates;
   readonly #transfers: Transfers;
 
-  constructor(options: AgreementOptions) {
-    const { clock, random, timings, sizes, rules, engine } = options;
+  constructor(options: RunningLogsOptions) {
+    const { clock, random, timings, sizes, rules, datastore } = options;
     this.#options = options;
     this.timings = timings;
     this.sizes = checkSizes(sizes);
@@ -114,36 +114,36 @@ export class Agreement implements LogNode, Flushable {
     this.random = random;
     this.timestamps = new HybridClock(clock);
     this.#memory = new LogMemory(sizes.log, sizes.keyNames, options.archive);
-    this.#engineRestarts = engine.restarts;
+    this.#datastoreRestarts = datastore.restarts;
     this.now = clock.now();
     // 52 random bits: no two processes have the same.
     this.origin = random.below(2 ** 20) * 2 ** 32 + 2 * random.below(2 ** 31);
-    this.plainOrigin = this.origin + 1;
+    this.batchedOrigin = this.origin + 1;
   }
 
   /**
-   * `self`, `peers`: the nodes of this datacenter. `keys`: what this node has of the placements whose logs begin now.
+   * `self`, `peers`: the nodes of this datacenter. `keys`: what this node has of the replica sets whose logs begin now.
    */
   start(
     self: number,
     peers: readonly number[],
-    placements: readonly LogPlacement[],
+    replicaSets: readonly LogReplicaSet[],
     keys: ReadonlyMap<number, InitialKeys | undefined> = new Map(),
   ): void {
     assert(this.#stopTimer === undefined, "the logs start once");
     this.self = self;
     this.peers = peers;
-    const own = placements.filter(({ replicas }) => replicas.includes(self));
+    const own = replicaSets.filter(({ replicas }) => replicas.includes(self));
     this.#remotePeers = [...new Set(own.flatMap(({ remote }) => remote.map(({ peer }) => peer)))];
     for (const peer of [...peers, ...this.#remotePeers]) this.#states.heard(peer, this.now);
-    for (const placement of placements) {
-      const coordinator = new LogCoordinator(this, placement);
-      this.#placements.set(placement.id, coordinator);
-      if (!placement.replicas.includes(self)) continue;
-      const engine = this.#options.engineOf(placement);
-      coordinator.replica = new LogReplica(this, placement, engine, this.#memory, coordinator);
+    for (const replicaSet of replicaSets) {
+      const coordinator = new LogCoordinator(this, replicaSet);
+      this.#replicaSets.set(replicaSet.id, coordinator);
+      if (!replicaSet.replicas.includes(self)) continue;
+      const datastore = this.#options.datastoreOf(replicaSet);
+      coordinator.replica = new LogReplica(this, replicaSet, datastore, this.#memory, coordinator);
       this.#replicas.push(coordinator.replica);
-      const initial = keys.get(placement.id);
+      const initial = keys.get(replicaSet.id);
       if (initial !== undefined) coordinator.replica.log.begin(initial);
     }
     this.#scheduleTimer(this.random.next() * this.timings.heartbeatInterval);
@@ -153,55 +153,55 @@ export class Agreement implements LogNode, Flushable {
     this.peers = peers;
     for (const peer of peers) this.#states.add(peer, this.now);
   }
-  /** All replicas of the placements that this node leads have their entries, and it follows the other primaries. */
+  /** All replicas of the replica sets that this node leads have their entries, and it follows the other primaries. */
   get isSettled(): boolean {
-    return this.isEngineDown || this.#replicas.every((replica) => {
-      const { isPrimary, joinedEpoch, primary, placement, datacenters, log } = replica;
+    return this.isDatastoreDown || this.#replicas.every((replica) => {
+      const { isPrimary, joinedEpoch, primary, replicaSet, datacenters, log } = replica;
       if (!isPrimary) return joinedEpoch >= 0;
-      const isKnown = placement.remote.length === 0 || datacenters.streams.haveAll(log.version.ids);
+      const isKnown = replicaSet.remote.length === 0 || datacenters.streams.haveAll(log.version.ids);
       return primary.followers.replicated === log.end && isKnown;
     });
   }
   get hasPrimaries(): boolean {
-    return [...this.#placements.values()].every(({ known }) => known.live !== undefined);
+    return [...this.#replicaSets.values()].every(({ known }) => known.live !== undefined);
   }
-  /** This node has all keys of the placement. */
-  isComplete(placement: number): boolean {
-    const replica = this.#placements.get(placement)?.replica;
-    return replica !== undefined && !this.isEngineDown && !replica.log.isCopying &&
+  /** This node has all keys of the replica set. */
+  isComplete(replicaSet: number): boolean {
+    const replica = this.#replicaSets.get(replicaSet)?.replica;
+    return replica !== undefined && !this.isDatastoreDown && !replica.log.isCopying &&
       (replica.isPrimary || (replica.joinedEpoch >= 0 && replica.log.canVote));
   }
-  /** The names of the keys that changed since the log of the placement began; undefined if they aren't known. */
-  changedKeys(placement: number): ReadonlySet<string> | undefined {
-    return this.#placements.get(placement)?.replica?.log.changedKeys(0);
+  /** The names of the keys that changed since the log of the replica set began; undefined if they aren't known. */
+  changedKeys(replicaSet: number): ReadonlySet<string> | undefined {
+    return this.#replicaSets.get(replicaSet)?.replica?.log.changedKeys(0);
   }
   takeWaiting(): WaitingCommand[] {
-    return [...this.#placements.values()].flatMap((coordinator) => coordinator.takeWaiting());
+    return [...this.#replicaSets.values()].flatMap((coordinator) => coordinator.takeWaiting());
   }
   /** Fails all requests. What arrives later is ignored. */
   stop(): void {
     this.#isStopped = true;
     this.#stopTimer?.();
-    for (const coordinator of this.#placements.values()) coordinator.stop();
+    for (const coordinator of this.#replicaSets.values()) coordinator.stop();
     for (const cancel of this.#delayed) cancel();
     for (const { log } of this.#replicas) log.close();
   }
 
-  /** Runs a client's command on the placement of its keys. Returns its id, for `cancel`. */
-  submit(placement: number, command: ClientCommand, level: Consistency, sink: LogRequestSink): RequestId {
+  /** Runs a client's command on the replica set of its keys. Returns its id, for `cancel`. */
+  submit(replicaSet: number, command: ClientCommand, level: Consistency, sink: LogRequestSink): RequestId {
     this.wake();
-    const coordinator = this.#placements.get(placement);
-    assert(coordinator !== undefined, "a request goes to a placement that has a log");
+    const coordinator = this.#replicaSets.get(replicaSet);
+    assert(coordinator !== undefined, "a request goes to a replica set that has a log");
     return coordinator.submit(command, level, sink);
   }
-  /** Runs a plain command at the primary. It is borrowed. `sink` gets its outcome, for `target`. */
-  submitPlain(placement: number, command: ClientCommand, level: Consistency, sink: ReplySink, target: number): void {
+  /** Runs a batched command at the primary. It is borrowed. `sink` gets its outcome, for `target`. */
+  submitBatched(replicaSet: number, command: ClientCommand, level: Consistency, sink: ReplySink, target: number): void {
     if (!this.#isAwake) {
       if (this.#scheduled.length === 0) this.#options.tick.schedule(this);
       this.#isAwake = true;
       this.wake();
     }
-    this.#placements.get(placement)!.plain.add(command, level, sink, target);
+    this.#replicaSets.get(replicaSet)!.batched.add(command, level, sink, target);
   }
   describe(peer: number): Pick<Replica, "name" | "rack"> {
     return this.#options.describe?.(peer) ?? { name: `node ${peer}` };
@@ -216,24 +216,24 @@ export class Agreement implements LogNode, Flushable {
     return this.#options.lateForm?.(effect) ?? effect;
   }
   /** Ends a command that waits (`CommandKind.Block`): its sink gets a reply. */
-  cancel(placement: number, id: RequestId): void {
+  cancel(replicaSet: number, id: RequestId): void {
     this.wake();
-    this.#placements.get(placement)?.cancel(id);
+    this.#replicaSets.get(replicaSet)?.cancel(id);
   }
 
-  /** What this node knows about a placement; undefined if it has no log. */
-  coordinatorOf(placement: number): LogCoordinator | undefined {
-    return this.#placements.get(placement);
+  /** What this node knows about a replica set; undefined if it has no log. */
+  coordinatorOf(replicaSet: number): LogCoordinator | undefined {
+    return this.#replicaSets.get(replicaSet);
   }
 
-  /** The peer that is the primary of a placement; undefined if it is unknown or down. */
-  primaryOf(placement: number): number | undefined {
-    return this.#placements.get(placement)?.known.live;
+  /** The peer that is the primary of a replica set; undefined if it is unknown or down. */
+  primaryOf(replicaSet: number): number | undefined {
+    return this.#replicaSets.get(replicaSet)?.known.live;
   }
 
   // ---- Time
   /**
-   * Every event begins here: an engine that answers later calls it first. After a long pause of the process, silence
+   * Every event begins here: a datastore that answers later calls it first. After a long pause of the process, silence
    * says nothing about the peers, and another replica may have become the primary.
    */
   wake(): void {
@@ -242,15 +242,15 @@ export class Agreement implements LogNode, Flushable {
     const wasPaused = pause > this.timings.primaryTimeout / 2;
     this.now = now;
     this.timestamps.refresh();
-    // Answers of the engine may have arrived in a shorter pause, too.
+    // Answers of the datastore may have arrived in a shorter pause, too.
     if (pause > 2 * this.timings.heartbeatInterval) {
-      for (const { engine } of this.#replicas) engine.paused();
+      for (const { datastore } of this.#replicas) datastore.paused();
     }
     if (wasPaused) {
       this.#states.paused(now);
       for (const replica of this.#replicas) replica.paused();
     }
-    this.#checkEngine();
+    this.#checkDatastore();
   }
   after(ms: number, task: () => void): void {
     if (this.#isStopped) return;
@@ -269,17 +269,17 @@ export class Agreement implements LogNode, Flushable {
     });
   }
   #tick(): void {
-    const { patience = 0 } = this.#options.engine;
-    if (this.#engineSilence > Math.max(this.timings.primaryTimeout / 2, patience)) this.#setEngineDown(true);
+    const { patience = 0 } = this.#options.datastore;
+    if (this.#datastoreSilence > Math.max(this.timings.primaryTimeout / 2, patience)) this.#setDatastoreDown(true);
     this.#sendHeartbeats();
     this.#transfers.tick(this.peers, this.now, this.timings.heartbeatInterval);
     const isDown = (peer: number) => this.isDown(peer);
-    for (const coordinator of this.#placements.values()) coordinator.resend(isDown);
+    for (const coordinator of this.#replicaSets.values()) coordinator.resend(isDown);
     for (const replica of this.#replicas) replica.tick();
     this.#trimLogs();
   }
   #sendHeartbeats(): void {
-    const heartbeat = { type: "heartbeat", isEngineDown: this.isEngineDown } as const;
+    const heartbeat = { type: "heartbeat", isDatastoreDown: this.isDatastoreDown } as const;
     for (const peer of [...this.peers, ...this.#remotePeers]) this.#options.links.sendHeartbeat(peer, heartbeat);
   }
 
@@ -300,34 +300,34 @@ export class Agreement implements LogNode, Flushable {
     if (this.#memory.isFull) this.#memory.trim(this.#replicas.map(({ log }) => log));
   }
 
-  // ---- The storage engine
-  #checkEngine(): void {
-    const { isServing, restarts } = this.#options.engine;
-    if (restarts !== this.#engineRestarts) {
-      this.#engineRestarts = restarts;
-      this.#setEngineDown(true);
-      for (const replica of this.#replicas) replica.engineRestarted();
+  // ---- The datastore
+  #checkDatastore(): void {
+    const { isServing, restarts } = this.#options.datastore;
+    if (restarts !== this.#datastoreRestarts) {
+      this.#datastoreRestarts = restarts;
+      this.#setDatastoreDown(true);
+      for (const replica of this.#replicas) replica.datastoreRestarted();
     }
-    if (!isServing) this.#setEngineDown(true);
+    if (!isServing) this.#setDatastoreDown(true);
     // It may have been silent, and answers again.
-    else if (this.isEngineDown) this.#setEngineDown(this.#replicas.some(({ engine }) => engine.isBusy));
+    else if (this.isDatastoreDown) this.#setDatastoreDown(this.#replicas.some(({ datastore }) => datastore.isBusy));
   }
-  get #engineSilence(): number {
-    return this.#replicas.reduce((silence, { engine }) => Math.max(silence, engine.silence), 0);
+  get #datastoreSilence(): number {
+    return this.#replicas.reduce((silence, { datastore }) => Math.max(silence, datastore.silence), 0);
   }
-  #setEngineDown(isDown: boolean): void {
-    if (isDown === this.isEngineDown) return;
-    this.isEngineDown = isDown;
+  #setDatastoreDown(isDown: boolean): void {
+    if (isDown === this.isDatastoreDown) return;
+    this.isDatastoreDown = isDown;
     for (const replica of this.#replicas) {
-      if (isDown) replica.engineDown();
-      else replica.engineUp();
+      if (isDown) replica.datastoreDown();
+      else replica.datastoreUp();
     }
     this.#sendHeartbeats();
   }
 
   // ---- Peers
   isDown(peer: number): boolean {
-    return peer === this.self ? this.isEngineDown : this.#states.isDown(peer, this.now);
+    return peer === this.self ? this.isDatastoreDown : this.#states.isDown(peer, this.now);
   }
   unsentBytes(peer: number): number {
     return this.#options.links.unsentBytes(peer);
@@ -335,8 +335,8 @@ export class Agreement implements LogNode, Flushable {
   sentBytes(peer: number): number {
     return this.#options.links.sentBytes(peer);
   }
-  send(peer: number, placement: LogPlacement, message: Message): void {
-    this.#options.links.send(peer, placement.id, message);
+  send(peer: number, replicaSet: LogReplicaSet, message: Message): void {
+    this.#options.links.send(peer, replicaSet.id, message);
   }
   onDiscarded(ids: readonly EntryId[]): void {
     this.#options.onDiscarded?.(ids);
@@ -350,7 +350,7 @@ export class Agreement implements LogNode, Flushable {
     if (this.#isStopped) return;
     this.#heard(peer);
     this.#transfers.onMessage(peer);
-    if (this.peers.includes(peer)) { for (const coordinator of this.#placements.values()) coordinator.opened(peer); }
+    if (this.peers.includes(peer)) { for (const coordinator of this.#replicaSets.values()) coordinator.opened(peer); }
     else for (const { datacenters } of this.#replicas) datacenters.opened(peer);
   }
   /** The peer refuses connections. Everything that it had sent was received. */
@@ -362,7 +362,7 @@ export class Agreement implements LogNode, Flushable {
   }
   #lost(peer: number): void {
     for (const replica of this.#replicas) replica.lost(peer);
-    for (const coordinator of this.#placements.values()) coordinator.resend((node) => node === peer);
+    for (const coordinator of this.#replicaSets.values()) coordinator.resend((node) => node === peer);
   }
   #heard(peer: number): void {
     this.wake();
@@ -377,12 +377,12 @@ export class Agreement implements LogNode, Flushable {
   isTransferring(peer: number): boolean {
     return this.#transfers.has(peer);
   }
-  onHeartbeat(peer: number, { isEngineDown }: Heartbeat): void {
+  onHeartbeat(peer: number, { isDatastoreDown }: Heartbeat): void {
     if (this.#isStopped) return;
     this.#heard(peer);
     this.#transfers.onMessage(peer);
-    if (this.#states.setEngine(peer, !isEngineDown, this.now)) this.#lost(peer);
-    for (const coordinator of this.#placements.values()) coordinator.statuses.consider(peer);
+    if (this.#states.setDatastore(peer, !isDatastoreDown, this.now)) this.#lost(peer);
+    for (const coordinator of this.#replicaSets.values()) coordinator.statuses.consider(peer);
   }
   onPause(peer: number, ms: number): void {
     if (this.#isStopped) return;
@@ -405,11 +405,11 @@ export class Agreement implements LogNode, Flushable {
     };
     this.after(0, runWhenSent);
   }
-  receive(peer: number, placement: number, message: Message): void {
+  receive(peer: number, replicaSet: number, message: Message): void {
     if (this.#isStopped) return;
     this.#heard(peer);
     this.#transfers.onMessage(peer);
-    const coordinator = this.#placements.get(placement);
+    const coordinator = this.#replicaSets.get(replicaSet);
     if (coordinator === undefined) return;
     if (!this.peers.includes(peer)) return coordinator.replica?.datacenters.receive(peer, message);
     switch (message.type) {

@@ -1,15 +1,15 @@
 import type { Heartbeat, Message } from "./messages/messages.ts";
 
 /**
- * The connections between nodes, as the logs of all placements use them. Both sides call `Agreement.opened` when a
+ * The connections between nodes, as the logs of all replica sets use them. Both sides call `RunningLogs.opened` when a
  * connection between them is replaced in either direction: before anything is sent or received on the new one. Messages
  * of the old one are then lost, or dropped. Messages of one connection keep their order.
  *
  * A peer is known by the number that this node gave it.
  */
-export interface AgreementLinks {
-  /** Does nothing if there is no connection. All messages of a tick leave together. `placement`: its id, 48 bits. */
-  send(peer: number, placement: number, message: Message): void;
+export interface RunningLogsLinks {
+  /** Does nothing if there is no connection. All messages of a tick leave together. `replicaSet`: its id, 48 bits. */
+  send(peer: number, replicaSet: number, message: Message): void;
   sendHeartbeat(peer: number, heartbeat: Heartbeat): void;
   /** This node may be silent for `ms`; 0 when that has ended. */
   sendPause(peer: number, ms: number): void;

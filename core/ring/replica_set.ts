@@ -3,7 +3,7 @@
  *
  * The tokens of all racks together cut the ring into ranges. Within a range every rack has one owner. A table that is
  * made once for each topology holds the owners of each range, so finding all replicas of a key is one binary search
- * however many racks there are, and two keys have the same owners exactly if their placements are the same object.
+ * however many racks there are, and two keys have the same owners exactly if their replica sets are the same object.
  *
  *     rack 1    ---- 100 A --------------- 900 B ----
  *     rack 2    ------------- 500 C ------ 900 D ----
@@ -71,7 +71,7 @@ interface Prefix {
   readonly token: number;
 }
 
-export interface Placement {
+export interface ReplicaSet {
   /** A small number. */
   readonly id: number;
   /** Node indexes: the owner in each rack of the local datacenter, nearest rack first. */
@@ -82,46 +82,46 @@ export interface Placement {
   readonly nearest: readonly number[];
 }
 
-export class PlacementTable {
+export class ReplicaSetTable {
   /** By id. */
-  readonly placements: readonly Placement[];
+  readonly replicaSets: readonly ReplicaSet[];
   /** That of all keys, if they have the same owners: each rack has one node. */
-  readonly sole: Placement | undefined;
-  /** Upper ends of the ranges, ascending, and the placement of each range. */
+  readonly sole: ReplicaSet | undefined;
+  /** Upper ends of the ranges, ascending, and the replica set of each range. */
   readonly #ends: Uint32Array;
-  readonly #placementOf: Int32Array;
+  readonly #replicaSetOf: Int32Array;
 
   /** Racks are in order of nearness. Those without a token own nothing, and are left out. */
   constructor(localRacks: readonly Rack[], remoteRacks: readonly (readonly Rack[])[]) {
     const racks = [...localRacks, ...remoteRacks.flat()];
     const ends = [...new Set(racks.flatMap((rack) => [...rack.ring.tokens]))].sort((a, b) => a - b);
     const ids = new Map<string, number>();
-    const placements: Placement[] = [];
+    const replicaSets: ReplicaSet[] = [];
     const ownersAt = (some: readonly Rack[], token: number) =>
       some.filter((rack) => rack.ring.size > 0).map((rack) => rack.ring.owner(token));
     this.#ends = Uint32Array.from(ends);
     // Without any token there is one range without an owner.
-    this.#placementOf = Int32Array.from(ends.length > 0 ? ends : [0], (end) => {
+    this.#replicaSetOf = Int32Array.from(ends.length > 0 ? ends : [0], (end) => {
       const local = ownersAt(localRacks, end);
       const remote = remoteRacks.map((some) => ownersAt(some, end)).filter((owners) => owners.length > 0);
       const name = [local, ...remote].join("/");
       const known = ids.get(name);
       if (known !== undefined) return known;
-      const id = placements.length;
-      placements.push({ id, local, remote, nearest: [...local, ...remote.flat()] });
+      const id = replicaSets.length;
+      replicaSets.push({ id, local, remote, nearest: [...local, ...remote.flat()] });
       ids.set(name, id);
       return id;
     });
-    this.placements = placements;
-    this.sole = placements.length === 1 ? placements[0] : undefined;
+    this.replicaSets = replicaSets;
+    this.sole = replicaSets.length === 1 ? replicaSets[0] : undefined;
   }
 
   /** The last token of each range. Within a range all keys have the same owners. */
   get ends(): Iterable<number> {
     return this.#ends;
   }
-  /** Returns the placement of keys with this token. */
-  at(token: number): Placement {
+  /** Returns the replica set of keys with this token. */
+  at(token: number): ReplicaSet {
     const ends = this.#ends;
     let low = 0;
     let high = ends.length;
@@ -130,6 +130,6 @@ export class PlacementTable {
       if (ends[middle]! < token) low = middle + 1;
       else high = middle;
     }
-    return this.placements[this.#placementOf[low === ends.length ? 0 : low]!]!;
+    return this.replicaSets[this.#replicaSetOf[low === ends.length ? 0 : low]!]!;
   }
 }

@@ -14,7 +14,7 @@
  * So a lost rack isn't replaced by the same one everywhere. The preferred rack gets the writes for its datacenter, and
  * forwards them. It is the one that C Dynomite selects.
  */
-import { type Placement, PlacementTable } from "./replica_set.ts";
+import { type ReplicaSet, ReplicaSetTable } from "./replica_set.ts";
 import { Ring } from "./ring.ts";
 
 /** A node as the configuration, a seeds provider or gossip describes it. */
@@ -58,7 +58,7 @@ export class Topology {
   readonly localRacks: readonly Rack[];
   /** Racks of each other datacenter, the preferred one first. */
   readonly remoteRacks: readonly (readonly Rack[])[];
-  readonly placements: PlacementTable;
+  readonly replicaSets: ReplicaSetTable;
 
   constructor(version: number, nodes: readonly TopologyNode[], datacenters: readonly Datacenter[]) {
     this.version = version;
@@ -69,12 +69,12 @@ export class Topology {
     const own = here!.racks.findIndex(({ name }) => name === this.local.rack);
     this.localRacks = startingAt(here!.racks, own);
     this.remoteRacks = others.map(({ racks }) => startingAt(racks, own % racks.length));
-    this.placements = new PlacementTable(this.localRacks, this.remoteRacks);
+    this.replicaSets = new ReplicaSetTable(this.localRacks, this.remoteRacks);
   }
 
   /** Returns the owners of keys with this token. */
-  placementOf(token: number): Placement {
-    return this.placements.at(token);
+  replicaSetOf(token: number): ReplicaSet {
+    return this.replicaSets.at(token);
   }
 }
 

@@ -15,7 +15,7 @@ export interface Activity {
   readonly gauges: Readonly<Record<GaugeName, number>>;
 }
 
-/** `errors`: error replies that come from this node, not from an engine. `missed_writes`: that replicas missed. */
+/** `errors`: error replies that come from this node, not from a datastore. `missed_writes`: that replicas missed. */
 const counterNames = [
   ...["requests", "reads", "writes", "errors", "missed_writes", "received_bytes", "sent_bytes"] as const,
 ];

@@ -1,5 +1,5 @@
 /**
- * Histograms of the requests that this node sends to one kind of upstream: the engine, peers of this datacenter, or
+ * Histograms of the requests that this node sends to one kind of upstream: the datastore, peers of this datacenter, or
  * peers of others. All links to it record here. A request waits in the in-queue until it is sent, then in the out-queue
  * until it is answered:
  *

@@ -19,7 +19,7 @@ export class InboundMeasures {
   readonly outQueue = new Histogram();
   /** Bytes of write requests. */
   readonly writeBytes = new Histogram();
-  /** Error replies that come from this node, not from an engine, by `FailureKind`. */
+  /** Error replies that come from this node, not from a datastore, by `FailureKind`. */
   readonly failures = new Float64Array(Object.keys(FailureKind).length);
 
   get failureCount(): number {
@@ -33,8 +33,8 @@ export class InboundMeasures {
 export class Measures {
   readonly clients = new InboundMeasures();
   readonly inboundPeers = new InboundMeasures();
-  /** Requests to the local engine, to peers of this datacenter, and to peers of others. */
-  readonly engine: HopStats;
+  /** Requests to the local datastore, to peers of this datacenter, and to peers of others. */
+  readonly datastore: HopStats;
   readonly peers = new HopStats();
   readonly remotePeers = new HopStats();
   /**
@@ -44,9 +44,9 @@ export class Measures {
   readonly loopLagUs = new Histogram();
   readonly history: History = new History(this.clients.latencyUs);
 
-  /** `engine` belongs to the data store. */
-  constructor(engine: HopStats) {
-    this.engine = engine;
+  /** `datastore` belongs to the data store. */
+  constructor(datastore: HopStats) {
+    this.datastore = datastore;
   }
 
   /**
@@ -82,7 +82,7 @@ export class Measures {
   }
 
   #all(): readonly Histogram[] {
-    const parts = [this.clients, this.inboundPeers, this.engine, this.peers, this.remotePeers];
+    const parts = [this.clients, this.inboundPeers, this.datastore, this.peers, this.remotePeers];
     return [...parts.flatMap(({ histograms }) => histograms), this.loopLagUs];
   }
 }

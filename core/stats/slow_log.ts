@@ -1,7 +1,7 @@
 /**
  * The slow log, with the semantics of Redis' SLOWLOG (https://redis.io/docs/latest/commands/slowlog/): the newest
- * entries, in memory. It measures something else, though: not the time in the engine, but the whole time of a client's
- * request, from read to reply written, which includes queues, other nodes and the engine.
+ * entries, in memory. It measures something else, though: not the time in the datastore, but the whole time of a
+ * client's request, from read to reply written, which includes queues, other nodes and the datastore.
  *
  * An overloaded node logs every request, so adding an entry must be cheap: it copies a few bytes into the entry that is
  * evicted. Arguments are decoded, and secrets removed, when the log is read.

@@ -1,4 +1,4 @@
-/** Counters of the links to the engine or to a peer. Names are those of the stats JSON, where it has the counter. */
+/** Counters of the links to the datastore or to a peer. Names are those of the stats JSON, where it has the counter. */
 import { Access, type Request } from "../request.ts";
 
 export class UpstreamStats {
@@ -28,7 +28,7 @@ export class UpstreamStats {
   used_response_bytes = 0;
   /** Replies that arrived out of order, or without a request. */
   mismatched_responses = 0;
-  /** Requests by command id; only engines have it. */
+  /** Requests by command id; only datastores have it. */
   declare readonly byCommand?: Float64Array;
 
   clear(): void {
@@ -66,7 +66,7 @@ type NumberName = { [K in keyof UpstreamStats]-?: UpstreamStats[K] extends numbe
 
 const counterNames = (Object.keys(new UpstreamStats()) as NumberName[]).filter((name) => name !== "server_ejected_at");
 
-export class EngineStats extends UpstreamStats {
+export class DatastoreStats extends UpstreamStats {
   override readonly byCommand: Float64Array;
 
   /** `commandCount` is the length of the protocol's command table. */

@@ -1,8 +1,8 @@
 /**
- * The local engine for requests that wait, such as BLPOP. They wait here and not in the engine, so 10,000 of them need
- * no connection each.
+ * The local datastore for requests that wait, such as BLPOP. They wait here and not in the datastore, so 10,000 of them
+ * need no connection each.
  *
- *     BLPOP -> the engine runs it in a transaction, where it doesn't wait -> an element -> the client
+ *     BLPOP -> the datastore runs it in a transaction, where it doesn't wait -> an element -> the client
  *                                  ^                                      '-> nothing  -> BlockedKeys
  *                                  '--- a write to the key has its reply, or a second has passed ---'
  *
@@ -26,7 +26,9 @@ import { type BlockedKey, BlockedKeys } from "./blocked_keys.ts";
 const COUNT_MAX = 100_000;
 const BYTES_MAX = 64 * 1024 * 1024;
 
-/** Every key is checked once per period, a part of them at a time: another program may have written to the engine. */
+/**
+ * Every key is checked once per period, a part of them at a time: another program may have written to the datastore.
+ */
 const CHECK_PERIOD_MS = 900;
 const CHECKS_PER_PERIOD = 18;
 /** A write may have been on its way over another connection when a request began to wait, so it is tried again soon. */
@@ -41,7 +43,7 @@ export interface BlockingParts {
 
 export class BlockingStore implements Replica {
   /** Runs the requests. */
-  engine: Replica;
+  datastore: Replica;
   /** It has missed writes: another replica is better for reads. */
   isStale = false;
   readonly keys = new BlockedKeys<BlockedByKeys>();
@@ -57,13 +59,13 @@ export class BlockingStore implements Replica {
   #due = 0;
   #unchecked: Iterator<BlockedKey<BlockedByKeys>> = this.keys.all.values();
 
-  constructor(engine: Replica, parts: BlockingParts) {
-    this.engine = engine;
+  constructor(datastore: Replica, parts: BlockingParts) {
+    this.datastore = datastore;
     this.parts = parts;
   }
 
   get name(): string {
-    return this.engine.name;
+    return this.datastore.name;
   }
   get rack(): string | undefined {
     return this.parts.rack;
@@ -72,30 +74,30 @@ export class BlockingStore implements Replica {
     return this.parts.protocol.blocking!;
   }
   get up(): boolean {
-    return this.engine.up;
+    return this.datastore.up;
   }
   get avoid(): Kinds {
-    const avoid = this.engine.avoid ?? Kinds.None;
+    const avoid = this.datastore.avoid ?? Kinds.None;
     return this.isStale ? (avoid | Kinds.Reads) as Kinds : avoid;
   }
   get outage(): Outage | undefined {
-    return this.engine.outage;
+    return this.datastore.outage;
   }
   openLink(replyFormat: number, database: number): DedicatedLink | Failure {
-    return this.engine.openLink!(replyFormat, database);
+    return this.datastore.openLink!(replyFormat, database);
   }
 
   send(request: Request, sink: ReplySink, target: number, flags?: number): void {
     if (this.#count === 0 || request.command.access !== Access.Write) {
-      return this.engine.send(request, sink, target, flags);
+      return this.datastore.send(request, sink, target, flags);
     }
     const written = this.#findBlocked(request);
     const waker = written.length === 0 ? sink : new WakingSink(this, written, request.affinity, sink);
-    this.engine.send(request, waker, target, flags);
+    this.datastore.send(request, waker, target, flags);
   }
   execute(request: Request): Reply | Failure | undefined {
     if (this.#count > 0 && request.command.access === Access.Write) return undefined;
-    return this.engine.execute?.(request);
+    return this.datastore.execute?.(request);
   }
   #findBlocked(request: Request): BlockedKey<BlockedByKeys>[] {
     const keys = this.#found;
@@ -208,7 +210,7 @@ class WakingSink implements ReplySink {
 const State = {
   /** It waits for a write to its keys. */
   Waiting: 0,
-  /** The engine runs it. */
+  /** The datastore runs it. */
   Trying: 1,
   /** The same, and a key was written to in the meantime. */
   TryingAgain: 2,
@@ -218,7 +220,7 @@ type State = typeof State[keyof typeof State];
 
 class BlockedByKeys implements BlockedRequest, ReplySink {
   readonly command: Command;
-  /** The transaction that the engine gets. */
+  /** The transaction that the datastore gets. */
   copy: Request;
   readonly memoryBytes: number;
   readonly #store: BlockingStore;
@@ -228,9 +230,9 @@ class BlockedByKeys implements BlockedRequest, ReplySink {
   #state: State = State.Waiting;
   #keys: BlockedKey<BlockedByKeys>[] = [];
   #isRetry = false;
-  /** The engine has said where its streams end, so it was blocked before any other request can change them. */
+  /** The datastore has said where its streams end, so it was blocked before any other request can change them. */
   #hasStart = false;
-  /** Set if it was unblocked while the engine ran it. */
+  /** Set if it was unblocked while the datastore ran it. */
   #unblocked: Unblock | undefined;
   #cancelTimeout: (() => void) | undefined;
 
@@ -279,20 +281,20 @@ class BlockedByKeys implements BlockedRequest, ReplySink {
   }
   #findStart(request: Request): void {
     this.#state = State.Trying;
-    this.#store.engine.send(request, {
+    this.#store.datastore.send(request, {
       onReply: (_, reply) => {
         const copy = this.#store.codec.setStart(this.copy, reply, this.#reply);
         if (copy === undefined) return this.#answer(this.#reply);
         this.copy = copy;
         this.#hasStart = true;
-        this.#store.engine.send(copy, this, 0);
+        this.#store.datastore.send(copy, this, 0);
         return true;
       },
       onFailure: (_, failure) => this.onFailure(0, failure),
     }, 0);
   }
 
-  /** Sends it to the engine, or once more if it has no reply yet. */
+  /** Sends it to the datastore, or once more if it has no reply yet. */
   try(affinity: number = this.copy.affinity): void {
     if (this.#state !== State.Waiting) {
       if (this.#state === State.Trying) this.#state = State.TryingAgain;
@@ -300,7 +302,7 @@ class BlockedByKeys implements BlockedRequest, ReplySink {
     }
     this.#state = State.Trying;
     this.copy.affinity = affinity;
-    this.#store.engine.send(this.copy, this, 0);
+    this.#store.datastore.send(this.copy, this, 0);
   }
 
   onReply(_: number, transaction: Reply): boolean {
@@ -333,7 +335,7 @@ class BlockedByKeys implements BlockedRequest, ReplySink {
     this.#store.onFinished(this, true);
   }
 
-  /** The engine had nothing for it. */
+  /** The datastore had nothing for it. */
   #wait(): void {
     const mustTryAgain = this.#state === State.TryingAgain;
     this.#state = State.Waiting;

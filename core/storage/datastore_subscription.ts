@@ -1,7 +1,7 @@
 /**
- * A connection to the local engine that gets what the engine tells without a request: the messages which are published
- * there by scripts, by other programs and as keyspace notifications, or the names of changed keys. Clients are
- * connected to nodes, not to engines, so without it they would miss them.
+ * A connection to the local datastore that gets what the datastore tells without a request: the messages which are
+ * published there by scripts, by other programs and as keyspace notifications, or the names of changed keys. Clients
+ * are connected to nodes, not to datastores, so without it they would miss them.
  */
 import { Throttled } from "../net/backpressure.ts";
 import { UpstreamConnection } from "../net/upstream_connection.ts";
@@ -14,7 +14,7 @@ import {
   type UpstreamOptions,
   type UpstreamParts,
 } from "../net/upstream_options.ts";
-import type { Credentials, Greeting, Protocol } from "../protocol.ts";
+import type { Credentials, Handshake, Protocol } from "../protocol.ts";
 import type { Reply } from "../reply.ts";
 import type { Request } from "../request.ts";
 import { HopStats } from "../stats/hop_stats.ts";
@@ -29,11 +29,11 @@ const PENDING_MAX = 16;
 /** Read buffer while it is idle. */
 const READ_BYTES = 4 * 1024;
 
-/** What the engine tells without a request: see `DatastoreMessages`. */
+/** What the datastore tells without a request: see `DatastoreMessages`. */
 export interface DatastoreEvents<Event> {
   readonly replyFormat: number;
   /** Logs in, and subscribes. */
-  greeting(credentials: Credentials): Greeting;
+  handshake(credentials: Credentials): Handshake;
   /** Returns undefined for anything else. */
   read(push: Reply): Event | undefined;
 }
@@ -75,7 +75,7 @@ export class DatastoreSubscription<Event = Request> implements UpstreamObserver 
       numbered: false,
       replyId: 0,
       readOutage: () => undefined,
-      greeting: messages.greeting(credentials),
+      handshake: messages.handshake(credentials),
       writeProbe(_id, out) {
         out.copy(protocol.peerProbe);
         return 1;
@@ -112,7 +112,7 @@ export class DatastoreSubscription<Event = Request> implements UpstreamObserver 
     this.#stopSweep ??= this.#parts.clock.every(SWEEP_MS, () => this.#sweep());
     return this.#link.start();
   }
-  /** The engine is reachable: doesn't wait for the next attempt. */
+  /** The datastore is reachable: doesn't wait for the next attempt. */
   connectNow(): void {
     void this.start();
     this.#link.reconnectNow();
@@ -125,7 +125,7 @@ export class DatastoreSubscription<Event = Request> implements UpstreamObserver 
     await this.#link.close();
   }
 
-  /** A lost engine is logged by the links for requests. Here only a failure of this link alone is news. */
+  /** A lost datastore is logged by the links for requests. Here only a failure of this link alone is news. */
   #sweep(): void {
     const { datastoreIsUp } = this.#options;
     this.#link.sweep(this.#parts.clock.now());

@@ -1,7 +1,8 @@
 /**
- * The local engine as the node's state allows it to be used: refuses requests, or defers writes until the node resumes.
+ * The local datastore as the node's state allows it to be used: refuses requests, or defers writes until the node
+ * resumes.
  *
- *     NORMAL         everything goes to the engine (`passesThrough`: the node then bypasses this class)
+ *     NORMAL         everything goes to the datastore (`passesThrough`: the node then bypasses this class)
  *     STANDBY        everything is refused
  *     WRITES_ONLY    reads are refused, writes are deferred (deferred_writes.ts)
  *     RESUMING       reads are refused; deferred writes are replayed, and new writes queue behind them
@@ -9,8 +10,8 @@
  * Deferred writes never time out. A client waits for the reply unless `SendFlags.FailIfDeferred` is set: then it gets
  * the failure `writeDeferred` at once.
  *
- * Replay keeps the order of the writes: batches are sent one after the other, each over a single link. If the engine is
- * unavailable, replay pauses and is retried.
+ * Replay keeps the order of the writes: batches are sent one after the other, each over a single link. If the datastore
+ * is unavailable, replay pauses and is retried.
  */
 import { assert } from "../lib/assert.ts";
 import type { Clock } from "../system/clock.ts";
@@ -22,13 +23,13 @@ import { type DedicatedLink, SendFlags } from "../replica.ts";
 import { Failure, failureFrom, FailureKind, type Reply, ReplyKind, type ReplySink } from "../reply.ts";
 import { type Command, Request } from "../request.ts";
 import type { HopStats } from "../stats/hop_stats.ts";
-import type { EngineStats, QueueGauges } from "../stats/upstream_stats.ts";
+import type { DatastoreStats, QueueGauges } from "../stats/upstream_stats.ts";
 import { type DeferredWrite, type DeferredWriteLimits, DeferredWrites, restoreRequest } from "./deferred_writes.ts";
 
 /** Limits of one replay batch. */
 const BATCH_COUNT_MAX = 256;
 const BATCH_BYTES_MAX = 1 << 20;
-/** Time until replay is retried on an unavailable engine. */
+/** Time until replay is retried on an unavailable datastore. */
 const RETRY_MS = 250;
 
 export interface DeferringParts {
@@ -44,7 +45,7 @@ export interface DeferringParts {
 
 export class DeferringDataStore implements DataStore {
   readonly name: string;
-  readonly #engine: DataStore;
+  readonly #datastore: DataStore;
   readonly #parts: DeferringParts;
   readonly #writes: DeferredWrites;
   readonly #queueFull: Failure;
@@ -57,12 +58,12 @@ export class DeferringDataStore implements DataStore {
   #closed = false;
   /** A full queue is logged once, until the next replay. */
   #loggedFull = false;
-  /** The last replay found the engine unavailable. */
-  #engineDown = false;
+  /** The last replay found the datastore unavailable. */
+  #datastoreDown = false;
 
-  constructor(engine: DataStore, limits: DeferredWriteLimits, parts: DeferringParts) {
-    this.name = engine.name;
-    this.#engine = engine;
+  constructor(datastore: DataStore, limits: DeferredWriteLimits, parts: DeferringParts) {
+    this.name = datastore.name;
+    this.#datastore = datastore;
     this.#parts = parts;
     this.#writes = new DeferredWrites(limits);
     this.#request = new Request(parts.command);
@@ -90,18 +91,18 @@ export class DeferringDataStore implements DataStore {
   }
 
   get up(): boolean {
-    return this.#engine.up;
+    return this.#datastore.up;
   }
-  /** Until replay ends, the engine's data is stale. */
+  /** Until replay ends, the datastore's data is stale. */
   get avoid(): Kinds {
     if (this.#replaying) return Kinds.All;
-    return (nodeStates[this.#state].avoid | (this.#engine.avoid ?? Kinds.None)) as Kinds;
+    return (nodeStates[this.#state].avoid | (this.#datastore.avoid ?? Kinds.None)) as Kinds;
   }
-  /** What this node can't serve from its engine. */
+  /** What this node can't serve from its datastore. */
   get outage(): Outage | undefined {
     const { state } = this;
     const { refuses, defersWrites } = nodeStates[state];
-    if (refuses === Kinds.None) return this.#engine.outage;
+    if (refuses === Kinds.None) return this.#datastore.outage;
     return { kinds: defersWrites ? Kinds.All : refuses, failure: ownRefusals[state], state };
   }
 
@@ -120,10 +121,10 @@ export class DeferringDataStore implements DataStore {
     const { refuses, defersWrites } = nodeStates[this.#state];
     const kind = kindOf(request.command.access);
     if ((refuses & kind) !== 0) return sink.onFailure(target, stateRefusal);
-    if (!defersWrites && !this.#replaying) return this.#engine.send(request, sink, target, flags);
+    if (!defersWrites && !this.#replaying) return this.#datastore.send(request, sink, target, flags);
     if (kind === Kinds.Reads) return sink.onFailure(target, stateRefusal);
     // During replay the reply comes soon, so every client can wait for it.
-    const replySoon = !defersWrites && !this.#engineDown;
+    const replySoon = !defersWrites && !this.#datastoreDown;
     const clientWaits = (flags & SendFlags.FailIfDeferred) === 0 || replySoon;
     if (!this.#writes.push(request, clientWaits ? sink : undefined, target, flags)) {
       return this.#refuseFull(sink, target);
@@ -132,7 +133,7 @@ export class DeferringDataStore implements DataStore {
   }
 
   openLink(replyFormat: number, database: number): DedicatedLink | Failure {
-    return this.passesThrough ? this.#engine.openLink!(replyFormat, database) : stateRefusal;
+    return this.passesThrough ? this.#datastore.openLink!(replyFormat, database) : stateRefusal;
   }
 
   #refuseFull(sink: ReplySink, target: number): void {
@@ -149,18 +150,18 @@ export class DeferringDataStore implements DataStore {
     this.#cancelReplay = undefined;
     if (this.#inFlight > 0 || !this.#mayReplay) return;
     this.#loggedFull = false;
-    const engineDown = !this.#sendBatch();
-    if (engineDown && !this.#engineDown) this.#releaseClients();
-    this.#engineDown = engineDown;
+    const datastoreDown = !this.#sendBatch();
+    if (datastoreDown && !this.#datastoreDown) this.#releaseClients();
+    this.#datastoreDown = datastoreDown;
     if (this.#inFlight > 0) return;
     if (this.#writes.count > 0) {
-      this.#cancelReplay = this.#parts.clock.after(engineDown ? RETRY_MS : 0, () => this.#replay());
+      this.#cancelReplay = this.#parts.clock.after(datastoreDown ? RETRY_MS : 0, () => this.#replay());
     } else this.#parts.onStateChange();
   }
 
-  /** Returns false if the engine is unavailable. */
+  /** Returns false if the datastore is unavailable. */
   #sendBatch(): boolean {
-    const { outage } = this.#engine;
+    const { outage } = this.#datastore;
     if (outage !== undefined && (outage.kinds & Kinds.Writes) !== 0) return false;
     const request = this.#request;
     const { first } = this.#writes;
@@ -171,7 +172,7 @@ export class DeferringDataStore implements DataStore {
       restoreRequest(request, write);
       const sink = new DeferredReplySink(write, this.#onReplayed);
       this.#inFlight++;
-      this.#engine.send(request, sink, 0, SendFlags.None);
+      this.#datastore.send(request, sink, 0, SendFlags.None);
       if (sink.rejected) {
         this.#inFlight--;
         return false;
@@ -183,7 +184,7 @@ export class DeferringDataStore implements DataStore {
     return true;
   }
 
-  /** The engine is unavailable: tells the clients that have other replicas to answer them. */
+  /** The datastore is unavailable: tells the clients that have other replicas to answer them. */
   #releaseClients(): void {
     for (const write of this.#writes) {
       if (write.waits || write.sink === undefined) continue;
@@ -205,13 +206,13 @@ export class DeferringDataStore implements DataStore {
   };
 
   start(): Promise<void> {
-    return this.#engine.start();
+    return this.#datastore.start();
   }
   close(): Promise<void> {
     this.#closed = true;
     this.#cancelReplay?.();
     this.#dropWrites();
-    return this.#engine.close();
+    return this.#datastore.close();
   }
   /** The node is stopping: drops the writes that its state keeps from being replayed. */
   stop(): void {
@@ -226,15 +227,15 @@ export class DeferringDataStore implements DataStore {
       else write.sink.onFailure(write.target, dropped);
     }
   }
-  get stats(): EngineStats {
-    return this.#engine.stats;
+  get stats(): DatastoreStats {
+    return this.#datastore.stats;
   }
   get hop(): HopStats {
-    return this.#engine.hop;
+    return this.#datastore.hop;
   }
-  /** The engine's queues; deferred writes count as requests that were not sent yet. */
+  /** The datastore's queues; deferred writes count as requests that were not sent yet. */
   queues(): QueueGauges {
-    const gauges = this.#engine.queues();
+    const gauges = this.#datastore.queues();
     gauges.in_queue += this.#writes.count;
     gauges.in_queue_bytes += this.#writes.bytes;
     return gauges;
@@ -252,7 +253,7 @@ const dropped = new Failure(FailureKind.State, "Dynomite", "The node stopped bef
 class DeferredReplySink implements ReplySink {
   /** `send` has returned. */
   sent = false;
-  /** The engine didn't take the write, which therefore stays in the queue. */
+  /** The datastore didn't take the write, which therefore stays in the queue. */
   rejected = false;
   readonly #write: DeferredWrite;
   readonly #onReplayed: (missed: Failure | undefined) => void;
@@ -266,7 +267,7 @@ class DeferredReplySink implements ReplySink {
   onReply(_: number, reply: Reply): boolean {
     const { sink, target } = this.#write;
     if (sink === undefined) {
-      // Other replicas may have accepted a write that this engine answers with an error.
+      // Other replicas may have accepted a write that this datastore answers with an error.
       this.#onReplayed(reply.kind === ReplyKind.Error ? failureFrom(reply) : undefined);
       return false;
     }

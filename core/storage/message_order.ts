@@ -1,13 +1,13 @@
 /**
- * Keeps the messages of an engine in order with its replies. They come over different connections, so a message can
+ * Keeps the messages of a datastore in order with its replies. They come over different connections, so a message can
  * arrive before the reply to an earlier request. Applications rely on the order: bull ignores the message about a
  * delayed job while it waits for a reply that tells the delayed jobs, because it expects the job there.
  *
- *     engine           reply A     message     reply B
+ *     datastore           reply A     message     reply B
  *     arrives here     message     reply A     reply B
  *     for clients      reply A     message     reply B
  *
- * If requests are in flight, a message waits until the engine has replied to one more request on each of their
+ * If requests are in flight, a message waits until the datastore has replied to one more request on each of their
  * connections. Messages that arrive in the meantime wait together for the next ones.
  */
 import type { Request } from "../request.ts";
@@ -16,8 +16,8 @@ import type { Request } from "../request.ts";
 export interface RepliesInFlight {
   areDue(): boolean;
   /**
-   * Only if some are due. Calls `onArrived` when all replies have arrived that the engine has given until now, or are
-   * lost.
+   * Only if some are due. Calls `onArrived` when all replies have arrived that the datastore has given until now, or
+   * are lost.
    */
   wait(onArrived: () => void): void;
 }

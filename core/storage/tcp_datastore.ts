@@ -1,10 +1,10 @@
-/** A Redis or Memcached server as the local engine, over TCP or a unix socket. */
+/** A Redis or Memcached server as the local datastore, over TCP or a unix socket. */
 import type { Clock } from "../system/clock.ts";
 import type { DataStore } from "../datastore.ts";
 import type { ExpiryCodec, ScriptRecorder } from "../effects/effect_codec.ts";
 import { Throttled } from "../net/backpressure.ts";
 import {
-  ENGINE_IDLE_MS,
+  DATASTORE_IDLE_MS,
   type Link,
   type LinkKind,
   type SessionEnd,
@@ -16,21 +16,21 @@ import { ChangeKind, type Credentials, type DatastoreQuery, type Protocol } from
 import { Failure, type Reply, type ReplySink } from "../reply.ts";
 import type { Request } from "../request.ts";
 import { HopStats } from "../stats/hop_stats.ts";
-import { EngineStats } from "../stats/upstream_stats.ts";
-import type { LogEngine } from "../effects/replica_datastore.ts";
+import { DatastoreStats } from "../stats/upstream_stats.ts";
+import type { LogDatastore } from "../effects/replica_datastore.ts";
 import { MessageOrder } from "./message_order.ts";
 import { DatastoreSubscription, type SubscriptionOptions } from "./datastore_subscription.ts";
 
 /** What replicas use of the datastore that they are stored in. */
 export interface ServerHost extends UpstreamPoolOptions {
-  readonly stats: EngineStats;
+  readonly stats: DatastoreStats;
   readonly hop: HopStats;
   /** When the server has sent something over another connection, monotonic ms. */
   heardAt(): number;
   /** The server works on a command of another connection that can take long. */
   worksElsewhere(): boolean;
 }
-export interface ServerReplicas extends LogEngine {
+export interface ServerReplicas extends LogDatastore {
   readonly isStarted: boolean;
   /** Deletes the journal, which no longer belongs to the data. */
   readonly deleteRequest: Request;
@@ -47,7 +47,7 @@ const CLUSTER_QUERY_MS = 1_000;
 const FORGET_MS = 10_000;
 
 export class TcpDataStore extends UpstreamPool implements DataStore {
-  declare readonly stats: EngineStats;
+  declare readonly stats: DatastoreStats;
   readonly #clock: Clock;
   readonly #queries: readonly DatastoreQuery[];
   readonly #protocol: Pick<Protocol, "clusterQuery" | "readClusterMode">;
@@ -65,7 +65,7 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
   readonly #preconnects: boolean;
   readonly #unwatch: Request | undefined;
   readonly #subscription: DatastoreSubscription | undefined;
-  readonly logEngine: ServerReplicas | undefined;
+  readonly logDatastore: ServerReplicas | undefined;
   readonly #scripts: ScriptRecorder | undefined;
   #cancelForget: (() => void) | undefined;
   /** Without a reply. */
@@ -73,8 +73,8 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
   #isSendingSlow = false;
 
   /**
-   * `name` is that of the configuration. `subscription`: for an engine that publishes messages. `replication`: for one
-   * that can store replicas that share a log.
+   * `name` is that of the configuration. `subscription`: for a datastore that publishes messages. `replication`: for
+   * one that can store replicas that share a log.
    */
   constructor(
     readonly name: string,
@@ -84,7 +84,7 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
     subscription?: SubscriptionOptions,
     replication?: ReplicationOptions,
   ) {
-    super(options, parts, new EngineStats(protocol.commands.length), new HopStats());
+    super(options, parts, new DatastoreStats(protocol.commands.length), new HopStats());
     const { expiry, datastoreQueries = [] } = this.#protocol = protocol;
     this.#queries = datastoreQueries;
     this.#clock = parts.clock;
@@ -126,11 +126,11 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
     const { stats, hop } = this;
     this.#scripts = replication?.scripts;
     const others = { heardAt: () => this.lastByteAt, worksElsewhere: () => this.#slowRequests > 0 };
-    this.logEngine = replication?.open({ ...options, ...others, stats, hop });
+    this.logDatastore = replication?.open({ ...options, ...others, stats, hop });
   }
 
   get neededEvents(): string {
-    return this.logEngine?.isStarted === true ? "Exe" : "";
+    return this.logDatastore?.isStarted === true ? "Exe" : "";
   }
   get reportsChanges(): boolean {
     return this.#changes?.up === true;
@@ -185,14 +185,14 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
   }
   /** Writes without logs have changed the data, so those that the server has stored no longer belong to it. */
   #forgetLogs(): void {
-    const { logEngine } = this;
-    if (logEngine === undefined || logEngine.isStarted) return;
+    const { logDatastore } = this;
+    if (logDatastore === undefined || logDatastore.isStarted) return;
     const retry = () => void (this.#cancelForget = undefined);
-    this.send(logEngine.deleteRequest, { onReply: () => true, onFailure: retry }, 0);
+    this.send(logDatastore.deleteRequest, { onReply: () => true, onFailure: retry }, 0);
   }
   override async close(): Promise<void> {
     this.#cancelForget?.();
-    await Promise.all([super.close(), this.#subscription?.close(), this.#changes?.close(), this.logEngine?.close()]);
+    await Promise.all([super.close(), this.#subscription?.close(), this.#changes?.close(), this.logDatastore?.close()]);
   }
 
   protected override intercept(request: Request, sink: ReplySink, target: number, flags: number): boolean {
@@ -201,7 +201,7 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
       return true;
     }
     if (request.command.ignoresDatabase === true) this.#scripts?.learn(request);
-    if (request.command.mayTakeLong === true && this.logEngine?.isStarted === true && !this.#isSendingSlow) {
+    if (request.command.mayTakeLong === true && this.logDatastore?.isStarted === true && !this.#isSendingSlow) {
       this.#slowRequests++;
       this.#isSendingSlow = true;
       this.send(request, new SlowReply(sink, () => this.#slowRequests--), target, flags);
@@ -219,7 +219,7 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
     return true;
   }
 
-  /** The request that it ends blocks the link of its client, and can have made the pool eject the engine. */
+  /** The request that it ends blocks the link of its client, and can have made the pool eject the datastore. */
   #interrupt(request: Request, sink: ReplySink, target: number, flags: number): void {
     const link = this.openLink(request.replyFormat, 0, true);
     if (link instanceof Failure) return sink.onFailure(target, link);
@@ -286,14 +286,14 @@ class SlowReply implements ReplySink {
   }
 }
 
-/** How often the engine is asked if it can serve: without requests nothing else would show it. */
+/** How often the datastore is asked if it can serve: without requests nothing else would show it. */
 const PROBE_MS = 1_000;
 
 /**
- * The links to an engine that speaks `protocol`. `replyBytesMax` is the maximum size of one reply, `databaseCount` the
- * number of databases that clients can select.
+ * The links to a datastore that speaks `protocol`. `replyBytesMax` is the maximum size of one reply, `databaseCount`
+ * the number of databases that clients can select.
  */
-export function engineLinks(
+export function datastoreLinks(
   protocol: Protocol,
   credentials: Credentials,
   replyBytesMax: number,
@@ -309,7 +309,7 @@ export function engineLinks(
       numbered: false,
       replyId: 0,
       readOutage: (error) => protocol.readOutage(error),
-      greeting: protocol.greeting(format, database === 0 ? credentials : { ...credentials, database }),
+      handshake: protocol.handshake(format, database === 0 ? credentials : { ...credentials, database }),
       transactions: protocol.transactions,
       database,
       writeProbe(_id, out) {
@@ -321,7 +321,7 @@ export function engineLinks(
     throttles: Throttled.All,
     queuesUntilConnected: true,
     coalesces: true,
-    probeAfterMs: ENGINE_IDLE_MS,
+    probeAfterMs: DATASTORE_IDLE_MS,
     probeMs: PROBE_MS,
   };
 }

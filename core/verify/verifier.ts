@@ -6,7 +6,7 @@ import { LogRequests, type LogRouter } from "../coordinator/log_requests.ts";
 import type { KeyName } from "../effects/effect.ts";
 import type { Logger } from "../system/logger.ts";
 import type { Protocol } from "../protocol.ts";
-import type { Partitioner, Placement } from "../ring/replica_set.ts";
+import type { Partitioner, ReplicaSet } from "../ring/replica_set.ts";
 import type { VerifyOptions, VerifyReport } from "../verify_report.ts";
 import { ClusterCopies } from "./cluster_copies.ts";
 import { Repair } from "./repair.ts";
@@ -30,7 +30,7 @@ export class Verifier {
     this.#parts = parts;
   }
 
-  /** The present comparison, or else the last one. */
+  /** The current comparison, or else the last one. */
   get report(): VerifyReport | undefined {
     return this.#current?.report;
   }
@@ -47,14 +47,14 @@ export class Verifier {
     const repair = new Repair(
       copies,
       requests,
-      (name) => cluster().logs[this.#placementOf(name).id],
+      (name) => cluster().logs[this.#replicaSetOf(name).id],
       options.keepsKeys,
     );
     this.#current = new Verification(options, {
       copies,
       databases,
       topology: () => cluster().topology,
-      ownersOf: (name) => [...this.#placementOf(name).nearest].sort((a, b) => a - b),
+      ownersOf: (name) => [...this.#replicaSetOf(name).nearest].sort((a, b) => a - b),
       repair,
     });
     return undefined;
@@ -68,9 +68,9 @@ export class Verifier {
     await this.#current?.finished;
     return this.report?.state !== "stopped";
   }
-  #placementOf({ key }: KeyName): Placement {
+  #replicaSetOf({ key }: KeyName): ReplicaSet {
     const bytes = encodeLatin1(key);
     const { topology } = this.#parts.cluster();
-    return topology.placements.at(this.#parts.partitioner.tokenOf(bytes, 0, bytes.length));
+    return topology.replicaSets.at(this.#parts.partitioner.tokenOf(bytes, 0, bytes.length));
   }
 }

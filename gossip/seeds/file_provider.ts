@@ -1,5 +1,6 @@
 /**
- * `file_provider`: seeds from a file that something else maintains, such as a Kubernetes ConfigMap, a template engine or a person.
+ * `file_provider`: seeds from a file that something else maintains, such as a Kubernetes ConfigMap, a template
+ * datastore or a person.
  *
  * It watches the folder, because replacing a file isn't an event of the file itself. Many programs write a new file and
  * rename it, and a ConfigMap volume replaces the middle one of two links:

@@ -64,13 +64,13 @@ function writeLine(out: ByteWriter, text: string): void {
 
 type StatEntry = readonly [name: string, value: string | number];
 
-/** Writes the statistics of this node, not of the engine behind it. */
+/** Writes the statistics of this node, not of the datastore behind it. */
 function writeStats(subject: string, node: NodeView, out: ByteWriter): void {
   if (subject === "reset") {
     node.resetStats();
     return writeLine(out, "RESET");
   }
-  if (engineSubjects.has(subject)) {
+  if (datastoreSubjects.has(subject)) {
     return writeLine(out, `CLIENT_ERROR stats ${subject} is not available here; ask the server behind this node`);
   }
   const entries = subject === ""
@@ -83,8 +83,8 @@ function writeStats(subject: string, node: NodeView, out: ByteWriter): void {
   writeLine(out, "END");
 }
 
-/** Only the engine has these. */
-const engineSubjects = new Set(["detail", "cachedump", "extstore", "proxy"]);
+/** Only the datastore has these. */
+const datastoreSubjects = new Set(["detail", "cachedump", "extstore", "proxy"]);
 
 const statsBySubject: Readonly<Record<string, (node: NodeView) => StatEntry[]>> = {
   settings: ({ clientsMax, levels, options }) => {

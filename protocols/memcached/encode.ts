@@ -57,10 +57,14 @@ export class TextWriter implements ItemWriter {
     else this.out.ascii("\r\n");
   }
 
-  debug(key: Uint8Array, binary: boolean, facts: readonly (readonly [name: string, value: string | number])[]): void {
+  debug(
+    key: Uint8Array,
+    binary: boolean,
+    metadata: readonly (readonly [name: string, value: string | number])[],
+  ): void {
     this.out.ascii("ME ");
     this.#key(key, binary);
-    this.line(facts.map(([name, value]) => ` ${name}=${value}`).join(""));
+    this.line(metadata.map(([name, value]) => ` ${name}=${value}`).join(""));
   }
 
   #key(key: Uint8Array, binary: boolean): void {

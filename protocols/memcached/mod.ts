@@ -5,7 +5,7 @@
  */
 import { type ByteWriter, CR, decode, encode, SPACE } from "../../core/lib/bytes.ts";
 import type { ClientView, NodeView } from "../../core/node_view.ts";
-import type { Greeting, ParserLimits, Protocol } from "../../core/protocol.ts";
+import type { Handshake, ParserLimits, Protocol } from "../../core/protocol.ts";
 import type { Failure, Reply } from "../../core/reply.ts";
 import type { Command, KeyCopies, KeyList, Merge, Request } from "../../core/request.ts";
 import type { Session } from "../../core/session.ts";
@@ -123,7 +123,7 @@ export class MemcachedProtocol implements Protocol {
   writeProblem(problem: string, out: ByteWriter): void {
     writeError(`CLIENT_ERROR ${problem}`, out);
   }
-  greeting(): Greeting | undefined {
+  handshake(): Handshake | undefined {
     return undefined;
   }
 }

@@ -48,7 +48,7 @@ export function blockingCodec(table: CommandTable): BlockingCodec {
 
 /** A list, a sorted set and a stream have queues of their own, and so has each group of readers of a stream. */
 function queueOf(request: Request): string {
-  const type = groupOf((request.command as RedisCommand).facts);
+  const type = groupOf((request.command as RedisCommand).metadata);
   return request.command.name === "xreadgroup" ? `${type} ${request.arg(2).join()}` : type;
 }
 
@@ -59,7 +59,7 @@ function findAwaitedKeys(request: Request, keys: KeyList): void {
 
 function timeoutMsOf(request: Request): number | undefined {
   const { name } = request.command;
-  if (groupOf((request.command as RedisCommand).facts) === STREAM) {
+  if (groupOf((request.command as RedisCommand).metadata) === STREAM) {
     const ms = decode(request.arg(findWord(request, "block") + 1));
     return MILLISECONDS.test(ms) && !readsHistory(request) ? Number(ms) : undefined;
   }
@@ -176,7 +176,7 @@ function setStart(table: CommandTable, copy: Request, reply: Reply, error: Reply
   return transactionOf(table, copy, [requestOf(table, args)]);
 }
 
-/** What a reader of a group gets that was blocked, by the engine's error for a new request. */
+/** What a reader of a group gets that was blocked, by the datastore's error for a new request. */
 const groupGone: ReadonlyMap<string, Uint8Array> = new Map([
   ["WRONGTYPE", encode("-UNBLOCKED the stream key no longer exists\r\n")],
   ["NOGROUP", encode("-NOGROUP the stream or consumer group this client was blocked on no longer exists\r\n")],
@@ -185,7 +185,7 @@ const groupGone: ReadonlyMap<string, Uint8Array> = new Map([
 function readReply(command: Command, transaction: Reply, isRetry: boolean, reply: Reply): boolean {
   const { bytes, start, end, kind } = transaction;
   reply.set(bytes, start, end, kind);
-  // The engine has refused the transaction, for example because it is loading its data.
+  // The datastore has refused the transaction, for example because it is loading its data.
   if (kind === ReplyKind.Error) return !isRetry;
   const first = bytes.indexOf(LF, start) + 1;
   const hasFailed = isError(bytes, first);
@@ -203,7 +203,7 @@ function readReply(command: Command, transaction: Reply, isRetry: boolean, reply
 function undo(table: CommandTable, transaction: Request, reply: Reply): Request | undefined {
   const request = commandOf(table, transaction);
   const { name } = request.command;
-  const type = groupOf((request.command as RedisCommand).facts);
+  const type = groupOf((request.command as RedisCommand).metadata);
   if (reply.kind === ReplyKind.Error || isNil(reply) || moves.has(name) || type === STREAM) return undefined;
   const [key, ...popped] = textsOf(reply);
   let args: Uint8Array[];

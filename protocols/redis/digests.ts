@@ -1,9 +1,9 @@
 /**
- * The digest of a value: equal for equal values, whatever engine has them and however it stores them. DUMP differs
- * between versions and engines, so the value is read with ordinary commands.
+ * The digest of a value: equal for equal values, whatever datastore has them and however it stores them. DUMP differs
+ * between versions and datastores, so the value is read with ordinary commands.
  *
- * A large value is read in parts, which no engine takes long for. Its digest is the sum over all parts, so it doesn't
- * depend on the order in which an engine returns the elements of a set or a hash.
+ * A large value is read in parts, which no datastore takes long for. Its digest is the sum over all parts, so it
+ * doesn't depend on the order in which a datastore returns the elements of a set or a hash.
  */
 import { createHash } from "node:crypto";
 import { decode, encode } from "../../core/lib/bytes.ts";

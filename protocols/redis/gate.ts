@@ -55,7 +55,7 @@ export function gateCodec(
     writeMonitored(request, { remote, session }, wallMs, out) {
       const row = request.command as RedisCommand;
       // RESET ends MONITOR.
-      if (row.isPlaceholder || row.name === "reset" || row.facts.flags.includes("admin")) return;
+      if (row.isPlaceholder || row.name === "reset" || row.metadata.flags.includes("admin")) return;
       const micros = Math.floor(wallMs * 1000);
       out.ascii(
         `+${Math.floor(micros / 1e6)}.${String(micros % 1e6).padStart(6, "0")} [${session.database} ${remote}]`,

@@ -6,7 +6,7 @@ import type {
   CopiesWaitCodec,
   Credentials,
   DatastoreQuery,
-  Greeting,
+  Handshake,
   ParserLimits,
   Protocol,
   Question,
@@ -130,7 +130,7 @@ export class RedisProtocol implements Protocol {
   payloads: PayloadConverter | undefined;
   readonly copies = copyCodec(this.table, (payload) => this.payloads?.portable(payload) ?? payload);
   readonly tracking = trackingCodec(this.table);
-  readonly datastoreChanges = datastoreChanges(this.table, this.greeting);
+  readonly datastoreChanges = datastoreChanges(this.table, this.handshake);
   readonly unauthenticatedError = "NOAUTH";
   readonly retryCode = RETRY_CODE;
   readonly readOutage = readOutage;
@@ -139,7 +139,7 @@ export class RedisProtocol implements Protocol {
   readonly lateForm = lateFormIn(this.table);
   readonly errorName = errorName;
   readonly writeMessage = writeMessage;
-  readonly datastoreMessages = datastoreMessages(this.table.find("publish")!, this.greeting);
+  readonly datastoreMessages = datastoreMessages(this.table.find("publish")!, this.handshake);
 
   readonly datastoreQueries: readonly DatastoreQuery[] = [
     {
@@ -241,7 +241,7 @@ export class RedisProtocol implements Protocol {
   }
 
   /** AUTH and SELECT if configured, HELLO 3 for RESP3, and CLIENT NO-TOUCH for its clients. */
-  greeting(replyFormat: number, credentials: Credentials): Greeting | undefined {
+  handshake(replyFormat: number, credentials: Credentials): Handshake | undefined {
     const commands: string[][] = [];
     const { username, password, database } = credentials;
     if (password !== undefined) {

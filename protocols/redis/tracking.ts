@@ -1,7 +1,7 @@
 /** Client-side caching, as far as it depends on Redis' commands and messages. See core/pubsub/tracking.ts. */
 import { ByteWriter, decode, encode, equalBytes } from "../../core/lib/bytes.ts";
 import type { ClientView } from "../../core/node_view.ts";
-import { ChangeKind, type Credentials, type Greeting, type Protocol } from "../../core/protocol.ts";
+import { ChangeKind, type Credentials, type Handshake, type Protocol } from "../../core/protocol.ts";
 import type { TrackingCodec } from "../../core/pubsub/tracking.ts";
 import { Access, KeyList, Request } from "../../core/request.ts";
 import { buildRequest } from "./wire/build_request.ts";
@@ -29,7 +29,7 @@ export function trackingCodec(table: CommandTable): TrackingCodec {
     const text = decode(script.arg(1));
     const names = Array.from(text.matchAll(NAMED_CALL), ([, , name]) => name!.toLowerCase());
     return names.length < [...text.matchAll(CALL)].length ||
-      names.some((name) => table.find(name)?.facts.flags.includes("readonly") ?? true);
+      names.some((name) => table.find(name)?.metadata.flags.includes("readonly") ?? true);
   };
 
   /**
@@ -106,7 +106,7 @@ const BUFFER_BYTES_MAX = 64 * 1024;
 
 export function datastoreChanges(
   table: CommandTable,
-  greeting: (replyFormat: number, credentials: Credentials) => Greeting | undefined,
+  handshake: (replyFormat: number, credentials: Credentials) => Handshake | undefined,
 ): NonNullable<Protocol["datastoreChanges"]> {
   const { changes } = table;
   const build = (kind: ChangeKind, keys: readonly Uint8Array[] = []) =>
@@ -118,8 +118,8 @@ export function datastoreChanges(
   return {
     replyFormat: ReplyFormat.Resp3,
     build,
-    greeting(credentials) {
-      const login = greeting(ReplyFormat.Resp3, credentials)!;
+    handshake(credentials) {
+      const login = handshake(ReplyFormat.Resp3, credentials)!;
       const bytes = new Uint8Array(login.bytes.length + TRACK.length);
       bytes.set(login.bytes);
       bytes.set(TRACK, login.bytes.length);

@@ -1,5 +1,5 @@
 /**
- * The cost of a write in the log of a placement, without sockets and engines: three replicas in one process, and 50
+ * The cost of a write in the log of a replica set, without sockets and engines: three replicas in one process, and 50
  * requests in each tick.
  *
  *     deno run -A tests/bench/log_bench.ts
@@ -13,16 +13,16 @@ import { Consistency } from "../../core/consistency.ts";
 import { CommandKind, EffectKind } from "../../core/effects/effect.ts";
 import { EffectList } from "../../core/effects/effect_list.ts";
 import { SeededRandom } from "../../core/system/random.ts";
-import type { ApplyTask, ExecuteTask, ReplicaEngine } from "../../core/effects/replica_datastore.ts";
+import type { ApplyTask, ExecuteTask, ReplicaDatastore } from "../../core/effects/replica_datastore.ts";
 import { Reply } from "../../core/reply.ts";
 import { logSizes } from "../../core/replication/log_sizes.ts";
-import { Agreement } from "../../core/replication/running_logs.ts";
+import { RunningLogs } from "../../core/replication/running_logs.ts";
 import { noKeys } from "../support/log_cluster.ts";
 import { SimClock } from "../support/sim_clock.ts";
 import { median } from "./estimate.ts";
 
 const IDS = [0, 1, 2];
-const PLACEMENT = { id: 1, replicas: IDS, datacenter: 0, remote: [] };
+const REPLICA_SET = { id: 1, replicas: IDS, datacenter: 0, remote: [] };
 const PER_TICK = 50;
 const WRITES = 100_000;
 const SAMPLES = 9;
@@ -49,7 +49,7 @@ const command = {
 };
 
 /** Answers at once, and stores nothing. */
-const engine: ReplicaEngine = {
+const engine: ReplicaDatastore = {
   execute: (_command, task: ExecuteTask) => task.executed(reply, effects),
   read: (_command, task) => task.executed(reply, noEffects),
   apply: (_effects, task: ApplyTask) => task.applied(false),
@@ -64,20 +64,20 @@ const engine: ReplicaEngine = {
 
 let waiting: (() => void)[] = [];
 const clock = new SimClock();
-const nodes: readonly Agreement[] = IDS.map((id) =>
-  new Agreement({
+const nodes: readonly RunningLogs[] = IDS.map((id) =>
+  new RunningLogs({
     clock,
     tick: { schedule: (item: Flushable) => void waiting.push(() => item.flush()) },
     random: new SeededRandom(id + 1),
     links: {
-      send: (to, placement, message) => void waiting.push(() => nodes[to]!.receive(id, placement, message)),
+      send: (to, replicaSet, message) => void waiting.push(() => nodes[to]!.receive(id, replicaSet, message)),
       sendPause: () => {},
       sendHeartbeat: (to, heartbeat) => void waiting.push(() => nodes[to]!.onHeartbeat(id, heartbeat)),
       unsentBytes: () => 0,
       sentBytes: () => 0,
     },
-    engine: { isServing: true, restarts: 0 },
-    engineOf: () => engine,
+    datastore: { isServing: true, restarts: 0 },
+    datastoreOf: () => engine,
     timings: {
       primaryTimeout: 1000,
       heartbeatInterval: 100,
@@ -113,10 +113,10 @@ const sink = {
     throw new Error("a write got no reply");
   },
 };
-function sample(node: Agreement, level: Consistency): number {
+function sample(node: RunningLogs, level: Consistency): number {
   const start = process.cpuUsage();
   for (let i = 0; i < WRITES; i += PER_TICK) {
-    for (let j = 0; j < PER_TICK; j++) node.submit(PLACEMENT.id, command, level, sink);
+    for (let j = 0; j < PER_TICK; j++) node.submit(REPLICA_SET.id, command, level, sink);
     deliver();
     if (i % 5000 === 0) advance(1);
   }
@@ -124,10 +124,10 @@ function sample(node: Agreement, level: Consistency): number {
   return (user + system) * 1000 / WRITES;
 }
 
-for (const id of IDS) nodes[id]!.start(id, IDS.filter((peer) => peer !== id), [PLACEMENT]);
+for (const id of IDS) nodes[id]!.start(id, IDS.filter((peer) => peer !== id), [REPLICA_SET]);
 for (const a of IDS) for (const b of IDS) if (a !== b) nodes[a]!.opened(b);
 advance(2000);
-const primary = nodes[0]!.primaryOf(PLACEMENT.id)!;
+const primary = nodes[0]!.primaryOf(REPLICA_SET.id)!;
 for (const [name, level] of [["dc_one", Consistency.One], ["dc_quorum", Consistency.Quorum]] as const) {
   for (const [client, node] of [["primary", primary], ["follower", (primary + 1) % 3]] as const) {
     for (let i = 0; i < 3; i++) sample(nodes[node]!, level);

@@ -81,7 +81,7 @@ testWith(["redis-server"], "the log says why messages of the datastore don't arr
   const find = () => logger.lines.filter((line) => line.includes("don't reach clients"));
   await until("there is a warning", () => find().length > 0);
   assertEquals(find(), [
-    `warn: messages published in datastore 127.0.0.1:${engine.port} don't reach clients: greeting refused: ` +
+    `warn: messages published in datastore 127.0.0.1:${engine.port} don't reach clients: handshake refused: ` +
     "-NOPERM this user has no permissions to run the 'psubscribe' command",
   ]);
 });

@@ -5,7 +5,7 @@
  */
 import { assert, assertEquals, fail } from "@std/assert";
 import { SeededRandom } from "../../core/system/random.ts";
-import { type CommandFacts, commandFacts } from "../../protocols/redis/commands/command_metadata.ts";
+import { type CommandMetadata, commandMetadata } from "../../protocols/redis/commands/command_metadata.ts";
 import { showCommand } from "../support/differential.ts";
 import {
   EffectPair,
@@ -156,9 +156,9 @@ testWith(
     await using server = await startRedis({ program: "redis-server" });
     using client = await RespClient.connect(server.port);
     const writes: string[] = [];
-    const visit = ({ items }: RespValue, facts: CommandFacts | undefined) => {
+    const visit = ({ items }: RespValue, metadata: CommandMetadata | undefined) => {
       const [name, , flags] = items!;
-      const own = facts ?? commandFacts[name!.text]!;
+      const own = metadata ?? commandMetadata[name!.text]!;
       assertEquals(flags!.items!.map(({ text }) => text).sort(), [...own.flags].sort(), name!.text);
       if (own.flags.includes("write")) writes.push(name!.text);
       for (const sub of items![9]!.items!) visit(sub, own.subcommands![sub.items![0]!.text.split("|")[1]!]!);

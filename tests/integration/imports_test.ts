@@ -3,23 +3,27 @@ import { assert, assertEquals } from "@std/assert";
 
 const root = new URL("../../", import.meta.url);
 
-/**
- * The folders that each folder may import, besides its own. `core/*` are the files directly in core/: the vocabulary.
- */
+/** What every folder above the contracts may import. `core/*` are the files directly in core/. */
+const base = ["core/lib", "core/system", "core/effects", "core/*"];
+/** The folders that each folder may import, besides its own. */
 const rules: Readonly<Record<string, readonly string[]>> = {
-  "core/*": [],
-  "core/stats": ["core/*"],
-  "core/telemetry": ["core/*"],
-  "core/ring": ["core/*"],
-  "core/replication": ["core/*", "core/stats", "core/ring"],
-  "core/coordinator": ["core/*", "core/stats", "core/ring", "core/replication"],
-  "core/verify": ["core/*", "core/stats", "core/ring", "core/replication", "core/coordinator"],
-  "core/net": ["core/*", "core/stats"],
-  "core/storage": ["core/*", "core/stats", "core/net"],
-  "core/admin": ["core/*", "core/stats"],
-  "protocols": ["core/*"],
-  "gossip": ["core/*", "core/ring"],
-  "conf": ["core/*", "core/ring"],
+  "core/lib": [],
+  "core/system": ["core/lib"],
+  "core/effects": base,
+  "core/*": base,
+  "core/stats": base,
+  "core/pubsub": base,
+  "core/telemetry": base,
+  "core/ring": base,
+  "core/replication": [...base, "core/stats", "core/ring"],
+  "core/coordinator": [...base, "core/stats", "core/pubsub", "core/ring", "core/replication"],
+  "core/verify": [...base, "core/stats", "core/ring", "core/replication", "core/coordinator"],
+  "core/net": [...base, "core/stats", "core/pubsub"],
+  "core/storage": [...base, "core/stats", "core/net"],
+  "core/admin": [...base, "core/stats"],
+  "protocols": [...base, "core/stats", "core/pubsub", "core/net", "core/storage"],
+  "gossip": [...base, "core/ring"],
+  "conf": [...base, "core/ring"],
 };
 /** They connect the parts, or write documents about them. */
 const exempt = ["core/node/", "conf/write_docs.ts"];
@@ -69,8 +73,8 @@ function isAllowed({ from, to, typeOnly }: Import): boolean {
     const protocolOf = (path: string) => path.split("/").length > 2 ? path.split("/")[1] : undefined;
     return protocolOf(from) === undefined || protocolOf(from) === protocolOf(to) || protocolOf(to) === undefined;
   }
-  // The vocabulary names what is counted.
-  if (source === "core/*" && target === "core/stats") return typeOnly;
+  // The contracts name what is counted and subscribed to.
+  if (source === "core/*" && (target === "core/stats" || target === "core/pubsub")) return typeOnly;
   return source === target || rules[source]!.includes(target);
 }
 

@@ -144,7 +144,7 @@ testWith(
       using observer = await cluster.connect(node);
       const isBlocked = async () => /blocked_clients:1\b/.test(show(await observer.call("INFO", "clients")));
       await until("the client waits", isBlocked);
-      // The question for the present end is on its way to the primary: this comes behind it.
+      // The question for the current end is on its way to the primary: this comes behind it.
       await observer.call("SET", "behind", node);
       const id = `${node + 2}-1`;
       await writer.call("XADD", "events", id, "n", node);

@@ -113,7 +113,7 @@ testWith(
     );
     using client = await RespClient.connect(node.port);
     assertMatch((await client.call("GET", "k")).text, /^LOADING Storage: Datastore /);
-    assert(logger.lines.some((line) => line.includes("greeting refused: -WRONGPASS")), logger.lines.join("\n"));
+    assert(logger.lines.some((line) => line.includes("handshake refused: -WRONGPASS")), logger.lines.join("\n"));
     using direct = await RespClient.connect(server.port);
     await direct.call("AUTH", "right");
     await direct.call("CONFIG", "SET", "requirepass", "wrong");

@@ -2,7 +2,7 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { CommandKind } from "../../core/effects/effect.ts";
 import { LogMemory } from "../../core/replication/log/log_memory.ts";
-import { PlacementLog } from "../../core/replication/log/stored_log.ts";
+import { StoredLog } from "../../core/replication/log/stored_log.ts";
 import { entryAt } from "../support/log_entries.ts";
 import { until } from "../support/program.ts";
 import { type RealServer, startRedis, testWith } from "../support/real_servers.ts";
@@ -15,11 +15,11 @@ const KILLS = 4;
 /** A replica with its log, as a primary has it. */
 class LoggedReplica implements AsyncDisposable {
   readonly #replica: TestRedisReplica;
-  readonly log: PlacementLog;
+  readonly log: StoredLog;
 
   private constructor(replica: TestRedisReplica) {
     this.#replica = replica;
-    this.log = new PlacementLog(replica.replica, new LogMemory(1e9, 1e9));
+    this.log = new StoredLog(replica.replica, new LogMemory(1e9, 1e9));
     if (this.log.end === 0) {
       this.log.update({ epochs: [{ epoch: 1, start: 0, isDegraded: false }], isConsistent: true });
     }

@@ -59,7 +59,7 @@ Deno.test("the data of a replica is exactly that of its log after SIGKILL", asyn
 Deno.test("storedLogs is empty after a write without a log", async () => {
   const folder = await Deno.makeTempDir();
   try {
-    const range = { placement: 77, isWhole: true, owns: () => true };
+    const range = { replicaSet: 77, isWhole: true, owns: () => true };
     const path = `${folder}/node.db`;
     const state = {
       promised: 5,
@@ -74,20 +74,20 @@ Deno.test("storedLogs is empty after a write without a log", async () => {
     };
     {
       await using subject = openStore(path);
-      assertEquals(subject.logEngine.storedLogs, []);
-      subject.logEngine.openReplica(range).saveState(state);
-      subject.logEngine.commit();
+      assertEquals(subject.logDatastore.storedLogs, []);
+      subject.logDatastore.openReplica(range).saveState(state);
+      subject.logDatastore.commit();
     }
     {
       await using subject = openStore(path);
-      assertEquals(subject.logEngine.storedLogs, [77]);
-      assertEquals(subject.logEngine.openReplica(range).load(new TestPosition()), { state, after: 0, entries: [] });
+      assertEquals(subject.logDatastore.storedLogs, [77]);
+      assertEquals(subject.logDatastore.openReplica(range).load(new TestPosition()), { state, after: 0, entries: [] });
     }
     await using subject = openStore(path);
     subject.store.send(redisRequest("SET", "a", "1"), new RecordingSink(), 0);
     await settled();
-    assertEquals(subject.logEngine.storedLogs, []);
-    assertEquals(subject.logEngine.openReplica(range).load(new TestPosition()), undefined);
+    assertEquals(subject.logDatastore.storedLogs, []);
+    assertEquals(subject.logDatastore.openReplica(range).load(new TestPosition()), undefined);
   } finally {
     await Deno.remove(folder, { recursive: true });
   }

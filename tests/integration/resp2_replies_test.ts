@@ -6,7 +6,7 @@ import { assertEquals, fail } from "@std/assert";
 import { SeededRandom } from "../../core/system/random.ts";
 import { Reply, ReplyKind } from "../../core/reply.ts";
 import { Access, type Request, Routing } from "../../core/request.ts";
-import { commandFacts } from "../../protocols/redis/commands/command_metadata.ts";
+import { commandMetadata } from "../../protocols/redis/commands/command_metadata.ts";
 import type { RedisCommand } from "../../protocols/redis/commands/command_table.ts";
 import { Resp2Replies } from "../../protocols/redis/wire/resp2.ts";
 import { showCommand } from "../support/differential.ts";
@@ -60,7 +60,7 @@ async function withServers(body: (check: Check) => Promise<void>) {
 
 /** Each server has its own random numbers, order of sets, and clock. */
 function isExact({ command }: Request): boolean {
-  const { facts: { tips = [] }, effect = "" } = command as RedisCommand;
+  const { metadata: { tips = [] }, effect = "" } = command as RedisCommand;
   return !["transaction", "script", "store"].includes(effect) && !command.unordered &&
     !tips.some((tip) => tip.startsWith("nondeterministic"));
 }
@@ -88,7 +88,7 @@ testWith(["redis-server"], "replies to all commands are converted to RESP2 as Re
     // They wait for a file, or concern a connection.
     for (const name of ["bgrewriteaof", "bgsave", "lastsave", "watch"]) answered.add(name);
     const missing = table.rows.filter(({ name, access, routing, isPlaceholder }) =>
-      Object.hasOwn(commandFacts, name) && isPlaceholder !== true && access !== Access.None &&
+      Object.hasOwn(commandMetadata, name) && isPlaceholder !== true && access !== Access.None &&
       routing !== Routing.Local && routing !== Routing.Refused && !answered.has(name)
     );
     assertEquals(missing.map(({ name }) => name), []);

@@ -3,7 +3,7 @@ import { SystemClock, Tick } from "../../core/system/clock.ts";
 import { silentLogger } from "../../core/system/logger.ts";
 import { DenoTransport } from "../../core/net/deno_transport.ts";
 import { Backpressure } from "../../core/net/backpressure.ts";
-import { engineLinks, TcpDataStore } from "../../core/storage/tcp_datastore.ts";
+import { datastoreLinks, TcpDataStore } from "../../core/storage/tcp_datastore.ts";
 import { systemRandom } from "../../core/system/random.ts";
 import type { Address } from "../../core/system/transport.ts";
 import { RedisProtocol } from "../../protocols/redis/mod.ts";
@@ -20,7 +20,7 @@ function storeAt(address: Address): TcpDataStore {
   const protocol = new RedisProtocol();
   return new TcpDataStore("redis", {
     address,
-    kind: engineLinks(protocol, {}, 1 << 26),
+    kind: datastoreLinks(protocol, {}, 1 << 26),
     ratePerSecond: 0,
     timeoutMs: 5000,
     retryMsMax: 1000,

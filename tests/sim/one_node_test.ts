@@ -12,7 +12,7 @@ import { Node } from "../../core/node/node.ts";
 import { Backpressure } from "../../core/net/backpressure.ts";
 import { Tick } from "../../core/system/clock.ts";
 import { defaultOutputLimits } from "../../core/output_limits.ts";
-import { engineLinks, TcpDataStore } from "../../core/storage/tcp_datastore.ts";
+import { datastoreLinks, TcpDataStore } from "../../core/storage/tcp_datastore.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import { buildTopology } from "../../core/ring/topology.ts";
 import type { Address } from "../../core/system/transport.ts";
@@ -61,7 +61,7 @@ async function start({ seed, memoryBytes, pendingMax, ...setUp }: SetUp) {
     "engine",
     {
       address: engine.address,
-      kind: engineLinks(protocol, {}, 64 << 20),
+      kind: datastoreLinks(protocol, {}, 64 << 20),
       ratePerSecond: 0,
       timeoutMs: TIMEOUT_MS,
       retryMsMax: 200,
@@ -246,7 +246,7 @@ for (const setUp of setUps) {
     for (const script of scripts) for (let i = 10 + random.below(50); i > 0; i--) script.add(random, 300_000);
     clients.forEach((client, i) => client.send(scripts[i]!.input));
     // Only the other clients are disturbed. The first two must get all their replies.
-    let engineDown = false;
+    let datastoreDown = false;
     for (let step = 0; step < 40; step++) {
       const client = clients[2 + random.below(clients.length - 2)]!;
       const link = engine.links[random.below(engine.links.length)]!;
@@ -267,9 +267,9 @@ for (const setUp of setUps) {
           link.connection.close();
           break;
         case 5:
-          if (engineDown) engine.restart();
+          if (datastoreDown) engine.restart();
           else engine.stop();
-          engineDown = !engineDown;
+          datastoreDown = !datastoreDown;
           break;
         case 6:
           client.connection.closeWrite();
@@ -279,7 +279,7 @@ for (const setUp of setUps) {
       }
       for (let i = random.below(20); i > 0; i--) await settled();
     }
-    if (engineDown) engine.restart();
+    if (datastoreDown) engine.restart();
     for (const client of clients) client.release();
     const done = () => clients.slice(0, 2).every((client, i) => client.lines.length === scripts[i]!.expected.length);
     await runUntil(running, done, () => {

@@ -4,7 +4,7 @@ import { Consistency } from "../../core/consistency.ts";
 import type { LogReport } from "../../core/node_view.ts";
 import { racks, SimCluster, type SimClusterOptions } from "../support/sim_cluster.ts";
 
-/** A placement has other owners in each datacenter: three racks of two nodes, two racks of one. */
+/** A replica set has other owners in each datacenter: three racks of two nodes, two racks of one. */
 const locations = [...racks(3, 2), ...racks(2, 1, "dc2")];
 const [dc1, dc2] = [[0, 1, 2, 3, 4, 5], [6, 7]];
 

@@ -51,17 +51,20 @@ testOrdered("a killed primary is replaced, and comes back with all keys before i
   }
 });
 
-testOrdered("commands with several keys, and without one, work over the logs of several placements", async (start) => {
-  await using cluster = await start(racks(3, 2));
-  const client = await cluster.connect(4);
-  const keys = Array.from({ length: 20 }, (_, i) => `key${i}`);
-  assertEquals(await client.call("MSET", ...keys.flatMap((key, i) => [key, i])), "OK");
-  assertEquals(await client.call("MGET", ...keys), `[${keys.map((_, i) => i).join(" ")}]`);
-  assertEquals(await client.call("DEL", "key0", "key1", "key2", "none"), "3");
-  assertEquals(await client.call("DBSIZE"), "17");
-  assertEquals(await client.call("FLUSHALL"), "OK");
-  await agreeOn(cluster, "0", "DBSIZE");
-});
+testOrdered(
+  "commands with several keys, and without one, work over the logs of several replica sets",
+  async (start) => {
+    await using cluster = await start(racks(3, 2));
+    const client = await cluster.connect(4);
+    const keys = Array.from({ length: 20 }, (_, i) => `key${i}`);
+    assertEquals(await client.call("MSET", ...keys.flatMap((key, i) => [key, i])), "OK");
+    assertEquals(await client.call("MGET", ...keys), `[${keys.map((_, i) => i).join(" ")}]`);
+    assertEquals(await client.call("DEL", "key0", "key1", "key2", "none"), "3");
+    assertEquals(await client.call("DBSIZE"), "17");
+    assertEquals(await client.call("FLUSHALL"), "OK");
+    await agreeOn(cluster, "0", "DBSIZE");
+  },
+);
 
 testOrdered(
   "without a majority, quorum requests soon fail at once, and the error names the replicas",

@@ -124,7 +124,7 @@ testOrdered("other commands that wait get what they ask for", async (start) => {
   assertEquals(await waiting.call("BRPOP", "none", "jobs", "0"), "[jobs y]");
 });
 
-testOrdered("transactions over several placements are refused, those without a key run", async (start) => {
+testOrdered("transactions over several replica sets are refused, those without a key run", async (start) => {
   await using cluster = await start(racks(3, 2));
   const client = await cluster.connect(3);
   const run = async (...commands: string[][]) => (await client.pipeline([["MULTI"], ...commands, ["EXEC"]])).at(-1)!;

@@ -2,7 +2,7 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { statsInfo } from "../../core/admin/stats_table.ts";
 import { Consistency } from "../../core/consistency.ts";
-import type { PlacementReport } from "../../core/node_view.ts";
+import type { ReplicaSetReport } from "../../core/node_view.ts";
 import { racks, SimCluster } from "../support/sim_cluster.ts";
 
 const quorum = { readConsistency: Consistency.Quorum, writeConsistency: Consistency.Quorum };
@@ -13,10 +13,10 @@ async function start(conf = {}, locations = racks(3)): Promise<SimCluster> {
   cluster.clock.jumpWall(Date.UTC(2026) - cluster.clock.wall());
   return cluster;
 }
-/** The placement as a node reports it, with `host` in place of node indexes. */
+/** The replica set as a node reports it, with `host` in place of node indexes. */
 function reportOf(cluster: SimCluster, index: number) {
   const { logs, topology } = cluster.nodes[index]!.running.node;
-  const { primary, isDegraded, replicas } = logs.report()!.placements[0] as PlacementReport;
+  const { primary, isDegraded, replicas } = logs.report()!.replicaSets[0] as ReplicaSetReport;
   const hostOf = (node: number | undefined) => node === undefined ? undefined : topology.nodes[node]!.host;
   return {
     primary: hostOf(primary),
@@ -54,7 +54,7 @@ Deno.test("a node also reports the primary and the replicas of another datacente
   await using cluster = await start({}, [...racks(2), ...racks(3, 1, "dc2")]);
   const inOther = () => {
     const { logs, topology } = cluster.nodes[0]!.running.node;
-    const { primary, replicas } = logs.report()!.placements[1]!;
+    const { primary, replicas } = logs.report()!.replicaSets[1]!;
     const indexOf = (node: number) => Number(topology.nodes[node]!.host.split(".")[3]) - 1;
     const behind = replicas.filter(({ lag }) => lag !== undefined).map(({ node }) => indexOf(node));
     return { primary: primary === undefined ? -1 : indexOf(primary), behind };

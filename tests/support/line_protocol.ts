@@ -23,7 +23,7 @@ import type { ClientView, NodeView } from "../../core/node_view.ts";
 import {
   After,
   type Credentials,
-  type Greeting,
+  type Handshake,
   INCOMPLETE,
   INVALID,
   type ParserLimits,
@@ -231,7 +231,7 @@ export class LineProtocol implements Protocol {
     out.text(`!${problem}\n`);
   }
 
-  greeting(replyFormat: number, credentials: Credentials): Greeting | undefined {
+  handshake(replyFormat: number, credentials: Credentials): Handshake | undefined {
     const lines: string[] = [];
     if (replyFormat > 0) lines.push(`hello ${replyFormat}\n`);
     if (credentials.password !== undefined) lines.push(`auth ${credentials.password}\n`);

@@ -4,9 +4,9 @@ import { Consistency } from "../../core/consistency.ts";
 import { type ClientCommand, CommandKind, EffectKind } from "../../core/effects/effect.ts";
 import { EffectList } from "../../core/effects/effect_list.ts";
 import { SeededRandom } from "../../core/system/random.ts";
-import type { ReplicaEngine } from "../../core/effects/replica_datastore.ts";
+import type { ReplicaDatastore } from "../../core/effects/replica_datastore.ts";
 import { Reply } from "../../core/reply.ts";
-import { Agreement } from "../../core/replication/running_logs.ts";
+import { RunningLogs } from "../../core/replication/running_logs.ts";
 import type { KeyNames } from "../../core/replication/log/key_names.ts";
 import { SimClock } from "./sim_clock.ts";
 
@@ -25,19 +25,19 @@ const DELAY_MS = 1;
 /** The message types that were sent, with their senders, are in `sent`. */
 export class LogCluster implements Disposable {
   readonly clock = new SimClock();
-  readonly nodes: readonly Agreement[];
-  readonly placement;
+  readonly nodes: readonly RunningLogs[];
+  readonly replicaSet;
   readonly sent: string[] = [];
 
   constructor(size: number) {
     const ids = Array.from({ length: size }, (_, id) => id);
-    this.placement = { id: 1, replicas: ids, datacenter: 0, remote: [] };
+    this.replicaSet = { id: 1, replicas: ids, datacenter: 0, remote: [] };
     this.nodes = ids.map((id) => this.#createNode(id));
-    for (const id of ids) this.nodes[id]!.start(id, ids.filter((peer) => peer !== id), [this.placement]);
+    for (const id of ids) this.nodes[id]!.start(id, ids.filter((peer) => peer !== id), [this.replicaSet]);
     for (const a of ids) for (const b of ids) if (a !== b) this.nodes[a]!.opened(b);
     for (let i = 0; i < 10 * HEARTBEAT_MS; i++) this.clock.advance(1);
   }
-  #createNode(id: number): Agreement {
+  #createNode(id: number): RunningLogs {
     const later = (run: () => void) => void this.clock.after(DELAY_MS, run);
     const effects = EffectList.of([
       {
@@ -49,7 +49,7 @@ export class LogCluster implements Disposable {
         readsOtherKeys: false,
       },
     ]);
-    const engine: ReplicaEngine = {
+    const engine: ReplicaDatastore = {
       execute: ({ kind }, task) =>
         later(() => task.executed(REPLY, kind === CommandKind.Write ? effects : new EffectList())),
       read: (_command, task) => later(() => task.executed(REPLY, new EffectList())),
@@ -62,22 +62,22 @@ export class LogCluster implements Disposable {
       saveEntry: () => {},
       trimEntries: () => {},
     };
-    return new Agreement({
+    return new RunningLogs({
       clock: this.clock,
       tick: { schedule: (item) => void this.clock.after(0, () => item.flush()) },
       random: new SeededRandom(id + 1),
       links: {
-        send: (to, placement, message) => {
+        send: (to, replicaSet, message) => {
           this.sent.push(`${id} ${message.type}`);
-          later(() => this.nodes[to]!.receive(id, placement, structuredClone(message)));
+          later(() => this.nodes[to]!.receive(id, replicaSet, structuredClone(message)));
         },
         sendPause: (to, ms) => later(() => this.nodes[to]!.onPause(id, ms)),
         sendHeartbeat: (to, heartbeat) => later(() => this.nodes[to]!.onHeartbeat(id, heartbeat)),
         unsentBytes: () => 0,
         sentBytes: () => 0,
       },
-      engine: { isServing: true, restarts: 0 },
-      engineOf: () => engine,
+      datastore: { isServing: true, restarts: 0 },
+      datastoreOf: () => engine,
       timings: {
         primaryTimeout: 10 * HEARTBEAT_MS,
         heartbeatInterval: HEARTBEAT_MS,
@@ -93,7 +93,7 @@ export class LogCluster implements Disposable {
     });
   }
   get primary(): number {
-    return this.nodes[0]!.primaryOf(this.placement.id)!;
+    return this.nodes[0]!.primaryOf(this.replicaSet.id)!;
   }
 
   /** Returns how long it takes, ms. */
@@ -113,7 +113,7 @@ export class LogCluster implements Disposable {
     const failed = ({ text }: { text: string }) => {
       throw new Error(text);
     };
-    this.nodes[node]!.submit(this.placement.id, command, level, { replied: () => void (isDone = true), failed });
+    this.nodes[node]!.submit(this.replicaSet.id, command, level, { replied: () => void (isDone = true), failed });
     let ms = 0;
     for (; !isDone; ms++) this.clock.advance(1);
     return ms;

@@ -87,7 +87,7 @@ export class MixedRing {
     const { engine = "redis", level = "DC_ONE", gossip = [], security = defaultSecurity } = options;
     const folder = await Deno.makeTempDir({ prefix: "dynomite_mixed_" });
     await Deno.writeTextFile(`${folder}/key.pem`, captures.key);
-    const startEngine = async (index: number) => {
+    const startDatastore = async (index: number) => {
       if (engine === "memcached") return await startMemcached({ args: ["-m", String(ENGINE_MEGABYTES)] });
       // A replica of another server writes a file.
       const engineFolder = `${folder}/engine${index}`;
@@ -101,7 +101,7 @@ export class MixedRing {
         port: freePort(),
         peerPort: freePort(),
         statsPort: freePort(),
-        engine: await startEngine(i),
+        engine: await startDatastore(i),
       });
     }
     const seeds = locations.map(({ rack, datacenter, token }, i) =>

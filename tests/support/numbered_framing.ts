@@ -8,7 +8,7 @@ import { LineProtocol } from "./line_protocol.ts";
 /** Lines that begin with the number of their request: `#12 get k`. Replaces the envelope of peer messages. */
 export class NumberedFraming implements LinkFraming, ReplyParser {
   readonly parser = this;
-  readonly greeting = undefined;
+  readonly handshake = undefined;
   readonly numbered = true;
   readonly reply = new Reply();
   replyId = 0;

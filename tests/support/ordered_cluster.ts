@@ -1,7 +1,7 @@
 /** Runs a test of `replication: ordered` with the embedded engine, and with Redis servers. */
 import { racks, SimCluster, type SimClusterOptions } from "./sim_cluster.ts";
 
-/** Returns a cluster whose placements have logs. */
+/** Returns a cluster whose replica sets have logs. */
 export type StartOrdered = (
   locations?: ReturnType<typeof racks>,
   conf?: SimClusterOptions["conf"],

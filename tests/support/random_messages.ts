@@ -1,4 +1,4 @@
-/** Random messages about the logs of placements, of every type. */
+/** Random messages about the logs of replica sets, of every type. */
 import type { ByteRange } from "../../core/lib/bytes.ts";
 import type { ClientCommand, Effect, KeyName } from "../../core/effects/effect.ts";
 import { ByteWriter } from "../../core/lib/bytes.ts";
@@ -68,10 +68,10 @@ export class RandomMessages {
   }
   nodeMessage(): NodeMessage {
     if (this.flag()) return { type: "pause", ms: this.integer() };
-    if (this.flag()) return { type: "heartbeat", isEngineDown: this.flag() };
+    if (this.flag()) return { type: "heartbeat", isDatastoreDown: this.flag() };
     if (this.flag()) return { type: "announcement", value: this.#announcement() };
-    const placements = this.list(() => ({
-      placement: this.integer(),
+    const replicaSets = this.list(() => ({
+      replicaSet: this.integer(),
       isDegraded: this.flag(),
       followers: this.list(() => ({
         replica: this.integer(),
@@ -81,7 +81,7 @@ export class RandomMessages {
         left: this.optional(() => this.integer()),
       })),
     }));
-    return { type: "progress", led: this.optional(() => this.list(() => this.integer())), placements };
+    return { type: "progress", led: this.optional(() => this.list(() => this.integer())), replicaSets };
   }
 
   readonly entryId = (): EntryId => ({ epoch: this.integer(), position: this.integer() });

@@ -11,11 +11,11 @@ import type { Logger } from "../../core/system/logger.ts";
 import { Backpressure } from "../../core/net/backpressure.ts";
 import { DenoTransport } from "../../core/net/deno_transport.ts";
 import { systemRandom } from "../../core/system/random.ts";
-import type { ReplicaEngine } from "../../core/effects/replica_datastore.ts";
+import type { ReplicaDatastore } from "../../core/effects/replica_datastore.ts";
 import { Reply } from "../../core/reply.ts";
 import { HopStats } from "../../core/stats/hop_stats.ts";
-import { EngineStats } from "../../core/stats/upstream_stats.ts";
-import { RedisLogEngine } from "../../protocols/redis/server/redis_log_datastore.ts";
+import { DatastoreStats } from "../../core/stats/upstream_stats.ts";
+import { RedisLogDatastore } from "../../protocols/redis/server/redis_log_datastore.ts";
 import { RedisJournalCodec } from "../../protocols/redis/server/journal_codec.ts";
 import { payloadConverter } from "../../protocols/redis/engine/dump/conversion.ts";
 import { LoggedEffects } from "../../protocols/redis/effects/logged_effects.ts";
@@ -30,15 +30,15 @@ import { type Args, RespClient } from "./resp_client.ts";
 export const DATABASES = 3;
 
 export class TestRedisReplica implements AsyncDisposable {
-  readonly engine: RedisLogEngine;
-  readonly replica: ReplicaEngine;
+  readonly engine: RedisLogDatastore;
+  readonly replica: ReplicaDatastore;
   readonly logger = new RecordingLogger();
 
   private constructor({ host, port }: RealServer, protocol: RedisProtocol, owns?: (key: Uint8Array) => boolean) {
     protocol.payloads = payloadConverter;
     const clock = new SystemClock();
     const effects = new LoggedEffects(protocol.table, protocol.effects);
-    this.engine = new RedisLogEngine({
+    this.engine = new RedisLogDatastore({
       address: { kind: "tcp", host, port },
       retryMsMax: 100,
       protocol,
@@ -50,7 +50,7 @@ export class TestRedisReplica implements AsyncDisposable {
       credentials: {},
       timeoutMs: 5000,
       replyBytesMax: 1 << 26,
-      stats: new EngineStats(protocol.commands.length),
+      stats: new DatastoreStats(protocol.commands.length),
       hop: new HopStats(),
       heardAt: () => -Infinity,
       worksElsewhere: () => false,
@@ -63,7 +63,7 @@ export class TestRedisReplica implements AsyncDisposable {
       logger: this.logger as Logger,
     });
     this.replica = this.engine.openReplica({
-      placement: 77,
+      replicaSet: 77,
       isWhole: owns === undefined,
       owns: owns ?? (() => true),
     });

@@ -1,4 +1,4 @@
-/** The embedded engine as the storage of a placement's replica, in memory or in a file. */
+/** The embedded engine as the storage of a replica set's replica, in memory or in a file. */
 import { ByteWriter, decode } from "../../core/lib/bytes.ts";
 import { Tick } from "../../core/system/clock.ts";
 import { type ClientCommand, CommandKind, type Effect } from "../../core/effects/effect.ts";
@@ -6,14 +6,14 @@ import { EffectList } from "../../core/effects/effect_list.ts";
 import { silentLogger } from "../../core/system/logger.ts";
 import { Backpressure } from "../../core/net/backpressure.ts";
 import { SeededRandom } from "../../core/system/random.ts";
-import type { LogEngine, ReplicaEngine } from "../../core/effects/replica_datastore.ts";
+import type { LogDatastore, ReplicaDatastore } from "../../core/effects/replica_datastore.ts";
 import type { Reply } from "../../core/reply.ts";
 import { ExpiryMode } from "../../core/storage/embedded/expiry.ts";
 import { EmbeddedDataStore, Engine } from "../../core/storage/embedded/mod.ts";
 import { RedisExecutor } from "../../protocols/redis/engine/executor.ts";
-import { EngineStats } from "../../core/stats/upstream_stats.ts";
+import { DatastoreStats } from "../../core/stats/upstream_stats.ts";
 import { readPayload } from "../../protocols/redis/engine/dump/payload.ts";
-import { EmbeddedLogEngine } from "../../protocols/redis/engine/replica/embedded_log_datastore.ts";
+import { EmbeddedLogDatastore } from "../../protocols/redis/engine/replica/embedded_log_datastore.ts";
 import { EmbeddedReplica } from "../../protocols/redis/engine/replica/embedded_replica.ts";
 import { ReplyFormat, RespWriter } from "../../protocols/redis/wire/encode.ts";
 import { LoggedEffects } from "../../protocols/redis/effects/logged_effects.ts";
@@ -38,14 +38,14 @@ export function openStore(path = ":memory:") {
     backpressure: new Backpressure(16 << 20),
     replyBytesMax: 1 << 20,
     replication: (host) =>
-      new EmbeddedLogEngine({
+      new EmbeddedLogDatastore({
         ...host,
         effects: new LoggedEffects(protocol.table, protocol.effects),
         writer: writer(),
       }),
   });
-  const logEngine: LogEngine = store.logEngine!;
-  return { clock, engine, store, logEngine, [Symbol.asyncDispose]: () => store.close() };
+  const logDatastore: LogDatastore = store.logDatastore!;
+  return { clock, engine, store, logDatastore, [Symbol.asyncDispose]: () => store.close() };
 }
 
 export interface Executed {
@@ -84,7 +84,7 @@ export function clientCommand(args: Args, kind: CommandKind = CommandKind.Write,
 export class TestReplica implements Disposable {
   readonly clock: SimClock;
   readonly engine: Engine;
-  readonly replica: ReplicaEngine;
+  readonly replica: ReplicaDatastore;
   readonly failures: unknown[] = [];
   /** Called before a script that can take long, which runs in `run`. */
   onPause = (run: () => void): void => run();
@@ -101,10 +101,10 @@ export class TestReplica implements Disposable {
       protocol,
       effects: new LoggedEffects(protocol.table, protocol.effects),
       writer: writer(),
-      stats: new EngineStats(protocol.commands.length),
+      stats: new DatastoreStats(protocol.commands.length),
       pause: (_ms, run) => this.onPause(run),
       onFailure: (error) => void this.failures.push(error),
-    }, { placement: 77, isWhole: owns === undefined, owns: owns ?? (() => true) });
+    }, { replicaSet: 77, isWhole: owns === undefined, owns: owns ?? (() => true) });
   }
 
   execute(args: Args, kind?: CommandKind, database?: number): Executed {

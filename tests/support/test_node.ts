@@ -1,7 +1,7 @@
 /** A node in the test's own process, on free ports. */
 import { defaultConf } from "../../conf/mod.ts";
 import type { Conf } from "../../conf/schema.ts";
-import type { EngineStats } from "../../core/stats/upstream_stats.ts";
+import type { DatastoreStats } from "../../core/stats/upstream_stats.ts";
 import { type Overrides, type RunningNode, startNode } from "../../mod.ts";
 import { freePort, until } from "./program.ts";
 
@@ -11,7 +11,7 @@ export interface TestNode extends AsyncDisposable {
   /** `http://127.0.0.1:...` of the stats port. */
   readonly statsUrl: string;
   readonly running: RunningNode;
-  engineStats(): EngineStats;
+  engineStats(): DatastoreStats;
 }
 
 /** Starts a node with the default configuration, which has the embedded engine, changed by `settings`. */

@@ -18,7 +18,7 @@ import type { Credentials } from "../../core/protocol.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import { HopStats } from "../../core/stats/hop_stats.ts";
 import { UpstreamStats } from "../../core/stats/upstream_stats.ts";
-import { engineLinks } from "../../core/storage/tcp_datastore.ts";
+import { datastoreLinks } from "../../core/storage/tcp_datastore.ts";
 import { LineEngine } from "./line_engine.ts";
 import { LineProtocol, lineRequest } from "./line_protocol.ts";
 import { MemoryNetwork, type MemoryNetworkOptions } from "./memory_transport.ts";
@@ -62,7 +62,7 @@ interface SetUp extends Partial<Omit<UpstreamOptions, "framing" | "settings">> {
 
 /** A link to an engine. */
 export function setUp({ credentials = {}, replyBytesMax = 1 << 20, ...options }: SetUp = {}) {
-  const kind = engineLinks(new LineProtocol({ replyFormats: 2 }), credentials, replyBytesMax);
+  const kind = datastoreLinks(new LineProtocol({ replyFormats: 2 }), credentials, replyBytesMax);
   return connect(options, {
     framing: kind.createFraming(options.replyFormat ?? 0, 0),
     settings: settings("Storage", "engine", options.timeoutMs),

@@ -6,7 +6,7 @@ import { UpstreamPool } from "../../core/net/upstream_pool.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import { HopStats } from "../../core/stats/hop_stats.ts";
 import { UpstreamStats } from "../../core/stats/upstream_stats.ts";
-import { engineLinks } from "../../core/storage/tcp_datastore.ts";
+import { datastoreLinks } from "../../core/storage/tcp_datastore.ts";
 import { LineEngine } from "./line_engine.ts";
 import { LineProtocol, lineRequest } from "./line_protocol.ts";
 import { MemoryNetwork } from "./memory_transport.ts";
@@ -29,7 +29,7 @@ export function setUpPool(
   const pool = new UpstreamPool(
     {
       address: engine.address,
-      kind: engineLinks(new LineProtocol({ replyFormats }), {}, 1 << 20),
+      kind: datastoreLinks(new LineProtocol({ replyFormats }), {}, 1 << 20),
       ratePerSecond: 0,
       timeoutMs: TIMEOUT_MS,
       retryMsMax: 1000,

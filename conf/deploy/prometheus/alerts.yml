@@ -90,7 +90,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $value }} placements of {{ $labels.instance }} have no majority of their replicas"
+          summary: "{{ $value }} replica sets of {{ $labels.instance }} have no majority of their replicas"
           description: Requests at dc_quorum and above fail for their keys. Those at dc_one work.
       - alert: DynomiteQuorumNotMet
         expr: >-

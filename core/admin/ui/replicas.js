@@ -49,6 +49,6 @@ export function logProblem({ placements, datacenters }) {
   const nodes = datacenters.flatMap(({ racks }) => racks).flatMap(({ nodes }) => nodes);
   const without = placements?.filter(({ primary, cut_off }) => primary === null && !cut_off).length ?? 0;
   const behind = nodes.filter(isBehind).length;
-  if (without > 0) return `${plural(without, "placement")} without a primary`;
+  if (without > 0) return `${plural(without, "replica set")} without a primary`;
   return behind > 0 ? `${plural(behind, "node")} ${behind === 1 ? "lacks" : "lack"} writes` : "";
 }

@@ -8,45 +8,45 @@ import { Kinds } from "../../node_state.ts";
 import type { Outage } from "../../outage.ts";
 import type { Replica } from "../../replica.ts";
 import { Failure, FailureKind } from "../../reply.ts";
-import type { Placement } from "../../ring/replica_set.ts";
+import type { ReplicaSet } from "../../ring/replica_set.ts";
 import { ReplicaFailures } from "../../replication/requests/replica_failures.ts";
 
 /**
- * The placements' numbers are indexes of `replicas`. The failure is that of a read, if reads fail. `hasLogs`: another
+ * The replica sets' numbers are indexes of `replicas`. The failure is that of a read, if reads fail. `hasLogs`: another
  * datacenter answers no requests of this one.
  */
 export function findClientOutage(
-  placements: readonly Placement[],
+  replicaSets: readonly ReplicaSet[],
   replicas: readonly Replica[],
   levels: Levels,
   hasLogs: boolean,
 ): Outage | undefined {
-  if (hasLogs) placements = placements.map((placement) => ({ ...placement, nearest: placement.local }));
-  const reads = commonFailure(placements, replicas, Kinds.Reads, levels.read);
-  const writes = commonFailure(placements, replicas, Kinds.Writes, levels.write);
+  if (hasLogs) replicaSets = replicaSets.map((replicaSet) => ({ ...replicaSet, nearest: replicaSet.local }));
+  const reads = commonFailure(replicaSets, replicas, Kinds.Reads, levels.read);
+  const writes = commonFailure(replicaSets, replicas, Kinds.Writes, levels.write);
   if (reads !== undefined) return { kinds: writes === undefined ? Kinds.Reads : Kinds.All, failure: reads };
   return writes && { kinds: Kinds.Writes, failure: writes };
 }
 
 /** How requests fail if they fail for every key. */
 function commonFailure(
-  placements: readonly Placement[],
+  replicaSets: readonly ReplicaSet[],
   replicas: readonly Replica[],
   kind: Kinds,
   level: Consistency,
 ): Failure | undefined {
   let first: Failure | undefined;
-  for (const placement of placements) {
-    const failure = failureAt(placement, replicas, kind, level);
+  for (const replicaSet of replicaSets) {
+    const failure = failureAt(replicaSet, replicas, kind, level);
     if (failure === undefined) return undefined;
     first ??= failure;
   }
   return first;
 }
 
-/** Why requests of a kind, `Reads` or `Writes`, fail now for the keys of a placement; undefined if they don't. */
+/** Why requests of a kind, `Reads` or `Writes`, fail now for the keys of a replica set; undefined if they don't. */
 export function failureAt(
-  { local, remote, nearest }: Placement,
+  { local, remote, nearest }: ReplicaSet,
   replicas: readonly Replica[],
   kind: Kinds,
   level: Consistency,

@@ -5,15 +5,15 @@
  * A key with a single copy has its owner. Keys with several copies have none yet: each copy runs the writes in the
  * order in which they arrive there.
  */
-import type { Placement } from "../../ring/replica_set.ts";
+import type { ReplicaSet } from "../../ring/replica_set.ts";
 import type { Topology } from "../../ring/topology.ts";
 
-/** Returns the node index of the primary, or undefined if the keys of this placement have none. */
-export function primaryOf({ nearest }: Placement): number | undefined {
+/** Returns the node index of the primary, or undefined if the keys of this replica set have none. */
+export function primaryOf({ nearest }: ReplicaSet): number | undefined {
   return nearest.length === 1 ? nearest[0] : undefined;
 }
 
 /** True if every key has a primary. */
-export function hasPrimaries({ placements }: Topology): boolean {
-  return placements.placements.every((placement) => primaryOf(placement) !== undefined);
+export function hasPrimaries({ replicaSets }: Topology): boolean {
+  return replicaSets.replicaSets.every((replicaSet) => primaryOf(replicaSet) !== undefined);
 }

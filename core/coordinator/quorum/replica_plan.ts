@@ -14,7 +14,7 @@
 import { Consistency, majority } from "../../consistency.ts";
 import { Kinds } from "../../node_state.ts";
 import { type Replica, SendFlags } from "../../replica.ts";
-import type { Placement } from "../../ring/replica_set.ts";
+import type { ReplicaSet } from "../../ring/replica_set.ts";
 
 /** In place of a datacenter's number: the reply isn't awaited. */
 export const NO_VOTE = -1;
@@ -73,7 +73,7 @@ export class ReplicaPlan {
 }
 
 /** Plans a read at a quorum level. */
-export function planQuorumRead({ local, remote }: Placement, level: Consistency, plan: ReplicaPlan): void {
+export function planQuorumRead({ local, remote }: ReplicaSet, level: Consistency, plan: ReplicaPlan): void {
   plan.clear(level);
   plan.addQuorum(local);
   if (level === Consistency.EachSafeQuorum) { for (const owners of remote) plan.addQuorum(owners); }
@@ -90,9 +90,9 @@ export const Reach = {
 } as const;
 export type Reach = typeof Reach[keyof typeof Reach];
 
-/** Plans a write, at any level. The placement's numbers are indexes of `replicas`. */
+/** Plans a write, at any level. The replica set's numbers are indexes of `replicas`. */
 export function planWrite(
-  { local, remote }: Placement,
+  { local, remote }: ReplicaSet,
   replicas: readonly Replica[],
   level: Consistency,
   reach: Reach,

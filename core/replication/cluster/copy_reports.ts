@@ -1,7 +1,7 @@
 /** Tells operators in the log that other replicas get copies of keys, how far they are, and when they have all. */
 import type { Logger } from "../../system/logger.ts";
 import type { Replica } from "../../replica.ts";
-import type { PlacementProgress } from "./progress.ts";
+import type { ReplicaSetProgress } from "./progress.ts";
 
 /** A copy that takes less isn't mentioned, ms. */
 const SHORT_MS = 2_000;
@@ -23,17 +23,17 @@ export class CopyReports {
     this.#describe = describe;
   }
 
-  /** `placements`: those that this node leads. `peersOf`: the replicas of one of them. To be called once a second. */
+  /** `replicaSets`: those that this node leads. `peersOf`: the replicas of one of them. To be called once a second. */
   update(
-    placements: readonly PlacementProgress[],
-    peersOf: (placement: number) => readonly number[],
+    replicaSets: readonly ReplicaSetProgress[],
+    peersOf: (replicaSet: number) => readonly number[],
     now: number,
   ): void {
     const counts = new Map<number, { copied: number; left: number | undefined }>();
-    for (const { placement, followers } of placements) {
+    for (const { replicaSet, followers } of replicaSets) {
       for (const { replica, copied, left } of followers) {
         if (copied === undefined) continue;
-        const peer = peersOf(placement)[replica]!;
+        const peer = peersOf(replicaSet)[replica]!;
         const sum = counts.get(peer) ?? { copied: 0, left: 0 };
         const isKnown = left !== undefined && sum.left !== undefined;
         counts.set(peer, { copied: sum.copied + copied, left: isKnown ? sum.left! + left : undefined });

@@ -4,13 +4,13 @@
  */
 import { Consistency } from "../../consistency.ts";
 import type { ClientCommand, KeyName } from "../../effects/effect.ts";
-import type { LogEngine } from "../../effects/replica_datastore.ts";
+import type { LogDatastore } from "../../effects/replica_datastore.ts";
 import { exists } from "../log/key_names.ts";
 
 const KEYS_AT_ONCE = 128;
 
 export interface KeyMergeParts {
-  readonly engine: LogEngine;
+  readonly datastore: LogDatastore;
   /** Runs a command on the preferred replica of the key. Returns undefined if that failed. */
   run(key: KeyName, command: ClientCommand, level: Consistency): Promise<Uint8Array | undefined>;
   /** The preferred replica of the key is another node. */
@@ -23,18 +23,18 @@ export interface KeyMergeParts {
 export async function mergeKeys(parts: KeyMergeParts): Promise<void> {
   let cursor: string | undefined;
   do {
-    const page = await parts.engine.scanKeys(cursor, KEYS_AT_ONCE);
+    const page = await parts.datastore.scanKeys(cursor, KEYS_AT_ONCE);
     await Promise.all(page.keys.filter((key) => parts.isRemote(key)).map((key) => mergeKey(parts, key)));
     cursor = page.cursor;
   } while (cursor !== undefined && !parts.isCancelled());
 }
 
-async function mergeKey({ engine, run, isCancelled }: KeyMergeParts, key: KeyName): Promise<void> {
+async function mergeKey({ datastore, run, isCancelled }: KeyMergeParts, key: KeyName): Promise<void> {
   while (!isCancelled()) {
-    const reply = await run(key, engine.existsCommand(key), Consistency.One);
+    const reply = await run(key, datastore.existsCommand(key), Consistency.One);
     if (reply === undefined) continue;
     if (exists(reply)) return;
-    const command = await engine.createCommand(key);
+    const command = await datastore.createCommand(key);
     // An error is that the key exists: a client has created it.
     if (command === undefined || await run(key, command, Consistency.One) !== undefined) return;
   }

@@ -83,15 +83,15 @@ export function changeId({ number, phase, ring }: Mode): number {
  * node has all keys, and the others can copy them.
  */
 export function fittingPhase(
-  present: Phase,
+  current: Phase,
   nodes: readonly (Announcement | undefined)[],
   hasSource: boolean,
 ): Phase {
   // Logs end when the last node has restarted without the option.
-  if (present === Phase.Running) return nodes.some((node) => node?.offersLog !== false) ? Phase.Running : Phase.None;
+  if (current === Phase.Running) return nodes.some((node) => node?.offersLog !== false) ? Phase.Running : Phase.None;
   if (!nodes.every((node) => node?.offersLog === true)) return Phase.None;
   if (hasSource || nodes.every((node) => node!.hasMerged)) return Phase.Running;
-  return present === Phase.Merging || nodes.some((node) => node!.hasRepaired) ? Phase.Merging : Phase.None;
+  return current === Phase.Merging || nodes.some((node) => node!.hasRepaired) ? Phase.Merging : Phase.None;
 }
 
 /** A node that may have keys that others lack when logs start. */

@@ -2,8 +2,8 @@
 import type { Replica } from "../../replica.ts";
 import { isSamePlace, type Topology, type TopologyNode } from "../../ring/topology.ts";
 import { formatAddress } from "../../system/transport.ts";
-import type { Agreement } from "../running_logs.ts";
-import type { LogGreeting, LogLinks, PeerLink, PeerObserver } from "../messages/log_links.ts";
+import type { RunningLogs } from "../running_logs.ts";
+import type { LogHandshake, LogLinks, PeerLink, PeerObserver } from "../messages/log_links.ts";
 import type { Announcement } from "./log_mode.ts";
 import { locationOf } from "./log_replica_sets.ts";
 import type { LogReports } from "./log_reports.ts";
@@ -16,7 +16,7 @@ export interface StartedLink extends PeerLink {
   close(): Promise<void>;
 }
 export interface LinkOwner {
-  greet(out: Parameters<LogLinks["greet"]>[0]): void;
+  sendHandshake(out: Parameters<LogLinks["sendHandshake"]>[0]): void;
   onOpen(): void;
   onRefused(): void;
 }
@@ -29,13 +29,13 @@ export interface LogPeersParts {
   isUp(node: TopologyNode): boolean;
   /** It is up, and not one of C Dynomite. */
   isReady(node: TopologyNode): boolean;
-  connect(address: LogGreeting["address"], owner: LinkOwner): StartedLink;
+  connect(address: LogHandshake["address"], owner: LinkOwner): StartedLink;
   /** The node has connected to this one, so requests should reach it, too. */
-  onGreeting(address: LogGreeting["address"]): void;
+  onHandshake(address: LogHandshake["address"]): void;
   /** A node has announced something. */
   onAnnouncement(): void;
   /** Undefined while there are no logs. */
-  agreement(): Agreement | undefined;
+  runningLogs(): RunningLogs | undefined;
 }
 
 /**
@@ -57,7 +57,7 @@ export class LogPeers {
   readonly #datacenter: string;
   #nodes: readonly TopologyNode[] = [];
   /** Nodes that aren't in the ring, but use it: they have just started, or are leaving. */
-  readonly #guests = new Map<number, LogGreeting["address"]>();
+  readonly #guests = new Map<number, LogHandshake["address"]>();
 
   /** `datacenter`: that of this node. */
   constructor(datacenter: string, parts: LogPeersParts) {
@@ -87,7 +87,7 @@ export class LogPeers {
     this.#nodes = nodes;
     const numbers = new Set(isWanted ? nodes.map(this.numberOf) : []);
     for (const guest of this.#guests.keys()) {
-      if (numbers.has(guest) || this.#parts.links.greetingOf(guest) === undefined) this.#guests.delete(guest);
+      if (numbers.has(guest) || this.#parts.links.handshakeOf(guest) === undefined) this.#guests.delete(guest);
       else if (isWanted) numbers.add(guest);
     }
     for (const number of this.#connections.keys()) if (!numbers.has(number)) this.#disconnect(number);
@@ -95,7 +95,7 @@ export class LogPeers {
       for (const node of nodes) {
         const number = this.numberOf(node);
         // A node that has connected to this one is up, also if requests don't reach it yet.
-        if (this.#parts.isReady(node) || this.#parts.links.greetingOf(number) !== undefined) {
+        if (this.#parts.isReady(node) || this.#parts.links.handshakeOf(number) !== undefined) {
           this.#connect(number, node);
         }
       }
@@ -109,7 +109,7 @@ export class LogPeers {
     this.#parts.links.setLink(number, undefined);
     link.close();
   }
-  #connect(number: number, node: LogGreeting["address"]): void {
+  #connect(number: number, node: LogHandshake["address"]): void {
     const { links, connect } = this.#parts;
     const address = `${node.host}:${node.port}`;
     const connection = this.#connections.get(number);
@@ -117,7 +117,7 @@ export class LogPeers {
     // Another node has taken this place in the ring.
     if (connection !== undefined) this.#disconnect(number);
     const link = connect(node, {
-      greet: (out) => links.greet(out),
+      sendHandshake: (out) => links.sendHandshake(out),
       onOpen: () => links.opened(number),
       onRefused: () => links.refused(number),
     });
@@ -129,7 +129,7 @@ export class LogPeers {
     const now = this.#parts.now();
     for (const node of this.#nodes) {
       const number = this.numberOf(node);
-      const isSilent = this.#parts.isUp(node) && this.#parts.links.greetingOf(number) === undefined;
+      const isSilent = this.#parts.isUp(node) && this.#parts.links.handshakeOf(number) === undefined;
       if (!isSilent) this.#silentSince.delete(number);
       else if (!this.#silentSince.has(number)) this.#silentSince.set(number, now);
     }
@@ -140,7 +140,7 @@ export class LogPeers {
 
   /** To be passed to `LogLinks`. */
   observe(peer: number): PeerObserver {
-    const { agreement, onAnnouncement, onGreeting, reports } = this.#parts;
+    const { runningLogs, onAnnouncement, onHandshake, reports } = this.#parts;
     const announced = (announcement: Announcement) => {
       this.#announcements.set(peer, announcement);
       onAnnouncement();
@@ -149,30 +149,30 @@ export class LogPeers {
       opened: () => {
         this.#refusing.delete(peer);
         reports.forget(peer);
-        agreement()?.opened(peer);
+        runningLogs()?.opened(peer);
       },
       refused: () => {
         this.#refusing.add(peer);
         reports.forget(peer);
-        agreement()?.closed(peer);
+        runningLogs()?.closed(peer);
       },
-      greeted: ({ announcement, address }) => {
+      onHandshake: ({ announcement, address }) => {
         if (!this.#nodes.some((node) => this.numberOf(node) === peer)) this.#guests.set(peer, address);
         this.#connections.get(peer)?.link.reconnectNow();
-        onGreeting(address);
+        onHandshake(address);
         announced(announcement);
       },
       heard: (message) => {
-        if (message.type === "heartbeat") agreement()?.onHeartbeat(peer, message);
+        if (message.type === "heartbeat") runningLogs()?.onHeartbeat(peer, message);
         else if (message.type === "pause") {
           const ms = Math.min(message.ms, PAUSE_MS_MAX);
           this.#parts.links.expectSilence(peer, ms);
-          agreement()?.onPause(peer, ms);
+          runningLogs()?.onPause(peer, ms);
         } else if (message.type === "progress") reports.receive(peer, message);
         else announced(message.value);
       },
-      receive: (placement, message) => agreement()?.receive(peer, placement, message),
-      heardPart: () => agreement()?.onPart(peer),
+      receive: (replicaSet, message) => runningLogs()?.receive(peer, replicaSet, message),
+      heardPart: () => runningLogs()?.onPart(peer),
     };
   }
 
@@ -195,7 +195,7 @@ export class LogPeers {
   }
   /** When the process of the node started, wall ms; undefined if it isn't connected. */
   startOf(node: TopologyNode): number | undefined {
-    return this.#parts.links.greetingOf(this.numberOf(node))?.startedAt;
+    return this.#parts.links.handshakeOf(this.numberOf(node))?.startedAt;
   }
   /** What the nodes that are up have announced; undefined for nothing yet. Without those that take no part in logs. */
   get live(): readonly (Announcement | undefined)[] {
@@ -206,14 +206,14 @@ export class LogPeers {
     return this.#announcementsOf(nodes.slice(1));
   }
   #announcementsOf(nodes: readonly TopologyNode[]): readonly (Announcement | undefined)[] {
-    const { links, isUp, agreement } = this.#parts;
+    const { links, isUp, runningLogs } = this.#parts;
     // A node that has connected to this one takes part, also if requests don't reach it.
     const isLive = (node: TopologyNode) => {
       const number = this.numberOf(node);
-      return isUp(node) || (links.greetingOf(number) !== undefined && agreement()?.isDown(number) !== true);
+      return isUp(node) || (links.handshakeOf(number) !== undefined && runningLogs()?.isDown(number) !== true);
     };
     return nodes.filter((node) => isLive(node) && !this.#isOutsider(this.numberOf(node)))
-      .map((node) => links.greetingOf(this.numberOf(node)) && this.announcementOf(node));
+      .map((node) => links.handshakeOf(this.numberOf(node)) && this.announcementOf(node));
   }
   /** Requests reach all nodes. */
   get areAllUp(): boolean {
@@ -226,7 +226,7 @@ export class LogPeers {
   /** A node of each datacenter is up. */
   get hasAllDatacenters(): boolean {
     const { links, isUp } = this.#parts;
-    const live = this.#nodes.filter((node) => isUp(node) && links.greetingOf(this.numberOf(node)) !== undefined);
+    const live = this.#nodes.filter((node) => isUp(node) && links.handshakeOf(this.numberOf(node)) !== undefined);
     return this.#nodes.every(({ datacenter }) =>
       datacenter === this.#datacenter || live.some((node) => node.datacenter === datacenter)
     );

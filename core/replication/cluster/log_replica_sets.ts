@@ -1,8 +1,8 @@
-/** The names of placements and nodes that all nodes of a cluster have in common, whatever their own view of it is. */
+/** The names of replica sets and nodes that all nodes of a cluster have in common, whatever their own view of it is. */
 import { encode } from "../../lib/bytes.ts";
-import type { Placement } from "../../ring/replica_set.ts";
+import type { ReplicaSet } from "../../ring/replica_set.ts";
 import type { Place, Topology, TopologyNode } from "../../ring/topology.ts";
-import type { LogPlacement } from "../log_node.ts";
+import type { LogReplicaSet } from "../log_node.ts";
 import { RACKS_MAX } from "../log_rules.ts";
 
 /** Where a node is in the ring, in latin-1. No other node has the same place. */
@@ -22,22 +22,22 @@ export function canShareLogs({ datacenters }: Topology): boolean {
 const START_COUNT = 2 ** 16;
 
 /**
- * The log of a placement in this datacenter. `start` is the number of the mode (log_mode.ts) that it begins with.
+ * The log of a replica set in this datacenter. `start` is the number of the mode (log_mode.ts) that it begins with.
  * `onlyPreferred`: each datacenter has only its preferred replica.
  */
-export function logPlacementOf(
-  { nearest }: Placement,
+export function logReplicaSetOf(
+  { nearest }: ReplicaSet,
   { nodes, local }: Topology,
   numberOf: (node: TopologyNode) => number,
   start: number,
   onlyPreferred = false,
-): LogPlacement {
+): LogReplicaSet {
   const owners = nearest.map((node) => nodes[node]!)
     .sort((a, b) => compare(a.datacenter, b.datacenter) || compare(a.rack, b.rack));
   const hash = Math.floor(hash48(owners.map(locationOf).join(";")) / START_COUNT);
   const datacenters = [...new Set(owners.map(({ datacenter }) => datacenter))].map((name) => {
     const replicas = owners.filter(({ datacenter }) => datacenter === name);
-    // The first replica is the preferred primary: another one for each placement.
+    // The first replica is the preferred primary: another one for each replica set.
     const first = hash % replicas.length;
     const ordered = [...replicas.slice(first), ...replicas.slice(0, first)];
     return { name, peers: (onlyPreferred ? ordered.slice(0, 1) : ordered).map(numberOf) };

@@ -1,12 +1,12 @@
 /** What operators see of the logs of this node, and of those that other nodes lead (progress.ts). */
 import type { EntryId } from "../../effects/log_entry.ts";
 import type { Logger } from "../../system/logger.ts";
-import type { LogReport, PlacementReport } from "../../node_view.ts";
+import type { LogReport, ReplicaSetReport } from "../../node_view.ts";
 import type { Topology, TopologyNode } from "../../ring/topology.ts";
-import type { Agreement } from "../running_logs.ts";
+import type { RunningLogs } from "../running_logs.ts";
 import type { CopyReports } from "./copy_reports.ts";
 import type { Progress } from "../messages/messages.ts";
-import { type PlacementProgress, progressOf } from "./progress.ts";
+import { progressOf, type ReplicaSetProgress } from "./progress.ts";
 
 /** Ids in one line of the log. */
 const IDS_SHOWN = 20;
@@ -15,23 +15,23 @@ const INTERVAL = 1000;
 
 interface ReceivedProgress {
   readonly led: ReadonlySet<number>;
-  readonly placements: readonly PlacementProgress[];
+  readonly replicaSets: readonly ReplicaSetProgress[];
 }
 
 export class LogReports {
-  /** What each other node said last about the placements that it leads. */
+  /** What each other node said last about the replica sets that it leads. */
   readonly #received = new Map<number, ReceivedProgress>();
   #sentAt = -Infinity;
   #hasSentLag = false;
-  /** The ids of the placements that this node leads, as all others know them. */
+  /** The ids of the replica sets that this node leads, as all others know them. */
   #sentLed = "";
 
   /** `send` does nothing if there is no connection to the peer. */
   constructor(readonly send: (peer: number, progress: Progress) => void, readonly copies: CopyReports) {}
 
-  receive(peer: number, { led, placements }: Progress): void {
+  receive(peer: number, { led, replicaSets }: Progress): void {
     const known = led === undefined ? this.#received.get(peer)?.led : new Set(led);
-    this.#received.set(peer, { led: known ?? new Set(), placements });
+    this.#received.set(peer, { led: known ?? new Set(), replicaSets });
   }
   /** The peer is down, or has a new connection. */
   forget(peer: number): void {
@@ -40,42 +40,42 @@ export class LogReports {
   }
 
   /** Tells all other nodes, `peers`, what only this one knows. To be called a few times per second. */
-  share(agreement: Agreement, ids: readonly number[], peers: readonly number[]): void {
-    if (agreement.now - this.#sentAt < INTERVAL) return;
-    this.#sentAt = agreement.now;
-    const placements = this.#led(agreement, ids);
-    this.copies.update(placements, (id) => agreement.coordinatorOf(id)!.placement.replicas, agreement.now);
-    const led = ids.filter((id) => agreement.coordinatorOf(id)?.replica?.isPrimary);
+  share(runningLogs: RunningLogs, ids: readonly number[], peers: readonly number[]): void {
+    if (runningLogs.now - this.#sentAt < INTERVAL) return;
+    this.#sentAt = runningLogs.now;
+    const replicaSets = this.#led(runningLogs, ids);
+    this.copies.update(replicaSets, (id) => runningLogs.coordinatorOf(id)!.replicaSet.replicas, runningLogs.now);
+    const led = ids.filter((id) => runningLogs.coordinatorOf(id)?.replica?.isPrimary);
     const isKnown = led.join() === this.#sentLed;
     // After the last of them, an empty list says that there are none.
-    if (placements.length === 0 && !this.#hasSentLag && isKnown) return;
-    this.#hasSentLag = placements.length > 0;
+    if (replicaSets.length === 0 && !this.#hasSentLag && isKnown) return;
+    this.#hasSentLag = replicaSets.length > 0;
     this.#sentLed = led.join();
-    for (const peer of peers) this.send(peer, { type: "progress", led: isKnown ? undefined : led, placements });
+    for (const peer of peers) this.send(peer, { type: "progress", led: isKnown ? undefined : led, replicaSets });
   }
-  #led(agreement: Agreement, ids: readonly number[]): PlacementProgress[] {
+  #led(runningLogs: RunningLogs, ids: readonly number[]): ReplicaSetProgress[] {
     return ids.flatMap((id) => {
-      const replica = agreement.coordinatorOf(id)?.replica;
+      const replica = runningLogs.coordinatorOf(id)?.replica;
       return (replica?.isPrimary && progressOf(replica)) || [];
     });
   }
 
-  /** `ids`: the logs by `Placement.id`. `numberOf`: the number of a peer. */
+  /** `ids`: the logs by `ReplicaSet.id`. `numberOf`: the number of a peer. */
   report(
-    agreement: Agreement,
+    runningLogs: RunningLogs,
     ids: readonly number[],
     { nodes }: Topology,
     numberOf: (node: TopologyNode) => number,
   ): LogReport {
     const indexes = new Map(nodes.map((node) => [numberOf(node), node.index]));
-    const replicas = ids.map((id) => agreement.coordinatorOf(id)?.replica).filter((replica) => replica !== undefined);
-    const own = this.#led(agreement, ids);
+    const replicas = ids.map((id) => runningLogs.coordinatorOf(id)?.replica).filter((replica) => replica !== undefined);
+    const own = this.#led(runningLogs, ids);
     const lags = own.flatMap(({ followers }) => followers);
     const sum = (values: readonly number[]) => values.reduce((total, value) => total + value, 0);
     return {
-      ...agreement.counters,
-      placementsLed: replicas.filter(({ isPrimary }) => isPrimary).length,
-      placementsDegraded: own.filter(({ isDegraded }) => isDegraded).length,
+      ...runningLogs.counters,
+      replicaSetsLed: replicas.filter(({ isPrimary }) => isPrimary).length,
+      replicaSetsDegraded: own.filter(({ isDegraded }) => isDegraded).length,
       entryBytes: sum(replicas.map(({ log }) => log.bytes)),
       keyNames: sum(replicas.map(({ log }) => log.nameCount)),
       lagEntries: Math.max(0, ...lags.map(({ entries }) => entries)),
@@ -84,14 +84,14 @@ export class LogReports {
         0,
         ...replicas.map(({ isPrimary, datacenters }) => isPrimary ? datacenters.streams.lagMs : 0),
       ),
-      placements: ids.flatMap((id, placement) => {
-        const { replicas, remote } = agreement.coordinatorOf(id)!.placement;
+      replicaSets: ids.flatMap((id, replicaSet) => {
+        const { replicas, remote } = runningLogs.coordinatorOf(id)!.replicaSet;
         const datacenters = Map.groupBy(remote, ({ datacenter }) => datacenter);
-        const report = (peers: readonly number[], primary: number | undefined): PlacementReport => {
-          const known = primary === agreement.self ? own : this.#received.get(primary ?? -1)?.placements;
-          const progress = known?.find((progress) => progress.placement === id);
+        const report = (peers: readonly number[], primary: number | undefined): ReplicaSetReport => {
+          const known = primary === runningLogs.self ? own : this.#received.get(primary ?? -1)?.replicaSets;
+          const progress = known?.find((progress) => progress.replicaSet === id);
           return {
-            placement,
+            replicaSet,
             primary: indexes.get(primary ?? -1),
             isDegraded: progress?.isDegraded === true,
             replicas: peers.map((peer, replica) => ({
@@ -102,7 +102,7 @@ export class LogReports {
         };
         const others = [...datacenters.values()].map((replicas) => replicas.map(({ peer }) => peer));
         return [
-          report(replicas, agreement.primaryOf(id)),
+          report(replicas, runningLogs.primaryOf(id)),
           ...others.map((peers) => report(peers, peers.find((peer) => this.#received.get(peer)?.led.has(id)))),
         ];
       }),

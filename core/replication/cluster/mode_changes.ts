@@ -44,7 +44,7 @@ export interface ModeParts {
   readonly startedAt: number;
   /** Makes the copies of all keys equal, with the value that most of them have. Returns false if that has failed. */
   repair(): Promise<boolean>;
-  /** After a restart of the whole cluster: how the logs go on that the engine has stored. */
+  /** After a restart of the whole cluster: how the logs go on that the datastore has stored. */
   storedMode(): Mode | undefined;
   /** Lets clients' next requests wait, or go on. */
   pauseClients(isPaused: boolean): void;
@@ -127,7 +127,7 @@ export class ModeChanges {
     this.#prepare(id);
     if (this.#change?.isReady === true && live.every((node) => node!.ready === id)) this.#enter(next, true);
   }
-  /** Undefined if the present mode fits. */
+  /** Undefined if the current mode fits. */
   #nextMode(own: Announcement, live: readonly (Announcement | undefined)[]): Mode | undefined {
     const { mode: { number, phase, ring } } = own;
     const hasOutsider = own.hasOutsider || live.some((node) => node?.hasOutsider === true);

@@ -2,7 +2,7 @@
 import { encodeLatin1, NO_BYTES } from "../../lib/bytes.ts";
 import type { RequestId } from "../../effects/log_entry.ts";
 import type { WaitingCommand } from "../requests/pending_request.ts";
-import type { Logs } from "../replication.ts";
+import type { Replication } from "../replication.ts";
 import { textOf } from "../log/entry_log.ts";
 
 interface Moved {
@@ -14,10 +14,10 @@ export class MovedRequests {
   /** By their ids in the former logs, by which their clients cancel them. */
   readonly #moved = new Map<string, Moved>();
   readonly #logOf: (key: Uint8Array) => number | undefined;
-  readonly #submit: Logs["submit"];
+  readonly #submit: Replication["submit"];
 
   /** `logOf`: the log of a key; undefined if there are no logs any more. */
-  constructor(logOf: (key: Uint8Array) => number | undefined, submit: Logs["submit"]) {
+  constructor(logOf: (key: Uint8Array) => number | undefined, submit: Replication["submit"]) {
     this.#logOf = logOf;
     this.#submit = submit;
   }

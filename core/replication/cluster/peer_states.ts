@@ -1,11 +1,11 @@
 /** Which other nodes are up, as far as this one knows. A primary asks for each request at a quorum level. */
 interface PeerState {
   /**
-   * When it was last heard; -Infinity if it refuses connections or has no engine. In the future if it has said that it
-   * will be silent until then.
+   * When it was last heard; -Infinity if it refuses connections or has no datastore. In the future if it has said that
+   * it will be silent until then.
    */
   upAt: number;
-  hasEngine: boolean;
+  hasDatastore: boolean;
 }
 
 export class PeerStates {
@@ -20,7 +20,7 @@ export class PeerStates {
 
   /** From now on it counts as up, until it was silent for too long. Does nothing for a node that is known. */
   add(peer: number, now: number): void {
-    this.#peers[peer] ??= { upAt: now, hasEngine: true };
+    this.#peers[peer] ??= { upAt: now, hasDatastore: true };
   }
   isDown(peer: number, now: number): boolean {
     const state = this.#peers[peer];
@@ -29,24 +29,24 @@ export class PeerStates {
   heard(peer: number, now: number): void {
     this.add(peer, now);
     const state = this.#peers[peer]!;
-    if (state.hasEngine) state.upAt = Math.max(state.upAt, now);
+    if (state.hasDatastore) state.upAt = Math.max(state.upAt, now);
   }
   /** It has said that it may be silent for `ms`; 0 when that has ended. */
   pauses(peer: number, now: number, ms: number): void {
     const state = this.#peers[peer];
-    if (state?.hasEngine) state.upAt = now + ms;
+    if (state?.hasDatastore) state.upAt = now + ms;
   }
   /** It refuses connections, until it is heard again. */
   refused(peer: number): void {
     this.add(peer, -Infinity);
     this.#peers[peer]!.upAt = -Infinity;
   }
-  /** A node that was just heard said this. Returns true if its engine has gone down. */
-  setEngine(peer: number, hasEngine: boolean, now: number): boolean {
+  /** A node that was just heard said this. Returns true if its datastore has gone down. */
+  setDatastore(peer: number, hasDatastore: boolean, now: number): boolean {
     const state = this.#peers[peer]!;
-    const isLost = state.hasEngine && !hasEngine;
-    state.hasEngine = hasEngine;
-    state.upAt = hasEngine ? Math.max(state.upAt, now) : -Infinity;
+    const isLost = state.hasDatastore && !hasDatastore;
+    state.hasDatastore = hasDatastore;
+    state.upAt = hasDatastore ? Math.max(state.upAt, now) : -Infinity;
     return isLost;
   }
   /** This process has paused until now, so silence before says nothing. */

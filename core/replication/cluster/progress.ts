@@ -1,33 +1,33 @@
 /**
- * How far replicas are behind the primary of their placement. Only the primary knows it, so each node tells all others
- * about the placements that it leads, once a second while there is something to tell. Operators then see the whole
- * cluster at any node.
+ * How far replicas are behind the primary of their replica set. Only the primary knows it, so each node tells all
+ * others about the replica sets that it leads, once a second while there is something to tell. Operators then see the
+ * whole cluster at any node.
  */
 import type { ReplicaLag } from "../../node_view.ts";
 import type { LogReplica } from "../replica/log_replica.ts";
 
 /** A replica that lacks entries or keys. */
 export interface FollowerLag extends ReplicaLag {
-  /** Its number: its index in `LogPlacement.replicas`. */
+  /** Its number: its index in `LogReplicaSet.replicas`. */
   readonly replica: number;
 }
 
-/** A placement whose replicas aren't all equal, or have no majority. */
-export interface PlacementProgress {
+/** A replica set whose replicas aren't all equal, or have no majority. */
+export interface ReplicaSetProgress {
   /** Its id. */
-  readonly placement: number;
+  readonly replicaSet: number;
   readonly isDegraded: boolean;
   readonly followers: readonly FollowerLag[];
 }
 
-/** What the primary of a placement knows; undefined if all replicas have its whole log. */
-export function progressOf(primary: LogReplica): PlacementProgress | undefined {
-  const { placement: { id, replicas }, log: { epoch: { isDegraded } }, node: { self } } = primary;
+/** What the primary of a replica set knows; undefined if all replicas have its whole log. */
+export function progressOf(primary: LogReplica): ReplicaSetProgress | undefined {
+  const { replicaSet: { id, replicas }, log: { epoch: { isDegraded } }, node: { self } } = primary;
   const followers = replicas.flatMap((peer, replica) => {
     const lag = peer === self ? undefined : lagOf(primary, peer);
     return lag === undefined ? [] : [{ replica, ...lag }];
   });
-  return isDegraded || followers.length > 0 ? { placement: id, isDegraded, followers } : undefined;
+  return isDegraded || followers.length > 0 ? { replicaSet: id, isDegraded, followers } : undefined;
 }
 
 function lagOf({ log, primary, node: { timestamps } }: LogReplica, peer: number): ReplicaLag | undefined {

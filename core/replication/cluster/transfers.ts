@@ -2,7 +2,7 @@
  * Which peers this node exchanges a large message with. It can take longer than all timeouts, and what was sent behind
  * it isn't lost: requests to such a peer wait.
  */
-import type { AgreementLinks } from "../running_logs_links.ts";
+import type { RunningLogsLinks } from "../running_logs_links.ts";
 
 /** A link that only has heartbeats takes less in a heartbeat interval. */
 export const IDLE_BYTES = 1024;
@@ -13,9 +13,9 @@ export class Transfers {
   /** What each link had taken at the last heartbeat. */
   readonly #sentBytes = new Map<number, number>();
   readonly #active = new Set<number>();
-  readonly #links: AgreementLinks;
+  readonly #links: RunningLogsLinks;
 
-  constructor(links: AgreementLinks) {
+  constructor(links: RunningLogsLinks) {
     this.#links = links;
   }
 

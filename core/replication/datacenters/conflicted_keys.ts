@@ -15,7 +15,7 @@ import { type Effect, EffectKind } from "../../effects/effect.ts";
 import { EffectList } from "../../effects/effect_list.ts";
 import type { EntryId } from "../../effects/log_entry.ts";
 import { Copying } from "../replica/catch_up.ts";
-import { EngineCall } from "../replica/datastore_link.ts";
+import { DatastoreCall } from "../replica/datastore_link.ts";
 import { toKeyName } from "../log/entry_log.ts";
 import type { LogReplica } from "../replica/log_replica.ts";
 import { datacenterOf } from "../log_rules.ts";
@@ -72,7 +72,7 @@ export class ConflictedKeys {
   }
   /** The newest entries come first, so what a snapshot has settled is known. */
   #search(): void {
-    const { log, placement } = this.#replica;
+    const { log, replicaSet } = this.#replica;
     const changedIn = this.#changedIn;
     const end = Math.max(log.oldest, this.#unsearched - SEARCHED_AT_ONCE);
     for (let position = this.#unsearched; position > end; position--) {
@@ -88,7 +88,7 @@ export class ConflictedKeys {
           if (isSnapshot(effect)) {
             this.received(effect, datacenter);
             // Another datacenter may not have had the snapshot when it changed the key.
-            if (other !== undefined && other !== placement.datacenter) this.add(name);
+            if (other !== undefined && other !== replicaSet.datacenter) this.add(name);
             changedIn.set(name, SETTLED);
           } else if (isOrdered(effect)) {
             if (other !== undefined && other !== datacenter) this.add(name);
@@ -102,7 +102,7 @@ export class ConflictedKeys {
   }
 
   add(name: string): void {
-    const { placement: { remote } } = this.#replica;
+    const { replicaSet: { remote } } = this.#replica;
     // Of two datacenters, both notice it. With three, the first one may have got all changes in their order.
     const isNoticed = !this.#settles && remote.every(({ datacenter }) => datacenter === remote[0]!.datacenter);
     if (!isNoticed) this.settle(name);
@@ -114,13 +114,13 @@ export class ConflictedKeys {
   }
 
   get #settles(): boolean {
-    const { node: { rules }, placement } = this.#replica;
-    return rules.settlesConflicts(placement.datacenter);
+    const { node: { rules }, replicaSet } = this.#replica;
+    return rules.settlesConflicts(replicaSet.datacenter);
   }
 
   received(value: Effect, datacenter: number): void {
     if (value.elements[0] === REQUEST) return void (this.#settles && this.add(namesOf(value)[0]!));
-    if (datacenter === this.#replica.placement.datacenter) return;
+    if (datacenter === this.#replica.replicaSet.datacenter) return;
     const snapshot = { value: { ...value, elements: [] }, version: versionOf(value), datacenter };
     if (this.#received.size < KEYS_MAX) this.#received.set(namesOf(value)[0]!, snapshot);
   }
@@ -129,11 +129,11 @@ export class ConflictedKeys {
   tick(): void {
     // Then the log has all changes of the data.
     if (this.#unsearched > this.#replica.log.oldest) this.#search();
-    if (this.#received.size > 0) this.#replica.engine.whenAnswered(() => this.#takeValues());
+    if (this.#received.size > 0) this.#replica.datastore.whenAnswered(() => this.#takeValues());
     this.#settle();
   }
   #takeValues(): void {
-    const { log, isPrimary, engine, datacenters: { changes } } = this.#replica;
+    const { log, isPrimary, datastore, datacenters: { changes } } = this.#replica;
     if (!isPrimary) return;
     const values: Effect[] = [];
     for (const [name, { value, version, datacenter }] of this.#received) {
@@ -143,7 +143,7 @@ export class ConflictedKeys {
       else values.push(value);
     }
     if (values.length === 0) return;
-    engine.apply(
+    datastore.apply(
       EffectList.of(values),
       new Applying((isRefused) => {
         if (!isRefused) this.#log([], values);
@@ -164,7 +164,7 @@ export class ConflictedKeys {
     this.#log([{ ...request, kind: EffectKind.Exact }], []);
   }
   #settle(): void {
-    const { engine, log, node: { now } } = this.#replica;
+    const { datastore, log, node: { now } } = this.#replica;
     for (const [name, time] of this.#notBefore) if (time <= now) this.#notBefore.delete(name);
     // Values may include entries that only a full epoch can confirm.
     if (this.#due.size === 0 || this.#isCopying || log.epoch.isDegraded) return;
@@ -177,7 +177,7 @@ export class ConflictedKeys {
     if (!this.#settles) return names.forEach((name) => this.#request(name));
     this.#isCopying = true;
     const { epoch } = log.epoch;
-    engine.copyKeys(
+    datastore.copyKeys(
       names.map(toKeyName),
       new Copying((values) => {
         if (!this.#replica.isPrimary || log.epoch.epoch !== epoch) return;
@@ -205,7 +205,7 @@ export class ConflictedKeys {
   }
 }
 
-class Applying extends EngineCall {
+class Applying extends DatastoreCall {
   constructor(override readonly applied: (isRefused: boolean) => void) {
     super();
   }

@@ -14,7 +14,7 @@ import { NO_BYTES } from "../../lib/bytes.ts";
 import { type Effect, EffectKind, type KeyName } from "../../effects/effect.ts";
 import { EffectList } from "../../effects/effect_list.ts";
 import type { Entry, EntryId } from "../../effects/log_entry.ts";
-import { EngineCall } from "../replica/datastore_link.ts";
+import { DatastoreCall } from "../replica/datastore_link.ts";
 import type { LogReplica } from "../replica/log_replica.ts";
 import { datacenterOf } from "../log_rules.ts";
 import { namesOf, withoutExact } from "../log/merge.ts";
@@ -46,10 +46,10 @@ export class CopiedKeys {
     this.#indexed = 0;
   }
 
-  /** To be called when the engine has answered all earlier commands. */
+  /** To be called when the datastore has answered all earlier commands. */
   take(message: Copied, from: number, done: (isRefused: boolean) => void): void {
-    const { engine, log, datacenters, placement } = this.#replica;
-    const { datacenter } = placement.remote.find(({ peer }) => peer === from)!;
+    const { datastore, log, datacenters, replicaSet } = this.#replica;
+    const { datacenter } = replicaSet.remote.find(({ peer }) => peer === from)!;
     const version = new VersionVector(message.version);
     this.#index(version);
     const operations: Effect[] = [];
@@ -60,11 +60,11 @@ export class CopiedKeys {
       const isChanged = shared === undefined ? false : datacenters.dropped.hasChanged(name, shared);
       const isChangedThere = message.isChanged[i];
       if (isChanged === true && isChangedThere !== false) kept.push(toKeyName(name));
-      if (keepsValue(isChanged, isChangedThere, placement.datacenter < datacenter)) continue;
+      if (keepsValue(isChanged, isChangedThere, replicaSet.datacenter < datacenter)) continue;
       operations.push(copy, ...this.#changesBehind(name, version, message.overwrittenAt[i]!));
       this.#included.set(name, version);
     }
-    if (kept.length > 0) engine.copyKeys(kept, new Keeping((values) => this.#append(values, [])));
+    if (kept.length > 0) datastore.copyKeys(kept, new Keeping((values) => this.#append(values, [])));
     const applied = (isRefused: boolean) => {
       if (isRefused) return done(true);
       if (operations.length > 0) this.#append([], operations);
@@ -72,7 +72,7 @@ export class CopiedKeys {
       done(false);
     };
     if (operations.length === 0) applied(false);
-    else engine.apply(EffectList.of(operations), new Applying(applied));
+    else datastore.apply(EffectList.of(operations), new Applying(applied));
   }
   #append(effects: readonly Effect[], operations: readonly Effect[]): void {
     const { log, node: { timestamps } } = this.#replica;
@@ -102,7 +102,7 @@ export class CopiedKeys {
     return this.#replica.log.archiveBase.version.some((id) => this.#isOwn(id) && !version.has(id));
   }
   #isOwn({ epoch }: EntryId): boolean {
-    return datacenterOf(epoch) === this.#replica.placement.datacenter;
+    return datacenterOf(epoch) === this.#replica.replicaSet.datacenter;
   }
   #index(version: VersionVector): void {
     const { log } = this.#replica;
@@ -144,14 +144,14 @@ function keepsValue(isChanged: boolean | undefined, isChangedThere: boolean | un
   return isChanged ?? (isChangedThere === undefined ? isFirst : !isChangedThere);
 }
 
-class Applying extends EngineCall {
+class Applying extends DatastoreCall {
   constructor(override readonly applied: (isRefused: boolean) => void) {
     super();
   }
   /** The primary is down, and another one gets the keys. */
   failed(): void {}
 }
-class Keeping extends EngineCall {
+class Keeping extends DatastoreCall {
   constructor(override readonly copied: (values: readonly Effect[]) => void) {
     super();
   }

@@ -6,7 +6,7 @@
 import type { Effect } from "../../effects/effect.ts";
 import type { EntryId } from "../../effects/log_entry.ts";
 import { CopySize } from "../replica/key_copy.ts";
-import { EngineCall } from "../replica/datastore_link.ts";
+import { DatastoreCall } from "../replica/datastore_link.ts";
 import { effectBytes } from "../log/log_memory.ts";
 import type { LogReplica } from "../replica/log_replica.ts";
 import { namesOf } from "../log/merge.ts";
@@ -63,10 +63,10 @@ export class DatacenterCopy {
     if (this.#isBusy || this.part !== undefined) return;
     this.#isBusy = true;
     // Then the values are those behind the last entry.
-    this.#replica.engine.whenAnswered(() => this.#read(), () => this.#isBusy = false);
+    this.#replica.datastore.whenAnswered(() => this.#read(), () => this.#isBusy = false);
   }
   #read(): void {
-    const { engine, log, datacenters } = this.#replica;
+    const { datastore, log, datacenters } = this.#replica;
     if (!this.#isScanning) {
       const own = datacenters.changedSince(this.#since);
       const changed = this.#hasAllKeys ? log.changedKeys(this.#since) : own;
@@ -76,12 +76,12 @@ export class DatacenterCopy {
       // The log doesn't know which ones changed.
       this.#isScanning = changed === undefined;
     }
-    if (this.#isScanning) return engine.copyNext(this.#cursor, this.#size.count, new Copying(this, false));
+    if (this.#isScanning) return datastore.copyNext(this.#cursor, this.#size.count, new Copying(this, false));
     const names = [...this.#names].slice(0, this.#size.count);
     for (const name of names) this.#names.delete(name);
     const isLast = this.#names.size === 0;
     if (names.length === 0) this.copied([], undefined, isLast);
-    else engine.copyKeys(names.map(toKeyName), new Copying(this, isLast));
+    else datastore.copyKeys(names.map(toKeyName), new Copying(this, isLast));
   }
   copied(copies: readonly Effect[], cursor: string | undefined, isLast: boolean): void {
     const { log, isPrimary, node, datacenters: { changes } } = this.#replica;
@@ -109,7 +109,7 @@ export class DatacenterCopy {
   }
 }
 
-class Copying extends EngineCall {
+class Copying extends DatastoreCall {
   constructor(readonly copy: DatacenterCopy, readonly isLast: boolean) {
     super();
   }

@@ -1,5 +1,5 @@
 /**
- * Replication between datacenters. Each has a log of its own for a placement. Its primary tells all replicas in the
+ * Replication between datacenters. Each has a log of its own for a replica set. Its primary tells all replicas in the
  * other datacenters that it is the primary, and their primaries pull what they lack:
  *
  *     primary in dc1                                          primary in dc2
@@ -19,7 +19,7 @@ import type { Entry, EntryId } from "../../effects/log_entry.ts";
 import { ConflictedKeys } from "./conflicted_keys.ts";
 import { CopiedKeys } from "./copied_keys.ts";
 import { DroppedChanges } from "../log/dropped_changes.ts";
-import { EngineCall } from "../replica/datastore_link.ts";
+import { DatastoreCall } from "../replica/datastore_link.ts";
 import { nameOf } from "../log/entry_log.ts";
 import type { LogReplica } from "../replica/log_replica.ts";
 import { datacenterOf } from "../log_rules.ts";
@@ -28,7 +28,7 @@ import { changesAllKeys, namesOf } from "../log/merge.ts";
 import type { Message, PrimaryStatus } from "../messages/messages.ts";
 import { RecentChanges } from "./recent_changes.ts";
 
-/** Before the entries that the engine refused are pulled again, ms. */
+/** Before the entries that the datastore refused are pulled again, ms. */
 const RESTART_AFTER = 1000;
 /**
  * How long followers keep what another datacenter may have missed, after they can reach it again. In units of
@@ -76,7 +76,7 @@ export class Datacenters {
     this.#replica = replica;
     this.streams = new LogStreams(replica);
     this.#conflicts = new ConflictedKeys(replica);
-    this.changes = new RecentChanges(replica.log, replica.placement, {
+    this.changes = new RecentChanges(replica.log, replica.replicaSet, {
       receivedFrom: (datacenter) => this.streams.receivedFrom(datacenter),
       onConflict: (name) => this.#conflicts.add(name),
       onSnapshot: (value, datacenter) => this.#conflicts.received(value, datacenter),
@@ -84,7 +84,7 @@ export class Datacenters {
     });
     this.dropped = new DroppedChanges(replica.log);
     this.#copied = new CopiedKeys(replica);
-    if (replica.placement.remote.length === 0) return;
+    if (replica.replicaSet.remote.length === 0) return;
     replica.log.onLost = (entry, position) => this.dropped.add(entry, position, this.#isOwn(entry));
     replica.log.sharedWithOthers = () => this.#sharedWithOthers();
     replica.log.onDrop = () => void (replica.isPrimary && this.changes.advance());
@@ -96,8 +96,8 @@ export class Datacenters {
     this.#sources.clear();
     this.#unconfirmed = undefined;
     this.#ackIsDue = true;
-    const { log, isPrimary, placement, node: { rules } } = this.#replica;
-    log.isLeading = isPrimary && placement.remote.length > 0;
+    const { log, isPrimary, replicaSet, node: { rules } } = this.#replica;
+    log.isLeading = isPrimary && replicaSet.remote.length > 0;
     if (!log.isLeading) return;
     if (log.uncertainKeys.length > 0 && !rules.appliesTwice()) {
       for (const id of log.sent(0)) this.#copied.include(id);
@@ -110,22 +110,22 @@ export class Datacenters {
   }
   /** These keys have changed in a way that no log has, so each datacenter may make another value of it. */
   settle(keys: readonly KeyName[]): void {
-    if (this.#replica.placement.remote.length === 0) return;
+    if (this.#replica.replicaSet.remote.length === 0) return;
     for (const { database, key } of keys) this.#conflicts.settle(nameOf(database, key));
   }
   /** Its followers have acknowledged entries, which may now be sent. */
   onAck(): void {
-    if (this.#replica.placement.remote.length > 0) this.#replica.scheduleFlush();
+    if (this.#replica.replicaSet.remote.length > 0) this.#replica.scheduleFlush();
   }
   /** Called at the end of each tick in which something happened on the primary. */
   flush(): void {
-    if (this.#replica.placement.remote.length === 0) return;
+    if (this.#replica.replicaSet.remote.length === 0) return;
     this.streams.flush();
     this.#acknowledge();
   }
   /** Called every heartbeat interval on the primary. */
   tick(): void {
-    if (this.#replica.placement.remote.length === 0) return;
+    if (this.#replica.replicaSet.remote.length === 0) return;
     this.#pull();
     this.changes.advance();
     this.#conflicts.tick();
@@ -134,21 +134,21 @@ export class Datacenters {
 
   /** Only the primary knows what others have. A follower keeps what they may have missed: it can become the primary. */
   #sharedWithOthers(): number {
-    const { isPrimary, placement: { remote }, log, node } = this.#replica;
+    const { isPrimary, replicaSet: { remote }, log, node } = this.#replica;
     const datacenters = new Set(remote.map(({ datacenter }) => datacenter));
     if (isPrimary) return Math.min(...[...datacenters].map((datacenter) => this.streams.sharedWith(datacenter)));
     return node.now - this.#cutAt < KEPT_TIMEOUTS * node.timings.primaryTimeout ? 0 : log.end;
   }
   /** A datacenter can't be reached. */
   get #isAnyCut(): boolean {
-    const { placement: { remote }, node } = this.#replica;
+    const { replicaSet: { remote }, node } = this.#replica;
     return remote.some(({ datacenter }) =>
       remote.every((other) => other.datacenter !== datacenter || node.isDown(other.peer))
     );
   }
   /** Called every heartbeat interval on each replica: what another datacenter can't get now has to survive its nodes. */
   watch(): void {
-    const { placement: { remote }, log, node: { now, timings } } = this.#replica;
+    const { replicaSet: { remote }, log, node: { now, timings } } = this.#replica;
     if (remote.length === 0) return;
     if (this.#isAnyCut) {
       this.#cutAt = now;
@@ -164,7 +164,7 @@ export class Datacenters {
   // ---- Messages from replicas in other datacenters
   /** There is a new connection to the peer. */
   opened(peer: number): void {
-    if (!this.#replica.placement.remote.some((replica) => replica.peer === peer)) return;
+    if (!this.#replica.replicaSet.remote.some((replica) => replica.peer === peer)) return;
     this.#forget(peer);
     this.#replica.sendStatus(peer);
   }
@@ -174,8 +174,8 @@ export class Datacenters {
     for (const [datacenter, source] of this.#sources) if (source.peer === peer) this.#sources.delete(datacenter);
   }
   receive(from: number, message: Message): void {
-    const { isPrimary, engine, primary, placement } = this.#replica;
-    if (!placement.remote.some(({ peer }) => peer === from)) return;
+    const { isPrimary, datastore, primary, replicaSet } = this.#replica;
+    if (!replicaSet.remote.some(({ peer }) => peer === from)) return;
     if (message.type === "status") {
       if (message.primary === undefined) return this.#forget(from);
       const isNew = this.#primaries.get(from)?.epoch !== message.primary.epoch;
@@ -188,17 +188,17 @@ export class Datacenters {
       this.streams.onPull(from, message);
       this.#replica.scheduleFlush();
       primary.sendReadyReplies();
-    } else if (message.type === "pulled") engine.whenAnswered(() => this.#onPulled(from, message));
-    else if (message.type === "copied") engine.whenAnswered(() => this.#onCopied(from, message));
+    } else if (message.type === "pulled") datastore.whenAnswered(() => this.#onPulled(from, message));
+    else if (message.type === "copied") datastore.whenAnswered(() => this.#onCopied(from, message));
   }
 
   // ---- Pulling
   /** Starts a stream from the primary of each other datacenter, unless there is one. */
   #pull(): void {
-    const { log, placement, node } = this.#replica;
+    const { log, replicaSet, node } = this.#replica;
     if (node.now < this.#notBefore || !node.rules.mayPull(log.epoch.isDegraded, log.isConsistent)) return;
     const best = new Map<number, number>();
-    for (const { peer, datacenter } of placement.remote) {
+    for (const { peer, datacenter } of replicaSet.remote) {
       const other = best.get(datacenter);
       if (this.#primaries.has(peer) && !node.isDown(peer) && (other === undefined || this.#isBetter(peer, other))) {
         best.set(datacenter, peer);
@@ -243,26 +243,26 @@ export class Datacenters {
 
   // ---- Received entries
   #isExpected(from: number, { epoch, number }: Pulled | Copied): boolean {
-    const { isPrimary, log, placement, node: { rules } } = this.#replica;
-    const { datacenter } = placement.remote.find(({ peer }) => peer === from)!;
+    const { isPrimary, log, replicaSet, node: { rules } } = this.#replica;
+    const { datacenter } = replicaSet.remote.find(({ peer }) => peer === from)!;
     const source = this.#sources.get(datacenter);
     return isPrimary && source?.peer === from && epoch === log.epoch.epoch && rules.isLatestPull(number, source.number);
   }
-  /** The engine has answered all earlier commands, so the log tells which overwrites are newer. */
+  /** The datastore has answered all earlier commands, so the log tells which overwrites are newer. */
   #onPulled(from: number, message: Pulled): void {
     if (!this.#isExpected(from, message)) return;
-    const { log, engine } = this.#replica;
+    const { log, datastore } = this.#replica;
     const merged = this.#merge(message.entries);
     for (const { id } of merged) log.willApply(id.epoch, id.position);
     const operations = merged.flatMap((entry) => entry.operations);
     const applied = (isRefused: boolean) => {
-      // The engine has no room. A later stream begins with these entries.
+      // The datastore has no room. A later stream begins with these entries.
       if (!isRefused) return this.#append(merged);
       log.forgetSent();
       this.#restart(from);
     };
     if (operations.length === 0) applied(false);
-    else engine.apply(EffectList.of(operations), new Applying(applied));
+    else datastore.apply(EffectList.of(operations), new Applying(applied));
   }
   #merge(entries: readonly Entry[]): readonly Entry[] {
     const { log, catchUp, node: { rules } } = this.#replica;
@@ -274,7 +274,7 @@ export class Datacenters {
     return [...own, ...merged.map((entry) => this.#copied.without(entry))];
   }
   #isOwn({ id }: Entry): boolean {
-    return datacenterOf(id.epoch) === this.#replica.placement.datacenter;
+    return datacenterOf(id.epoch) === this.#replica.replicaSet.datacenter;
   }
   #append(entries: readonly Entry[]): void {
     const { log, primary, isPrimary, node } = this.#replica;
@@ -314,7 +314,7 @@ export class Datacenters {
   }
 }
 
-class Applying extends EngineCall {
+class Applying extends DatastoreCall {
   constructor(override readonly applied: (isRefused: boolean) => void) {
     super();
   }

@@ -17,7 +17,7 @@ import type { LogReplica } from "../replica/log_replica.ts";
 import { datacenterOf } from "../log_rules.ts";
 import { effectsForOthers } from "../log/merge.ts";
 import type { Message } from "../messages/messages.ts";
-import type { PlacementLog } from "../log/stored_log.ts";
+import type { StoredLog } from "../log/stored_log.ts";
 import { sharedEnd, VersionVector } from "../log/version_vector.ts";
 
 /** Entries of a third datacenter are forwarded if the log has had them for this time, ms, or up to twice as long. */
@@ -58,7 +58,7 @@ class LogStream {
     this.received = this.has;
   }
   /**
-   * Entries of its own datacenter come back to it only if it has lost them. Those of its present epoch aren't lost.
+   * Entries of its own datacenter come back to it only if it has lost them. Those of its current epoch aren't lost.
    */
   lacks(id: EntryId): boolean {
     return !this.has.has(id) && (datacenterOf(id.epoch) !== this.datacenter || id.epoch !== this.epoch);
@@ -96,10 +96,10 @@ export class LogStreams {
   }
 
   onPull(from: number, { epoch, number, version, isCommitted }: Message & { type: "pull" }): void {
-    const { log, placement } = this.#replica;
+    const { log, replicaSet } = this.#replica;
     let stream = this.#streams.get(from);
     if (stream?.epoch !== epoch || stream.number !== number) {
-      const { datacenter } = placement.remote.find(({ peer }) => peer === from)!;
+      const { datacenter } = replicaSet.remote.find(({ peer }) => peer === from)!;
       stream = new LogStream(from, datacenter, epoch, number, version);
       stream.sent = sharedEnd(log, stream.has);
       this.#streams.set(from, stream);
@@ -219,7 +219,7 @@ export class LogStreams {
   }
 
   #isOwn({ epoch }: EntryId): boolean {
-    return datacenterOf(epoch) === this.#replica.placement.datacenter;
+    return datacenterOf(epoch) === this.#replica.replicaSet.datacenter;
   }
   #hasRoom({ peer }: LogStream): boolean {
     return this.#replica.node.unsentBytes(peer) <= UNSENT_BYTES_MAX;
@@ -247,7 +247,7 @@ export class LogStreams {
   // ---- What the others have
   /** The position up to which a datacenter has the log, as far as it has told. */
   sharedWith(datacenter: number): number {
-    const { log, placement: { remote } } = this.#replica;
+    const { log, replicaSet: { remote } } = this.#replica;
     const stream = this.#streamTo(datacenter);
     if (stream === undefined) return 0;
     const own = sharedEnd(log, stream.received);
@@ -275,7 +275,7 @@ export class LogStreams {
   }
   /** Age of the oldest entry of this datacenter that another one lacks, ms. */
   get lagMs(): number {
-    const { log, placement: { remote } } = this.#replica;
+    const { log, replicaSet: { remote } } = this.#replica;
     const streams = [...this.#streams.values()];
     return Math.max(
       0,
@@ -289,7 +289,7 @@ export class LogStreams {
   }
   /** What another datacenter lacks. Until it says what it has, that is all that is newer than `cutMs`. */
   backlogOf(datacenter: number, cutMs: number): DatacenterBacklog {
-    const { log, placement: { datacenter: own }, node: { timestamps } } = this.#replica;
+    const { log, replicaSet: { datacenter: own }, node: { timestamps } } = this.#replica;
     const stream = this.#streamTo(datacenter);
     const hasAll = stream !== undefined && this.#isKnownTo(stream.received);
     const position = hasAll ? log.end : stream === undefined ? this.#endBefore(cutMs) : sharedEnd(log, stream.received);
@@ -331,7 +331,7 @@ export class LogStreams {
     return first > log.end ? 0 : Math.max(0, Math.round(timestamps.ageOf(log.headAt(first).timestamp)));
   }
   #areAll(test: (stream: LogStream) => boolean): boolean {
-    const { placement: { remote }, node } = this.#replica;
+    const { replicaSet: { remote }, node } = this.#replica;
     const streams = [...this.#streams.values()].filter(({ isCommitted, peer }) => isCommitted && !node.isDown(peer));
     return remote.every(({ datacenter }) => streams.some((stream) => stream.datacenter === datacenter && test(stream)));
   }
@@ -339,7 +339,7 @@ export class LogStreams {
 
 /** Returns the next entries behind `after` that `choose` sends, about as many as fit into one message. */
 function portionOf(
-  log: PlacementLog,
+  log: StoredLog,
   after: number,
   end: number,
   choose: (entry: EntryHead) => "send" | "skip" | "stop",

@@ -4,10 +4,10 @@ import type { EffectList } from "../../effects/effect_list.ts";
 import type { Entry, EntryHead, EntryId } from "../../effects/log_entry.ts";
 import { nameOf } from "../log/entry_log.ts";
 import { isNewer, KeyChanges, NEVER, newer, type Time, timeOf } from "../log/key_changes.ts";
-import type { LogPlacement } from "../log_node.ts";
+import type { LogReplicaSet } from "../log_node.ts";
 import { datacenterOf } from "../log_rules.ts";
 import { type Change, changesAllKeys, isSnapshot, namesOf, withNewer, withoutExact } from "../log/merge.ts";
-import type { PlacementLog } from "../log/stored_log.ts";
+import type { StoredLog } from "../log/stored_log.ts";
 import { sharedEnd, type VersionVector } from "../log/version_vector.ts";
 
 /** Names of keys in the index. Beyond it, and beyond those that the log can have, the index is emptied. */
@@ -31,11 +31,11 @@ export interface RecentChangesParts {
  * needs to get here. Few keys change in two datacenters within that time. Only for these it looks at the changes.
  */
 export class RecentChanges {
-  readonly #log: PlacementLog;
-  readonly #placement: LogPlacement;
+  readonly #log: StoredLog;
+  readonly #replicaSet: LogReplicaSet;
   readonly #parts: RecentChangesParts;
   readonly #keys = new Map<string, KeyChanges>();
-  /** Entries of the present call of `merge`, by the keys that they change. */
+  /** Entries of the current call of `merge`, by the keys that they change. */
   readonly #merged = new Map<string, Entry[]>();
   /** The last time that all keys were deleted. */
   #flushed = NEVER;
@@ -47,9 +47,9 @@ export class RecentChanges {
   /** Entries that aren't in the index are older. */
   #since = Infinity;
 
-  constructor(log: PlacementLog, placement: LogPlacement, parts: RecentChangesParts) {
+  constructor(log: StoredLog, replicaSet: LogReplicaSet, parts: RecentChangesParts) {
     this.#log = log;
-    this.#placement = placement;
+    this.#replicaSet = replicaSet;
     this.#parts = parts;
   }
 
@@ -197,7 +197,7 @@ export class RecentChanges {
   hasOthers(name: string, version: VersionVector, datacenter: number): boolean {
     const log = this.#log;
     const received = this.#parts.receivedFrom(datacenter);
-    const isLacked = (id: EntryId) => datacenterOf(id.epoch) === this.#placement.datacenter && !received.has(id);
+    const isLacked = (id: EntryId) => datacenterOf(id.epoch) === this.#replicaSet.datacenter && !received.has(id);
     // The other datacenter lacks entries that have left this log.
     if (log.archiveBase.version.some(isLacked)) return true;
     this.#include(Infinity, sharedEnd(log, received));
@@ -278,7 +278,7 @@ export class RecentChanges {
    * log has.
    */
   #isFromHere({ id: { epoch, position } }: EntryHead, at: number): boolean {
-    if (position !== at || datacenterOf(epoch) !== this.#placement.datacenter) return false;
+    if (position !== at || datacenterOf(epoch) !== this.#replicaSet.datacenter) return false;
     return this.#log.epochs.findLast(({ start }) => start < position)?.epoch === epoch;
   }
 }

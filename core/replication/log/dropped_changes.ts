@@ -1,8 +1,8 @@
 import type { Entry } from "../../effects/log_entry.ts";
 import { changesAllKeys, namesOf } from "./merge.ts";
-import type { PlacementLog } from "./stored_log.ts";
+import type { StoredLog } from "./stored_log.ts";
 
-/** Names that are kept for one placement. */
+/** Names that are kept for one replica set. */
 const NAMES_MAX = 200_000;
 
 /**
@@ -16,9 +16,9 @@ export class DroppedChanges {
   #after = 0;
   /** The last position that was dropped. */
   #end = 0;
-  readonly #log: Pick<PlacementLog, "oldest">;
+  readonly #log: Pick<StoredLog, "oldest">;
 
-  constructor(log: Pick<PlacementLog, "oldest">) {
+  constructor(log: Pick<StoredLog, "oldest">) {
     this.#log = log;
   }
   /** False if this replica got its log from another one, which had dropped the entries. */

@@ -3,8 +3,8 @@ import type { KeyPage } from "../../effects/replica_datastore.ts";
 
 /** The names of the keys that this node has. With them, two replicas find out which keys one of them lacks. */
 export interface KeyNames {
-  /** The next keys of a placement, about `count`. A scan begins without a cursor, and has none after its end. */
-  scan(placement: number, cursor: string | undefined, count: number): KeyPage | Promise<KeyPage>;
+  /** The next keys of a replica set, about `count`. A scan begins without a cursor, and has none after its end. */
+  scan(replicaSet: number, cursor: string | undefined, count: number): KeyPage | Promise<KeyPage>;
   /** A read that replies with the integer 1 if the key exists. */
   existsCommand(key: KeyName): ClientCommand;
 }

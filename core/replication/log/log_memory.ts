@@ -2,7 +2,7 @@ import type { Effect } from "../../effects/effect.ts";
 import { ENTRY_HEAD_BYTES } from "../../effects/entry_codec.ts";
 import type { LogArchive } from "../../system/log_archive.ts";
 import type { Entry } from "../../effects/log_entry.ts";
-import type { PlacementLog } from "./stored_log.ts";
+import type { StoredLog } from "./stored_log.ts";
 
 /** The share of a log that is dropped at once. */
 const PORTION = 1 / 16;
@@ -19,7 +19,7 @@ export class LogMemory {
     return this.bytes > this.maxBytes || this.names > this.maxNames;
   }
   /** Drops the oldest entries and names, until the rest is within the limits. */
-  trim(logs: Iterable<PlacementLog>): void {
+  trim(logs: Iterable<StoredLog>): void {
     while (this.bytes > this.maxBytes) {
       const log = largest(logs, ({ bytes, after, neededAfter }) => neededAfter > after ? bytes : 0);
       if (log === undefined) break;
@@ -33,8 +33,8 @@ export class LogMemory {
   }
 }
 
-function largest(logs: Iterable<PlacementLog>, measure: (log: PlacementLog) => number): PlacementLog | undefined {
-  let [found, max]: [PlacementLog | undefined, number] = [undefined, 0];
+function largest(logs: Iterable<StoredLog>, measure: (log: StoredLog) => number): StoredLog | undefined {
+  let [found, max]: [StoredLog | undefined, number] = [undefined, 0];
   for (const log of logs) if (measure(log) > max) [found, max] = [log, measure(log)];
   return found;
 }

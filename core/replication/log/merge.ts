@@ -5,7 +5,7 @@
 import { type Effect, EffectKind } from "../../effects/effect.ts";
 import type { Entry } from "../../effects/log_entry.ts";
 import { nameOf } from "./entry_log.ts";
-import type { PlacementLog } from "./stored_log.ts";
+import type { StoredLog } from "./stored_log.ts";
 
 export interface Change {
   readonly timestamp: number;
@@ -18,7 +18,7 @@ export class ChangeIndex {
   readonly #changes = new Map<string, Change[]>();
 
   /** Indexes the keys that `entries` change. */
-  constructor(log: PlacementLog, entries: readonly Entry[]) {
+  constructor(log: StoredLog, entries: readonly Entry[]) {
     for (const { effects } of entries) {
       for (const effect of effects) for (const name of namesOf(effect)) this.#changes.set(name, []);
     }

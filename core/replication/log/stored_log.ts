@@ -1,5 +1,5 @@
 /**
- * A replica's log of writes, and what it knows about epochs: its engine stores both.
+ * A replica's log of writes, and what it knows about epochs: its datastore stores both.
  *
  * The log is bounded (log_memory.ts): the oldest entries are dropped, and then the names of their keys. A replica that
  * lacks dropped entries gets the values of their keys, or of all keys. Another datacenter gets them from the archive, if
@@ -10,7 +10,7 @@ import type { KeyName } from "../../effects/effect.ts";
 import type { EffectList } from "../../effects/effect_list.ts";
 import { endOfEntry, entry as entryCodec, ENTRY_HEAD_BYTES, writeEntry } from "../../effects/entry_codec.ts";
 import type { Entry, EntryId, EpochStart, LogBase, RequestId } from "../../effects/log_entry.ts";
-import type { LogPosition, ReplicaEngine, ReplicaState, StoredReplica } from "../../effects/replica_datastore.ts";
+import type { LogPosition, ReplicaDatastore, ReplicaState, StoredReplica } from "../../effects/replica_datastore.ts";
 import type { Reply } from "../../reply.ts";
 import { EntryLog } from "./entry_log.ts";
 import type { PartialCopy } from "../messages/messages.ts";
@@ -32,34 +32,34 @@ const INITIAL_STATE: ReplicaState = {
   base: EMPTY_BASE,
 };
 
-export class PlacementLog extends EntryLog implements LogPosition {
+export class StoredLog extends EntryLog implements LogPosition {
   /** Undefined if the replicas began with the same keys, and when enough of them have a copy. */
   initialKeys: InitialKeys | undefined;
-  readonly #engine: ReplicaEngine;
+  readonly #datastore: ReplicaDatastore;
   #state = INITIAL_STATE;
   /** The last one. */
   #epoch = INITIAL_STATE.epochs[0]!;
 
   /**
-   * Keys that may have changed behind the end of the log: the engine ran writes whose entries are lost. A follower gets
-   * their values from the primary, and a primary logs them.
+   * Keys that may have changed behind the end of the log: the datastore ran writes whose entries are lost. A follower
+   * gets their values from the primary, and a primary logs them.
    */
   uncertainKeys: readonly KeyName[] = [];
   /** See `LogPosition.sent`. After a restart, those that the log lacks have changed only `uncertainKeys`. */
   readonly #sent = new VersionVector();
   /** Set while the replica gets copies of keys. It isn't stored: after a restart, the copy begins again. */
   partial: PartialCopy | undefined;
-  /** Tells for which keys the engine may have old values, from an earlier ring. Undefined if there are none. */
+  /** Tells for which keys the datastore may have old values, from an earlier ring. Undefined if there are none. */
   isGained: ((key: Uint8Array) => boolean) | undefined;
   /** A follower gets the entries behind this position soon, so they stay in the log. */
   neededAfter = Infinity;
   /** This replica is the primary, and there are other datacenters. */
   isLeading = false;
 
-  constructor(engine: ReplicaEngine, memory: LogMemory) {
+  constructor(datastore: ReplicaDatastore, memory: LogMemory) {
     super(memory);
-    this.#engine = engine;
-    const stored = engine.load(this);
+    this.#datastore = datastore;
+    const stored = datastore.load(this);
     if (stored === undefined) return;
     this.#setState(stored.state);
     this.#setUncertain(stored);
@@ -107,7 +107,7 @@ export class PlacementLog extends EntryLog implements LogPosition {
     return this.#state.isCopying;
   }
   /**
-   * How many entries at the end of the log the engine ran after this replica had handed over. No client got a reply,
+   * How many entries at the end of the log the datastore ran after this replica had handed over. No client got a reply,
    * and another primary may have run the same requests.
    */
   get lateEntries(): number {
@@ -136,7 +136,7 @@ export class PlacementLog extends EntryLog implements LogPosition {
   /** Changes these fields, also on disk. */
   update(changes: Partial<ReplicaState>): void {
     this.#setState({ ...this.#state, ...changes });
-    this.#engine.saveState(this.#state);
+    this.#datastore.saveState(this.#state);
   }
   /** Begins an empty log with the keys that the replica has. */
   begin(keys: InitialKeys): void {
@@ -153,41 +153,41 @@ export class PlacementLog extends EntryLog implements LogPosition {
   addUncertainKeys(keys: readonly KeyName[]): void {
     if (keys.length === 0) return;
     this.uncertainKeys = [...this.uncertainKeys, ...keys];
-    this.#engine.saveState(this.#state);
+    this.#datastore.saveState(this.#state);
   }
   #setUncertain(stored: StoredReplica | undefined): void {
     this.uncertainKeys = stored?.uncertainKeys ?? [];
     this.#sent.clear();
     this.#sent.addAll(stored?.sent ?? []);
   }
-  /** The engine is about to get this entry. */
+  /** The datastore is about to get this entry. */
   willApply(epoch: number, position: number): void {
     this.#sent.addEntry(epoch, position);
   }
-  /** A primary's writes become entries when the engine has answered, so it notes them here. */
+  /** A primary's writes become entries when the datastore has answered, so it notes them here. */
   sent(writeCount: number): readonly EntryId[] {
     if (this.isLeading) this.willApply(this.epoch.epoch, this.end + writeCount);
     return this.#sent.ids;
   }
-  /** The log has all entries that the data has: the engine has answered, and may have refused the last ones. */
+  /** The log has all entries that the data has: the datastore has answered, and may have refused the last ones. */
   forgetSent(): void {
     this.#sent.clear();
-    this.#engine.saveState(this.#state);
+    this.#datastore.saveState(this.#state);
   }
   /**
-   * The engine has restarted, and may have lost writes. The log ends where the engine says that its data does. What was
-   * promised remains known.
+   * The datastore has restarted, and may have lost writes. The log ends where the datastore says that its data does.
+   * What was promised remains known.
    */
   recover(): void {
     this.initialKeys = this.partial = this.isGained = undefined;
-    const stored = this.#engine.load(this);
+    const stored = this.#datastore.load(this);
     this.#setUncertain(stored);
     if (stored?.isLatest === true) return this.update({ candidateFor: -1, canVote: false });
     const { promised, knowsPromises } = this;
     const { epochs, isConsistent, isCopying } = stored?.state ?? INITIAL_STATE;
     if (stored === undefined) this.replaceAfter(0, EMPTY_BASE);
     else if (this.end === 0) {
-      // This process has just started, and couldn't reach the engine before.
+      // This process has just started, and couldn't reach the datastore before.
       this.replaceAfter(stored.after, stored.state.base);
       this.#addStored(stored.entries);
     } else if (sharedLength(this.epochs, epochs, stored.after) < stored.after || stored.after < this.after) {
@@ -230,32 +230,32 @@ export class PlacementLog extends EntryLog implements LogPosition {
   }
   #append(bytes: Uint8Array, offset: number): void {
     this.added(bytes, offset);
-    this.#engine.saveEntry(this.end, bytes, offset, endOfEntry(bytes, offset));
+    this.#datastore.saveEntry(this.end, bytes, offset, endOfEntry(bytes, offset));
   }
 
   /** Removes the entries behind `end`. */
   truncate(end: number): void {
     if (end >= this.end) return;
     this.removeBehind(end, this.base);
-    this.#engine.trimEntries(this.after, end);
+    this.#datastore.trimEntries(this.after, end);
   }
   /** Removes all entries. The next one gets the position behind `after`. */
   replaceAfter(after: number, base: LogBase): void {
     this.clear(after, base);
     this.#setState({ ...this.#state, base });
-    this.#engine.saveState(this.#state);
-    this.#engine.trimEntries(after, after);
+    this.#datastore.saveState(this.#state);
+    this.#datastore.trimEntries(after, after);
   }
   /** Drops the oldest `count` entries. */
   drop(count: number): void {
     const base = this.removeOldest(count, this.base);
     this.#setState({ ...this.#state, base, epochs: withoutDropped(this.epochs, this.namesAfter) });
-    this.#engine.saveState(this.#state);
-    this.#engine.trimEntries(this.after, this.end);
+    this.#datastore.saveState(this.#state);
+    this.#datastore.trimEntries(this.after, this.end);
   }
-  /** See ReplicaEngine. */
+  /** See ReplicaDatastore. */
   keepEntries(after: number | undefined): void {
-    this.#engine.keepEntries?.(after === undefined ? undefined : Math.max(after, this.after));
+    this.#datastore.keepEntries?.(after === undefined ? undefined : Math.max(after, this.after));
   }
   /** What the log knows about entries that it no longer has. */
   get base(): LogBase {

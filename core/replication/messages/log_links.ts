@@ -5,23 +5,23 @@
  *     Agreement  --send-->  LogLinks  --payload-->  link  ----->  LogInput of the other node  -->  its Agreement
  *                                                         <-----
  *
- * Each node sends over its own connection to the other one. Every connection begins with a greeting, which names the
- * sender. A greeting ends the sender's earlier connection: what still arrives on that one is dropped.
+ * Each node sends over its own connection to the other one. Every connection begins with a handshake, which names the
+ * sender. A handshake ends the sender's earlier connection: what still arrives on that one is dropped.
  *
- * At the end of a tick, everything happens in this order: the logs prepare their messages, the engine commits, the
+ * At the end of a tick, everything happens in this order: the logs prepare their messages, the datastore commits, the
  * messages leave, and then the replies to clients. So nothing is promised or acknowledged that a crash could undo, and
  * an entry is on its way before its client gets the reply.
  */
 import { BinaryError, BinaryReader, integer, latin1, struct, text } from "../../lib/binary_codec.ts";
 import type { ByteWriter } from "../../lib/bytes.ts";
 import type { Clock, Flushable, Tick } from "../../system/clock.ts";
-import type { AgreementLinks } from "../running_logs_links.ts";
+import type { RunningLogsLinks } from "../running_logs_links.ts";
 import { type Announcement, announcement } from "../cluster/log_mode.ts";
 import { type MessageReceiver, readMessages, writeMessage, writeNodeMessage } from "./message_codec.ts";
 import type { Heartbeat, Message, Progress } from "./messages.ts";
 
 /** What a node says about itself on each new connection. */
-export interface LogGreeting {
+export interface LogHandshake {
   /** The node: its datacenter, rack and tokens, in latin-1. */
   readonly location: string;
   /** Where it listens for other nodes, as far as it knows. */
@@ -32,9 +32,9 @@ export interface LogGreeting {
   readonly connection: number;
   readonly announcement: Announcement;
 }
-const greetingCodec = struct<LogGreeting>({
+const handshakeCodec = struct<LogHandshake>({
   location: latin1,
-  address: struct<LogGreeting["address"]>({ host: text, port: integer, datacenter: text }),
+  address: struct<LogHandshake["address"]>({ host: text, port: integer, datacenter: text }),
   startedAt: integer,
   connection: integer,
   announcement,
@@ -61,7 +61,7 @@ export interface PeerObserver extends MessageReceiver {
   opened(): void;
   /** It refuses connections. */
   refused(): void;
-  greeted(greeting: LogGreeting): void;
+  onHandshake(handshake: LogHandshake): void;
   /** It is sending a large message. */
   heardPart(): void;
 }
@@ -70,7 +70,7 @@ export interface LogLinksParts {
   readonly clock: Pick<Clock, "now" | "after">;
   readonly tick: Pick<Tick, "scheduleFirst">;
   /** What this node says about itself. */
-  greeting(): Omit<LogGreeting, "connection">;
+  handshake(): Omit<LogHandshake, "connection">;
   /** Writes the changes of this tick to the disk. Returns false if they still wait: then no message may leave. */
   commit(): boolean;
   /** Called with the number of a node, for each event. */
@@ -91,7 +91,7 @@ const SILENCE_MS_MAX = 2_000;
 class PeerState {
   link: PeerLink | undefined;
   /** Of the connection whose messages count. */
-  greeting: LogGreeting | undefined;
+  handshake: LogHandshake | undefined;
   input: object | undefined;
   /** It is in another datacenter. */
   isRemote = false;
@@ -100,7 +100,7 @@ class PeerState {
   constructor(readonly observer: PeerObserver) {}
 }
 
-export class LogLinks implements AgreementLinks, Flushable {
+export class LogLinks implements RunningLogsLinks, Flushable {
   readonly #parts: LogLinksParts;
   readonly #numbers = new Map<string, number>();
   readonly #peers: PeerState[] = [];
@@ -129,8 +129,8 @@ export class LogLinks implements AgreementLinks, Flushable {
     this.#peers[peer]!.link = link;
   }
   /** What the node has said about itself on its current connection; undefined if it has none. */
-  greetingOf(peer: number): LogGreeting | undefined {
-    return this.#peers[peer]!.greeting;
+  handshakeOf(peer: number): LogHandshake | undefined {
+    return this.#peers[peer]!.handshake;
   }
   /** When a node was last heard, monotonic ms; -Infinity for never. In the future if it said that it will be silent. */
   heardAt(peer: number): number {
@@ -143,7 +143,7 @@ export class LogLinks implements AgreementLinks, Flushable {
     this.#prepared.push(item);
     this.scheduleFlush();
   }
-  /** The engine commits at the end of this tick, also if nothing is sent: a client may be getting a reply. */
+  /** The datastore commits at the end of this tick, also if nothing is sent: a client may be getting a reply. */
   scheduleFlush(): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
@@ -156,14 +156,14 @@ export class LogLinks implements AgreementLinks, Flushable {
     const isWritten = this.#parts.commit();
     for (const { link } of this.#peers) {
       if (isWritten) link?.flush();
-      else link?.reset("the engine can't write its changes to the disk");
+      else link?.reset("the datastore can't write its changes to the disk");
     }
   }
 
-  send(peer: number, placement: number, message: Message): void {
+  send(peer: number, replicaSet: number, message: Message): void {
     const { link } = this.#peers[peer]!;
     if (link === undefined || !link.isOpen) return;
-    writeMessage(placement, message, link.payload);
+    writeMessage(replicaSet, message, link.payload);
     link.endMessage();
     this.scheduleFlush();
   }
@@ -211,8 +211,8 @@ export class LogLinks implements AgreementLinks, Flushable {
   }
 
   // ---- Events of the connection to a node
-  greet(out: ByteWriter): void {
-    greetingCodec.write({ ...this.#parts.greeting(), connection: ++this.#connections }, out);
+  sendHandshake(out: ByteWriter): void {
+    handshakeCodec.write({ ...this.#parts.handshake(), connection: ++this.#connections }, out);
   }
   opened(peer: number): void {
     this.#peers[peer]!.observer.opened();
@@ -227,16 +227,16 @@ export class LogLinks implements AgreementLinks, Flushable {
     return new LogInput(this);
   }
   /** Returns the sender; undefined if there is a later connection from it. */
-  accept(greeting: LogGreeting, input: LogInput): PeerState | undefined {
-    const peer = this.#peers[this.numberOf(greeting.location)]!;
-    const last = peer.greeting;
-    if (last !== undefined && isLater(last, greeting)) return undefined;
-    peer.greeting = greeting;
+  accept(handshake: LogHandshake, input: LogInput): PeerState | undefined {
+    const peer = this.#peers[this.numberOf(handshake.location)]!;
+    const last = peer.handshake;
+    if (last !== undefined && isLater(last, handshake)) return undefined;
+    peer.handshake = handshake;
     peer.input = input;
-    peer.isRemote = greeting.address.datacenter !== this.#parts.greeting().address.datacenter;
+    peer.isRemote = handshake.address.datacenter !== this.#parts.handshake().address.datacenter;
     peer.heardAt = this.#parts.clock.now();
     peer.observer.opened();
-    peer.observer.greeted(greeting);
+    peer.observer.onHandshake(handshake);
     return peer;
   }
   /** Settles when all other connections were served. */
@@ -253,7 +253,7 @@ export class LogLinks implements AgreementLinks, Flushable {
   }
 }
 
-function isLater(a: LogGreeting, b: LogGreeting): boolean {
+function isLater(a: LogHandshake, b: LogHandshake): boolean {
   return a.startedAt === b.startedAt ? a.connection > b.connection : a.startedAt > b.startedAt;
 }
 
@@ -272,7 +272,7 @@ export class LogInput {
   receive(bytes: Uint8Array, start: number, end: number): string | undefined {
     try {
       if (this.#sender === undefined) {
-        this.#sender = this.#links.accept(greetingCodec.read(new BinaryReader(bytes, start, end)), this);
+        this.#sender = this.#links.accept(handshakeCodec.read(new BinaryReader(bytes, start, end)), this);
         return this.#sender === undefined ? "the same node has a later connection" : undefined;
       }
       if (this.#sender.input !== this) return "the same node has a new connection";
@@ -300,6 +300,6 @@ export class LogInput {
   close(): void {
     if (this.#sender?.input !== this) return;
     this.#sender.input = undefined;
-    this.#sender.greeting = undefined;
+    this.#sender.handshake = undefined;
   }
 }

@@ -1,9 +1,9 @@
 /**
  * The binary form of the messages about the logs. A payload holds all that a node sends to another one in a tick, for
- * any number of placements:
+ * any number of replica sets:
  *
  *     payload      message message ...
- *     message      length of the rest (4 bytes) | placement (6 bytes; 0 for one about the node) | type | fields
+ *     message      length of the rest (4 bytes) | replica set (6 bytes; 0 for one about the node) | type | fields
  *
  * A later version can append fields and types: what follows the known fields, and messages of unknown types, are
  * skipped.
@@ -30,12 +30,12 @@ import { entry, entryRange } from "../../effects/entry_codec.ts";
 import { clientCommand, effect, entryId, epochStart, keyName, logBase, requestId } from "../../effects/log_codec.ts";
 import { announcement } from "../cluster/log_mode.ts";
 import type { LogSummary, Message, NodeMessage, Outcome, PartialCopy, PrimaryStatus } from "./messages.ts";
-import type { FollowerLag, PlacementProgress } from "../cluster/progress.ts";
+import type { FollowerLag, ReplicaSetProgress } from "../cluster/progress.ts";
 
 const LENGTH_BYTES = 4;
-const PLACEMENT_BYTES = 6;
-/** Placement ids are below 2 ** 48. 0 stands for the node itself. */
-const NO_PLACEMENT = 0;
+const REPLICA_SET_BYTES = 6;
+/** Replica set ids are below 2 ** 48. 0 stands for the node itself. */
+const NO_REPLICA_SET = 0;
 
 const outcome = union<Outcome>({
   done: { reply: byteString, entry: optional(entryId), missingVote: optional(entryId) },
@@ -48,11 +48,11 @@ const outcome = union<Outcome>({
 
 /** Messages about a node. Append only. */
 const nodeMessage: UnionCodec<NodeMessage> = union<NodeMessage>({
-  heartbeat: { isEngineDown: flag },
+  heartbeat: { isDatastoreDown: flag },
   progress: {
     led: optional(list(integer)),
-    placements: list(struct<PlacementProgress>({
-      placement: integer,
+    replicaSets: list(struct<ReplicaSetProgress>({
+      replicaSet: integer,
       isDegraded: flag,
       followers: list(struct<FollowerLag>({
         replica: integer,
@@ -151,26 +151,26 @@ const message: UnionCodec<Message> = union<Message>({
 });
 
 /** Appends a message to the payload in `out`. */
-export function writeMessage(placement: number, value: Message, out: ByteWriter): void {
-  write(placement, message, value, out);
+export function writeMessage(replicaSet: number, value: Message, out: ByteWriter): void {
+  write(replicaSet, message, value, out);
 }
 export function writeNodeMessage(value: NodeMessage, out: ByteWriter): void {
-  write(NO_PLACEMENT, nodeMessage, value, out);
+  write(NO_REPLICA_SET, nodeMessage, value, out);
 }
 
-function write<T>(placement: number, codec: Codec<T>, value: T, out: ByteWriter): void {
+function write<T>(replicaSet: number, codec: Codec<T>, value: T, out: ByteWriter): void {
   const start = out.length;
-  out.reserve(LENGTH_BYTES + PLACEMENT_BYTES);
+  out.reserve(LENGTH_BYTES + REPLICA_SET_BYTES);
   out.length += LENGTH_BYTES;
-  writeBytes(placement, PLACEMENT_BYTES, out.bytes, out.length);
-  out.length += PLACEMENT_BYTES;
+  writeBytes(replicaSet, REPLICA_SET_BYTES, out.bytes, out.length);
+  out.length += REPLICA_SET_BYTES;
   codec.write(value, out);
   writeBytes(out.length - start - LENGTH_BYTES, LENGTH_BYTES, out.bytes, start);
 }
 
 export interface MessageReceiver {
   /** The message owns its memory, except for fields of type `ByteRange`: they are borrowed until the call returns. */
-  receive(placement: number, message: Message): void;
+  receive(replicaSet: number, message: Message): void;
   heard(message: NodeMessage): void;
 }
 
@@ -178,13 +178,13 @@ export interface MessageReceiver {
 export function readMessages(bytes: Uint8Array, start: number, end: number, receiver: MessageReceiver): void {
   for (let offset = start; offset < end;) {
     const next = offset + LENGTH_BYTES + (end - offset < LENGTH_BYTES ? 0 : readBytes(bytes, offset, LENGTH_BYTES));
-    const fields = offset + LENGTH_BYTES + PLACEMENT_BYTES;
+    const fields = offset + LENGTH_BYTES + REPLICA_SET_BYTES;
     if (next > end || fields >= next) throw new BinaryError("a message with a wrong length");
-    const placement = readBytes(bytes, offset + LENGTH_BYTES, PLACEMENT_BYTES);
+    const replicaSet = readBytes(bytes, offset + LENGTH_BYTES, REPLICA_SET_BYTES);
     const input = new BinaryReader(bytes, fields, next);
-    if (placement === NO_PLACEMENT) {
+    if (replicaSet === NO_REPLICA_SET) {
       if (nodeMessage.knows(bytes[fields]!)) receiver.heard(nodeMessage.read(input));
-    } else if (message.knows(bytes[fields]!)) receiver.receive(placement, message.read(input));
+    } else if (message.knows(bytes[fields]!)) receiver.receive(replicaSet, message.read(input));
     offset = next;
   }
 }

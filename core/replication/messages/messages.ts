@@ -1,6 +1,7 @@
 /**
- * The messages that the nodes of a placement exchange about its log. A placement is the replicas of a key range, one
- * per rack. Its replicas have numbers: their index in `LogPlacement.replicas`, the same on all nodes of the datacenter.
+ * The messages that the nodes of a replica set exchange about its log. A replica set is the replicas of a key range,
+ * one per rack. Its replicas have numbers: their index in `LogReplicaSet.replicas`, the same on all nodes of the
+ * datacenter.
  *
  * Numbers are integers below 2 ** 53. `message_codec.ts` has their binary form.
  */
@@ -10,7 +11,7 @@ import type { ClientCommand, Effect, KeyName } from "../../effects/effect.ts";
 import type { EntryRange } from "../../effects/entry_codec.ts";
 import type { Entry, EntryId, EpochStart, LogBase, RequestId } from "../../effects/log_entry.ts";
 import type { Announcement } from "../cluster/log_mode.ts";
-import type { PlacementProgress } from "../cluster/progress.ts";
+import type { ReplicaSetProgress } from "../cluster/progress.ts";
 
 /** What a replica tells about its log in an election. */
 export interface LogSummary {
@@ -45,22 +46,22 @@ export interface PrimaryStatus {
   readonly epochs: readonly EpochStart[];
 }
 
-/** From every node to all others of its datacenter, ten times a second. It is about the node, not a placement. */
+/** From every node to all others of its datacenter, ten times a second. It is about the node, not a replica set. */
 export interface Heartbeat {
   readonly type: "heartbeat";
-  /** The sender's engine is unreachable, silent, or refuses everything. */
-  readonly isEngineDown: boolean;
+  /** The sender's datastore is unreachable, silent, or refuses everything. */
+  readonly isDatastoreDown: boolean;
 }
 
 /** From a node to all others: how far the replicas are whose primary it is. */
 export interface Progress {
   readonly type: "progress";
-  /** The ids of these placements, if they have changed since it was last sent. */
+  /** The ids of these replica sets, if they have changed since it was last sent. */
   readonly led: readonly number[] | undefined;
   /** Those whose replicas aren't all equal. */
-  readonly placements: readonly PlacementProgress[];
+  readonly replicaSets: readonly ReplicaSetProgress[];
 }
-/** Messages about the sender, not a placement. */
+/** Messages about the sender, not a replica set. */
 export type NodeMessage =
   | Heartbeat
   | Progress
@@ -69,7 +70,7 @@ export type NodeMessage =
   /** When something has changed that it says. Each connection begins with one, too. */
   | { readonly type: "announcement"; readonly value: Announcement };
 
-/** Messages about one placement. All nodes send and receive those of the first part, only replicas the others. */
+/** Messages about one replica set. All nodes send and receive those of the first part, only replicas the others. */
 export type Message =
   /** From a replica to all other nodes of its datacenter, when it changes and on each new connection. */
   | {
@@ -110,9 +111,9 @@ export type Message =
     /** The number of the replica that is the primary, if the sender knows it. */
     readonly primary: number | undefined;
   }
-  /** Plain requests (requests/plain_request.ts) of one tick, with the numbers `first`, `first + 1`, ... */
+  /** Batched requests (requests/batched_request.ts) of one tick, with the numbers `first`, `first + 1`, ... */
   | { readonly type: "requests"; readonly origin: number; readonly first: number; readonly requests: ByteRange }
-  /** Replies to plain requests (replica/waiting_replies.ts). */
+  /** Replies to batched requests (replica/waiting_replies.ts). */
   | {
     readonly type: "replies";
     /** Of the requests. */
@@ -178,7 +179,7 @@ export type Message =
     readonly hasMerged: boolean;
     /** Further keys that it needs. */
     readonly uncertainKeys: readonly KeyName[];
-    /** See ReplicaEngine. */
+    /** See ReplicaDatastore. */
     readonly deletesExpired: boolean;
     /** The replica's log has no entries up to `shared`. It gets the last ones, for other datacenters. */
     readonly needsEarlier: boolean;

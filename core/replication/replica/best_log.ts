@@ -2,8 +2,8 @@ import type { LogSummary } from "../messages/messages.ts";
 
 /**
  * The replica whose log has every entry that may have been acknowledged at a quorum level. Among several: the one with
- * the longest log, then one whose engine has room, then the first in the placement's order, which differs between
- * placements and so spreads the primaries.
+ * the longest log, then one whose datastore has room, then the first in the replica set's order, which differs between
+ * replica sets and so spreads the primaries.
  *
  * The old primary knows how far it acknowledged. Without its answer, an entry counts as acknowledged if the replicas
  * that have it and those that didn't answer could form a majority.

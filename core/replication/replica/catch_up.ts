@@ -10,7 +10,7 @@ import { EffectList } from "../../effects/effect_list.ts";
 import type { Entry, EntryId, LogBase } from "../../effects/log_entry.ts";
 import type { Reply } from "../../reply.ts";
 import { STANDS_FOR_COPIES } from "../datacenters/copied_keys.ts";
-import { EngineCall } from "./datastore_link.ts";
+import { DatastoreCall } from "./datastore_link.ts";
 import { nameOf, textOf, toKeyName } from "../log/entry_log.ts";
 import { portionAfter } from "./followers.ts";
 import { KeyCopy, type KeyCopyPlan } from "./key_copy.ts";
@@ -20,7 +20,7 @@ import type { LogReplica } from "./log_replica.ts";
 import { datacenterOf } from "../log_rules.ts";
 import { ChangeIndex, changesAllKeys, namesOf } from "../log/merge.ts";
 import type { Message, PrimaryStatus } from "../messages/messages.ts";
-import { type PlacementLog, sharedLength } from "../log/stored_log.ts";
+import { sharedLength, type StoredLog } from "../log/stored_log.ts";
 
 type Join = Message & { type: "join" };
 type Catchup = Message & { type: "catchup" };
@@ -63,10 +63,10 @@ export class CatchUp {
   /** `from` says that it is the primary. Joins it, unless this replica has a better one. */
   considerPrimary(from: number, primary: PrimaryStatus): void {
     const replica = this.#replica;
-    const { log, node, known, election, engine } = replica;
+    const { log, node, known, election, datastore } = replica;
     const { epoch, isDegraded, epochs } = primary;
-    // What the engine still runs may be divergent, too.
-    if (engine.isLate || node.now < this.#notBefore) return;
+    // What the datastore still runs may be divergent, too.
+    if (datastore.isLate || node.now < this.#notBefore) return;
     const own = log.epoch;
     if (replica.isPrimary) {
       const yields = isDegraded ? own.isDegraded && epoch > own.epoch : own.isDegraded || epoch > own.epoch;
@@ -88,7 +88,7 @@ export class CatchUp {
     replica.joinedEpoch = -1;
     this.#joiningEpoch = epoch;
     const number = ++this.#joinCount;
-    engine.whenAnswered(() => void (number === this.#joinCount && this.#join(from, epoch, epochs)));
+    datastore.whenAnswered(() => void (number === this.#joinCount && this.#join(from, epoch, epochs)));
     replica.coordinator.resend();
   }
   /** The position up to which this log and the primary's are equal. */
@@ -103,9 +103,9 @@ export class CatchUp {
       epochs.some((other) => !other.isDegraded && other.epoch > fullEpoch);
   }
   #join(primary: number, epoch: number, epochs: PrimaryStatus["epochs"]): void {
-    const { log, placement, engine: { deletesExpired }, node: { rules, sizes } } = this.#replica;
+    const { log, replicaSet, datastore: { deletesExpired }, node: { rules, sizes } } = this.#replica;
     const shared = this.#shared(epochs);
-    const needsEarlier = placement.remote.length > 0 && rules.needsEarlierEntries(shared === log.after);
+    const needsEarlier = replicaSet.remote.length > 0 && rules.needsEarlierEntries(shared === log.after);
     // The primary must know which keys the divergent entries changed.
     const isKnown = shared >= log.after &&
       !log.slice(shared).some(({ operations }) => operations.some(changesAllKeys));
@@ -145,7 +145,7 @@ export class CatchUp {
 
   // ---- On the primary
   onJoin(from: number, join: Join): void {
-    const { log, isPrimary, primary, engine } = this.#replica;
+    const { log, isPrimary, primary, datastore } = this.#replica;
     if (!isPrimary || join.epoch !== log.epoch.epoch) return;
     const merged = this.merge(join.divergent);
     const operations = merged.flatMap((entry) => entry.operations);
@@ -160,7 +160,7 @@ export class CatchUp {
       this.#recovered(from, join);
     };
     if (operations.length === 0) applied(false);
-    else engine.apply(EffectList.of(operations), new Applying(applied));
+    else datastore.apply(EffectList.of(operations), new Applying(applied));
   }
   #refuse(from: number, epoch: number): void {
     this.#divergentKeys.delete(from);
@@ -169,12 +169,12 @@ export class CatchUp {
   }
   /** What gets into the log for entries that this datacenter logged and this log lacks. */
   merge(entries: readonly Entry[]): Entry[] {
-    const { log, placement, node } = this.#replica;
+    const { log, replicaSet, node } = this.#replica;
     const { rules, counters } = node;
     const discarded: EntryId[] = [];
     // Other datacenters send their own entries again. One that stands for copies says nothing about the data here.
     entries = entries.filter(({ id, timestamp }) =>
-      datacenterOf(id.epoch) === placement.datacenter && timestamp !== STANDS_FOR_COPIES
+      datacenterOf(id.epoch) === replicaSet.datacenter && timestamp !== STANDS_FOR_COPIES
     );
     const changes = new ChangeIndex(log, entries);
     const requests = new Set<string>();
@@ -213,7 +213,7 @@ export class CatchUp {
     this.#answer(from, join, names);
   }
   #answer(from: number, join: Join, divergent: ReadonlySet<string>): void {
-    const { log, engine } = this.#replica;
+    const { log, datastore } = this.#replica;
     const plan = planCatchup(log, join, divergent);
     const { scan, names } = plan.copy;
     if (scan === undefined && names.size === 0) return this.#send(from, join, plan, [], true);
@@ -230,7 +230,7 @@ export class CatchUp {
       if (isWhole) this.#send(from, join, plan, copies, true);
       else this.#sendPartly(from, join, plan);
     };
-    engine.copyKeys(keys, new Copying(copied));
+    datastore.copyKeys(keys, new Copying(copied));
   }
   /** The keys follow in further messages. */
   #sendPartly(from: number, join: Join, plan: CatchupPlan): void {
@@ -261,7 +261,7 @@ export class CatchUp {
     if (this.#replica.known.peer === from && this.#joiningEpoch === epoch) this.#joiningEpoch = -1;
   }
   onCatchup(from: number, message: Catchup): void {
-    const { log, engine, known, isPrimary, node: { rules } } = this.#replica;
+    const { log, datastore, known, isPrimary, node: { rules } } = this.#replica;
     const { epoch, epochs, entries, copies, after } = message;
     if (isPrimary || known.peer !== from || this.#joiningEpoch !== epoch) return;
     if (!rules.isLatestJoin(message.number, this.#joinCount)) return;
@@ -269,19 +269,19 @@ export class CatchUp {
     const applyAfter = Math.max(message.applyAfter, this.#joined!.dataEnd);
     const operations = entries.flatMap(({ operations }, i) => after + i < applyAfter ? [] : operations);
     const effects = EffectList.of([...operations, ...copies]);
-    engine.follow();
+    datastore.follow();
     const applied = (isRefused: boolean) => isRefused ? this.#giveUp() : this.#use(from, { ...message, applyAfter });
     const { isGained } = log;
-    if (!message.hasAllKeys && isGained === undefined) return engine.apply(effects, new Applying(applied));
+    if (!message.hasAllKeys && isGained === undefined) return datastore.apply(effects, new Applying(applied));
     if (message.hasAllKeys) log.partial = undefined;
     log.update({ isConsistent: false, isCopying: true, canVote: false, candidateFor: -1 });
     const cleared = () => {
       log.isGained = undefined;
-      engine.apply(effects, new Applying(applied));
+      datastore.apply(effects, new Applying(applied));
     };
-    engine.clear(new Applying(cleared), message.hasAllKeys ? undefined : isGained);
+    datastore.clear(new Applying(cleared), message.hasAllKeys ? undefined : isGained);
   }
-  /** The engine has no room. The next copy of all keys has to wait, because it costs the primary a lot. */
+  /** The datastore has no room. The next copy of all keys has to wait, because it costs the primary a lot. */
   #giveUp(): void {
     const { log, node } = this.#replica;
     this.#replica.noteFull();
@@ -326,8 +326,8 @@ export class CatchUp {
     this.#refill = undefined;
     this.#replica.votesChanged();
   }
-  /** The log is what the engine has stored. */
-  engineRestarted(): void {
+  /** The log is what the datastore has stored. */
+  datastoreRestarted(): void {
     this.#refill = undefined;
   }
   /** What the replica has if the copy of its keys is interrupted now. */
@@ -344,7 +344,7 @@ export class CatchUp {
 
   /** Tells the primary which of these keys this replica lacks. */
   onOffer(from: number, { number, epoch, keys }: Message & { type: "offer" }): void {
-    const { engine, node: { keys: { existsCommand } } } = this.#replica;
+    const { datastore, node: { keys: { existsCommand } } } = this.#replica;
     if (!this.#isLatestCopy(from, number, epoch)) return;
     const indexes: number[] = [];
     let waiting = keys.length;
@@ -357,9 +357,9 @@ export class CatchUp {
       if (--waiting === 0) send();
     };
     if (keys.length === 0) return send();
-    engine.inOrder(() => {
+    datastore.inOrder(() => {
       for (const [i, key] of keys.entries()) {
-        engine.read(existsCommand(key), new Reading((reply) => found(i, !exists(reply))));
+        datastore.read(existsCommand(key), new Reading((reply) => found(i, !exists(reply))));
       }
     });
   }
@@ -385,7 +385,7 @@ export class CatchUp {
       replica.round = round;
       replica.follower.acknowledge();
     };
-    replica.engine.apply(EffectList.of(copies), new Applying(applied));
+    replica.datastore.apply(EffectList.of(copies), new Applying(applied));
   }
 }
 
@@ -401,7 +401,7 @@ interface CatchupPlan {
 
 /** What a replica needs whose log is equal up to `shared`, and whose data differs in the keys `divergent`. */
 function planCatchup(
-  log: PlacementLog,
+  log: StoredLog,
   { shared, needsAllKeys, hasMerged, deletesExpired, needsEarlier, partial }: Join,
   divergent: ReadonlySet<string>,
 ): CatchupPlan {
@@ -435,7 +435,7 @@ function planCatchup(
  * expired keys by itself may no longer have what this write needs, and gets their values. Every other key that it
  * misses has expired on the primary as well, and then the log has its deletion.
  */
-function keptKeys(log: PlacementLog, after: number): ReadonlySet<string> {
+function keptKeys(log: StoredLog, after: number): ReadonlySet<string> {
   const names = new Set<string>();
   for (const { operations } of log.slice(after)) {
     for (const effect of operations) {
@@ -447,7 +447,7 @@ function keptKeys(log: PlacementLog, after: number): ReadonlySet<string> {
   return names;
 }
 
-class Reading extends EngineCall {
+class Reading extends DatastoreCall {
   constructor(readonly replied: (reply: Uint8Array) => void) {
     super();
   }
@@ -457,14 +457,14 @@ class Reading extends EngineCall {
   /** The replica is down, and then joins again. */
   failed(): void {}
 }
-export class Copying extends EngineCall {
+export class Copying extends DatastoreCall {
   constructor(override readonly copied: (values: readonly Effect[]) => void) {
     super();
   }
   /** The primary is down, and another one takes over. */
   failed(): void {}
 }
-class Applying extends EngineCall {
+class Applying extends DatastoreCall {
   constructor(override readonly applied: (isRefused: boolean) => void) {
     super();
   }

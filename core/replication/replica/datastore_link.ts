@@ -1,97 +1,98 @@
 /**
- * A replica's link to its storage engine. The engine answers each call, in the order of the calls: at once (embedded),
+ * A replica's link to its datastore. The datastore answers each call, in the order of the calls: at once (embedded),
  * or later. It can fail while its node lives.
  *
- * Some steps need to know all that the engine has done: they wait until it has answered every earlier call, and later
- * calls wait for them. An engine that answers at once never makes anything wait.
+ * Some steps need to know all that the datastore has done: they wait until it has answered every earlier call, and
+ * later calls wait for them. A datastore that answers at once never makes anything wait.
  */
 import { assert } from "../../lib/assert.ts";
 import { Deque } from "../../lib/deque.ts";
 import type { ClientCommand, Effect, KeyName } from "../../effects/effect.ts";
 import type { EffectList } from "../../effects/effect_list.ts";
-import type { ApplyTask, CopyTask, ExecuteTask, ReplicaEngine } from "../../effects/replica_datastore.ts";
+import type { ApplyTask, CopyTask, ExecuteTask, ReplicaDatastore } from "../../effects/replica_datastore.ts";
 import type { Reply } from "../../reply.ts";
 
-/** A call that the engine hasn't answered. Subclasses have the methods for the answers that they expect. */
-export abstract class EngineCall {
+/** A call that the datastore hasn't answered. Subclasses have the methods for the answers that they expect. */
+export abstract class DatastoreCall {
   sentAt = 0;
-  /** `failed` was called because the engine was silent. It may answer all the same. */
+  /** `failed` was called because the datastore was silent. It may answer all the same. */
   isLate = false;
   abstract failed(): void;
   executed(_reply: Reply | undefined, _effects: EffectList): void {
-    throw new Error("invariant violated: the engine answers the call that it got");
+    throw new Error("invariant violated: the datastore answers the call that it got");
   }
   applied(_isRefused: boolean): void {
-    throw new Error("invariant violated: the engine answers the call that it got");
+    throw new Error("invariant violated: the datastore answers the call that it got");
   }
   copied(_values: readonly Effect[], _cursor: string | undefined): void {
-    throw new Error("invariant violated: the engine answers the call that it got");
+    throw new Error("invariant violated: the datastore answers the call that it got");
   }
 }
 
 interface HeldTask {
   readonly run: () => void;
   readonly failed: () => void;
-  /** It waits until the engine has answered everything. */
+  /** It waits until the datastore has answered everything. */
   readonly needsAnswers: boolean;
 }
 
 const ignore = () => {};
 
-export class EngineLink implements ExecuteTask, ApplyTask, CopyTask {
+export class DatastoreLink implements ExecuteTask, ApplyTask, CopyTask {
   isDown = false;
-  readonly #engine: ReplicaEngine;
+  readonly #datastore: ReplicaDatastore;
   readonly #now: () => number;
-  readonly #inFlight = new Deque<EngineCall>();
+  readonly #inFlight = new Deque<DatastoreCall>();
   readonly #held = new Deque<HeldTask>();
   /** Counts the tasks that had to wait. */
   heldCount = 0;
   /** Those of `#held` that need answers. */
   #barriers = 0;
   /** Later tasks wait for the answer to this call. */
-  #exclusive: EngineCall | undefined;
+  #exclusive: DatastoreCall | undefined;
   #isRunningHeld = false;
-  /** When the engine answered last, or this process went on after a pause. */
+  /** When the datastore answered last, or this process went on after a pause. */
   #heardAt = -Infinity;
 
-  constructor(engine: ReplicaEngine, now: () => number) {
-    this.#engine = engine;
+  constructor(datastore: ReplicaDatastore, now: () => number) {
+    this.#datastore = datastore;
     this.#now = now;
   }
 
-  /** See ReplicaEngine. */
+  /** See ReplicaDatastore. */
   get deletesExpired(): boolean {
-    return this.#engine.deletesExpired === true;
+    return this.#datastore.deletesExpired === true;
   }
   get canRefuse(): boolean {
-    return this.#engine.canRefuse === true;
+    return this.#datastore.canRefuse === true;
   }
   takeWrongKeys(ageMs: number): readonly KeyName[] {
-    return this.#engine.takeWrongKeys?.(ageMs) ?? [];
+    return this.#datastore.takeWrongKeys?.(ageMs) ?? [];
   }
   follow(): void {
-    this.#engine.follow?.();
+    this.#datastore.follow?.();
   }
-  /** Number of keys of the placement; undefined if the engine doesn't know it. */
+  /** Number of keys of the replica set; undefined if the datastore doesn't know it. */
   get keyCount(): number | undefined {
-    return this.#engine.keyCount;
+    return this.#datastore.keyCount;
   }
-  /** True while the engine still has commands whose clients were told to retry. */
+  /** True while the datastore still has commands whose clients were told to retry. */
   get isLate(): boolean {
     return this.#inFlight.at(0)?.isLate === true;
   }
-  /** The engine hasn't answered everything. */
+  /** The datastore hasn't answered everything. */
   get isBusy(): boolean {
     return this.#inFlight.length > 0;
   }
   /**
-   * How long the engine has answered nothing although it should, ms. Under load, calls wait for long although it does.
+   * How long the datastore has answered nothing although it should, ms. Under load, calls wait for long although it
+   * does.
    */
   get silence(): number {
     const oldest = this.#inFlight.at(0);
     return oldest === undefined ? 0 : this.#now() - Math.max(oldest.sentAt, this.#heardAt);
   }
-  /** After a pause of the process: the time until now says nothing about the engine. */
+  /** After a pause of the process: the time until now says nothing about the datastore. */
   paused(): void {
     this.#heardAt = this.#now();
   }
@@ -105,11 +106,11 @@ export class EngineLink implements ExecuteTask, ApplyTask, CopyTask {
     return !this.isDown && this.#barriers === 0;
   }
 
-  /** Runs `run` after all tasks that wait. Calls `failed` instead if the engine is down, or goes down before. */
+  /** Runs `run` after all tasks that wait. Calls `failed` instead if the datastore is down, or goes down before. */
   inOrder(run: () => void, failed: () => void = ignore): void {
     this.#hold({ run, failed, needsAnswers: false });
   }
-  /** The same, but `run` waits until the engine has answered all earlier calls. */
+  /** The same, but `run` waits until the datastore has answered all earlier calls. */
   whenAnswered(run: () => void, failed: () => void = ignore): void {
     this.#hold({ run, failed, needsAnswers: true });
   }
@@ -133,34 +134,34 @@ export class EngineLink implements ExecuteTask, ApplyTask, CopyTask {
   }
 
   // ---- Calls. To be made by tasks, or when `isHolding` is false.
-  execute(command: ClientCommand, call: EngineCall): void {
+  execute(command: ClientCommand, call: DatastoreCall): void {
     this.#sent(call);
-    this.#engine.execute(command, this);
+    this.#datastore.execute(command, this);
   }
-  read(command: ClientCommand, call: EngineCall): void {
+  read(command: ClientCommand, call: DatastoreCall): void {
     this.#sent(call);
-    this.#engine.read(command, this);
+    this.#datastore.read(command, this);
   }
   /** Later tasks wait for the answer. */
-  apply(effects: EffectList, call: EngineCall): void {
+  apply(effects: EffectList, call: DatastoreCall): void {
     this.#exclusive = call;
     this.#sent(call);
-    this.#engine.apply(effects, this);
+    this.#datastore.apply(effects, this);
   }
-  clear(call: EngineCall, isIncluded?: (key: Uint8Array) => boolean): void {
+  clear(call: DatastoreCall, isIncluded?: (key: Uint8Array) => boolean): void {
     this.#exclusive = call;
     this.#sent(call);
-    this.#engine.clear(this, isIncluded);
+    this.#datastore.clear(this, isIncluded);
   }
-  copyKeys(keys: readonly KeyName[], call: EngineCall): void {
+  copyKeys(keys: readonly KeyName[], call: DatastoreCall): void {
     this.#sent(call);
-    this.#engine.copyKeys(keys, this);
+    this.#datastore.copyKeys(keys, this);
   }
-  copyNext(cursor: string | undefined, count: number, call: EngineCall): void {
+  copyNext(cursor: string | undefined, count: number, call: DatastoreCall): void {
     this.#sent(call);
-    this.#engine.copyNext(cursor, count, this);
+    this.#datastore.copyNext(cursor, count, this);
   }
-  #sent(call: EngineCall): void {
+  #sent(call: DatastoreCall): void {
     call.sentAt = this.#now();
     this.#inFlight.push(call);
   }
@@ -183,15 +184,15 @@ export class EngineLink implements ExecuteTask, ApplyTask, CopyTask {
     if (!call.isLate) call.failed();
     if (this.#held.length > 0) this.#runHeld();
   }
-  #answered(): EngineCall {
+  #answered(): DatastoreCall {
     const call = this.#inFlight.shift();
-    assert(call !== undefined, "the engine answers each call once");
+    assert(call !== undefined, "the datastore answers each call once");
     if (this.#exclusive === call) this.#exclusive = undefined;
     this.#heardAt = this.#now();
     return call;
   }
 
-  /** Everything that waits fails. What the engine already has may still be done: it is late. */
+  /** Everything that waits fails. What the datastore already has may still be done: it is late. */
   setDown(isDown: boolean): void {
     if (isDown === this.isDown) return;
     this.isDown = isDown;

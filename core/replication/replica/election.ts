@@ -27,23 +27,23 @@ export class Election {
     return this.#ballot !== undefined;
   }
 
-  /** Entries that have arrived count, so it waits until the engine has answered. */
+  /** Entries that have arrived count, so it waits until the datastore has answered. */
   start(): void {
     if (this.#isStarting) return;
     this.#isStarting = true;
-    const { engine } = this.#replica;
-    engine.whenAnswered(() => {
+    const { datastore } = this.#replica;
+    datastore.whenAnswered(() => {
       this.#isStarting = false;
       this.#start();
     }, () => this.#isStarting = false);
   }
   #start(): void {
     const replica = this.#replica;
-    const { node, log, peers, placement } = replica;
-    if (this.#ballot !== undefined || node.now < this.#notBefore || node.isEngineDown) return;
+    const { node, log, peers, replicaSet } = replica;
+    if (this.#ballot !== undefined || node.now < this.#notBefore || node.isDatastoreDown) return;
     // The followers must get what it has run before they promise another epoch.
     if (replica.isPrimary) replica.primary.flush();
-    const number = placement.datacenter * RACKS_MAX + replica.numberOf(node.self)!;
+    const number = replicaSet.datacenter * RACKS_MAX + replica.numberOf(node.self)!;
     const epoch = node.rules.nextEpoch(log.promised, node.timestamps.wall, number);
     replica.promise(epoch);
     const summary = this.summary();
@@ -82,7 +82,7 @@ export class Election {
 
   onPrepare(from: number, message: Message & { type: "prepare" }): void {
     const answer = () => this.#onPrepare(from, message);
-    this.#replica.engine.whenAnswered(answer, answer);
+    this.#replica.datastore.whenAnswered(answer, answer);
   }
   #onPrepare(from: number, { epoch, fullEpoch }: Message & { type: "prepare" }): void {
     const replica = this.#replica;
@@ -93,7 +93,7 @@ export class Election {
     const isServed = rules.refusesCandidate(hearsPrimary, fullEpoch, this.summary().fullEpoch);
     // It may know of this epoch from others, without having promised it.
     const isOutdated = epoch < log.promised || epoch === log.candidateFor;
-    if (isServed || isOutdated || !rules.canTakePart(node.isEngineDown)) {
+    if (isServed || isOutdated || !rules.canTakePart(node.isDatastoreDown)) {
       const live = isServed ? replica.numberOf(primary) : undefined;
       return replica.send(from, { type: "refused", epoch, promised: log.promised, primary: live });
     }
@@ -115,10 +115,10 @@ export class Election {
   }
   onRefused(from: number, { epoch, promised, primary }: Message & { type: "refused" }): void {
     const replica = this.#replica;
-    const { log, isPrimary, placement, catchUp } = replica;
+    const { log, isPrimary, replicaSet, catchUp } = replica;
     catchUp.onRefused(from, epoch);
     if (this.#ballot?.epoch === epoch) {
-      const peer = primary === undefined ? undefined : placement.replicas[primary];
+      const peer = primary === undefined ? undefined : replicaSet.replicas[primary];
       this.#ballot.refusals.set(from, { promised, primary: peer });
       return this.finishEarly();
     }
@@ -138,7 +138,7 @@ export class Election {
 
   #finish({ epoch, promises, refusals }: Ballot): void {
     const replica = this.#replica;
-    const { node, log, known, peers, placement } = replica;
+    const { node, log, known, peers, replicaSet } = replica;
     this.#ballot = undefined;
     this.#notBefore = node.now + 5 + node.random.below(30);
     for (const [peer, { promised, primary }] of refusals) {
@@ -150,12 +150,12 @@ export class Election {
       known.relay = peer;
       return replica.coordinator.resend();
     }
-    if (log.promised !== epoch || node.isEngineDown) return;
+    if (log.promised !== epoch || node.isDatastoreDown) return;
     promises.set(node.self, this.summary());
     const voters = [...promises.values()].filter(({ canVote }) => canVote).length;
-    const isFull = voters >= replica.majority || promises.size === placement.replicas.length;
+    const isFull = voters >= replica.majority || promises.size === replicaSet.replicas.length;
     if (!isFull && peers.some((peer) => !promises.has(peer) && !node.isDown(peer))) return;
-    const winner = node.rules.bestLog(promises, placement.replicas, replica.majority);
+    const winner = node.rules.bestLog(promises, replicaSet.replicas, replica.majority);
     if (winner === node.self) {
       if (isFull || node.rules.mayLeadAlone(log.isCopying)) replica.primary.begin(epoch, !isFull);
       return;
@@ -169,7 +169,7 @@ export class Election {
     const { rules } = node;
     if (isDegraded && !rules.mayLeadAlone(log.isCopying)) return;
     if (epoch < log.promised || !rules.hasPromisedLog(log.candidateFor, epoch)) return;
-    if (rules.canTakePart(node.isEngineDown)) primary.begin(epoch, isDegraded);
+    if (rules.canTakePart(node.isDatastoreDown)) primary.begin(epoch, isDegraded);
   }
 }
 

@@ -1,19 +1,19 @@
 import type { EffectList } from "../../effects/effect_list.ts";
 import type { Reply } from "../../reply.ts";
-import { EngineCall } from "./datastore_link.ts";
+import { DatastoreCall } from "./datastore_link.ts";
 import type { LogRequest } from "../messages/messages.ts";
-import { PlainRequest } from "../requests/batched_request.ts";
+import { BatchedRequest } from "../requests/batched_request.ts";
 import type { Primary } from "./primary.ts";
 
-/** A client's command in the engine. */
-export class Execution extends EngineCall {
+/** A client's command in the datastore. */
+export class Execution extends DatastoreCall {
   readonly #primary: Primary;
-  readonly #plain = new PlainRequest();
+  readonly #batched = new BatchedRequest();
   #from = 0;
-  #request: LogRequest = this.#plain;
-  /** The engine has nothing to do with this call any more. */
+  #request: LogRequest = this.#batched;
+  /** The datastore has nothing to do with this call any more. */
   isAnswered = false;
-  /** The request was borrowed, and the engine answers later. */
+  /** The request was borrowed, and the datastore answers later. */
   #isKept = false;
 
   constructor(primary: Primary) {
@@ -27,7 +27,7 @@ export class Execution extends EngineCall {
   }
   keepRequest(): void {
     this.#isKept = true;
-    if (this.#request instanceof PlainRequest) this.#request = this.#plain.describe(this.#request);
+    if (this.#request instanceof BatchedRequest) this.#request = this.#batched.describe(this.#request);
   }
   override executed(reply: Reply | undefined, effects: EffectList): void {
     this.#primary.executed(this.#from, this.#request, reply, effects, this.isLate);
@@ -35,7 +35,7 @@ export class Execution extends EngineCall {
   }
   failed(): void {
     this.#primary.failed(this.#from, this.#request);
-    // The engine may still answer it.
+    // The datastore may still answer it.
     if (!this.isLate) this.#end();
   }
   #end(): void {

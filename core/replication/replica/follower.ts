@@ -1,13 +1,13 @@
 /**
  * A follower: hears the primary, applies its entries in order, and acknowledges them once per tick.
  *
- * It acknowledges entries when it has passed them to its engine. Until the engine has answered they aren't in the log,
- * but they will be: elections wait for them, and a replica whose engine fails can't vote.
+ * It acknowledges entries when it has passed them to its datastore. Until the datastore has answered they aren't in the
+ * log, but they will be: elections wait for them, and a replica whose datastore fails can't vote.
  */
 import { ByteWriter } from "../../lib/bytes.ts";
 import { EffectList } from "../../effects/effect_list.ts";
 import { addOperations, endOfEntry, epochOf, positionOf, storeEntries } from "../../effects/entry_codec.ts";
-import { EngineCall } from "./datastore_link.ts";
+import { DatastoreCall } from "./datastore_link.ts";
 import type { LogReplica } from "./log_replica.ts";
 import type { Message } from "../messages/messages.ts";
 
@@ -26,15 +26,17 @@ export class Follower {
   #ackIsDue = false;
   /** The primary doesn't know everything that this replica has, and doesn't wait for it. */
   #hasNews = false;
-  /** The end of the entries that the engine is applying, if they are acknowledged. */
+  /** The end of the entries that the datastore is applying, if they are acknowledged. */
   #sentEnd = 0;
   /** Entries up to this position are logged, but not applied: copied keys include what they did. */
   #applyAfter = 0;
-  /** The last one that had to wait for the engine. */
+  /** The last one that had to wait for the datastore. */
   #waiting: WaitingAppend | undefined;
-  /** Of the entries that the engine gets. */
+  /** Of the entries that the datastore gets. */
   readonly #operations = new EffectList();
-  /** Idle buffers for entries that the engine works on, or that wait for it. New ones in each tick would cost much. */
+  /**
+   * Idle buffers for entries that the datastore works on, or that wait for it. New ones in each tick would cost much.
+   */
   readonly #buffers: ByteWriter[] = [];
 
   constructor(replica: LogReplica) {
@@ -50,30 +52,32 @@ export class Follower {
   }
 
   onAppend(from: number, message: Append): void {
-    const { engine } = this.#replica;
+    const { datastore } = this.#replica;
     const isAccepted = this.#follows(from, message.epoch);
-    // It may follow a `catchup` that the engine is still applying.
-    if (engine.isHolding) this.#wait(from, message, isAccepted);
+    // It may follow a `catchup` that the datastore is still applying.
+    if (datastore.isHolding) this.#wait(from, message, isAccepted);
     else if (isAccepted) this.#append(from, message, isAccepted);
   }
-  /** Appends that arrive while the engine is applying entries become one, unless something else waits between them. */
+  /**
+   * Appends that arrive while the datastore is applying entries become one, unless something else waits between them.
+   */
   #wait(from: number, message: Append, isAccepted: boolean): void {
-    const { engine } = this.#replica;
+    const { datastore } = this.#replica;
     const last = this.#waiting;
-    if (last !== undefined && last.number === engine.heldCount && last.add(from, message, isAccepted)) return;
+    if (last !== undefined && last.number === datastore.heldCount && last.add(from, message, isAccepted)) return;
     const buffer = this.#buffers.pop() ?? new ByteWriter();
     const waiting = this.#waiting = new WaitingAppend(from, message, isAccepted, buffer);
     const end = () => {
       if (this.#waiting === waiting) this.#waiting = undefined;
     };
-    engine.inOrder(() => {
+    datastore.inOrder(() => {
       end();
       this.#append(from, waiting.message, isAccepted, buffer);
     }, () => {
       end();
       this.release(buffer);
     });
-    waiting.number = engine.heldCount;
+    waiting.number = datastore.heldCount;
   }
   /** Nothing reads the buffer any more. */
   release(buffer: ByteWriter): void {
@@ -97,7 +101,7 @@ export class Follower {
    */
   #apply(from: number, message: Append, isAccepted: boolean): Applying | undefined {
     const replica = this.#replica;
-    const { log, node, engine } = replica;
+    const { log, node, datastore } = replica;
     const { epoch, after, entries } = message;
     const isFollower = this.#follows(from, epoch);
     // In the meantime its log may have been continued by another primary.
@@ -110,9 +114,9 @@ export class Follower {
     if (after !== log.end) return void (isFollower && replica.leaveEpoch());
     if (entries.count === 0) return void (isFollower && this.#accept(message));
     const applying = new Applying(this, from, message);
-    if (replica.placement.remote.length > 0) this.#noteSent(message);
-    engine.apply(this.#operationsOf(message), applying);
-    if (!applying.isDone && isFollower && !engine.canRefuse) {
+    if (replica.replicaSet.remote.length > 0) this.#noteSent(message);
+    datastore.apply(this.#operationsOf(message), applying);
+    if (!applying.isDone && isFollower && !datastore.canRefuse) {
       applying.isAcknowledged = true;
       this.#sentEnd = after + entries.count;
       this.#accept(message);
@@ -128,14 +132,14 @@ export class Follower {
     return !isPrimary && known.peer === primary && joinedEpoch === epoch;
   }
   /**
-   * The engine has run the entries. They are logged even if this replica is no longer a follower: its data has them.
+   * The datastore has run the entries. They are logged even if this replica is no longer a follower: its data has them.
    */
   applied(from: number, append: Append, isRefused: boolean, isAcknowledged: boolean): void {
     const { entries, after, epoch } = append;
     const replica = this.#replica;
     const { log, node } = replica;
     this.#sentEnd = 0;
-    // The log ends before entries that the engine had no room for. The replica joins again at the next heartbeat.
+    // The log ends before entries that the datastore had no room for. The replica joins again at the next heartbeat.
     if (isRefused) replica.noteFull();
     if (isRefused && !node.rules.logsRefusedEntry()) {
       if (isAcknowledged && !node.rules.votesWithoutEntry()) {
@@ -153,7 +157,7 @@ export class Follower {
     if (isAcknowledged) replica.scheduleFlush();
     else if (this.#follows(from, epoch)) this.#accept(append);
   }
-  /** The engine is down, and with it this replica's vote. */
+  /** The datastore is down, and with it this replica's vote. */
   failed(): void {
     this.#sentEnd = 0;
   }
@@ -188,9 +192,9 @@ export class Follower {
   /** Called every heartbeat interval, while it follows a primary. */
   tick(): void {
     const replica = this.#replica;
-    const { log, engine, coordinator, known, node: { counters } } = replica;
+    const { log, datastore, coordinator, known, node: { counters } } = replica;
     if (this.#hasNews || !log.canVote) this.acknowledge();
-    const wrong = log.isCopying ? [] : engine.takeWrongKeys(REPLACE_AFTER);
+    const wrong = log.isCopying ? [] : datastore.takeWrongKeys(REPLACE_AFTER);
     if (wrong.length === 0) return;
     // It gets their values when it joins.
     counters.repliesDiffered += wrong.length;
@@ -222,7 +226,7 @@ export class Follower {
   }
   /** Every majority that this replica can have been part of includes a peer that reported; or all peers reported. */
   get #knowsPromises(): boolean {
-    const { placement: { replicas }, majority, peers } = this.#replica;
+    const { replicaSet: { replicas }, majority, peers } = this.#replica;
     const voters = [...this.#promiseReports.values()].filter((canVote) => canVote).length;
     return voters > replicas.length - majority || this.#promiseReports.size === peers.length;
   }
@@ -230,7 +234,7 @@ export class Follower {
 
 /** One or several `append` messages of the same primary. */
 class WaitingAppend {
-  /** See `EngineLink.heldCount`. */
+  /** See `DatastoreLink.heldCount`. */
   number = 0;
   readonly #first: Append;
   #count = 0;
@@ -266,9 +270,9 @@ class WaitingAppend {
   }
 }
 
-class Applying extends EngineCall {
+class Applying extends DatastoreCall {
   isDone = false;
-  /** Before the engine has answered. */
+  /** Before the datastore has answered. */
   isAcknowledged = false;
   /** Has the entries. */
   buffer: ByteWriter | undefined;
@@ -285,7 +289,7 @@ class Applying extends EngineCall {
   failed(): void {
     this.isDone = true;
     this.follower.failed();
-    // The engine may still answer it.
+    // The datastore may still answer it.
     if (!this.isLate) this.#release();
   }
   #release(): void {

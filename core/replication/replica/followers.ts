@@ -7,7 +7,7 @@ import type { KeyCopy } from "./key_copy.ts";
 import type { LogReplica } from "./log_replica.ts";
 import type { LogSizes } from "../log_sizes.ts";
 import type { LogRequest, Message } from "../messages/messages.ts";
-import { PlainRequest } from "../requests/batched_request.ts";
+import { BatchedRequest } from "../requests/batched_request.ts";
 import { IDLE_BYTES } from "../cluster/transfers.ts";
 
 type Append = Message & { type: "append" };
@@ -237,7 +237,7 @@ export class Followers {
    * Other datacenters, copies of keys and a replica that is about to take over need to know how far the followers are.
    */
   get #areAcksAwaited(): boolean {
-    const { placement: { remote, replicas }, node: { self } } = this.#replica;
+    const { replicaSet: { remote, replicas }, node: { self } } = this.#replica;
     return remote.length > 0 || replicas[0] !== self || this.#followers.some(({ copy }) => copy?.isDone === false);
   }
   #appendAfter(after: number, isAwaited: boolean): Append {
@@ -359,9 +359,9 @@ export class Followers {
   }
 }
 
-/** A plain request stays what it is: a copy of its fields would change with the next one. */
+/** A batched request stays what it is: a copy of its fields would change with the next one. */
 function atOneReplica(request: LogRequest): LogRequest {
-  if (!(request instanceof PlainRequest)) return { ...request, level: Consistency.One };
+  if (!(request instanceof BatchedRequest)) return { ...request, level: Consistency.One };
   request.level = Consistency.One;
   return request;
 }

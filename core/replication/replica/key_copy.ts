@@ -11,7 +11,7 @@
  */
 import type { Effect, KeyName } from "../../effects/effect.ts";
 import type { KeyPage } from "../../effects/replica_datastore.ts";
-import { EngineCall } from "./datastore_link.ts";
+import { DatastoreCall } from "./datastore_link.ts";
 import { nameOf, toKeyName } from "../log/entry_log.ts";
 import { effectBytes } from "../log/log_memory.ts";
 import type { LogReplica } from "./log_replica.ts";
@@ -53,7 +53,7 @@ export class KeyCopy {
   readonly #size: CopySize;
   /** Keys to copy next. */
   #names: string[];
-  /** How many of them the engine is reading. */
+  /** How many of them the datastore is reading. */
   #reading = 0;
   /** Further keys, which are copied after the scan. */
   #later: ReadonlySet<string>;
@@ -65,7 +65,7 @@ export class KeyCopy {
   #since: number;
   /** The next keys are sent when the follower has acknowledged this round. */
   #round = 0;
-  /** The engine is reading keys, or other copies go first. */
+  /** The datastore is reading keys, or other copies go first. */
   #isBusy = false;
   isDone = false;
   /** The follower can't get the next values before it has all entries: new ones have to wait. */
@@ -73,7 +73,7 @@ export class KeyCopy {
   /** Keys sent so far, each time that they were. */
   sentKeys = 0;
   /** Keys of the scan that the follower had. */
-  #presentKeys = 0;
+  #existingKeys = 0;
 
   constructor(replica: LogReplica, peer: number, number: number, { scan, names, since }: KeyCopyPlan) {
     this.#replica = replica;
@@ -89,8 +89,8 @@ export class KeyCopy {
   /** Keys still to be sent, as far as it is known. */
   get left(): number | undefined {
     if (this.#scan === undefined) return this.#names.length;
-    const { keyCount } = this.#replica.engine;
-    return keyCount === undefined ? undefined : Math.max(0, keyCount - this.sentKeys - this.#presentKeys);
+    const { keyCount } = this.#replica.datastore;
+    return keyCount === undefined ? undefined : Math.max(0, keyCount - this.sentKeys - this.#existingKeys);
   }
 
   get #isActive(): boolean {
@@ -105,15 +105,15 @@ export class KeyCopy {
   }
   #copyNext(): void {
     this.#isBusy = true;
-    const { engine, node: { keys }, placement } = this.#replica;
+    const { datastore, node: { keys }, replicaSet } = this.#replica;
     const { count } = this.#size;
     if (this.#names.length > 0 || this.#scan === undefined) {
       const names = this.#names.slice(0, count);
       this.#reading = names.length;
-      engine.copyKeys(names.map(toKeyName), new Copying(this));
-    } else if (this.#scan === "values") engine.copyNext(this.#cursor, count, new Copying(this));
+      datastore.copyKeys(names.map(toKeyName), new Copying(this));
+    } else if (this.#scan === "values") datastore.copyNext(this.#cursor, count, new Copying(this));
     else {
-      const page = keys.scan(placement.id, this.#cursor, NAMES_MAX);
+      const page = keys.scan(replicaSet.id, this.#cursor, NAMES_MAX);
       if (page instanceof Promise) page.then((page) => this.#offer(page));
       else this.#offer(page);
     }
@@ -137,7 +137,7 @@ export class KeyCopy {
       const key = offered[index];
       if (key !== undefined) this.#names.push(nameOf(key.database, key.key));
     }
-    this.#presentKeys += offered.length - this.#names.length;
+    this.#existingKeys += offered.length - this.#names.length;
     // Without any, there is still the end of the scan.
     if (this.#names.length === 0 && this.#cursor === undefined) this.copied([], undefined);
     else this.continue();
@@ -188,7 +188,7 @@ export class KeyCopy {
   }
 }
 
-class Copying extends EngineCall {
+class Copying extends DatastoreCall {
   constructor(readonly copy: KeyCopy) {
     super();
   }

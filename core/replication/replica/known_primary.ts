@@ -1,6 +1,6 @@
 import type { LogNode } from "../log_node.ts";
 
-/** What a node knows about the primary of a placement. */
+/** What a node knows about the primary of a replica set. */
 export class KnownPrimary {
   /** The peer that is the primary; undefined if it is unknown. */
   peer: number | undefined;

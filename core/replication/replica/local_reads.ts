@@ -3,7 +3,7 @@ import { NO_BYTES } from "../../lib/bytes.ts";
 import type { ClientCommand } from "../../effects/effect.ts";
 import type { EntryId } from "../../effects/log_entry.ts";
 import type { Reply } from "../../reply.ts";
-import { EngineCall } from "./datastore_link.ts";
+import { DatastoreCall } from "./datastore_link.ts";
 import type { LogReplica } from "./log_replica.ts";
 
 export interface LocalReadSink {
@@ -30,8 +30,8 @@ export class LocalReads {
 
   /** True if the data is complete, and has the entry `after`. */
   canRead(after: EntryId | undefined): boolean {
-    const { log, engine } = this.#replica;
-    return this.#isComplete && !engine.isHolding && !engine.isDown && (after === undefined || log.has(after));
+    const { log, datastore } = this.#replica;
+    return this.#isComplete && !datastore.isHolding && !datastore.isDown && (after === undefined || log.has(after));
   }
   /** After a loss of memory it may have old data, or none. */
   get #isComplete(): boolean {
@@ -48,12 +48,12 @@ export class LocalReads {
     } else this.#read(command, sink);
   }
   #read(command: ClientCommand, sink: LocalReadSink): void {
-    const { engine } = this.#replica;
+    const { datastore } = this.#replica;
     if (!this.#isComplete) return sink.failed();
     if (command.start === command.end) return sink.replied(NO_BYTES);
     const call = new Reading(sink);
-    if (engine.takesReads) engine.read(command, call);
-    else engine.inOrder(() => engine.read(command, call), () => sink.failed());
+    if (datastore.takesReads) datastore.read(command, call);
+    else datastore.inOrder(() => datastore.read(command, call), () => sink.failed());
   }
   /** Called when entries have arrived, and every heartbeat interval. */
   retry(): void {
@@ -70,7 +70,7 @@ export class LocalReads {
 }
 
 /** A read that changes nothing, not even the log. */
-export class Reading extends EngineCall {
+export class Reading extends DatastoreCall {
   constructor(readonly sink: LocalReadSink) {
     super();
   }

@@ -1,5 +1,5 @@
 /**
- * This node's replica of a placement, as a member of the replicas that share one log.
+ * This node's replica of a replica set, as a member of the replicas that share one log.
  *
  *     client -> LogCoordinator -> primary.ts: run the command, log its effects, reply when the level is met
  *                                       |  append                          ^  ack
@@ -8,41 +8,41 @@
  *
  *     election.ts           a replica without a primary asks the others for a higher epoch
  *     catch_up.ts           a replica joins a new primary: it hands over its divergent entries and gets what it lacks
- *     engine_link.ts        the storage engine, which may answer later
- *     log/placement_log.ts  the log, and what is stored
+ *     datastore_link.ts        the datastore, which may answer later
+ *     log/stored_log.ts  the log, and what is stored
  *     log/merge.ts          divergent entries get into the log of the primary
  *     datacenters/          the primary pulls the entries of other datacenters, and sends them its own
  *     log_rules.ts          the safety rules
  *
- * None of them has a socket, a clock or a promise: agreement.ts calls them with messages and time.
+ * None of them has a socket, a clock or a promise: running_logs.ts calls them with messages and time.
  */
-import type { ReplicaEngine } from "../../effects/replica_datastore.ts";
+import type { ReplicaDatastore } from "../../effects/replica_datastore.ts";
 import { majority } from "../../consistency.ts";
 import { CatchUp } from "./catch_up.ts";
 import { Datacenters } from "../datacenters/datacenters.ts";
 import { Election } from "./election.ts";
-import { EngineLink } from "./datastore_link.ts";
+import { DatastoreLink } from "./datastore_link.ts";
 import { Follower } from "./follower.ts";
 import type { KnownPrimary } from "./known_primary.ts";
 import { LocalReads } from "./local_reads.ts";
 import type { LogCoordinator } from "../requests/log_coordinator.ts";
 import type { LogMemory } from "../log/log_memory.ts";
-import type { LogNode, LogPlacement } from "../log_node.ts";
+import type { LogNode, LogReplicaSet } from "../log_node.ts";
 import type { Message } from "../messages/messages.ts";
-import { PlacementLog } from "../log/stored_log.ts";
+import { StoredLog } from "../log/stored_log.ts";
 import { Primary } from "./primary.ts";
 
-/** An engine that was full counts as full for this long, in units of `primaryTimeout`. */
+/** A datastore that was full counts as full for this long, in units of `primaryTimeout`. */
 const FULL_TIMEOUTS = 5;
 
 export class LogReplica {
   readonly node: LogNode;
-  readonly placement: LogPlacement;
+  readonly replicaSet: LogReplicaSet;
   /** The other replicas. */
   readonly peers: readonly number[];
   readonly majority: number;
-  readonly log: PlacementLog;
-  readonly engine: EngineLink;
+  readonly log: StoredLog;
+  readonly datastore: DatastoreLink;
   readonly known: KnownPrimary;
   readonly coordinator: LogCoordinator;
 
@@ -58,27 +58,27 @@ export class LogReplica {
   joinedEpoch = -1;
   /** Number of the last `append` that it sent as primary or received as follower. */
   round = 0;
-  /** When its engine last refused a write because its memory or disk is full. */
+  /** When its datastore last refused a write because its memory or disk is full. */
   #refusedAt = -Infinity;
   /** What others know. */
   #saidToLackRoom = false;
-  /** Peers that don't know the present status. */
+  /** Peers that don't know the current status. */
   #statusIsDueTo: readonly number[] = [];
   #flushIsDue = false;
 
   constructor(
     node: LogNode,
-    placement: LogPlacement,
-    engine: ReplicaEngine,
+    replicaSet: LogReplicaSet,
+    datastore: ReplicaDatastore,
     memory: LogMemory,
     coordinator: LogCoordinator,
   ) {
     this.node = node;
-    this.placement = placement;
-    this.peers = placement.replicas.filter((peer) => peer !== node.self);
-    this.majority = majority(placement.replicas.length);
-    this.log = new PlacementLog(engine, memory);
-    this.engine = new EngineLink(engine, () => node.now);
+    this.replicaSet = replicaSet;
+    this.peers = replicaSet.replicas.filter((peer) => peer !== node.self);
+    this.majority = majority(replicaSet.replicas.length);
+    this.log = new StoredLog(datastore, memory);
+    this.datastore = new DatastoreLink(datastore, () => node.now);
     this.coordinator = coordinator;
     this.known = coordinator.known;
     this.datacenters = new Datacenters(this);
@@ -98,11 +98,11 @@ export class LogReplica {
   }
 
   send(peer: number, message: Message): void {
-    this.node.send(peer, this.placement, message);
+    this.node.send(peer, this.replicaSet, message);
   }
   /** The number by which messages name a replica. */
   numberOf(peer: number | undefined): number | undefined {
-    return peer === undefined ? undefined : this.placement.replicas.indexOf(peer);
+    return peer === undefined ? undefined : this.replicaSet.replicas.indexOf(peer);
   }
 
   scheduleFlush(): void {
@@ -126,7 +126,7 @@ export class LogReplica {
   }
   /** To be called when this replica becomes the primary, or no longer is. */
   primaryChanged(): void {
-    this.#statusIsDueTo = [...this.node.peers, ...this.placement.remote.map(({ peer }) => peer)];
+    this.#statusIsDueTo = [...this.node.peers, ...this.replicaSet.remote.map(({ peer }) => peer)];
     this.datacenters.primaryChanged();
     this.scheduleFlush();
   }
@@ -142,12 +142,12 @@ export class LogReplica {
     this.send(peer, { type: "status", promised, canVote, primary, lacksRoom });
   }
 
-  /** The engine has refused a write because its memory or disk is full. */
+  /** The datastore has refused a write because its memory or disk is full. */
   noteFull(): void {
     this.#refusedAt = this.node.now;
     if (!this.#saidToLackRoom) this.votesChanged();
   }
-  /** The engine probably refuses writes that need room. Another replica should be the primary. */
+  /** The datastore probably refuses writes that need room. Another replica should be the primary. */
   get lacksRoom(): boolean {
     return this.node.now - this.#refusedAt < FULL_TIMEOUTS * this.node.timings.primaryTimeout;
   }
@@ -172,7 +172,7 @@ export class LogReplica {
     if (this.#saidToLackRoom && !this.lacksRoom) this.votesChanged();
     this.reads.retry();
     this.coordinator.vote.retry();
-    if (this.node.isEngineDown) return;
+    if (this.node.isDatastoreDown) return;
     this.log.releaseShared();
     this.datacenters.watch();
     if (this.isPrimary) {
@@ -189,13 +189,13 @@ export class LogReplica {
   opened(peer: number): void {
     this.sendStatus(peer);
     this.primary.lost(peer);
-    if (!this.placement.replicas.includes(peer)) return;
+    if (!this.replicaSet.replicas.includes(peer)) return;
     this.primary.followers.remove(peer);
     if (this.known.peer !== peer || this.isPrimary) return;
     this.joinedEpoch = -1;
     this.catchUp.cancel();
   }
-  /** The peer or its engine is down. */
+  /** The peer or its datastore is down. */
   lost(peer: number): void {
     this.primary.lost(peer);
     this.primary.followers.remove(peer);
@@ -203,21 +203,21 @@ export class LogReplica {
     this.primary.sendReadyReplies();
   }
   paused(): void {
-    this.engine.paused();
+    this.datastore.paused();
     if (this.isPrimary && this.node.rules.confirmsAfterPause()) this.primary.confirm();
     if (this.node.rules.dropsVotesAfterPause()) this.election.abandon();
   }
 
-  engineDown(): void {
-    if (this.node.rules.leavesWithoutEngine(this.isPrimary)) this.leaveEpoch();
-    this.engine.setDown(true);
+  datastoreDown(): void {
+    if (this.node.rules.leavesWithoutDatastore(this.isPrimary)) this.leaveEpoch();
+    this.datastore.setDown(true);
   }
-  engineUp(): void {
-    this.engine.setDown(false);
+  datastoreUp(): void {
+    this.datastore.setDown(false);
   }
-  engineRestarted(): void {
-    if (!this.node.rules.trustsRestartedEngine()) this.log.recover();
-    this.catchUp.engineRestarted();
+  datastoreRestarted(): void {
+    if (!this.node.rules.trustsRestartedDatastore()) this.log.recover();
+    this.catchUp.datastoreRestarted();
     this.votesChanged();
   }
 
@@ -237,15 +237,15 @@ export class LogReplica {
       case "elected":
         return this.election.onElected(message);
       case "join":
-        return this.engine.whenAnswered(() => this.catchUp.onJoin(from, message));
+        return this.datastore.whenAnswered(() => this.catchUp.onJoin(from, message));
       case "catchup":
-        return this.engine.whenAnswered(() => this.catchUp.onCatchup(from, message));
+        return this.datastore.whenAnswered(() => this.catchUp.onCatchup(from, message));
       case "offer":
         return this.catchUp.onOffer(from, message);
       case "wanted":
         return this.primary.followers.onWanted(from, message.number, message.indexes);
       case "copy":
-        return this.engine.inOrder(() => this.catchUp.onCopy(from, message));
+        return this.datastore.inOrder(() => this.catchUp.onCopy(from, message));
     }
   }
 }

@@ -40,7 +40,7 @@ export class Primary {
   readonly #flow: FlowControl;
   #isServingBlocked = false;
   readonly replies: PrimaryReplies;
-  /** Calls that the engine has answered, to be used again. */
+  /** Calls that the datastore has answered, to be used again. */
   readonly #executions = new Deque<Execution>();
   /** Requests that were sent again, and are running. */
   readonly #retrying = new Set<string>();
@@ -61,9 +61,9 @@ export class Primary {
 
   /** Called after an election that this replica won. */
   begin(epoch: number, isDegraded: boolean): void {
-    const { engine, log, node: { rules } } = this.#replica;
-    if (rules.beginsWithoutEngine()) return this.#begin(epoch, isDegraded);
-    engine.whenAnswered(() => void (epoch >= log.promised && this.#begin(epoch, isDegraded)));
+    const { datastore, log, node: { rules } } = this.#replica;
+    if (rules.beginsWithoutDatastore()) return this.#begin(epoch, isDegraded);
+    datastore.whenAnswered(() => void (epoch >= log.promised && this.#begin(epoch, isDegraded)));
   }
   #begin(epoch: number, isDegraded: boolean): void {
     const replica = this.#replica;
@@ -86,16 +86,16 @@ export class Primary {
     this.followers.clear();
     this.replies.acknowledged = 0;
     replica.primaryChanged();
-    log.addUncertainKeys(this.#replica.engine.takeWrongKeys(0));
+    log.addUncertainKeys(this.#replica.datastore.takeWrongKeys(0));
     if (log.uncertainKeys.length > 0 && !node.rules.trustsUncertainKeys()) this.#logUncertainKeys();
     replica.coordinator.resend();
   }
   /**
-   * Its engine may have newer values than the log, so it logs them. They come before all later commands. If this
+   * Its datastore may have newer values than the log, so it logs them. They come before all later commands. If this
    * replica later joins a primary that lacks these values, they are lost: at `dc_one`, clients may have got replies.
    */
   #logUncertainKeys(): void {
-    const { engine, log, node: { timestamps } } = this.#replica;
+    const { datastore, log, node: { timestamps } } = this.#replica;
     const copied = (values: readonly Effect[]) => {
       if (!this.#replica.isPrimary) return;
       const id = log.nextId();
@@ -105,7 +105,7 @@ export class Primary {
       this.#replica.datacenters.settle(log.uncertainKeys);
       log.uncertainKeys = [];
     };
-    engine.copyKeys(log.uncertainKeys, new Copying(copied));
+    datastore.copyKeys(log.uncertainKeys, new Copying(copied));
   }
 
   stepDown(): void {
@@ -126,12 +126,12 @@ export class Primary {
   }
 
   // ---- Requests
-  /** `from` is the node that sent it. A plain request is borrowed. */
+  /** `from` is the node that sent it. A batched request is borrowed. */
   execute(from: number, request: LogRequest): void {
     if (!this.#flow.holds(from, request)) this.#execute(from, request);
   }
   #execute(from: number, request: LogRequest): void {
-    const { engine, log, node: { rules } } = this.#replica;
+    const { datastore, log, node: { rules } } = this.#replica;
     if (log.initialKeys !== undefined) request = this.followers.withoutQuorum(request);
     // Run nothing whose level can't be met, and nothing that another primary may already have run.
     if (this.#mustRefuse(request)) return this.#refuse(from, request);
@@ -141,26 +141,26 @@ export class Primary {
     if (needsLog || rules.looksUpRequest(request.isRetry, wasRetried)) {
       if (request.isRetry) this.#retrying.add(textOf(id));
       const kept = keepRequest(request);
-      return engine.whenAnswered(() => this.#lookUp(from, kept), () => this.failed(from, kept));
+      return datastore.whenAnswered(() => this.#lookUp(from, kept), () => this.failed(from, kept));
     }
-    if (!engine.isHolding) return this.#run(from, request);
+    if (!datastore.isHolding) return this.#run(from, request);
     const kept = keepRequest(request);
-    engine.inOrder(() => this.#run(from, kept), () => this.failed(from, kept));
+    datastore.inOrder(() => this.#run(from, kept), () => this.failed(from, kept));
   }
   #run(from: number, request: LogRequest): void {
     if (!this.#replica.isPrimary) return this.#refuse(from, request);
     const call = this.#executions.shift() ?? new Execution(this);
     call.begin(from, request);
-    this.#replica.engine.execute(request.command, call);
+    this.#replica.datastore.execute(request.command, call);
     if (!call.isAnswered) call.keepRequest();
     else if (this.#executions.length < EXECUTIONS_MAX) this.#executions.push(call);
   }
-  /** The engine has answered after `#run`. */
+  /** The datastore has answered after `#run`. */
   release(call: Execution): void {
     if (this.#executions.length < EXECUTIONS_MAX) this.#executions.push(call);
   }
   #refuse(from: number, request: LogRequest): void {
-    const { node, isPrimary, placement: { replicas }, log, coordinator } = this.#replica;
+    const { node, isPrimary, replicaSet: { replicas }, log, coordinator } = this.#replica;
     const { level } = request;
     if (isPrimary && node.now - this.#unmetSince[level]! > node.timings.outageWait) {
       const canServe = (peer: number) =>
@@ -202,7 +202,7 @@ export class Primary {
   }
 
   /**
-   * The engine has answered all earlier commands. So the log tells whether the request was done, and whether watched
+   * The datastore has answered all earlier commands. So the log tells whether the request was done, and whether watched
    * keys have changed.
    */
   #lookUp(from: number, request: LogRequest): void {
@@ -233,12 +233,12 @@ export class Primary {
 
   /** Replies with the end of the log, and whether watched keys exist there. */
   #watch(from: number, request: LogRequest): void {
-    const { engine, log } = this.#replica;
+    const { datastore, log } = this.#replica;
     const { end, epoch: { epoch } } = log;
     if (request.command.awaited.length === 0) {
       return this.replies.add(request.level, from, request, end, noReply, true);
     }
-    engine.read(
+    datastore.read(
       request.command,
       new Reading({
         replied: (reply) => {
@@ -259,7 +259,7 @@ export class Primary {
     this.replies.add(Consistency.One, from, request, position, reply, true);
   }
 
-  /** The engine has run a command. `reply` is undefined if the command has to wait. */
+  /** The datastore has run a command. `reply` is undefined if the command has to wait. */
   executed(from: number, request: LogRequest, reply: Reply | undefined, effects: EffectList, isLate: boolean): void {
     const replica = this.#replica;
     const { log, node } = replica;
@@ -297,7 +297,7 @@ export class Primary {
     } else if (!isLate) this.#answer(from, request, RETRY);
     this.#serveBlocked();
   }
-  /** The engine has no room for writes. Returns false if that of no other replica has. */
+  /** The datastore has no room for writes. Returns false if that of no other replica has. */
   #startHandOver(): boolean {
     const { peers, election } = this.#replica;
     if (!peers.some((peer) => this.followers.canTakeOver(peer))) return false;
@@ -356,7 +356,7 @@ export class Primary {
     for (const { from, request } of this.blocked.takeAll(peer)) this.#answer(from, request, RETRY);
   }
 
-  /** Logs an entry whose operations the engine has, or is sent now. The followers get it at the end of the tick. */
+  /** Logs an entry whose operations the datastore has, or is sent now. The followers get it at the end of the tick. */
   append(entry: Entry): void {
     this.#replica.log.append(entry);
     if (this.blocked.count > 0) this.#noteChanges(entry.operations, entry.request);
@@ -381,7 +381,7 @@ export class Primary {
 
   /** At the end of a tick: sends its entries, then the replies. */
   flush(): void {
-    if (!this.#replica.engine.isHolding) this.#serveBlocked();
+    if (!this.#replica.datastore.isHolding) this.#serveBlocked();
     this.followers.flush();
     // After a pause of the process, replies from before wait too: another primary may lack their entries.
     if (this.#roundToConfirm === 0 && !this.followers.hasUnsent) this.replies.sendAtOnce();
@@ -410,11 +410,11 @@ export class Primary {
 
   /** Its epoch no longer fits the situation, or the preferred primary can take over. */
   get needsElection(): boolean {
-    const { log: { epoch, promised }, placement, isPrimary } = this.#replica;
+    const { log: { epoch, promised }, replicaSet, isPrimary } = this.#replica;
     if (!isPrimary) return false;
     if (promised > epoch.epoch) return true;
     // A majority is back, or gone.
     if (epoch.isDegraded ? this.followers.canElectFull : !this.followers.isMajorityUp) return true;
-    return this.followers.canTakeOver(placement.replicas[0]!);
+    return this.followers.canTakeOver(replicaSet.replicas[0]!);
   }
 }

@@ -39,7 +39,7 @@ export class PrimaryReplies {
     reply: Reply,
     isLogged: boolean,
   ): void {
-    const { node: { rules }, log, placement } = this.#replica;
+    const { node: { rules }, log, replicaSet } = this.#replica;
     this.#replica.scheduleFlush();
     if (level === Consistency.One || (!isLogged && !rules.readNeedsRound(level))) {
       let replies = this.#atOnce.get(from);
@@ -51,7 +51,7 @@ export class PrimaryReplies {
     // A follower that has sent the request adds its own vote: nothing waits for those of others.
     this.#followers.requestRound(!this.#followers.isMajorityWith(from));
     const round = this.#replica.round + 1;
-    if (level === Consistency.EachSafeQuorum && placement.remote.length > 0) {
+    if (level === Consistency.EachSafeQuorum && replicaSet.remote.length > 0) {
       repliesTo(from, this.#everywhere).push(request, position, round, reply, isLogged, log.version.ids);
     } else repliesTo(from, this.#pending).push(request, position, round, reply, isLogged);
   }
@@ -121,7 +121,7 @@ export class PrimaryReplies {
       const entry = ready.entry === undefined ? undefined : { epoch, position: ready.entry };
       const { replies } = ready;
       if (other === undefined) {
-        coordinator.answerPlain(from, { type: "replies", origin: waiting.origin, entry, missingVote, replies });
+        coordinator.answerBatched(from, { type: "replies", origin: waiting.origin, entry, missingVote, replies });
       } else {
         const reply = replies.bytes.slice(replies.start, replies.end);
         coordinator.answer(from, other.id, other.attempt, { type: "done", reply, entry, missingVote });

@@ -1,13 +1,13 @@
 /**
  * Replies of a primary to one node that leave at the end of the tick, when the entries have: those for `dc_one`. The
- * replies to plain requests leave as one range of bytes (requests/plain_reply.ts).
+ * replies to batched requests leave as one range of bytes (requests/batched_reply.ts).
  */
 import { ByteWriter } from "../../lib/bytes.ts";
 import type { Reply } from "../../reply.ts";
 import type { LogCoordinator } from "../requests/log_coordinator.ts";
 import type { LogRequest } from "../messages/messages.ts";
-import { requestsOf, writePlainReply } from "../requests/batched_reply.ts";
-import { PlainRequest } from "../requests/batched_request.ts";
+import { requestsOf, writeBatchedReply } from "../requests/batched_reply.ts";
+import { BatchedRequest } from "../requests/batched_request.ts";
 import { type OtherRequest, otherRequest } from "./waiting_replies.ts";
 
 /** A larger buffer is freed. */
@@ -19,7 +19,7 @@ interface OtherReply extends OtherRequest {
 }
 
 export class TickReplies {
-  /** Of the plain requests. */
+  /** Of the batched requests. */
   #origin = 0;
   #out = new ByteWriter();
   /** For the replies that are added while others are sent. */
@@ -34,13 +34,13 @@ export class TickReplies {
     const out = this.#out;
     if (out.length === 0) this.#origin = id.origin;
     // Its node can have restarted since the first one.
-    if (request instanceof PlainRequest && id.origin === this.#origin) {
-      writePlainReply(id.number, reply, out);
+    if (request instanceof BatchedRequest && id.origin === this.#origin) {
+      writeBatchedReply(id.number, reply, out);
       if (entry !== undefined) this.#entry = entry;
     } else this.#others.push({ ...otherRequest(request), reply: reply.copyBytes(), entry });
   }
 
-  /** Of the replies to plain requests. */
+  /** Of the replies to batched requests. */
   get byteCount(): number {
     return this.#out.length;
   }
@@ -55,7 +55,7 @@ export class TickReplies {
       this.#out = this.#spare ?? new ByteWriter();
       this.#spare = undefined;
       const replies = { bytes: out.bytes, start: 0, end: out.length };
-      coordinator.answerPlain(to, { type: "replies", origin: this.#origin, entry, missingVote: undefined, replies });
+      coordinator.answerBatched(to, { type: "replies", origin: this.#origin, entry, missingVote: undefined, replies });
       if (out.bytes.length > IDLE_BYTES_MAX) out.bytes = new Uint8Array(0);
       out.clear();
       this.#spare = out;
@@ -70,8 +70,8 @@ export class TickReplies {
   /** Removes all replies, and returns their requests. */
   takeAll(): OtherRequest[] {
     const { bytes, length } = this.#out;
-    const plain = requestsOf(this.#origin, { bytes, start: 0, end: length });
-    const requests = [...plain.map((id) => ({ id, attempt: 1 })), ...this.#others];
+    const batched = requestsOf(this.#origin, { bytes, start: 0, end: length });
+    const requests = [...batched.map((id) => ({ id, attempt: 1 })), ...this.#others];
     this.#out.clear();
     this.#others = [];
     this.#entry = undefined;

@@ -1,6 +1,6 @@
 /**
- * Replies of a primary to one node that wait for a majority, in the order in which they were added. Those to plain
- * requests that become ready together leave in one message (requests/plain_reply.ts).
+ * Replies of a primary to one node that wait for a majority, in the order in which they were added. Those to batched
+ * requests that become ready together leave in one message (requests/batched_reply.ts).
  */
 import { ByteQueue } from "../../lib/byte_queue.ts";
 import type { ByteRange } from "../../lib/bytes.ts";
@@ -8,10 +8,10 @@ import type { EntryId, RequestId } from "../../effects/log_entry.ts";
 import type { Reply } from "../../reply.ts";
 import { RingBuffer } from "../../lib/ring_buffer.ts";
 import type { LogRequest } from "../messages/messages.ts";
-import { requestsOf, writePlainReply } from "../requests/batched_reply.ts";
-import { PlainRequest } from "../requests/batched_request.ts";
+import { requestsOf, writeBatchedReply } from "../requests/batched_reply.ts";
+import { BatchedRequest } from "../requests/batched_request.ts";
 
-/** A request with a reply of its own, because it isn't plain. */
+/** A request with a reply of its own, because it isn't batched. */
 export interface OtherRequest {
   readonly id: RequestId;
   readonly attempt: number;
@@ -30,7 +30,7 @@ export interface ReadyReplies {
 }
 
 export class WaitingReplies {
-  /** That of the plain requests in the queue. */
+  /** That of the batched requests in the queue. */
   origin = 0;
   readonly #bytes = new ByteQueue();
   readonly #ring = new RingBuffer((capacity) => this.#grow(capacity));
@@ -73,8 +73,8 @@ export class WaitingReplies {
     this.#isLogged[index] = isLogged ? 1 : 0;
     const { out } = this.#bytes;
     // Its node can have restarted since the first one.
-    if (request instanceof PlainRequest && id.origin === this.origin) {
-      writePlainReply(id.number, reply, out);
+    if (request instanceof BatchedRequest && id.origin === this.origin) {
+      writeBatchedReply(id.number, reply, out);
       this.#others[index] = undefined;
     } else {
       this.#others[index] = otherRequest(request);

@@ -1,5 +1,5 @@
 /**
- * Replies to plain requests, which leave in one message (`replies`) as one range of bytes:
+ * Replies to batched requests, which leave in one message (`replies`) as one range of bytes:
  *
  *     reply        number of the request | length | bytes
  */
@@ -8,14 +8,14 @@ import type { ByteRange, ByteWriter } from "../../lib/bytes.ts";
 import type { RequestId } from "../../effects/log_entry.ts";
 import type { Reply } from "../../reply.ts";
 
-export function writePlainReply(number: number, reply: Reply, out: ByteWriter): void {
+export function writeBatchedReply(number: number, reply: Reply, out: ByteWriter): void {
   integer.write(number, out);
   integer.write(reply.end - reply.start, out);
   out.copy(reply.bytes, reply.start, reply.end);
 }
 
 /** Reads a reply, which is borrowed: `bytes[start, end)`. */
-export class PlainReply {
+export class BatchedReply {
   number = 0;
   start = 0;
   end = 0;
@@ -31,7 +31,7 @@ export class PlainReply {
 /** The requests of these replies, which node `origin` has sent. */
 export function requestsOf(origin: number, { bytes, start, end }: ByteRange): RequestId[] {
   const input = new BinaryReader(bytes, start, end);
-  const reply = new PlainReply();
+  const reply = new BatchedReply();
   const ids: RequestId[] = [];
   while (input.offset < end) ids.push({ origin, number: reply.read(input).number });
   return ids;

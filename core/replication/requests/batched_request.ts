@@ -1,5 +1,5 @@
 /**
- * A plain request: the first attempt of a read or write that waits for nothing. Nearly all requests are, so they take
+ * A batched request: the first attempt of a read or write that waits for nothing. Nearly all requests are, so they take
  * no objects. Those of a tick travel in one message (`requests`), and a reader uses one object for all of them:
  *
  *     request      flags | database, reply format (if not 0) | length | frame
@@ -18,12 +18,12 @@ const SETTINGS = 8;
 const NO_BYTES = new Uint8Array(0);
 const NO_KEYS: readonly KeyName[] = [];
 
-/** True for a command that can be sent as a plain request. */
-export function isPlain({ kind, watched }: ClientCommand): boolean {
+/** True for a command that can be sent as a batched request. */
+export function isBatched({ kind, watched }: ClientCommand): boolean {
   return kind <= CommandKind.Write && watched === undefined;
 }
 
-export function writePlainRequest(
+export function writeBatchedRequest(
   { kind, bytes, start, end, database, replyFormat }: ClientCommand,
   level: Consistency,
   out: ByteWriter,
@@ -51,7 +51,7 @@ class BorrowedCommand implements ClientCommand {
 }
 
 /** Valid until the next one is read, or the call returns that it was passed to. `keepRequest` copies it. */
-export class PlainRequest implements LogRequest {
+export class BatchedRequest implements LogRequest {
   readonly type = "request";
   readonly id: { origin: number; number: number } = { origin: 0, number: 0 };
   readonly attempt = 1;
@@ -76,7 +76,7 @@ export class PlainRequest implements LogRequest {
     command.replyFormat = source.replyFormat;
     return this;
   }
-  /** Reads what `writePlainRequest` wrote. */
+  /** Reads what `writeBatchedRequest` wrote. */
   read(origin: number, number: number, input: BinaryReader): this {
     const { command } = this;
     this.id.origin = origin;
@@ -94,7 +94,7 @@ export class PlainRequest implements LogRequest {
     return this;
   }
   /** Copies all but the bytes of the command: what is needed to reply. */
-  describe({ id, level, command }: PlainRequest): this {
+  describe({ id, level, command }: BatchedRequest): this {
     this.id.origin = id.origin;
     this.id.number = id.number;
     this.level = level;
@@ -102,9 +102,9 @@ export class PlainRequest implements LogRequest {
     return this;
   }
   /** Returns a copy that stays valid. */
-  keep(): PlainRequest {
+  keep(): BatchedRequest {
     if (this.#isKept) return this;
-    const kept = new PlainRequest();
+    const kept = new BatchedRequest();
     kept.#isKept = true;
     kept.level = this.level;
     Object.assign(kept.id, this.id);
@@ -115,5 +115,5 @@ export class PlainRequest implements LogRequest {
 
 /** Returns a request that stays valid. */
 export function keepRequest(request: LogRequest): LogRequest {
-  return request instanceof PlainRequest ? request.keep() : request;
+  return request instanceof BatchedRequest ? request.keep() : request;
 }

@@ -1,6 +1,6 @@
 /**
- * The plain requests of this node's clients to one placement, in the order in which they arrived. Their primary gets
- * those of a tick as one range of bytes:
+ * The batched requests of this node's clients to one replica set, in the order in which they arrived. Their primary
+ * gets those of a tick as one range of bytes:
  *
  *     requests    [ done | sent | done | sent | sent ]  [ new | new ]
  *                   first                                 first unsent
@@ -20,8 +20,8 @@ import { RingBuffer } from "../../lib/ring_buffer.ts";
 import type { LogCoordinator } from "./log_coordinator.ts";
 import type { LogNode } from "../log_node.ts";
 import type { Message } from "../messages/messages.ts";
-import { PlainReply } from "./batched_reply.ts";
-import { PlainRequest, writePlainRequest } from "./batched_request.ts";
+import { BatchedReply } from "./batched_reply.ts";
+import { BatchedRequest, writeBatchedRequest } from "./batched_request.ts";
 
 type Requests = Message & { readonly type: "requests" };
 type Replies = Message & { readonly type: "replies" };
@@ -32,7 +32,7 @@ const DONE = -2;
 
 /** A request that was taken out. */
 export interface TakenRequest {
-  readonly request: PlainRequest;
+  readonly request: BatchedRequest;
   readonly sink: ReplySink;
   readonly target: number;
   /** The node that has it; undefined if it wasn't sent. */
@@ -40,7 +40,7 @@ export interface TakenRequest {
   readonly sentAt: number;
 }
 
-export class PlainRequests implements Flushable {
+export class BatchedRequests implements Flushable {
   readonly #node: LogNode;
   readonly #coordinator: LogCoordinator;
   /** The requests as they are sent. */
@@ -62,8 +62,8 @@ export class PlainRequests implements Flushable {
   #sentAt = new Float64Array(this.#ring.capacity);
   #ends = new Float64Array(this.#ring.capacity);
   // For the request or reply in progress.
-  readonly #request = new PlainRequest();
-  readonly #plainReply = new PlainReply();
+  readonly #request = new BatchedRequest();
+  readonly #batchedReply = new BatchedReply();
   readonly #reply = new Reply();
 
   constructor(node: LogNode, coordinator: LogCoordinator) {
@@ -85,7 +85,7 @@ export class PlainRequests implements Flushable {
     const node = this.#node;
     const ring = this.#ring;
     const start = this.#bytes.end;
-    writePlainRequest(command, level, this.#bytes.out);
+    writeBatchedRequest(command, level, this.#bytes.out);
     const { end } = this.#bytes;
     node.requestBytes += end - start;
     const number = this.#first + ring.count;
@@ -97,7 +97,7 @@ export class PlainRequests implements Flushable {
     if (this.#unsentCount === 0 && this.#coordinator.replica?.isPrimary === true && this.#mayFollow(node.self)) {
       this.#peers[index] = node.self;
       this.#sentCount++;
-      return this.#coordinator.onRequest(node.self, this.#request.set(node.plainOrigin, number, command, level));
+      return this.#coordinator.onRequest(node.self, this.#request.set(node.batchedOrigin, number, command, level));
     }
     this.#peers[index] = UNSENT;
     if (this.#unsentCount++ === 0) this.#unsentStart = start;
@@ -114,7 +114,7 @@ export class PlainRequests implements Flushable {
   }
   /** True if no earlier request can run after those that `target` gets now. */
   #mayFollow(target: number): boolean {
-    if (this.#coordinator.retriedPlain > 0 || (this.#sentCount > 0 && this.#sentTo !== target)) return false;
+    if (this.#coordinator.retriedBatched > 0 || (this.#sentCount > 0 && this.#sentTo !== target)) return false;
     this.#sentTo = target;
     return true;
   }
@@ -128,17 +128,17 @@ export class PlainRequests implements Flushable {
     const count = this.#unsentCount;
     if (count === 0) return;
     const ring = this.#ring;
-    const { self, plainOrigin, isEngineDown, sizes } = this.#node;
+    const { self, batchedOrigin, isDatastoreDown, sizes } = this.#node;
     const coordinator = this.#coordinator;
-    const target = coordinator.plainTarget;
-    if (target === undefined && coordinator.replica !== undefined && !isEngineDown) {
+    const target = coordinator.batchedTarget;
+    if (target === undefined && coordinator.replica !== undefined && !isDatastoreDown) {
       return coordinator.replica.election.start();
     }
     if (target !== undefined && !this.#mayFollow(target)) return;
     this.#unsentCount = 0;
     const first = this.#first + ring.count - count;
     if (target === undefined) {
-      for (let i = 0; i < count; i++) coordinator.resendPlain(this.take(first + i)!);
+      for (let i = 0; i < count; i++) coordinator.resendBatched(this.take(first + i)!);
       return;
     }
     for (let i = ring.count - count; i < ring.count; i++) this.#peers[ring.indexAt(i)] = target;
@@ -147,7 +147,7 @@ export class PlainRequests implements Flushable {
     let requests: ByteRange = { bytes: out.bytes, start: this.#bytes.indexOf(this.#unsentStart), end: out.length };
     // One that is refused at once leaves the queue, which can move its bytes.
     if (target === self) requests = copyRange(requests);
-    const message = { type: "requests", origin: plainOrigin, first, requests } as const;
+    const message = { type: "requests", origin: batchedOrigin, first, requests } as const;
     if (target === self) coordinator.onRequests(self, message);
     else if (requests.end - requests.start <= sizes.portion) coordinator.send(target, message);
     else this.#sendPortions(target, message);
@@ -168,9 +168,9 @@ export class PlainRequests implements Flushable {
   /** Another request is about to be sent, which must not overtake those that wait for others. */
   sendAll(): void {
     this.sendNew();
-    if (this.#coordinator.plainTarget === undefined) return;
+    if (this.#coordinator.batchedTarget === undefined) return;
     while (this.#unsentCount > 0) {
-      this.#coordinator.resendPlain(this.take(this.#first + this.#ring.count - this.#unsentCount)!);
+      this.#coordinator.resendBatched(this.take(this.#first + this.#ring.count - this.#unsentCount)!);
     }
   }
 
@@ -179,7 +179,7 @@ export class PlainRequests implements Flushable {
     const { bytes, start, end } = message.replies;
     const input = new BinaryReader(bytes, start, end);
     const ring = this.#ring;
-    const reply = this.#plainReply;
+    const reply = this.#batchedReply;
     while (input.offset < end) {
       const { number, start, end } = reply.read(input);
       const offset = number - this.#first;
@@ -230,7 +230,7 @@ export class PlainRequests implements Flushable {
     const { out } = this.#bytes;
     const input = new BinaryReader(out.bytes, this.#bytes.indexOf(start), out.length);
     const taken = {
-      request: this.#request.read(this.#node.plainOrigin, number, input).keep(),
+      request: this.#request.read(this.#node.batchedOrigin, number, input).keep(),
       sink: this.#sinks[index]!,
       target: this.#targets[index]!,
       peer: peer === UNSENT ? undefined : peer,
@@ -248,7 +248,7 @@ export class PlainRequests implements Flushable {
   takeOverdue(ms: number, silenceSince: (sentAt: number) => number, isLost: (peer: number) => boolean): TakenRequest[] {
     const { self, timings: { requestTimeout } } = this.#node;
     const ring = this.#ring;
-    const target = this.#coordinator.plainTarget;
+    const target = this.#coordinator.batchedTarget;
     const isElsewhere = (peer: number) => target !== undefined && peer !== target;
     const numbers: number[] = [];
     for (let i = 0; i < ring.count; i++) {

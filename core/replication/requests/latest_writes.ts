@@ -7,10 +7,10 @@ import { Consistency } from "../../consistency.ts";
 import { type ClientCommand, CommandKind } from "../../effects/effect.ts";
 import type { Failure } from "../../reply.ts";
 import type { Topology, TopologyNode } from "../../ring/topology.ts";
-import type { Agreement } from "../running_logs.ts";
+import type { RunningLogs } from "../running_logs.ts";
 import type { LogCoordinator } from "./log_coordinator.ts";
 
-/** These have no bytes: the engine doesn't get them. */
+/** These have no bytes: the datastore doesn't get them. */
 const readEnd = emptyCommand(CommandKind.Watch);
 const checkEnd = emptyCommand(CommandKind.Read);
 
@@ -23,12 +23,12 @@ type Done = (failure: Failure | undefined) => void;
 
 /**
  * Calls `done` when `nodes`, indexes of the topology, have all writes of their keys that were acknowledged before: at a
- * quorum level to any client, at `dc_one` to those of this node. `ids`: the logs by `Placement.id`.
+ * quorum level to any client, at `dc_one` to those of this node. `ids`: the logs by `ReplicaSet.id`.
  */
 export function awaitLatestWrites(
-  agreement: Agreement,
+  runningLogs: RunningLogs,
   ids: readonly number[],
-  { nodes: all, placements: { placements } }: Topology,
+  { nodes: all, replicaSets: { replicaSets } }: Topology,
   numberOf: (node: TopologyNode) => number,
   nodes: readonly number[],
   level: Consistency,
@@ -40,11 +40,11 @@ export function awaitLatestWrites(
     failure ??= problem;
     if (--waiting === 0) done(failure);
   };
-  for (const { id, local } of placements) {
+  for (const { id, local } of replicaSets) {
     const node = local.find((node) => nodes.includes(node));
     if (node === undefined) continue;
     waiting++;
-    awaitLog(agreement.coordinatorOf(ids[id]!)!, numberOf(all[node]!), level, finish);
+    awaitLog(runningLogs.coordinatorOf(ids[id]!)!, numberOf(all[node]!), level, finish);
   }
   finish(undefined);
 }

@@ -1,5 +1,5 @@
 /**
- * Routes clients' requests to the primary of their placement. A request that got lost is sent again, and another
+ * Routes clients' requests to the primary of their replica set. A request that got lost is sent again, and another
  * replica relays it if this node can't reach the primary.
  */
 import { BinaryReader } from "../../lib/binary_codec.ts";
@@ -9,14 +9,14 @@ import { type ClientCommand, CommandKind, isBlocking } from "../../effects/effec
 import type { EntryId, RequestId } from "../../effects/log_entry.ts";
 import { textOf } from "../log/entry_log.ts";
 import { KnownPrimary } from "../replica/known_primary.ts";
-import type { LogNode, LogPlacement } from "../log_node.ts";
+import type { LogNode, LogReplicaSet } from "../log_node.ts";
 import type { LogReplica } from "../replica/log_replica.ts";
 import type { LogRequest, Message, Outcome } from "../messages/messages.ts";
 import { OwnVote } from "./own_vote.ts";
-import { type LogRequestSink, PendingRequest, PlainSink, type WaitingCommand } from "./pending_request.ts";
-import { PlainReply } from "./batched_reply.ts";
-import { PlainRequest } from "./batched_request.ts";
-import { PlainRequests, type TakenRequest } from "./batched_requests.ts";
+import { BatchedSink, type LogRequestSink, PendingRequest, type WaitingCommand } from "./pending_request.ts";
+import { BatchedReply } from "./batched_reply.ts";
+import { BatchedRequest } from "./batched_request.ts";
+import { BatchedRequests, type TakenRequest } from "./batched_requests.ts";
 import { ReplicaStatuses } from "./replica_statuses.ts";
 import { Relay } from "./relay.ts";
 import { failureOf, forgotten, noLog, type Refusal, stopped } from "./request_failures.ts";
@@ -31,20 +31,20 @@ const READ_ATTEMPTS = 5;
 
 export class LogCoordinator {
   readonly known: KnownPrimary;
-  /** Undefined on a node without a replica of the placement. */
+  /** Undefined on a node without a replica of the replica set. */
   replica: LogReplica | undefined;
   readonly #node: LogNode;
-  readonly #placement: LogPlacement;
+  readonly #replicaSet: LogReplicaSet;
   readonly statuses: ReplicaStatuses;
   readonly vote: OwnVote;
   readonly #pending = new Map<number | string, PendingRequest>();
-  readonly plain: PlainRequests;
-  /** Number of plain requests that are sent again. Later ones wait for them. */
-  retriedPlain = 0;
+  readonly batched: BatchedRequests;
+  /** Number of batched requests that are sent again. Later ones wait for them. */
+  retriedBatched = 0;
   /** Those that were refused. They are sent together. */
-  #refusedPlain = 0;
-  /** The plain request that is being received. */
-  readonly #request = new PlainRequest();
+  #refusedBatched = 0;
+  /** The batched request that is being received. */
+  readonly #request = new BatchedRequest();
   /** The last write that this node acknowledged to a client. Its reads at `dc_one` include it. */
   lastWrite: EntryId | undefined;
   /** When a replica was last up. */
@@ -54,22 +54,22 @@ export class LogCoordinator {
   /** When it last sent replies. */
   #repliedAt = -Infinity;
 
-  constructor(node: LogNode, placement: LogPlacement) {
+  constructor(node: LogNode, replicaSet: LogReplicaSet) {
     this.#node = node;
-    this.#placement = placement;
+    this.#replicaSet = replicaSet;
     this.known = new KnownPrimary(node);
     this.vote = new OwnVote(node, this);
-    this.plain = new PlainRequests(node, this);
+    this.batched = new BatchedRequests(node, this);
     this.statuses = new ReplicaStatuses(node, this);
     this.#upAt = node.now;
   }
 
   /** This node's replica has every write that the node has acknowledged to clients. */
   get readsHere(): boolean {
-    return this.replica !== undefined && !this.#node.isEngineDown && this.replica.reads.canRead(this.lastWrite);
+    return this.replica !== undefined && !this.#node.isDatastoreDown && this.replica.reads.canRead(this.lastWrite);
   }
-  get placement(): LogPlacement {
-    return this.#placement;
+  get replicaSet(): LogReplicaSet {
+    return this.#replicaSet;
   }
 
   /** Runs a client's command. Returns its id, for `cancel`. `reader`: the replica that answers a read at `dc_one`. */
@@ -77,7 +77,7 @@ export class LogCoordinator {
     const isLocalRead = command.kind === CommandKind.Read && level === Consistency.One;
     const id = this.#node.nextRequestId();
     const pending = new PendingRequest(id, command, level, sink, isLocalRead, this.#node, reader);
-    if (reader === undefined && isLocalRead && this.replica !== undefined && !this.#node.isEngineDown) {
+    if (reader === undefined && isLocalRead && this.replica !== undefined && !this.#node.isDatastoreDown) {
       this.replica.reads.read(command, this.lastWrite, {
         replied: (reply) => sink.replied(reply, undefined),
         failed: () => {
@@ -118,29 +118,36 @@ export class LogCoordinator {
   #remove(key: number | string, pending: PendingRequest): void {
     this.#pending.delete(key);
     this.#free(pending);
-    if (!pending.wasPlain) return;
-    if (pending.isRefused) this.#refusedPlain--;
-    if (--this.retriedPlain === 0) this.plain.resume();
+    if (!pending.wasBatched) return;
+    if (pending.isRefused) this.#refusedBatched--;
+    if (--this.retriedBatched === 0) this.batched.resume();
     else this.#resendRefused();
   }
   #free(pending: PendingRequest): void {
     this.#node.requestBytes -= pending.bytes;
     pending.bytes = 0;
   }
-  /** Sends a plain request again like any other. Returns it. */
+  /** Sends a batched request again like any other. Returns it. */
   #adopt({ request: { id, level, command }, sink, target, peer, sentAt }: TakenRequest): PendingRequest {
-    const pending = new PendingRequest(id, command, level, new PlainSink(this.#node, sink, target), false, this.#node);
+    const pending = new PendingRequest(
+      id,
+      command,
+      level,
+      new BatchedSink(this.#node, sink, target),
+      false,
+      this.#node,
+    );
     pending.target = peer;
     pending.attempt = peer === undefined ? 0 : 1;
     pending.sentAt = sentAt;
     pending.deadline = sentAt + this.#node.timings.requestTimeout;
-    pending.wasPlain = true;
-    this.retriedPlain++;
+    pending.wasBatched = true;
+    this.retriedBatched++;
     this.#add(pending);
     return pending;
   }
-  /** Sends a plain request that has no target. */
-  resendPlain(request: TakenRequest): void {
+  /** Sends a batched request that has no target. */
+  resendBatched(request: TakenRequest): void {
     this.#send(this.#adopt(request));
   }
   /** Requests of this node have numbers of their own. */
@@ -150,8 +157,8 @@ export class LogCoordinator {
 
   #send(pending: PendingRequest): void {
     // Earlier requests of the same client go first.
-    if (pending.wasPlain) this.plain.sendNew();
-    else this.plain.sendAll();
+    if (pending.wasBatched) this.batched.sendNew();
+    else this.batched.sendAll();
     const { now } = this.#node;
     const isSilent = !pending.isBlocked && this.#silenceSince(pending.sentAt) > this.#retryAfter;
     pending.isBlocked = false;
@@ -164,13 +171,13 @@ export class LogCoordinator {
   }
   #sendRead(pending: PendingRequest): void {
     const node = this.#node;
-    const target = pending.reader ?? this.#placement.replicas.find((replica) => !node.isDown(replica));
+    const target = pending.reader ?? this.#replicaSet.replicas.find((replica) => !node.isDown(replica));
     if (target === undefined) return;
     pending.target = target;
     const { id, attempt, command } = pending;
     const message = { type: "read", id, attempt, after: this.lastWrite, command } as const;
     if (target === node.self) this.onRead(target, message);
-    else node.send(target, this.#placement, message);
+    else node.send(target, this.#replicaSet, message);
   }
   /**
    * Sends it to the primary. If this node can't reach the primary, or the primary didn't reply (`silent`), another
@@ -178,7 +185,7 @@ export class LogCoordinator {
    */
   #route(pending: PendingRequest, silent: number | undefined): void {
     const { known, replica } = this;
-    const { replicas } = this.#placement;
+    const { replicas } = this.#replicaSet;
     const node = this.#node;
     const { id, attempt, level, isRetry, command } = pending;
     let isRelayed = false;
@@ -190,14 +197,14 @@ export class LogCoordinator {
     } else if (known.live === undefined) {
       isRelayed = known.relay !== undefined && !node.isDown(known.relay);
       target = isRelayed ? known.relay : undefined;
-      if (target === undefined && replica !== undefined && !node.isEngineDown) return replica.election.start();
+      if (target === undefined && replica !== undefined && !node.isDatastoreDown) return replica.election.start();
       target ??= replicas.find((peer) => peer !== node.self && !node.isDown(peer));
     }
     if (target === undefined) return;
     pending.target = target;
     const request = { type: "request", id, attempt, level, isRetry, isRelayed, command } as const;
     if (target === node.self) replica!.primary.execute(target, request);
-    else node.send(target, this.#placement, request);
+    else node.send(target, this.#replicaSet, request);
   }
   /** A request without a reply is sent again after this time, ms. */
   get #retryAfter(): number {
@@ -219,10 +226,10 @@ export class LogCoordinator {
   /** Sends requests again whose node is lost, silent or no longer the primary. Gives up those past their deadline. */
   resend(isLost: (peer: number) => boolean = () => false): void {
     if (this.known.peer !== undefined && this.#node.isTransferring(this.known.peer)) this.onBusy();
-    this.plain.sendNew();
-    for (const request of this.plain.takeOverdue(this.#retryAfter, this.#silenceSince, isLost)) this.#adopt(request);
+    this.batched.sendNew();
+    for (const request of this.batched.takeOverdue(this.#retryAfter, this.#silenceSince, isLost)) this.#adopt(request);
     const { now, self, timings } = this.#node;
-    if (this.#placement.replicas.some((replica) => !this.#node.isDown(replica))) this.#upAt = now;
+    if (this.#replicaSet.replicas.some((replica) => !this.#node.isDown(replica))) this.#upAt = now;
     if (this.#pending.size === 0) return;
     const isOutage = now - this.#upAt > timings.outageWait;
     for (const [key, pending] of [...this.#pending]) {
@@ -249,7 +256,7 @@ export class LogCoordinator {
   ): void {
     this.#remove(key, pending);
     const { command, level, sink } = pending;
-    sink.failed(failureOf(command, level, this.#placement, this.known.peer, this.#node, refusal));
+    sink.failed(failureOf(command, level, this.#replicaSet, this.known.peer, this.#node, refusal));
   }
 
   /** Takes the requests of this node's clients that wait for a key, to have them wait in another log. */
@@ -265,7 +272,7 @@ export class LogCoordinator {
   }
   /** Fails all requests. */
   stop(): void {
-    for (const request of this.plain.takeAll()) this.#adopt(request);
+    for (const request of this.batched.takeAll()) this.#adopt(request);
     for (const [key, pending] of [...this.#pending]) {
       this.#remove(key, pending);
       pending.sink.failed(pending.mayBeDone ? stopped : noLog);
@@ -280,12 +287,12 @@ export class LogCoordinator {
   }
 
   // ---- Messages
-  /** The node that runs plain requests; undefined if it is unknown or down. */
-  get plainTarget(): number | undefined {
+  /** The node that runs batched requests; undefined if it is unknown or down. */
+  get batchedTarget(): number | undefined {
     return this.replica?.isPrimary === true ? this.#node.self : this.known.live;
   }
   send(to: number, message: Message): void {
-    this.#node.send(to, this.#placement, message);
+    this.#node.send(to, this.#replicaSet, message);
   }
   onRequests(from: number, { origin, first, requests: { bytes, start, end } }: Message & { type: "requests" }): void {
     const input = new BinaryReader(bytes, start, end);
@@ -293,7 +300,7 @@ export class LogCoordinator {
       this.onRequest(from, this.#request.read(origin, number, input));
     }
   }
-  /** The request may be a plain one, and borrowed. */
+  /** The request may be a batched one, and borrowed. */
   onRequest(from: number, request: LogRequest): void {
     const { replica, known } = this;
     if (replica === undefined) return;
@@ -317,17 +324,17 @@ export class LogCoordinator {
   /** Tells a node what became of its request. */
   answer(to: number, id: RequestId, attempt: number, outcome: Outcome): void {
     if (to === this.#node.self) return this.#complete(to, id, attempt, outcome);
-    const primary = this.known.live === undefined ? undefined : this.#placement.replicas.indexOf(this.known.live);
-    this.#node.send(to, this.#placement, { type: "reply", id, attempt, outcome, primary });
+    const primary = this.known.live === undefined ? undefined : this.#replicaSet.replicas.indexOf(this.known.live);
+    this.#node.send(to, this.#replicaSet, { type: "reply", id, attempt, outcome, primary });
   }
-  /** Sends replies to plain requests. */
-  answerPlain(to: number, replies: Replies): void {
+  /** Sends replies to batched requests. */
+  answerBatched(to: number, replies: Replies): void {
     if (to === this.#node.self) this.onReplies(to, replies);
     else this.send(to, replies);
   }
   onReplies(from: number, replies: Replies): void {
     // Otherwise another process had this address.
-    if (replies.origin !== this.#node.plainOrigin) return;
+    if (replies.origin !== this.#node.batchedOrigin) return;
     if (this.vote.completes(replies.missingVote)) return this.#useReplies(from, replies);
     const kept = { ...replies, replies: copyRange(replies.replies) };
     this.vote.wait(replies.missingVote, () => this.#useReplies(from, kept), () => this.#retryAll(from, kept));
@@ -335,19 +342,19 @@ export class LogCoordinator {
   #useReplies(from: number, replies: Replies): void {
     this.#repliedAt = this.#node.now;
     this.#noteWrite(replies.entry);
-    this.plain.onReplies(from, replies);
+    this.batched.onReplies(from, replies);
   }
   #retryAll(from: number, { origin, replies: { bytes, start, end } }: Replies): void {
     const input = new BinaryReader(bytes, start, end);
-    const reply = new PlainReply();
+    const reply = new BatchedReply();
     while (input.offset < end) this.#complete(from, { origin, number: reply.read(input).number }, 1, RETRY);
   }
-  /** The reply to a plain request that may have been sent again. */
+  /** The reply to a batched request that may have been sent again. */
   onLateReply(from: number, number: number, reply: Uint8Array, { origin, entry }: Replies): void {
     this.#complete(from, { origin, number }, 1, { type: "done", reply, entry, missingVote: undefined });
   }
   onReply(from: number, { id, attempt, outcome, primary }: Message & { type: "reply" }): void {
-    const peer = primary === undefined ? undefined : this.#placement.replicas[primary];
+    const peer = primary === undefined ? undefined : this.#replicaSet.replicas[primary];
     if (outcome.type !== "done" && this.replica === undefined && peer !== undefined && peer !== from) {
       this.known.peer = peer;
       this.known.relay = from;
@@ -357,7 +364,7 @@ export class LogCoordinator {
 
   #complete(from: number, id: RequestId, attempt: number, outcome: Outcome): void {
     const key = this.#keyOf(id);
-    const pending = this.#pending.get(key) ?? this.#takePlain(id, from);
+    const pending = this.#pending.get(key) ?? this.#takeBatched(id, from);
     if (pending === undefined || pending.target !== from) return;
     if (!this.#node.rules.isLatestAttempt(attempt, pending.attempt)) return;
     if (outcome.type === "done") {
@@ -377,12 +384,12 @@ export class LogCoordinator {
       this.#remove(key, pending);
       pending.sink.failed(forgotten);
     } else if (outcome.type === "unavailable") {
-      const unable = outcome.unable.map((replica) => this.#placement.replicas[replica]!);
+      const unable = outcome.unable.map((replica) => this.#replicaSet.replicas[replica]!);
       this.#fail(key, pending, { unable, mayBeDone: pending.isRetry });
     } else this.#retryLater(key, pending, outcome.type === "retry");
   }
-  #takePlain({ origin, number }: RequestId, from: number): PendingRequest | undefined {
-    const request = origin === this.#node.plainOrigin ? this.plain.take(number, from) : undefined;
+  #takeBatched({ origin, number }: RequestId, from: number): PendingRequest | undefined {
+    const request = origin === this.#node.batchedOrigin ? this.batched.take(number, from) : undefined;
     return request && this.#adopt(request);
   }
   #finish(key: number | string, pending: PendingRequest, { reply, entry }: Outcome & { type: "done" }): void {
@@ -401,9 +408,9 @@ export class LogCoordinator {
     // The replica lacks the entry that the read must follow. The primary has it.
     pending.isLocalRead = pending.reader !== undefined;
     pending.target = undefined;
-    if (pending.wasPlain) {
+    if (pending.wasBatched) {
       pending.isRefused = true;
-      this.#refusedPlain++;
+      this.#refusedBatched++;
       return this.#resendRefused();
     }
     this.#node.after(RETRY_DELAY, () => {
@@ -412,12 +419,12 @@ export class LogCoordinator {
   }
   /** Sends the refused requests again when all those before them have replies, so that they keep their order. */
   #resendRefused(): void {
-    if (this.#refusedPlain === 0 || this.#refusedPlain < this.retriedPlain) return;
+    if (this.#refusedBatched === 0 || this.#refusedBatched < this.retriedBatched) return;
     this.#node.after(RETRY_DELAY, () => {
-      if (this.#refusedPlain === 0 || this.#refusedPlain < this.retriedPlain) return;
+      if (this.#refusedBatched === 0 || this.#refusedBatched < this.retriedBatched) return;
       const refused = [...this.#pending.values()].filter(({ isRefused }) => isRefused);
       refused.sort((a, b) => a.id.number - b.id.number);
-      this.#refusedPlain = 0;
+      this.#refusedBatched = 0;
       for (const pending of refused) pending.isRefused = false;
       for (const pending of refused) this.#send(pending);
     });

@@ -1,7 +1,7 @@
 /**
  * The vote of this node's replica, for replies to its own clients. A primary sends a reply early to a follower whose
  * vote completes the majority. The entry arrives before the reply, on the same link, but may have to wait for the
- * engine.
+ * datastore.
  */
 import type { EntryId } from "../../effects/log_entry.ts";
 import type { LogNode } from "../log_node.ts";
@@ -40,7 +40,7 @@ export class OwnVote {
   }
   #mayGetEntry({ epoch }: EntryId): boolean {
     const { replica } = this.#owner;
-    return replica?.joinedEpoch === epoch && replica.engine.isHolding;
+    return replica?.joinedEpoch === epoch && replica.datastore.isHolding;
   }
   /** Called when this replica has got entries, and every heartbeat interval. */
   retry(): void {

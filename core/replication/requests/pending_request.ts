@@ -1,4 +1,6 @@
-/** A request that is sent until it has its reply, or until its time is up. Plain requests become one when they fail. */
+/**
+ * A request that is sent until it has its reply, or until its time is up. Batched requests become one when they fail.
+ */
 import type { Consistency } from "../../consistency.ts";
 import { type ClientCommand, isBlocking } from "../../effects/effect.ts";
 import type { EntryId, RequestId } from "../../effects/log_entry.ts";
@@ -31,9 +33,9 @@ export class PendingRequest {
   deadline: number;
   /** It waits at the primary (`CommandKind.Block`). */
   isBlocked = false;
-  /** Later plain requests wait for it. */
-  wasPlain = false;
-  /** It was refused, and is sent again together with the others that were plain. */
+  /** Later batched requests wait for it. */
+  wasBatched = false;
+  /** It was refused, and is sent again together with the others that were batched. */
   isRefused = false;
   /** Its part of `LogNode.requestBytes`. */
   bytes = 0;
@@ -59,8 +61,8 @@ export class PendingRequest {
   }
 }
 
-/** Passes on the outcome of a request that was plain. */
-export class PlainSink implements LogRequestSink {
+/** Passes on the outcome of a request that was batched. */
+export class BatchedSink implements LogRequestSink {
   constructor(readonly node: LogNode, readonly sink: ReplySink, readonly target: number) {}
   replied(reply: Uint8Array): void {
     const kind = this.node.isError(reply, 0, reply.length) ? ReplyKind.Error : ReplyKind.Value;

@@ -73,7 +73,7 @@ export class ReplicaFailures {
       `${isWrite ? "write" : "read"} needs ${needed} of ${total} racks, ${others} ${verb}: ${list.join(", ")}` +
       (mayBeDone ? "; it may have been done" : "");
     const canRetry = !mayBeDone && failures.every((failure) => failure.canRetry);
-    // Clients know the errors of an engine by their first word.
+    // Clients know the errors of a datastore by their first word.
     const refusal = failures.find(({ kind }) => kind === FailureKind.Unavailable);
     if (refusal === undefined) return new Failure(FailureKind.NoQuorum, "Dynomite", text, undefined, canRetry);
     const isOnlyReason = accepted === 0 && failures.every((failure) => failure.text === refusal.text);

@@ -1,4 +1,6 @@
-/** What the replicas of a placement said last about themselves. From it, this node learns which one is the primary. */
+/**
+ * What the replicas of a replica set said last about themselves. From it, this node learns which one is the primary.
+ */
 import type { LogCoordinator } from "./log_coordinator.ts";
 import type { LogNode } from "../log_node.ts";
 import type { Message } from "../messages/messages.ts";
@@ -33,7 +35,7 @@ export class ReplicaStatuses {
     if (primary === undefined) {
       // It was the primary before it restarted.
       if (known.peer === from) known.peer = undefined;
-    } else if (replica !== undefined && !this.#node.isEngineDown) {
+    } else if (replica !== undefined && !this.#node.isDatastoreDown) {
       replica.catchUp.considerPrimary(from, primary);
     } else if (known.live === undefined || (!primary.isDegraded && primary.epoch > known.epoch)) {
       known.set(from, primary.epoch);
@@ -44,7 +46,7 @@ export class ReplicaStatuses {
   canVote(peer: number): boolean {
     return this.#statuses.get(peer)?.canVote !== false;
   }
-  /** True unless the replica has said that its engine is full. */
+  /** True unless the replica has said that its datastore is full. */
   hasRoom(peer: number): boolean {
     return this.#statuses.get(peer)?.lacksRoom !== true;
   }

@@ -1,8 +1,8 @@
-/** Why a request to a placement with a log got no reply. */
+/** Why a request to a replica set with a log got no reply. */
 import { Consistency, majority } from "../../consistency.ts";
 import { type ClientCommand, CommandKind } from "../../effects/effect.ts";
 import { Failure, FailureKind } from "../../reply.ts";
-import type { LogNode, LogPlacement } from "../log_node.ts";
+import type { LogNode, LogReplicaSet } from "../log_node.ts";
 import { describeReplica, isDown, ReplicaFailures } from "./replica_failures.ts";
 
 export const noLog = new Failure(
@@ -33,7 +33,7 @@ export interface Refusal {
 export function failureOf(
   { kind }: Pick<ClientCommand, "kind">,
   level: Consistency,
-  { replicas, remote }: LogPlacement,
+  { replicas, remote }: LogReplicaSet,
   primary: number | undefined,
   node: Pick<LogNode, "isDown" | "describe">,
   { unable, mayBeDone }: Refusal,

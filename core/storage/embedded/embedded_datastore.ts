@@ -21,13 +21,13 @@ import { type DedicatedLink, SendFlags } from "../../replica.ts";
 import { Failure, FailureKind, Reply, ReplyKind, type ReplySink } from "../../reply.ts";
 import { Access, type Request } from "../../request.ts";
 import { HopStats } from "../../stats/hop_stats.ts";
-import { EngineStats, noQueues, type QueueGauges } from "../../stats/upstream_stats.ts";
+import { DatastoreStats, noQueues, type QueueGauges } from "../../stats/upstream_stats.ts";
 import { ChangedKeys } from "./changed_keys.ts";
 import type { Engine } from "./engine.ts";
 import { ExpirySweep, SWEEP_PERIOD_MS } from "./expiry_sweep.ts";
 import { ExpiryMode } from "./expiry.ts";
 import { LargeReads } from "./large_reads.ts";
-import type { LogEngine } from "../../effects/replica_datastore.ts";
+import type { LogDatastore } from "../../effects/replica_datastore.ts";
 import { ReplyBatch, ReplyTooLarge } from "./reply_batch.ts";
 import type { Watch } from "./watches.ts";
 
@@ -77,13 +77,13 @@ export interface EmbeddedParts {
 
 /** What replicas use of the datastore that they are stored in. */
 export interface ReplicaHost extends Pick<EmbeddedParts, "engine" | "executor" | "protocol"> {
-  readonly stats: Pick<EngineStats, "countRequest" | "countReply">;
+  readonly stats: Pick<DatastoreStats, "countRequest" | "countReply">;
   /** Writes the changes of the tick to the file. */
   commit(): void;
   /** A command has ended with an error that isn't a client's mistake. */
   onFailure(error: unknown): void;
 }
-export interface EmbeddedReplicas extends LogEngine {
+export interface EmbeddedReplicas extends LogDatastore {
   /** The data is about to change without a log. */
   onOtherWrite(): void;
 }
@@ -101,9 +101,9 @@ type DiskState = typeof DiskState[keyof typeof DiskState];
 
 export class EmbeddedDataStore implements DataStore {
   readonly name = "embedded";
-  readonly stats: EngineStats;
+  readonly stats: DatastoreStats;
   readonly hop = new HopStats();
-  readonly logEngine: EmbeddedReplicas | undefined;
+  readonly logDatastore: EmbeddedReplicas | undefined;
   onMessage: ((message: Request) => void) | undefined;
   onChanges: ((changes: Request) => void) | undefined;
   /** Messages of scripts and keyspace notifications, which are delivered after the replies of the tick. */
@@ -132,11 +132,11 @@ export class EmbeddedDataStore implements DataStore {
 
   constructor(parts: EmbeddedParts) {
     this.#parts = parts;
-    this.stats = new EngineStats(parts.protocol.commands.length);
+    this.stats = new DatastoreStats(parts.protocol.commands.length);
     this.#batch = new ReplyBatch(parts.replyBytesMax);
     this.#nextBatch = new ReplyBatch(parts.replyBytesMax);
     this.#sweep = new ExpirySweep(parts.engine);
-    this.logEngine = parts.replication?.({
+    this.logDatastore = parts.replication?.({
       ...parts,
       stats: this.stats,
       commit: () => this.#commitReplicas(),
@@ -220,7 +220,7 @@ export class EmbeddedDataStore implements DataStore {
     const { engine, executor, protocol, tick } = this.#parts;
     const isWrite = request.command.access === Access.Write;
     if (this.#closed || (engine.file !== undefined && (isWrite || engine.hasChanges))) return undefined;
-    if (isWrite) this.logEngine?.onOtherWrite();
+    if (isWrite) this.logDatastore?.onOtherWrite();
     // The reply is written behind those of the batch, where the next one replaces it.
     const { out } = this.#batch;
     const start = out.length;
@@ -258,7 +258,7 @@ export class EmbeddedDataStore implements DataStore {
     this.stats.countRequest(request);
     const batch = this.#batch;
     const isWrite = request.command.access === Access.Write;
-    if (isWrite) this.logEngine?.onOtherWrite();
+    if (isWrite) this.logDatastore?.onOtherWrite();
     batch.isWrite[batch.count] = isWrite;
     batch.sentAt[batch.count] = this.#parts.tick.now;
     batch.requestBytes += request.end - request.start;

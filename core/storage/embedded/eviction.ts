@@ -70,7 +70,7 @@ export class Eviction {
   isFull = false;
   /** Number of evicted keys since the start. */
   evicted = 0;
-  /** If set, only these keys may be evicted: those of the placement whose primary this node is. */
+  /** If set, only these keys may be evicted: those of the replica set whose primary this node is. */
   owns: ((key: Uint8Array) => boolean) | undefined;
   /** Gets every evicted key. `key` is borrowed. */
   onEvicted: ((database: number, key: Uint8Array) => void) | undefined;
@@ -144,7 +144,7 @@ export class Eviction {
   }
 
   #remove({ dataset: { keyspace, number }, key }: Candidate): boolean {
-    // It may have been removed since, or belong to another placement.
+    // It may have been removed since, or belong to another replica set.
     const id = this.owns?.(key) === false ? 0 : keyspace.peek(key);
     if (id === 0) return false;
     keyspace.remove(id);

@@ -38,7 +38,7 @@ export class EngineSettings {
 
   /** Undefined if there is no such setting. Accepts the names of older versions of Redis. */
   find(name: string): keyof EngineSettings["values"] | undefined {
-    const present = name === "busy-reply-threshold" ? "lua-time-limit" : name.replace("-ziplist-", "-listpack-");
-    return Object.hasOwn(this.values, present) ? present as keyof EngineSettings["values"] : undefined;
+    const current = name === "busy-reply-threshold" ? "lua-time-limit" : name.replace("-ziplist-", "-listpack-");
+    return Object.hasOwn(this.values, current) ? current as keyof EngineSettings["values"] : undefined;
   }
 }

@@ -2,7 +2,7 @@
 import type { Consumer, ConsumerGroup, PendingEntry } from "./data_types/consumer_groups.ts";
 import { End } from "./data_types/lists.ts";
 import { LAST_ID } from "./data_types/stream_id.ts";
-import type { StreamEntry, StreamFacts } from "./data_types/streams.ts";
+import type { StreamEntry, StreamMetadata } from "./data_types/streams.ts";
 import type { Dataset } from "./dataset.ts";
 import { KeyType } from "./schema.ts";
 
@@ -24,7 +24,7 @@ export interface DumpedGroup extends ConsumerGroup {
   readonly consumers: readonly Consumer[];
   readonly pending: readonly PendingEntry[];
 }
-export interface DumpedStream extends StreamFacts {
+export interface DumpedStream extends StreamMetadata {
   readonly entries: readonly StreamEntry[];
   readonly groups: readonly DumpedGroup[];
 }
@@ -58,7 +58,7 @@ export function readValue(dataset: Dataset, key: Uint8Array): DumpedValue {
 
 function readStream({ streams, groups }: Dataset, id: number): DumpedStream {
   return {
-    ...streams.facts(id),
+    ...streams.metadata(id),
     entries: streams.range(id, 0n, LAST_ID, -1).map((entry) => streams.read(entry)),
     groups: groups.groups(id).map((group) => ({
       ...group,
@@ -74,7 +74,7 @@ function writeStream(dataset: Dataset, key: Uint8Array, stream: DumpedStream, ex
     for (const field of fields) streams.addField(field);
     streams.insert(id, entryId);
   }
-  streams.setFacts(id, stream);
+  streams.setMetadata(id, stream);
   keyspace.setLength(id, stream.entries.length);
   if (expiresAt !== 0) keyspace.setExpiry(id, expiresAt);
   for (const group of stream.groups) {

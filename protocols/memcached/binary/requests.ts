@@ -102,9 +102,9 @@ function store(mode: string): Command["write"] {
     const { cas, extras, value } = packet;
     const isWhole = mode !== "A" && mode !== "P";
     if (!packet.hasKey || extras.byteLength !== (isWhole ? 8 : 0)) return invalid;
-    const facts = isWhole ? ` F${extras.getUint32(0)} T${packet.timeAt(4)}` : "";
+    const metadata = isWhole ? ` F${extras.getUint32(0)} T${packet.timeAt(4)}` : "";
     const [name, ...base64] = packet.name.split(" ");
-    line(`ms ${name} ${[value.length, ...base64].join(" ")}${facts} M${mode}${cas === 0n ? "" : ` C${cas}`}`, out);
+    line(`ms ${name} ${[value.length, ...base64].join(" ")}${metadata} M${mode}${cas === 0n ? "" : ` C${cas}`}`, out);
     out.copy(value);
     out.ascii("\r\n");
     return undefined;

@@ -122,12 +122,12 @@ export class CommandRules {
       }
     }
     // AUTH, HELLO and others that need no login.
-    for (const row of all) if (row.facts.flags.includes("no_auth")) setOne(row, 1);
+    for (const row of all) if (row.metadata.flags.includes("no_auth")) setOne(row, 1);
     this.#generation = generation;
   }
 }
 
 /** A command whose categories no server has told may be in any: it belongs to those that are forbidden. */
-function isIn({ facts: { categories } }: RedisCommand, category: string, isForbidden: boolean): boolean {
+function isIn({ metadata: { categories } }: RedisCommand, category: string, isForbidden: boolean): boolean {
   return categories.length === 0 ? isForbidden : categories.includes(category);
 }

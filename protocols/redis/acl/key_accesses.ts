@@ -110,8 +110,8 @@ function describe(command: RedisCommand): CommandAccess {
   };
 }
 
-export function accessesOf({ facts }: RedisCommand): readonly SpecAccess[] {
-  const { key_specs: specs = [], keys: { first, last, step } } = facts;
+export function accessesOf({ metadata }: RedisCommand): readonly SpecAccess[] {
+  const { key_specs: specs = [], keys: { first, last, step } } = metadata;
   if (specs.length === 0 && first > 0) {
     // A module's command can do anything with its keys.
     const spec: KeySpec = {
@@ -129,8 +129,8 @@ export function accessesOf({ facts }: RedisCommand): readonly SpecAccess[] {
 }
 
 /** False for some commands of later servers and of modules: they can have keys that their description doesn't show. */
-export function isFullyDescribed({ facts }: RedisCommand): boolean {
-  const { key_specs: specs = [], keys } = facts;
+export function isFullyDescribed({ metadata }: RedisCommand): boolean {
+  const { key_specs: specs = [], keys } = metadata;
   if (specs.length === 0) return keys.first > 0;
   return specs.every(({ flags, begin_search, find_keys }) =>
     begin_search.type !== "unknown" && find_keys.type !== "unknown" && !flags.includes("incomplete")

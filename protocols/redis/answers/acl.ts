@@ -235,7 +235,7 @@ function categories({ args, table, out }: Call): void {
   if (args.length === 2) return writeLines([...table.categories], out);
   const wanted = args[2]!.toLowerCase();
   if (!table.categories.has(wanted)) return out.error(`ERR Unknown category '${args[2]}'`);
-  const rows = [...table.byName.values()].filter(({ facts }) => facts.categories.includes(wanted));
+  const rows = [...table.byName.values()].filter(({ metadata }) => metadata.categories.includes(wanted));
   writeLines(rows.map(({ name }) => name), out);
 }
 

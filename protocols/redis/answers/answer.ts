@@ -165,7 +165,7 @@ function writeAnswer(
 function refuse(request: Request, client: ClientView, node: NodeView, table: CommandTable, out: RespWriter): boolean {
   const session = client.session as RedisSession;
   const command = request.command as RedisCommand;
-  const { flags } = command.facts;
+  const { flags } = command.metadata;
   const inTransaction = session.transaction !== undefined;
   if (command === table.unknown) unknownCommand(request, out);
   else if (command === table.wrongArity) wrongArity(request, client, table, out);

@@ -2,7 +2,7 @@
 import { decode } from "../../../core/lib/bytes.ts";
 import { KeyList, Request, Routing } from "../../../core/request.ts";
 import type { Call, Handler } from "./answer.ts";
-import type { CommandFacts, KeySpec } from "../commands/command_metadata.ts";
+import type { CommandMetadata, KeySpec } from "../commands/command_metadata.ts";
 import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
 import type { RespWriter } from "../wire/encode.ts";
 import { findKeys, findKeysOf } from "../commands/multi_key.ts";
@@ -17,28 +17,28 @@ export function supported(table: CommandTable): RedisCommand[] {
   return listed(table).filter(({ name }) => !name.includes("|"));
 }
 
-function info(table: CommandTable, name: string, facts: CommandFacts, out: RespWriter): void {
+function info(table: CommandTable, name: string, metadata: CommandMetadata, out: RespWriter): void {
   out.array(10);
   out.bulkText(name);
-  out.integer(facts.arity);
-  out.set(facts.flags.length);
-  for (const flag of facts.flags) out.status(flag);
-  out.integer(facts.keys.first);
-  out.integer(facts.keys.last);
-  out.integer(facts.keys.step);
-  out.set(facts.categories.length);
-  for (const category of facts.categories) out.status(`@${category}`);
-  const tips = facts.tips ?? [];
+  out.integer(metadata.arity);
+  out.set(metadata.flags.length);
+  for (const flag of metadata.flags) out.status(flag);
+  out.integer(metadata.keys.first);
+  out.integer(metadata.keys.last);
+  out.integer(metadata.keys.step);
+  out.set(metadata.categories.length);
+  for (const category of metadata.categories) out.status(`@${category}`);
+  const tips = metadata.tips ?? [];
   out.set(tips.length);
   for (const tip of tips) out.bulkText(tip);
-  const specs = facts.key_specs ?? [];
+  const specs = metadata.key_specs ?? [];
   out.set(specs.length);
   for (const spec of specs) writeSpec(spec, out);
-  const subs = Object.entries(facts.subcommands ?? {});
+  const subs = Object.entries(metadata.subcommands ?? {});
   // As in Redis: an empty set, or an array.
   if (subs.length === 0) out.set(0);
   else out.array(subs.length);
-  for (const [sub, subFacts] of subs) info(table, `${name}|${sub}`, subFacts, out);
+  for (const [sub, subMetadata] of subs) info(table, `${name}|${sub}`, subMetadata, out);
 }
 
 function writeSpec(spec: KeySpec, out: RespWriter): void {
@@ -69,7 +69,7 @@ function writeSpec(spec: KeySpec, out: RespWriter): void {
 function all({ table, out }: Call): void {
   const rows = supported(table);
   out.array(rows.length);
-  for (const row of rows) info(table, row.name, row.facts, out);
+  for (const row of rows) info(table, row.name, row.metadata, out);
 }
 
 /** The request in the arguments of `COMMAND GETKEYS`. */
@@ -92,7 +92,7 @@ function keysProblem({ command }: Request, table: CommandTable): string | undefi
     return "ERR Invalid command specified";
   }
   if (command === table.wrongArity) return "ERR Invalid number of arguments specified for command";
-  const { key_specs: specs, keys } = (command as RedisCommand).facts;
+  const { key_specs: specs, keys } = (command as RedisCommand).metadata;
   return keys.first === 0 && (specs ?? []).length === 0 ? "ERR The command has no key arguments" : undefined;
 }
 
@@ -121,7 +121,7 @@ function getKeysAndFlags({ request, table, out }: Call): void {
   if (problem !== undefined) return out.error(problem);
   const found: { readonly arg: number; readonly flags: readonly string[] }[] = [];
   const keys = new KeyList();
-  for (const spec of (part.command as RedisCommand).facts.key_specs ?? []) {
+  for (const spec of (part.command as RedisCommand).metadata.key_specs ?? []) {
     keys.clear();
     findKeysOf(spec, part, keys);
     const flags = spec.flags.includes("variable_flags") ? flagsOf(part) : spec.flags;
@@ -143,7 +143,7 @@ function list({ args, table, out }: Call): void {
     if (filter !== "filterby" || by === undefined || value === undefined || args.length !== 5) {
       return out.error("ERR syntax error");
     }
-    if (by === "aclcat") rows = rows.filter((row) => row.facts.categories.includes(value.toLowerCase()));
+    if (by === "aclcat") rows = rows.filter((row) => row.metadata.categories.includes(value.toLowerCase()));
     else if (by === "pattern") {
       const pattern = globPattern(value);
       rows = rows.filter((row) => pattern.test(row.name));
@@ -183,7 +183,7 @@ export const commandHandlers: Readonly<Record<string, Handler>> = {
     for (const name of args.slice(2)) {
       const row = table.find(name.toLowerCase());
       if (row === undefined) out.nil();
-      else info(table, row.name, row.facts, out);
+      else info(table, row.name, row.metadata, out);
     }
   },
   "command|getkeys": getKeys,

@@ -2,7 +2,7 @@
 import { Routing } from "../../../core/request.ts";
 import type { Call, Handler } from "./answer.ts";
 import { type Argument, type CommandDocs, docsOf, formatArguments } from "../commands/command_docs.ts";
-import { commandFacts, groupOf } from "../commands/command_metadata.ts";
+import { commandMetadata, groupOf } from "../commands/command_metadata.ts";
 import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
 import type { RespWriter } from "../wire/encode.ts";
 import { listed, supported } from "./commands.ts";
@@ -26,7 +26,12 @@ function writeDocs(row: RedisCommand, docs: CommandDocs | undefined, table: Comm
   const { since, complexity, deprecatedSince } = docs ?? {};
   const args = docs?.arguments ?? [];
   const subcommands = listed(table).filter(({ name }) => name.startsWith(`${row.name}|`) && docsOf(name) !== undefined);
-  const texts = Object.entries({ summary: summaryOf(row), since, group: docs?.group ?? groupOf(row.facts), complexity })
+  const texts = Object.entries({
+    summary: summaryOf(row),
+    since,
+    group: docs?.group ?? groupOf(row.metadata),
+    complexity,
+  })
     .filter(([, text]) => text !== undefined);
   const isDeprecated = deprecatedSince !== undefined;
   out.map(texts.length + (isDeprecated ? 2 : 0) + (args.length > 0 ? 1 : 0) + (subcommands.length > 0 ? 1 : 0));
@@ -95,8 +100,8 @@ function usageOf({ name }: RedisCommand): string {
 export const docsHandlers: Readonly<Record<string, Handler>> = {
   "command|docs": commandDocs,
   ...Object.fromEntries(
-    Object.entries(commandFacts)
-      .filter(([, facts]) => facts.subcommands?.["help"] !== undefined)
+    Object.entries(commandMetadata)
+      .filter(([, metadata]) => metadata.subcommands?.["help"] !== undefined)
       .map(([name]) => [`${name}|help`, help]),
   ),
 };

@@ -161,7 +161,7 @@ function humanBytes(bytes: number): string {
 }
 
 /**
- * Also what MEMORY STATS and MEMORY DOCTOR show. The memory of the process is that of the data if the engine is
+ * Also what MEMORY STATS and MEMORY DOCTOR show. The memory of the process is that of the data if the datastore is
  * embedded.
  */
 export function memory({ processInfo, buffers }: NodeView): Entries {
@@ -272,7 +272,7 @@ function keyspace({ options: { databases } }: NodeView, reply: Reply | undefined
   ) => [`db${database}`, `keys=${keys},expires=${expires},avg_ttl=${ttlMs}`]);
 }
 
-/** Times are those of whole client requests, not of the engine alone. */
+/** Times are those of whole client requests, not of the datastore alone. */
 function commandStats({ commandStats }: NodeView): Entries {
   return commandStats.list().map(({ name, calls, rejected, failed, latencyUs }) => {
     const usec = Math.round(latencyUs?.sum ?? 0);

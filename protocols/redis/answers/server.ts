@@ -2,7 +2,7 @@
 import { decode } from "../../../core/lib/bytes.ts";
 import type { Request } from "../../../core/request.ts";
 import type { Call, Handler } from "./answer.ts";
-import { commandFacts } from "../commands/command_metadata.ts";
+import { commandMetadata } from "../commands/command_metadata.ts";
 import { isInteger } from "../wire/integers.ts";
 import { info, memory } from "./info.ts";
 
@@ -25,7 +25,7 @@ function wait({ args, out }: Call): void {
 const clusterOff: Handler = ({ out }) => out.error("ERR This instance has cluster support disabled");
 /** Every subcommand, even HELP, has this error in a Redis without cluster support. */
 const clusterAnswers = Object.fromEntries(
-  Object.keys(commandFacts["cluster"]!.subcommands!).map((name) => [`cluster|${name}`, clusterOff]),
+  Object.keys(commandMetadata["cluster"]!.subcommands!).map((name) => [`cluster|${name}`, clusterOff]),
 );
 const empty: Handler = ({ out }) => out.array(0);
 const ok: Handler = ({ out }) => out.status("OK");

@@ -29,7 +29,7 @@ export interface KeySpec {
 }
 
 /** A command as Redis' COMMAND reply describes it. */
-export interface CommandFacts {
+export interface CommandMetadata {
   /** Argument count, the name included; -n for at least n. */
   readonly arity: number;
   readonly flags: readonly string[];
@@ -37,10 +37,10 @@ export interface CommandFacts {
   readonly categories: readonly string[];
   readonly tips?: readonly string[];
   readonly key_specs?: readonly KeySpec[];
-  readonly subcommands?: Readonly<Record<string, CommandFacts>>;
+  readonly subcommands?: Readonly<Record<string, CommandMetadata>>;
 }
 
-export const commandFacts = commandData as unknown as Readonly<Record<string, CommandFacts>>;
+export const commandMetadata = commandData as unknown as Readonly<Record<string, CommandMetadata>>;
 
 const dataTypes = [
   "bitmap",
@@ -59,7 +59,7 @@ const dataTypes = [
 ];
 
 /** The group of a command in Redis' documentation, such as `string` or `sorted-set`. */
-export function groupOf({ categories }: CommandFacts): string {
+export function groupOf({ categories }: CommandMetadata): string {
   const group = dataTypes.find((name) => categories.includes(name)) ?? "generic";
   return group === "sortedset" ? "sorted-set" : group;
 }

@@ -5,7 +5,7 @@
 import { equalsIgnoreCase } from "../../../core/lib/bytes.ts";
 import { Access, ChannelKind, type Command, Merge, type Request, Routing } from "../../../core/request.ts";
 import { buildRequest } from "../wire/build_request.ts";
-import { type CommandFacts, commandFacts } from "./command_metadata.ts";
+import { type CommandMetadata, commandMetadata } from "./command_metadata.ts";
 import { databaseCommands } from "../databases.ts";
 import { type DatastoreVersion, embeddedVersion } from "../datastore_version.ts";
 import { type KnownOptions, knownOptions } from "../effects/options.ts";
@@ -29,8 +29,8 @@ import { NameTable } from "./name_table.ts";
 import { isTransaction } from "../transaction_codec.ts";
 
 export interface RedisCommand extends Command {
-  readonly facts: CommandFacts;
-  /** `facts.arity`. Every request reads it, and `facts` has several shapes. */
+  readonly metadata: CommandMetadata;
+  /** `metadata.arity`. Every request reads it, and `metadata` has several shapes. */
   readonly arity: number;
   /** Argument index of the first key; 0 if there is none or its position varies. */
   readonly firstKey: number;
@@ -103,11 +103,11 @@ export class CommandTable {
       rows.push(row);
       return row;
     };
-    const add = (name: string, facts: CommandFacts, subcommands: NameTable | undefined): RedisCommand => {
-      const whenBlocking = hasBlockOption(facts)
-        ? put({ ...buildRow(rows.length, name, facts, undefined, undefined), byPrimary: "block" })
+    const add = (name: string, metadata: CommandMetadata, subcommands: NameTable | undefined): RedisCommand => {
+      const whenBlocking = hasBlockOption(metadata)
+        ? put({ ...buildRow(rows.length, name, metadata, undefined, undefined), byPrimary: "block" })
         : undefined;
-      const row = put(buildRow(rows.length, name, facts, subcommands, whenBlocking));
+      const row = put(buildRow(rows.length, name, metadata, subcommands, whenBlocking));
       all.set(name, row);
       return row;
     };
@@ -139,20 +139,20 @@ export class CommandTable {
     });
     top.set("post", this.http);
     top.set("host:", this.http);
-    for (const [name, facts] of Object.entries({ ...commandFacts, ...extraFacts })) {
+    for (const [name, metadata] of Object.entries({ ...commandMetadata, ...extraMetadata })) {
       let subcommands: NameTable | undefined;
-      if (facts.subcommands !== undefined) {
+      if (metadata.subcommands !== undefined) {
         const inner = new Map<string, RedisCommand>();
-        for (const [sub, subFacts] of Object.entries({ ...facts.subcommands, ...extraSubcommands[name] })) {
-          inner.set(sub, add(`${name}|${sub}`, subFacts, undefined));
+        for (const [sub, subMetadata] of Object.entries({ ...metadata.subcommands, ...extraSubcommands[name] })) {
+          inner.set(sub, add(`${name}|${sub}`, subMetadata, undefined));
         }
         subcommands = new NameTable(inner);
       }
-      top.set(name, add(name, facts, subcommands));
+      top.set(name, add(name, metadata, subcommands));
     }
     const question = (name: string, merge: Merge): RedisCommand => {
-      const { facts } = all.get(name)!;
-      const row = buildRow(rows.length, name, facts, undefined, undefined);
+      const { metadata } = all.get(name)!;
+      const row = buildRow(rows.length, name, metadata, undefined, undefined);
       const { access, routing } = { access: Access.Read, routing: Routing.AllNodes };
       return put({
         ...row,
@@ -186,7 +186,7 @@ export class CommandTable {
     return this.#categories;
   }
   #findCategories(): void {
-    this.#categories = new Set([...this.#all.values()].flatMap(({ facts }) => facts.categories));
+    this.#categories = new Set([...this.#all.values()].flatMap(({ metadata }) => metadata.categories));
   }
   /** Whether a rule of access control names a command, `command|argument` or `@category` that exists. */
   knows(name: string): boolean {
@@ -196,20 +196,20 @@ export class CommandTable {
   }
 
   /**
-   * Adds the commands of a datastore that aren't known yet (engine_commands.ts). Without a key they concern the data of
-   * one node, so they need racks with one node each.
+   * Adds the commands of a datastore that aren't known yet (datastore_commands.ts). Without a key they concern the data
+   * of one node, so they need racks with one node each.
    */
-  learn(commands: ReadonlyMap<string, CommandFacts>): void {
-    for (const [name, facts] of commands) {
-      this.hasModules ||= facts.flags.includes("module");
+  learn(commands: ReadonlyMap<string, CommandMetadata>): void {
+    for (const [name, metadata] of commands) {
+      this.hasModules ||= metadata.flags.includes("module");
       const known = this.#top.get(name);
       if (known !== undefined) {
-        this.#widen(known, facts);
+        this.#widen(known, metadata);
         continue;
       }
       if (this.#spareId === this.#rows.length) continue;
-      const row = buildRow(this.#spareId, name, facts, undefined, undefined);
-      const isWrite = facts.flags.includes("write");
+      const row = buildRow(this.#spareId, name, metadata, undefined, undefined);
+      const isWrite = metadata.flags.includes("write");
       const learned: RedisCommand = {
         ...row,
         isLearned: true,
@@ -230,18 +230,18 @@ export class CommandTable {
    * Later versions give commands options that had none, such as ZRANK. Only the server knows the categories of a
    * module's command.
    */
-  #widen(known: RedisCommand, { arity, categories }: CommandFacts): void {
+  #widen(known: RedisCommand, { arity, categories }: CommandMetadata): void {
     if (known.isLearned) return;
     const hasOptions = known.arity >= 0 && arity < 0 && known.access !== Access.None;
-    const isUncategorized = known.facts.categories.length === 0 && categories.length > 0;
+    const isUncategorized = known.metadata.categories.length === 0 && categories.length > 0;
     if (!hasOptions && !isUncategorized) return;
     const wider = {
       ...known,
       arity: hasOptions ? arity : known.arity,
-      facts: {
-        ...known.facts,
+      metadata: {
+        ...known.metadata,
         arity: hasOptions ? arity : known.arity,
-        categories: isUncategorized ? categories : known.facts.categories,
+        categories: isUncategorized ? categories : known.metadata.categories,
       },
     };
     this.#rows[known.id] = wider;
@@ -312,8 +312,8 @@ export class CommandTable {
 }
 
 /** True for XREAD and XREADGROUP. All other blocking commands always block. */
-function hasBlockOption(facts: CommandFacts): boolean {
-  return facts.flags.includes("blocking") && facts.categories.includes("stream");
+function hasBlockOption(metadata: CommandMetadata): boolean {
+  return metadata.flags.includes("blocking") && metadata.categories.includes("stream");
 }
 
 /** True if BLOCK is among the options, which end at STREAMS. The two arguments of GROUP are names, not options. */
@@ -336,33 +336,33 @@ const publishingCommands: ReadonlyMap<string, Command["publishesTo"]> = new Map(
 function buildRow(
   id: number,
   name: string,
-  facts: CommandFacts,
+  metadata: CommandMetadata,
   subcommands: NameTable | undefined,
   whenBlocking: RedisCommand | undefined,
 ): RedisCommand {
-  const specs = facts.key_specs ?? [];
-  const hasKeys = specs.length > 0 || facts.keys.first > 0;
+  const specs = metadata.key_specs ?? [];
+  const hasKeys = specs.length > 0 || metadata.keys.first > 0;
   const routing = routingOf(name) ??
     (subcommands !== undefined || !hasKeys
       ? Routing.Local
-      : hasOneKey(facts) && !facts.flags.includes("blocking")
+      : hasOneKey(metadata) && !metadata.flags.includes("blocking")
       ? Routing.Owner
       : Routing.SameOwner);
-  const isBlockingRow = facts.flags.includes("blocking") && !hasBlockOption(facts);
+  const isBlockingRow = metadata.flags.includes("blocking") && !hasBlockOption(metadata);
   const merge = splitCommands.get(name) ?? allNodesCommands.get(name) ?? notifyingCommands.get(name) ?? Merge.None;
-  const isWrite = facts.flags.includes("write") || unflaggedWrites.has(name);
+  const isWrite = metadata.flags.includes("write") || unflaggedWrites.has(name);
   const access = routing === Routing.Local || routing === Routing.Refused || routing === Routing.Subscribers
     ? Access.None
     : isWrite
     ? Access.Write
     : Access.Read;
-  const interrupts = routing === Routing.AllNodes && facts.flags.includes("allow_busy");
+  const interrupts = routing === Routing.AllNodes && metadata.flags.includes("allow_busy");
   const mayTakeLong = slowCommands.has(name);
   const ignoresDatabase = /^(script\||function\||unwatch$|bg|lastsave$)/.test(name);
   const [spec] = specs;
   const firstKey = spec?.begin_search.type === "index" && spec.find_keys.type === "range"
     ? spec.begin_search.spec.index
-    : facts.keys.first;
+    : metadata.keys.first;
   return {
     id,
     name,
@@ -370,13 +370,13 @@ function buildRow(
     routing,
     merge,
     unordered: unorderedCommands.has(name),
-    nondeterministic: facts.tips?.includes("nondeterministic_output") ?? false,
+    nondeterministic: metadata.tips?.includes("nondeterministic_output") ?? false,
     byPrimary: name === "watch" ? "watch" : isBlockingRow ? "block" : undefined,
-    denyOom: facts.flags.includes("denyoom"),
-    isDeniedInScripts: facts.flags.includes("noscript"),
+    denyOom: metadata.flags.includes("denyoom"),
+    isDeniedInScripts: metadata.flags.includes("noscript"),
     expiresFrom: expiringCommands.get(name),
     refusal: refusals.get(name),
-    isBrief: facts.flags.includes("fast") || name === "set" || name === "mset",
+    isBrief: metadata.flags.includes("fast") || name === "set" || name === "mset",
     untimed: name === "ping" || name === "multi",
     publishesTo: publishingCommands.get(name),
     subscribes: ["subscribe", "psubscribe", "ssubscribe", "client|tracking"].includes(name),
@@ -396,9 +396,9 @@ function buildRow(
     mayTakeLong,
     isPlaceholder: false,
     isLearned: false,
-    isOfModule: facts.flags.includes("module") || moduleCommands.some(([command]) => command === name),
-    facts,
-    arity: facts.arity,
+    isOfModule: metadata.flags.includes("module") || moduleCommands.some(([command]) => command === name),
+    metadata,
+    arity: metadata.arity,
     firstKey,
     subcommands,
     namesDatabases: databaseCommands.has(name),
@@ -408,16 +408,16 @@ function buildRow(
   };
 }
 
-function hasOneKey(facts: CommandFacts): boolean {
-  const specs = facts.key_specs ?? [];
-  if (specs.length === 0) return facts.keys.first === facts.keys.last;
+function hasOneKey(metadata: CommandMetadata): boolean {
+  const specs = metadata.key_specs ?? [];
+  if (specs.length === 0) return metadata.keys.first === metadata.keys.last;
   if (specs.length > 1) return false;
   const find = specs[0]!.find_keys;
   return specs[0]!.begin_search.type === "index" && find.type === "range" && find.spec.lastkey === 0;
 }
 
-const noKeys: CommandFacts = { arity: -1, flags: [], keys: { first: 0, last: 0, step: 0 }, categories: [] };
-const oneKey = (isWrite: boolean, arity: number): CommandFacts => ({
+const noKeys: CommandMetadata = { arity: -1, flags: [], keys: { first: 0, last: 0, step: 0 }, categories: [] };
+const oneKey = (isWrite: boolean, arity: number): CommandMetadata => ({
   arity,
   flags: [isWrite ? "write" : "readonly"],
   keys: { first: 1, last: 1, step: 1 },
@@ -427,7 +427,7 @@ const oneKey = (isWrite: boolean, arity: number): CommandFacts => ({
 const connection = ["slow", "connection"];
 
 /** Commands that Redis itself doesn't have. */
-const extraFacts: Readonly<Record<string, CommandFacts>> = {
+const extraMetadata: Readonly<Record<string, CommandMetadata>> = {
   ...Object.fromEntries(moduleCommands.map(([name, isWrite, arity]) => [name, oneKey(isWrite, arity)])),
   [CONNECTION_CONSISTENCY]: { ...noKeys, arity: 2, categories: connection },
   // As a sentinel has it (answers/sentinel.ts).
@@ -446,7 +446,7 @@ const extraFacts: Readonly<Record<string, CommandFacts>> = {
 };
 
 /** Subcommands of Redis 7.2 that clients send when they connect. */
-const extraSubcommands: Readonly<Record<string, Readonly<Record<string, CommandFacts>>>> = {
+const extraSubcommands: Readonly<Record<string, Readonly<Record<string, CommandMetadata>>>> = {
   client: {
     setinfo: { ...noKeys, arity: 4, categories: connection },
     "no-touch": { ...noKeys, arity: 3, categories: connection },

@@ -4,7 +4,7 @@
  */
 import type { Reply } from "../../../core/reply.ts";
 import { decode } from "../../../core/lib/bytes.ts";
-import type { CommandFacts, KeySpec } from "./command_metadata.ts";
+import type { CommandMetadata, KeySpec } from "./command_metadata.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
 import { INTEGER } from "../wire/type_bytes.ts";
 
@@ -45,8 +45,8 @@ function readSpec(spec: Value): KeySpec {
 }
 
 /** Reads the reply to COMMAND. Returns the commands that clients may use, by name. */
-export function readCommands(reply: Reply): Map<string, CommandFacts> {
-  const commands = new Map<string, CommandFacts>();
+export function readCommands(reply: Reply): Map<string, CommandMetadata> {
+  const commands = new Map<string, CommandMetadata>();
   const all = readValue(new ReplyCursor().begin(reply));
   if (typeof all === "string" || typeof all === "number") return commands;
   for (const row of all as readonly (readonly Value[])[]) {

@@ -17,23 +17,23 @@ const MINUS = 45;
 const STAR = 42;
 
 /**
- * Adds the argument indexes of all keys to `keys`, in order. Invalid arguments add none, and the engine replies with
+ * Adds the argument indexes of all keys to `keys`, in order. Invalid arguments add none, and the datastore replies with
  * the error.
  */
 export function findKeys(request: Request, keys: KeyList): void {
-  const { facts, isLearned } = request.command as RedisCommand;
-  for (const spec of facts.key_specs ?? []) findKeysOf(spec, request, keys);
-  if (keys.count === 0 && facts.keys.first > 0) {
-    const last = facts.keys.last < 0 ? request.argCount + facts.keys.last : facts.keys.last;
-    for (let arg = facts.keys.first; arg <= last && arg < request.argCount; arg += facts.keys.step) keys.add(arg);
+  const { metadata, isLearned } = request.command as RedisCommand;
+  for (const spec of metadata.key_specs ?? []) findKeysOf(spec, request, keys);
+  if (keys.count === 0 && metadata.keys.first > 0) {
+    const last = metadata.keys.last < 0 ? request.argCount + metadata.keys.last : metadata.keys.last;
+    for (let arg = metadata.keys.first; arg <= last && arg < request.argCount; arg += metadata.keys.step) keys.add(arg);
   }
   keys.complete = !hasKeyPattern(request) && !(isLearned && keys.count === 0);
 }
 
 /** Adds the keys that a request may change. */
 export function findWrittenKeys(request: Request, keys: KeyList): void {
-  const { name, facts } = request.command as RedisCommand;
-  for (const spec of facts.key_specs ?? []) {
+  const { name, metadata } = request.command as RedisCommand;
+  for (const spec of metadata.key_specs ?? []) {
     // Redis calls the keys of XREADGROUP read-only, although it changes their consumer groups.
     if (!spec.flags.includes("RO") || name === "xreadgroup") findKeysOf(spec, request, keys);
   }
@@ -153,7 +153,7 @@ export function writePart(
   target: Request,
   out: ByteWriter,
 ): void {
-  const argsPerKey = (request.command as RedisCommand).facts.keys.step;
+  const argsPerKey = (request.command as RedisCommand).metadata.keys.step;
   let count = 0;
   for (let i = 0; i < keys.count; i++) if (partOf[i] === part) count++;
   out.byte(ARRAY);

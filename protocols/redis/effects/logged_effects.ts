@@ -1,6 +1,6 @@
 /**
- * The effects of a write as the log of a placement has them (core/effects/effect.ts): one for each command, and for each key
- * where a command treats its keys alike. Merging needs to know what kind of change each one is.
+ * The effects of a write as the log of a replica set has them (core/effects/effect.ts): one for each command, and for
+ * each key where a command treats its keys alike. Merging needs to know what kind of change each one is.
  *
  *     MSET a 1 b 2     ->  SET a 1 | SET b 2
  *     LPOP jobs        ->  LREM jobs 1 x          a pop removes the element that it returned

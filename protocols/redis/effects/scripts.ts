@@ -148,8 +148,8 @@ export function analyze(text: string, table: CommandTable): Omit<Script, "text" 
 /** Redis gives no tip for these: the result depends on the time. */
 const unrepeatable: ReadonlySet<string> = new Set(["xreadgroup"]);
 
-function isRepeatable({ name, subcommands, facts, isLearned }: RedisCommand): boolean {
+function isRepeatable({ name, subcommands, metadata, isLearned }: RedisCommand): boolean {
   // A replica can have an older server.
   if (subcommands !== undefined || unrepeatable.has(name) || isLearned) return false;
-  return facts.tips?.some((tip) => tip.startsWith("nondeterministic_output")) !== true;
+  return metadata.tips?.some((tip) => tip.startsWith("nondeterministic_output")) !== true;
 }

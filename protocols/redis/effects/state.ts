@@ -89,7 +89,7 @@ export function writeState(
 }
 
 function isOfModule({ command }: Request): boolean {
-  return (command as RedisCommand).facts.flags.includes("module");
+  return (command as RedisCommand).metadata.flags.includes("module");
 }
 /** `cursor` stays where it is: before the DUMP and the PEXPIRETIME of each key. */
 function leavesNoKeys(count: number, cursor: ReplyCursor): boolean {
@@ -105,7 +105,7 @@ function leavesNoKeys(count: number, cursor: ReplyCursor): boolean {
 
 /**
  * True for SORT key BY pattern ALPHA STORE destination: Redis doesn't define the order of elements with equal weights,
- * and a set has its elements in another order on each engine.
+ * and a set has its elements in another order on each datastore.
  */
 export function hasUndefinedOrder(write: Request): boolean {
   let count = 0;

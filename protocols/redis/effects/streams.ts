@@ -1,5 +1,5 @@
 /**
- * Effects of writes to streams. IDs, delivery times and approximate lengths differ between engines that run the same
+ * Effects of writes to streams. IDs, delivery times and approximate lengths differ between datastores that run the same
  * command, so the effect has those of the primary:
  *
  *     XADD s * f v                          XADD s 1766000000000-0 f v
@@ -45,7 +45,7 @@ export function idArgOf(write: Request): number {
   }
 }
 
-/** True for XADD and XTRIM with `~`: how much is removed depends on how the engine stores the stream. */
+/** True for XADD and XTRIM with `~`: how much is removed depends on how the datastore stores the stream. */
 export function trimsApproximately(write: Request): boolean {
   const end = write.command.name === "xadd" ? idArgOf(write) : write.argCount;
   for (let arg = 3; arg < end; arg++) if (isWord(write, arg, "~")) return true;

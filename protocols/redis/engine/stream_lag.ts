@@ -4,9 +4,9 @@
  */
 import type { ConsumerGroup } from "../../../core/storage/embedded/data_types/consumer_groups.ts";
 import type { StreamId } from "../../../core/storage/embedded/data_types/stream_id.ts";
-import type { StreamFacts } from "../../../core/storage/embedded/data_types/streams.ts";
+import type { StreamMetadata } from "../../../core/storage/embedded/data_types/streams.ts";
 
-export interface StreamState extends StreamFacts {
+export interface StreamState extends StreamMetadata {
   readonly length: number;
   /** 0 if it is empty. */
   readonly firstId: StreamId;

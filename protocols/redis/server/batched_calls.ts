@@ -1,6 +1,6 @@
 /**
- * The plain commands of a replica that its Redis server hasn't answered, oldest first. Nearly all commands are plain:
- * one request, with one reply. They take no memory of their own.
+ * The batched commands of a replica that its Redis server hasn't answered, oldest first. Nearly all commands are
+ * batched: one request, with one reply. They take no memory of their own.
  */
 import { ByteWriter } from "../../../core/lib/bytes.ts";
 import type { ReplicaEffects } from "../../../core/effects/effect_codec.ts";
@@ -9,7 +9,7 @@ import type { ExecuteTask } from "../../../core/effects/replica_datastore.ts";
 import type { Command, Request } from "../../../core/request.ts";
 import { RingBuffer } from "../../../core/lib/ring_buffer.ts";
 
-export const PlainKind = {
+export const BatchedKind = {
   Read: 0,
   /** Keys that the server has deleted meanwhile are logged with it. */
   ReadAtPrimary: 1,
@@ -17,12 +17,12 @@ export const PlainKind = {
   /** A write whose effects don't depend on the reply. */
   KnownWrite: 3,
 } as const;
-export type PlainKind = typeof PlainKind[keyof typeof PlainKind];
+export type BatchedKind = typeof BatchedKind[keyof typeof BatchedKind];
 
 /** Bytes of commands that were answered, above which the others are moved to the start. */
 const FREE_BYTES_MAX = 64 * 1024;
 
-export class PlainCalls {
+export class BatchedCalls {
   readonly #ring = new RingBuffer((capacity) => this.#grow(capacity), 64);
   #tasks = new Array<ExecuteTask | undefined>(this.#ring.capacity).fill(undefined);
   #commands = new Array<Command | undefined>(this.#ring.capacity).fill(undefined);
@@ -44,7 +44,7 @@ export class PlainCalls {
   command: Command | undefined;
   argCount = 0;
   replyFormat = 0;
-  kind: PlainKind = PlainKind.Read;
+  kind: BatchedKind = BatchedKind.Read;
   database = 0;
   now = 0;
   start = 0;
@@ -56,17 +56,17 @@ export class PlainCalls {
   /**
    * A write is copied, because its effects are found when the reply is known. `now`: when it was sent, wall clock ms.
    */
-  push(kind: PlainKind, request: Request, now: number, task: ExecuteTask): void {
+  push(kind: BatchedKind, request: Request, now: number, task: ExecuteTask): void {
     const index = this.#push(kind, request, task);
     this.#times[index] = now;
-    if (kind !== PlainKind.Write) return;
+    if (kind !== BatchedKind.Write) return;
     this.#makeRoom();
     this.#out.copy(request.bytes, request.start, request.end);
     this.#lengths[index] = request.end - request.start;
   }
   /** The write is its own effect. */
   pushOwn(request: Request, effects: ReplicaEffects, task: ExecuteTask): void {
-    const index = this.#push(PlainKind.KnownWrite, request, task);
+    const index = this.#push(BatchedKind.KnownWrite, request, task);
     this.#makeRoom();
     const { length } = this.#out;
     effects.writeOwnEffect(request, this.#out);
@@ -74,13 +74,13 @@ export class PlainCalls {
   }
   /** Copies the effects. */
   pushKnown(request: Request, effects: EffectList, task: ExecuteTask): void {
-    const index = this.#push(PlainKind.KnownWrite, request, task);
+    const index = this.#push(BatchedKind.KnownWrite, request, task);
     this.#makeRoom();
     const { length } = this.#out;
     effects.copyTo(this.#out);
     this.#lengths[index] = this.#out.length - length;
   }
-  #push(kind: PlainKind, { command, argCount, replyFormat, database }: Request, task: ExecuteTask): number {
+  #push(kind: BatchedKind, { command, argCount, replyFormat, database }: Request, task: ExecuteTask): number {
     const index = this.#ring.append() & this.#ring.mask;
     this.#tasks[index] = task;
     this.#commands[index] = command;
@@ -111,7 +111,7 @@ export class PlainCalls {
     this.command = this.#commands[index];
     this.argCount = this.#argCounts[index]!;
     this.replyFormat = this.#formats[index]!;
-    this.kind = this.#kinds[index] as PlainKind;
+    this.kind = this.#kinds[index] as BatchedKind;
     this.database = this.#databases[index]!;
     this.now = this.#times[index]!;
     this.start = this.#offset;

@@ -2,7 +2,7 @@
 import type { ByteWriter } from "../../../core/lib/bytes.ts";
 import type { ClientCommand, Effect, KeyName } from "../../../core/effects/effect.ts";
 import type { EffectList } from "../../../core/effects/effect_list.ts";
-import type { Credentials, Greeting, ReplyParser } from "../../../core/protocol.ts";
+import type { Credentials, Handshake, ReplyParser } from "../../../core/protocol.ts";
 import type { Reply } from "../../../core/reply.ts";
 import type { Command, Request } from "../../../core/request.ts";
 import type { DatastoreEvents } from "../../../core/storage/datastore_subscription.ts";
@@ -20,13 +20,13 @@ export interface ScanPosition {
 export interface ReplicaCodec {
   /** Of a link that gets typed replies. */
   readonly replyFormat: number;
-  greeting(credentials: Credentials): Greeting;
+  handshake(credentials: Credentials): Handshake;
   createReplyParser(maxReplyBytes: number, onMessage: (message: Reply) => void): ReplyParser;
   /** The commands between which reads don't count as uses of the keys. */
   readonly noTouch: readonly Uint8Array[];
   /** Asks which events the server sends. */
   readonly eventsQuery: Uint8Array;
-  /** Returns the command that makes it send those that replicas need, beside the present ones. Undefined if it does. */
+  /** Returns the command that makes it send those that replicas need, beside the current ones. Undefined if it does. */
   eventsCommand(reply: Reply): Uint8Array | undefined;
   readonly sizeQuery: Uint8Array;
   /** The number of keys in the databases that clients can select. */

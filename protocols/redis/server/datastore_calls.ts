@@ -16,7 +16,7 @@ export interface CallOwner {
   isOutOfMemory(error: Reply): boolean;
 }
 
-/** A write that isn't plain: a transaction, a command that may have to wait, or one whose effects need a query. */
+/** A write that isn't batched: a transaction, a command that may have to wait, or one whose effects need a query. */
 export class Execution implements ReplySink {
   /** The reply to the command, while that to the query behind it is due. */
   #reply: Reply | undefined;

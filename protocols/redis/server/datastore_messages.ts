@@ -3,7 +3,7 @@
  * notifications. The node subscribes to all of them, and delivers them like those of clients.
  */
 import { ByteWriter, CR, decodeLatin1, encode, encodeLatin1, equalBytes, ZERO } from "../../../core/lib/bytes.ts";
-import type { Credentials, DatastoreMessages, Greeting } from "../../../core/protocol.ts";
+import type { Credentials, DatastoreMessages, Handshake } from "../../../core/protocol.ts";
 import { type Command, Request } from "../../../core/request.ts";
 import { ReplyFormat } from "../wire/encode.ts";
 
@@ -21,7 +21,7 @@ const BUFFER_BYTES_MAX = 64 * 1024;
 /** `publish` is the command PUBLISH. */
 export function datastoreMessages(
   publish: Command,
-  greeting: (replyFormat: number, credentials: Credentials) => Greeting | undefined,
+  handshake: (replyFormat: number, credentials: Credentials) => Handshake | undefined,
 ): DatastoreMessages {
   const out = new ByteWriter();
   const request = new Request(publish);
@@ -29,8 +29,8 @@ export function datastoreMessages(
   return {
     // Only RESP3 tells messages from replies.
     replyFormat: ReplyFormat.Resp3,
-    greeting(credentials) {
-      const login = greeting(ReplyFormat.Resp3, credentials)!;
+    handshake(credentials) {
+      const login = handshake(ReplyFormat.Resp3, credentials)!;
       const bytes = new Uint8Array(login.bytes.length + SUBSCRIBE.length);
       bytes.set(login.bytes);
       bytes.set(SUBSCRIBE, login.bytes.length);

@@ -11,9 +11,9 @@ import type { EffectList } from "../../../core/effects/effect_list.ts";
 import type { KeyName } from "../../../core/effects/effect.ts";
 import type { Logger } from "../../../core/system/logger.ts";
 import type { Outage } from "../../../core/outage.ts";
-import { PlacementMap } from "../../../core/lib/id_map.ts";
+import { IdMap } from "../../../core/lib/id_map.ts";
 import type { Random } from "../../../core/system/random.ts";
-import type { EngineStatus, LogPosition, StoredReplica } from "../../../core/effects/replica_datastore.ts";
+import type { DatastoreStatus, LogPosition, StoredReplica } from "../../../core/effects/replica_datastore.ts";
 import { type Reply, ReplyKind, type ReplySink } from "../../../core/reply.ts";
 import { KeyList, type Request } from "../../../core/request.ts";
 import { KeptEntries, withKeptEntries } from "./kept_entries.ts";
@@ -55,11 +55,11 @@ export interface JournalCodec {
   isAbort(error: Reply): boolean;
 
   /**
-   * Writes a command that adds a part to the list of a placement, which it empties first if `isFirst`. Undefined: it only
-   * empties it.
+   * Writes a command that adds a part to the list of a replica set, which it empties first if `isFirst`. Undefined: it
+   * only empties it.
    */
-  writeEntries(placement: number, isFirst: boolean, part: ByteWriter | undefined, out: ByteWriter): void;
-  entriesQuery(placement: number): Uint8Array;
+  writeEntries(replicaSet: number, isFirst: boolean, part: ByteWriter | undefined, out: ByteWriter): void;
+  entriesQuery(replicaSet: number): Uint8Array;
   readEntries(reply: Reply): readonly Uint8Array[];
 
   /** Finds the keys that a request may change, and perhaps more. `keys.complete` is false if it may change any key. */
@@ -82,25 +82,25 @@ const LINK = "link";
 /** Time until a server that can't serve is asked again. */
 const RETRY_MS = 100;
 
-export class Journal implements EngineStatus, ReplySink {
+export class Journal implements DatastoreStatus, ReplySink {
   isServing = false;
   restarts = 0;
   /** The server can refuse writes for lack of memory. */
   hasMemoryLimit = true;
   readonly #parts: JournalParts;
   #link: JournalLink | undefined;
-  /** What the server had stored when the connection was opened; for each placement until its replica has read it. */
+  /** What the server had stored when the connection was opened; for each replica set until its replica has read it. */
   #stored = new Map<string, Uint8Array>();
-  readonly #journals = new PlacementMap<ReplicaJournal>();
+  readonly #journals = new IdMap<ReplicaJournal>();
   /** Those of the previous connection. */
   #previous: ReadonlyMap<number, ReplicaJournal> = new Map();
-  /** Undefined for a placement whose list of entries has to be emptied. */
+  /** Undefined for a replica set whose list of entries has to be emptied. */
   readonly #kept = new Map<number, KeptEntries | undefined>();
-  /** Placements whose list of entries has to be changed. */
+  /** Replica sets whose list of entries has to be changed. */
   readonly #changedLists = new Set<number>();
   /** The lists that the server had when the node started, until the replicas have read them. */
   readonly #storedLists = new Map<number, readonly Uint8Array[]>();
-  /** Placements of which something was written in this tick, or whose record is due for another reason. */
+  /** Replica sets of which something was written in this tick, or whose record is due for another reason. */
   readonly #changed = new Set<number>();
   /** The server can store records. */
   #isPossible = false;
@@ -199,8 +199,8 @@ export class Journal implements EngineStatus, ReplySink {
 
   // ---- Writes
   /** The request, borrowed, is sent at the end of this tick, and may change its keys. */
-  willChange(placement: number, request: Request): void {
-    const journal = this.#journals.get(placement);
+  willChange(replicaSet: number, request: Request): void {
+    const journal = this.#journals.get(replicaSet);
     if (journal === undefined) return;
     const keys = this.#keys;
     keys.clear();
@@ -211,41 +211,41 @@ export class Journal implements EngineStatus, ReplySink {
       journal.addKey(database, bytes, request.argStart(arg), request.argEnd(arg));
     }
     if (!keys.complete) journal.addAllKeys();
-    this.#sent(placement, journal);
+    this.#sent(replicaSet, journal);
   }
   /** The same for effects. */
-  willApply(placement: number, effects: EffectList): void {
-    const journal = this.#journals.get(placement);
+  willApply(replicaSet: number, effects: EffectList): void {
+    const journal = this.#journals.get(replicaSet);
     if (journal === undefined) return;
     journal.addEffects(effects);
-    this.#sent(placement, journal);
+    this.#sent(replicaSet, journal);
   }
-  /** All keys of the placement may be deleted. */
-  willChangeAll(placement: number): void {
-    const journal = this.#journals.get(placement);
+  /** All keys of the replica set may be deleted. */
+  willChangeAll(replicaSet: number): void {
+    const journal = this.#journals.get(replicaSet);
     if (journal === undefined) return;
     journal.addAllKeys();
-    this.#sent(placement, journal);
+    this.#sent(replicaSet, journal);
   }
-  #sent(placement: number, journal: ReplicaJournal): void {
+  #sent(replicaSet: number, journal: ReplicaJournal): void {
     journal.sent();
-    if (!journal.isDue) this.#setDue(placement, journal);
+    if (!journal.isDue) this.#setDue(replicaSet, journal);
   }
   /** To be called from time to time: replaces records that say that any key may have changed. */
   renew(): void {
-    for (const [placement, journal] of this.#journals) {
+    for (const [replicaSet, journal] of this.#journals) {
       if (!journal.isVague || journal.isDue) continue;
-      this.#setDue(placement, journal);
+      this.#setDue(replicaSet, journal);
       this.#link?.scheduleFlush();
     }
   }
-  #setDue(placement: number, journal: ReplicaJournal): void {
+  #setDue(replicaSet: number, journal: ReplicaJournal): void {
     journal.isDue = true;
-    this.#changed.add(placement);
+    this.#changed.add(replicaSet);
   }
   /** Called once for each of these, in order: the replica has logged what was done. */
-  answered(placement: number): void {
-    const journal = this.#journals.get(placement);
+  answered(replicaSet: number): void {
+    const journal = this.#journals.get(replicaSet);
     if (this.#link === undefined) journal?.failed();
     else journal?.answered();
   }
@@ -260,10 +260,10 @@ export class Journal implements EngineStatus, ReplySink {
     if (this.#changed.size === 0) return listCount;
     const { codec } = this.#parts;
     codec.beginWrite(this.#changed.size, this.hasMemoryLimit, out);
-    for (const placement of this.#changed) {
+    for (const replicaSet of this.#changed) {
       this.#record.clear();
-      this.#journals.get(placement)!.write(this.#record);
-      codec.writeField(String(placement), this.#record, out);
+      this.#journals.get(replicaSet)!.write(this.#record);
+      codec.writeField(String(replicaSet), this.#record, out);
     }
     this.#changed.clear();
     return listCount + codec.endWrite(this.hasMemoryLimit, out);
@@ -271,16 +271,16 @@ export class Journal implements EngineStatus, ReplySink {
   #writeLists(out: ByteWriter): number {
     const { codec } = this.#parts;
     const { size } = this.#changedLists;
-    for (const placement of this.#changedLists) {
-      const kept = this.#kept.get(placement);
+    for (const replicaSet of this.#changedLists) {
+      const kept = this.#kept.get(replicaSet);
       if (kept === undefined || kept.isFull) {
-        codec.writeEntries(placement, true, undefined, out);
+        codec.writeEntries(replicaSet, true, undefined, out);
         continue;
       }
       this.#record.clear();
       const { isFirst } = kept;
       kept.write(this.#record);
-      codec.writeEntries(placement, isFirst, this.#record, out);
+      codec.writeEntries(replicaSet, isFirst, this.#record, out);
     }
     this.#changedLists.clear();
     return size;
@@ -291,13 +291,13 @@ export class Journal implements EngineStatus, ReplySink {
     // The limit can be newer than the last check.
     this.hasMemoryLimit = true;
     if (this.#parts.readOutage(reply) === undefined && !this.#parts.codec.isAbort(reply)) this.#warn(reply);
-    for (const placement of this.#journals.keys()) this.logChanged(placement);
+    for (const replicaSet of this.#journals.keys()) this.logChanged(replicaSet);
     return true;
   }
   onFailure(): void {}
 
-  // ---- The logs: see ReplicaEngine
-  /** See LogEngine. */
+  // ---- The logs: see ReplicaDatastore
+  /** See LogDatastore. */
   get storedLogs(): readonly number[] | undefined {
     return !this.#wasOpened
       ? undefined
@@ -305,58 +305,58 @@ export class Journal implements EngineStatus, ReplySink {
         .map(([name]) => Number(name));
   }
   /** `wrongKeys`: see ReplicaJournal. */
-  load(placement: number, log: LogPosition, wrongKeys: () => readonly KeyName[]): StoredReplica | undefined {
-    const present = this.#journals.get(placement);
+  load(replicaSet: number, log: LogPosition, wrongKeys: () => readonly KeyName[]): StoredReplica | undefined {
+    const current = this.#journals.get(replicaSet);
     // The node has replaced the replica, and the server answers the commands of the previous one.
-    if (present !== undefined) return present.replaceLog(log);
-    this.#journals.set(placement, new ReplicaJournal(log, this.#parts.random.below(2 ** 32), wrongKeys));
-    const record = this.#stored.get(String(placement));
-    const stored = record && readRecord(record, this.#previous.get(placement));
-    const parts = this.#storedLists.get(placement);
-    this.#storedLists.delete(placement);
+    if (current !== undefined) return current.replaceLog(log);
+    this.#journals.set(replicaSet, new ReplicaJournal(log, this.#parts.random.below(2 ** 32), wrongKeys));
+    const record = this.#stored.get(String(replicaSet));
+    const stored = record && readRecord(record, this.#previous.get(replicaSet));
+    const parts = this.#storedLists.get(replicaSet);
+    this.#storedLists.delete(replicaSet);
     return stored && parts ? withKeptEntries(stored, parts) : stored;
   }
-  /** See ReplicaEngine. */
-  keepEntries(placement: number, after: number | undefined): void {
-    const journal = this.#journals.get(placement);
-    const isKnown = this.#kept.has(placement) && (this.#kept.get(placement) === undefined) === (after === undefined);
+  /** See ReplicaDatastore. */
+  keepEntries(replicaSet: number, after: number | undefined): void {
+    const journal = this.#journals.get(replicaSet);
+    const isKnown = this.#kept.has(replicaSet) && (this.#kept.get(replicaSet) === undefined) === (after === undefined);
     if (journal === undefined || isKnown) return;
-    this.#kept.set(placement, after === undefined ? undefined : new KeptEntries(journal.log, after));
-    this.#listChanged(placement);
+    this.#kept.set(replicaSet, after === undefined ? undefined : new KeptEntries(journal.log, after));
+    this.#listChanged(replicaSet);
   }
-  saveEntry(placement: number, bytes: Uint8Array, start: number, end: number): void {
-    const kept = this.#kept.get(placement);
+  saveEntry(replicaSet: number, bytes: Uint8Array, start: number, end: number): void {
+    const kept = this.#kept.get(replicaSet);
     if (kept === undefined || kept.isFull) return;
     kept.add(bytes, start, end);
-    this.#listChanged(placement);
+    this.#listChanged(replicaSet);
   }
   /** The log ends here. If it had other entries, the next call of `keepEntries` begins again. */
-  truncated(placement: number, end: number): void {
-    const kept = this.#kept.get(placement);
-    if (kept !== undefined && kept.end !== end) this.#kept.delete(placement);
+  truncated(replicaSet: number, end: number): void {
+    const kept = this.#kept.get(replicaSet);
+    if (kept !== undefined && kept.end !== end) this.#kept.delete(replicaSet);
   }
-  #listChanged(placement: number): void {
-    this.#changedLists.add(placement);
+  #listChanged(replicaSet: number): void {
+    this.#changedLists.add(replicaSet);
     this.#link?.scheduleFlush();
   }
   /** To be called when more has changed than entries at the end of the log. */
-  logChanged(placement: number): void {
-    const journal = this.#journals.get(placement);
+  logChanged(replicaSet: number): void {
+    const journal = this.#journals.get(replicaSet);
     if (journal === undefined) return;
     journal.onLogChanged();
-    this.#setDue(placement, journal);
+    this.#setDue(replicaSet, journal);
     this.#link?.scheduleFlush();
   }
-  /** Records of other placements than `except` can stay: their ids aren't used again. */
+  /** Records of other replica sets than `except` can stay: their ids aren't used again. */
   deleteLogs(except?: ReadonlySet<number>): void {
-    const isDeleted = (placement: number) => !except?.has(placement);
+    const isDeleted = (replicaSet: number) => !except?.has(replicaSet);
     for (const name of this.#stored.keys()) if (isDeleted(Number(name))) this.#stored.delete(name);
-    for (const placement of this.#journals.keys()) if (isDeleted(placement)) this.#journals.delete(placement);
-    for (const placement of this.#changed) if (isDeleted(placement)) this.#changed.delete(placement);
-    for (const [placement, kept] of this.#kept) {
-      if (!isDeleted(placement)) continue;
-      this.#kept.delete(placement);
-      if (kept !== undefined) this.#listChanged(placement);
+    for (const replicaSet of this.#journals.keys()) if (isDeleted(replicaSet)) this.#journals.delete(replicaSet);
+    for (const replicaSet of this.#changed) if (isDeleted(replicaSet)) this.#changed.delete(replicaSet);
+    for (const [replicaSet, kept] of this.#kept) {
+      if (!isDeleted(replicaSet)) continue;
+      this.#kept.delete(replicaSet);
+      if (kept !== undefined) this.#listChanged(replicaSet);
     }
     if (this.#stored.size + this.#journals.size > 0) return;
     this.#link?.run(this.#parts.codec.deleteRequest).catch(() => {});

@@ -3,7 +3,7 @@
  * clients can't select.
  *
  *     dynomite:journal    link -> the server's run id, and the id of the node's connection
- *                         281474976710655 -> the record of this placement
+ *                         281474976710655 -> the record of this replica set
  *
  *     dynomite:journal:281474976710655    a list of entries (kept_entries.ts)
  *
@@ -122,17 +122,17 @@ export class RedisJournalCodec {
     return fields;
   }
 
-  writeEntries(placement: number, isFirst: boolean, part: ByteWriter | undefined, out: ByteWriter): void {
-    const key = this.#entriesKey(placement);
+  writeEntries(replicaSet: number, isFirst: boolean, part: ByteWriter | undefined, out: ByteWriter): void {
+    const key = this.#entriesKey(replicaSet);
     out.ascii(`*${part === undefined ? 6 : 7}\r\n`);
     out.copy(argumentsOf("EVAL", ADD_ENTRIES, "2", key, this.#database, isFirst ? "1" : "0"));
     if (part !== undefined) writeValue(part, out);
   }
-  entriesQuery(placement: number): Uint8Array {
-    return commandOf("EVAL", READ_ENTRIES, "2", this.#entriesKey(placement), this.#database);
+  entriesQuery(replicaSet: number): Uint8Array {
+    return commandOf("EVAL", READ_ENTRIES, "2", this.#entriesKey(replicaSet), this.#database);
   }
-  #entriesKey(placement: number): string {
-    return `${this.#key}:${placement}`;
+  #entriesKey(replicaSet: number): string {
+    return `${this.#key}:${replicaSet}`;
   }
   /** The parts, copied. */
   readEntries(reply: Reply): readonly Uint8Array[] {

@@ -1,5 +1,5 @@
 /**
- * Copies the keys of a placement from its Redis server. The values of a copy belong to one point of the log. A scan
+ * Copies the keys of a replica set from its Redis server. The values of a copy belong to one point of the log. A scan
  * first has the names of keys, and their values with the next request:
  *
  *     cursor: none         request: names 1              -> no values

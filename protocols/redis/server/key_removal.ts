@@ -1,4 +1,4 @@
-/** Deletes all keys of a placement from its Redis server, which may have others too. */
+/** Deletes all keys of a replica set from its Redis server, which may have others too. */
 import type { KeyName } from "../../../core/effects/effect.ts";
 import type { Reply } from "../../../core/reply.ts";
 import type { Request } from "../../../core/request.ts";

@@ -1,7 +1,7 @@
 /**
- * A Redis server as the storage engine of a node whose placements have logs:
+ * A Redis server as the datastore of a node whose replica sets have logs:
  *
- *     RedisReplica    one for each placement: clients' commands, effects, copies of keys
+ *     RedisReplica    one for each replica set: clients' commands, effects, copies of keys
  *     WriteLink       the connection that all of them share
  *     Journal         what the server has stored of the logs, and whether it can serve
  *
@@ -11,7 +11,7 @@ import { decode } from "../../../core/lib/bytes.ts";
 import type { ClientCommand, KeyName } from "../../../core/effects/effect.ts";
 import type { SessionEnd, UpstreamParts } from "../../../core/net/upstream_options.ts";
 import type { Credentials } from "../../../core/protocol.ts";
-import type { KeyPage, KeyRange, LogEngine, ReplicaEngine } from "../../../core/effects/replica_datastore.ts";
+import type { KeyPage, KeyRange, LogDatastore, ReplicaDatastore } from "../../../core/effects/replica_datastore.ts";
 import { type Reply, ReplyKind } from "../../../core/reply.ts";
 import type { Request } from "../../../core/request.ts";
 import { formatAddress } from "../../../core/system/transport.ts";
@@ -33,9 +33,9 @@ const SILENCE_MS = 7_000;
 /** Other connections ask the server every second. */
 const HEARD_MS = 3_000;
 
-export interface RedisLogEngineOptions
+export interface RedisLogDatastoreOptions
   extends
-    Omit<WriteLinkOptions, "greeting" | "replyFormat" | "createReplyParser">,
+    Omit<WriteLinkOptions, "handshake" | "replyFormat" | "createReplyParser">,
     Pick<ServerHost, "heardAt" | "worksElsewhere">,
     Pick<RedisReplicaParts, "protocol" | "codec" | "effects" | "scripts" | "databases"> {
   readonly credentials: Credentials;
@@ -44,7 +44,7 @@ export interface RedisLogEngineOptions
   readonly journalCodec: JournalCodec;
 }
 
-export class RedisLogEngine implements LogEngine, WriteLinkOwner {
+export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
   onAnswers: (() => void) | undefined;
   onExpired: (() => void) | undefined;
   /** The number of writes when the server had no keys. */
@@ -52,7 +52,7 @@ export class RedisLogEngine implements LogEngine, WriteLinkOwner {
   /** Their number when it was asked last. */
   #checkedWrites = -1;
   readonly journal: Journal;
-  readonly #options: RedisLogEngineOptions;
+  readonly #options: RedisLogDatastoreOptions;
   readonly #parts: UpstreamParts;
   readonly #link: WriteLink;
   readonly #replicas = new Map<number, RedisReplica>();
@@ -71,13 +71,13 @@ export class RedisLogEngine implements LogEngine, WriteLinkOwner {
   #cancelRetry: (() => void) | undefined;
   #stopChecks: (() => void) | undefined;
 
-  constructor(options: RedisLogEngineOptions, parts: UpstreamParts) {
+  constructor(options: RedisLogDatastoreOptions, parts: UpstreamParts) {
     this.#options = options;
     this.#parts = parts;
     const { codec, credentials } = options;
     const link = {
       ...options,
-      greeting: codec.greeting(credentials),
+      handshake: codec.handshake(credentials),
       replyFormat: codec.replyFormat,
       createReplyParser: codec.createReplyParser.bind(codec),
     };
@@ -155,7 +155,7 @@ export class RedisLogEngine implements LogEngine, WriteLinkOwner {
     return this.journal.storedLogs;
   }
 
-  openReplica(range: KeyRange): ReplicaEngine {
+  openReplica(range: KeyRange): ReplicaDatastore {
     void this.start();
     if (range.isShared !== undefined) this.#options.effects.logsAbsent = range.isShared;
     const { journal } = this;
@@ -167,7 +167,7 @@ export class RedisLogEngine implements LogEngine, WriteLinkOwner {
       onUnlogged: () => this.#onUnlogged(),
     };
     const replica = new RedisReplica({ ...this.#options, ...this.#parts, ...own }, range);
-    this.#replicas.set(range.placement, replica);
+    this.#replicas.set(range.replicaSet, replica);
     return replica;
   }
   /** What a server has run isn't undone. */
@@ -175,7 +175,7 @@ export class RedisLogEngine implements LogEngine, WriteLinkOwner {
     return true;
   }
   deleteLogs(except?: ReadonlySet<number>): void {
-    for (const placement of this.#replicas.keys()) if (!except?.has(placement)) this.#replicas.delete(placement);
+    for (const replicaSet of this.#replicas.keys()) if (!except?.has(replicaSet)) this.#replicas.delete(replicaSet);
     this.journal.deleteLogs(except);
   }
 
@@ -334,9 +334,9 @@ export class RedisLogEngine implements LogEngine, WriteLinkOwner {
   /** Without events, the log learns of an expired key only when the replicas compare their data. */
   async #enableEvents(): Promise<void> {
     const { codec, address } = this.#options;
-    const present = await this.#link.ask(codec.eventsQuery);
-    const command = codec.eventsCommand(present);
-    const reply = command === undefined ? present : await this.#link.ask(command);
+    const current = await this.#link.ask(codec.eventsQuery);
+    const command = codec.eventsCommand(current);
+    const reply = command === undefined ? current : await this.#link.ask(command);
     if (reply.kind !== ReplyKind.Error || this.#hasWarned) return;
     this.#hasWarned = true;
     this.#parts.logger.warn(

@@ -1,6 +1,6 @@
 /**
- * A Redis server as the storage of a placement's replica (core/effects/replica_datastore.ts). The server answers later, and in
- * order.
+ * A Redis server as the storage of a replica set's replica (core/effects/replica_datastore.ts). The server answers
+ * later, and in order.
  *
  * The server deletes keys by itself, when they have expired or to free memory (reported_keys.ts). That gets into the
  * log with the next command that is answered: there it has the same place as in the data.
@@ -25,7 +25,7 @@ import type {
   ExecuteTask,
   KeyRange,
   LogPosition,
-  ReplicaEngine,
+  ReplicaDatastore,
   StoredReplica,
 } from "../../../core/effects/replica_datastore.ts";
 import { noSink, Reply, ReplyKind, type ReplySink } from "../../../core/reply.ts";
@@ -36,7 +36,7 @@ import { keysOf } from "./deleted_keys.ts";
 import type { Journal } from "./journal.ts";
 import { KeyCopies } from "./key_copies.ts";
 import { removeKeys } from "./key_removal.ts";
-import { PlainCalls, PlainKind } from "./batched_calls.ts";
+import { BatchedCalls, BatchedKind } from "./batched_calls.ts";
 import type { RecentOverwrites } from "./recent_overwrites.ts";
 import type { DeletedKey, ReplicaCodec } from "./codec.ts";
 import { ReportedKeys } from "./reported_keys.ts";
@@ -67,7 +67,7 @@ const LARGE_BYTES = 1024 * 1024;
 const syntaxError = "ERR syntax error";
 const SUCCESS = Reply.of(encode("+OK\r\n"));
 
-export class RedisReplica implements ReplicaEngine, CallOwner, ScriptReplica, ReplySink {
+export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica, ReplySink {
   readonly deletesExpired = true;
   readonly parts: RedisReplicaParts;
   readonly #parts: RedisReplicaParts;
@@ -77,7 +77,7 @@ export class RedisReplica implements ReplicaEngine, CallOwner, ScriptReplica, Re
   readonly #reported: ReportedKeys;
   /** Of the command that was answered. */
   readonly #effects = new EffectList();
-  readonly #plain = new PlainCalls();
+  readonly #batched = new BatchedCalls();
   readonly #known = new EffectList();
   #keepsEntries = false;
   /** Calls that wait for one that needs several steps; undefined if there is none. */
@@ -97,15 +97,15 @@ export class RedisReplica implements ReplicaEngine, CallOwner, ScriptReplica, Re
       keysOf: (effect) => this.#keysOf(effect),
       findUnextended: (effects, reply) => codec.findUnextended(effects, reply),
       onChanges: () => parts.onUnlogged(),
-      onWrong: () => parts.journal.logChanged(range.placement),
+      onWrong: () => parts.journal.logChanged(range.replicaSet),
       now: () => clock.now(),
       overwrites,
     });
   }
 
-  /** The oldest plain command can take long. */
+  /** The oldest batched command can take long. */
   get worksLong(): boolean {
-    return this.#plain.oldest?.mayTakeLong === true;
+    return this.#batched.oldest?.mayTakeLong === true;
   }
   get keyCount(): number | undefined {
     return this.#range.isWhole ? this.#parts.keyCount() : undefined;
@@ -123,8 +123,8 @@ export class RedisReplica implements ReplicaEngine, CallOwner, ScriptReplica, Re
     const request = this.#parse(command);
     if (command.kind === CommandKind.Read) return this.#read(request, task, true);
     if (effects.isOwnEffect(request)) {
-      journal.willChange(this.#range.placement, request);
-      this.#plain.pushOwn(request, effects, task);
+      journal.willChange(this.#range.replicaSet, request);
+      this.#batched.pushOwn(request, effects, task);
       return link.send(request, this, 0);
     }
     if (!this.#isOrdinary(request)) return this.#executeInSteps(request.copy(), task);
@@ -136,16 +136,16 @@ export class RedisReplica implements ReplicaEngine, CallOwner, ScriptReplica, Re
       const changes = this.#noEffects();
       effects.addEffects(write, now, SUCCESS, undefined, changes);
       this.#noteDerived(changes);
-      journal.willApply(this.#range.placement, changes);
-      this.#plain.pushKnown(write, changes, task);
+      journal.willApply(this.#range.replicaSet, changes);
+      this.#batched.pushKnown(write, changes, task);
       return link.send(write, this, 0);
     }
     const needsState = needs === Needs.State;
-    journal.willChange(this.#range.placement, write);
+    journal.willChange(this.#range.replicaSet, write);
     if (needsState || write.command.byPrimary !== undefined) {
       return this.#executeSpecial(write, now, command.kind, needsState, task);
     }
-    this.#plain.push(PlainKind.Write, write, now, task);
+    this.#batched.push(BatchedKind.Write, write, now, task);
     this.#send(write, this);
   }
   #send(request: Request, sink: ReplySink): void {
@@ -177,35 +177,35 @@ export class RedisReplica implements ReplicaEngine, CallOwner, ScriptReplica, Re
     if (request.command.byPrimary !== undefined) {
       return this.#send(request, new Reading(this, request.copy(), task, isAtPrimary));
     }
-    this.#plain.push(isAtPrimary ? PlainKind.ReadAtPrimary : PlainKind.Read, request, 0, task);
+    this.#batched.push(isAtPrimary ? BatchedKind.ReadAtPrimary : BatchedKind.Read, request, 0, task);
     this.#send(request, this);
   }
   #hold(command: ClientCommand, run: (copy: ClientCommand) => void): void {
     this.#held!.push(run.bind(undefined, copyCommand(command)));
   }
 
-  /** The server has answered the oldest plain command. */
+  /** The server has answered the oldest batched command. */
   onReply(_target: number, reply: Reply): boolean {
     const { codec, effects, journal } = this.#parts;
-    const plain = this.#plain;
-    plain.shift();
-    const { kind, command, argCount, replyFormat } = plain;
-    const task = plain.task!;
+    const batched = this.#batched;
+    batched.shift();
+    const { kind, command, argCount, replyFormat } = batched;
+    const task = batched.task!;
     if (this.refuses(reply)) task.failed();
     else {
-      let changes = kind === PlainKind.Read ? this.#noEffects() : this.takeUnlogged();
-      if (kind === PlainKind.Write) {
-        effects.addEffects(this.#parse(plain), plain.now, reply, undefined, changes);
+      let changes = kind === BatchedKind.Read ? this.#noEffects() : this.takeUnlogged();
+      if (kind === BatchedKind.Write) {
+        effects.addEffects(this.#parse(batched), batched.now, reply, undefined, changes);
         this.#noteDerived(changes);
-      } else if (kind === PlainKind.KnownWrite && reply.kind !== ReplyKind.Error) changes = this.#withKnown(changes);
+      } else if (kind === BatchedKind.KnownWrite && reply.kind !== ReplyKind.Error) changes = this.#withKnown(changes);
       task.executed(codec.toClientReply(command!, argCount, replyFormat, reply), changes);
     }
-    if (kind >= PlainKind.Write) journal.answered(this.#range.placement);
+    if (kind >= BatchedKind.Write) journal.answered(this.#range.replicaSet);
     return true;
   }
-  /** Adds the effects of the plain call that was answered. */
+  /** Adds the effects of the batched call that was answered. */
   #withKnown(deletions: EffectList): EffectList {
-    const { bytes, start, end } = this.#plain;
+    const { bytes, start, end } = this.#batched;
     const known = this.#known;
     known.borrow(bytes);
     known.addPart(start, end);
@@ -214,11 +214,11 @@ export class RedisReplica implements ReplicaEngine, CallOwner, ScriptReplica, Re
     return deletions;
   }
   onFailure(): void {
-    const plain = this.#plain;
-    plain.shift();
-    const { kind } = plain;
-    plain.task!.failed();
-    if (kind >= PlainKind.Write) this.#parts.journal.answered(this.#range.placement);
+    const batched = this.#batched;
+    batched.shift();
+    const { kind } = batched;
+    batched.task!.failed();
+    if (kind >= BatchedKind.Write) this.#parts.journal.answered(this.#range.replicaSet);
   }
 
   /** The server has answered another command, and the query behind it. */
@@ -247,7 +247,7 @@ export class RedisReplica implements ReplicaEngine, CallOwner, ScriptReplica, Re
   }
   #done(answer: () => void): void {
     answer();
-    this.#parts.journal.answered(this.#range.placement);
+    this.#parts.journal.answered(this.#range.replicaSet);
   }
   failed(task: { failed(): void }): void {
     this.#done(() => task.failed());
@@ -331,7 +331,7 @@ export class RedisReplica implements ReplicaEngine, CallOwner, ScriptReplica, Re
   }
   #apply(effects: EffectList, task: ApplyTask): void {
     const { link, codec, journal } = this.#parts;
-    journal.willApply(this.#range.placement, effects);
+    journal.willApply(this.#range.replicaSet, effects);
     this.#reported.sent(effects);
     const replyCount = codec.writeEffects(effects, link.out);
     const isLarge = effects.byteCount > LARGE_BYTES;
@@ -363,7 +363,7 @@ export class RedisReplica implements ReplicaEngine, CallOwner, ScriptReplica, Re
 
   // ---- Scripts
   willChangeAll(): void {
-    this.#parts.journal.willChangeAll(this.#range.placement);
+    this.#parts.journal.willChangeAll(this.#range.replicaSet);
   }
   scriptRan(write: Request, reply: Reply, changes: EffectList, task: ExecuteTask): void {
     this.#noteDerived(changes);
@@ -374,7 +374,7 @@ export class RedisReplica implements ReplicaEngine, CallOwner, ScriptReplica, Re
   /** Later calls wait until `run` has settled, and `answer` was called. */
   inSteps(run: () => Promise<void>, answer: () => void, task: { failed(): void }): void {
     const { journal } = this.#parts;
-    journal.willChangeAll(this.#range.placement);
+    journal.willChangeAll(this.#range.replicaSet);
     const { link } = this.#parts;
     const held = this.#held = new Deque<() => void>();
     link.slowCalls++;
@@ -392,7 +392,7 @@ export class RedisReplica implements ReplicaEngine, CallOwner, ScriptReplica, Re
   #isOrdinary({ command: { name } }: Request): boolean {
     return name !== "flushdb" && name !== "flushall" && (name !== "swapdb" || this.#range.isWhole);
   }
-  /** Of FLUSHDB and FLUSHALL, the server must delete only the keys of this placement. */
+  /** Of FLUSHDB and FLUSHALL, the server must delete only the keys of this replica set. */
   #executeInSteps(request: Request, task: ExecuteTask): void {
     const { codec, effects, clock } = this.#parts;
     const databases = this.#flushedBy(request);
@@ -464,22 +464,22 @@ export class RedisReplica implements ReplicaEngine, CallOwner, ScriptReplica, Re
 
   // ---- The log
   load(log: LogPosition): StoredReplica | undefined {
-    return this.#parts.journal.load(this.#range.placement, log, () => this.#reported.wrongKeys);
+    return this.#parts.journal.load(this.#range.replicaSet, log, () => this.#reported.wrongKeys);
   }
   saveState(): void {
-    this.#parts.journal.logChanged(this.#range.placement);
+    this.#parts.journal.logChanged(this.#range.replicaSet);
   }
   /** The next record of the journal includes it. */
   saveEntry(_position: number, bytes: Uint8Array, start: number, end: number): void {
-    if (this.#keepsEntries) this.#parts.journal.saveEntry(this.#range.placement, bytes, start, end);
+    if (this.#keepsEntries) this.#parts.journal.saveEntry(this.#range.replicaSet, bytes, start, end);
   }
   trimEntries(_after: number, end: number): void {
-    if (this.#keepsEntries) this.#parts.journal.truncated(this.#range.placement, end);
-    this.#parts.journal.logChanged(this.#range.placement);
+    if (this.#keepsEntries) this.#parts.journal.truncated(this.#range.replicaSet, end);
+    this.#parts.journal.logChanged(this.#range.replicaSet);
   }
   keepEntries(after: number | undefined): void {
     this.#keepsEntries = after !== undefined;
-    this.#parts.journal.keepEntries(this.#range.placement, after);
+    this.#parts.journal.keepEntries(this.#range.replicaSet, after);
   }
 }
 

@@ -1,6 +1,6 @@
 /**
- * What the replicas of a placement say to their Redis server, besides clients' commands: they apply effects, copy keys,
- * and hear which keys the server deletes by itself.
+ * What the replicas of a replica set say to their Redis server, besides clients' commands: they apply effects, copy
+ * keys, and hear which keys the server deletes by itself.
  */
 import {
   ByteWriter,
@@ -22,7 +22,7 @@ import {
   type KeyName,
 } from "../../../core/effects/effect.ts";
 import type { EffectList } from "../../../core/effects/effect_list.ts";
-import type { Credentials, Greeting } from "../../../core/protocol.ts";
+import type { Credentials, Handshake } from "../../../core/protocol.ts";
 import { Reply, ReplyKind } from "../../../core/reply.ts";
 import type { Command, Request } from "../../../core/request.ts";
 import { buildRequest, commandOf } from "../wire/build_request.ts";
@@ -108,8 +108,8 @@ export class RedisReplicaCodec {
   }
 
   // ---- The connections
-  greeting(credentials: Credentials): Greeting {
-    return this.#protocol.greeting(this.replyFormat, credentials)!;
+  handshake(credentials: Credentials): Handshake {
+    return this.#protocol.handshake(this.replyFormat, credentials)!;
   }
   /** Reads the replies of a connection in which scripts publish. `onEvent` gets the messages within a reply. */
   createReplyParser(maxReplyBytes: number, onEvent: (event: Reply) => void): EventReplyParser {
@@ -118,9 +118,9 @@ export class RedisReplicaCodec {
   /** Of the connection for events. */
   readonly events = {
     replyFormat: ReplyFormat.Resp3,
-    greeting: (credentials: Credentials): Greeting => {
+    handshake: (credentials: Credentials): Handshake => {
       this.#ownDatabase = credentials.database ?? 0;
-      const login = this.greeting(credentials);
+      const login = this.handshake(credentials);
       const channel = `__keyevent@${this.#ownDatabase > 0 ? this.#ownDatabase : "*"}__`;
       const subscribe = commandOf("PSUBSCRIBE", `${channel}:expired`, `${channel}:evicted`);
       // The server confirms a subscription with an event, and refuses it with a reply. PING shows that there was none.
@@ -166,11 +166,11 @@ export class RedisReplicaCodec {
     const cursor = this.#cursor.begin(reply);
     if (cursor.isError || cursor.count !== 2) return undefined;
     cursor.next().next();
-    const present = decode(cursor.bytes, cursor.start, cursor.end);
-    const missing = EVENTS.filter((event) => !present.includes(event) && (event === "E" || !present.includes("A")));
+    const current = decode(cursor.bytes, cursor.start, cursor.end);
+    const missing = EVENTS.filter((event) => !current.includes(event) && (event === "E" || !current.includes("A")));
     return missing.length === 0
       ? undefined
-      : commandOf("CONFIG", "SET", "notify-keyspace-events", present + missing.join(""));
+      : commandOf("CONFIG", "SET", "notify-keyspace-events", current + missing.join(""));
   }
   #readDeleted(event: Reply) {
     const cursor = this.#cursor.begin(event);

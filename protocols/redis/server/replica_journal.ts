@@ -9,7 +9,7 @@
  * when the node or the server dies, and also for the data of an older snapshot.
  *
  * A record names the keys of all writes that the server hasn't answered yet. It also has the position of the record
- * before it, not the present one: what was logged since then may not have reached the other replicas.
+ * before it, not the current one: what was logged since then may not have reached the other replicas.
  *
  * The last entries are for replicas in several datacenters. A restarted one would get these entries from another
  * datacenter, and apply them twice. They count as done, because they leave together with the record.
@@ -25,7 +25,7 @@ import { RingBuffer } from "../../../core/lib/ring_buffer.ts";
 
 /** Of the format. Records of other versions are ignored. */
 const VERSION = 2;
-/** In place of a database: any key of the placement may have changed. */
+/** In place of a database: any key of the replica set may have changed. */
 const ALL_KEYS = 0xffff;
 /** Above this, a record doesn't name them. */
 const WRONG_KEYS_MAX = 1_000;
@@ -159,7 +159,7 @@ export class ReplicaJournal {
     out.copy(this.#names.bytes, 0, this.#names.length);
     this.#notePosition();
   }
-  /** The next record has the present position, and names the keys of all writes that aren't in the log yet. */
+  /** The next record has the current position, and names the keys of all writes that aren't in the log yet. */
   #notePosition(): void {
     const { state: { epochs, isConsistent, isCopying, lateEntries }, end, baseAtEnd, uncertainKeys } = this.#log;
     const out = this.#position;

@@ -8,7 +8,7 @@
  *     server      k expires    INCR k    EXISTS k: yes    its value
  *     log                      INCR k                     SET k 1      a follower may have added to the old value
  *
- * On the primary, the present state of the key is logged: its deletion, or its value. On a follower it tells whether
+ * On the primary, the current state of the key is logged: its deletion, or its value. On a follower it tells whether
  * the key can differ from that of the log (deleted_keys.ts).
  */
 import { decodeLatin1 } from "../../../core/lib/bytes.ts";
@@ -70,7 +70,7 @@ export class ReportedKeys {
   #evicted: KeyName[] = [];
   /** The last effects that were sent, if they change expiry times. */
   readonly #sent = new EffectList();
-  /** Of the keys that the present effect replaces. */
+  /** Of the keys that the current effect replaces. */
   #expiresAt = 0;
 
   constructor(parts: ReportedKeysParts) {
@@ -218,7 +218,7 @@ export class ReportedKeys {
     this.#evicted = [];
     return evicted.filter((key) => this.#deleted.isMissing(key));
   }
-  /** See `ReplicaEngine.takeWrongKeys`. */
+  /** See `ReplicaDatastore.takeWrongKeys`. */
   takeWrong(ageMs: number): readonly KeyName[] {
     this.#ask();
     return this.#deleted.takeWrong(ageMs);

@@ -16,7 +16,7 @@ import { Throttled } from "../../../core/net/backpressure.ts";
 import { RequestBatch } from "../../../core/net/request_batch.ts";
 import { UpstreamConnection } from "../../../core/net/upstream_connection.ts";
 import {
-  ENGINE_IDLE_MS,
+  DATASTORE_IDLE_MS,
   type Link,
   linkFailures,
   type LinkFraming,
@@ -28,11 +28,11 @@ import {
 import { TransactionReplies } from "../../../core/net/transaction_replies.ts";
 import type { UpstreamSession } from "../../../core/net/upstream_session.ts";
 import { writeRequest } from "../../../core/net/in_flight_queue.ts";
-import type { Greeting, Protocol, ReplyParser, TransactionCodec } from "../../../core/protocol.ts";
+import type { Handshake, Protocol, ReplyParser, TransactionCodec } from "../../../core/protocol.ts";
 import { type Failure, Reply, type ReplySink } from "../../../core/reply.ts";
 import { Access, type Request } from "../../../core/request.ts";
 import type { HopStats } from "../../../core/stats/hop_stats.ts";
-import type { EngineStats } from "../../../core/stats/upstream_stats.ts";
+import type { DatastoreStats } from "../../../core/stats/upstream_stats.ts";
 import { formatAddress } from "../../../core/system/transport.ts";
 
 export interface WriteLinkOptions extends Pick<UpstreamOptions, "address" | "retryMsMax"> {
@@ -41,8 +41,8 @@ export interface WriteLinkOptions extends Pick<UpstreamOptions, "address" | "ret
   /** `onMessage` gets the messages that the server has sent within a reply. */
   createReplyParser(maxReplyBytes: number, onMessage: (message: Reply) => void): ReplyParser;
   readonly replyBytesMax: number;
-  readonly greeting: Greeting;
-  readonly stats: EngineStats;
+  readonly handshake: Handshake;
+  readonly stats: DatastoreStats;
   readonly hop: HopStats;
 }
 
@@ -80,7 +80,7 @@ export class WriteLink implements UpstreamObserver, Flushable {
   readonly #connection: UpstreamConnection;
   readonly #framing: LinkFraming;
   readonly #transactions: TransactionCodec;
-  readonly #stats: EngineStats;
+  readonly #stats: DatastoreStats;
   readonly #batch = new RequestBatch();
   readonly #record = new RequestBatch();
   #state: State = State.Down;
@@ -93,7 +93,7 @@ export class WriteLink implements UpstreamObserver, Flushable {
   slowCalls = 0;
 
   constructor(options: WriteLinkOptions, parts: UpstreamParts, owner: WriteLinkOwner) {
-    const { protocol, greeting, replyFormat, replyBytesMax, address, retryMsMax, stats, hop } = options;
+    const { protocol, handshake, replyFormat, replyBytesMax, address, retryMsMax, stats, hop } = options;
     this.#parts = parts;
     this.#owner = owner;
     this.#transactions = protocol.transactions!;
@@ -104,7 +104,7 @@ export class WriteLink implements UpstreamObserver, Flushable {
       replyId: 0,
       // An error is an answer: the replicas must know which command got it.
       readOutage: () => undefined,
-      greeting,
+      handshake,
       transactions: protocol.transactions,
       database: 0,
       writeProbe(_id, out) {
@@ -123,7 +123,7 @@ export class WriteLink implements UpstreamObserver, Flushable {
         throttles: Throttled.All,
         queuesUntilConnected: false,
         coalesces: false,
-        probeAfterMs: ENGINE_IDLE_MS,
+        probeAfterMs: DATASTORE_IDLE_MS,
         retryMsMax,
         pendingMax: Infinity,
         ratePerSecond: 0,

@@ -63,7 +63,7 @@ export class ReplyCursor {
     return this;
   }
 
-  /** Goes behind the elements of the present value, so that `next` is the value after it. */
+  /** Goes behind the elements of the current value, so that `next` is the value after it. */
   skip(): void {
     for (let left = this.count; left > 0; left--) {
       this.next();

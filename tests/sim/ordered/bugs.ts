@@ -29,11 +29,16 @@ const quorumStorm: Partial<Settings> = {
   faults: "all",
   isStorm: true,
   hasSlowClients: false,
-  hasSlowEngines: false,
+  hasSlowDatastores: false,
 };
 const slowStorm: Partial<Settings> = { ...quorumStorm, hasSlowClients: true };
-const engineFaults: Partial<Settings> = { storage: "engine", faults: "engines" };
-const journalFaults: Partial<Settings> = { storage: "engine", hasJournal: true, faults: "all", hasSlowEngines: true };
+const datastoreFaults: Partial<Settings> = { storage: "engine", faults: "engines" };
+const journalFaults: Partial<Settings> = {
+  storage: "engine",
+  hasJournal: true,
+  faults: "all",
+  hasSlowDatastores: true,
+};
 
 /** Both sides of a partition accept writes. */
 const partitions: Partial<Settings> = {
@@ -41,7 +46,7 @@ const partitions: Partial<Settings> = {
   storage: "file",
   faults: "all",
   hasShortLogs: false,
-  hasSlowEngines: false,
+  hasSlowDatastores: false,
 };
 
 /** Several datacenters, with cuts between them and all other faults. */
@@ -51,7 +56,7 @@ const datacenters: Partial<Settings> = {
   storage: "file",
   faults: "all",
   hasShortLogs: false,
-  hasSlowEngines: false,
+  hasSlowDatastores: false,
 };
 
 /** Replicas with a journal restart, often alone in their datacenter. */
@@ -240,19 +245,19 @@ export const BUG_TESTS: readonly BugTest[] = [
     name: "always-reply-early",
     description: "the primary leaves the last vote to the coordinator even if there is a majority without it",
     rules: { repliesEarly: (hasMajority, isFollower) => isFollower || !hasMajority },
-    settings: { ...engineFaults, level: Consistency.Quorum },
+    settings: { ...datastoreFaults, level: Consistency.Quorum },
   },
   {
     name: "vote-without-engine",
     description: "a replica votes, and can be elected, while its engine is down",
-    rules: { canTakePart: () => true, beginsWithoutEngine: () => true },
-    settings: engineFaults,
+    rules: { canTakePart: () => true, beginsWithoutDatastore: () => true },
+    settings: datastoreFaults,
   },
   {
     name: "trust-restarted-engine",
     description: "a replica goes on with whatever data its restarted engine has",
-    rules: { trustsRestartedEngine: () => true },
-    settings: engineFaults,
+    rules: { trustsRestartedDatastore: () => true },
+    settings: datastoreFaults,
   },
   {
     name: "trust-uncertain-keys",
@@ -264,53 +269,53 @@ export const BUG_TESTS: readonly BugTest[] = [
     name: "log-refused-entry",
     description: "a follower logs and acknowledges an entry that its engine refused",
     rules: { logsRefusedEntry: () => true },
-    settings: engineFaults,
+    settings: datastoreFaults,
   },
   {
     name: "vote-without-entry",
     description: "a follower keeps its vote although its engine refused an entry that it had acknowledged",
     rules: { votesWithoutEntry: () => true },
-    settings: engineFaults,
+    settings: datastoreFaults,
   },
   {
     name: "forget-late-writes",
     description: "an old primary doesn't log what its engine ran after the handover",
     rules: { logsLateWrites: () => false },
-    settings: engineFaults,
+    settings: datastoreFaults,
   },
   {
     name: "count-late-writes",
     isRare: true,
     description: "late writes count in an election",
     rules: { electedEnd: (end) => end },
-    settings: engineFaults,
+    settings: datastoreFaults,
   },
   {
     name: "merge-late-writes",
     isRare: true,
     description: "late writes are merged, although no client got a reply",
     rules: { lateIsRepliedEarly: (isRepliedEarly) => isRepliedEarly },
-    settings: { ...engineFaults, level: Consistency.One },
+    settings: { ...datastoreFaults, level: Consistency.One },
   },
   {
     name: "lead-without-log",
     isRare: true,
     description: "a replica whose engine restarted during an election becomes the primary",
     rules: { hasPromisedLog: () => true },
-    settings: { ...engineFaults, isStorm: true },
+    settings: { ...datastoreFaults, isStorm: true },
   },
   {
     name: "begin-without-engine",
     isRare: true,
     description: "a replica begins its epoch although its engine is silent",
-    rules: { beginsWithoutEngine: () => true },
-    settings: { ...engineFaults, level: Consistency.One, racks: 2, isStorm: true },
+    rules: { beginsWithoutDatastore: () => true },
+    settings: { ...datastoreFaults, level: Consistency.One, racks: 2, isStorm: true },
   },
   {
     name: "lead-without-engine",
     description: "a primary whose engine is down doesn't hand over",
-    rules: { leavesWithoutEngine: (isPrimary) => !isPrimary },
-    settings: engineFaults,
+    rules: { leavesWithoutDatastore: (isPrimary) => !isPrimary },
+    settings: datastoreFaults,
   },
   {
     name: "forget-earlier-entries",

@@ -35,7 +35,7 @@ export interface Count {
   max: number;
 }
 
-/** What the clients of a placement in all datacenters have in common. */
+/** What the clients of a replica set in all datacenters have in common. */
 export class SharedWork {
   readonly counter: Count = { min: 0, max: 0 };
   readonly clients: Client[] = [];

@@ -1,8 +1,8 @@
 /**
- * The nodes of a run. Each placement has one replica in every rack. The first rack has two nodes, which share its
- * placements, and there is one more node without a replica:
+ * The nodes of a run. Each replica set has one replica in every rack. The first rack has two nodes, which share its
+ * replica sets, and there is one more node without a replica:
  *
- *     placement   rack 0   rack 1   rack 2
+ *     replica set   rack 0   rack 1   rack 2
  *     0           node 0   node 1   node 2         node 4 has no replica
  *     1           node 3   node 1   node 2
  *
@@ -10,9 +10,9 @@
  */
 import { Consistency } from "../../../core/consistency.ts";
 import type { Random } from "../../../core/system/random.ts";
-import type { LogPlacement } from "../../../core/replication/log_node.ts";
+import type { LogReplicaSet } from "../../../core/replication/log_node.ts";
 import type { LogRules } from "../../../core/replication/log_rules.ts";
-import { EngineProcess, type LogStorage } from "./engine.ts";
+import { DatastoreProcess, type LogStorage } from "./engine.ts";
 import { Network } from "./network.ts";
 import { type Packet, SimNode } from "./node.ts";
 import type { Settings } from "./settings.ts";
@@ -26,10 +26,10 @@ export class Cluster {
   readonly network: Network<Packet>;
   readonly random: Random;
   readonly ids: readonly number[];
-  /** For each datacenter, its logs of all placements. */
-  readonly placements: readonly (readonly LogPlacement[])[];
+  /** For each datacenter, its logs of all replica sets. */
+  readonly replicaSets: readonly (readonly LogReplicaSet[])[];
   readonly nodes = new Map<number, SimNode>();
-  readonly #engines = new Map<number, EngineProcess>();
+  readonly #datastores = new Map<number, DatastoreProcess>();
   readonly #rules: LogRules;
 
   constructor(seed: number, settings: Settings, rules: LogRules) {
@@ -43,7 +43,7 @@ export class Cluster {
     this.network = new Network(seed, delay, settings.hasLargeValues ? BYTES_PER_MS : Infinity);
     this.random = this.network.random;
     this.ids = Array.from({ length: datacenters * this.#nodesEach }, (_, id) => id);
-    this.placements = Array.from({ length: datacenters }, (_, datacenter) =>
+    this.replicaSets = Array.from({ length: datacenters }, (_, datacenter) =>
       [0, 1].map((id) => {
         const remote = this.ids.map((peer) => ({ peer, datacenter: this.datacenterOf(peer) }))
           .filter((other) => other.datacenter !== datacenter)
@@ -57,12 +57,12 @@ export class Cluster {
   datacenterOf(id: number): number {
     return Math.floor(id / this.#nodesEach);
   }
-  #replicasOf(placement: number, datacenter: number): readonly number[] {
+  #replicasOf(replicaSet: number, datacenter: number): readonly number[] {
     const { racks } = this.settings;
     const first = datacenter * this.#nodesEach;
     const common = Array.from({ length: racks - 1 }, (_, i) => first + i + 1);
     // The order differs, to spread the primaries.
-    return placement === 0 ? [first, ...common] : [...common, first + racks];
+    return replicaSet === 0 ? [first, ...common] : [...common, first + racks];
   }
   /** The nodes of a datacenter. */
   nodesIn(datacenter: number): readonly number[] {
@@ -72,59 +72,63 @@ export class Cluster {
   /** Starts a node, also after a crash. */
   start(id: number): void {
     const { network, settings } = this;
-    const { storage, hasJournal, hasShortLogs, hasSlowEngines, hasLargeValues } = settings;
-    let engine = this.#engines.get(id);
-    if (engine === undefined || storage === "memory") this.#engines.set(id, engine = new EngineProcess());
-    engine.hasMemoryLimit = id % 3 === 2;
-    if (settings.hasExpiry && engine.clock === undefined) this.#expireKeys(id, engine);
-    if (hasSlowEngines) {
+    const { storage, hasJournal, hasShortLogs, hasSlowDatastores, hasLargeValues } = settings;
+    let datastore = this.#datastores.get(id);
+    if (datastore === undefined || storage === "memory") this.#datastores.set(id, datastore = new DatastoreProcess());
+    datastore.hasMemoryLimit = id % 3 === 2;
+    if (settings.hasExpiry && datastore.clock === undefined) this.#expireKeys(id, datastore);
+    if (hasSlowDatastores) {
       let lastAt = 0;
-      engine.later = (run) => {
+      datastore.later = (run) => {
         lastAt = Math.max(lastAt + 0.001, network.now + 0.05 + this.random.next() * 0.3);
         network.after(lastAt - network.now, () => this.event(id, run), id);
       };
     }
     const datacenter = this.datacenterOf(id);
     const nodes = this.nodesIn(datacenter);
-    const placements = this.placements[datacenter]!;
+    const replicaSets = this.replicaSets[datacenter]!;
     const tickMs = settings.hasLongTicks ? 2 : 0.02;
     const log = hasShortLogs ? 40_000 : 50_000_000;
     const sizes = { log, keyNames: 1000, ...hasLargeValues ? SMALL_SIZES : LARGE_SIZES };
     const logStorage: LogStorage = storage === "file" ? "log" : hasJournal ? "journal" : "none";
     const { hasExpiry, hasArchive } = settings;
-    const options = { network, id, nodes, placements, engine, logStorage, sizes, hasArchive, tickMs, hasExpiry };
+    const options = { network, id, nodes, replicaSets, datastore, logStorage, sizes, hasArchive, tickMs, hasExpiry };
     network.start(id, () => {
       const node = new SimNode({ ...options, rules: this.#rules });
       this.nodes.set(id, node);
       return node;
     });
   }
-  /** The engine looks for expired keys from time to time. Clocks differ by up to 20 ms. */
-  #expireKeys(id: number, engine: EngineProcess): void {
+  /** The datastore looks for expired keys from time to time. Clocks differ by up to 20 ms. */
+  #expireKeys(id: number, datastore: DatastoreProcess): void {
     const { network, random } = this;
-    engine.clock = () => network.now + (id * 7) % 20;
+    datastore.clock = () => network.now + (id * 7) % 20;
     const expire = () => {
-      if (engine.state === "ready") { for (const placement of engine.stored.keys()) engine.expire(placement); }
+      if (datastore.state === "ready") {
+        for (const replicaSet of datastore.stored.keys()) {
+          datastore.expire(replicaSet);
+        }
+      }
       network.after(random.next() * 100, expire);
     };
     expire();
   }
   crash(id: number, isPowerCut: boolean): void {
-    this.#engines.get(id)!.disconnect();
+    this.#datastores.get(id)!.disconnect();
     this.network.crash(id, isPowerCut);
   }
   /** Runs something as an event of the node. */
   event(id: number, run: () => void): void {
-    this.nodes.get(id)!.agreement.wake();
+    this.nodes.get(id)!.runningLogs.wake();
     run();
   }
-  engineOf = (id: number): EngineProcess => this.#engines.get(id)!;
+  datastoreOf = (id: number): DatastoreProcess => this.#datastores.get(id)!;
 
-  placementsOf(id: number): readonly LogPlacement[] {
-    return this.placements[this.datacenterOf(id)]!.filter(({ replicas }) => replicas.includes(id));
+  replicaSetsOf(id: number): readonly LogReplicaSet[] {
+    return this.replicaSets[this.datacenterOf(id)]!.filter(({ replicas }) => replicas.includes(id));
   }
   isReplica(id: number): boolean {
-    return this.placementsOf(id).length > 0;
+    return this.replicaSetsOf(id).length > 0;
   }
   get isQuorum(): boolean {
     return this.settings.level !== Consistency.One;

@@ -1,4 +1,4 @@
-/** The data of a simulated engine: its commands, and their effects as the log has them. */
+/** The data of a simulated datastore: its commands, and their effects as the log has them. */
 import { decode, encode } from "../../../core/lib/bytes.ts";
 import type { EntryId } from "../../../core/effects/log_entry.ts";
 import { type ClientCommand, CommandKind, type Effect, EffectKind, isBlocking } from "../../../core/effects/effect.ts";
@@ -6,7 +6,7 @@ import { type ClientCommand, CommandKind, type Effect, EffectKind, isBlocking } 
 /** A counter that can expire. */
 export interface Lease {
   readonly count: number;
-  /** By the clock of the engine, ms; 0 for never. */
+  /** By the clock of the datastore, ms; 0 for never. */
   readonly expiresAt: number;
 }
 export type Value = string | number | readonly string[] | ReadonlySet<string> | Lease;
@@ -250,7 +250,7 @@ export function apply(data: Data, effect: Effect): void {
   }
 }
 
-/** The effect that gives a key its present value. */
+/** The effect that gives a key its current value. */
 export function copyOf(data: Data, key: string): Effect {
   const value = data.get(key);
   if (value === undefined) return toEffect({ type: "delete", key });
@@ -259,7 +259,7 @@ export function copyOf(data: Data, key: string): Effect {
   return toEffect({ type: "set", key, value: value as string | number | readonly string[] });
 }
 
-/** An engine without memory refuses these effects. */
+/** A datastore without memory refuses these effects. */
 export function addsData(effect: Effect): boolean {
   const { type } = changeOf(effect);
   return type !== "remove" && type !== "delete";

@@ -1,5 +1,5 @@
 /**
- * Simulated storage engines. An engine is a process of its own, or part of its node. It answers at once, or a little
+ * Simulated datastores. A datastore is a process of its own, or part of its node. It answers at once, or a little
  * later, and fails in the ways that real ones do.
  */
 import { ByteWriter, decode, encode } from "../../../core/lib/bytes.ts";
@@ -9,10 +9,10 @@ import { EffectList } from "../../../core/effects/effect_list.ts";
 import type {
   ApplyTask,
   CopyTask,
-  EngineStatus,
+  DatastoreStatus,
   ExecuteTask,
   LogPosition,
-  ReplicaEngine,
+  ReplicaDatastore,
   ReplicaState,
   StoredReplica,
 } from "../../../core/effects/replica_datastore.ts";
@@ -23,7 +23,7 @@ import { KeptEntries, withKeptEntries } from "../../../protocols/redis/server/ke
 import { readRecord, ReplicaJournal } from "../../../protocols/redis/server/replica_journal.ts";
 import { addsData, apply, copyOf, type Data, evaluate, expiryOf, isLease, keysOf, keysOfEffect } from "./data.ts";
 
-export type EngineState =
+export type DatastoreState =
   | "ready"
   /** It refuses connections. */
   | "killed"
@@ -36,7 +36,7 @@ export type EngineState =
   /** It refuses writes that add data (OOM). */
   | "full";
 
-/** The reply to a write for which the engine has no room. */
+/** The reply to a write for which the datastore has no room. */
 export const FULL: Reply = new Reply().set(encode("OOM"), 0, 3, ReplyKind.Error);
 
 export function isFull(reply: Uint8Array): boolean {
@@ -50,7 +50,7 @@ interface Task {
   readonly failed: () => void;
 }
 
-/** What a node's engine has for one placement. */
+/** What a node's datastore has for one replica set. */
 export interface Stored {
   readonly data: Data;
   state: ReplicaState | undefined;
@@ -60,19 +60,19 @@ export interface Stored {
   record: Uint8Array | undefined;
   /** See KeptEntries. */
   parts: readonly Uint8Array[];
-  /** What the engine has saved last. */
+  /** What the datastore has saved last. */
   snapshot: { readonly data: Data; readonly record: Uint8Array | undefined } | undefined;
 }
 
-/** What a restarted engine has: all data, none, or that of its last snapshot. */
+/** What a restarted datastore has: all data, none, or that of its last snapshot. */
 export type Remains = "all" | "none" | "snapshot";
 
-/** How a node keeps the log of a replica: lost with its process, in the engine, or by a journal. */
+/** How a node keeps the log of a replica: lost with its process, in the datastore, or by a journal. */
 export type LogStorage = "none" | "log" | "journal";
 
-/** The engine of one node. */
-export class EngineProcess implements EngineStatus {
-  state: EngineState = "ready";
+/** The datastore of one node. */
+export class DatastoreProcess implements DatastoreStatus {
+  state: DatastoreState = "ready";
   restarts = 0;
   /** How many journals it has had. */
   journals = 0;
@@ -81,12 +81,12 @@ export class EngineProcess implements EngineStatus {
   readonly stored = new Map<number, Stored>();
   /** The node knows that it can run out of memory. */
   hasMemoryLimit = false;
-  /** Calls `run` when the engine answers; undefined if it answers at once. */
+  /** Calls `run` when the datastore answers; undefined if it answers at once. */
   later: ((run: () => void) => void) | undefined;
-  /** Of an engine that deletes expired keys by itself: the clock of its machine. */
+  /** Of a datastore that deletes expired keys by itself: the clock of its machine. */
   clock: (() => number) | undefined;
-  /** The engine reports to the node that it has deleted an expired key: some time later. */
-  onExpired: ((placement: number, key: string) => void) | undefined;
+  /** The datastore reports to the node that it has deleted an expired key: some time later. */
+  onExpired: ((replicaSet: number, key: string) => void) | undefined;
   #waiting: Task[] = [];
   #isAnswering = false;
 
@@ -99,25 +99,25 @@ export class EngineProcess implements EngineStatus {
   get isServing(): boolean {
     return this.state !== "killed" && this.state !== "refusing";
   }
-  storedOf(placement: number): Stored {
-    let stored = this.stored.get(placement);
+  storedOf(replicaSet: number): Stored {
+    let stored = this.stored.get(replicaSet);
     if (stored === undefined) {
       const none = { state: undefined, record: undefined, snapshot: undefined };
-      this.stored.set(placement, stored = { data: new Map(), after: 0, entries: [], parts: [], ...none });
+      this.stored.set(replicaSet, stored = { data: new Map(), after: 0, entries: [], parts: [], ...none });
     }
     return stored;
   }
 
   /** Deletes those of the keys that have expired. */
-  expire(placement: number, keys?: Iterable<string>, isReported = true): void {
+  expire(replicaSet: number, keys?: Iterable<string>, isReported = true): void {
     if (this.clock === undefined) return;
     const now = this.clock();
-    const { data } = this.storedOf(placement);
+    const { data } = this.storedOf(replicaSet);
     for (const key of keys ?? [...data.keys()]) {
       const value = data.get(key);
       if (!isLease(value) || value.expiresAt === 0 || value.expiresAt > now) continue;
       data.delete(key);
-      if (isReported) this.onExpired?.(placement, key);
+      if (isReported) this.onExpired?.(replicaSet, key);
     }
   }
 
@@ -130,7 +130,7 @@ export class EngineProcess implements EngineStatus {
   #runNext(): void {
     if (!this.#isSilent) this.#waiting.shift()?.run();
   }
-  /** Answers everything that waits, unless the engine is silent. To be called within an event of the node. */
+  /** Answers everything that waits, unless the datastore is silent. To be called within an event of the node. */
   answer(): void {
     this.noticedRestarts = this.restarts;
     if (this.#isAnswering) return;
@@ -164,29 +164,29 @@ export class EngineProcess implements EngineStatus {
       stored.parts = [];
     }
     // A server doesn't load expired keys, and reports nothing.
-    for (const placement of this.stored.keys()) this.expire(placement, undefined, false);
+    for (const replicaSet of this.stored.keys()) this.expire(replicaSet, undefined, false);
     this.restarts++;
     this.state = "ready";
   }
-  /** The node has died: its connections to the engine are closed. */
+  /** The node has died: its connections to the datastore are closed. */
   disconnect(): void {
     this.#waiting = [];
   }
 }
 
-/** The part of a node that an engine with expiring keys needs. */
+/** The part of a node that a datastore with expiring keys needs. */
 export interface ExpiryParts {
   now(): number;
   /** See ReportedKeysParts. */
   onChanges(): void;
 }
 
-/** The keys and the log of one placement. */
-export class SimEngine implements ReplicaEngine, Flushable {
-  /** Of an engine that deletes expired keys by itself, as a Redis server does. */
+/** The keys and the log of one replica set. */
+export class SimDatastore implements ReplicaDatastore, Flushable {
+  /** Of a datastore that deletes expired keys by itself, as a Redis server does. */
   readonly reported: ReportedKeys | undefined;
-  readonly #placement: number;
-  readonly #process: EngineProcess;
+  readonly #replicaSet: number;
+  readonly #process: DatastoreProcess;
   readonly #stored: Stored;
   readonly #storage: LogStorage;
   readonly #tick: Pick<Tick, "schedule">;
@@ -195,16 +195,16 @@ export class SimEngine implements ReplicaEngine, Flushable {
   #kept: KeptEntries | undefined;
 
   constructor(
-    process: EngineProcess,
-    placement: number,
+    process: DatastoreProcess,
+    replicaSet: number,
     storage: LogStorage,
     tick: Pick<Tick, "schedule">,
     expiry?: ExpiryParts,
   ) {
-    this.#placement = placement;
+    this.#replicaSet = replicaSet;
     this.reported = expiry && this.#reportedKeys(expiry);
     this.#process = process;
-    this.#stored = process.storedOf(placement);
+    this.#stored = process.storedOf(replicaSet);
     this.#storage = storage;
     this.#tick = tick;
   }
@@ -242,7 +242,7 @@ export class SimEngine implements ReplicaEngine, Flushable {
     });
   }
   #expire(keys: Iterable<string>): void {
-    this.#process.expire(this.#placement, keys);
+    this.#process.expire(this.#replicaSet, keys);
   }
 
   #submit(task: { failed(): void }, run: () => void, lose?: () => void): void {

@@ -1,7 +1,7 @@
 /** Injects the faults of a run, and repairs them in the end. */
-import type { LogPlacement } from "../../../core/replication/log_node.ts";
+import type { LogReplicaSet } from "../../../core/replication/log_node.ts";
 import type { Cluster } from "./cluster.ts";
-import type { EngineState } from "./engine.ts";
+import type { DatastoreState } from "./engine.ts";
 
 // ms since the start
 const FIRST_FAULT = 300;
@@ -42,7 +42,7 @@ export class Faults {
     const { isQuorum, settings: { datacenters, faults } } = this.#cluster;
     return isQuorum || datacenters === 1 || faults === "none" || (faults === "datacenters" && this.deliversAll);
   }
-  /** A majority of the engines always works, so there is always a primary soon. */
+  /** A majority of the datastores always works, so there is always a primary soon. */
   get keepsAvailable(): boolean {
     const { isQuorum, settings: { faults, isStorm, racks, datacenters, hasLargeValues } } = this.#cluster;
     return datacenters === 1 && faults === "engines" && !isStorm && !hasLargeValues && (!isQuorum || racks > 2);
@@ -59,7 +59,7 @@ export class Faults {
       network.thaw(a);
       for (const b of ids) if (a !== b) network.heal(a, b);
       this.#restart(a);
-      this.#repairEngine(a);
+      this.#repairDatastore(a);
     }
   }
 
@@ -72,7 +72,7 @@ export class Faults {
     network.after(pause, () => this.#inject());
     if (faults === "engines" || (faults === "all" && storage === "engine" && random.next() < 0.25)) {
       const replicas = ids.filter((id) => this.#cluster.isReplica(id));
-      return this.#failEngine(replicas[random.below(replicas.length)]!);
+      return this.#failDatastore(replicas[random.below(replicas.length)]!);
     }
     if (faults === "datacenters" || (faults === "all" && settings.datacenters > 1 && random.next() < 0.2)) {
       return this.#cutDatacenter(random.below(settings.datacenters));
@@ -100,14 +100,14 @@ export class Faults {
 
   // ---- What a fault may do to the guarantees
   /** The other replicas that don't lag. */
-  #currentBeside(id: number, { id: placement, replicas }: LogPlacement): readonly number[] {
+  #currentBeside(id: number, { id: replicaSet, replicas }: LogReplicaSet): readonly number[] {
     const { network, nodes } = this.#cluster;
-    const { joinedEpoch } = nodes.get(id)!.replicaOf(placement);
+    const { joinedEpoch } = nodes.get(id)!.replicaOf(replicaSet);
     return replicas.filter((other) => {
       if (other === id || !network.isUp(other) || network.isFrozen(other)) return false;
       const node = nodes.get(other)!;
-      const replica = node.replicaOf(placement);
-      return node.engine.state === "ready" && !replica.log.isCopying && replica.joinedEpoch >= 0 &&
+      const replica = node.replicaOf(replicaSet);
+      return node.datastore.state === "ready" && !replica.log.isCopying && replica.joinedEpoch >= 0 &&
         replica.joinedEpoch === joinedEpoch;
     });
   }
@@ -118,17 +118,17 @@ export class Faults {
   #isLastCurrent(id: number): boolean {
     const { isQuorum, settings: { racks } } = this.#cluster;
     if (isQuorum || !this.keepsExactlyOnce) return false;
-    return this.#cluster.placementsOf(id).some((placement) => this.#currentBeside(id, placement).length < racks - 1);
+    return this.#cluster.replicaSetsOf(id).some((replicaSet) => this.#currentBeside(id, replicaSet).length < racks - 1);
   }
   /** Less than a majority may lose its memory at the same time; at `dc_one` a single replica. */
   #mayLoseMemory(id: number): boolean {
     const { isQuorum, network, nodes, settings: { racks } } = this.#cluster;
-    return this.#cluster.placementsOf(id).every(({ id: placement, replicas }) => {
+    return this.#cluster.replicaSetsOf(id).every(({ id: replicaSet, replicas }) => {
       const withoutMemory = replicas.filter((other) => {
         const node = nodes.get(other)!;
-        const { engine } = node;
-        return !network.isUp(other) || !node.replicaOf(placement).log.canVote || engine.state === "killed" ||
-          engine.noticedRestarts < engine.restarts;
+        const { datastore } = node;
+        return !network.isUp(other) || !node.replicaOf(replicaSet).log.canVote || datastore.state === "killed" ||
+          datastore.noticedRestarts < datastore.restarts;
       });
       return withoutMemory.length < (isQuorum || racks === 1 ? Math.floor(racks / 2) : 1);
     });
@@ -196,13 +196,13 @@ export class Faults {
     });
   }
 
-  // ---- Engines
-  #failEngine(id: number): void {
+  // ---- Datastores
+  #failDatastore(id: number): void {
     const { network, random, nodes, isQuorum, settings: { racks } } = this.#cluster;
-    if (!network.isUp(id) || nodes.get(id)!.engine.state !== "ready" || this.#isLastCurrent(id)) return;
-    const hasMajority = this.#cluster.placementsOf(id).every((placement) => {
-      const voters = this.#currentBeside(id, placement).filter((other) =>
-        nodes.get(other)!.replicaOf(placement.id).log.canVote
+    if (!network.isUp(id) || nodes.get(id)!.datastore.state !== "ready" || this.#isLastCurrent(id)) return;
+    const hasMajority = this.#cluster.replicaSetsOf(id).every((replicaSet) => {
+      const voters = this.#currentBeside(id, replicaSet).filter((other) =>
+        nodes.get(other)!.replicaOf(replicaSet.id).log.canVote
       );
       return voters.length > racks / 2;
     });
@@ -211,31 +211,34 @@ export class Faults {
     const fault = (["killed", silent, "refusing", "full"] as const)[random.below(4)]!;
     if (fault === "killed" && !this.#mayLoseMemory(id)) return;
     // Mostly it fails later, so the snapshot will be old.
-    if (fault !== "killed") this.#cluster.engineOf(id).save();
-    this.#setEngine(id, fault);
+    if (fault !== "killed") this.#cluster.datastoreOf(id).save();
+    this.#setDatastore(id, fault);
     const duration = random.next() * (random.next() < 0.5 ? 1000 : 200);
-    network.after(fault === "working" ? Math.min(duration, LONGEST_COMMAND) : duration, () => this.#repairEngine(id));
+    network.after(
+      fault === "working" ? Math.min(duration, LONGEST_COMMAND) : duration,
+      () => this.#repairDatastore(id),
+    );
   }
-  #setEngine(id: number, state: EngineState): void {
+  #setDatastore(id: number, state: DatastoreState): void {
     this.#cluster.network.onEvent?.(`engine of node ${id} is ${state}`);
-    const engine = this.#cluster.engineOf(id);
-    if (state === "killed") engine.kill();
-    else engine.state = state;
+    const datastore = this.#cluster.datastoreOf(id);
+    if (state === "killed") datastore.kill();
+    else datastore.state = state;
     this.#notice(id);
   }
   #notice(id: number): void {
-    this.#cluster.network.after(0.1, () => this.#cluster.event(id, () => this.#cluster.engineOf(id).answer()), id);
+    this.#cluster.network.after(0.1, () => this.#cluster.event(id, () => this.#cluster.datastoreOf(id).answer()), id);
   }
-  #repairEngine(id: number): void {
+  #repairDatastore(id: number): void {
     const { network, random } = this.#cluster;
-    const engine = this.#cluster.engineOf(id);
-    if (engine.state === "ready") return;
-    const isRestart = engine.state === "killed" ||
-      (engine.state === "frozen" && random.next() < 0.3 && this.#mayLoseMemory(id));
-    if (!isRestart) return this.#setEngine(id, "ready");
+    const datastore = this.#cluster.datastoreOf(id);
+    if (datastore.state === "ready") return;
+    const isRestart = datastore.state === "killed" ||
+      (datastore.state === "frozen" && random.next() < 0.3 && this.#mayLoseMemory(id));
+    if (!isRestart) return this.#setDatastore(id, "ready");
     const remains = random.next() < 0.5 ? "all" : this.#cluster.settings.hasJournal ? "snapshot" : "none";
     network.onEvent?.(`engine of node ${id} restarts; data: ${remains}`);
-    engine.restart(remains);
+    datastore.restart(remains);
     this.#notice(id);
   }
 }

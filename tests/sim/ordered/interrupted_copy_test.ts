@@ -5,7 +5,7 @@ import { LogRules } from "../../../core/replication/log_rules.ts";
 import { Cluster } from "./cluster.ts";
 import { settingsOf } from "./settings.ts";
 
-const PLACEMENT = 0;
+const REPLICA_SET = 0;
 const KEYS = 400;
 
 Deno.test("an interrupted copy goes on where it was, also after a takeover, and counts as complete only at its end", () => {
@@ -13,10 +13,10 @@ Deno.test("an interrupted copy goes on where it was, also after a takeover, and 
   const settings = { ...settingsOf(1), ...topology, hasShortLogs: false, hasLargeValues: false, isStorm: false };
   const cluster = new Cluster(1, settings, new LogRules());
   const { network, nodes } = cluster;
-  const replicas = cluster.placements[0]![PLACEMENT]!.replicas;
+  const replicas = cluster.replicaSets[0]![REPLICA_SET]!.replicas;
   const run = (ms: number) => network.runUntil(network.now + ms);
   const write = (key: string, value: string) =>
-    nodes.get(replicas[0]!)!.submit(PLACEMENT, { name: "set", key, value }, Consistency.Quorum, () => {});
+    nodes.get(replicas[0]!)!.submit(REPLICA_SET, { name: "set", key, value }, Consistency.Quorum, () => {});
   for (const id of cluster.ids) cluster.start(id);
   run(1000);
   for (let i = 0; i < KEYS; i++) write(`key${i}`, `value${i}`);
@@ -26,14 +26,14 @@ Deno.test("an interrupted copy goes on where it was, also after a takeover, and 
   cluster.crash(empty, false);
   run(500);
   cluster.start(empty);
-  const keyCount = () => cluster.engineOf(empty).storedOf(PLACEMENT).data.size;
-  const copied = () => replicas.reduce((sum, id) => sum + nodes.get(id)!.agreement.counters.keysCopied, 0);
+  const keyCount = () => cluster.datastoreOf(empty).storedOf(REPLICA_SET).data.size;
+  const copied = () => replicas.reduce((sum, id) => sum + nodes.get(id)!.runningLogs.counters.keysCopied, 0);
   const before = copied();
   let cuts = 0;
   for (let i = 0; keyCount() < KEYS; i++) {
     assert(i < 100, `${keyCount()} of ${KEYS} keys arrived`);
     run(12);
-    assert(keyCount() === KEYS || nodes.get(empty)!.replicaOf(PLACEMENT).log.isCopying);
+    assert(keyCount() === KEYS || nodes.get(empty)!.replicaOf(REPLICA_SET).log.isCopying);
     // Another replica takes over from the primary, which is cut off as well.
     const cutOff = i % 5 === 4 ? replicas[0]! : empty;
     for (const other of replicas) {
@@ -52,7 +52,7 @@ Deno.test("an interrupted copy goes on where it was, also after a takeover, and 
     cuts++;
   }
   run(3000);
-  const [first, ...others] = replicas.map((id) => [...cluster.engineOf(id).storedOf(PLACEMENT).data].sort());
+  const [first, ...others] = replicas.map((id) => [...cluster.datastoreOf(id).storedOf(REPLICA_SET).data].sort());
   for (const other of others) assertEquals(other, first);
   assertEquals(first!.length, KEYS);
   assert(cuts > 4, `only ${cuts} cuts`);

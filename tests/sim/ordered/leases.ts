@@ -1,5 +1,5 @@
 /**
- * Clients whose keys expire while they write them. The clocks of the engines differ, so a key can expire on some of
+ * Clients whose keys expire while they write them. The clocks of the datastores differ, so a key can expire on some of
  * them before a write, and on others after it. In the end all replicas must be equal, and have the acknowledged writes.
  */
 import type { Cluster } from "./cluster.ts";
@@ -16,13 +16,13 @@ const REPLACED = 1000;
 
 export class Leases {
   readonly #cluster: Cluster;
-  readonly #placement: number;
+  readonly #replicaSet: number;
   /** The keys that must exist in the end. */
   readonly #replaced = new Set<string>();
 
-  constructor(cluster: Cluster, placement: number) {
+  constructor(cluster: Cluster, replicaSet: number) {
     this.#cluster = cluster;
-    this.#placement = placement;
+    this.#replicaSet = replicaSet;
   }
 
   start(): void {
@@ -48,7 +48,7 @@ export class Leases {
       network.after(wait, () =>
         this.#send(last, (reply) => {
           if (kind === 3 && reply === "OK") this.#replaced.add(key);
-          // What was added after the key had expired on some engines, is kept.
+          // What was added after the key had expired on some datastores, is kept.
           if (kind === 0) this.#send({ name: "extend", key, expiresAt: NEVER }, next);
           else next();
         }));
@@ -65,7 +65,7 @@ export class Leases {
       isDone = true;
     };
     const id = live[random.below(live.length)]!;
-    network.after(0.05, () => void nodes.get(id)!.submit(this.#placement, command, level, finish), id);
+    network.after(0.05, () => void nodes.get(id)!.submit(this.#replicaSet, command, level, finish), id);
     // The node may have died.
     network.after(2500, () => finish(undefined));
   }

@@ -1,4 +1,4 @@
-/** `deno task sim`: runs the log of placements in simulated clusters. `--help` prints the options. */
+/** `deno task sim`: runs the log of replica sets in simulated clusters. `--help` prints the options. */
 import { parseArgs } from "node:util";
 import { BUG_TESTS, type BugTest, plant } from "./bugs.ts";
 import { describe, settingsOf } from "./settings.ts";
@@ -13,7 +13,7 @@ const HELP = `Usage: deno task sim [options]
   --list-bugs     print the names of the bugs
   --trace SEED    print the messages and faults of one run
     --after MS, --before MS    only this part of it
-    --placement N              only this placement
+    --replica-set N            only this replica set
     --types A,B                only messages of these types`;
 
 /** Events that are printed with a failed seed. */
@@ -29,7 +29,7 @@ function main(): void {
       trace: { type: "string" },
       after: { type: "string", default: "0" },
       before: { type: "string", default: "1000000" },
-      placement: { type: "string" },
+      "replica-set": { type: "string" },
       types: { type: "string" },
       help: { type: "boolean", short: "h" },
     },
@@ -43,7 +43,7 @@ function main(): void {
     const { settings, problems } = traceRun(integer("trace", args.trace), {
       after: integer("after", args.after),
       before: integer("before", args.before),
-      placement: args.placement === undefined ? undefined : integer("placement", args.placement),
+      replicaSet: args["replica-set"] === undefined ? undefined : integer("replica-set", args["replica-set"]),
       types: args.types?.split(","),
       print: console.log,
     });
@@ -83,11 +83,11 @@ function runSeeds(from: number, seeds: number): void {
 /** What happened before the first check failed. */
 function printLastEvents(seed: number, { failedAt = Infinity, problems }: Result): void {
   const lines: string[] = [];
-  const placement = /^placement (\d+)/.exec(problems[0]!)?.[1];
+  const replicaSet = /^replica set (\d+)/.exec(problems[0]!)?.[1];
   traceRun(seed, {
     after: failedAt - 500,
     before: failedAt,
-    placement: placement === undefined ? undefined : Number(placement),
+    replicaSet: replicaSet === undefined ? undefined : Number(replicaSet),
     types: undefined,
     print: (line) => void lines.push(line.slice(0, 200)),
   });

@@ -1,25 +1,25 @@
-/** A node of the simulation: the production code (`Agreement`) on a simulated network, clock and engine. */
+/** A node of the simulation: the production code (`RunningLogs`) on a simulated network, clock and datastore. */
 import { ByteWriter } from "../../../core/lib/bytes.ts";
 import type { Flushable } from "../../../core/system/clock.ts";
 import { Consistency } from "../../../core/consistency.ts";
 import { CommandKind } from "../../../core/effects/effect.ts";
 import type { EntryId, RequestId } from "../../../core/effects/log_entry.ts";
-import { Agreement } from "../../../core/replication/running_logs.ts";
+import { RunningLogs } from "../../../core/replication/running_logs.ts";
 import type { LogCoordinator } from "../../../core/replication/requests/log_coordinator.ts";
-import type { LogPlacement, LogTimings } from "../../../core/replication/log_node.ts";
+import type { LogReplicaSet, LogTimings } from "../../../core/replication/log_node.ts";
 import type { LogReplica } from "../../../core/replication/replica/log_replica.ts";
 import type { LogSizes } from "../../../core/replication/log_sizes.ts";
 import type { LogRules } from "../../../core/replication/log_rules.ts";
 import { readMessages, writeMessage } from "../../../core/replication/messages/message_codec.ts";
 import type { Heartbeat, Message } from "../../../core/replication/messages/messages.ts";
-import { isPlain } from "../../../core/replication/requests/batched_request.ts";
+import { isBatched } from "../../../core/replication/requests/batched_request.ts";
 import type { Reply as SentReply, ReplySink } from "../../../core/reply.ts";
 import { MemoryArchive } from "../../support/memory_archive.ts";
 import { type Command, readReply, type Reply, toClientCommand } from "./data.ts";
-import { type EngineProcess, isFull, type LogStorage, SimEngine } from "./engine.ts";
+import { type DatastoreProcess, isFull, type LogStorage, SimDatastore } from "./engine.ts";
 import type { Network, Process } from "./network.ts";
 
-export type Packet = { readonly placement: number; readonly message: Message } | Heartbeat;
+export type Packet = { readonly replicaSet: number; readonly message: Message } | Heartbeat;
 
 /** Shorter than in production, so that a run has more of everything. */
 export const TIMINGS: LogTimings = {
@@ -45,8 +45,8 @@ export interface NodeOptions {
   readonly id: number;
   /** Those of its datacenter. */
   readonly nodes: readonly number[];
-  readonly placements: readonly LogPlacement[];
-  readonly engine: EngineProcess;
+  readonly replicaSets: readonly LogReplicaSet[];
+  readonly datastore: DatastoreProcess;
   readonly logStorage: LogStorage;
   readonly sizes: LogSizes;
   /** For what other datacenters lack. Otherwise they get the values of keys whose entries have left the logs. */
@@ -54,7 +54,7 @@ export interface NodeOptions {
   /** Length of a tick. */
   readonly tickMs: number;
   readonly rules: LogRules;
-  /** The engine deletes expired keys by itself. */
+  /** The datastore deletes expired keys by itself. */
   readonly hasExpiry: boolean;
 }
 
@@ -64,13 +64,14 @@ const REPORT_MS = 15;
 const LOG_EXPIRED_MS = 50;
 
 export class SimNode implements Process<Packet> {
-  readonly agreement: Agreement;
+  readonly runningLogs: RunningLogs;
   readonly #options: NodeOptions;
-  readonly #engines = new Map<number, SimEngine>();
+  readonly #datastores = new Map<number, SimDatastore>();
 
   constructor(options: NodeOptions) {
     this.#options = options;
-    const { network, id, nodes, placements, engine, logStorage, sizes, hasArchive, tickMs, rules, hasExpiry } = options;
+    const { network, id, nodes, replicaSets, datastore, logStorage, sizes, hasArchive, tickMs, rules, hasExpiry } =
+      options;
     const after = (ms: number, run: () => void) => {
       let isCancelled = false;
       network.after(ms, () => void (isCancelled || run()), id);
@@ -79,25 +80,25 @@ export class SimNode implements Process<Packet> {
     // Clocks differ by up to 20 ms.
     const skew = (id * 7) % 20;
     const tick = { schedule: (item: Flushable) => void after(tickMs, () => item.flush()) };
-    this.agreement = new Agreement({
+    this.runningLogs = new RunningLogs({
       clock: { now: () => network.now, wall: () => Date.UTC(2026, 0, 1) + network.now + skew, after },
       tick,
       random: network.random,
       links: {
-        send: (to, placement, sent) => {
+        send: (to, replicaSet, sent) => {
           const { message, byteCount } = transferred(sent);
-          network.send(id, to, { placement, message }, byteCount);
+          network.send(id, to, { replicaSet, message }, byteCount);
         },
         sendHeartbeat: (to, heartbeat) => network.send(id, to, heartbeat),
         unsentBytes: (to) => network.unsentBytes(id, to),
         sentBytes: (to) => network.sentBytes(id, to),
         sendPause: () => {},
       },
-      engine,
-      engineOf: ({ id: placement }) => {
+      datastore,
+      datastoreOf: ({ id: replicaSet }) => {
         const expiry = { now: () => network.now, onChanges: () => void after(1, () => this.#logExpired()) };
-        const opened = new SimEngine(engine, placement, logStorage, tick, hasExpiry ? expiry : undefined);
-        this.#engines.set(placement, opened);
+        const opened = new SimDatastore(datastore, replicaSet, logStorage, tick, hasExpiry ? expiry : undefined);
+        this.#datastores.set(replicaSet, opened);
         return opened;
       },
       timings: TIMINGS,
@@ -105,8 +106,8 @@ export class SimNode implements Process<Packet> {
       archive: hasArchive ? new MemoryArchive() : undefined,
       keys: {
         // A few at a time, so that clients write in between.
-        scan: (placement, cursor) => {
-          const all = [...engine.storedOf(placement).data.keys()].sort();
+        scan: (replicaSet, cursor) => {
+          const all = [...datastore.storedOf(replicaSet).data.keys()].sort();
           const names = all.filter((key) => cursor === undefined || key > cursor).slice(0, 8);
           return {
             keys: names.map((key) => ({ database: 0, key })),
@@ -119,12 +120,12 @@ export class SimNode implements Process<Packet> {
       isFull: ({ bytes, start, end }) => isFull(bytes.subarray(start, end)),
       rules,
     });
-    this.agreement.start(id, nodes.filter((node) => node !== id), placements);
+    this.runningLogs.start(id, nodes.filter((node) => node !== id), replicaSets);
     if (!hasExpiry) return;
-    engine.onExpired = (placement, key) =>
+    datastore.onExpired = (replicaSet, key) =>
       void after(network.random.next() * REPORT_MS, () => {
-        this.agreement.wake();
-        this.#engines.get(placement)?.reported?.add({ database: 0, key, isEvicted: false });
+        this.runningLogs.wake();
+        this.#datastores.get(replicaSet)?.reported?.add({ database: 0, key, isEvicted: false });
       });
     const update = () => {
       this.#logExpired();
@@ -134,17 +135,17 @@ export class SimNode implements Process<Packet> {
   }
   /** As core/replication/log/removed_keys.ts does it. */
   #logExpired(): void {
-    for (const [placement, { reported }] of this.#engines) {
+    for (const [replicaSet, { reported }] of this.#datastores) {
       const key = reported?.unlogged;
-      if (key === undefined || this.agreement.primaryOf(placement) !== this.#options.id) continue;
+      if (key === undefined || this.runningLogs.primaryOf(replicaSet) !== this.#options.id) continue;
       const command = toClientCommand({ name: "exists", key: key.key });
-      this.agreement.submit(placement, command, Consistency.One, { replied() {}, failed() {} });
+      this.runningLogs.submit(replicaSet, command, Consistency.One, { replied() {}, failed() {} });
     }
   }
 
   /** `done` gets undefined if the outcome is unknown. */
   submit(
-    placement: number,
+    replicaSet: number,
     command: Command,
     level: Consistency,
     done: (reply: Reply | undefined, entry?: EntryId) => void,
@@ -160,50 +161,50 @@ export class SimNode implements Process<Packet> {
       },
       onFailure: () => done(undefined),
     };
-    const submitPlain = () => this.agreement.submitPlain(placement, clientCommand, level, sink, 0);
+    const submitBatched = () => this.runningLogs.submitBatched(replicaSet, clientCommand, level, sink, 0);
     const isLocalRead = clientCommand.kind === CommandKind.Read && level === Consistency.One;
-    if (!isLocalRead && isPlain(clientCommand)) return void submitPlain();
+    if (!isLocalRead && isBatched(clientCommand)) return void submitBatched();
     // As core/coordinator/log_reads.ts does it.
-    if (isLocalRead && this.coordinatorOf(placement).readsHere) {
+    if (isLocalRead && this.coordinatorOf(replicaSet).readsHere) {
       let isDone = false;
       const retry = () => {
-        if (!isDone) submitPlain();
+        if (!isDone) submitBatched();
         isDone = true;
       };
       const executed = (reply: SentReply | undefined) => {
         if (!isDone) sink.onReply(0, reply!);
         isDone = true;
       };
-      this.#engines.get(placement)!.read(clientCommand, { executed, failed: retry });
-      if (!isDone) this.agreement.after(TIMINGS.primaryTimeout / 2, retry);
+      this.#datastores.get(replicaSet)!.read(clientCommand, { executed, failed: retry });
+      if (!isDone) this.runningLogs.after(TIMINGS.primaryTimeout / 2, retry);
       return undefined;
     }
-    return this.agreement.submit(placement, clientCommand, level, {
+    return this.runningLogs.submit(replicaSet, clientCommand, level, {
       replied: answer,
       failed: () => done(undefined),
     });
   }
   receive(from: number, packet: Packet): void {
-    if ("type" in packet) this.agreement.onHeartbeat(from, packet);
-    else this.agreement.receive(from, packet.placement, packet.message);
+    if ("type" in packet) this.runningLogs.onHeartbeat(from, packet);
+    else this.runningLogs.receive(from, packet.replicaSet, packet.message);
   }
   receivePart(from: number): void {
-    this.agreement.onPart(from);
+    this.runningLogs.onPart(from);
   }
   opened(peer: number): void {
-    this.agreement.opened(peer);
+    this.runningLogs.opened(peer);
   }
   closed(peer: number): void {
-    this.agreement.closed(peer);
+    this.runningLogs.closed(peer);
   }
 
-  coordinatorOf(placement: number): LogCoordinator {
-    return this.agreement.coordinatorOf(placement)!;
+  coordinatorOf(replicaSet: number): LogCoordinator {
+    return this.runningLogs.coordinatorOf(replicaSet)!;
   }
-  replicaOf(placement: number): LogReplica {
-    return this.coordinatorOf(placement).replica!;
+  replicaOf(replicaSet: number): LogReplica {
+    return this.coordinatorOf(replicaSet).replica!;
   }
-  get engine(): EngineProcess {
-    return this.#options.engine;
+  get datastore(): DatastoreProcess {
+    return this.#options.datastore;
   }
 }

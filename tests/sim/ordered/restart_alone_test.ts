@@ -5,7 +5,7 @@ import { LogRules } from "../../../core/replication/log_rules.ts";
 import { Cluster } from "./cluster.ts";
 import { settingsOf } from "./settings.ts";
 
-const PLACEMENT = 0;
+const REPLICA_SET = 0;
 
 /** Two datacenters with two replicas each. `alone` and `other` are those of the second one. */
 class Restart {
@@ -20,7 +20,7 @@ class Restart {
     const settings = { ...settingsOf(1), ...topology, hasShortLogs: false };
     this.#level = level;
     this.#cluster = new Cluster(1, settings, new LogRules());
-    this.#replicas = this.#cluster.placements.flatMap((logs) => logs[PLACEMENT]!.replicas);
+    this.#replicas = this.#cluster.replicaSets.flatMap((logs) => logs[REPLICA_SET]!.replicas);
     [this.alone, this.other] = this.#replicas.slice(2) as [number, number];
     for (const id of this.#cluster.ids) this.#cluster.start(id);
     this.run(1000);
@@ -32,7 +32,7 @@ class Restart {
     this.network.runUntil(this.network.now + ms);
   }
   increment(node: number): void {
-    this.#cluster.nodes.get(node)!.submit(PLACEMENT, { name: "incr", key: "counter" }, this.#level, () => {});
+    this.#cluster.nodes.get(node)!.submit(REPLICA_SET, { name: "incr", key: "counter" }, this.#level, () => {});
   }
   crash(id: number): void {
     this.#cluster.crash(id, false);
@@ -55,7 +55,7 @@ class Restart {
   }
   /** The counter in all replicas. */
   get values(): readonly unknown[] {
-    return this.#replicas.map((id) => this.#cluster.engineOf(id).storedOf(PLACEMENT).data.get("counter"));
+    return this.#replicas.map((id) => this.#cluster.datastoreOf(id).storedOf(REPLICA_SET).data.get("counter"));
   }
 }
 

@@ -6,7 +6,7 @@ import { Cluster } from "./cluster.ts";
 import type { Command, Reply } from "./data.ts";
 import { settingsOf } from "./settings.ts";
 
-const PLACEMENT = 0;
+const REPLICA_SET = 0;
 
 Deno.test("a key that was deleted during a cut is deleted everywhere, also after a restart of all its replicas", () => {
   const settings = {
@@ -19,16 +19,17 @@ Deno.test("a key that was deleted during a cut is deleted everywhere, also after
     hasShortLogs: false,
   } as const;
   const cluster = new Cluster(1, settings, new LogRules());
-  const { network, ids, placements, nodes } = cluster;
+  const { network, ids, replicaSets, nodes } = cluster;
   const run = (ms: number) => network.runUntil(network.now + ms);
   const call = (command: Command) => {
     let reply: Reply | undefined;
-    nodes.get(0)!.submit(PLACEMENT, command, settings.level, (value) => reply = value);
+    nodes.get(0)!.submit(REPLICA_SET, command, settings.level, (value) => reply = value);
     run(500);
     return reply;
   };
-  const [here, there] = placements.map((logs) => logs[PLACEMENT]!.replicas);
-  const values = () => [...here!, ...there!].map((id) => cluster.engineOf(id).storedOf(PLACEMENT).data.get("word"));
+  const [here, there] = replicaSets.map((logs) => logs[REPLICA_SET]!.replicas);
+  const values = () =>
+    [...here!, ...there!].map((id) => cluster.datastoreOf(id).storedOf(REPLICA_SET).data.get("word"));
   const links = cluster.nodesIn(0).flatMap((a) => cluster.nodesIn(1).flatMap((b) => [[a, b], [b, a]] as const));
 
   for (const id of ids) cluster.start(id);

@@ -3,22 +3,22 @@ import { SeededRandom } from "../../../core/system/random.ts";
 
 export interface Settings {
   readonly datacenters: number;
-  /** In each datacenter. Each has one replica of every placement. */
+  /** In each datacenter. Each has one replica of every replica set. */
   readonly racks: number;
   /** Of all requests. */
   readonly level: Consistency;
   /**
-   * What a replica has after a crash. `file`: everything. `memory`: nothing. `engine`: the data, because the engine is
-   * a process of its own, but not the log.
+   * What a replica has after a crash. `file`: everything. `memory`: nothing. `datastore`: the data, because the
+   * datastore is a process of its own, but not the log.
    */
   readonly storage: "file" | "memory" | "engine";
   /**
    * `processes`: killed and frozen ones. `links`: lost connections. `one-pair`: two nodes can't talk to each other, while
-   * all others can. `engines`: storage engines fail, but nodes and links don't. `datacenters`: cuts between them.
+   * all others can. `datastores`: datastores fail, but nodes and links don't. `datacenters`: cuts between them.
    * `all`: these, several cuts at once, one-way cuts, partitions, nodes that only hear, and power cuts.
    */
   readonly faults: "none" | "processes" | "links" | "one-pair" | "engines" | "datacenters" | "all";
-  /** The engine has a journal: it knows what its data has of the log (`ReplicaJournal`). Only for `engine`. */
+  /** The datastore has a journal: it knows what its data has of the log (`ReplicaJournal`). Only for `datastore`. */
   readonly hasJournal: boolean;
   /** Faults come ten times as often, and every fourth message is slow. */
   readonly isStorm: boolean;
@@ -28,16 +28,16 @@ export interface Settings {
   readonly hasShortLogs: boolean;
   /** Other datacenters get the entries that have left the logs. Otherwise they get the values of the changed keys. */
   readonly hasArchive: boolean;
-  /** Engines answer a little later, as a server does. */
-  readonly hasSlowEngines: boolean;
+  /** Datastores answer a little later, as a server does. */
+  readonly hasSlowDatastores: boolean;
   /**
    * Values of up to 30 times what a log sends at once, over links that need time for them. So logs drop entries that
    * others lack, requests wait, and a single message can take longer than `primaryTimeout`.
    */
   readonly hasLargeValues: boolean;
-  /** Engines delete expired keys by themselves, and report it late. Only for `engine`. */
+  /** Datastores delete expired keys by themselves, and report it late. Only for `datastore`. */
   readonly hasExpiry: boolean;
-  /** Engines work on commands that take up to 600 ms, instead of freezing. */
+  /** Datastores work on commands that take up to 600 ms, instead of freezing. */
   readonly hasSlowCommands: boolean;
   /** Nodes are busy: what happens within 2 ms is one tick, at whose end all messages leave. */
   readonly hasLongTicks: boolean;
@@ -57,14 +57,14 @@ export function settingsOf(seed: number): Settings {
     racks,
     level,
     storage,
-    // The storage makes no difference as long as no process is killed. These runs test the engines instead.
+    // The storage makes no difference as long as no process is killed. These runs test the datastores instead.
     faults: storage === "engine" && faults !== "processes" && faults !== "all" ? "engines" : faults,
     hasJournal: storage === "engine" && seed % 3 !== 1,
     isStorm: seed % 4 === 0,
     hasSlowClients: seed % 5 < 2,
     hasShortLogs: seed % 3 === 0,
     hasArchive: false,
-    hasSlowEngines: storage === "engine" && seed % 2 === 0,
+    hasSlowDatastores: storage === "engine" && seed % 2 === 0,
     hasLargeValues: seed % 5 > 1,
     hasExpiry: storage === "engine" && seed % 4 !== 1 && seed % 5 < 3,
     hasSlowCommands: storage === "engine" && seed % 5 < 2,
@@ -98,7 +98,7 @@ export function describe(settings: Settings): string {
     hasSlowClients && "slow clients",
     hasShortLogs && `short logs${settings.hasArchive ? " with an archive" : ""}`,
     settings.hasExpiry && "expiry",
-    settings.hasSlowEngines && "slow engines",
+    settings.hasSlowDatastores && "slow engines",
     settings.hasLargeValues && "large values",
     settings.hasSlowCommands && "slow commands",
     settings.hasLongTicks && "long ticks",

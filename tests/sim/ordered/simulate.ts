@@ -7,7 +7,7 @@
  * - No request stays unanswered without a fault.
  * - In the end all copies are equal, in all datacenters.
  */
-import type { LogPlacement } from "../../../core/replication/log_node.ts";
+import type { LogReplicaSet } from "../../../core/replication/log_node.ts";
 import { textOf } from "../../../core/replication/log/entry_log.ts";
 import { datacenterOf, LogRules } from "../../../core/replication/log_rules.ts";
 import { VersionVector } from "../../../core/replication/log/version_vector.ts";
@@ -19,7 +19,7 @@ import { type Figures, SharedWork } from "./clients.ts";
 import { Leases } from "./leases.ts";
 import { LAST_REQUEST, Workload } from "./workload.ts";
 
-const PLACEMENTS = [0, 1];
+const REPLICA_SETS = [0, 1];
 const END = 15000;
 const PROBLEMS_MAX = 20;
 /** So that most runs with several datacenters have more. */
@@ -50,7 +50,7 @@ export function simulate(seed: number, options: RunOptions = {}): Result {
   const { settings = settingsOf(seed), rules = new LogRules(), inspect } = options;
   VersionVector.epochsMax = EPOCHS_MAX;
   const cluster = new Cluster(seed, settings, rules);
-  const { network, placements, ids } = cluster;
+  const { network, replicaSets, ids } = cluster;
   inspect?.(cluster);
   const problems: string[] = [];
   let failedAt: number | undefined;
@@ -74,14 +74,14 @@ export function simulate(seed: number, options: RunOptions = {}): Result {
   const faults = new Faults(cluster, (id) => {
     for (const workload of workloads) workload.onCrash(id);
   });
-  for (const id of PLACEMENTS) {
+  for (const id of REPLICA_SETS) {
     const shared = new SharedWork();
-    const report = (text: string) => problem(`placement ${id}: ${text}`);
-    for (const datacenter of placements.keys()) {
+    const report = (text: string) => problem(`replica set ${id}: ${text}`);
+    for (const datacenter of replicaSets.keys()) {
       workloads.push(new Workload(cluster, faults, id, datacenter, shared, figures, report));
     }
   }
-  const leases = settings.hasExpiry ? PLACEMENTS.map((id) => new Leases(cluster, id)) : [];
+  const leases = settings.hasExpiry ? REPLICA_SETS.map((id) => new Leases(cluster, id)) : [];
   try {
     for (const id of ids) cluster.start(id);
     for (const workload of [...workloads, ...leases]) workload.start();
@@ -89,7 +89,7 @@ export function simulate(seed: number, options: RunOptions = {}): Result {
     network.runUntil(LAST_REQUEST + 1000);
     faults.repair();
     const repairedAt = network.now;
-    const areEqual = () => PLACEMENTS.every((id) => findDifference(cluster, faults, id) === undefined);
+    const areEqual = () => REPLICA_SETS.every((id) => findDifference(cluster, faults, id) === undefined);
     while (network.now < END) {
       network.runUntil(network.now + 100);
       if (!areEqual()) equalAfter = Infinity;
@@ -103,27 +103,27 @@ export function simulate(seed: number, options: RunOptions = {}): Result {
     return result();
   }
 
-  for (const id of PLACEMENTS) {
+  for (const id of REPLICA_SETS) {
     const difference = findDifference(cluster, faults, id);
-    if (difference !== undefined) problem(`placement ${id}: ${difference}`);
-    for (const [datacenter, logs] of placements.entries()) {
-      const { data } = cluster.engineOf(logs[id]!.replicas[0]!).storedOf(id);
+    if (difference !== undefined) problem(`replica set ${id}: ${difference}`);
+    for (const [datacenter, logs] of replicaSets.entries()) {
+      const { data } = cluster.datastoreOf(logs[id]!.replicas[0]!).storedOf(id);
       for (const workload of workloads) {
         const isHere = faults.keepsDatacentersEqual || workload.datacenter === datacenter;
-        if (difference === undefined && workload.placement === id && isHere) workload.check(data);
+        if (difference === undefined && workload.replicaSet === id && isHere) workload.check(data);
       }
       const lost = difference === undefined && faults.keepsExactlyOnce ? leases[id]?.check(data) : undefined;
-      if (lost !== undefined) problem(`placement ${id}: ${lost}`);
+      if (lost !== undefined) problem(`replica set ${id}: ${lost}`);
       checkLog(cluster, logs[id]!, problem);
     }
   }
   return result();
 }
 
-/** All replicas of a placement have the same data, and the logs of all datacenters the same entries. */
-function findDifference(cluster: Cluster, faults: Faults, placement: number): string | undefined {
-  const copies = cluster.placements.map((logs) =>
-    logs[placement]!.replicas.map((node) => cluster.engineOf(node).storedOf(placement).data)
+/** All replicas of a replica set have the same data, and the logs of all datacenters the same entries. */
+function findDifference(cluster: Cluster, faults: Faults, replicaSet: number): string | undefined {
+  const copies = cluster.replicaSets.map((logs) =>
+    logs[replicaSet]!.replicas.map((node) => cluster.datastoreOf(node).storedOf(replicaSet).data)
   );
   const groups = copies.map((some) => new Set(some.map(format)));
   const { datacenters, hasShortLogs, hasArchive } = cluster.settings;
@@ -135,8 +135,8 @@ function findDifference(cluster: Cluster, faults: Faults, placement: number): st
     const [a, b] = [...group].map((text) => text.split(" "));
     if (b !== undefined) return `replicas differ: ${difference(a!, b)} | ${difference(b, a!)}`;
   }
-  const logs = cluster.placements.map((logs) =>
-    cluster.nodes.get(logs[placement]!.replicas[0]!)!.replicaOf(placement).log
+  const logs = cluster.replicaSets.map((logs) =>
+    cluster.nodes.get(logs[replicaSet]!.replicas[0]!)!.replicaOf(replicaSet).log
   );
   for (const [datacenter, log] of logs.entries()) {
     const missing = logs.flatMap(({ version }) => version.ids).find((id) => !log.has(id));
@@ -154,10 +154,10 @@ function difference(one: readonly string[], other: readonly string[]): string {
  */
 function checkLog(
   { nodes }: Cluster,
-  { id: placement, replicas, datacenter }: LogPlacement,
+  { id: replicaSet, replicas, datacenter }: LogReplicaSet,
   problem: (text: string) => void,
 ): void {
-  const { log } = nodes.get(replicas[0]!)!.replicaOf(placement);
+  const { log } = nodes.get(replicas[0]!)!.replicaOf(replicaSet);
   const requests = new Set<string>();
   const ids = new Set<string>();
   for (const { request, id: { epoch, position }, effects } of log.slice(log.after)) {

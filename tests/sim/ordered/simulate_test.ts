@@ -1,5 +1,5 @@
 /**
- * The logs of placements in simulated clusters. `deno task sim` runs more seeds, and prints what happened in one of
+ * The logs of replica sets in simulated clusters. `deno task sim` runs more seeds, and prints what happened in one of
  * them.
  */
 import { assertEquals } from "@std/assert";

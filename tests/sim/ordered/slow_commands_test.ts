@@ -1,4 +1,4 @@
-/** The engine of a primary works on a command for longer than the timeouts of the logs. */
+/** The datastore of a primary works on a command for longer than the timeouts of the logs. */
 import { assert, assertEquals } from "@std/assert";
 import { Consistency } from "../../../core/consistency.ts";
 import { LogRules } from "../../../core/replication/log_rules.ts";
@@ -7,33 +7,33 @@ import type { Reply } from "./data.ts";
 import { TIMINGS } from "./node.ts";
 import { settingsOf } from "./settings.ts";
 
-const PLACEMENT = 0;
+const REPLICA_SET = 0;
 
 for (const state of ["working", "frozen"] as const) {
   Deno.test(`a primary is ${state === "frozen" ? "" : "not "}replaced while its engine is ${state}`, () => {
     const topology = { datacenters: 1, racks: 3, level: Consistency.Quorum, storage: "engine" } as const;
-    const settings = { ...settingsOf(2), ...topology, hasJournal: true, hasShortLogs: false, hasSlowEngines: true };
+    const settings = { ...settingsOf(2), ...topology, hasJournal: true, hasShortLogs: false, hasSlowDatastores: true };
     const cluster = new Cluster(1, settings, new LogRules());
     const { network, nodes } = cluster;
     const run = (ms: number) => network.runUntil(network.now + ms);
     for (const id of cluster.ids) cluster.start(id);
     run(1000);
-    const { replicas } = cluster.placements[0]![PLACEMENT]!;
-    const primaries = () => replicas.filter((id) => nodes.get(id)!.replicaOf(PLACEMENT).isPrimary);
+    const { replicas } = cluster.replicaSets[0]![REPLICA_SET]!;
+    const primaries = () => replicas.filter((id) => nodes.get(id)!.replicaOf(REPLICA_SET).isPrimary);
     const [before] = primaries();
     const increment = (node: number, replies: (Reply | undefined)[]) =>
-      nodes.get(node)!.submit(PLACEMENT, { name: "incr", key: "counter" }, Consistency.Quorum, (reply) => {
+      nodes.get(node)!.submit(REPLICA_SET, { name: "incr", key: "counter" }, Consistency.Quorum, (reply) => {
         replies.push(reply);
       });
     const replies: (Reply | undefined)[] = [];
-    const engine = cluster.engineOf(before!);
-    engine.state = state;
+    const datastore = cluster.datastoreOf(before!);
+    datastore.state = state;
     for (const id of replicas) increment(id, replies);
     run(4 * TIMINGS.primaryTimeout);
     assertEquals(replies.length > 0, state === "frozen");
     assertEquals(primaries().includes(before!), state === "working");
-    engine.state = "ready";
-    cluster.event(before!, () => engine.answer());
+    datastore.state = "ready";
+    cluster.event(before!, () => datastore.answer());
     run(1000);
     assertEquals(replies.toSorted(), [1, 2, 3]);
     increment(before!, replies);

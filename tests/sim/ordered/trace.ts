@@ -11,7 +11,7 @@ export interface TraceOptions {
   /** ms since the start of the run. */
   readonly after: number;
   readonly before: number;
-  readonly placement: number | undefined;
+  readonly replicaSet: number | undefined;
   /** Without it: all types, but no heartbeats, acknowledgements, status of followers, and empty `append`s. */
   readonly types: readonly string[] | undefined;
   /** Called with each line. */
@@ -20,12 +20,12 @@ export interface TraceOptions {
 
 export function traceRun(
   seed: number,
-  { after, before, placement, types, print }: TraceOptions,
+  { after, before, replicaSet, types, print }: TraceOptions,
   options?: RunOptions,
 ): Result {
   const isShown = (packet: Packet) => {
     if ("type" in packet) return types?.includes("heartbeat") === true;
-    if (placement !== undefined && packet.placement !== placement) return false;
+    if (replicaSet !== undefined && packet.replicaSet !== replicaSet) return false;
     const { message } = packet;
     if (types !== undefined) return types.includes(message.type);
     if (message.type === "status") return message.primary !== undefined;

@@ -1,6 +1,6 @@
 /**
- * The clients of one placement in one datacenter, and what must hold for their replies and for the data in the end. At
- * the quorum levels everything is exact. At `dc_one` a partition may do things twice.
+ * The clients of one replica set in one datacenter, and what must hold for their replies and for the data in the end.
+ * At the quorum levels everything is exact. At `dc_one` a partition may do things twice.
  *
  * The clients of all datacenters write the keys `counter`, `members`, `notes`, `word`, and `pair`. Other keys are written
  * in one datacenter only: pops and locks are exact only there.
@@ -18,14 +18,15 @@ const CLIENTS = 4;
 /** Longest that a command waits for an element. */
 const BLOCKED_MAX = 300;
 /**
- * Longest that a client waits when engines fail and a majority still works: the timeouts of an engine and an election.
+ * Longest that a client waits when datastores fail and a majority still works: the timeouts of a datastore and an
+ * election.
  */
 const LONGEST_TAKEOVER = 450;
 
 export class Workload {
   readonly #cluster: Cluster;
   readonly #faults: Faults;
-  readonly placement: number;
+  readonly replicaSet: number;
   readonly datacenter: number;
   readonly #figures: Figures;
   readonly #problem: (text: string) => void;
@@ -47,7 +48,7 @@ export class Workload {
   constructor(
     cluster: Cluster,
     faults: Faults,
-    placement: number,
+    replicaSet: number,
     datacenter: number,
     shared: SharedWork,
     figures: Figures,
@@ -55,7 +56,7 @@ export class Workload {
   ) {
     this.#cluster = cluster;
     this.#faults = faults;
-    this.placement = placement;
+    this.replicaSet = replicaSet;
     this.datacenter = datacenter;
     this.#shared = shared;
     this.#figures = figures;
@@ -75,7 +76,7 @@ export class Workload {
     const ids = this.#nodes;
     for (let i = 0; i < CLIENTS; i++) {
       const client: Client = {
-        name: `c${this.placement}${i}${this.#own("")}`.replace(" ", "."),
+        name: `c${this.replicaSet}${i}${this.#own("")}`.replace(" ", "."),
         node: ids[random.below(ids.length)]!,
         turn: 0,
         registers: [],
@@ -120,9 +121,9 @@ export class Workload {
     client.abort = () => finish(undefined);
     const node = nodes.get(client.node)!;
     network.after(0.05, () => {
-      const id = node.submit(this.placement, command, level, finish);
+      const id = node.submit(this.replicaSet, command, level, finish);
       if (command.name !== "blpop") return;
-      network.after(random.next() * BLOCKED_MAX, () => node.agreement.cancel(this.placement, id!), client.node);
+      network.after(random.next() * BLOCKED_MAX, () => node.runningLogs.cancel(this.replicaSet, id!), client.node);
     }, client.node);
   }
   #next(client: Client): void {

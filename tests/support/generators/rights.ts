@@ -1,13 +1,13 @@
 /** Random rules of users and random commands, to compare access control with Redis. */
-import { commandFacts } from "../../../protocols/redis/commands/command_metadata.ts";
+import { commandMetadata } from "../../../protocols/redis/commands/command_metadata.ts";
 import type { Args } from "../resp_client.ts";
 import type { Choose } from "./choose.ts";
 
 /** By name; a subcommand as two words. */
-const commands = Object.entries(commandFacts).flatMap(([name, { subcommands, ...facts }]) =>
+const commands = Object.entries(commandMetadata).flatMap(([name, { subcommands, ...metadata }]) =>
   subcommands === undefined
-    ? [{ words: [name], ...facts }]
-    : Object.entries(subcommands).map(([sub, facts]) => ({ words: [name, sub], ...facts }))
+    ? [{ words: [name], ...metadata }]
+    : Object.entries(subcommands).map(([sub, metadata]) => ({ words: [name, sub], ...metadata }))
 );
 const categories = [...new Set(commands.flatMap(({ categories }) => categories))];
 

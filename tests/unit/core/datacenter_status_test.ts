@@ -1,8 +1,8 @@
 import { assertEquals } from "@std/assert";
 import {
   type DatacenterBacklog,
-  type DatacenterFacts,
   type DatacenterLink,
+  type DatacenterMetadata,
   datacenterStatus,
 } from "../../../core/datacenter_status.ts";
 
@@ -16,10 +16,10 @@ function link(silentMs: number, backlog?: Partial<DatacenterBacklog>, waited = 0
 }
 function textOf(
   links: readonly (DatacenterLink | undefined)[],
-  facts: Partial<DatacenterFacts> = {},
+  metadata: Partial<DatacenterMetadata> = {},
 ): string | undefined {
   const here = links.map((link, i) => ({ node: `10.0.0.${i + 1}:8101`, link }));
-  return datacenterStatus({ name: "dc2", here, there: [], outageMs: undefined, ...facts })?.text;
+  return datacenterStatus({ name: "dc2", here, there: [], outageMs: undefined, ...metadata })?.text;
 }
 
 Deno.test("datacenterStatus() says how many writes wait for a datacenter that no node can reach", () => {

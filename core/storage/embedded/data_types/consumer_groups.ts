@@ -177,10 +177,10 @@ export class ConsumerGroups {
   record(id: number): void {
     const { changes } = this.#keyspace;
     for (const group of sorted(this.#groups, this.#tableOf(id))) {
-      const facts = this.#groupOf(group);
-      changes.group(id, facts);
-      for (const { name, seenAt } of this.#consumersOf(group)) changes.consumer(id, facts.name, name, seenAt);
-      for (const entry of this.#allPending(group)) changes.pending(id, facts.name, entry);
+      const metadata = this.#groupOf(group);
+      changes.group(id, metadata);
+      for (const { name, seenAt } of this.#consumersOf(group)) changes.consumer(id, metadata.name, name, seenAt);
+      for (const entry of this.#allPending(group)) changes.pending(id, metadata.name, entry);
     }
   }
   /** Copies the groups of the stream `source` to the stream `target`, which has none. */

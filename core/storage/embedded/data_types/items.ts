@@ -202,9 +202,9 @@ export class Items {
   // ---- The file
   /** Writes what isn't stored with the items. */
   record(): void {
-    if (this.#casLimit > 0 || this.#flushAt > 0) this.#nodeChanges.itemFacts(this.#casLimit, this.#flushAt);
+    if (this.#casLimit > 0 || this.#flushAt > 0) this.#nodeChanges.itemMetadata(this.#casLimit, this.#flushAt);
   }
-  restoreFacts(casLimit: number, flushAt: number): void {
+  restoreMetadata(casLimit: number, flushAt: number): void {
     this.#casLimit = this.#lastCas = casLimit;
     this.#flushAt = flushAt;
   }

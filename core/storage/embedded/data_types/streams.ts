@@ -20,7 +20,7 @@ export interface StreamEntry {
   readonly fields: readonly Uint8Array[];
 }
 
-export interface StreamFacts {
+export interface StreamMetadata {
   /** The highest id that an entry had. */
   readonly lastId: StreamId;
   /** The highest id that XDEL has removed; 0 for none. */
@@ -53,12 +53,12 @@ export class Streams implements ValueType {
     this.groups = new ConsumerGroups(arena, keyspace);
   }
 
-  facts(id: number): StreamFacts {
-    return this.#factsOf(this.#keyspace.valueOf(id));
+  metadata(id: number): StreamMetadata {
+    return this.#metadataOf(this.#keyspace.valueOf(id));
   }
-  setFacts(id: number, facts: StreamFacts): void {
-    this.#setFacts(this.#keyspace.valueOf(id), facts);
-    this.#keyspace.changes.streamFacts(id, facts);
+  setMetadata(id: number, metadata: StreamMetadata): void {
+    this.#setMetadata(this.#keyspace.valueOf(id), metadata);
+    this.#keyspace.changes.streamMetadata(id, metadata);
   }
 
   // ---- Entries
@@ -198,12 +198,12 @@ export class Streams implements ValueType {
       const { bytes, offset, end } = this.#fieldsOf(entry);
       changes.entry(id, this.idOf(entry), bytes, offset, end);
     }
-    changes.streamFacts(id, this.facts(id));
+    changes.streamMetadata(id, this.metadata(id));
     this.groups.record(id);
   }
   copy(value: number): number {
     const arena = this.#arena;
-    const copy = this.#create(this.#factsOf(value));
+    const copy = this.#create(this.#metadataOf(value));
     for (const entry of this.#ids.all(arena.get(value, Stream.Index))) {
       const { bytes, offset, end } = this.#fieldsOf(entry);
       this.#add(copy, entry, 0, bytes, offset, end);
@@ -222,21 +222,21 @@ export class Streams implements ValueType {
     return 0;
   }
 
-  #create(facts: StreamFacts): number {
+  #create(metadata: StreamMetadata): number {
     const stream = this.#arena.allocate(STREAM_BYTES);
     this.#arena.set(stream, Stream.Groups, 0);
     this.#arena.set(stream, Stream.Index, this.#ids.order.create());
-    this.#setFacts(stream, facts);
+    this.#setMetadata(stream, metadata);
     return stream;
   }
-  #factsOf(stream: number): StreamFacts {
+  #metadataOf(stream: number): StreamMetadata {
     return {
       lastId: this.#ids.read(stream, Stream.LastId),
       deletedId: this.#ids.read(stream, Stream.DeletedId),
       added: this.#arena.getDouble(stream, Stream.Added),
     };
   }
-  #setFacts(stream: number, { lastId, deletedId, added }: StreamFacts): void {
+  #setMetadata(stream: number, { lastId, deletedId, added }: StreamMetadata): void {
     this.#ids.write(stream, lastId, Stream.LastId);
     this.#ids.write(stream, deletedId, Stream.DeletedId);
     this.#arena.setDouble(stream, Stream.Added, added);

@@ -41,7 +41,7 @@ export const ChangeKind = {
   Entry: 22,
   RemoveEntry: 23,
   RemoveFirstEntries: 24,
-  StreamFacts: 25,
+  StreamMetadata: 25,
   Group: 26,
   RemoveGroup: 27,
   Consumer: 28,
@@ -51,7 +51,7 @@ export const ChangeKind = {
   // Of the node
   Library: 32,
   RemoveLibrary: 33,
-  ItemFacts: 34,
+  ItemMetadata: 34,
   LogState: 35,
   LogEntry: 36,
   TrimLog: 37,

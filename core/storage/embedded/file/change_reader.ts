@@ -323,13 +323,13 @@ export class ChangeReader {
         streams.removeFirst(id, count);
         return this.#setCount(this.#count - count);
       }
-      case ChangeKind.StreamFacts: {
-        const facts = {
+      case ChangeKind.StreamMetadata: {
+        const metadata = {
           lastId: this.#input.streamId(),
           deletedId: this.#input.streamId(),
           added: this.#input.number(),
         };
-        if (exists) streams.setFacts(id, facts);
+        if (exists) streams.setMetadata(id, metadata);
         return;
       }
       case ChangeKind.Group: {

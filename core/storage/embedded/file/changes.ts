@@ -14,7 +14,7 @@
  */
 import type { ConsumerGroup, PendingEntry } from "../data_types/consumer_groups.ts";
 import { bytesOfId, type StreamId } from "../data_types/stream_id.ts";
-import type { StreamFacts } from "../data_types/streams.ts";
+import type { StreamMetadata } from "../data_types/streams.ts";
 import type { KeyType } from "../schema.ts";
 import { ChangeBuffer, ChangeKind } from "./change_buffer.ts";
 
@@ -218,8 +218,8 @@ export class Changes {
   removeFirstEntries(id: number, count: number): void {
     if (this.#begin(id, ChangeKind.RemoveFirstEntries)) this.#buffer.number(count);
   }
-  streamFacts(id: number, { lastId, deletedId, added }: StreamFacts): void {
-    if (!this.#begin(id, ChangeKind.StreamFacts)) return;
+  streamMetadata(id: number, { lastId, deletedId, added }: StreamMetadata): void {
+    if (!this.#begin(id, ChangeKind.StreamMetadata)) return;
     this.#buffer.out.copy(bytesOfId(lastId));
     this.#buffer.out.copy(bytesOfId(deletedId));
     this.#buffer.number(added);

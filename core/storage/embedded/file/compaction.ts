@@ -62,7 +62,7 @@ export class Compaction {
     } while (clock.now() - startedAt < RUN_MS_MAX);
   }
 
-  /** Makes all present segments unnecessary. */
+  /** Makes all current segments unnecessary. */
   start(): void {
     this.#dataBytesMax = this.#engine.dataBytes;
     this.#file.beginSegment();

@@ -4,7 +4,7 @@
  *     data types -- Changes --> ChangeBuffer -- commit --> DataFile            while the engine runs
  *     data types <-- ChangeReader <-- load ---------------- DataFile           at the start
  *
- * A file of an earlier version is copied to the present form, and kept as `FILE.backup`.
+ * A file of an earlier version is copied to the current form, and kept as `FILE.backup`.
  */
 import { type Logger, messageOf } from "../../../system/logger.ts";
 import type { Engine } from "../engine.ts";

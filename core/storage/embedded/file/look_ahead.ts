@@ -40,7 +40,7 @@ const forms: { readonly [kind: number]: readonly [bytes: number, integers: numbe
   [ChangeKind.SetElement]: [0, 1, 1],
   [ChangeKind.Trim]: [0, 2, 0],
   [ChangeKind.Entry]: [16, 0, 1],
-  [ChangeKind.ItemFacts]: [0, 2, 0],
+  [ChangeKind.ItemMetadata]: [0, 2, 0],
   [ChangeKind.LogEntry]: [0, 2, 1],
   [ChangeKind.TrimLog]: [0, 3, 0],
 };

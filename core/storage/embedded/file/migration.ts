@@ -67,8 +67,8 @@ export class OldDatabase implements Disposable {
         onKey();
       }
     }
-    const facts = new Map(this.#all<[string, number]>("SELECT name, value FROM item_facts"));
-    engine.items.restoreFacts(facts.get("cas_limit") ?? 0, facts.get("flush_at") ?? 0);
+    const metadata = new Map(this.#all<[string, number]>("SELECT name, value FROM item_facts"));
+    engine.items.restoreMetadata(metadata.get("cas_limit") ?? 0, metadata.get("flush_at") ?? 0);
     engine.items.record();
     // Files of the first versions lack these tables.
     if (tables.includes("functions")) this.#copyLibraries(engine);
@@ -147,13 +147,13 @@ export class OldDatabase implements Disposable {
 
   #copyLogs(logs: StoredLogs): void {
     const replicas = this.#all<[number, Uint8Array, number]>("SELECT placement, state, after FROM replicas");
-    for (const [placement, state, after] of replicas) {
-      logs.create(placement, after, state);
+    for (const [replicaSet, state, after] of replicas) {
+      logs.create(replicaSet, after, state);
       const entries = this.#iterate<[number, Uint8Array]>(
         "SELECT position, entry FROM log_entries WHERE placement = ? ORDER BY position",
-        placement,
+        replicaSet,
       );
-      for (const [position, entry] of entries) logs.saveEntry(placement, position, entry);
+      for (const [position, entry] of entries) logs.saveEntry(replicaSet, position, entry);
     }
   }
 

@@ -23,37 +23,37 @@ export class NodeChanges {
   }
 
   /** No CAS value above `casLimit` was used. `flushAt`: wall ms of a scheduled `flush_all`; 0 for none. */
-  itemFacts(casLimit: number, flushAt: number): void {
-    if (!this.#begin(ChangeKind.ItemFacts)) return;
+  itemMetadata(casLimit: number, flushAt: number): void {
+    if (!this.#begin(ChangeKind.ItemMetadata)) return;
     this.#buffer.number(casLimit);
     this.#buffer.number(flushAt);
   }
 
-  // ---- Logs: see replica/stored_logs.ts. `placement` is the id.
-  logState(placement: number, after: number, state: Uint8Array): void {
+  // ---- Logs: see stored_logs.ts. `replicaSet` is the id.
+  logState(replicaSet: number, after: number, state: Uint8Array): void {
     if (!this.#begin(ChangeKind.LogState)) return;
-    this.#buffer.number(placement);
+    this.#buffer.number(replicaSet);
     this.#buffer.number(after);
     this.#buffer.bytes(state);
   }
   /** Returns the index of the entry's length in the buffer. */
-  logEntry(placement: number, position: number, entry: Uint8Array): number {
+  logEntry(replicaSet: number, position: number, entry: Uint8Array): number {
     if (!this.#begin(ChangeKind.LogEntry)) return 0;
-    this.#buffer.number(placement);
+    this.#buffer.number(replicaSet);
     this.#buffer.number(position);
     const index = this.#buffer.out.length;
     this.#buffer.bytes(entry);
     return index;
   }
   /** Only the entries behind `after` and up to `end` stay. */
-  trimLog(placement: number, after: number, end: number): void {
+  trimLog(replicaSet: number, after: number, end: number): void {
     if (!this.#begin(ChangeKind.TrimLog)) return;
-    this.#buffer.number(placement);
+    this.#buffer.number(replicaSet);
     this.#buffer.number(after);
     this.#buffer.number(end);
   }
-  removeLog(placement: number): void {
-    if (this.#begin(ChangeKind.RemoveLog)) this.#buffer.number(placement);
+  removeLog(replicaSet: number): void {
+    if (this.#begin(ChangeKind.RemoveLog)) this.#buffer.number(replicaSet);
   }
 
   #begin(kind: ChangeKind): boolean {
@@ -83,15 +83,15 @@ export function readNodeChange(
       return libraries.put(decode(bytes()), bytes());
     case ChangeKind.RemoveLibrary:
       return libraries.delete(decode(bytes()));
-    case ChangeKind.ItemFacts:
-      return items.restoreFacts(number(), number());
+    case ChangeKind.ItemMetadata:
+      return items.restoreMetadata(number(), number());
     case ChangeKind.LogState:
       return logs.restoreState(number(), number(), bytes());
     case ChangeKind.LogEntry: {
-      const [placement, position] = [number(), number()];
+      const [replicaSet, position] = [number(), number()];
       const start = input.offset;
       input.take(input.count());
-      return logs.restoreEntry(placement, position, place + start);
+      return logs.restoreEntry(replicaSet, position, place + start);
     }
     case ChangeKind.TrimLog:
       return logs.trim(number(), number(), number());

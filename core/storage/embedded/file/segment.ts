@@ -81,7 +81,7 @@ export class Segment {
     }
     return segment;
   }
-  /** Writes the header with the present values of `first` and `keys`, when all of the file is on the disk. */
+  /** Writes the header with the current values of `first` and `keys`, when all of the file is on the disk. */
   writeHeader(): void {
     const header = new Uint8Array(HEADER_BYTES);
     header.set(MAGIC);

@@ -43,7 +43,7 @@ interface StoredLog {
 const STEP_ENTRIES = 100;
 
 export class StoredLogs {
-  /** By the id of the placement. */
+  /** By the id of the replica set. */
   readonly #logs = new Map<number, StoredLog>();
   readonly #changes: NodeChanges;
   readonly #file: DataFile;
@@ -56,64 +56,64 @@ export class StoredLogs {
     this.#file = file;
   }
 
-  /** The placements that have a log. */
-  get placements(): readonly number[] {
-    return [...this.#logs].filter(([, { state }]) => state.length > 0).map(([placement]) => placement);
+  /** The replica sets that have a log. */
+  get replicaSets(): readonly number[] {
+    return [...this.#logs].filter(([, { state }]) => state.length > 0).map(([replicaSet]) => replicaSet);
   }
 
   /** Returns undefined if there is none. */
-  load(placement: number): StoredReplica | undefined {
-    const log = this.#logs.get(placement);
+  load(replicaSet: number): StoredReplica | undefined {
+    const log = this.#logs.get(replicaSet);
     if (log === undefined || log.state.length === 0) return undefined;
     const entries = log.places.slice(0).map((place) => this.#file.readBytes(place));
     return { state: stateCodec.read(new BinaryReader(log.state)), after: log.after, entries };
   }
 
-  saveState(placement: number, state: ReplicaState): void {
+  saveState(replicaSet: number, state: ReplicaState): void {
     const out = this.#out;
     out.clear();
     stateCodec.write(state, out);
-    this.create(placement, this.#logs.get(placement)?.after ?? 0, out.bytes.subarray(0, out.length));
+    this.create(replicaSet, this.#logs.get(replicaSet)?.after ?? 0, out.bytes.subarray(0, out.length));
   }
   /** Stores the state in its binary form. `after` matters only for a new log. */
-  create(placement: number, after: number, state: Uint8Array): void {
-    this.restoreState(placement, after, state);
-    this.#changes.logState(placement, after, state);
+  create(replicaSet: number, after: number, state: Uint8Array): void {
+    this.restoreState(replicaSet, after, state);
+    this.#changes.logState(replicaSet, after, state);
   }
   /** Behind all others. */
-  saveEntry(placement: number, position: number, entry: Uint8Array): void {
-    this.restoreEntry(placement, position, this.#file.placeOf(this.#changes.logEntry(placement, position, entry)));
+  saveEntry(replicaSet: number, position: number, entry: Uint8Array): void {
+    this.restoreEntry(replicaSet, position, this.#file.placeOf(this.#changes.logEntry(replicaSet, position, entry)));
   }
   /** Removes the entries up to `after` and those behind `end`. */
-  trim(placement: number, after: number, end: number): void {
-    const log = this.#logs.get(placement);
+  trim(replicaSet: number, after: number, end: number): void {
+    const log = this.#logs.get(replicaSet);
     if (log === undefined) return;
-    this.#changes.trimLog(placement, after, end);
+    this.#changes.trimLog(replicaSet, after, end);
     const { places } = log;
     const length = Math.max(0, end - log.after);
     while (places.length > length) this.#count(places.pop(), -1);
     for (; log.after < after && places.length > 0; log.after++) this.#count(places.shift(), -1);
     log.after = after;
   }
-  delete(placement: number): void {
-    const log = this.#logs.get(placement);
+  delete(replicaSet: number): void {
+    const log = this.#logs.get(replicaSet);
     if (log === undefined) return;
-    this.#changes.removeLog(placement);
+    this.#changes.removeLog(replicaSet);
     while (log.places.length > 0) this.#count(log.places.pop(), -1);
-    this.#logs.delete(placement);
+    this.#logs.delete(replicaSet);
   }
 
   // ---- Reading the file
-  restoreState(placement: number, after: number, state: Uint8Array): void {
-    const log = this.#logs.get(placement);
+  restoreState(replicaSet: number, after: number, state: Uint8Array): void {
+    const log = this.#logs.get(replicaSet);
     if (log !== undefined) log.state = state.slice();
-    else this.#logs.set(placement, { state: state.slice(), after, places: new Deque() });
+    else this.#logs.set(replicaSet, { state: state.slice(), after, places: new Deque() });
   }
-  restoreEntry(placement: number, position: number, place: number): void {
-    let log = this.#logs.get(placement);
+  restoreEntry(replicaSet: number, position: number, place: number): void {
+    let log = this.#logs.get(replicaSet);
     if (log === undefined) {
       log = { state: NO_BYTES, after: position - 1, places: new Deque() };
-      this.#logs.set(placement, log);
+      this.#logs.set(replicaSet, log);
     }
     // Dropped later, in a segment that is read already.
     if (position <= log.after) return;
@@ -134,15 +134,15 @@ export class StoredLogs {
   }
   /** Writes the states to the file again. */
   record(): void {
-    for (const [placement, { after, state }] of this.#logs) this.#changes.logState(placement, after, state);
+    for (const [replicaSet, { after, state }] of this.#logs) this.#changes.logState(replicaSet, after, state);
   }
   /** Copies the entries of the segments that `isLeft` names to the end of the file, in steps. */
   *move(isLeft: (slot: number) => boolean): Generator<void> {
-    for (const [placement, log] of this.#logs) {
+    for (const [replicaSet, log] of this.#logs) {
       for (let position = log.after + 1; position <= log.after + log.places.length; position++) {
         const place = log.places.at(position - log.after - 1);
         if (place === undefined) continue;
-        if (isLeft(slotOfPlace(place))) this.saveEntry(placement, position, this.#file.readBytes(place));
+        if (isLeft(slotOfPlace(place))) this.saveEntry(replicaSet, position, this.#file.readBytes(place));
         if (position % STEP_ENTRIES === 0) yield;
       }
     }

@@ -57,7 +57,7 @@ function create(call: Call): void {
   let stream = findKey(call, 2, KeyType.Stream);
   if (stream === 0 && !createsStream) throw missingStream();
   const isLast = decode(call.arg(4)) === "$";
-  const lastId = !isLast ? readId(call.arg(4)) : stream === 0 ? 0n : streams.facts(stream).lastId;
+  const lastId = !isLast ? readId(call.arg(4)) : stream === 0 ? 0n : streams.metadata(stream).lastId;
   if (stream === 0) stream = keyspace.create(key, KeyType.Stream);
   if (groups.group(stream, call.arg(3)) !== undefined) {
     throw new CommandError("BUSYGROUP Consumer Group name already exists");
@@ -72,7 +72,7 @@ function setid(call: Call): void {
   const { streams, groups } = call.dataset;
   const word = decode(call.arg(4));
   const lastId = word === "$"
-    ? streams.facts(stream).lastId
+    ? streams.metadata(stream).lastId
     : word === "-" || word === "+"
     ? readFirst(call.arg(4))
     : readId(call.arg(4));

@@ -24,7 +24,7 @@ function integerOrNil(out: ValueWriter, value: number | undefined): void {
   else out.integer(value);
 }
 
-function writeGroupFacts(out: ValueWriter, group: ConsumerGroup, state: StreamState): void {
+function writeGroupMetadata(out: ValueWriter, group: ConsumerGroup, state: StreamState): void {
   out.bulkText("last-delivered-id");
   writeId(out, group.lastId);
   out.bulkText("entries-read");
@@ -46,7 +46,7 @@ function groups(call: Call): void {
     out.integer(dataset.groups.consumers(id, group.name).length);
     out.bulkText("pending");
     out.integer(dataset.groups.countPending(id, group.name));
-    writeGroupFacts(out, group, state);
+    writeGroupMetadata(out, group, state);
   }
 }
 
@@ -133,7 +133,7 @@ function writeGroup(call: Call, stream: number, group: ConsumerGroup, state: Str
   out.map(7);
   out.bulkText("name");
   out.bulk(group.name);
-  writeGroupFacts(out, group, state);
+  writeGroupMetadata(out, group, state);
   writePending(undefined);
   out.bulkText("consumers");
   const consumers = groups.consumers(stream, group.name);

@@ -89,7 +89,7 @@ function xread(call: Call): void {
         "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.",
       );
     }
-    const after = word !== "$" ? readId(id) : stream === 0 ? 0n : streams.facts(stream).lastId;
+    const after = word !== "$" ? readId(id) : stream === 0 ? 0n : streams.metadata(stream).lastId;
     return { key: call.arg(firstKey + i), stream, after };
   });
   const found: [Uint8Array, () => void][] = [];
@@ -103,7 +103,7 @@ function xread(call: Call): void {
 
 /** What consumer groups need to know about the stream `id`, which must have been found last. */
 export function stateOf({ streams, keyspace }: Dataset, id: number): StreamState {
-  return { ...streams.facts(id), length: keyspace.count, firstId: streams.firstId(id) };
+  return { ...streams.metadata(id), length: keyspace.count, firstId: streams.firstId(id) };
 }
 
 /** Gives a consumer new entries. */

@@ -96,7 +96,7 @@ function trim(call: Call, stream: number, trimming: Trimming): number {
   if (isApproximate && surplus > 0) {
     if (limit > 0) surplus = Math.min(surplus, limit);
     // Nodes are filled one after the other, so the first one may have lost some entries, and the last one isn't full.
-    const before = Math.max(0, streams.facts(stream).added - length);
+    const before = Math.max(0, streams.metadata(stream).added - length);
     if (surplus < length) surplus = Math.max(0, surplus - (before + surplus) % nodeEntries(call));
   }
   streams.removeFirst(stream, surplus);
@@ -140,7 +140,7 @@ function xadd(call: Call): void {
   let stream = findKey(call, 1, KeyType.Stream);
   if (stream === 0 && !createsStream) return out.nil();
   if (stream === 0) stream = keyspace.create(call.arg(1), KeyType.Stream);
-  const id = newId && completeId(newId, streams.facts(stream).lastId);
+  const id = newId && completeId(newId, streams.metadata(stream).lastId);
   for (let i = idArg + 1; i < call.argCount; i++) streams.addField(call.bytesOf(i), call.startOf(i), call.endOf(i));
   const entry = id === undefined ? streams.insertAt(stream, Math.floor(clock.wall())) : streams.insert(stream, id);
   if (entry === 0) throw new CommandError(exhausted);
@@ -163,9 +163,9 @@ function xdel(call: Call): void {
   const ids = Array.from({ length: call.argCount - 2 }, (_, i) => readId(call.arg(i + 2)));
   const removed = ids.filter((id) => streams.remove(stream, id));
   if (removed.length > 0) {
-    const facts = streams.facts(stream);
-    const deletedId = removed.reduce((highest, id) => id > highest ? id : highest, facts.deletedId);
-    streams.setFacts(stream, { ...facts, deletedId });
+    const metadata = streams.metadata(stream);
+    const deletedId = removed.reduce((highest, id) => id > highest ? id : highest, metadata.deletedId);
+    streams.setMetadata(stream, { ...metadata, deletedId });
     keyspace.setLength(stream, keyspace.count - removed.length);
   }
   out.integer(removed.length);
@@ -219,11 +219,11 @@ function xsetid(call: Call): void {
   if (added !== undefined && keyspace.count > added) {
     throw new CommandError("ERR The entries_added specified in XSETID is smaller than the target stream length");
   }
-  const facts = streams.facts(stream);
-  streams.setFacts(stream, {
+  const metadata = streams.metadata(stream);
+  streams.setMetadata(stream, {
     lastId,
-    added: added ?? facts.added,
-    deletedId: deletedId === 0n ? facts.deletedId : deletedId,
+    added: added ?? metadata.added,
+    deletedId: deletedId === 0n ? metadata.deletedId : deletedId,
   });
   out.status("OK");
 }

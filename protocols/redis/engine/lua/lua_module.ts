@@ -148,9 +148,9 @@ export class LuaModule {
   #grow(bytes: number): number {
     const { memory } = this.#exports;
     const pages = Math.ceil(bytes / PAGE_BYTES);
-    const present = memory.buffer.byteLength / PAGE_BYTES;
+    const current = memory.buffer.byteLength / PAGE_BYTES;
     if (pages > MEMORY_PAGES_MAX) return 0;
-    memory.grow(Math.min(MEMORY_PAGES_MAX, Math.max(pages, Math.ceil(present * 1.5))) - present);
+    memory.grow(Math.min(MEMORY_PAGES_MAX, Math.max(pages, Math.ceil(current * 1.5))) - current);
     return 1;
   }
 }

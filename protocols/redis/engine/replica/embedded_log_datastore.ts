@@ -1,37 +1,37 @@
 /**
- * What the replicas of all placements of a node share: the embedded engine and its file, which gets the changes of the
- * data and those of the logs together.
+ * What the replicas of all replica sets of a node share: the embedded engine and its file, which gets the changes of
+ * the data and those of the logs together.
  *
  * While the file can't be written, the changes wait. `commit` says so, and then nothing leaves the node: for the
  * others, it is down. It goes on when the file has all changes.
  */
 import { encode, encodeLatin1 } from "../../../../core/lib/bytes.ts";
 import { type ClientCommand, CommandKind, type KeyName } from "../../../../core/effects/effect.ts";
-import type { KeyPage, KeyRange, ReplicaEngine } from "../../../../core/effects/replica_datastore.ts";
+import type { KeyPage, KeyRange, ReplicaDatastore } from "../../../../core/effects/replica_datastore.ts";
 import type { EmbeddedReplicas, ReplicaHost } from "../../../../core/storage/embedded/embedded_datastore.ts";
 import { ExpiryMode } from "../../../../core/storage/embedded/expiry.ts";
 import { asciiText } from "../../../../core/storage/embedded/numbers.ts";
 import { EmbeddedReplica, type ReplicaParts, scanKeys } from "./embedded_replica.ts";
 import { KeyCopies } from "./key_copies.ts";
 
-type LogEngineParts = ReplicaHost & Pick<ReplicaParts, "effects" | "writer">;
+type LogDatastoreParts = ReplicaHost & Pick<ReplicaParts, "effects" | "writer">;
 
-export class EmbeddedLogEngine implements EmbeddedReplicas {
+export class EmbeddedLogDatastore implements EmbeddedReplicas {
   onPause: ((ms: number, run: () => void) => void) | undefined;
   /** It never refuses everything: a full disk refuses only commands that add data. */
   readonly isServing = true;
   readonly restarts = 0;
   storedLogs: readonly number[];
-  readonly #parts: LogEngineParts;
+  readonly #parts: LogDatastoreParts;
   readonly #copies: KeyCopies;
   /** Replicas are open, so only their logs may change the data. */
   #hasReplicas = false;
 
-  constructor(parts: LogEngineParts) {
+  constructor(parts: LogDatastoreParts) {
     this.#parts = parts;
     const { engine, writer } = parts;
     this.#copies = new KeyCopies(writer);
-    this.storedLogs = engine.file?.logs.placements ?? [];
+    this.storedLogs = engine.file?.logs.replicaSets ?? [];
   }
 
   /** The stored log no longer belongs to the data. */
@@ -43,11 +43,11 @@ export class EmbeddedLogEngine implements EmbeddedReplicas {
     return this.#parts.engine.keyCount === 0;
   }
 
-  openReplica(range: KeyRange): ReplicaEngine {
+  openReplica(range: KeyRange): ReplicaDatastore {
     const { engine, effects } = this.#parts;
     if (range.isShared !== undefined) effects.logsAbsent = range.isShared;
     this.#hasReplicas = true;
-    if (engine.file !== undefined) this.storedLogs = [...new Set([...this.storedLogs, range.placement])];
+    if (engine.file !== undefined) this.storedLogs = [...new Set([...this.storedLogs, range.replicaSet])];
     engine.expiry.mode = ExpiryMode.Hide;
     const pause = (ms: number, run: () => void) => this.onPause === undefined ? run() : this.onPause(ms, run);
     return new EmbeddedReplica({ ...this.#parts, pause }, range);
@@ -60,8 +60,8 @@ export class EmbeddedLogEngine implements EmbeddedReplicas {
 
   deleteLogs(except?: ReadonlySet<number>): void {
     const { file, expiry } = this.#parts.engine;
-    for (const placement of this.storedLogs) if (!except?.has(placement)) file!.logs.delete(placement);
-    this.storedLogs = this.storedLogs.filter((placement) => except?.has(placement));
+    for (const replicaSet of this.storedLogs) if (!except?.has(replicaSet)) file!.logs.delete(replicaSet);
+    this.storedLogs = this.storedLogs.filter((replicaSet) => except?.has(replicaSet));
     if (except !== undefined) return;
     this.#hasReplicas = false;
     expiry.mode = ExpiryMode.Remove;

@@ -1,6 +1,7 @@
 /**
- * The embedded engine as the storage of a placement's replica (core/effects/replica_datastore.ts). Each call is answered before it
- * returns. Its changes, and those of the log, are committed at the end of the tick, before anything leaves the node.
+ * The embedded engine as the storage of a replica set's replica (core/effects/replica_datastore.ts). Each call is
+ * answered before it returns. Its changes, and those of the log, are committed at the end of the tick, before anything
+ * leaves the node.
  *
  * All replicas of a node share one engine, and each sees only its own keys.
  */
@@ -23,13 +24,13 @@ import type {
   CopyTask,
   ExecuteTask,
   KeyRange,
-  ReplicaEngine,
+  ReplicaDatastore,
   ReplicaState,
   StoredReplica,
 } from "../../../../core/effects/replica_datastore.ts";
 import { Reply, ReplyKind } from "../../../../core/reply.ts";
 import { Access, KeyList, type Request } from "../../../../core/request.ts";
-import type { EngineStats } from "../../../../core/stats/upstream_stats.ts";
+import type { DatastoreStats } from "../../../../core/stats/upstream_stats.ts";
 import type { Dataset } from "../../../../core/storage/embedded/dataset.ts";
 import type { Executor, WriteRecorder } from "../../../../core/storage/embedded/embedded_datastore.ts";
 import type { Engine } from "../../../../core/storage/embedded/engine.ts";
@@ -52,16 +53,16 @@ export interface ReplicaParts {
   readonly executor: Executor;
   readonly protocol: Protocol;
   readonly effects: ReplicaEffects;
-  readonly stats: Pick<EngineStats, "countRequest" | "countReply">;
+  readonly stats: Pick<DatastoreStats, "countRequest" | "countReply">;
   /** Writes replies in the format of the protocol. */
   readonly writer: ReusableValueWriter;
-  /** See `LogEngine.onPause`. */
+  /** See `LogDatastore.onPause`. */
   pause(ms: number, run: () => void): void;
   /** A command has ended with an error that isn't a client's mistake. */
   onFailure(error: unknown): void;
 }
 
-export class EmbeddedReplica implements ReplicaEngine {
+export class EmbeddedReplica implements ReplicaDatastore {
   readonly #parts: ReplicaParts;
   readonly #range: KeyRange;
   readonly #parser: RequestParser;
@@ -189,7 +190,7 @@ export class EmbeddedReplica implements ReplicaEngine {
   };
 
   /**
-   * The command has ended in the middle. Whatever it has done to its keys, all replicas get their present values. What
+   * The command has ended in the middle. Whatever it has done to its keys, all replicas get their current values. What
    * a script did before is in the effects already.
    */
   #recover(command: ClientCommand, error: unknown): void {
@@ -405,7 +406,7 @@ export class EmbeddedReplica implements ReplicaEngine {
     const { engine } = this.#parts;
     return name === "flushdb" ? [engine.dataset(request.database)] : engine.datasets;
   }
-  /** Of the keys of this placement only. */
+  /** Of the keys of this replica set only. */
   #flush(request: Request, databases: readonly Dataset[]): void {
     const { writer, effects } = this.#parts;
     const option = request.argCount > 1 ? request.arg(1) : undefined;
@@ -443,16 +444,16 @@ export class EmbeddedReplica implements ReplicaEngine {
 
   // ---- The log
   load(): StoredReplica | undefined {
-    return this.#stored?.load(this.#range.placement);
+    return this.#stored?.load(this.#range.replicaSet);
   }
   saveState(state: ReplicaState): void {
-    this.#stored?.saveState(this.#range.placement, state);
+    this.#stored?.saveState(this.#range.replicaSet, state);
   }
   saveEntry(position: number, bytes: Uint8Array, start: number, end: number): void {
-    this.#stored?.saveEntry(this.#range.placement, position, bytes.subarray(start, end));
+    this.#stored?.saveEntry(this.#range.replicaSet, position, bytes.subarray(start, end));
   }
   trimEntries(after: number, end: number): void {
-    this.#stored?.trim(this.#range.placement, after, end);
+    this.#stored?.trim(this.#range.replicaSet, after, end);
   }
 }
 

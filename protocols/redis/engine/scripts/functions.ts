@@ -230,9 +230,9 @@ export class Functions {
     }
     const codes = readLibraries(call.arg(2));
     const added = codes.map((code) => this.#compile(code));
-    const present = policy === "flush" ? [] : [...this.#read().values()];
+    const current = policy === "flush" ? [] : [...this.#read().values()];
     for (const library of added) {
-      for (const other of present) {
+      for (const other of current) {
         const hasSameName = other.name === library.name;
         if (hasSameName && policy === "append") {
           throw new CommandError(`ERR Library ${library.name} already exists`);
@@ -265,7 +265,7 @@ function readKeyCount(call: Call): number {
 /** Throws a CommandError if both libraries have a function of the same name. */
 function checkNames(library: Library, other: Library): void {
   for (const name of library.functions.keys()) {
-    if ([...other.functions.keys()].some((present) => isSameName(present, name))) {
+    if ([...other.functions.keys()].some((current) => isSameName(current, name))) {
       throw new CommandError(`ERR Function ${name} already exists`);
     }
   }

@@ -56,7 +56,7 @@ Deno.test("planCluster() gives nodes with several tokens equal shares of the rin
   const self = { name: "self", host: "10.0.0.1", port: 8101, rack, datacenter, tokens };
   const topology = buildTopology(1, self, conf!.dynSeeds);
   const owned = [0, 0, 0];
-  for (let i = 0; i < 2400; i++) owned[topology.placementOf(Math.floor((i + 0.5) * 2 ** 32 / 2400)).local[0]!]!++;
+  for (let i = 0; i < 2400; i++) owned[topology.replicaSetOf(Math.floor((i + 0.5) * 2 ** 32 / 2400)).local[0]!]!++;
   assertEquals(owned, [800, 800, 800]);
 });
 

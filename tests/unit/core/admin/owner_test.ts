@@ -62,10 +62,10 @@ Deno.test("describeOwners() returns the owner in every rack, nearest first, with
 });
 
 Deno.test("describeOwners() names the primary of each datacenter, with ordered replication", () => {
-  const { id, nearest } = view.topology.placementOf(5);
-  const report = (placement: number, primary: number) => ({ placement, primary, isDegraded: false, replicas: [] });
-  const placements = [report(id + 1, nearest[0]!), report(id, nearest[1]!), report(id, nearest[2]!)];
-  const ordered = { ...view, logs: { placements } as unknown as LogReport };
+  const { id, nearest } = view.topology.replicaSetOf(5);
+  const report = (replicaSet: number, primary: number) => ({ replicaSet, primary, isDegraded: false, replicas: [] });
+  const replicaSets = [report(id + 1, nearest[0]!), report(id, nearest[1]!), report(id, nearest[2]!)];
+  const ordered = { ...view, logs: { replicaSets } as unknown as LogReport };
   const levels = { read: Consistency.Quorum, write: Consistency.One };
   const { owners: all, why } = describeOwners(encode("5"), ordered, { ...numbered, levels }) as Answer;
   assertEquals(all.map(({ name, primary }) => [name, primary]), [["a1", false], ["b1", true], ["c1", true]]);

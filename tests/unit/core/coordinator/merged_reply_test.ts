@@ -21,7 +21,7 @@ class CountingPool extends Pool<MergedReply> {
   }
 }
 
-const placement = { id: 0, local: [], remote: [], nearest: [] };
+const replicaSet = { id: 0, local: [], remote: [], nearest: [] };
 
 function setUp(memory = replyMemory()) {
   const out = new CollectedOutput();
@@ -39,7 +39,7 @@ function setUp(memory = replyMemory()) {
     const plan = new Plan();
     plan.partOf = Int32Array.from(partOf);
     plan.keys.count = partOf.length;
-    for (const _ of new Set(partOf)) plan.placements.push(placement);
+    for (const _ of new Set(partOf)) plan.replicaSets.push(replicaSet);
     merged.begin(queue, queue.push(quiet), request, plan);
     return merged;
   };

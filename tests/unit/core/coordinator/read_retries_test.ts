@@ -15,7 +15,7 @@ import { SimClock } from "../../../support/sim_clock.ts";
 
 class CountingReplica implements Replica {
   readonly got: string[] = [];
-  readonly facts: unknown[] = [];
+  readonly metadata: unknown[] = [];
   /** Of its last request. */
   sink: ReplySink | undefined;
   /** It fails each request before `send` returns. */
@@ -24,7 +24,7 @@ class CountingReplica implements Replica {
   send(request: Request, sink: ReplySink, target: number, flags: number): void {
     this.got.push(decode(request.bytes, request.start, request.end));
     this.sink = sink;
-    this.facts.push([request.command.name, request.affinity, request.replyFormat, flags, target]);
+    this.metadata.push([request.command.name, request.affinity, request.replyFormat, flags, target]);
     if (this.refuses) sink.onFailure(target, down(this.name));
   }
 }
@@ -78,7 +78,7 @@ Deno.test("ReadRetries.add() copies the request, of any length", () => {
     request.bytes.fill(0);
     assertEquals(reads.retry(retry, lost, sink, 5), true);
     assertEquals(replicas[1]!.got, [bytes]);
-    assertEquals(replicas[1]!.facts, [["get", 2 ** 30, 1, SendFlags.None, ~1]]);
+    assertEquals(replicas[1]!.metadata, [["get", 2 ** 30, 1, SendFlags.None, ~1]]);
   }
 });
 

@@ -32,7 +32,7 @@ function waits(text: string, { level = Consistency.One, nodes = 1, hasLogs = tru
   });
   const topology = buildTopology(1, locations[0]!, locations.slice(1));
   const replicas = topology.nodes.map(({ name }) => ({ name, up: true, send() {} }));
-  const logs = hasLogs ? topology.placements.placements.map(({ id }) => id) : [];
+  const logs = hasLogs ? topology.replicaSets.replicaSets.map(({ id }) => id) : [];
   const cluster = createClusterView(topology, replicas, protocol, replyMemory(), logs);
   const planner = new Planner(protocol, new Partitioner(hashByName.murmur), { read: level, write: level });
   const order = new RequestOrder(protocol);
@@ -45,7 +45,7 @@ function waits(text: string, { level = Consistency.One, nodes = 1, hasLogs = tru
     if (hasLogs) order.begin(request, replies);
     const plan = new Plan();
     planner.plan(request, session, cluster, plan);
-    if (plan.action === Action.Split) planner.planPart(request, plan.placements[0]!, session, cluster, plan);
+    if (plan.action === Action.Split) planner.planPart(request, plan.replicaSets[0]!, session, cluster, plan);
     order.sent(request, plan, replies, replies.push());
   }
   return order.mustWait(last, { replies, session }, cluster);

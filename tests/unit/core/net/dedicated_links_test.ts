@@ -6,7 +6,7 @@ import { Backpressure } from "../../../../core/net/backpressure.ts";
 import { SeededRandom } from "../../../../core/system/random.ts";
 import type { DedicatedLink } from "../../../../core/replica.ts";
 import { Failure } from "../../../../core/reply.ts";
-import { engineLinks, TcpDataStore } from "../../../../core/storage/tcp_datastore.ts";
+import { datastoreLinks, TcpDataStore } from "../../../../core/storage/tcp_datastore.ts";
 import { RedisProtocol } from "../../../../protocols/redis/mod.ts";
 import { LineEngine } from "../../../support/line_engine.ts";
 import { MemoryNetwork } from "../../../support/memory_transport.ts";
@@ -37,7 +37,7 @@ function setUp() {
     "engine",
     {
       address: engine.address,
-      kind: engineLinks(protocol, {}, 1 << 20),
+      kind: datastoreLinks(protocol, {}, 1 << 20),
       ratePerSecond: 0,
       timeoutMs: 1000,
       retryMsMax: 1000,

@@ -29,7 +29,7 @@ function setUp() {
     logger: silentLogger,
   };
   const link = new LogLink(address, new DnodeCodec(), parts, {
-    greet: (out) => out.ascii("hello"),
+    sendHandshake: (out) => out.ascii("hello"),
     onOpen: () => void events.push("open"),
     onRefused: () => void events.push("refused"),
   });

@@ -1,4 +1,4 @@
-/** How a link connects, sends its greeting, and reconnects. */
+/** How a link connects, sends its handshake, and reconnects. */
 import { assert, assertEquals } from "@std/assert";
 import { BackOff } from "../../../../core/net/upstream_connection.ts";
 import { SeededRandom } from "../../../../core/system/random.ts";
@@ -119,7 +119,7 @@ Deno.test("UpstreamConnection reconnects with exponential backoff and jitter", a
   await close();
 });
 
-Deno.test("UpstreamConnection sends its greeting first, and keeps its replies from the sinks", async () => {
+Deno.test("UpstreamConnection sends its handshake first, and keeps its replies from the sinks", async () => {
   const { link, engine, sink, send, close } = setUp({ replyFormat: 1, credentials: { password: "secret" } });
   send("get early");
   await settled();
@@ -129,7 +129,7 @@ Deno.test("UpstreamConnection sends its greeting first, and keeps its replies fr
   await close();
 });
 
-Deno.test("UpstreamConnection reads the replies to its greeting split at every byte", async () => {
+Deno.test("UpstreamConnection reads the replies to its handshake split at every byte", async () => {
   for (let cut = 1; cut < "ok 1\nok 2\n".length; cut++) {
     const { link, engine, close } = setUp({ replyFormat: 1, credentials: { password: "secret" } });
     engine.answer = () => undefined;
@@ -145,14 +145,14 @@ Deno.test("UpstreamConnection reads the replies to its greeting split at every b
   }
 });
 
-Deno.test("UpstreamConnection sends no request after a refused greeting, and reconnects", async () => {
+Deno.test("UpstreamConnection sends no request after a refused handshake, and reconnects", async () => {
   const { clock, link, engine, sink, send, close, observer } = setUp({ credentials: { password: "wrong" } });
   engine.answer = () => "!no such user";
   send("get early");
   await settled();
   assertEquals(engine.lines, ["auth wrong"]);
   assertEquals(sink.calls, ["0! Storage: Datastore is not connected (engine)"]);
-  assertEquals(observer.events, ["error: greeting refused: !no such user"]);
+  assertEquals(observer.events, ["error: handshake refused: !no such user"]);
   engine.answer = () => "ok";
   await clock.until(() => link.up);
   await close();
@@ -163,7 +163,7 @@ Deno.test("UpstreamConnection doesn't reconnect if the engine doesn't support it
   engine.answer = () => "!unknown format 1";
   send("get early");
   await settled();
-  assertEquals(observer.events, ["unsupported: greeting refused: !unknown format 1"]);
+  assertEquals(observer.events, ["unsupported: handshake refused: !unknown format 1"]);
   assertEquals(sink.calls, ["0! Storage: Datastore is not connected (engine)"]);
   await clock.run(60_000);
   assertEquals([network.connects, link.usable], [1, false]);
@@ -172,13 +172,13 @@ Deno.test("UpstreamConnection doesn't reconnect if the engine doesn't support it
   await close();
 });
 
-Deno.test("UpstreamConnection reconnects if its greeting gets no reply", async () => {
+Deno.test("UpstreamConnection reconnects if its handshake gets no reply", async () => {
   const { clock, link, engine, sink, send, close, observer } = setUp({ replyFormat: 1 });
   engine.answer = () => undefined;
   send("get early");
   await clock.run(5_100);
   assertEquals(sink.calls, ["0! Storage: Datastore did not answer within 1000 ms (engine)"]);
-  assertEquals(observer.events, ["1 timed out", "timeout: no reply to the greeting within 5000 ms"]);
+  assertEquals(observer.events, ["1 timed out", "timeout: no reply to the handshake within 5000 ms"]);
   engine.answer = () => "ok";
   await clock.until(() => link.up);
   await close();

@@ -1,4 +1,4 @@
-/** How long requests take when engines and other nodes need 1 ms each. No timer may have a part in it. */
+/** How long requests take when datastores and other nodes need 1 ms each. No timer may have a part in it. */
 import { assertEquals } from "@std/assert";
 import { Consistency } from "../../../../core/consistency.ts";
 import { CommandKind } from "../../../../core/effects/effect.ts";
@@ -12,11 +12,11 @@ for (const size of [2, 3]) {
     const { One, Quorum } = Consistency;
     const { Read, Write } = CommandKind;
     const times = {
-      // The engine; then the way to the follower and back.
+      // The datastore; then the way to the follower and back.
       "write at the primary": [cluster.call(primary, Write, One), cluster.call(primary, Write, Quorum)],
-      // To the primary, its engine, and back.
+      // To the primary, its datastore, and back.
       "write at a follower": [cluster.call(follower, Write, Quorum), cluster.call(follower, Write, One)],
-      // At `dc_one`, the own engine first has to get the last write.
+      // At `dc_one`, the own datastore first has to get the last write.
       "read at a follower": [cluster.call(follower, Read, One), cluster.call(follower, Read, Quorum)],
     };
     assertEquals(times, {

@@ -13,7 +13,7 @@ function topologyOf(...nodes: NodeDescription[]): Topology {
 }
 const names = (topology: Topology, nodes: readonly number[]) => nodes.map((index) => topology.nodes[index]!.name);
 
-Deno.test("Topology.placementOf() has the owner in every rack, this node's first, then the next by name", () => {
+Deno.test("Topology.replicaSetOf() has the owner in every rack, this node's first, then the next by name", () => {
   const topology = topologyOf(
     node("d1", "r2", 100),
     node("d1", "r1", 50),
@@ -21,13 +21,13 @@ Deno.test("Topology.placementOf() has the owner in every rack, this node's first
     node("d1", "r3", 7),
     node("d2", "x", 0),
   );
-  assertEquals(names(topology, topology.placementOf(60).local), ["d1/r2/100", "d1/r3/7", "d1/r1/200"]);
-  assertEquals(names(topology, topology.placementOf(300).local), ["d1/r2/100", "d1/r3/7", "d1/r1/50"]);
-  assertEquals(topology.placementOf(60).remote.map((owners) => names(topology, owners)), [["d2/x/0"]]);
-  assertEquals(topology.placementOf(60).nearest.length, 4);
+  assertEquals(names(topology, topology.replicaSetOf(60).local), ["d1/r2/100", "d1/r3/7", "d1/r1/200"]);
+  assertEquals(names(topology, topology.replicaSetOf(300).local), ["d1/r2/100", "d1/r3/7", "d1/r1/50"]);
+  assertEquals(topology.replicaSetOf(60).remote.map((owners) => names(topology, owners)), [["d2/x/0"]]);
+  assertEquals(topology.replicaSetOf(60).nearest.length, 4);
 });
 
-Deno.test("Topology.placementOf() prefers the rack of another datacenter with this rack's index", () => {
+Deno.test("Topology.replicaSetOf() prefers the rack of another datacenter with this rack's index", () => {
   for (const [own, preferred] of [["r1", "a"], ["r2", "b"], ["r3", "a"]] as const) {
     const racks = ["r1", "r2", "r3"].filter((rack) => rack !== own);
     const topology = topologyOf(
@@ -36,18 +36,18 @@ Deno.test("Topology.placementOf() prefers the rack of another datacenter with th
       node("d2", "b", 0),
       node("d2", "a", 0),
     );
-    assertEquals(names(topology, topology.placementOf(1).remote[0]!)[0], `d2/${preferred}/0`);
+    assertEquals(names(topology, topology.replicaSetOf(1).remote[0]!)[0], `d2/${preferred}/0`);
   }
 });
 
-Deno.test("Topology.placementOf() leaves out racks and datacenters without tokens", () => {
+Deno.test("Topology.replicaSetOf() leaves out racks and datacenters without tokens", () => {
   const topology = topologyOf(node("d1", "r1"), node("d1", "r2", 5), node("d2", "x"));
-  const { local, remote } = topology.placementOf(1);
+  const { local, remote } = topology.replicaSetOf(1);
   assertEquals([names(topology, local), remote], [["d1/r2/5"], []]);
-  assertEquals(topologyOf(node("d1", "r1")).placementOf(1).nearest, []);
+  assertEquals(topologyOf(node("d1", "r1")).replicaSetOf(1).nearest, []);
 });
 
-Deno.test("Topology.placementOf() agrees with the ring of every rack, and returns one object for the same owners", () => {
+Deno.test("Topology.replicaSetOf() agrees with the ring of every rack, and returns one object for the same owners", () => {
   const token = fc.integer({ min: 0, max: 4294967295 });
   const rack = fc.uniqueArray(token, { minLength: 1, maxLength: 8 });
   fc.assert(fc.property(fc.array(rack, { minLength: 1, maxLength: 4 }), rack, token, token, (local, remote, a, b) => {
@@ -58,9 +58,9 @@ Deno.test("Topology.placementOf() agrees with the ring of every rack, and return
     const topology = topologyOf(...nodes);
     const ownersOf = (at: number) =>
       [...topology.localRacks, ...topology.remoteRacks.flat()].map(({ ring }) => ring.owner(at));
-    for (const at of [a, b]) assertEquals([...topology.placementOf(at).nearest], ownersOf(at));
+    for (const at of [a, b]) assertEquals([...topology.replicaSetOf(at).nearest], ownersOf(at));
     const together = ownersOf(a).join() === ownersOf(b).join();
-    assertStrictEquals(topology.placementOf(a) === topology.placementOf(b), together);
+    assertStrictEquals(topology.replicaSetOf(a) === topology.replicaSetOf(b), together);
   }));
 });
 

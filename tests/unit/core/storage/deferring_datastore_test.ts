@@ -8,7 +8,7 @@ import { SendFlags } from "../../../../core/replica.ts";
 import { Failure, FailureKind, Reply, ReplyKind, type ReplySink } from "../../../../core/reply.ts";
 import type { Request } from "../../../../core/request.ts";
 import { HopStats } from "../../../../core/stats/hop_stats.ts";
-import { EngineStats, noQueues, type QueueGauges } from "../../../../core/stats/upstream_stats.ts";
+import { DatastoreStats, noQueues, type QueueGauges } from "../../../../core/stats/upstream_stats.ts";
 import type { DeferredWriteLimits } from "../../../../core/storage/deferred_writes.ts";
 import { DeferringDataStore } from "../../../../core/storage/deferring_datastore.ts";
 import { LineProtocol } from "../../../support/line_protocol.ts";
@@ -20,7 +20,7 @@ import { SimClock } from "../../../support/sim_clock.ts";
 /** Records each request, and replies when `reply` or `fail` is called. */
 class ManualEngine implements DataStore {
   readonly name = "engine";
-  readonly stats = new EngineStats(0);
+  readonly stats = new DatastoreStats(0);
   readonly hop = new HopStats();
   up = true;
   outage: Outage | undefined;

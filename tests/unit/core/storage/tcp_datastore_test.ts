@@ -3,7 +3,7 @@ import { silentLogger } from "../../../../core/system/logger.ts";
 import { Backpressure } from "../../../../core/net/backpressure.ts";
 import { Tick } from "../../../../core/system/clock.ts";
 import { SeededRandom } from "../../../../core/system/random.ts";
-import { engineLinks, TcpDataStore } from "../../../../core/storage/tcp_datastore.ts";
+import { datastoreLinks, TcpDataStore } from "../../../../core/storage/tcp_datastore.ts";
 import { LineEngine } from "../../../support/line_engine.ts";
 import { LineProtocol, lineRequest } from "../../../support/line_protocol.ts";
 import { MemoryNetwork } from "../../../support/memory_transport.ts";
@@ -19,7 +19,7 @@ Deno.test("TcpDataStore sends requests over its pool of links", async () => {
     "/run/engine.sock",
     {
       address: engine.address,
-      kind: engineLinks(new LineProtocol(), {}, 1 << 20),
+      kind: datastoreLinks(new LineProtocol(), {}, 1 << 20),
       ratePerSecond: 0,
       timeoutMs: 1000,
       retryMsMax: 1000,

@@ -4,7 +4,7 @@ import { Kinds } from "../../../../../core/node_state.ts";
 import type { Replica } from "../../../../../core/replica.ts";
 import { findClientOutage } from "../../../../../core/coordinator/quorum/availability.ts";
 import { Failure, FailureKind } from "../../../../../core/reply.ts";
-import type { Placement } from "../../../../../core/ring/replica_set.ts";
+import type { ReplicaSet } from "../../../../../core/ring/replica_set.ts";
 
 const [none, reads, writes, all] = [Kinds.None, Kinds.Reads, Kinds.Writes, Kinds.All];
 
@@ -20,7 +20,7 @@ function replicasWith(...outages: readonly Kinds[]): Replica[] {
   }));
 }
 
-const placement = (local: readonly number[], ...remote: readonly (readonly number[])[]): Placement => ({
+const replicaSet = (local: readonly number[], ...remote: readonly (readonly number[])[]): ReplicaSet => ({
   id: 0,
   local,
   remote,
@@ -29,13 +29,18 @@ const placement = (local: readonly number[], ...remote: readonly (readonly numbe
 
 const { One, Quorum, EachSafeQuorum } = Consistency;
 
-function outageOf(placements: readonly Placement[], replicas: readonly Replica[], level: Consistency, hasLogs = false) {
-  const outage = findClientOutage(placements, replicas, { read: level, write: level }, hasLogs);
+function outageOf(
+  replicaSets: readonly ReplicaSet[],
+  replicas: readonly Replica[],
+  level: Consistency,
+  hasLogs = false,
+) {
+  const outage = findClientOutage(replicaSets, replicas, { read: level, write: level }, hasLogs);
   return outage && [outage.kinds, String(outage.failure)];
 }
 
 Deno.test("findClientOutage() needs one replica at DC_ONE, and a majority at the other levels", () => {
-  const three = [placement([0, 1, 2])];
+  const three = [replicaSet([0, 1, 2])];
   assertEquals(outageOf(three, replicasWith(all, all, none), One), undefined);
   assertEquals(outageOf(three, replicasWith(all, none, none), Quorum), undefined);
   assertEquals(outageOf(three, replicasWith(all, all, none), Quorum), [
@@ -48,7 +53,7 @@ Deno.test("findClientOutage() needs one replica at DC_ONE, and a majority at the
 });
 
 Deno.test("findClientOutage() counts other datacenters at DC_ONE and DC_EACH_SAFE_QUORUM", () => {
-  const two = [placement([0], [1])];
+  const two = [replicaSet([0], [1])];
   assertEquals(outageOf(two, replicasWith(all, none), One), undefined);
   assertEquals(outageOf(two, replicasWith(none, all), Quorum), undefined);
   assertEquals(outageOf(two, replicasWith(none, all), EachSafeQuorum), [all, "Peer: node1 is down"]);
@@ -56,19 +61,19 @@ Deno.test("findClientOutage() counts other datacenters at DC_ONE and DC_EACH_SAF
 
 Deno.test("findClientOutage() counts no other datacenter at DC_ONE if there are logs", () => {
   const replicas = replicasWith(all, none);
-  assertEquals(outageOf([placement([0], [1])], replicas, One), undefined);
-  assertEquals(outageOf([placement([0], [1])], replicas, One, true)?.[0], all);
+  assertEquals(outageOf([replicaSet([0], [1])], replicas, One), undefined);
+  assertEquals(outageOf([replicaSet([0], [1])], replicas, One, true)?.[0], all);
 });
 
 Deno.test("findClientOutage() is undefined as long as one key can be served", () => {
-  assertEquals(outageOf([placement([0]), placement([1])], replicasWith(all, none), One), undefined);
-  assertEquals(outageOf([placement([0]), placement([1])], replicasWith(all, all), One), [all, "Peer: node0 is down"]);
+  assertEquals(outageOf([replicaSet([0]), replicaSet([1])], replicasWith(all, none), One), undefined);
+  assertEquals(outageOf([replicaSet([0]), replicaSet([1])], replicasWith(all, all), One), [all, "Peer: node0 is down"]);
 });
 
 Deno.test("findClientOutage() also has replicas that are down without an outage, and keys without an owner", () => {
   const down = { name: "embedded", up: false, send() {} };
-  assertEquals(outageOf([placement([0])], [down], One), [all, "Dynomite: embedded is down"]);
+  assertEquals(outageOf([replicaSet([0])], [down], One), [all, "Dynomite: embedded is down"]);
   for (const level of [One, Quorum]) {
-    assertEquals(outageOf([placement([])], [down], level), [all, "Dynomite: No node owns any token"]);
+    assertEquals(outageOf([replicaSet([])], [down], level), [all, "Dynomite: No node owns any token"]);
   }
 });

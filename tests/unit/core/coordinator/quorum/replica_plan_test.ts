@@ -9,12 +9,12 @@ import {
   Reach,
   ReplicaPlan,
 } from "../../../../../core/coordinator/quorum/replica_plan.ts";
-import type { Placement } from "../../../../../core/ring/replica_set.ts";
+import type { ReplicaSet } from "../../../../../core/ring/replica_set.ts";
 
 const { One, Quorum, SafeQuorum, EachSafeQuorum } = Consistency;
 
 /** Three local racks with the owners 0 to 2, two in another datacenter with 3 and 4, one in a third with 5. */
-const placement: Placement = { id: 0, local: [0, 1, 2], remote: [[3, 4], [5]], nearest: [0, 1, 2, 3, 4, 5] };
+const replicaSet: ReplicaSet = { id: 0, local: [0, 1, 2], remote: [[3, 4], [5]], nearest: [0, 1, 2, 3, 4, 5] };
 
 /**
  * Nodes with their votes (`-` for none, `>` for a replica that forwards), the replies that each vote needs, and the
@@ -31,14 +31,14 @@ function write(
   level: Consistency,
   { down = [], reach = Reach.Cluster }: { down?: number[]; reach?: Reach } = {},
 ): string {
-  const replicas: Replica[] = placement.nearest.map((i) => ({ name: `${i}`, up: !down.includes(i), send() {} }));
+  const replicas: Replica[] = replicaSet.nearest.map((i) => ({ name: `${i}`, up: !down.includes(i), send() {} }));
   const plan = new ReplicaPlan();
-  planWrite(placement, replicas, level, reach, plan);
+  planWrite(replicaSet, replicas, level, reach, plan);
   return show(plan);
 }
 function read(level: Consistency): string {
   const plan = new ReplicaPlan();
-  planQuorumRead(placement, level, plan);
+  planQuorumRead(replicaSet, level, plan);
   return show(plan);
 }
 
@@ -62,8 +62,8 @@ Deno.test("planWrite() prefers a replica that is up, and has another rack forwar
 
 Deno.test("planWrite() counts failovers and unreachable datacenters", () => {
   const plan = new ReplicaPlan();
-  const replicas: Replica[] = placement.nearest.map((i) => ({ name: `${i}`, up: i < 3 || i === 4, send() {} }));
-  planWrite(placement, replicas, One, Reach.Cluster, plan);
+  const replicas: Replica[] = replicaSet.nearest.map((i) => ({ name: `${i}`, up: i < 3 || i === 4, send() {} }));
+  planWrite(replicaSet, replicas, One, Reach.Cluster, plan);
   assertEquals([plan.failovers, plan.unreachable], [1, 1]);
 });
 
@@ -80,7 +80,7 @@ Deno.test("ReplicaPlan grows with the number of racks, and can be used again", (
   const wide = { id: 0, local, remote, nearest: [...local, ...remote.flat()] };
   planWrite(wide, replicas, EachSafeQuorum, Reach.Cluster, plan);
   assertEquals([plan.count, plan.voteCount, plan.required[0], plan.votes[48]], [49, 10, 21, 9]);
-  planQuorumRead(placement, Quorum, plan);
+  planQuorumRead(replicaSet, Quorum, plan);
   assertEquals(show(plan), read(Quorum));
 });
 

@@ -2,13 +2,13 @@ import { assertEquals } from "@std/assert";
 import type { Effect } from "../../../../../core/effects/effect.ts";
 import type { EntryId } from "../../../../../core/effects/log_entry.ts";
 import { LogMemory } from "../../../../../core/replication/log/log_memory.ts";
-import { PlacementLog } from "../../../../../core/replication/log/stored_log.ts";
+import { StoredLog } from "../../../../../core/replication/log/stored_log.ts";
 import { RecentChanges } from "../../../../../core/replication/datacenters/recent_changes.ts";
 import { VersionVector } from "../../../../../core/replication/log/version_vector.ts";
 import { entryAt, increment, overwrite, push, remove } from "../../../../support/log_entries.ts";
-import { MemoryEngine } from "../../../../support/memory_engine.ts";
+import { MemoryDatastore } from "../../../../support/memory_datastore.ts";
 
-const placement = { id: 1, replicas: [0], datacenter: 0, remote: [{ peer: 1, datacenter: 1 }] };
+const replicaSet = { id: 1, replicas: [0], datacenter: 0, remote: [{ peer: 1, datacenter: 1 }] };
 
 /** What the other datacenter has of this log. */
 let known: readonly EntryId[] = [];
@@ -20,9 +20,9 @@ function merge(
   logged: readonly [timestamp: number, effect: Effect][],
   ...received: readonly [timestamp: number, effect: Effect][]
 ): readonly (readonly Effect[])[] {
-  const log = new PlacementLog(new MemoryEngine(), new LogMemory(1e9, 1e9));
+  const log = new StoredLog(new MemoryDatastore(), new LogMemory(1e9, 1e9));
   conflicts = [];
-  const changes = new RecentChanges(log, placement, {
+  const changes = new RecentChanges(log, replicaSet, {
     receivedFrom: () => new VersionVector(known),
     onConflict: (name) => void conflicts.push(name),
     onSnapshot: () => {},
@@ -79,10 +79,10 @@ Deno.test("RecentChanges.merge() tells which keys changed at the same time, if t
 });
 
 Deno.test("RecentChanges.hasOthers() is false for a key whose changes the other datacenter has", () => {
-  const log = new PlacementLog(new MemoryEngine(), new LogMemory(1e9, 1e9));
+  const log = new StoredLog(new MemoryDatastore(), new LogMemory(1e9, 1e9));
   log.update({ epochs: [{ epoch: 1, start: 0, isDegraded: false }, { epoch: 4097, start: 3, isDegraded: false }] });
   let received: readonly EntryId[] = [{ epoch: 1, position: 2 }, { epoch: 4097, position: 4 }];
-  const changes = new RecentChanges(log, placement, {
+  const changes = new RecentChanges(log, replicaSet, {
     receivedFrom: () => new VersionVector(received),
     onConflict: () => {},
     onSnapshot: () => {},

@@ -2,13 +2,13 @@ import { assertEquals } from "@std/assert";
 import type { Effect } from "../../../../../core/effects/effect.ts";
 import { LogMemory } from "../../../../../core/replication/log/log_memory.ts";
 import { ChangeIndex } from "../../../../../core/replication/log/merge.ts";
-import { PlacementLog } from "../../../../../core/replication/log/stored_log.ts";
+import { StoredLog } from "../../../../../core/replication/log/stored_log.ts";
 import { entryAt, increment, overwrite, push, remove } from "../../../../support/log_entries.ts";
-import { MemoryEngine } from "../../../../support/memory_engine.ts";
+import { MemoryDatastore } from "../../../../support/memory_datastore.ts";
 
 /** Merges an entry with the timestamp 50 into a log with these effects, each with its timestamp. */
 function merge(effects: readonly Effect[], logged: readonly [timestamp: number, effect: Effect][]): readonly Effect[] {
-  const log = new PlacementLog(new MemoryEngine(), new LogMemory(1e9, 1e9));
+  const log = new StoredLog(new MemoryDatastore(), new LogMemory(1e9, 1e9));
   for (const [i, [timestamp, effect]] of logged.entries()) log.append(entryAt(i + 1, [effect], { timestamp }));
   const entry = entryAt(1, effects, { id: { epoch: 2, position: 1 }, timestamp: 50 });
   return new ChangeIndex(log, [entry]).merge(entry);

@@ -1,28 +1,28 @@
 import { assertEquals } from "@std/assert";
 import type { EpochStart } from "../../../../../core/effects/log_entry.ts";
 import { LogMemory } from "../../../../../core/replication/log/log_memory.ts";
-import { PlacementLog, sharedLength } from "../../../../../core/replication/log/stored_log.ts";
+import { sharedLength, StoredLog } from "../../../../../core/replication/log/stored_log.ts";
 import { effect, entryAt, increment, overwrite } from "../../../../support/log_entries.ts";
 import { MemoryArchive } from "../../../../support/memory_archive.ts";
-import { MemoryEngine } from "../../../../support/memory_engine.ts";
+import { MemoryDatastore } from "../../../../support/memory_datastore.ts";
 
 /** A log whose entry i overwrites the key `k<i>`. */
-function logOf(count: number, engine = new MemoryEngine(), memory = new LogMemory(1e9, 1e9)): PlacementLog {
-  const log = new PlacementLog(engine, memory);
+function logOf(count: number, datastore = new MemoryDatastore(), memory = new LogMemory(1e9, 1e9)): StoredLog {
+  const log = new StoredLog(datastore, memory);
   log.update({ epochs: [{ epoch: 1, start: 0, isDegraded: false }] });
   for (let position = 1; position <= count; position++) log.append(entryAt(position, [overwrite(`k${position}`)]));
   return log;
 }
 const namesOf = (keys: ReadonlySet<string> | undefined) => keys === undefined ? undefined : [...keys].sort();
 
-Deno.test("PlacementLog finds entries by position and by request", () => {
+Deno.test("StoredLog finds entries by position and by request", () => {
   const log = logOf(5);
   assertEquals([log.after, log.end, log.at(3).timestamp], [0, 5, 3]);
   assertEquals(log.findRequest({ origin: 5, number: 4 })?.position, 4);
   assertEquals(log.findRequest({ origin: 6, number: 4 }), undefined);
 });
 
-Deno.test("PlacementLog knows the last requests whose entries were dropped", () => {
+Deno.test("StoredLog knows the last requests whose entries were dropped", () => {
   const log = logOf(0);
   const replyTo = (number: number) => log.findRequest({ origin: 5, number });
   for (let position = 1; position <= 20; position++) {
@@ -48,7 +48,7 @@ Deno.test("PlacementLog knows the last requests whose entries were dropped", () 
   assertEquals([replyTo(18_000), log.forgottenRequests], [undefined, 30_000]);
 });
 
-Deno.test("PlacementLog has ranges of entries, which another log can append", () => {
+Deno.test("StoredLog has ranges of entries, which another log can append", () => {
   const source = logOf(0);
   const target = logOf(0);
   // Larger together than what is kept in one piece.
@@ -69,9 +69,9 @@ Deno.test("PlacementLog has ranges of entries, which another log can append", ()
   assertEquals([source.at(49).effects[0]!.keys, source.at(48).id.position], [["new"], 48]);
 });
 
-Deno.test("PlacementLog archives dropped entries that another datacenter lacks", () => {
+Deno.test("StoredLog archives dropped entries that another datacenter lacks", () => {
   const archive = new MemoryArchive(4 * 2 ** 20);
-  const log = logOf(0, new MemoryEngine(), new LogMemory(1e9, 1e9, archive));
+  const log = logOf(0, new MemoryDatastore(), new LogMemory(1e9, 1e9, archive));
   const all = logOf(0);
   const reply = new Uint8Array(100_000);
   for (let position = 1; position <= 80; position++) {
@@ -100,9 +100,9 @@ Deno.test("PlacementLog archives dropped entries that another datacenter lacks",
   assertEquals([log.oldest, archive.bytes], [65, 0]);
 });
 
-Deno.test("PlacementLog leaves nothing in the archive when it is closed", () => {
+Deno.test("StoredLog leaves nothing in the archive when it is closed", () => {
   const archive = new MemoryArchive();
-  const log = logOf(0, new MemoryEngine(), new LogMemory(1e9, 1e9, archive));
+  const log = logOf(0, new MemoryDatastore(), new LogMemory(1e9, 1e9, archive));
   const reply = new Uint8Array(100_000);
   for (let position = 1; position <= 40; position++) log.append(entryAt(position, [], { reply }));
   log.sharedWithOthers = () => 0;
@@ -112,7 +112,7 @@ Deno.test("PlacementLog leaves nothing in the archive when it is closed", () => 
   assertEquals([archive.bytes, log.oldest, log.slice(30).length], [0, 30, 10]);
 });
 
-Deno.test("PlacementLog.has() knows entries that were dropped, and follows epochs", () => {
+Deno.test("StoredLog.has() knows entries that were dropped, and follows epochs", () => {
   const log = logOf(5);
   log.drop(4);
   assertEquals([1, 5, 6].map((position) => log.has({ epoch: 1, position })), [true, true, false]);
@@ -122,7 +122,7 @@ Deno.test("PlacementLog.has() knows entries that were dropped, and follows epoch
   assertEquals(log.has({ epoch: 8, position: 1 }), false);
 });
 
-Deno.test("PlacementLog.startOf() and baseAt() describe a shorter log", () => {
+Deno.test("StoredLog.startOf() and baseAt() describe a shorter log", () => {
   const log = logOf(5);
   log.drop(1);
   const entryBytes = log.bytes / 4;
@@ -130,7 +130,7 @@ Deno.test("PlacementLog.startOf() and baseAt() describe a shorter log", () => {
   assertEquals(log.baseAt(3, log.base), { version: [{ epoch: 1, position: 3 }], timestamp: 3 });
 });
 
-Deno.test("PlacementLog.truncate() forgets what it removes", () => {
+Deno.test("StoredLog.truncate() forgets what it removes", () => {
   const log = logOf(5);
   log.append(entryAt(6, [], { isRetry: true }));
   assertEquals(log.wasRetried({ origin: 5, number: 6 }), true);
@@ -142,7 +142,7 @@ Deno.test("PlacementLog.truncate() forgets what it removes", () => {
   ]);
 });
 
-Deno.test("PlacementLog.changedKeys() uses the names of dropped entries, as far as they go", () => {
+Deno.test("StoredLog.changedKeys() uses the names of dropped entries, as far as they go", () => {
   const log = logOf(5);
   log.drop(3);
   assertEquals(namesOf(log.changedKeys(1)), ["0:k2", "0:k3", "0:k4", "0:k5"]);
@@ -151,7 +151,7 @@ Deno.test("PlacementLog.changedKeys() uses the names of dropped entries, as far 
   assertEquals(namesOf(log.changedKeys(2)), ["0:k3", "0:k4", "0:k5"]);
 });
 
-Deno.test("PlacementLog.changedKeys() is undefined over an effect that names no keys", () => {
+Deno.test("StoredLog.changedKeys() is undefined over an effect that names no keys", () => {
   const log = logOf(2);
   log.append(entryAt(3, [{ ...overwrite(""), keys: [] }]));
   log.append(entryAt(4, [overwrite("k4")]));
@@ -160,13 +160,13 @@ Deno.test("PlacementLog.changedKeys() is undefined over an effect that names no 
   assertEquals([log.changedKeys(2), namesOf(log.changedKeys(3))], [undefined, ["0:k4"]]);
 });
 
-Deno.test("PlacementLog.changedKeys() can select keys that depend on others", () => {
+Deno.test("StoredLog.changedKeys() can select keys that depend on others", () => {
   const log = logOf(2);
   log.append(entryAt(3, [{ ...effect(0, "copy"), readsOtherKeys: true }, increment("n")]));
   assertEquals(namesOf(log.changedKeys(0, true)), ["0:copy"]);
 });
 
-Deno.test("PlacementLog.hasChanged() looks behind a position, and doesn't trust what it no longer has", () => {
+Deno.test("StoredLog.hasChanged() looks behind a position, and doesn't trust what it no longer has", () => {
   const log = logOf(5);
   const changed = (key: string, after: number) => log.hasChanged([{ database: 0, key }], after);
   assertEquals([changed("k3", 2), changed("k3", 3), changed("k9", 0)], [true, false, false]);
@@ -174,12 +174,12 @@ Deno.test("PlacementLog.hasChanged() looks behind a position, and doesn't trust 
   assertEquals(changed("k9", 0), true);
 });
 
-Deno.test("PlacementLog continues where its engine has stored it", () => {
-  const engine = new MemoryEngine();
-  const log = logOf(5, engine);
+Deno.test("StoredLog continues where its datastore has stored it", () => {
+  const datastore = new MemoryDatastore();
+  const log = logOf(5, datastore);
   log.update({ promised: 77, canVote: true });
   log.drop(2);
-  const again = new PlacementLog(engine, new LogMemory(1e9, 1e9));
+  const again = new StoredLog(datastore, new LogMemory(1e9, 1e9));
   assertEquals([again.after, again.end, again.promised, again.canVote], [2, 5, 77, true]);
   assertEquals([again.has({ epoch: 1, position: 1 }), again.findRequest({ origin: 5, number: 5 })?.position], [
     true,
@@ -189,7 +189,7 @@ Deno.test("PlacementLog continues where its engine has stored it", () => {
 
 Deno.test("LogMemory.trim() drops the oldest entries of the largest log, then names", () => {
   const memory = new LogMemory(20_000, 10);
-  const [large, small] = [logOf(100, new MemoryEngine(), memory), logOf(5, new MemoryEngine(), memory)];
+  const [large, small] = [logOf(100, new MemoryDatastore(), memory), logOf(5, new MemoryDatastore(), memory)];
   memory.trim([large, small]);
   assertEquals([memory.bytes <= 20_000, memory.names <= 10, small.after, large.end], [true, true, 0, 100]);
   assertEquals(memory.names, large.nameCount);

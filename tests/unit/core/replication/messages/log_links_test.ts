@@ -46,7 +46,7 @@ function createNode(location: string, startedAt = 1, datacenter = "dc") {
   const links = new LogLinks({
     clock,
     tick,
-    greeting: () => ({ location, address: { ...address, datacenter }, startedAt, announcement }),
+    handshake: () => ({ location, address: { ...address, datacenter }, startedAt, announcement }),
     commit() {
       events.push("commit");
       return state.isDurable;
@@ -54,18 +54,18 @@ function createNode(location: string, startedAt = 1, datacenter = "dc") {
     observe: (peer) => ({
       opened: () => void events.push(`${peer} opened`),
       refused: () => void events.push(`${peer} refused`),
-      greeted: (greeting) => void events.push(`${peer} is ${greeting.location}`),
+      onHandshake: (handshake) => void events.push(`${peer} is ${handshake.location}`),
       heardPart: () => void events.push(`${peer} sends`),
       heard: ({ type }) => void events.push(`${peer} ${type}`),
-      receive: (placement, { type }) => void events.push(`${peer} ${type} ${placement}`),
+      receive: (replicaSet, { type }) => void events.push(`${peer} ${type} ${replicaSet}`),
     }),
   });
   return { links, clock, tick, events, state };
 }
 
-function greetingOf(links: LogLinks): Uint8Array {
+function handshakeOf(links: LogLinks): Uint8Array {
   const out = new ByteWriter();
-  links.greet(out);
+  links.sendHandshake(out);
   return out.take();
 }
 const receive = (input: LogInput, bytes: Uint8Array) => input.receive(bytes, 0, bytes.length);
@@ -78,9 +78,9 @@ Deno.test("LogLinks delivers what another node sends, with its number", async ()
   a.links.setLink(peer, link);
   assertEquals([peer, a.links.numberOf("dc/rack3/0"), a.links.numberOf("dc/rack2/0")], [0, 1, 0]);
   const input = b.links.openInput();
-  assertEquals(receive(input, greetingOf(a.links)), undefined);
+  assertEquals(receive(input, handshakeOf(a.links)), undefined);
   a.links.send(peer, 77, prepare);
-  a.links.sendHeartbeat(peer, { type: "heartbeat", isEngineDown: false });
+  a.links.sendHeartbeat(peer, { type: "heartbeat", isDatastoreDown: false });
   a.links.announce(announcement);
   await settled();
   assertEquals(link.sent.length, 1);
@@ -88,7 +88,7 @@ Deno.test("LogLinks delivers what another node sends, with its number", async ()
   assertEquals(b.events, ["0 opened", "0 is dc/rack1/0", "0 prepare 77", "0 heartbeat", "0 announcement"]);
 });
 
-Deno.test("LogLinks sends after the logs have prepared their messages and the engine has committed", async () => {
+Deno.test("LogLinks sends after the logs have prepared their messages and the datastore has committed", async () => {
   const { links, tick, events, state } = createNode("a");
   const link = new ManualLink();
   const peer = links.numberOf("b");
@@ -106,24 +106,24 @@ Deno.test("LogLinks sends after the logs have prepared their messages and the en
 Deno.test("LogLinks drops what arrives on an earlier connection of the same node", () => {
   const { links, events } = createNode("b");
   const sender = createNode("a").links;
-  const greetings = [greetingOf(sender), greetingOf(sender), greetingOf(createNode("a", 2).links)];
-  const inputs = greetings.map(() => links.openInput());
-  assertEquals(receive(inputs[1]!, greetings[1]!), undefined);
-  assertEquals(receive(inputs[0]!, greetings[0]!), "the same node has a later connection");
-  assertEquals(receive(inputs[2]!, greetings[2]!), undefined);
+  const handshakes = [handshakeOf(sender), handshakeOf(sender), handshakeOf(createNode("a", 2).links)];
+  const inputs = handshakes.map(() => links.openInput());
+  assertEquals(receive(inputs[1]!, handshakes[1]!), undefined);
+  assertEquals(receive(inputs[0]!, handshakes[0]!), "the same node has a later connection");
+  assertEquals(receive(inputs[2]!, handshakes[2]!), undefined);
   assertEquals(receive(inputs[1]!, new Uint8Array(0)), "the same node has a new connection");
   assertEquals(events, ["0 opened", "0 is a", "0 opened", "0 is a"]);
   inputs[1]!.close();
-  assertEquals(links.greetingOf(0)?.startedAt, 2);
+  assertEquals(links.handshakeOf(0)?.startedAt, 2);
   inputs[2]!.close();
-  assertEquals(links.greetingOf(0), undefined);
+  assertEquals(links.handshakeOf(0), undefined);
 });
 
 Deno.test("LogLinks names what is wrong with a malformed payload", () => {
   const { links } = createNode("b");
   assertStringIncludes(receive(links.openInput(), Uint8Array.of(5, 1))!, "malformed message about a log");
   const input = links.openInput();
-  receive(input, greetingOf(createNode("a").links));
+  receive(input, handshakeOf(createNode("a").links));
   assertStringIncludes(
     receive(input, Uint8Array.of(1, 2, 3))!,
     "malformed message about a log: a message with a wrong length",
@@ -137,11 +137,11 @@ Deno.test("LogLinks replaces the connection to a node that has been silent", () 
   const peer = links.numberOf("b");
   links.setLink(peer, link);
   for (let i = 0; i < 21; i++) {
-    links.sendHeartbeat(peer, { type: "heartbeat", isEngineDown: false });
+    links.sendHeartbeat(peer, { type: "heartbeat", isDatastoreDown: false });
     clock.advance(100);
   }
   assertEquals(link.resets, []);
-  links.sendHeartbeat(peer, { type: "heartbeat", isEngineDown: false });
+  links.sendHeartbeat(peer, { type: "heartbeat", isDatastoreDown: false });
   assertEquals(link.resets, ["the other node was silent for 2100 ms"]);
 });
 
@@ -149,7 +149,7 @@ Deno.test("LogInput lets other connections be served after much data, and earlie
   const { links, clock } = createNode("a");
   const inputFrom = (location: string, datacenter: string) => {
     const input = links.openInput();
-    assertEquals(receive(input, greetingOf(createNode(location, 1, datacenter).links)), undefined);
+    assertEquals(receive(input, handshakeOf(createNode(location, 1, datacenter).links)), undefined);
     return input;
   };
   const payload = new ByteWriter();

@@ -11,12 +11,12 @@ import {
 import type { Message, NodeMessage } from "../../../../../core/replication/messages/messages.ts";
 import { RandomMessages } from "../../../../support/random_messages.ts";
 
-type Received = NodeMessage | readonly [placement: number, message: Message];
+type Received = NodeMessage | readonly [replicaSet: number, message: Message];
 
 function read(bytes: Uint8Array, start = 0, end = bytes.length): Received[] {
   const received: Received[] = [];
   readMessages(bytes, start, end, {
-    receive: (placement, message) => void received.push([placement, withOwnRanges(message)]),
+    receive: (replicaSet, message) => void received.push([replicaSet, withOwnRanges(message)]),
     heard: (message) => void received.push(message),
   });
   return received;
@@ -45,10 +45,10 @@ Deno.test("readMessages() returns what was written, in order", () => {
         writeNodeMessage(message, out);
         sent.push(message);
       } else {
-        const placement = 1 + Math.floor(random.next() * (2 ** 48 - 1));
+        const replicaSet = 1 + Math.floor(random.next() * (2 ** 48 - 1));
         const message = messages.message();
-        writeMessage(placement, message, out);
-        sent.push([placement, message]);
+        writeMessage(replicaSet, message, out);
+        sent.push([replicaSet, message]);
       }
     }
     const end = out.length;
@@ -86,7 +86,7 @@ Deno.test("readMessages() skips types and fields of later versions", () => {
   assertEquals(read(extended), read(known));
   assertEquals(read(unknown), []);
   out.clear();
-  writeNodeMessage({ type: "heartbeat", isEngineDown: true }, out);
+  writeNodeMessage({ type: "heartbeat", isDatastoreDown: true }, out);
   const unknownHeartbeat = out.take();
   unknownHeartbeat[10] = 200;
   assertEquals(read(unknownHeartbeat), []);

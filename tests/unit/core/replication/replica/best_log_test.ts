@@ -17,12 +17,12 @@ Deno.test("bestLog() returns the replica with the longest log", () => {
   assertEquals(winnerOf({ 7: { end: 80 }, 8: { end: 82 }, 9: { end: 81 } }), 8);
 });
 
-Deno.test("bestLog() returns a replica whose engine has room, if its log is as long", () => {
+Deno.test("bestLog() returns a replica whose datastore has room, if its log is as long", () => {
   assertEquals(winnerOf({ 7: { end: 80, lacksRoom: true }, 8: { end: 80 }, 9: { end: 80 } }), 8);
   assertEquals(winnerOf({ 7: { end: 81, lacksRoom: true }, 8: { end: 80 }, 9: { end: 80 } }), 7);
 });
 
-Deno.test("bestLog() returns the first of equal replicas in the order of the placement", () => {
+Deno.test("bestLog() returns the first of equal replicas in the order of the replica set", () => {
   assertEquals(winnerOf({ 9: { end: 80 }, 8: { end: 80 } }), 8);
 });
 

@@ -1,13 +1,13 @@
 import { assertEquals } from "@std/assert";
 import { CommandKind } from "../../../../../core/effects/effect.ts";
 import { EffectList } from "../../../../../core/effects/effect_list.ts";
-import { EngineCall, EngineLink } from "../../../../../core/replication/replica/datastore_link.ts";
+import { DatastoreCall, DatastoreLink } from "../../../../../core/replication/replica/datastore_link.ts";
 import type { ApplyTask, ExecuteTask } from "../../../../../core/effects/replica_datastore.ts";
 import { Reply } from "../../../../../core/reply.ts";
-import { MemoryEngine } from "../../../../support/memory_engine.ts";
+import { MemoryDatastore } from "../../../../support/memory_datastore.ts";
 
 /** Answers when the test says so. */
-class SlowEngine extends MemoryEngine {
+class SlowDatastore extends MemoryDatastore {
   readonly waiting: (() => void)[] = [];
   override execute = ((_command: unknown, task: ExecuteTask) => {
     this.waiting.push(() => task.executed(new Reply(), new EffectList()));
@@ -32,11 +32,11 @@ const command = {
 };
 
 function setUp() {
-  const engine = new SlowEngine();
+  const datastore = new SlowDatastore();
   const clock = { now: 100 };
-  const link = new EngineLink(engine, () => clock.now);
+  const link = new DatastoreLink(datastore, () => clock.now);
   const events: string[] = [];
-  class Call extends EngineCall {
+  class Call extends DatastoreCall {
     constructor(readonly name: string) {
       super();
     }
@@ -48,32 +48,32 @@ function setUp() {
       events.push(`${this.name} failed`);
     }
   }
-  return { engine, clock, link, events, call: (name: string) => new Call(name) };
+  return { datastore, clock, link, events, call: (name: string) => new Call(name) };
 }
 
-Deno.test("EngineLink.whenAnswered() waits for earlier calls, and later tasks wait for it", () => {
-  const { engine, link, events, call } = setUp();
+Deno.test("DatastoreLink.whenAnswered() waits for earlier calls, and later tasks wait for it", () => {
+  const { datastore, link, events, call } = setUp();
   link.execute(command, call("a"));
   link.whenAnswered(() => events.push("all answered"));
   assertEquals(link.isHolding, true);
   link.inOrder(() => link.execute(command, call("b")));
-  assertEquals(engine.waiting.length, 1);
-  engine.answer();
-  engine.answer();
+  assertEquals(datastore.waiting.length, 1);
+  datastore.answer();
+  datastore.answer();
   assertEquals(events, ["a", "all answered", "b"]);
 });
 
-Deno.test("EngineLink makes later tasks wait until effects are applied", () => {
-  const { engine, link, events, call } = setUp();
+Deno.test("DatastoreLink makes later tasks wait until effects are applied", () => {
+  const { datastore, link, events, call } = setUp();
   link.apply(new EffectList(), call("effects"));
   link.inOrder(() => events.push("next"));
   assertEquals(events, []);
-  engine.answer();
+  datastore.answer();
   assertEquals(events, ["effects", "next"]);
 });
 
-Deno.test("EngineLink.setDown() fails what waits, and tells which answers are late", () => {
-  const { engine, clock, link, events, call } = setUp();
+Deno.test("DatastoreLink.setDown() fails what waits, and tells which answers are late", () => {
+  const { datastore, clock, link, events, call } = setUp();
   link.execute(command, call("a"));
   link.whenAnswered(() => events.push("never"), () => events.push("task failed"));
   clock.now += 150;
@@ -82,16 +82,16 @@ Deno.test("EngineLink.setDown() fails what waits, and tells which answers are la
   assertEquals(events, ["a failed", "task failed"]);
   link.inOrder(() => events.push("never"), () => events.push("refused"));
   assertEquals(link.isLate, true);
-  engine.answer();
+  datastore.answer();
   assertEquals(events.slice(2), ["refused", "a late"]);
   assertEquals([link.silence, link.isLate], [0, false]);
 });
 
-Deno.test("EngineLink.silence counts from the last answer, or from a pause of the process", () => {
-  const { engine, clock, link, call } = setUp();
+Deno.test("DatastoreLink.silence counts from the last answer, or from a pause of the process", () => {
+  const { datastore, clock, link, call } = setUp();
   for (const name of ["a", "b"]) link.execute(command, call(name));
   clock.now += 100;
-  engine.answer();
+  datastore.answer();
   assertEquals([link.silence, link.isBusy], [0, true]);
   clock.now += 100;
   assertEquals(link.silence, 100);

@@ -5,10 +5,10 @@ import { LogCluster } from "../../../../support/log_cluster.ts";
 
 Deno.test("a primary sends what it has run before it asks for another epoch", () => {
   using cluster = new LogCluster(2);
-  const { clock, primary, nodes, placement, sent } = cluster;
+  const { clock, primary, nodes, replicaSet, sent } = cluster;
   sent.length = 0;
-  // Between the answer of the engine and the end of the tick.
-  clock.after(0, () => clock.after(1, () => nodes[primary]!.coordinatorOf(placement.id)!.replica!.election.start()));
+  // Between the answer of the datastore and the end of the tick.
+  clock.after(0, () => clock.after(1, () => nodes[primary]!.coordinatorOf(replicaSet.id)!.replica!.election.start()));
   cluster.call(primary, CommandKind.Write, Consistency.One);
   const order = sent.filter((message) => [`${primary} append`, `${primary} prepare`].includes(message));
   assertEquals(order.slice(0, 2), [`${primary} append`, `${primary} prepare`]);

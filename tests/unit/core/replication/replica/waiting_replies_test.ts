@@ -3,8 +3,8 @@ import { BinaryReader } from "../../../../../core/lib/binary_codec.ts";
 import { decode, encode } from "../../../../../core/lib/bytes.ts";
 import { CommandKind } from "../../../../../core/effects/effect.ts";
 import type { LogRequest } from "../../../../../core/replication/messages/messages.ts";
-import { PlainReply } from "../../../../../core/replication/requests/batched_reply.ts";
-import { PlainRequest } from "../../../../../core/replication/requests/batched_request.ts";
+import { BatchedReply } from "../../../../../core/replication/requests/batched_reply.ts";
+import { BatchedRequest } from "../../../../../core/replication/requests/batched_request.ts";
 import { type ReadyReplies, WaitingReplies } from "../../../../../core/replication/replica/waiting_replies.ts";
 import { Reply } from "../../../../../core/reply.ts";
 
@@ -18,7 +18,7 @@ const command = {
   awaited: [],
   watched: undefined,
 };
-const plain = (origin: number, number: number) => new PlainRequest().set(origin, number, command, 0);
+const batched = (origin: number, number: number) => new BatchedRequest().set(origin, number, command, 0);
 const other: LogRequest = {
   type: "request",
   id: { origin: 4, number: 8 },
@@ -34,19 +34,19 @@ function read({ replies: { bytes, start, end } }: ReadyReplies): [number, string
   const input = new BinaryReader(bytes, start, end);
   const found: [number, string][] = [];
   while (input.offset < end) {
-    const { number, start, end } = new PlainReply().read(input);
+    const { number, start, end } = new BatchedReply().read(input);
     found.push([number, decode(bytes, start, end)]);
   }
   return found;
 }
 
-Deno.test("WaitingReplies sends replies to plain requests together, and others alone", () => {
+Deno.test("WaitingReplies sends replies to batched requests together, and others alone", () => {
   const waiting = new WaitingReplies();
   for (let number = 1; number <= 20; number++) {
-    waiting.push(plain(5, number), number, 0, reply(`reply ${number}`), number < 10);
+    waiting.push(batched(5, number), number, 0, reply(`reply ${number}`), number < 10);
   }
   waiting.push(other, 21, 0, reply("other"), true);
-  waiting.push(plain(5, 22), 22, 0, reply("last"), false);
+  waiting.push(batched(5, 22), 22, 0, reply("last"), false);
 
   const some = waiting.first(3);
   assertEquals([some.count, some.entry], [3, 3]);
@@ -64,8 +64,8 @@ Deno.test("WaitingReplies sends replies to plain requests together, and others a
 
 Deno.test("WaitingReplies tells the requests of a restarted node from those before", () => {
   const waiting = new WaitingReplies();
-  waiting.push(plain(5, 1), 1, 0, reply("a"), true);
-  waiting.push(plain(7, 1), 2, 0, reply("b"), true);
+  waiting.push(batched(5, 1), 1, 0, reply("a"), true);
+  waiting.push(batched(7, 1), 2, 0, reply("b"), true);
   assertEquals(waiting.first(2).count, 1);
   assertEquals(waiting.takeAll(), [{ id: { origin: 5, number: 1 }, attempt: 1 }, {
     id: { origin: 7, number: 1 },
@@ -75,7 +75,7 @@ Deno.test("WaitingReplies tells the requests of a restarted node from those befo
 
 Deno.test("WaitingReplies doesn't let a reply with an older position pass", () => {
   const waiting = new WaitingReplies();
-  waiting.push(plain(5, 1), 9, 3, reply("a"), true);
+  waiting.push(batched(5, 1), 9, 3, reply("a"), true);
   waiting.push(other, 4, 3, reply("b"), true);
   assertEquals([waiting.positionAt(0), waiting.positionAt(1)], [9, 9]);
 });

@@ -74,7 +74,7 @@ Deno.test("the volatile policies evict only keys with an expiry", () => {
   }
 });
 
-Deno.test("the primary logs the keys that it evicts, and only those of its placement", () => {
+Deno.test("the primary logs the keys that it evicts, and only those of its replica set", () => {
   using primary = new TestReplica(undefined, ":memory:", (key) => key[0] === 97);
   for (let i = 0; i < 100; i++) {
     primary.engine.dataset(0).strings.set(new TextEncoder().encode(`b${i}`), new Uint8Array(100));

@@ -1,7 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { Routing } from "../../../../../core/request.ts";
 import { docsOf, formatArguments } from "../../../../../protocols/redis/commands/command_docs.ts";
-import { commandFacts } from "../../../../../protocols/redis/commands/command_metadata.ts";
+import { commandMetadata } from "../../../../../protocols/redis/commands/command_metadata.ts";
 import { RedisAnswers } from "../../../../support/redis_answers.ts";
 import { fromLatin1, parseReply, type RespValue } from "../../../../support/resp_value.ts";
 
@@ -13,7 +13,7 @@ function items(reply: string): readonly RespValue[] {
 Deno.test("HELP lists all subcommands of a container", () => {
   const client = new RedisAnswers();
   let count = 0;
-  for (const [name, { subcommands }] of Object.entries(commandFacts)) {
+  for (const [name, { subcommands }] of Object.entries(commandMetadata)) {
     if (subcommands?.["help"] === undefined || name === "cluster") continue;
     const lines = client.ask(name, "HELP").split("\r\n");
     assertEquals(lines[1], `+${name.toUpperCase()} <subcommand> [<arg> [value] [opt] ...]. Subcommands are:`);

@@ -5,7 +5,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { Access, Routing } from "../../../../../core/request.ts";
 import { handlers } from "../../../../../protocols/redis/answers/answer.ts";
-import { type CommandFacts, commandFacts } from "../../../../../protocols/redis/commands/command_metadata.ts";
+import { type CommandMetadata, commandMetadata } from "../../../../../protocols/redis/commands/command_metadata.ts";
 import { CommandTable, type RedisCommand } from "../../../../../protocols/redis/commands/command_table.ts";
 import { requestOf, table } from "../../../../support/redis_requests.ts";
 
@@ -80,7 +80,7 @@ const callable = table.rows.filter((row) =>
 );
 
 Deno.test("CommandTable routes every command of Redis 7.0 as expected", () => {
-  assertEquals(Object.keys(commandFacts).length, 240);
+  assertEquals(Object.keys(commandMetadata).length, 240);
   for (const [name, [routing, access]] of Object.entries(rowClasses)) {
     const found = callable.filter((row) => row.routing === routing && row.access === access).map((row) => row.name);
     assertEquals(found.sort(), classes[name]!.trim().split(/\s+/).sort(), name);
@@ -109,13 +109,13 @@ Deno.test("CommandTable.rows[i].id is i", () => {
 Deno.test("CommandTable finds the first key among the arguments that the arity guarantees", () => {
   for (const row of callable) {
     if (row.routing !== Routing.Owner) continue;
-    assert(row.firstKey > 0 && row.firstKey < Math.abs(row.facts.arity), row.name);
+    assert(row.firstKey > 0 && row.firstKey < Math.abs(row.metadata.arity), row.name);
   }
 });
 
 Deno.test("CommandTable.resolve() finds every command by name, ignoring case", () => {
   for (const row of callable) {
-    const { arity } = row.facts;
+    const { arity } = row.metadata;
     const words = row.name.split("|");
     for (const cased of [words, words.map((word) => word.toUpperCase())]) {
       const args = Array.from({ length: Math.abs(arity) }, (_, i) => cased[i] ?? "1");
@@ -158,7 +158,7 @@ Deno.test("CommandTable.resolve() finds BLOCK as an option, but not as a key or 
 
 Deno.test("CommandTable.learn() adds commands with their keys, and keeps the known ones", () => {
   const learning = new CommandTable();
-  const facts = (flags: string[], first: number): CommandFacts => ({
+  const metadata = (flags: string[], first: number): CommandMetadata => ({
     arity: -2,
     flags,
     keys: { first, last: first, step: first },
@@ -166,7 +166,10 @@ Deno.test("CommandTable.learn() adds commands with their keys, and keeps the kno
   });
   const count = learning.rows.length;
   learning.learn(
-    new Map([["get", facts(["write"], 1)], ["bf.add", facts(["write"], 1)], ["ft.search", facts(["readonly"], 0)]]),
+    new Map([["get", metadata(["write"], 1)], ["bf.add", metadata(["write"], 1)], [
+      "ft.search",
+      metadata(["readonly"], 0),
+    ]]),
   );
   const rows = ["get", "bf.add", "ft.search"].map((name) => learning.find(name)!);
   assertEquals(rows.map(({ access, routing, effect }) => [access, routing, effect]), [
@@ -185,7 +188,7 @@ Deno.test("CommandTable.learn() lets commands have options that are new", () => 
     return request.command.name;
   };
   assertEquals(resolve("ZRANK", "z", "m", "WITHSCORE"), "(wrong arity)");
-  const rank = { ...learning.find("zrank")!.facts, arity: -3 };
+  const rank = { ...learning.find("zrank")!.metadata, arity: -3 };
   learning.learn(new Map([["zrank", rank], ["ping", { ...rank, arity: -1 }], ["get", { ...rank, arity: 2 }]]));
   assertEquals(resolve("ZRANK", "z", "m", "WITHSCORE"), "zrank");
   assertEquals(resolve("ZRANK", "z"), "(wrong arity)");

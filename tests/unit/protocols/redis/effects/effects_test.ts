@@ -5,7 +5,7 @@ import { EffectKind } from "../../../../../core/effects/effect.ts";
 import { EffectList } from "../../../../../core/effects/effect_list.ts";
 import { Reply, ReplyKind } from "../../../../../core/reply.ts";
 import { Access, type Request } from "../../../../../core/request.ts";
-import { commandFacts } from "../../../../../protocols/redis/commands/command_metadata.ts";
+import { commandMetadata } from "../../../../../protocols/redis/commands/command_metadata.ts";
 import { CommandTable } from "../../../../../protocols/redis/commands/command_table.ts";
 import { RedisEffects } from "../../../../../protocols/redis/effects/effects.ts";
 import { LoggedEffects } from "../../../../../protocols/redis/effects/logged_effects.ts";
@@ -250,8 +250,8 @@ Deno.test("queryFor() asks for the values of keys if it doesn't know an option",
 
 Deno.test("HINCRBY is logged with the result and its expiry time where fields expire", () => {
   const own = new CommandTable();
-  const facts = { ...commandFacts["append"]!, arity: -5 };
-  own.learn(new Map(["hexpire", "hpexpireat"].map((name) => [name, facts])));
+  const metadata = { ...commandMetadata["append"]!, arity: -5 };
+  own.learn(new Map(["hexpire", "hpexpireat"].map((name) => [name, metadata])));
   const codec = new RedisEffects(own);
   const effects = new LoggedEffects(own, codec);
   const parsed = (line: string) => {
@@ -295,7 +295,7 @@ Deno.test("HINCRBY is logged with the result and its expiry time where fields ex
 Deno.test("commands for the expiry times of fields are logged as what they have left of these", () => {
   const own = new CommandTable();
   const names = ["hexpire", "hsetex", "hgetdel", "hpexpireat", "hpexpiretime"];
-  own.learn(new Map(names.map((name) => [name, { ...commandFacts["append"]!, arity: -4 }])));
+  own.learn(new Map(names.map((name) => [name, { ...commandMetadata["append"]!, arity: -4 }])));
   const effects = new RedisEffects(own);
   const cases: readonly (readonly [write: string, query: string, state: string, effect: string])[] = [
     [
@@ -332,8 +332,8 @@ Deno.test("commands for the expiry times of fields are logged as what they have 
 
 Deno.test("deletions of later versions are logged in the form of older ones", () => {
   const own = new CommandTable();
-  const facts = { ...commandFacts["append"]!, arity: -2 };
-  own.learn(new Map(["delex", "delifeq", "xackdel", "xdelex"].map((name) => [name, facts])));
+  const metadata = { ...commandMetadata["append"]!, arity: -2 };
+  own.learn(new Map(["delex", "delifeq", "xackdel", "xdelex"].map((name) => [name, metadata])));
   const effects = new RedisEffects(own);
   const cases: readonly (readonly [write: string, reply: string, effect: string])[] = [
     ["DELEX k IFEQ v", ":1", "DEL k"],
@@ -356,7 +356,7 @@ Deno.test("deletions of later versions are logged in the form of older ones", ()
 
 Deno.test("learnKeyspace() notices hashes whose fields expire", () => {
   const own = new CommandTable();
-  own.learn(new Map([["hpexpireat", { ...commandFacts["append"]!, arity: -5 }]]));
+  own.learn(new Map([["hpexpireat", { ...commandMetadata["append"]!, arity: -5 }]]));
   const cases: readonly (readonly [size: string, expires: boolean])[] = [
     ["db0:keys=1,expires=0,avg_ttl=0", false],
     ["db0:keys=1,expires=0,avg_ttl=0,subexpiry=0", false],
@@ -447,8 +447,10 @@ Deno.test("effectOf() returns the values of all keys if a command of a transacti
 
 Deno.test("effectOf() has the command of a module itself if what it names isn't a key", () => {
   const own = new CommandTable();
-  const facts = { ...commandFacts["append"]!, arity: -2 };
-  own.learn(new Map([["ft.add", { ...facts, flags: ["write", "module"] }], ["new", { ...facts, flags: ["write"] }]]));
+  const metadata = { ...commandMetadata["append"]!, arity: -2 };
+  own.learn(
+    new Map([["ft.add", { ...metadata, flags: ["write", "module"] }], ["new", { ...metadata, flags: ["write"] }]]),
+  );
   const effects = new RedisEffects(own);
   const cases: readonly (readonly [write: string, state: string, effect: string])[] = [
     ["FT.ADD i page", "*[_ :-2]", "FT.ADD i page; DEL i"],

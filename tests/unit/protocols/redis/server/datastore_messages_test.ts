@@ -25,8 +25,8 @@ Deno.test("datastoreMessages.read() ignores the confirmation of the subscription
   assertEquals(read(">1\r\n$1\r\nx\r\n"), undefined);
 });
 
-Deno.test("datastoreMessages.greeting() logs in, and subscribes to everything", () => {
-  const { bytes, replies } = datastoreMessages.greeting({ password: "secret" });
+Deno.test("datastoreMessages.handshake() logs in, and subscribes to everything", () => {
+  const { bytes, replies } = datastoreMessages.handshake({ password: "secret" });
   const words = decode(bytes).split("\r\n").filter((line) => /^\w/.test(line));
   assertEquals(words, ["AUTH", "secret", "HELLO", "3", "PSUBSCRIBE", "PING"]);
   // The subscription is confirmed by a push message.

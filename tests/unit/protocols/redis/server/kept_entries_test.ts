@@ -1,12 +1,12 @@
 import { assertEquals } from "@std/assert";
 import { ByteWriter } from "../../../../../core/lib/bytes.ts";
 import { LogMemory } from "../../../../../core/replication/log/log_memory.ts";
-import { PlacementLog } from "../../../../../core/replication/log/stored_log.ts";
+import { StoredLog } from "../../../../../core/replication/log/stored_log.ts";
 import { KeptEntries, withKeptEntries } from "../../../../../protocols/redis/server/kept_entries.ts";
 import { entryAt, overwrite } from "../../../../support/log_entries.ts";
-import { MemoryEngine } from "../../../../support/memory_engine.ts";
+import { MemoryDatastore } from "../../../../support/memory_datastore.ts";
 
-class KeepingEngine extends MemoryEngine {
+class KeepingEngine extends MemoryDatastore {
   kept: KeptEntries | undefined;
   readonly parts: Uint8Array[] = [];
 
@@ -22,9 +22,9 @@ class KeepingEngine extends MemoryEngine {
 }
 
 /** A log with 8 entries, of which the engine keeps those behind `after`, in three parts. */
-function logWithParts(after = 3): { readonly log: PlacementLog; readonly parts: readonly Uint8Array[] } {
+function logWithParts(after = 3): { readonly log: StoredLog; readonly parts: readonly Uint8Array[] } {
   const engine = new KeepingEngine();
-  const log = new PlacementLog(engine, new LogMemory(1e9, 1e9));
+  const log = new StoredLog(engine, new LogMemory(1e9, 1e9));
   const append = (position: number) => log.append(entryAt(position, [overwrite(`k${position}`)]));
   for (let position = 1; position <= 5; position++) append(position);
   engine.kept = new KeptEntries(log, after);
@@ -37,12 +37,12 @@ function logWithParts(after = 3): { readonly log: PlacementLog; readonly parts: 
   return { log, parts: engine.parts };
 }
 /** What a restarted replica has, if its data is that of the log at `end`. */
-function restored(log: PlacementLog, parts: readonly Uint8Array[], end: number): readonly number[] {
+function restored(log: StoredLog, parts: readonly Uint8Array[], end: number): readonly number[] {
   const state = { ...log.state, base: log.baseAt(end, log.base) };
   const stored = withKeptEntries({ state, after: end, entries: [] }, parts);
-  const engine = new MemoryEngine();
+  const engine = new MemoryDatastore();
   [engine.state, engine.after, engine.entries] = [stored.state, stored.after, [...stored.entries]];
-  const again = new PlacementLog(engine, new LogMemory(1e9, 1e9));
+  const again = new StoredLog(engine, new LogMemory(1e9, 1e9));
   assertEquals([again.end, again.baseAtEnd], [end, log.baseAt(end, log.base)]);
   assertEquals(again.slice(again.after), log.slice(again.after, end));
   return [again.after, again.end];

@@ -132,7 +132,7 @@ Deno.test("toServerRequest() lets the server reply to commands of modules in RES
   const protocol = new RedisProtocol();
   const { table } = protocol;
   const own = new RedisReplicaCodec(protocol);
-  const facts = { arity: -2, keys: { first: 1, last: 1, step: 1 }, categories: [] };
+  const metadata = { arity: -2, keys: { first: 1, last: 1, step: 1 }, categories: [] };
   const sent = (name: string, replyFormat: number) => {
     const words = buildRequest(table.unknown, name, "k");
     table.resolve(words);
@@ -141,7 +141,7 @@ Deno.test("toServerRequest() lets the server reply to commands of modules in RES
     return decode(bytes, start, end).replace(/[*$]\d+\r\n/g, "").trimEnd().split("\r\n");
   };
   assertEquals(sent("JSON.TYPE", 0), ["JSON.TYPE", "k"], "no module is known");
-  table.learn(new Map([["bf.info", { ...facts, flags: ["readonly", "module"] }]]));
+  table.learn(new Map([["bf.info", { ...metadata, flags: ["readonly", "module"] }]]));
   for (const name of ["JSON.TYPE", "bf.info"]) {
     assertEquals(sent(name, 0), ["EVAL", "return redis.pcall(unpack(ARGV))", "0", name, "k"]);
     assertEquals(sent(name, 1), [name, "k"]);

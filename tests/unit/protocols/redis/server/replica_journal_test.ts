@@ -34,7 +34,7 @@ Deno.test("ReplicaJournal.write() names the keys of writes that aren't answered,
   assertEquals(summary(record(journal)), [1, "0:b", "0:c", "0:d", "0:e"]);
 });
 
-Deno.test("ReplicaJournal.write() has the present position when the log was changed", () => {
+Deno.test("ReplicaJournal.write() has the current position when the log was changed", () => {
   const log = new TestPosition();
   const journal = new ReplicaJournal(log, 1);
   write(journal, "a");

@@ -1,10 +1,10 @@
 import { assertEquals } from "@std/assert";
-import type { ExecuteTask, ReplicaEngine } from "../../../../../../core/effects/replica_datastore.ts";
+import type { ExecuteTask, ReplicaDatastore } from "../../../../../../core/effects/replica_datastore.ts";
 import { clientCommand, openStore } from "../../../../../support/replica.ts";
 
-const range = { placement: 77, isWhole: true, owns: () => true };
+const range = { replicaSet: 77, isWhole: true, owns: () => true };
 
-function run(replica: ReplicaEngine, ...args: (string | number)[]): string {
+function run(replica: ReplicaDatastore, ...args: (string | number)[]): string {
   let outcome = "";
   const task: ExecuteTask = {
     executed: (reply) => void (outcome = String.fromCharCode(...reply!.copyBytes()).trimEnd()),
@@ -16,33 +16,33 @@ function run(replica: ReplicaEngine, ...args: (string | number)[]): string {
 
 Deno.test("commit() returns false while the changes wait to be written", async () => {
   await using subject = openStore();
-  const { engine, logEngine } = subject;
-  const replica = logEngine.openReplica(range);
+  const { engine, logDatastore } = subject;
+  const replica = logDatastore.openReplica(range);
   const file = { isBehind: false, isFull: false, hasChanges: true, commit() {}, close() {} };
   Object.defineProperty(engine, "file", { value: file });
-  assertEquals([run(replica, "SET", "a", 1), logEngine.commit()], ["+OK", true]);
+  assertEquals([run(replica, "SET", "a", 1), logDatastore.commit()], ["+OK", true]);
   file.commit = () => {
     file.isBehind = true;
     throw new Error("disk I/O error");
   };
-  assertEquals([run(replica, "SET", "a", 2), logEngine.commit(), logEngine.commit()], ["+OK", false, false]);
+  assertEquals([run(replica, "SET", "a", 2), logDatastore.commit(), logDatastore.commit()], ["+OK", false, false]);
   file.commit = () => void (file.isBehind = false);
-  assertEquals([run(replica, "GET", "a"), logEngine.commit()], ["$1\r\n2", true]);
+  assertEquals([run(replica, "GET", "a"), logDatastore.commit()], ["$1\r\n2", true]);
 });
 
 Deno.test("expired keys stay while there are replicas", async () => {
   await using subject = openStore();
-  const { clock, store, logEngine, engine } = subject;
+  const { clock, store, logDatastore, engine } = subject;
   await store.start();
-  const replica = logEngine.openReplica(range);
+  const replica = logDatastore.openReplica(range);
   run(replica, "SET", "a", 1, "PX", 100);
-  logEngine.commit();
+  logDatastore.commit();
   await clock.run(1000);
-  assertEquals([engine.keyCount, logEngine.findExpired(10)], [1, [{ database: 0, key: "a" }]]);
-  assertEquals([run(replica, "TOUCH", "a"), logEngine.findExpired(10)], [":0", []]);
+  assertEquals([engine.keyCount, logDatastore.findExpired(10)], [1, [{ database: 0, key: "a" }]]);
+  assertEquals([run(replica, "TOUCH", "a"), logDatastore.findExpired(10)], [":0", []]);
   run(replica, "SET", "a", 1, "PX", 100);
-  logEngine.deleteLogs();
-  logEngine.commit();
+  logDatastore.deleteLogs();
+  logDatastore.commit();
   await clock.run(1000);
   assertEquals(engine.keyCount, 0);
 });

@@ -203,7 +203,7 @@ Deno.test("execute() has no reply for a command that has to wait", () => {
   assertEquals([reply, effects.map(textOf)], ["*2\r\n$1\r\nl\r\n$1\r\nx\r\n", ["LREM l 1 x"]]);
 });
 
-Deno.test("FLUSHDB, clear() and copyNext() concern only the keys of the placement", () => {
+Deno.test("FLUSHDB, clear() and copyNext() concern only the keys of the replica set", () => {
   using replica = new TestReplica(undefined, undefined, (key) => key[0] === 97);
   for (const key of ["a1", "a2", "b1"]) replica.execute(["SET", key, 1]);
   assertEquals(replica.contents().length, 2);

@@ -1,7 +1,7 @@
-/** A `ReplicaEngine` that runs nothing, and keeps the log in memory. */
-import type { ReplicaEngine, ReplicaState, StoredReplica } from "../../core/effects/replica_datastore.ts";
+/** A `ReplicaDatastore` that runs nothing, and keeps the log in memory. */
+import type { ReplicaDatastore, ReplicaState, StoredReplica } from "../../core/effects/replica_datastore.ts";
 
-export class MemoryEngine implements ReplicaEngine {
+export class MemoryDatastore implements ReplicaDatastore {
   state: ReplicaState | undefined;
   after = 0;
   entries: Uint8Array[] = [];
