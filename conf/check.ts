@@ -6,9 +6,17 @@ import { Consistency } from "../core/consistency.ts";
 import { type Address, formatAddress } from "../core/system/transport.ts";
 import { checkTls } from "./check_tls.ts";
 import type { ConfProblem } from "./conf_error.ts";
-import type { Values, WrittenValues } from "./parse.ts";
-import { type ConfField, options } from "./schema.ts";
+import { type ConfField, options, type Values } from "./schema.ts";
 import { AUTO, formatBytes, type SeedAddress } from "./value_types.ts";
+
+/** The text and line of an option, with one item for a scalar. */
+export interface WrittenValue {
+  readonly line: number;
+  readonly items: readonly { readonly text: string; readonly line: number }[];
+}
+
+/** The options that the file sets. */
+export type WrittenValues = ReadonlyMap<ConfField, WrittenValue>;
 
 export interface CheckedConf {
   readonly problems: readonly ConfProblem[];

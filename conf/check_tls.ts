@@ -1,6 +1,5 @@
 /** The rules between the options of the group "Encryption". */
-import type { Values } from "./parse.ts";
-import type { ConfField } from "./schema.ts";
+import type { ConfField, Values } from "./schema.ts";
 
 export interface TlsFindings {
   /** What is wrong with the value of an option. */

@@ -1,8 +1,8 @@
 /** Reads configuration files. */
 import { ConfError } from "./conf_error.ts";
 import builtInText from "./dynomite.yml" with { type: "text" };
-import { parseConf, type ParsedConf, type Values } from "./parse.ts";
-import type { Conf } from "./schema.ts";
+import { parseConf, type ParsedConf } from "./parse.ts";
+import type { Conf, Values } from "./schema.ts";
 
 /** Used without `-c`, if it exists. */
 const DEFAULT_PATH = "conf/dynomite.yml";

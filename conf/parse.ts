@@ -7,10 +7,10 @@
  * Problems are collected and thrown together, in the order of their lines. Parsing resolves no name and opens no file.
  */
 import { parse as parseYaml } from "@std/yaml";
-import { checkConf } from "./check.ts";
+import { checkConf, type WrittenValue } from "./check.ts";
 import { ConfError, type ConfProblem, describeProblem } from "./conf_error.ts";
 import type { Option } from "./option.ts";
-import { type Conf, type ConfField, findOption, optionRows } from "./schema.ts";
+import { type Conf, type ConfField, findOption, optionRows, type Values } from "./schema.ts";
 import { suggest } from "./suggest.ts";
 import { findTextProblem } from "./text_problems.ts";
 import { Problem } from "./value_types.ts";
@@ -21,17 +21,6 @@ export interface ParsedConf {
   /** Log lines about options that have no effect: `conf/dynomite.yml:12: mbuf_size: ...`. */
   readonly notices: readonly string[];
 }
-
-/** The text and line of an option, with one item for a scalar. */
-export interface WrittenValue {
-  readonly line: number;
-  readonly items: readonly { readonly text: string; readonly line: number }[];
-}
-
-/** The values parsed so far. Fields with an invalid value are missing. */
-export type Values = { [F in keyof Conf]?: Conf[F] };
-/** The options that the file sets. */
-export type WrittenValues = ReadonlyMap<ConfField, WrittenValue>;
 
 /** What Redis, Memcached and others call an option. */
 const otherNames: Readonly<Record<string, string>> = {

@@ -657,6 +657,9 @@ export type Conf =
 /** The fields of `Conf` that are options. */
 export type ConfField = CurrentName;
 
+/** The values parsed so far. Fields with an invalid value are missing. */
+export type Values = { [F in keyof Conf]?: Conf[F] };
+
 /** All options with the names of their fields, in the order of the documentation. */
 export const optionRows: readonly (readonly [field: string, option: Option<unknown>])[] = Object.entries(options);
 

@@ -1,9 +1,8 @@
 /** Requests that wait until a key has what they ask for, such as BLPOP. */
+import type { ByteWriter } from "./lib/bytes.ts";
 import type { Logger } from "./system/logger.ts";
-import type { BlockingCodec } from "./protocol.ts";
-import type { Replica } from "./replica.ts";
-import type { Failure, Reply, ReplySink } from "./reply.ts";
-import type { Request } from "./request.ts";
+import type { Failure, Reply, ReplyKind, ReplySink } from "./reply.ts";
+import type { Command, KeyList, Request } from "./request.ts";
 
 /** Why a request stops waiting. */
 export const Unblock = {
@@ -37,13 +36,56 @@ export interface Blockable {
   unblock(reason: Unblock, id?: number): void;
 }
 
+/** Requests that wait until a key has what they ask for, such as BLPOP. */
+export interface BlockingCodec {
+  /**
+   * Time after which it stops waiting, in ms; 0 for never. Undefined if it gets its reply at once: it is invalid, or
+   * asks for something that is always there.
+   */
+  timeoutMsOf(request: Request): number | undefined;
+  /** The queue that it joins at each of its keys. The requests of one queue ask for the same elements. */
+  queueOf(request: Request): string;
+  /** True if all requests of this queue get the same element, as readers of a stream do. */
+  sharesElements(queue: string): boolean;
+  /** Adds the keys that it waits for. */
+  findAwaitedKeys(request: Request, keys: KeyList): void;
+  /** True if it adds the element to another key. */
+  pushes(command: Command): boolean;
+  /** Copies it as a transaction, in which it doesn't wait. */
+  copy(request: Request): Request;
+  /**
+   * XREAD can ask for entries from now on (`$`). Returns a transaction that finds out where a stream ends; undefined if
+   * that isn't needed.
+   */
+  findStart(copy: Request): Request | undefined;
+  /** Returns the copy with the start that `reply` tells; undefined if that is an error, which is then in `error`. */
+  setStart(copy: Request, reply: Reply, error: Reply): Request | undefined;
+  /** Returns the command of a copy. */
+  commandOf(copy: Request): Request;
+  /** Finds its reply in that of the transaction. Returns false if it has to wait. `isRetry`: it has waited already. */
+  readReply(command: Command, transaction: Reply, isRetry: boolean, reply: Reply): boolean;
+  /** Returns a request that puts back what it has popped; undefined if nothing is lost. */
+  undo(copy: Request, reply: Reply): Request | undefined;
+  /** Returns a request that unblocks the request `id` of the same link, for another node. */
+  unblockRequest(id: number, reason: Unblock): Request;
+  /** True for the reply of a request that got nothing in its time. */
+  hasTimedOut(reply: Reply): boolean;
+  /** Writes the reply for a client that is no longer blocked. */
+  writeUnblocked(reason: Unblock, replyFormat: number, out: ByteWriter): ReplyKind;
+}
+
+/** Takes the request that puts an element back. */
+interface Primary {
+  send(request: Request, sink: ReplySink, target: number): void;
+}
+
 /** A request that was refused. */
 export const neverBlocked: BlockedRequest = { isWaiting: false, hasWaited: false, unblock() {} };
 
 /**
  * Puts back what was popped for a client that has disconnected. `copy` is that of the request (`BlockingCodec.copy`).
  */
-export function putBack(codec: BlockingCodec, copy: Request, reply: Reply, primary: Replica, logger: Logger): void {
+export function putBack(codec: BlockingCodec, copy: Request, reply: Reply, primary: Primary, logger: Logger): void {
   const request = codec.undo(copy, reply);
   if (request === undefined) return;
   primary.send(request, {
@@ -62,11 +104,11 @@ export function putBack(codec: BlockingCodec, copy: Request, reply: Reply, prima
 export class PutBackSink implements ReplySink {
   readonly copy: Request;
   readonly #codec: BlockingCodec;
-  readonly #primary: Replica;
+  readonly #primary: Primary;
   readonly #logger: Logger;
   readonly #sink: ReplySink;
 
-  constructor(codec: BlockingCodec, copy: Request, primary: Replica, logger: Logger, sink: ReplySink) {
+  constructor(codec: BlockingCodec, copy: Request, primary: Primary, logger: Logger, sink: ReplySink) {
     this.#codec = codec;
     this.copy = copy;
     this.#primary = primary;

@@ -2,7 +2,7 @@
  * How the copies of a key are listed, compared and repaired (core/verify). All requests own their bytes; a read goes to
  * one replica.
  */
-import type { Question } from "./protocol.ts";
+import type { Question } from "./question.ts";
 import type { Reply } from "./reply.ts";
 import type { Request } from "./request.ts";
 

@@ -4,6 +4,23 @@ import type { LogDatastore } from "./effects/replica_datastore.ts";
 import type { Request } from "./request.ts";
 import type { DatastoreStats, QueueGauges } from "./stats/upstream_stats.ts";
 
+/** What a message of `Protocol.datastoreChanges` says. */
+export const ChangeKind = {
+  /** The datastore has changed these keys. */
+  Changed: "changed",
+  /** It has deleted all keys. */
+  Emptied: "emptied",
+  /** Messages are missing: any key may have changed. */
+  Unknown: "unknown",
+  /** A client of the sending node writes these keys. */
+  Written: "written",
+  /** In place of keys: what clients have changed of the users (node/user_changes.ts). */
+  Users: "users",
+  /** The node is to write its ACL file. */
+  SaveUsers: "save users",
+} as const;
+export type ChangeKind = typeof ChangeKind[keyof typeof ChangeKind];
+
 /** The local datastore: a Redis or Memcached server behind a pool of links, or the embedded one. */
 export interface DataStore extends Replica {
   /** Rejects if the embedded engine can't be opened. An unreachable server is no error: it is retried until `close`. */

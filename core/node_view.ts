@@ -2,7 +2,7 @@
  * What a node shows of itself to its protocols (INFO, CONFIG, CLIENT, `stats`) and to the stats port. Nothing here has
  * the names or formats of one protocol.
  */
-import type { Blockable } from "./blocked_request.ts";
+import type { ClientView } from "./client_view.ts";
 import type { Clock } from "./system/clock.ts";
 import type { Levels } from "./consistency.ts";
 import type { DataStore } from "./datastore.ts";
@@ -17,7 +17,6 @@ import type { Tracking } from "./pubsub/tracking.ts";
 import type { Failure } from "./reply.ts";
 import { type Request, Scope } from "./request.ts";
 import type { RequestGate } from "./request_gate.ts";
-import type { Session } from "./session.ts";
 import type { CommandStats } from "./stats/command_stats.ts";
 import type { HotKeys } from "./stats/hot_keys.ts";
 import type { Measures } from "./stats/measures.ts";
@@ -25,32 +24,6 @@ import type { SlowLog } from "./stats/slow_log.ts";
 import type { Stats } from "./stats/stats.ts";
 import type { Address } from "./system/transport.ts";
 import type { AclFile, UserDirectory, UserSharing } from "./users.ts";
-
-/** One open client connection. */
-export interface ClientView {
-  /** Unique for the life of the process, from 1. */
-  readonly id: number;
-  /** `host:port` of the client, and of the node's end. */
-  readonly remote: string;
-  readonly local: string;
-  readonly session: Session;
-  /** Monotonic ms. */
-  readonly connectedAt: number;
-  readonly lastRequestAt: number;
-  /** Name of its last command. */
-  readonly lastCommand: string;
-  /** Requests without a reply, and reply bytes not sent yet. */
-  readonly pendingRequests: number;
-  readonly outputBytes: number;
-  /** Memory for the commands that it has queued for a transaction. */
-  queuedBytes: number;
-  readonly replies: Blockable;
-  /** Forgets the keys that it watches for its next transaction. */
-  unwatch(): void;
-  /** Sends `message[0, length)`, borrowed for the call, behind the replies to earlier requests. */
-  push(message: Uint8Array, length: number): void;
-  close(): void;
-}
 
 /** Where clients can connect to a node. */
 export interface ClientAddress {

@@ -6,15 +6,18 @@
  * more bytes, and continues where it stopped. It checks a length against its limit before it uses it, and skips over
  * payload bytes without scanning them.
  */
-import type { Unblock } from "./blocked_request.ts";
+import type { BlockingCodec } from "./blocked_request.ts";
+import type { ClientView } from "./client_view.ts";
+import { ChangeKind } from "./datastore.ts";
 import type { ByteWriter } from "./lib/bytes.ts";
 import type { CopyCodec } from "./copy_codec.ts";
 import type { Effect } from "./effects/effect.ts";
 import type { EffectCodec, ExpiryCodec } from "./effects/effect_codec.ts";
-import type { ClientAddress, ClientView, NodeView } from "./node_view.ts";
+import type { ClientAddress, NodeView } from "./node_view.ts";
 import type { Outage } from "./outage.ts";
 import type { TrackingCodec } from "./pubsub/tracking.ts";
-import type { Failure, Reply, ReplyKind } from "./reply.ts";
+import type { Question } from "./question.ts";
+import type { Failure, Reply } from "./reply.ts";
 import type { Command, KeyCopies, KeyList, Merge, Request } from "./request.ts";
 import type { GateCodec } from "./request_gate.ts";
 import type { Session } from "./session.ts";
@@ -172,44 +175,6 @@ export interface TransactionCodec {
   ): Reply;
 }
 
-/** Requests that wait until a key has what they ask for, such as BLPOP. */
-export interface BlockingCodec {
-  /**
-   * Time after which it stops waiting, in ms; 0 for never. Undefined if it gets its reply at once: it is invalid, or
-   * asks for something that is always there.
-   */
-  timeoutMsOf(request: Request): number | undefined;
-  /** The queue that it joins at each of its keys. The requests of one queue ask for the same elements. */
-  queueOf(request: Request): string;
-  /** True if all requests of this queue get the same element, as readers of a stream do. */
-  sharesElements(queue: string): boolean;
-  /** Adds the keys that it waits for. */
-  findAwaitedKeys(request: Request, keys: KeyList): void;
-  /** True if it adds the element to another key. */
-  pushes(command: Command): boolean;
-  /** Copies it as a transaction, in which it doesn't wait. */
-  copy(request: Request): Request;
-  /**
-   * XREAD can ask for entries from now on (`$`). Returns a transaction that finds out where a stream ends; undefined if
-   * that isn't needed.
-   */
-  findStart(copy: Request): Request | undefined;
-  /** Returns the copy with the start that `reply` tells; undefined if that is an error, which is then in `error`. */
-  setStart(copy: Request, reply: Reply, error: Reply): Request | undefined;
-  /** Returns the command of a copy. */
-  commandOf(copy: Request): Request;
-  /** Finds its reply in that of the transaction. Returns false if it has to wait. `isRetry`: it has waited already. */
-  readReply(command: Command, transaction: Reply, isRetry: boolean, reply: Reply): boolean;
-  /** Returns a request that puts back what it has popped; undefined if nothing is lost. */
-  undo(copy: Request, reply: Reply): Request | undefined;
-  /** Returns a request that unblocks the request `id` of the same link, for another node. */
-  unblockRequest(id: number, reason: Unblock): Request;
-  /** True for the reply of a request that got nothing in its time. */
-  hasTimedOut(reply: Reply): boolean;
-  /** Writes the reply for a client that is no longer blocked. */
-  writeUnblocked(reason: Unblock, replyFormat: number, out: ByteWriter): ReplyKind;
-}
-
 /** The messages that are published in a datastore itself, such as those of scripts. */
 export interface DatastoreMessages {
   /** Of the connection that gets them. */
@@ -225,47 +190,11 @@ export interface DatastoreMessages {
   read(push: Reply): Request | undefined;
 }
 
-/** What a message of `Protocol.datastoreChanges` says. */
-export const ChangeKind = {
-  /** The datastore has changed these keys. */
-  Changed: "changed",
-  /** It has deleted all keys. */
-  Emptied: "emptied",
-  /** Messages are missing: any key may have changed. */
-  Unknown: "unknown",
-  /** A client of the sending node writes these keys. */
-  Written: "written",
-  /** In place of keys: what clients have changed of the users (node/user_changes.ts). */
-  Users: "users",
-  /** The node is to write its ACL file. */
-  SaveUsers: "save users",
-} as const;
-export type ChangeKind = typeof ChangeKind[keyof typeof ChangeKind];
-
-/** What a node asks datastores before it can answer a request itself (`Command.asksDatastores`). */
-export interface Question {
-  /** What the other nodes get, if a client asks. */
-  readonly relayed?: Request | undefined;
-  readonly parts: readonly QuestionPart[];
-  /**
-   * Writes the answer to the client's request, or returns what else has to be asked first. `replies[i]` is that to
-   * `parts[i]`, or an error if no datastore replied.
-   */
-  answer(replies: readonly Reply[], out: ByteWriter): Question | void;
-}
-
 /** Requests that wait until enough copies have the earlier writes of their client (WAIT). */
 export interface CopiesWaitCodec {
   /** `timeoutMs` is 0 for any time. Undefined if the request is invalid: then `Protocol.answer` replies. */
   read(request: Request): { readonly copies: number; readonly timeoutMs: number } | undefined;
   writeReply(copies: number, out: ByteWriter): void;
-}
-
-export interface QuestionPart {
-  /** A read that goes to one replica. */
-  readonly request: Request;
-  /** It is for the datastore of this node, whatever the cluster looks like. */
-  readonly isLocal: boolean;
 }
 
 /** Asks a datastore what this program doesn't know about its version. */

@@ -1,4 +1,5 @@
 /** How the embedded engine writes replies. A protocol implements its interface in the wire format. */
+import type { ByteWriter } from "./lib/bytes.ts";
 
 /**
  * Replies to Redis commands, as the data types of RESP3. In RESP2 they have the older form that Redis uses: a map is a
@@ -56,4 +57,10 @@ export interface ItemWriter {
   metaEnd(data?: Uint8Array): void;
   /** The reply to `me`. */
   debug(key: Uint8Array, binary: boolean, metadata: readonly (readonly [name: string, value: string | number])[]): void;
+}
+
+/** A writer that is pointed at another buffer and reply format for each request. */
+export interface ReusableValueWriter extends ValueWriter {
+  out: ByteWriter;
+  replyFormat: number;
 }

@@ -7,9 +7,9 @@
  *
  * Otherwise `isActive` is false, and requests don't come here.
  */
+import type { ClientView } from "./client_view.ts";
 import { ByteWriter } from "./lib/bytes.ts";
 import type { Clock } from "./system/clock.ts";
-import type { ClientView } from "./node_view.ts";
 import type { Tracking } from "./pubsub/tracking.ts";
 import type { Request } from "./request.ts";
 import type { Session } from "./session.ts";

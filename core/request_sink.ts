@@ -1,4 +1,4 @@
-import type { ClientView } from "./node_view.ts";
+import type { ClientView } from "./client_view.ts";
 import type { After } from "./protocol.ts";
 import type { ReplyQueue } from "./reply_queue.ts";
 import type { Request } from "./request.ts";

@@ -17,7 +17,13 @@
  */
 import { createHash, timingSafeEqual } from "node:crypto";
 import { isLoopback } from "../system/transport.ts";
-import type { Route } from "./router.ts";
+
+/**
+ * Callers that may use a route. `anyone`: harmless, and needed by load balancers, monitoring and client libraries.
+ * `operator`: everything else. `page`: the files of the dashboard, which hold no data; the page loads that with the
+ * operator's token.
+ */
+export type Access = "anyone" | "operator" | "page";
 
 /** A proxy adds one of them. */
 const PROXY_HEADERS = ["forwarded", "via", "x-forwarded-for", "x-forwarded-host", "x-forwarded-proto", "x-real-ip"];
@@ -43,7 +49,7 @@ export interface Refusal {
 
 /** Returns undefined if the caller may use the route. */
 export function refusalOf(
-  { access, changes }: Pick<Route, "access" | "changes">,
+  { access, changes }: { readonly access: Access; readonly changes?: true },
   caller: Caller,
   { token, hostNames }: AccessRules,
 ): Refusal | undefined {

@@ -5,7 +5,6 @@ import type { NodeReport } from "../node_report.ts";
 import type { ClientProblem, LogReport } from "../node_view.ts";
 import { describeOutage, type Outage } from "../outage.ts";
 import { addressOf, type AdminNode, type RingNode, type Topology } from "./admin_node.ts";
-import { findNotices } from "./notices.ts";
 import { describeReplicaSet, replicasByNode } from "./replicas.ts";
 import { text } from "./responses.ts";
 
@@ -213,4 +212,46 @@ export function seedsList({ nodes }: Topology): string {
   return nodes.filter(({ tokens }) => tokens.length > 0)
     .map((node) => `${addressOf(node)}:${node.rack}:${node.datacenter}:${node.tokens.join(",")}`)
     .join("|");
+}
+
+/** What operators should know now: `dynomite top`, `dynomite describe` and the dashboard show these messages. */
+export interface Notice {
+  readonly about: "datacenter" | "datastore";
+  /** A datacenter, or the `host:port` of the node with the datastore. Null for several nodes. */
+  readonly name: string | null;
+  readonly state: DatacenterStatus["state"] | "UNAVAILABLE" | "READ_ONLY";
+  /** Otherwise, it says how a problem is being solved. */
+  readonly problem: boolean;
+  /** One sentence without a full stop. */
+  readonly text: string;
+}
+
+/** Names in one message. */
+const NAMES_SHOWN = 3;
+
+export function findNotices({ topology, datacenters = [], stateOf, problemOf }: RingView): readonly Notice[] {
+  const links = datacenters.map(({ name, state, text }) =>
+    ({ about: "datacenter", name, state, problem: state === "unreachable", text }) as const
+  );
+  const failing = topology.nodes.flatMap((node) => {
+    const state = stateOf(node);
+    return state === "UNAVAILABLE" || state === "READ_ONLY" ? [{ node, state }] : [];
+  });
+  const [first] = failing;
+  if (first === undefined) return links;
+  const datastore = { about: "datastore", problem: true } as const;
+  if (failing.length === 1) {
+    const text = `the datastore of ${placeOf(first.node)} ${problemOf(first.node)}`;
+    return [...links, { ...datastore, name: addressOf(first.node), state: first.state, text }];
+  }
+  const names = failing.slice(0, NAMES_SHOWN).map(({ node }) => placeOf(node)).join(", ");
+  const more = failing.length > NAMES_SHOWN ? ` and ${failing.length - NAMES_SHOWN} more` : "";
+  const state = failing.every(({ state }) => state === "READ_ONLY") ? "READ_ONLY" : "UNAVAILABLE";
+  const what = state === "READ_ONLY" ? "writes" : "all requests";
+  const text = `the datastores of ${failing.length} nodes can't serve ${what}: ${names}${more}`;
+  return [...links, { ...datastore, name: null, state, text }];
+}
+
+function placeOf(node: RingNode): string {
+  return `${addressOf(node)} (${node.datacenter}/${node.rack})`;
 }

@@ -2,16 +2,9 @@
  * From a request on the stats port to its response: route, method, access, handler. The table of routes is routes.ts.
  */
 import type { LogLevelControl } from "../system/logger.ts";
-import { type AccessRules, refusalOf } from "./access.ts";
+import { type Access, type AccessRules, refusalOf } from "./access.ts";
 import type { AdminNode } from "./admin_node.ts";
 import { text } from "./responses.ts";
-
-/**
- * Callers that may use a route. `anyone`: harmless, and needed by load balancers, monitoring and client libraries.
- * `operator`: everything else. `page`: the files of the dashboard, which hold no data; the page loads that with the
- * operator's token. Details are in access.ts.
- */
-export type Access = "anyone" | "operator" | "page";
 
 /** A request that a handler gets. */
 export interface AdminCall {

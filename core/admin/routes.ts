@@ -1,10 +1,11 @@
 /** The table of paths of the stats port. `/help`, the 404 response and the table in README.md are generated from it. */
+import type { Access } from "./access.ts";
 import { describeCluster, describeTopology, dynoTokenMap, ringOf, showSeeds } from "./cluster.ts";
 import { metricsResponse } from "./metrics.ts";
 import { showOwners } from "./owner.ts";
 import { describePeers, orderPeer } from "./peers.ts";
 import { json, OK, text } from "./responses.ts";
-import { type Access, methodsOf, type Route } from "./router.ts";
+import { methodsOf, type Route } from "./router.ts";
 import {
   describeReadRepairs,
   moveLogLevel,

@@ -8,10 +8,10 @@
  * If it is unknown whether the request has got an element, the client is disconnected, as by a Redis server that ends:
  * client libraries connect again after that, while an error ends some programs.
  */
-import { type BlockedRequest, neverBlocked, Unblock } from "../blocked_request.ts";
+import { type BlockedRequest, type BlockingCodec, neverBlocked, Unblock } from "../blocked_request.ts";
 import { ByteWriter } from "../lib/bytes.ts";
 import type { Clock } from "../system/clock.ts";
-import { After, type BlockingCodec } from "../protocol.ts";
+import { After } from "../protocol.ts";
 import type { Replica } from "../replica.ts";
 import { Failure, FailureKind, Reply, type ReplySink } from "../reply.ts";
 import type { Request } from "../request.ts";

@@ -4,8 +4,7 @@
  */
 import { ByteWriter, decode, NO_BYTES } from "../lib/bytes.ts";
 import { Consistency } from "../consistency.ts";
-import { type ClientCommand, CommandKind } from "../effects/effect.ts";
-import type { EntryId } from "../effects/log_entry.ts";
+import { type ClientCommand, CommandKind, type EntryId } from "../effects/effect.ts";
 import { Reply, ReplyKind } from "../reply.ts";
 import type { ReplyQueue } from "../reply_queue.ts";
 import type { Request } from "../request.ts";

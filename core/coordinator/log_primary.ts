@@ -9,8 +9,8 @@
 import { type BlockedRequest, putBack, Unblock } from "../blocked_request.ts";
 import { ByteWriter, decodeLatin1 } from "../lib/bytes.ts";
 import { Consistency } from "../consistency.ts";
-import { CommandKind, type KeyName } from "../effects/effect.ts";
-import type { EntryId, RequestId } from "../effects/log_entry.ts";
+import { CommandKind, type EntryId, type KeyName } from "../effects/effect.ts";
+import type { RequestId } from "../effects/log_entry.ts";
 import type { DedicatedLink, Replica } from "../replica.ts";
 import { type Failure, Reply, type ReplySink } from "../reply.ts";
 import { KeyList, type Request } from "../request.ts";

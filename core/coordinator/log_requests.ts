@@ -1,7 +1,7 @@
 /** Clients' requests for replica sets that have a log (core/replication/replication.ts). */
 import type { Consistency } from "../consistency.ts";
-import { type ClientCommand, CommandKind, type KeyName } from "../effects/effect.ts";
-import type { EntryId, RequestId } from "../effects/log_entry.ts";
+import { type ClientCommand, CommandKind, type EntryId, type KeyName } from "../effects/effect.ts";
+import type { RequestId } from "../effects/log_entry.ts";
 import type { NodeView } from "../node_view.ts";
 import type { Protocol } from "../protocol.ts";
 import type { LogRequestSink } from "../replication/requests/pending_request.ts";

@@ -1,5 +1,6 @@
 import { ByteWriter } from "../lib/bytes.ts";
-import type { Protocol, Question, QuestionPart } from "../protocol.ts";
+import type { Protocol } from "../protocol.ts";
+import type { Question, QuestionPart } from "../question.ts";
 import { type Failure, Reply, ReplyKind, type ReplySink } from "../reply.ts";
 
 /** Sends the part `index` of a question to a datastore. */

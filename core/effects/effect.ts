@@ -2,8 +2,13 @@
  * Commands and effects, as the log of a replica set has them. The primary runs a client's command and logs its effects,
  * which give the same result on every equal copy: `SET k v NX` that won is logged as `SET k v`.
  */
-import type { EntryId } from "./log_entry.ts";
 import type { Request } from "../request.ts";
+
+/** The epoch and position at which an entry was first logged. It never changes. */
+export interface EntryId {
+  readonly epoch: number;
+  readonly position: number;
+}
 
 /** A key in latin-1 (one character for each byte), with the number of its database. */
 export interface KeyName {

@@ -14,8 +14,16 @@ import {
   optional,
   struct,
 } from "../lib/binary_codec.ts";
-import { type ClientCommand, CommandKind, type Effect, EffectKind, type KeyName, type WatchedKeys } from "./effect.ts";
-import type { EntryId, EpochStart, LogBase, RequestId } from "./log_entry.ts";
+import {
+  type ClientCommand,
+  CommandKind,
+  type Effect,
+  EffectKind,
+  type EntryId,
+  type KeyName,
+  type WatchedKeys,
+} from "./effect.ts";
+import type { EpochStart, LogBase, RequestId } from "./log_entry.ts";
 
 export const entryId: Codec<EntryId> = {
   write({ epoch, position }, out) {

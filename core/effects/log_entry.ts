@@ -1,11 +1,5 @@
 /** The entries of a replica set's log (log/stored_log.ts). Numbers are integers below 2 ** 53. */
-import type { Effect } from "./effect.ts";
-
-/** The epoch and position at which an entry was first logged. It never changes. */
-export interface EntryId {
-  readonly epoch: number;
-  readonly position: number;
-}
+import type { Effect, EntryId } from "./effect.ts";
 
 /** A client's request, the same in all its attempts. */
 export interface RequestId {

@@ -5,10 +5,10 @@
  * Each call with a task leads to exactly one call of the task, in the order of the calls. The embedded engine answers
  * before the call returns. A Redis server answers later; until then, more calls can follow.
  */
-import type { ClientCommand, Effect, KeyName } from "./effect.ts";
+import type { ClientCommand, Effect, EntryId, KeyName } from "./effect.ts";
 import type { EffectList } from "./effect_list.ts";
 import type { EntryRange } from "./entry_codec.ts";
-import type { EntryId, EpochStart, LogBase } from "./log_entry.ts";
+import type { EpochStart, LogBase } from "./log_entry.ts";
 import type { Reply } from "../reply.ts";
 
 export interface ExecuteTask {

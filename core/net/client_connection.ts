@@ -6,6 +6,7 @@
  *
  * While too many requests have no reply, or too many replies are unread, it doesn't read (backpressure.ts).
  */
+import type { NodeView } from "../node_view.ts";
 import type { Severity } from "../system/logger.ts";
 import { After, INCOMPLETE, INVALID, type RequestParser } from "../protocol.ts";
 import type { Reply } from "../reply.ts";
@@ -17,9 +18,9 @@ import type { Stats } from "../stats/stats.ts";
 import { noQueues, type QueueGauges } from "../stats/upstream_stats.ts";
 import type { Connection } from "../system/transport.ts";
 import type { WatchedKeys } from "../watched_keys.ts";
-import { type Budget, type BusyLink, CONNECTION_BYTES_MIN } from "./backpressure.ts";
+import type { BusyLink } from "./backpressure.ts";
+import { type Budget, CONNECTION_BYTES_MIN } from "./budget.ts";
 import type { ClientQueueOwner } from "./client_reply_queue.ts";
-import { limitOutput, logClosed } from "./connection_sweep.ts";
 import type { Evictable } from "./eviction.ts";
 import type { ClientParts, InboundRole } from "./inbound_role.ts";
 import { linger } from "./linger.ts";
@@ -407,4 +408,23 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
     this.#resume = undefined;
     resume?.();
   }
+}
+
+/** Closes a client that doesn't keep up with its replies or messages. */
+export function limitOutput(client: ClientConnection, node: NodeView, now: number): void {
+  const { normal, pubsub } = node.outputLimits;
+  const limit = node.pubsub.isSubscriber(client) ? pubsub : normal;
+  const bytes = client.output.waitingBytes + client.replies.messageBytes;
+  if (!client.output.exceeds(limit, bytes, now)) return;
+  client.stats.client_output_limit_closed++;
+  client.evict(`it had ${bytes} unread bytes (client_output_buffer_limit)`);
+}
+
+export function logClosed(
+  { kind, remote }: ClientConnection,
+  { logger }: NodeView,
+  reason: string,
+  severity: Severity = "warn",
+): void {
+  logger[severity](`${kind} {${kind}} closed: {reason}`, { category: `${kind}s`, [kind]: remote, reason });
 }

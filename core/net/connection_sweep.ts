@@ -1,7 +1,6 @@
 /** Closes connections that are idle, silent or too slow. */
-import type { Severity } from "../system/logger.ts";
 import type { NodeView } from "../node_view.ts";
-import type { ClientConnection } from "./client_connection.ts";
+import { type ClientConnection, limitOutput } from "./client_connection.ts";
 
 /** A silent peer is gone: it would send a probe every 15 s (upstream_session.ts). */
 const PEER_SILENCE_MS_MAX = 60_000;
@@ -15,25 +14,6 @@ export function sweepClient(client: ClientConnection, node: NodeView, now: numbe
   if (idleMsMax === 0 || now - client.lastRequestAt <= idleMsMax || !client.isIdle) return;
   // Subscribers only listen.
   if (!node.pubsub.isSubscriber(client)) client.close();
-}
-
-/** Closes a client that doesn't keep up with its replies or messages. */
-export function limitOutput(client: ClientConnection, node: NodeView, now: number): void {
-  const { normal, pubsub } = node.outputLimits;
-  const limit = node.pubsub.isSubscriber(client) ? pubsub : normal;
-  const bytes = client.output.waitingBytes + client.replies.messageBytes;
-  if (!client.output.exceeds(limit, bytes, now)) return;
-  client.stats.client_output_limit_closed++;
-  client.evict(`it had ${bytes} unread bytes (client_output_buffer_limit)`);
-}
-
-export function logClosed(
-  { kind, remote }: ClientConnection,
-  { logger }: NodeView,
-  reason: string,
-  severity: Severity = "warn",
-): void {
-  logger[severity](`${kind} {${kind}} closed: {reason}`, { category: `${kind}s`, [kind]: remote, reason });
 }
 
 /** True if the connection can be closed for another one. A node of C Dynomite may vanish without a trace. */

@@ -6,7 +6,7 @@
  *     a large reply waits for memory    those that have read nothing for 1 s, or for less if that has happened before
  *     others wait for long              the one that holds the most, unless it makes progress
  */
-import type { Budget } from "./backpressure.ts";
+import type { Budget } from "./budget.ts";
 import type { OutputMeter } from "./output_meter.ts";
 
 export interface Evictable {

@@ -5,6 +5,7 @@
  *     coordinator    PeerFraming    --- requests, notices --->    PeerRequestParser    replica
  *     (peer.ts)                     <--- replies, notices ---     PeerReplyQueue       (inbound_role.ts)
  */
+import type { BlockingCodec } from "../blocked_request.ts";
 import { ByteWriter, decode } from "../lib/bytes.ts";
 import {
   DEFERRAL_TEXT,
@@ -27,7 +28,6 @@ import {
   PeerMessage,
 } from "../peer_codec.ts";
 import {
-  type BlockingCodec,
   type Handshake,
   INCOMPLETE,
   INVALID,

@@ -6,7 +6,7 @@
  *     take() false  -> delayed -> release(), at each sweep -> link
  */
 import { ByteWriter } from "../lib/bytes.ts";
-import type { Budget } from "./backpressure.ts";
+import type { Budget } from "./budget.ts";
 
 export class RateLimiter {
   /** Requests that wait, in order. After `take` returned false, write the request here and call `delay`. */

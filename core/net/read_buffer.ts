@@ -10,7 +10,7 @@
  */
 import { assert } from "../lib/assert.ts";
 import type { Connection } from "../system/transport.ts";
-import type { Budget } from "./backpressure.ts";
+import type { Budget } from "./budget.ts";
 import { pooledSize } from "./buffer_pool.ts";
 
 /** After this many bytes of a frame there is room for the rest of it at once. */

@@ -11,7 +11,7 @@ import { assert } from "../lib/assert.ts";
 import { ByteWriter } from "../lib/bytes.ts";
 import type { Flushable, Tick } from "../system/clock.ts";
 import type { Connection } from "../system/transport.ts";
-import type { Budget } from "./backpressure.ts";
+import type { Budget } from "./budget.ts";
 
 /** A run of at least this many bytes becomes a chunk. */
 const CHUNK_BYTES_MIN = 64 * 1024;

@@ -2,22 +2,29 @@
  * Where clients can connect: to this node, and to the others, which tell their ports (peers.ts). When one of them can't
  * serve clients any more, those of this node are told (`Protocol.lostMessages`).
  */
-import type { ClientAddress } from "../node_view.ts";
+import type { NodeState } from "../node_state.ts";
+import type { ClientAddress, NodeView } from "../node_view.ts";
 import type { ReportedClientPorts } from "../node_report.ts";
 import type { TopologyNode } from "../ring/topology.ts";
 import { type Address, formatAddress } from "../system/transport.ts";
-import type { Node } from "./node.ts";
+import type { PeersNode } from "./peers.ts";
 import { tlsAddressOf } from "./ports.ts";
 
 /** A node that can't serve clients for this time counts as lost. */
 const LOST_MS = 1_000;
 
+/** What it needs of its node. */
+type AddressedNode = Omit<NodeView & PeersNode, "clientAddresses"> & {
+  readonly state: NodeState;
+  readonly serving: boolean;
+};
+
 export class ClientAddresses {
-  readonly #node: Node;
+  readonly #node: AddressedNode;
   /** The other nodes that could serve clients, by the `host:port` of their peer ports, and until when: clock ms. */
   readonly #ready = new Map<string, { readonly address: ClientAddress; readonly until: number }>();
 
-  constructor(node: Node) {
+  constructor(node: AddressedNode) {
     this.#node = node;
   }
 

@@ -5,8 +5,12 @@
  *     start()  ports -> datastore -> peer port serves -> seeds -> links to peers -> gossip -> client port serves
  *     stop()   gossip -> client port (drained) -> peer port (drained) -> links to peers -> datastore
  */
+import { findClientProblems } from "../coordinator/client_problems.ts";
+import { type KeyPlan, planKey } from "../coordinator/key_plan.ts";
 import { assert } from "../lib/assert.ts";
 import { Unblock } from "../blocked_request.ts";
+import type { NodeReport } from "../node_report.ts";
+import type { Access } from "../request.ts";
 import type { Clock } from "../system/clock.ts";
 import type { Levels } from "../consistency.ts";
 import { createClusterView } from "../coordinator/cluster_view.ts";
@@ -23,14 +27,13 @@ import { sweepClient, sweepPeer } from "../net/connection_sweep.ts";
 import { Peers } from "../net/peers.ts";
 import { readActivity } from "./activity.ts";
 import { type NodeEvent, NodeEvents, takeSnapshot } from "./events.ts";
-import { NodeInsight } from "./insight.ts";
 import { createReplication } from "./replication.ts";
 import { DatacenterWatches } from "./datacenters.ts";
 import type { NodeOptions, NodeParts, StartSteps } from "./options.ts";
-import { awaitPeers, createPeer, sendReports, warnIfEmpty } from "./peers.ts";
+import { awaitPeers, createOwnReport, createPeer, sendReports, warnIfEmpty } from "./peers.ts";
 import { bindClients, bindPeers, serveClients, servePeers } from "./ports.ts";
 import type { NodeState } from "../node_state.ts";
-import type { BufferUsage, NodeView, PeerOrder } from "../node_view.ts";
+import type { BufferUsage, ClientProblem, NodeView, PeerOrder } from "../node_view.ts";
 import type { Outage } from "../outage.ts";
 import type { OutputLimits } from "../output_limits.ts";
 import type { ProcessInfo } from "../system/process_info.ts";
@@ -86,7 +89,13 @@ export class Node implements NodeView {
   readonly coordinator: Coordinator;
   readonly partitioner: Partitioner;
   readonly tracing: RequestTracing;
-  readonly insight: NodeInsight = new NodeInsight(this);
+  /** What operators ask a node about its cluster: see AdminNode. */
+  readonly insight = {
+    planKey: (key: Uint8Array, access: Access): KeyPlan => planKey(key, access, this),
+    findClientProblems: (): readonly ClientProblem[] => findClientProblems(this),
+    reportOf: (address: string): NodeReport | undefined =>
+      this.peers.find(address)?.report ?? (address === this.peerAddress ? createOwnReport(this) : undefined),
+  };
   readonly datacenters: DatacenterWatches<TopologyNode> = new DatacenterWatches(this);
   readonly reachability: Reachability = new Reachability(this);
   readonly peers: Peers;

@@ -1,16 +1,44 @@
 /** The other nodes, as this node connects to them, and what they tell each other. */
+import type { NodeView } from "../node_view.ts";
+import type { Topology, TopologyNode } from "../ring/topology.ts";
 import { withFields } from "../system/logger.ts";
 import { Peer } from "../net/peer.ts";
-import type { PeerNode } from "../net/peers.ts";
-import type { Node } from "./node.ts";
-import { linkOptionsOf } from "./options.ts";
-import { createReport, describeHashing, type NodeReport, readReport, writeReport } from "../node_report.ts";
-import { formatAddress } from "../system/transport.ts";
+import type { PeerNode, Peers } from "../net/peers.ts";
+import type { DatacenterWatches } from "./datacenters.ts";
+import { linkOptionsOf, type NodeOptions, type NodeParts } from "./options.ts";
+import {
+  createReport,
+  describeHashing,
+  type NodeReport,
+  readReport,
+  type ReportedClientPorts,
+  writeReport,
+} from "../node_report.ts";
+import { formatAddress, type Listener } from "../system/transport.ts";
+import type { SharedUsers } from "./shared_users.ts";
+
+/** What these functions need of their node. */
+export interface PeersNode extends Pick<NodeView, "clock" | "logger" | "measures" | "dataStore"> {
+  readonly options: NodeOptions;
+  readonly parts: NodeParts;
+  readonly topology: Topology;
+  readonly latestTopology: Topology;
+  readonly peers: Peers;
+  readonly timeoutFactor: number;
+  readonly logs: { readonly hasLogs: boolean };
+  readonly keyChanges: { update(): void };
+  readonly reachability: { heard(): void };
+  readonly sharedUsers: SharedUsers;
+  readonly datacenters: DatacenterWatches<TopologyNode>;
+  readonly clientAddresses: { readonly reported: ReportedClientPorts };
+  readonly clientPort: Listener | undefined;
+  stop(): Promise<void>;
+}
 
 /** Time between two checks of whether the others have connected. */
 const CHECK_MS = 10;
 
-export function createPeer(node: Node, { host, port, rack, datacenter }: PeerNode): Peer {
+export function createPeer(node: PeersNode, { host, port, rack, datacenter }: PeerNode): Peer {
   const { parts, options, measures } = node;
   const sameDatacenter = datacenter === options.datacenter;
   const peer = new Peer(
@@ -33,7 +61,7 @@ export function createPeer(node: Node, { host, port, rack, datacenter }: PeerNod
   return peer;
 }
 
-export function createOwnReport(node: Node, isFirst = false): NodeReport {
+export function createOwnReport(node: PeersNode, isFirst = false): NodeReport {
   const { topology, options, dataStore, measures, datacenters, sharedUsers, clientAddresses } = node;
   return createReport(
     topology.local,
@@ -46,13 +74,13 @@ export function createOwnReport(node: Node, isFirst = false): NodeReport {
     isFirst,
   );
 }
-export function sendReports(node: Node): void {
+export function sendReports(node: PeersNode): void {
   const report = writeReport(createOwnReport(node));
   for (const peer of node.peers.list()) peer.sendReport(report);
 }
 
 /** Another node has connected, so requests reach it, too. */
-export function receiveReport(node: Node, bytes: Uint8Array, start: number, end: number): void {
+export function receiveReport(node: PeersNode, bytes: Uint8Array, start: number, end: number): void {
   const report = readReport(bytes, start, end);
   if (report !== undefined) node.reachability.heard();
   const sender = report &&
@@ -73,14 +101,14 @@ export function receiveReport(node: Node, bytes: Uint8Array, start: number, end:
   node.logger.warn("peer {peer} ({rack}) has no keys, unlike this node: {next}", fields);
 }
 /** With another hash, each node looks for keys at the wrong nodes. */
-function hashingProblem({ options }: Node, { report, name }: Peer): string | undefined {
+function hashingProblem({ options }: PeersNode, { report, name }: Peer): string | undefined {
   const own = describeHashing(options);
   return report === undefined || report.hashing === own
     ? undefined
     : `expected ${report.hashing}, as on ${name}, got ${own}`;
 }
 /** Without a log, a node gets no earlier writes. */
-function lackOf({ parts: { protocol } }: Node): string {
+function lackOf({ parts: { protocol } }: PeersNode): string {
   const cure = protocol.copies === undefined ? "clients write them again" : "`dynomite verify --repair` copies them";
   return `it lacks all earlier keys until ${cure}`;
 }
@@ -89,7 +117,7 @@ function lackOf({ parts: { protocol } }: Node): string {
  * Settles when the other nodes that are up have connected to this one, or after `limitMs`: before that, it misses
  * writes. Stops the node and throws if they have another hash.
  */
-export async function awaitPeers(node: Node, limitMs: number): Promise<void> {
+export async function awaitPeers(node: PeersNode, limitMs: number): Promise<void> {
   const { clock } = node;
   const deadline = clock.now() + limitMs;
   const isMissing = (peer: Peer) => peer.up && !peer.legacy && peer.report === undefined;
@@ -104,7 +132,7 @@ export async function awaitPeers(node: Node, limitMs: number): Promise<void> {
 }
 
 /** To be called when the node is ready. */
-export function warnIfEmpty(node: Node): void {
+export function warnIfEmpty(node: PeersNode): void {
   const { dataStore, peers, logs, logger } = node;
   const others = Math.max(0, ...peers.list().map(({ report }) => report?.keys ?? 0));
   if (dataStore.keyCount?.() !== 0 || others === 0 || logs.hasLogs) return;

@@ -9,11 +9,12 @@
  *
  * A node with an ACL file stores the changes, too.
  */
+import { ChangeKind } from "../datastore.ts";
 import { decode, decodeLatin1, encodeLatin1 } from "../lib/bytes.ts";
 import type { Clock } from "../system/clock.ts";
 import { type Logger, messageOf } from "../system/logger.ts";
 import type { Peer } from "../net/peer.ts";
-import { ChangeKind, type Protocol } from "../protocol.ts";
+import type { Protocol } from "../protocol.ts";
 import { SendFlags } from "../replica.ts";
 import { Reply, type ReplySink } from "../reply.ts";
 import { UserChanges } from "./user_changes.ts";

@@ -11,8 +11,7 @@
  */
 import { decodeLatin1 } from "../lib/bytes.ts";
 import type { Clock } from "../system/clock.ts";
-import type { DataStore } from "../datastore.ts";
-import { ChangeKind, type Protocol } from "../protocol.ts";
+import { ChangeKind, type DataStore } from "../datastore.ts";
 import { type Replica, SendFlags } from "../replica.ts";
 import { noSink, type ReplySink } from "../reply.ts";
 import type { Request } from "../request.ts";
@@ -29,7 +28,11 @@ const LOCAL = 0;
 
 /** What it needs of its node. */
 export interface KeyChangesNode {
-  readonly parts: { readonly protocol: Pick<Protocol, "datastoreChanges"> };
+  readonly parts: {
+    readonly protocol: {
+      readonly datastoreChanges?: { build(kind: ChangeKind, keys?: readonly Uint8Array[]): Request };
+    };
+  };
   readonly tracking: Tracking;
   readonly gate: { update(): void };
   readonly dataStore: DataStore;

@@ -8,9 +8,9 @@
  * A key is remembered before the read is sent, and the message goes behind the replies to earlier requests. So a client
  * gets it after any old value, and deletes that. A message too many does no harm.
  */
+import type { ClientView } from "../client_view.ts";
 import { ByteWriter, decodeLatin1, encodeLatin1 } from "../lib/bytes.ts";
 import type { Clock } from "../system/clock.ts";
-import type { ClientView } from "../node_view.ts";
 import type { Request } from "../request.ts";
 
 /** What the protocol knows of keys and messages. */

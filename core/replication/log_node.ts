@@ -1,7 +1,7 @@
 import type { Flushable } from "../system/clock.ts";
-import type { Effect } from "../effects/effect.ts";
+import type { Effect, EntryId } from "../effects/effect.ts";
 import type { HybridClock } from "./log/hybrid_clock.ts";
-import type { EntryId, RequestId } from "../effects/log_entry.ts";
+import type { RequestId } from "../effects/log_entry.ts";
 import type { Random } from "../system/random.ts";
 import type { Replica } from "../replica.ts";
 import type { Reply } from "../reply.ts";

@@ -3,8 +3,8 @@
  * (tests/sim/ordered). The simulator also replaces them one by one, to test that its checks notice.
  */
 import type { Consistency } from "../consistency.ts";
-import { CommandKind } from "../effects/effect.ts";
-import type { Entry, EntryId } from "../effects/log_entry.ts";
+import { CommandKind, type EntryId } from "../effects/effect.ts";
+import type { Entry } from "../effects/log_entry.ts";
 import { bestLog } from "./replica/best_log.ts";
 import type { LogSummary } from "./messages/messages.ts";
 

@@ -5,10 +5,10 @@
 import { assert } from "../lib/assert.ts";
 import type { Clock, Flushable, Tick } from "../system/clock.ts";
 import type { Consistency } from "../consistency.ts";
-import type { ClientCommand, Effect } from "../effects/effect.ts";
+import type { ClientCommand, Effect, EntryId } from "../effects/effect.ts";
 import { HybridClock } from "./log/hybrid_clock.ts";
 import type { LogArchive } from "../system/log_archive.ts";
-import type { EntryId, RequestId } from "../effects/log_entry.ts";
+import type { RequestId } from "../effects/log_entry.ts";
 import { IdMap } from "../lib/id_map.ts";
 import type { Random } from "../system/random.ts";
 import type { DatastoreStatus, ReplicaDatastore } from "../effects/replica_datastore.ts";

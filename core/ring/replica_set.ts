@@ -11,7 +11,7 @@
  */
 import { encode, equalBytes } from "../lib/bytes.ts";
 import type { KeyHash } from "./hash/mod.ts";
-import type { Rack } from "./topology.ts";
+import type { Ring } from "./ring.ts";
 
 /** Turns keys into tokens. */
 export class Partitioner {
@@ -80,6 +80,11 @@ export interface ReplicaSet {
   readonly remote: readonly (readonly number[])[];
   /** All of them, nearest first. */
   readonly nearest: readonly number[];
+}
+
+/** What the table needs of a rack of the topology. */
+interface Rack {
+  readonly ring: Ring;
 }
 
 export class ReplicaSetTable {

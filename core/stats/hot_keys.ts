@@ -10,7 +10,6 @@
  */
 import { decode } from "../lib/bytes.ts";
 import type { Clock } from "../system/clock.ts";
-import type { Protocol } from "../protocol.ts";
 import type { Random } from "../system/random.ts";
 import { Access, KeyList, type Request, Routing } from "../request.ts";
 import { FrequentItems } from "./frequent_items.ts";
@@ -62,12 +61,17 @@ class Counts {
   requests = 0;
 }
 
+/** The part of `Protocol` that finds the keys of a request. */
+interface KeyFinder {
+  findKeys(request: Request, keys: KeyList): void;
+}
+
 export class HotKeys {
   /**
    * Requests until the next sampled one. The caller lowers it with each request and calls `sample` when it reaches 0.
    */
   countdown = NEVER;
-  readonly #protocol: Protocol;
+  readonly #protocol: KeyFinder;
   readonly #clock: Clock;
   readonly #random: Random;
   readonly #keys = new KeyList();
@@ -77,7 +81,7 @@ export class HotKeys {
   /** Monotonic ms. */
   #currentStartedAt: number;
 
-  constructor(protocol: Protocol, clock: Clock, random: Random, { sampleEvery }: HotKeysOptions) {
+  constructor(protocol: KeyFinder, clock: Clock, random: Random, { sampleEvery }: HotKeysOptions) {
     this.#protocol = protocol;
     this.#clock = clock;
     this.#random = random;

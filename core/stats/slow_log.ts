@@ -8,8 +8,7 @@
  */
 import { copyBytes, decode, encode } from "../lib/bytes.ts";
 import type { Clock } from "../system/clock.ts";
-import type { Protocol } from "../protocol.ts";
-import { readText, type RequestText } from "../request.ts";
+import { type Command, readText, type RequestText } from "../request.ts";
 import { RingBuffer } from "../lib/ring_buffer.ts";
 
 export interface SlowEntry {
@@ -89,13 +88,19 @@ export interface SlowLogOptions {
   readonly lengthMax: number;
 }
 
+/** The part of `Protocol` that describes commands. */
+interface LoggedCommands {
+  readonly commands: readonly Command[];
+  secretArgs?(command: Command, args: readonly Uint8Array[]): readonly number[];
+}
+
 export class SlowLog {
   /** Duration from which `add` is to be called; Infinity while the log is off. */
   thresholdUs = Infinity;
   /** Bytes that clients use for the arguments of requests in flight, and their limit. */
   textBytes = 0;
   readonly textBytesMax: number = TEXT_BUDGET_BYTES;
-  readonly #protocol: Protocol;
+  readonly #protocol: LoggedCommands;
   readonly #clock: Clock;
   readonly #tick: { readonly now: number };
   #slowerThanUs = -1;
@@ -108,7 +113,7 @@ export class SlowLog {
 
   /** `tick.now` tells when to read the wall time again. To read it for each entry would double the cost of `add`. */
   constructor(
-    protocol: Protocol,
+    protocol: LoggedCommands,
     clock: Clock,
     tick: { readonly now: number },
     { slowerThanUs, lengthMax }: SlowLogOptions,

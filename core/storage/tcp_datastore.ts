@@ -1,6 +1,6 @@
 /** A Redis or Memcached server as the local datastore, over TCP or a unix socket. */
 import type { Clock } from "../system/clock.ts";
-import type { DataStore } from "../datastore.ts";
+import { ChangeKind, type DataStore } from "../datastore.ts";
 import type { ExpiryCodec, ScriptRecorder } from "../effects/effect_codec.ts";
 import { Throttled } from "../net/backpressure.ts";
 import {
@@ -12,7 +12,7 @@ import {
   type UpstreamPoolOptions,
 } from "../net/upstream_options.ts";
 import { UpstreamPool } from "../net/upstream_pool.ts";
-import { ChangeKind, type Credentials, type DatastoreQuery, type Protocol } from "../protocol.ts";
+import type { Credentials, DatastoreQuery, Protocol } from "../protocol.ts";
 import { Failure, type Reply, type ReplySink } from "../reply.ts";
 import type { Request } from "../request.ts";
 import { HopStats } from "../stats/hop_stats.ts";

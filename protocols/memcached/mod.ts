@@ -3,8 +3,9 @@
  * server's replies are matched to its requests by their order, so every forwarded request must get exactly one reply:
  * see command_line.ts.
  */
+import type { ClientView } from "../../core/client_view.ts";
 import { type ByteWriter, CR, decode, encode, SPACE } from "../../core/lib/bytes.ts";
-import type { ClientView, NodeView } from "../../core/node_view.ts";
+import type { NodeView } from "../../core/node_view.ts";
 import type { Handshake, ParserLimits, Protocol } from "../../core/protocol.ts";
 import type { Failure, Reply } from "../../core/reply.ts";
 import type { Command, KeyCopies, KeyList, Merge, Request } from "../../core/request.ts";

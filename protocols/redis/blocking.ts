@@ -1,7 +1,6 @@
 /** Commands that wait for an element (BLPOP), as the core needs them: see BlockingCodec. */
-import { Unblock } from "../../core/blocked_request.ts";
+import { type BlockingCodec, Unblock } from "../../core/blocked_request.ts";
 import { type ByteWriter, concatBytes, decode, encode, equalsIgnoreCase, LF } from "../../core/lib/bytes.ts";
-import type { BlockingCodec } from "../../core/protocol.ts";
 import { Reply, ReplyKind } from "../../core/reply.ts";
 import { type Command, type KeyList, Request } from "../../core/request.ts";
 import { groupOf } from "./commands/command_metadata.ts";

@@ -1,7 +1,7 @@
 /** Comparing and repairing the copies of a key: see core/copy_codec.ts. */
 import { decode } from "../../core/lib/bytes.ts";
 import type { CopyCodec, CopyDigest } from "../../core/copy_codec.ts";
-import type { Question, QuestionPart } from "../../core/protocol.ts";
+import type { Question, QuestionPart } from "../../core/question.ts";
 import type { Reply } from "../../core/reply.ts";
 import { Request } from "../../core/request.ts";
 import type { CommandTable } from "./commands/command_table.ts";

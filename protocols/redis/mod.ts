@@ -1,7 +1,8 @@
 /** The Redis protocol, RESP2 and RESP3, for clients and for a Redis server behind the node. */
+import type { ClientView } from "../../core/client_view.ts";
 import { assert } from "../../core/lib/assert.ts";
 import { type ByteWriter, decode, encode } from "../../core/lib/bytes.ts";
-import type { ClientView, NodeView } from "../../core/node_view.ts";
+import type { NodeView } from "../../core/node_view.ts";
 import type {
   CopiesWaitCodec,
   Credentials,
@@ -9,9 +10,9 @@ import type {
   Handshake,
   ParserLimits,
   Protocol,
-  Question,
   TransactionCodec,
 } from "../../core/protocol.ts";
+import type { Question } from "../../core/question.ts";
 import type { PayloadConverter } from "./payload_converter.ts";
 import { type Failure, type Reply, ReplyKind } from "../../core/reply.ts";
 import { type Command, type KeyList, Merge, type Request } from "../../core/request.ts";

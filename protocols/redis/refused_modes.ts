@@ -5,14 +5,7 @@
  */
 import { equalsIgnoreCase } from "../../core/lib/bytes.ts";
 import { type Request, Scope } from "../../core/request.ts";
-import type { RedisSession } from "./session.ts";
-
-export interface RefusedMode {
-  /** The command that asked for the mode. */
-  readonly command: string;
-  /** Completes an error: how the client leaves the mode. */
-  readonly exit: string;
-}
+import type { RedisSession, RefusedMode } from "./session.ts";
 
 /**
  * Redis discards what a script has written in the debugger. redis-cli sends the script without a look at this command's

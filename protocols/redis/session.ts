@@ -1,8 +1,8 @@
+import type { ClientView } from "../../core/client_view.ts";
 import type { Consistency } from "../../core/consistency.ts";
 import { NO_TOUCH, type Session } from "../../core/session.ts";
 import type { User } from "./acl/user.ts";
 import { isResp3, ReplyFormat } from "./wire/encode.ts";
-import type { RefusedMode } from "./refused_modes.ts";
 import type { QueuedTransaction, TransactionPool } from "./transaction.ts";
 
 /** CLIENT REPLY: which replies the client wants. */
@@ -13,6 +13,13 @@ export const Replies = {
   None: 2,
 } as const;
 export type Replies = typeof Replies[keyof typeof Replies];
+
+export interface RefusedMode {
+  /** The command that asked for the mode. */
+  readonly command: string;
+  /** Completes an error: how the client leaves the mode. */
+  readonly exit: string;
+}
 
 /** The state of one Redis client connection. */
 export class RedisSession implements Session {
@@ -123,4 +130,11 @@ export class RedisSession implements Session {
     if (this.replies === Replies.SkipNext) this.replies = Replies.All;
     return 1;
   }
+}
+
+/** Discards what is queued, and forgets the watched keys. */
+export function endTransaction(client: ClientView): void {
+  (client.session as RedisSession).transaction = undefined;
+  client.queuedBytes = 0;
+  client.unwatch();
 }

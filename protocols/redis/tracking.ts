@@ -1,7 +1,8 @@
 /** Client-side caching, as far as it depends on Redis' commands and messages. See core/pubsub/tracking.ts. */
+import type { ClientView } from "../../core/client_view.ts";
+import { ChangeKind } from "../../core/datastore.ts";
 import { ByteWriter, decode, encode, equalBytes } from "../../core/lib/bytes.ts";
-import type { ClientView } from "../../core/node_view.ts";
-import { ChangeKind, type Credentials, type Handshake, type Protocol } from "../../core/protocol.ts";
+import type { Credentials, Handshake, Protocol } from "../../core/protocol.ts";
 import type { TrackingCodec } from "../../core/pubsub/tracking.ts";
 import { Access, KeyList, Request } from "../../core/request.ts";
 import { buildRequest } from "./wire/build_request.ts";

@@ -9,9 +9,16 @@
  */
 import { ByteWriter, encode, equalsIgnoreCase, NINE, ZERO } from "../../core/lib/bytes.ts";
 import type { Reply } from "../../core/reply.ts";
-import { Request } from "../../core/request.ts";
-import type { CommandTable } from "./commands/command_table.ts";
+import { type Command, Request } from "../../core/request.ts";
 import { ARRAY } from "./wire/type_bytes.ts";
+
+/** The part of the command table that finds the command of a request. */
+export interface CommandResolver {
+  readonly unknown: Command;
+  readonly transaction: Command;
+  resolve(request: Request): void;
+  find(name: string): Command | undefined;
+}
 
 const MULTI = encode("*1\r\n$5\r\nMULTI\r\n");
 const EXEC = encode("*1\r\n$4\r\nEXEC\r\n");
@@ -52,7 +59,7 @@ export function isTransaction(request: Request): boolean {
 }
 
 /** Describes the command at argument `index` in `target`. Returns the index of the next one. */
-export function readCommand(table: CommandTable, transaction: Request, index: number, target: Request): number {
+export function readCommand(table: CommandResolver, transaction: Request, index: number, target: Request): number {
   const count = numberAt(transaction, index);
   target.bytes = transaction.bytes;
   target.start = transaction.argEnd(index) + 2;

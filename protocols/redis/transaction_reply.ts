@@ -2,8 +2,9 @@
  * The reply to EXEC: those of the datastore, and those of the commands that this node answers, in the order of the
  * transaction.
  */
+import type { ClientView } from "../../core/client_view.ts";
 import { ByteWriter } from "../../core/lib/bytes.ts";
-import type { ClientView, NodeView } from "../../core/node_view.ts";
+import type { NodeView } from "../../core/node_view.ts";
 import type { TransactionObserver } from "../../core/protocol.ts";
 import { Reply, ReplyKind } from "../../core/reply.ts";
 import { Request, Routing } from "../../core/request.ts";

@@ -38,6 +38,15 @@ const edges = [
   "conf/",
 ];
 
+/** The only import circles: the files of each are one data structure. A folder stands for all of its files. */
+const allowedCircles: readonly (readonly string[])[] = [
+  // The record of a key holds strings and Memcached items itself.
+  ["keyspace.ts", "file/key_state.ts", "data_types/strings.ts", "data_types/items.ts"]
+    .map((file) => `core/storage/embedded/${file}`),
+  ["core/replication/"],
+  ["protocols/redis/server/"],
+];
+
 interface Import {
   readonly from: string;
   readonly to: string;
@@ -78,17 +87,45 @@ function isAllowed({ from, to, typeOnly }: Import): boolean {
   return source === target || rules[source]!.includes(target);
 }
 
-Deno.test("files import only what the import rules allow, and use Deno only at the edges", async () => {
-  const imports: Import[] = [];
-  const usesDeno: string[] = [];
-  for (const folder of ["core/", "protocols/", "gossip/", "conf/"]) {
-    for await (const path of sourceFiles(folder)) {
-      const text = await Deno.readTextFile(new URL(path, root));
-      imports.push(...importsOf(path, text));
-      if (/^(?!\s*(\*|\/\/|\/\*)).*\bDeno\.\w/m.test(text)) usesDeno.push(path);
-    }
-  }
+/** The groups of files in which each one imports every other one, directly or not (Tarjan's algorithm). */
+function findCircles(imports: readonly Import[]): string[][] {
+  const importsByFile = Map.groupBy(imports, ({ from }) => from);
+  const circles: string[][] = [];
+  const stack: string[] = [];
+  const finished = new Set<string>();
+  /** Returns the lowest index in the stack that the file reaches. */
+  const visit = (file: string): number => {
+    if (finished.has(file)) return Infinity;
+    if (stack.includes(file)) return stack.indexOf(file);
+    const index = stack.push(file) - 1;
+    const lowest = Math.min(index, ...(importsByFile.get(file) ?? []).map(({ to }) => visit(to)));
+    if (lowest < index) return lowest;
+    const group = stack.splice(index);
+    for (const member of group) finished.add(member);
+    if (group.length > 1) circles.push(group.sort());
+    return Infinity;
+  };
+  for (const file of importsByFile.keys()) visit(file);
+  return circles;
+}
+
+const sources = new Map<string, string>();
+for (const folder of ["core/", "protocols/", "gossip/", "conf/"]) {
+  for await (const path of sourceFiles(folder)) sources.set(path, await Deno.readTextFile(new URL(path, root)));
+}
+const imports = [...sources].flatMap(([path, text]) => importsOf(path, text));
+
+Deno.test("files import only what the import rules allow, and use Deno only at the edges", () => {
+  const usesDeno = [...sources].filter(([, text]) => /^(?!\s*(\*|\/\/|\/\*)).*\bDeno\.\w/m.test(text));
   assert(imports.length > 500, "the imports were found");
   assertEquals(imports.filter((each) => !isAllowed(each)).map(({ from, to }) => `${from} imports ${to}`), []);
-  assertEquals(usesDeno.filter((path) => !edges.some((edge) => path.startsWith(edge))), []);
+  assertEquals(usesDeno.map(([path]) => path).filter((path) => !edges.some((edge) => path.startsWith(edge))), []);
+});
+
+Deno.test("files import each other in a circle only within one data structure, also if they import types", () => {
+  const circles = findCircles(imports);
+  const isWithin = (circle: readonly string[], paths: readonly string[]) =>
+    circle.every((file) => paths.some((path) => file.startsWith(path)));
+  assertEquals(circles.filter((circle) => !allowedCircles.some((paths) => isWithin(circle, paths))), []);
+  assertEquals(allowedCircles.filter((paths) => !circles.some((circle) => isWithin(circle, paths))), [], "unused");
 });

@@ -1,4 +1,4 @@
-import type { ClientView } from "../../core/node_view.ts";
+import type { ClientView } from "../../core/client_view.ts";
 import type { Session } from "../../core/session.ts";
 
 /** An open client connection without a socket, as a protocol sees it. */

@@ -18,8 +18,9 @@
  *
  * A line is invalid if it is too long or contains a zero byte. `hello 1` selects reply format 1 on a link.
  */
+import type { ClientView } from "../../core/client_view.ts";
 import { ByteWriter, decode, encode, LF, SPACE } from "../../core/lib/bytes.ts";
-import type { ClientView, NodeView } from "../../core/node_view.ts";
+import type { NodeView } from "../../core/node_view.ts";
 import {
   After,
   type Credentials,

@@ -1,4 +1,4 @@
-import type { EntryId } from "../../core/effects/log_entry.ts";
+import type { EntryId } from "../../core/effects/effect.ts";
 import type { LogPosition } from "../../core/effects/replica_datastore.ts";
 
 /** The position of a log of epoch 7, as a test sets it. */

@@ -1,9 +1,9 @@
 /** Random messages about the logs of replica sets, of every type. */
 import type { ByteRange } from "../../core/lib/bytes.ts";
-import type { ClientCommand, Effect, KeyName } from "../../core/effects/effect.ts";
+import type { ClientCommand, Effect, EntryId, KeyName } from "../../core/effects/effect.ts";
 import { ByteWriter } from "../../core/lib/bytes.ts";
 import { entry as entryCodec, type EntryRange } from "../../core/effects/entry_codec.ts";
-import type { Entry, EntryId, EpochStart, LogBase, RequestId } from "../../core/effects/log_entry.ts";
+import type { Entry, EpochStart, LogBase, RequestId } from "../../core/effects/log_entry.ts";
 import type { Consistency } from "../../core/consistency.ts";
 import type { CommandKind, EffectKind } from "../../core/effects/effect.ts";
 import type { Random } from "../../core/system/random.ts";

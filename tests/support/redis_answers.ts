@@ -1,6 +1,6 @@
 /** A Redis client of a TestNodeView, for commands that the node answers itself. */
+import type { ClientView } from "../../core/client_view.ts";
 import { ByteWriter } from "../../core/lib/bytes.ts";
-import type { ClientView } from "../../core/node_view.ts";
 import type { After } from "../../core/protocol.ts";
 import { Reply, ReplyKind } from "../../core/reply.ts";
 import { answer } from "../../protocols/redis/answers/answer.ts";

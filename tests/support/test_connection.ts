@@ -1,4 +1,4 @@
-import type { Budget } from "../../core/net/backpressure.ts";
+import type { Budget } from "../../core/net/budget.ts";
 import type { Evictable } from "../../core/net/eviction.ts";
 
 /** A connection that holds memory of one budget, until it is evicted. */

@@ -1,7 +1,8 @@
+import type { ClientView } from "../../core/client_view.ts";
 import { type Clock, Tick } from "../../core/system/clock.ts";
 import { Consistency } from "../../core/consistency.ts";
 import type { Logger } from "../../core/system/logger.ts";
-import type { ClientView, NodeView, Setting } from "../../core/node_view.ts";
+import type { NodeView, Setting } from "../../core/node_view.ts";
 import type { Outage } from "../../core/outage.ts";
 import { defaultOutputLimits } from "../../core/output_limits.ts";
 import type { ProcessInfo } from "../../core/system/process_info.ts";

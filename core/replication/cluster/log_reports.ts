@@ -1,5 +1,5 @@
 /** What operators see of the logs of this node, and of those that other nodes lead (progress.ts). */
-import type { EntryId } from "../../effects/log_entry.ts";
+import type { EntryId } from "../../effects/effect.ts";
 import type { Logger } from "../../system/logger.ts";
 import type { LogReport, ReplicaSetReport } from "../../node_view.ts";
 import type { Topology, TopologyNode } from "../../ring/topology.ts";

@@ -11,9 +11,8 @@
  *     dc2    RPUSH k b    RPUSH k a                            k is a b
  */
 import { NO_BYTES } from "../../lib/bytes.ts";
-import { type Effect, EffectKind } from "../../effects/effect.ts";
+import { type Effect, EffectKind, type EntryId } from "../../effects/effect.ts";
 import { EffectList } from "../../effects/effect_list.ts";
-import type { EntryId } from "../../effects/log_entry.ts";
 import { Copying } from "../replica/catch_up.ts";
 import { DatastoreCall } from "../replica/datastore_link.ts";
 import { toKeyName } from "../log/entry_log.ts";

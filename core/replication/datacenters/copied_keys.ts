@@ -11,9 +11,9 @@
  *     unknown        unknown         the value of the first datacenter
  */
 import { NO_BYTES } from "../../lib/bytes.ts";
-import { type Effect, EffectKind, type KeyName } from "../../effects/effect.ts";
+import { type Effect, EffectKind, type EntryId, type KeyName } from "../../effects/effect.ts";
 import { EffectList } from "../../effects/effect_list.ts";
-import type { Entry, EntryId } from "../../effects/log_entry.ts";
+import type { Entry } from "../../effects/log_entry.ts";
 import { DatastoreCall } from "../replica/datastore_link.ts";
 import type { LogReplica } from "../replica/log_replica.ts";
 import { datacenterOf } from "../log_rules.ts";

@@ -3,8 +3,7 @@
  * comes back empty. It gets the keys that changed here, or all keys, a few at a time. Those that change meanwhile are
  * copied again. The last values belong to one position of the log, behind which the stream of entries goes on.
  */
-import type { Effect } from "../../effects/effect.ts";
-import type { EntryId } from "../../effects/log_entry.ts";
+import type { Effect, EntryId } from "../../effects/effect.ts";
 import { CopySize } from "../replica/key_copy.ts";
 import { DatastoreCall } from "../replica/datastore_link.ts";
 import { effectBytes } from "../log/log_memory.ts";

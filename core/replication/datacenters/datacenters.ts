@@ -13,9 +13,9 @@
  * order of the timestamps (log/merge.ts). Other changes are applied when they arrive. Where their order matters, such as
  * for a list that two datacenters change at the same time, one of them settles the value (conflicted_keys.ts).
  */
-import type { KeyName } from "../../effects/effect.ts";
+import type { EntryId, KeyName } from "../../effects/effect.ts";
 import { EffectList } from "../../effects/effect_list.ts";
-import type { Entry, EntryId } from "../../effects/log_entry.ts";
+import type { Entry } from "../../effects/log_entry.ts";
 import { ConflictedKeys } from "./conflicted_keys.ts";
 import { CopiedKeys } from "./copied_keys.ts";
 import { DroppedChanges } from "../log/dropped_changes.ts";

@@ -8,7 +8,8 @@
  *                     datacenter, which
  *                     normally sends them
  */
-import type { Entry, EntryHead, EntryId } from "../../effects/log_entry.ts";
+import type { EntryId } from "../../effects/effect.ts";
+import type { Entry, EntryHead } from "../../effects/log_entry.ts";
 import type { DatacenterBacklog } from "../../datacenter_status.ts";
 import { STANDS_FOR_COPIES } from "./copied_keys.ts";
 import { BacklogCounter } from "./datacenter_backlog.ts";

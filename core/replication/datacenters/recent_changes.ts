@@ -1,7 +1,7 @@
 import { decodeLatin1 } from "../../lib/bytes.ts";
-import { type Effect, EffectKind } from "../../effects/effect.ts";
+import { type Effect, EffectKind, type EntryId } from "../../effects/effect.ts";
 import type { EffectList } from "../../effects/effect_list.ts";
-import type { Entry, EntryHead, EntryId } from "../../effects/log_entry.ts";
+import type { Entry, EntryHead } from "../../effects/log_entry.ts";
 import { nameOf } from "../log/entry_log.ts";
 import { isNewer, KeyChanges, NEVER, newer, type Time, timeOf } from "../log/key_changes.ts";
 import type { LogReplicaSet } from "../log_node.ts";

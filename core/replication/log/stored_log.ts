@@ -6,10 +6,10 @@
  * this log has one.
  */
 import type { ByteRange } from "../../lib/bytes.ts";
-import type { KeyName } from "../../effects/effect.ts";
+import type { EntryId, KeyName } from "../../effects/effect.ts";
 import type { EffectList } from "../../effects/effect_list.ts";
 import { endOfEntry, entry as entryCodec, ENTRY_HEAD_BYTES, writeEntry } from "../../effects/entry_codec.ts";
-import type { Entry, EntryId, EpochStart, LogBase, RequestId } from "../../effects/log_entry.ts";
+import type { Entry, EpochStart, LogBase, RequestId } from "../../effects/log_entry.ts";
 import type { LogPosition, ReplicaDatastore, ReplicaState, StoredReplica } from "../../effects/replica_datastore.ts";
 import type { Reply } from "../../reply.ts";
 import { EntryLog } from "./entry_log.ts";

@@ -1,4 +1,5 @@
-import type { EntryId, EpochStart } from "../../effects/log_entry.ts";
+import type { EntryId } from "../../effects/effect.ts";
+import type { EpochStart } from "../../effects/log_entry.ts";
 import { datacenterOf, REPLICAS_MAX } from "../log_rules.ts";
 
 /** In place of a position: the log has this epoch, and all earlier ones of its datacenter. */

@@ -7,9 +7,9 @@
  */
 import type { ByteRange } from "../../lib/bytes.ts";
 import type { Consistency } from "../../consistency.ts";
-import type { ClientCommand, Effect, KeyName } from "../../effects/effect.ts";
+import type { ClientCommand, Effect, EntryId, KeyName } from "../../effects/effect.ts";
 import type { EntryRange } from "../../effects/entry_codec.ts";
-import type { Entry, EntryId, EpochStart, LogBase, RequestId } from "../../effects/log_entry.ts";
+import type { Entry, EpochStart, LogBase, RequestId } from "../../effects/log_entry.ts";
 import type { Announcement } from "../cluster/log_mode.ts";
 import type { ReplicaSetProgress } from "../cluster/progress.ts";
 

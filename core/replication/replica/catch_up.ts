@@ -5,9 +5,9 @@
  * The replica hands them over, and the primary merges those that clients know of. Then the primary sends the entries
  * that the replica lacks, and the current values of all keys that the divergent entries touched.
  */
-import { type Effect, EffectKind, type KeyName } from "../../effects/effect.ts";
+import { type Effect, EffectKind, type EntryId, type KeyName } from "../../effects/effect.ts";
 import { EffectList } from "../../effects/effect_list.ts";
-import type { Entry, EntryId, LogBase } from "../../effects/log_entry.ts";
+import type { Entry, LogBase } from "../../effects/log_entry.ts";
 import type { Reply } from "../../reply.ts";
 import { STANDS_FOR_COPIES } from "../datacenters/copied_keys.ts";
 import { DatastoreCall } from "./datastore_link.ts";

@@ -1,7 +1,6 @@
 /** Reads at `dc_one`, which any replica answers that has the entry they follow. */
 import { NO_BYTES } from "../../lib/bytes.ts";
-import type { ClientCommand } from "../../effects/effect.ts";
-import type { EntryId } from "../../effects/log_entry.ts";
+import type { ClientCommand, EntryId } from "../../effects/effect.ts";
 import type { Reply } from "../../reply.ts";
 import { DatastoreCall } from "./datastore_link.ts";
 import type { LogReplica } from "./log_replica.ts";

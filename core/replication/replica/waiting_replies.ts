@@ -2,9 +2,10 @@
  * Replies of a primary to one node that wait for a majority, in the order in which they were added. Those to batched
  * requests that become ready together leave in one message (requests/batched_reply.ts).
  */
+import type { EntryId } from "../../effects/effect.ts";
 import { ByteQueue } from "../../lib/byte_queue.ts";
 import type { ByteRange } from "../../lib/bytes.ts";
-import type { EntryId, RequestId } from "../../effects/log_entry.ts";
+import type { RequestId } from "../../effects/log_entry.ts";
 import type { Reply } from "../../reply.ts";
 import { RingBuffer } from "../../lib/ring_buffer.ts";
 import type { LogRequest } from "../messages/messages.ts";

@@ -5,8 +5,8 @@
 import { BinaryReader } from "../../lib/binary_codec.ts";
 import { copyRange, NO_BYTES } from "../../lib/bytes.ts";
 import { Consistency } from "../../consistency.ts";
-import { type ClientCommand, CommandKind, isBlocking } from "../../effects/effect.ts";
-import type { EntryId, RequestId } from "../../effects/log_entry.ts";
+import { type ClientCommand, CommandKind, type EntryId, isBlocking } from "../../effects/effect.ts";
+import type { RequestId } from "../../effects/log_entry.ts";
 import { textOf } from "../log/entry_log.ts";
 import { KnownPrimary } from "../replica/known_primary.ts";
 import type { LogNode, LogReplicaSet } from "../log_node.ts";

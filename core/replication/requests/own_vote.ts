@@ -3,7 +3,7 @@
  * vote completes the majority. The entry arrives before the reply, on the same link, but may have to wait for the
  * datastore.
  */
-import type { EntryId } from "../../effects/log_entry.ts";
+import type { EntryId } from "../../effects/effect.ts";
 import type { LogNode } from "../log_node.ts";
 import type { LogReplica } from "../replica/log_replica.ts";
 

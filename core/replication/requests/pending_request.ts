@@ -2,8 +2,8 @@
  * A request that is sent until it has its reply, or until its time is up. Batched requests become one when they fail.
  */
 import type { Consistency } from "../../consistency.ts";
-import { type ClientCommand, isBlocking } from "../../effects/effect.ts";
-import type { EntryId, RequestId } from "../../effects/log_entry.ts";
+import { type ClientCommand, type EntryId, isBlocking } from "../../effects/effect.ts";
+import type { RequestId } from "../../effects/log_entry.ts";
 import { type Failure, Reply, ReplyKind, type ReplySink } from "../../reply.ts";
 import type { LogNode } from "../log_node.ts";
 

@@ -1,4 +1,5 @@
-import type { EntryId, RequestId } from "../../effects/log_entry.ts";
+import type { EntryId } from "../../effects/effect.ts";
+import type { RequestId } from "../../effects/log_entry.ts";
 import type { Outcome } from "../messages/messages.ts";
 import type { LogRequestSink } from "./pending_request.ts";
 

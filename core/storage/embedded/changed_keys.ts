@@ -1,7 +1,7 @@
+import { ChangeKind } from "../../datastore.ts";
 import { decodeLatin1 } from "../../lib/bytes.ts";
-import { ChangeKind, type Protocol } from "../../protocol.ts";
+import type { Protocol } from "../../protocol.ts";
 import type { Request } from "../../request.ts";
-import type { Executor } from "./embedded_datastore.ts";
 
 /** Beyond this number of keys in a tick, any key counts as changed. */
 const KEYS_MAX = 10_000;
@@ -20,7 +20,7 @@ export class ChangedKeys {
   }
 
   /** Begins or ends to collect. */
-  report(isWanted: boolean, executor: Executor): void {
+  report(isWanted: boolean, executor: { onChange?: ((key?: Uint8Array) => void) | undefined }): void {
     if (isWanted === (executor.onChange !== undefined)) return;
     executor.onChange = isWanted ? (key) => this.#add(key) : undefined;
     // It has missed all changes until now.

@@ -10,14 +10,24 @@ import { SortedSetAlgebra } from "./data_types/sorted_set_algebra.ts";
 import { SortedSets } from "./data_types/sorted_sets.ts";
 import { Streams } from "./data_types/streams.ts";
 import { Strings } from "./data_types/strings.ts";
-import type { Engine } from "./engine.ts";
 import type { Expiry } from "./expiry.ts";
-import { Keyspace } from "./keyspace.ts";
+import { Keyspace, type KeyspaceParts } from "./keyspace.ts";
+import type { Arena } from "./memory/arena.ts";
 import { KeyType } from "./schema.ts";
+import type { EngineSettings } from "./settings.ts";
+
+/** What a database needs of its engine. */
+export interface DatasetParts {
+  readonly arena: Arena;
+  readonly parts: KeyspaceParts;
+  readonly expiry: Expiry;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly settings: EngineSettings;
+}
 
 /** The keys of one database, and the data types stored in it. */
 export class Dataset {
-  readonly engine: Engine;
   /** That a client selects. */
   readonly number: number;
   readonly clock: Clock;
@@ -37,9 +47,8 @@ export class Dataset {
   readonly groups: ConsumerGroups;
   readonly encodings: Encodings;
 
-  constructor(engine: Engine, number: number) {
+  constructor(engine: DatasetParts, number: number) {
     const { arena, parts, expiry, clock, random } = engine;
-    this.engine = engine;
     this.number = number;
     this.clock = clock;
     this.expiry = expiry;

@@ -4,7 +4,7 @@ import type { Random } from "../../system/random.ts";
 import { Items } from "./data_types/items.ts";
 import { Libraries } from "./libraries.ts";
 import { Dataset } from "./dataset.ts";
-import { Eviction, type EvictionPolicy } from "./eviction.ts";
+import { Eviction } from "./eviction.ts";
 import { Expiry } from "./expiry.ts";
 import { ChangeBuffer } from "./file/change_buffer.ts";
 import type { Synchronous } from "./file/data_file.ts";
@@ -15,7 +15,7 @@ import { LazyRemoval } from "./lazy_removal.ts";
 import { Arena } from "./memory/arena.ts";
 import { KeyRecords } from "./memory/key_records.ts";
 import { Usage } from "./memory/usage.ts";
-import { EngineSettings } from "./settings.ts";
+import { EngineSettings, type EvictionPolicy } from "./settings.ts";
 import { Watches } from "./watches.ts";
 
 /** The path of an engine without a file. */

@@ -25,18 +25,6 @@ import type { Arena } from "./memory/arena.ts";
 import type { Usage } from "./memory/usage.ts";
 import type { EngineSettings } from "./settings.ts";
 
-export const evictionPolicies = [
-  "volatile-lru",
-  "volatile-lfu",
-  "volatile-random",
-  "volatile-ttl",
-  "allkeys-lru",
-  "allkeys-lfu",
-  "allkeys-random",
-  "noeviction",
-] as const;
-export type EvictionPolicy = typeof evictionPolicies[number];
-
 const CANDIDATES_MAX = 16;
 /** Times that keys are sampled in search of one that may be evicted. */
 const ATTEMPTS_MAX = 100;

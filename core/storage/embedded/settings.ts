@@ -1,4 +1,14 @@
-import type { EvictionPolicy } from "./eviction.ts";
+export const evictionPolicies = [
+  "volatile-lru",
+  "volatile-lfu",
+  "volatile-random",
+  "volatile-ttl",
+  "allkeys-lru",
+  "allkeys-lfu",
+  "allkeys-random",
+  "noeviction",
+] as const;
+export type EvictionPolicy = typeof evictionPolicies[number];
 
 /**
  * Settings that clients can change with CONFIG SET, with the names and default values of Redis 7.0. The limits of

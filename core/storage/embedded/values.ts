@@ -1,8 +1,13 @@
 /** Reads and writes the whole value of a key, in a form that depends neither on the memory nor on a file format. */
-import type { Consumer, ConsumerGroup, PendingEntry } from "./data_types/consumer_groups.ts";
 import { End } from "./data_types/lists.ts";
-import { LAST_ID } from "./data_types/stream_id.ts";
-import type { StreamEntry, StreamMetadata } from "./data_types/streams.ts";
+import {
+  type Consumer,
+  type ConsumerGroup,
+  LAST_ID,
+  type PendingEntry,
+  type StreamMetadata,
+} from "./data_types/stream_id.ts";
+import type { StreamEntry } from "./data_types/streams.ts";
 import type { Dataset } from "./dataset.ts";
 import { KeyType } from "./schema.ts";
 

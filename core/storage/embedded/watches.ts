@@ -7,7 +7,7 @@
  * existed must still exist.
  */
 import { KeyList, type Request } from "../../request.ts";
-import type { Engine } from "./engine.ts";
+import type { Dataset } from "./dataset.ts";
 import { asciiText } from "./numbers.ts";
 
 interface WatchedKey {
@@ -20,12 +20,17 @@ interface WatchedKey {
 /** The watched keys of one client, by database and name. */
 export type Watch = Map<string, WatchedKey>;
 
+interface WatchedEngine {
+  readonly changeCount: number;
+  dataset(number: number): Dataset;
+}
+
 export class Watches {
-  readonly #engine: Engine;
+  readonly #engine: WatchedEngine;
   readonly #watches = new Set<Watch>();
   readonly #written = new KeyList();
 
-  constructor(engine: Engine) {
+  constructor(engine: WatchedEngine) {
     this.#engine = engine;
   }
 

@@ -1,15 +1,17 @@
 /** ACL and logins (protocols/redis/acl). */
+import type { ClientView } from "../../../core/client_view.ts";
+import { ChangeKind } from "../../../core/datastore.ts";
 import { decode, decodeLatin1, encodeLatin1 } from "../../../core/lib/bytes.ts";
-import type { ClientView, NodeView } from "../../../core/node_view.ts";
-import { After, ChangeKind } from "../../../core/protocol.ts";
+import type { NodeView } from "../../../core/node_view.ts";
+import { After } from "../../../core/protocol.ts";
 import { ChannelKind, Request } from "../../../core/request.ts";
 import type { Selector } from "../acl/selector.ts";
 import type { User } from "../acl/user.ts";
 import { DEFAULT, usersOf } from "../acl/users.ts";
-import type { Call, Handler } from "./answer.ts";
 import type { RespWriter } from "../wire/encode.ts";
 import { isInteger } from "../wire/integers.ts";
 import type { RedisSession } from "../session.ts";
+import type { Call, Handler } from "./call.ts";
 import { note } from "./denials.ts";
 
 const noFile =

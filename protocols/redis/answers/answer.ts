@@ -2,10 +2,13 @@
  * Commands that the node answers itself: those about the connection, the node, subscriptions or the command table, and
  * errors for invalid requests. The handlers are in answers/, one file per subject.
  */
+import type { ClientView } from "../../../core/client_view.ts";
+import { ChangeKind } from "../../../core/datastore.ts";
 import { ByteWriter, decode, encode } from "../../../core/lib/bytes.ts";
-import { type ClientView, healthFailure, type NodeView } from "../../../core/node_view.ts";
-import { After, ChangeKind } from "../../../core/protocol.ts";
+import { healthFailure, type NodeView } from "../../../core/node_view.ts";
+import { After } from "../../../core/protocol.ts";
 import { Access, type Command, type Request, Routing } from "../../../core/request.ts";
+import type { Call, Handler } from "./call.ts";
 import { commandHandlers } from "./commands.ts";
 import { aclHandlers, receiveUsers } from "./acl.ts";
 import { clientHandlers } from "./client.ts";
@@ -17,25 +20,14 @@ import { pubsubHandlers, subscriberCommands } from "./pubsub.ts";
 import { sentinelHandlers } from "./sentinel.ts";
 import { serverHandlers } from "./server.ts";
 import { slowLogHandlers } from "./slow_log.ts";
-import { endTransaction, queue, transactionHandlers, unqueuedCommands } from "./transactions.ts";
+import { queue, transactionHandlers, unqueuedCommands } from "./transactions.ts";
 import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
 import { isSelect, outOfRange } from "../databases.ts";
 import { RespWriter } from "../wire/encode.ts";
 import { errorText } from "../failures.ts";
 import { endsDebugger, missingDatabase, modeOf, refuseMode, scriptDebugger } from "../refused_modes.ts";
 import { testCommands } from "../commands/routing.ts";
-import type { RedisSession } from "../session.ts";
-
-/** What a handler gets. `args[0]` is the name of the command, `args[1]` may be that of a subcommand. */
-export interface Call {
-  readonly args: readonly string[];
-  readonly request: Request;
-  readonly client: ClientView;
-  readonly session: RedisSession;
-  readonly node: NodeView;
-  readonly table: CommandTable;
-  readonly out: RespWriter;
-}
+import { endTransaction, type RedisSession } from "../session.ts";
 
 /** Most handlers need the text of the arguments, but not those that answer the most requests. */
 class AnswerCall implements Call {
@@ -60,9 +52,6 @@ class AnswerCall implements Call {
     return this.#args ??= Array.from({ length: this.request.argCount }, (_, arg) => decode(this.request.arg(arg)));
   }
 }
-
-/** Writes the reply. Returns what happens to the connection if it doesn't stay open. */
-export type Handler = (call: Call) => After | void;
 
 /** By command name, for every command with Routing.Local or Routing.Subscribers, except those that publish. */
 export const handlers: Readonly<Record<string, Handler>> = {

@@ -1,9 +1,10 @@
 /** CLIENT and MONITOR: the open connections. */
-import { After, type Question } from "../../../core/protocol.ts";
+import { After } from "../../../core/protocol.ts";
 import { Unblock } from "../../../core/blocked_request.ts";
+import type { Question } from "../../../core/question.ts";
 import { ReplyKind } from "../../../core/reply.ts";
 import { Scope } from "../../../core/request.ts";
-import type { Call, Handler } from "./answer.ts";
+import type { Call, Handler } from "./call.ts";
 import { clientsOf, describeClient, readFilter, textOf } from "./client_list.ts";
 import { buildRequest } from "../wire/build_request.ts";
 import type { CommandTable } from "../commands/command_table.ts";

@@ -1,10 +1,11 @@
 /** The lines of CLIENT LIST, and the filters of CLIENT LIST and CLIENT KILL: those of Redis 8 and Valkey 9. */
-import type { ClientView, NodeView } from "../../../core/node_view.ts";
+import type { ClientView } from "../../../core/client_view.ts";
+import type { NodeView } from "../../../core/node_view.ts";
 import { ChannelKind } from "../../../core/request.ts";
 import { usersOf } from "../acl/users.ts";
-import type { Call } from "./answer.ts";
 import { isResp3 } from "../wire/encode.ts";
 import { RedisSession } from "../session.ts";
+import type { Call } from "./call.ts";
 
 /** The fields in their order. Features that this node doesn't have are shown as unused. */
 export interface ClientLine {

@@ -1,11 +1,11 @@
 /** COMMAND: the command table. */
 import { decode } from "../../../core/lib/bytes.ts";
 import { KeyList, Request, Routing } from "../../../core/request.ts";
-import type { Call, Handler } from "./answer.ts";
 import type { CommandMetadata, KeySpec } from "../commands/command_metadata.ts";
 import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
 import type { RespWriter } from "../wire/encode.ts";
 import { findKeys, findKeysOf } from "../commands/multi_key.ts";
+import type { Call, Handler } from "./call.ts";
 
 /** The commands and subcommands that this node supports. */
 export function listed(table: CommandTable): RedisCommand[] {

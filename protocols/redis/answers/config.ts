@@ -6,15 +6,15 @@ import { decode } from "../../../core/lib/bytes.ts";
 import { consistencyNames, parseConsistency } from "../../../core/consistency.ts";
 import type { NodeView } from "../../../core/node_view.ts";
 import { formatOutputLimits, parseOutputLimits } from "../../../core/output_limits.ts";
-import type { Question } from "../../../core/protocol.ts";
+import type { Question } from "../../../core/question.ts";
 import type { Command, Request } from "../../../core/request.ts";
 import { ReplyKind } from "../../../core/reply.ts";
 import { usersOf } from "../acl/users.ts";
-import type { Call, Handler } from "./answer.ts";
 import { buildRequest } from "../wire/build_request.ts";
 import type { CommandTable } from "../commands/command_table.ts";
 import { datastoreSettings, hiddenSettings, readSettings } from "../datastore_settings.ts";
 import { RespWriter } from "../wire/encode.ts";
+import type { Call, Handler } from "./call.ts";
 import { globPattern } from "./commands.ts";
 
 interface Parameter {

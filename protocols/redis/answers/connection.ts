@@ -4,15 +4,15 @@ import { consistencyNames, parseConsistency } from "../../../core/consistency.ts
 import { After } from "../../../core/protocol.ts";
 import { Scope } from "../../../core/request.ts";
 import { usersOf } from "../acl/users.ts";
-import type { Call, Handler } from "./answer.ts";
 import { CONNECTION_CONSISTENCY } from "../commands/routing.ts";
+import { endTransaction } from "../session.ts";
 import { isResp3, ReplyFormat } from "../wire/encode.ts";
 import { isInteger } from "../wire/integers.ts";
 import { legacyPeersError, outOfRange } from "../databases.ts";
 import { missingDatabase, refuseMode, unknownLevel } from "../refused_modes.ts";
 import { logIn } from "./acl.ts";
+import type { Call, Handler } from "./call.ts";
 import { INVALID_NAME, isClientName } from "./client.ts";
-import { endTransaction } from "./transactions.ts";
 
 const INT_MIN = -2147483648;
 const INT_MAX = 2147483647;

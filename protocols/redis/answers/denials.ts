@@ -1,6 +1,7 @@
 /** What becomes of requests and scripts that the client's user may not send, and ACL LOG's entries about them. */
+import type { ClientView } from "../../../core/client_view.ts";
 import { decodeLatin1, encodeLatin1 } from "../../../core/lib/bytes.ts";
-import type { ClientView, NodeView } from "../../../core/node_view.ts";
+import type { NodeView } from "../../../core/node_view.ts";
 import { Reply } from "../../../core/reply.ts";
 import { Request } from "../../../core/request.ts";
 import type { LogEntry } from "../acl/log.ts";
@@ -8,9 +9,8 @@ import type { Denial } from "../acl/user.ts";
 import { usersOf } from "../acl/users.ts";
 import type { CommandTable } from "../commands/command_table.ts";
 import type { RespWriter } from "../wire/encode.ts";
-import type { RedisSession } from "../session.ts";
+import { endTransaction, type RedisSession } from "../session.ts";
 import { type Asking, describeClient, textOf } from "./client_list.ts";
-import { endTransaction } from "./transactions.ts";
 
 /** Adds an entry to ACL LOG. */
 export function note(

@@ -1,10 +1,10 @@
 /** COMMAND DOCS, from which redis-cli has its help and its hints, and the HELP subcommands. */
 import { Routing } from "../../../core/request.ts";
-import type { Call, Handler } from "./answer.ts";
 import { type Argument, type CommandDocs, docsOf, formatArguments } from "../commands/command_docs.ts";
 import { commandMetadata, groupOf } from "../commands/command_metadata.ts";
 import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
 import type { RespWriter } from "../wire/encode.ts";
+import type { Call, Handler } from "./call.ts";
 import { listed, supported } from "./commands.ts";
 
 function commandDocs({ args, table, out }: Call): void {

@@ -5,14 +5,14 @@
 import { decode } from "../../../core/lib/bytes.ts";
 import { consistencyNames } from "../../../core/consistency.ts";
 import type { NodeView } from "../../../core/node_view.ts";
-import type { Question, QuestionPart } from "../../../core/protocol.ts";
+import type { Question, QuestionPart } from "../../../core/question.ts";
 import { type Reply, ReplyKind } from "../../../core/reply.ts";
-import type { Call } from "./answer.ts";
 import { buildRequest } from "../wire/build_request.ts";
 import type { CommandTable } from "../commands/command_table.ts";
 import type { DatastoreVersion } from "../datastore_version.ts";
 import { RespWriter } from "../wire/encode.ts";
 import { readKeyspace } from "../keyspace.ts";
+import type { Call } from "./call.ts";
 
 type Entries = readonly (readonly [name: string, value: string | number])[];
 

@@ -6,8 +6,8 @@
 import type { ByteWriter } from "../../../core/lib/bytes.ts";
 import { Glob } from "../../../core/lib/glob.ts";
 import { ChannelKind, type Request, Scope } from "../../../core/request.ts";
-import type { Call, Handler } from "./answer.ts";
 import { isResp3 } from "../wire/encode.ts";
+import type { Call, Handler } from "./call.ts";
 
 /** The message of PUBLISH or SPUBLISH as a subscriber gets it. See Protocol.writeMessage. */
 export function writeMessage(

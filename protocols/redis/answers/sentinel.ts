@@ -5,10 +5,10 @@
 import { createHash } from "node:crypto";
 import type { ClientAddress } from "../../../core/node_view.ts";
 import type { Request } from "../../../core/request.ts";
-import type { Call, Handler } from "./answer.ts";
 import { buildRequest } from "../wire/build_request.ts";
 import type { CommandTable } from "../commands/command_table.ts";
 import type { RespWriter } from "../wire/encode.ts";
+import type { Call, Handler } from "./call.ts";
 
 /** What clients ask for if nothing else is configured. */
 const DEFAULT_NAME = "mymaster";

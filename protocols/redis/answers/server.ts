@@ -1,9 +1,9 @@
 /** Commands about the server: TIME, ROLE, WAIT, LATENCY, MEMORY, ACL and others that tools expect an answer to. */
 import { decode } from "../../../core/lib/bytes.ts";
 import type { Request } from "../../../core/request.ts";
-import type { Call, Handler } from "./answer.ts";
 import { commandMetadata } from "../commands/command_metadata.ts";
 import { isInteger } from "../wire/integers.ts";
+import type { Call, Handler } from "./call.ts";
 import { info, memory } from "./info.ts";
 
 /** WAIT, if it is valid. */

@@ -1,6 +1,6 @@
 /** SLOWLOG */
-import type { Call, Handler } from "./answer.ts";
 import { isInteger } from "../wire/integers.ts";
+import type { Call, Handler } from "./call.ts";
 
 const COUNT_DEFAULT = 10;
 

@@ -1,16 +1,15 @@
 /** MULTI, EXEC, DISCARD and UNWATCH, and what becomes of the commands between them. */
 import { decode } from "../../../core/lib/bytes.ts";
-import type { ClientView } from "../../../core/node_view.ts";
 import { After } from "../../../core/protocol.ts";
 import { Request } from "../../../core/request.ts";
 import { UNKNOWN_DATABASE } from "../../../core/session.ts";
-import type { Call, Handler } from "./answer.ts";
 import { isSelect, legacyPeersError, outOfRange } from "../databases.ts";
 import { isInteger } from "../wire/integers.ts";
 import { usersOf } from "../acl/users.ts";
+import type { Call, Handler } from "./call.ts";
 import { storedConfig } from "./config.ts";
 import { denyQueued } from "./denials.ts";
-import type { RedisSession } from "../session.ts";
+import { endTransaction } from "../session.ts";
 import type { QueuedTransaction } from "../transaction.ts";
 import { FIRST_COMMAND, readCommand, standalone } from "../transaction_codec.ts";
 
@@ -49,13 +48,6 @@ export function queue({ request, transaction, client, node, table, out }: QueueC
     return After.Queued;
   }
   return After.Continue;
-}
-
-/** Discards what is queued, and forgets the watched keys. */
-export function endTransaction(client: ClientView): void {
-  (client.session as RedisSession).transaction = undefined;
-  client.queuedBytes = 0;
-  client.unwatch();
 }
 
 function multi({ session, node, out }: Call): void {

@@ -34,7 +34,7 @@ export interface RedisCommand extends Command {
   readonly arity: number;
   /** Argument index of the first key; 0 if there is none or its position varies. */
   readonly firstKey: number;
-  readonly subcommands: NameTable | undefined;
+  readonly subcommands: NameTable<RedisCommand> | undefined;
   /** Some arguments can be numbers of databases (databases.ts). */
   readonly namesDatabases: boolean;
   /** The datastore has it, but this program doesn't know it. */
@@ -84,7 +84,7 @@ export class CommandTable {
   readonly passedOn: RedisCommand;
   /** A command of a transaction that fails when it is executed, because it names a missing database. */
   readonly selectMissing: Request;
-  #names: NameTable;
+  #names: NameTable<RedisCommand>;
   readonly #top: Map<string, RedisCommand>;
   /** Id of the first row that `learn` can use. */
   #spareId: number;
@@ -103,7 +103,11 @@ export class CommandTable {
       rows.push(row);
       return row;
     };
-    const add = (name: string, metadata: CommandMetadata, subcommands: NameTable | undefined): RedisCommand => {
+    const add = (
+      name: string,
+      metadata: CommandMetadata,
+      subcommands: NameTable<RedisCommand> | undefined,
+    ): RedisCommand => {
       const whenBlocking = hasBlockOption(metadata)
         ? put({ ...buildRow(rows.length, name, metadata, undefined, undefined), byPrimary: "block" })
         : undefined;
@@ -140,7 +144,7 @@ export class CommandTable {
     top.set("post", this.http);
     top.set("host:", this.http);
     for (const [name, metadata] of Object.entries({ ...commandMetadata, ...extraMetadata })) {
-      let subcommands: NameTable | undefined;
+      let subcommands: NameTable<RedisCommand> | undefined;
       if (metadata.subcommands !== undefined) {
         const inner = new Map<string, RedisCommand>();
         for (const [sub, subMetadata] of Object.entries({ ...metadata.subcommands, ...extraSubcommands[name] })) {
@@ -337,7 +341,7 @@ function buildRow(
   id: number,
   name: string,
   metadata: CommandMetadata,
-  subcommands: NameTable | undefined,
+  subcommands: NameTable<RedisCommand> | undefined,
   whenBlocking: RedisCommand | undefined,
 ): RedisCommand {
   const specs = metadata.key_specs ?? [];

@@ -3,20 +3,19 @@
  * into an open-addressed table.
  */
 import { equalsIgnoreCase } from "../../../core/lib/bytes.ts";
-import type { RedisCommand } from "./command_table.ts";
 
-export class NameTable {
-  readonly #slots: (RedisCommand | undefined)[];
+export class NameTable<Row> {
+  readonly #slots: (Row | undefined)[];
   readonly #names: string[];
   readonly #mask: number;
   #latestName = "";
-  #latest: RedisCommand | undefined;
+  #latest: Row | undefined;
 
-  constructor(rows: ReadonlyMap<string, RedisCommand>) {
+  constructor(rows: ReadonlyMap<string, Row>) {
     let size = 4;
     while (size < rows.size * 4) size *= 2;
     this.#mask = size - 1;
-    this.#slots = new Array<RedisCommand | undefined>(size).fill(undefined);
+    this.#slots = new Array<Row | undefined>(size).fill(undefined);
     this.#names = new Array<string>(size).fill("");
     for (const [name, row] of rows) {
       const bytes = new TextEncoder().encode(name);
@@ -27,7 +26,7 @@ export class NameTable {
     }
   }
 
-  find(bytes: Uint8Array, start: number, end: number): RedisCommand | undefined {
+  find(bytes: Uint8Array, start: number, end: number): Row | undefined {
     // Clients often send the same command many times.
     if (equalsIgnoreCase(bytes, start, end, this.#latestName)) return this.#latest;
     let slot = hashName(bytes, start, end) & this.#mask;

@@ -12,7 +12,7 @@ import { ByteWriter, decode, equalsIgnoreCase, NINE, ZERO } from "../../../core/
 import type { ExpiryCodec } from "../../../core/effects/effect_codec.ts";
 import type { Reply } from "../../../core/reply.ts";
 import { type Command, Request } from "../../../core/request.ts";
-import type { CommandTable } from "../commands/command_table.ts";
+import type { CommandResolver } from "../transaction_codec.ts";
 import { buildRequest } from "../wire/build_request.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
 import { CommandWriter, digitsOf } from "../wire/command_writer.ts";
@@ -116,7 +116,7 @@ export class RedisExpiry implements ExpiryCodec {
   /** GETEX is as old as SET with PXAT. */
   readonly supportQuery: Request;
 
-  constructor(table: CommandTable) {
+  constructor(table: CommandResolver) {
     this.supportQuery = buildRequest(table.find("command|info")!, "COMMAND", "INFO", "GETEX");
     this.#writer = new CommandWriter(table);
     this.#relativeWriter = new CommandWriter(table);

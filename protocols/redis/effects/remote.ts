@@ -5,7 +5,8 @@
 import type { Request } from "../../../core/request.ts";
 import type { CommandWriter } from "../wire/command_writer.ts";
 import type { ReplyCursor } from "../wire/reply_cursor.ts";
-import { type EffectWriter, Outcome, popOf } from "./writers.ts";
+import { type EffectWriter, Outcome } from "./outcome.ts";
+import { popOf } from "./writers.ts";
 
 /** LPOP key [count], RPOP, ZPOPMIN, ZPOPMAX: the reply has the elements only. */
 const pop: EffectWriter = (write, reply, _nowMs, out) => {

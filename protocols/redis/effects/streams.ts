@@ -14,7 +14,7 @@ import type { Request } from "../../../core/request.ts";
 import type { CommandWriter } from "../wire/command_writer.ts";
 import { integerAt, type ReplyCursor } from "../wire/reply_cursor.ts";
 import { integerArg } from "./expiry.ts";
-import { type EffectWriter, Outcome } from "./writers.ts";
+import { type EffectWriter, Outcome } from "./outcome.ts";
 
 /** An ID in a reply: `bytes[start, end)`. */
 interface Range {

@@ -6,21 +6,9 @@ import type { CommandWriter } from "../wire/command_writer.ts";
 import { findWrittenKeys } from "../commands/multi_key.ts";
 import { integerAt, type ReplyCursor } from "../wire/reply_cursor.ts";
 import { optionsOf, SetOption, timeArgOf, timeAt } from "./expiry.ts";
+import { type EffectWriter, Outcome } from "./outcome.ts";
 import { deletedMessages, xadd, xautoclaim, xclaim, xreadgroup, xtrim } from "./streams.ts";
 import type { WrittenRule } from "./table.ts";
-
-export const Outcome = {
-  /** The write changed nothing. */
-  Unchanged: 0,
-  /** The write is its own effect. */
-  AsIs: 1,
-  /** The effect was written. */
-  Written: 2,
-} as const;
-export type Outcome = typeof Outcome[keyof typeof Outcome];
-
-/** `reply` is at its first value, which is no error. Relative expiry times are absolute already. */
-export type EffectWriter = (write: Request, reply: ReplyCursor, nowMs: number, out: CommandWriter) => Outcome;
 
 /** Options of SET with which the reply tells whether it has set the key. */
 const CONDITIONS = SetOption.Nx | SetOption.Xx | SetOption.Compares | SetOption.Get;

@@ -1,11 +1,13 @@
 import type { ValueWriter } from "../../../core/reply_writer.ts";
 import type { Dataset } from "../../../core/storage/embedded/dataset.ts";
+import type { Engine } from "../../../core/storage/embedded/engine.ts";
 
 /**
  * A Redis command in execution: its arguments, and the writer of its reply. Reused for every command. Arguments are
  * borrowed: they are valid until the handler returns.
  */
 export interface Call {
+  readonly engine: Engine;
   /** The database that the client has selected. */
   dataset: Dataset;
   readonly out: ValueWriter;

@@ -1,11 +1,13 @@
 import type { ValueWriter } from "../../../core/reply_writer.ts";
 import { CommandError, notFloat, notInteger } from "../../../core/storage/embedded/command_error.ts";
 import type { Dataset } from "../../../core/storage/embedded/dataset.ts";
+import type { Engine } from "../../../core/storage/embedded/engine.ts";
 import { asciiText, clampToSafe, parseDouble, parseInteger } from "../../../core/storage/embedded/numbers.ts";
 import type { Call } from "./call.ts";
 
 /** Reads arguments in all forms of `Call`. */
 export abstract class CallWithArguments implements Call {
+  abstract readonly engine: Engine;
   abstract dataset: Dataset;
   abstract readonly out: ValueWriter;
   abstract readonly argCount: number;
@@ -38,13 +40,15 @@ export abstract class CallWithArguments implements Call {
 
 /** A command that another one runs, with its reply as the reply. */
 export class ListedCall extends CallWithArguments {
+  readonly engine: Engine;
   dataset: Dataset;
   readonly out: ValueWriter;
   readonly argCount: number;
   readonly #args: readonly Uint8Array[];
 
-  constructor({ dataset, out }: Call, args: readonly Uint8Array[]) {
+  constructor({ engine, dataset, out }: Call, args: readonly Uint8Array[]) {
     super();
+    this.engine = engine;
     this.dataset = dataset;
     this.out = out;
     this.argCount = args.length;

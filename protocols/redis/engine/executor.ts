@@ -4,7 +4,7 @@ import { Reply, ReplyKind } from "../../../core/reply.ts";
 import type { TransactionCodec } from "../../../core/protocol.ts";
 import { Access, type Command, type KeyList, Request } from "../../../core/request.ts";
 import type { Logger } from "../../../core/system/logger.ts";
-import type { ValueWriter } from "../../../core/reply_writer.ts";
+import type { ReusableValueWriter } from "../../../core/reply_writer.ts";
 import { NO_TOUCH } from "../../../core/session.ts";
 import {
   CommandError,
@@ -24,15 +24,9 @@ import { KeyspaceEvents } from "./keyspace_events.ts";
 import { Scripts } from "./scripts/eval.ts";
 import { Functions } from "./scripts/functions.ts";
 import { RecordedReply } from "./scripts/recorded_reply.ts";
-import type { ScriptHost } from "./scripts/runner.ts";
+import type { ScriptHost } from "./scripts/redis_library.ts";
 
 const changesAll = new Set(["flushall", "flushdb", "swapdb"]);
-
-/** A writer that is pointed at another buffer and reply format for each request. */
-export interface ReusableValueWriter extends ValueWriter {
-  out: ByteWriter;
-  replyFormat: number;
-}
 
 /** What the executor needs of the Redis protocol. */
 export interface RedisCommands {
@@ -75,9 +69,9 @@ export class RedisExecutor implements Executor {
     this.#protocol = protocol;
     this.#part = new Request(commands[0]!);
     this.#engine = engine;
-    this.#call = new RequestCall(engine.dataset(0), writer);
-    this.#scriptCall = new RequestCall(engine.dataset(0), writer);
-    this.#queryCall = new RequestCall(engine.dataset(0), writer);
+    this.#call = new RequestCall(engine, writer);
+    this.#scriptCall = new RequestCall(engine, writer);
+    this.#queryCall = new RequestCall(engine, writer);
     this.#recordedReply = new RecordedReply(writer);
     this.#events = new KeyspaceEvents(engine, {
       findWrittenKeys: protocol.findWrittenKeys,
@@ -244,14 +238,16 @@ function notSupported(command: Command): CommandError {
 }
 
 class RequestCall extends CallWithArguments {
+  readonly engine: Engine;
   dataset: Dataset;
   out: ReusableValueWriter;
   argCount = 0;
   #request!: Request;
 
-  constructor(dataset: Dataset, writer: ReusableValueWriter) {
+  constructor(engine: Engine, writer: ReusableValueWriter) {
     super();
-    this.dataset = dataset;
+    this.engine = engine;
+    this.dataset = engine.dataset(0);
     this.out = writer;
   }
 

@@ -2,9 +2,7 @@
  * How many entries of a stream a consumer group has been given, without counting them. Redis keeps a counter, which is
  * exact as long as no entry was removed from the middle of the stream.
  */
-import type { ConsumerGroup } from "../../../core/storage/embedded/data_types/consumer_groups.ts";
-import type { StreamId } from "../../../core/storage/embedded/data_types/stream_id.ts";
-import type { StreamMetadata } from "../../../core/storage/embedded/data_types/streams.ts";
+import type { ConsumerGroup, StreamId, StreamMetadata } from "../../../core/storage/embedded/data_types/stream_id.ts";
 
 export interface StreamState extends StreamMetadata {
   readonly length: number;

@@ -11,8 +11,7 @@
  */
 import { ByteWriter, ZERO } from "../../../core/lib/bytes.ts";
 import { Request } from "../../../core/request.ts";
-import type { CommandTable } from "../commands/command_table.ts";
-import { FIRST_COMMAND } from "../transaction_codec.ts";
+import { type CommandResolver, FIRST_COMMAND } from "../transaction_codec.ts";
 import { ARRAY, BULK } from "./type_bytes.ts";
 
 /** Room for `*1048576 CR LF $5 CR LF MULTI CR LF $7 CR LF 1048576 CR LF`. */
@@ -25,7 +24,7 @@ const BUFFER_BYTES_MAX = 64 * 1024;
 export class CommandWriter {
   /** Commands so far. */
   count = 0;
-  readonly #table: CommandTable;
+  readonly #table: CommandResolver;
   readonly #request: Request;
   readonly #out = new ByteWriter();
   /** Where each argument begins and ends. The number of a command's arguments comes first, as in a transaction. */
@@ -34,7 +33,7 @@ export class CommandWriter {
   /** Index in `#args` of that number. */
   #command = 0;
 
-  constructor(table: CommandTable) {
+  constructor(table: CommandResolver) {
     this.#table = table;
     this.#request = new Request(table.unknown);
   }

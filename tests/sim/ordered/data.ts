@@ -1,7 +1,13 @@
 /** The data of a simulated datastore: its commands, and their effects as the log has them. */
 import { decode, encode } from "../../../core/lib/bytes.ts";
-import type { EntryId } from "../../../core/effects/log_entry.ts";
-import { type ClientCommand, CommandKind, type Effect, EffectKind, isBlocking } from "../../../core/effects/effect.ts";
+import {
+  type ClientCommand,
+  CommandKind,
+  type Effect,
+  EffectKind,
+  type EntryId,
+  isBlocking,
+} from "../../../core/effects/effect.ts";
 
 /** A counter that can expire. */
 export interface Lease {

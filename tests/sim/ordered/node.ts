@@ -2,8 +2,8 @@
 import { ByteWriter } from "../../../core/lib/bytes.ts";
 import type { Flushable } from "../../../core/system/clock.ts";
 import { Consistency } from "../../../core/consistency.ts";
-import { CommandKind } from "../../../core/effects/effect.ts";
-import type { EntryId, RequestId } from "../../../core/effects/log_entry.ts";
+import { CommandKind, type EntryId } from "../../../core/effects/effect.ts";
+import type { RequestId } from "../../../core/effects/log_entry.ts";
 import { RunningLogs } from "../../../core/replication/running_logs.ts";
 import type { LogCoordinator } from "../../../core/replication/requests/log_coordinator.ts";
 import type { LogReplicaSet, LogTimings } from "../../../core/replication/log_node.ts";

@@ -6,7 +6,7 @@
  * in one datacenter only: pops and locks are exact only there.
  */
 import { Consistency } from "../../../core/consistency.ts";
-import type { EntryId } from "../../../core/effects/log_entry.ts";
+import type { EntryId } from "../../../core/effects/effect.ts";
 import { type Client, type Count, type Figures, SharedWork } from "./clients.ts";
 import type { Cluster } from "./cluster.ts";
 import { type Command, type Data, itemsOf, type Reply } from "./data.ts";

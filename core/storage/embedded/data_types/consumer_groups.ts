@@ -11,29 +11,7 @@ import type { Arena } from "../memory/arena.ts";
 import { hashOf } from "../memory/hash.ts";
 import { HashTable, Link } from "../memory/hash_table.ts";
 import { ID_WORDS, IdOrder } from "./id_order.ts";
-import type { StreamId } from "./stream_id.ts";
-
-export interface ConsumerGroup {
-  readonly name: Uint8Array;
-  /** The last entry that was delivered. */
-  readonly lastId: StreamId;
-  /** How many entries of the stream were delivered; undefined if it is unknown. */
-  readonly readCount: number | undefined;
-}
-
-export interface Consumer {
-  readonly name: Uint8Array;
-  /** Wall ms of its last command. */
-  readonly seenAt: number;
-}
-
-export interface PendingEntry {
-  readonly id: StreamId;
-  readonly consumer: Uint8Array;
-  /** Wall ms. */
-  readonly deliveredAt: number;
-  readonly deliveries: number;
-}
+import type { Consumer, ConsumerGroup, PendingEntry, StreamId } from "./stream_id.ts";
 
 /** The word of a stream with the table of its groups; 0 if it has none. */
 export const GROUPS = 0;

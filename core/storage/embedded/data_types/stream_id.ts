@@ -53,3 +53,34 @@ export function idOfBytes(bytes: Uint8Array): StreamId {
   const view = new DataView(bytes.buffer, bytes.byteOffset);
   return streamId(view.getBigUint64(0), view.getBigUint64(8));
 }
+
+export interface StreamMetadata {
+  /** The highest id that an entry had. */
+  readonly lastId: StreamId;
+  /** The highest id that XDEL has removed; 0 for none. */
+  readonly deletedId: StreamId;
+  /** Number of entries that were ever added. */
+  readonly added: number;
+}
+
+export interface ConsumerGroup {
+  readonly name: Uint8Array;
+  /** The last entry that was delivered. */
+  readonly lastId: StreamId;
+  /** How many entries of the stream were delivered; undefined if it is unknown. */
+  readonly readCount: number | undefined;
+}
+
+export interface Consumer {
+  readonly name: Uint8Array;
+  /** Wall ms of its last command. */
+  readonly seenAt: number;
+}
+
+export interface PendingEntry {
+  readonly id: StreamId;
+  readonly consumer: Uint8Array;
+  /** Wall ms. */
+  readonly deliveredAt: number;
+  readonly deliveries: number;
+}

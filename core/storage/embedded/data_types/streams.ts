@@ -12,21 +12,12 @@ import type { Arena } from "../memory/arena.ts";
 import type { ValueType } from "../memory/value_type.ts";
 import { ConsumerGroups, GROUPS } from "./consumer_groups.ts";
 import { ID_WORDS, IdOrder } from "./id_order.ts";
-import type { StreamId } from "./stream_id.ts";
+import type { StreamId, StreamMetadata } from "./stream_id.ts";
 
 export interface StreamEntry {
   readonly id: StreamId;
   /** Names and values in turn. */
   readonly fields: readonly Uint8Array[];
-}
-
-export interface StreamMetadata {
-  /** The highest id that an entry had. */
-  readonly lastId: StreamId;
-  /** The highest id that XDEL has removed; 0 for none. */
-  readonly deletedId: StreamId;
-  /** Number of entries that were ever added. */
-  readonly added: number;
 }
 
 /** Words of a stream. */

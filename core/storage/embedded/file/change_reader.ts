@@ -2,13 +2,13 @@
  * Makes the changes of a file again, with the methods that made them first. A change of a key that doesn't exist is
  * skipped: its first part was in a segment that is no longer needed, and its full state follows.
  */
-import { BinaryError, byteString, integer } from "../../../lib/binary_codec.ts";
-import { NO_BYTES } from "../../../lib/bytes.ts";
-import type { ConsumerGroup } from "../data_types/consumer_groups.ts";
+import { BinaryError, type BinaryReader, byteString, integer } from "../../../lib/binary_codec.ts";
+import { decode, NO_BYTES } from "../../../lib/bytes.ts";
 import type { End } from "../data_types/lists.ts";
+import type { ConsumerGroup } from "../data_types/stream_id.ts";
 import { StringForm } from "../data_types/strings.ts";
 import type { Dataset } from "../dataset.ts";
-import type { Engine } from "../engine.ts";
+import type { Contents } from "./contents.ts";
 import type { StoredLogs } from "./stored_logs.ts";
 import { hashOf } from "../memory/hash.ts";
 import { KeyType } from "../schema.ts";
@@ -16,13 +16,12 @@ import { ChangeKind } from "./change_buffer.ts";
 import { ChangeInput } from "./change_input.ts";
 import { leaveInFile } from "./key_state.ts";
 import { LookAhead } from "./look_ahead.ts";
-import { readNodeChange } from "./node_changes.ts";
 
 /** When the memory is full, longer strings stay in the file. */
 const COLD_BYTES_MIN = 64;
 
 export class ChangeReader {
-  readonly #engine: Engine;
+  readonly #engine: Contents;
   readonly #logs: StoredLogs;
   #input = new ChangeInput(NO_BYTES);
   /** Of its first byte. */
@@ -43,7 +42,7 @@ export class ChangeReader {
   /** Where the changes of a new collection begin; 0 for none. */
   #stateStart = 0;
 
-  constructor(engine: Engine, logs: StoredLogs) {
+  constructor(engine: Contents, logs: StoredLogs) {
     this.#engine = engine;
     this.#logs = logs;
     this.#dataset = engine.dataset(0);
@@ -383,4 +382,42 @@ export class ChangeReader {
 /** 0 stands for undefined. */
 function readOptional(value: number): number | undefined {
   return value === 0 ? undefined : value - 1;
+}
+
+/** Makes one of these changes again. `place`: that of the first byte of `input`, see `DataFile.placeOf`. */
+export function readNodeChange(
+  kind: number,
+  input: BinaryReader,
+  { libraries, items }: Contents,
+  logs: StoredLogs,
+  place: number,
+): void {
+  const number = () => integer.read(input);
+  const bytes = () => {
+    const length = input.count();
+    const start = input.take(length);
+    return input.bytes.subarray(start, start + length);
+  };
+  switch (kind) {
+    case ChangeKind.Library:
+      return libraries.put(decode(bytes()), bytes());
+    case ChangeKind.RemoveLibrary:
+      return libraries.delete(decode(bytes()));
+    case ChangeKind.ItemMetadata:
+      return items.restoreMetadata(number(), number());
+    case ChangeKind.LogState:
+      return logs.restoreState(number(), number(), bytes());
+    case ChangeKind.LogEntry: {
+      const [replicaSet, position] = [number(), number()];
+      const start = input.offset;
+      input.take(input.count());
+      return logs.restoreEntry(replicaSet, position, place + start);
+    }
+    case ChangeKind.TrimLog:
+      return logs.trim(number(), number(), number());
+    case ChangeKind.RemoveLog:
+      return logs.delete(number());
+    default:
+      throw new Error(`unknown change ${kind}`);
+  }
 }

@@ -12,9 +12,13 @@
  *
  * Invariant: a key's full state begins with `string`, `item` or `create`, which replace what the key was before.
  */
-import type { ConsumerGroup, PendingEntry } from "../data_types/consumer_groups.ts";
-import { bytesOfId, type StreamId } from "../data_types/stream_id.ts";
-import type { StreamMetadata } from "../data_types/streams.ts";
+import {
+  bytesOfId,
+  type ConsumerGroup,
+  type PendingEntry,
+  type StreamId,
+  type StreamMetadata,
+} from "../data_types/stream_id.ts";
 import type { KeyType } from "../schema.ts";
 import { ChangeBuffer, ChangeKind } from "./change_buffer.ts";
 

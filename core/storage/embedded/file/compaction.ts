@@ -10,7 +10,7 @@
  * The segments are read in their order at the next start, so the process can stop at any point.
  */
 import type { Dataset } from "../dataset.ts";
-import type { Engine } from "../engine.ts";
+import type { Contents } from "./contents.ts";
 import type { StoredLogs } from "./stored_logs.ts";
 import { type DataFile, slotOfSegment } from "./data_file.ts";
 import { recordKey } from "./key_state.ts";
@@ -33,7 +33,7 @@ const SAMPLES = 5;
 const FREED_PART = 1 / 16;
 
 export class Compaction {
-  readonly #engine: Engine;
+  readonly #engine: Contents;
   readonly #file: DataFile;
   readonly #logs: StoredLogs;
   /** Copies what is still needed of some segments. Undefined between rounds. */
@@ -43,7 +43,7 @@ export class Compaction {
   /** Most data since the work began last. */
   #dataBytesMax = 0;
 
-  constructor(engine: Engine, file: DataFile, logs: StoredLogs) {
+  constructor(engine: Contents, file: DataFile, logs: StoredLogs) {
     this.#engine = engine;
     this.#file = file;
     this.#logs = logs;

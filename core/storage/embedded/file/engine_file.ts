@@ -7,7 +7,7 @@
  * A file of an earlier version is copied to the current form, and kept as `FILE.backup`.
  */
 import { type Logger, messageOf } from "../../../system/logger.ts";
-import type { Engine } from "../engine.ts";
+import type { Contents } from "./contents.ts";
 import { StoredLogs } from "./stored_logs.ts";
 import type { ChangeBuffer } from "./change_buffer.ts";
 import { ChangeReader } from "./change_reader.ts";
@@ -31,7 +31,7 @@ export interface EngineFileOptions {
 export class EngineFile {
   readonly logs: StoredLogs;
   readonly #data: DataFile;
-  readonly #engine: Engine;
+  readonly #engine: Contents;
   readonly #changes: ChangeBuffer;
   readonly #compaction: Compaction;
   readonly #logger: Logger;
@@ -39,7 +39,7 @@ export class EngineFile {
   #stateReader: ChangeReader | undefined;
 
   /** Throws if the file can't be used. Call `load` when the engine is complete. */
-  constructor(engine: Engine, nodeChanges: NodeChanges, options: EngineFileOptions) {
+  constructor(engine: Contents, nodeChanges: NodeChanges, options: EngineFileOptions) {
     this.#engine = engine;
     this.#logger = options.logger;
     this.#changes = engine.changes;

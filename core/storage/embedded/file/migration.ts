@@ -10,8 +10,8 @@ import { DatabaseSync, type SQLInputValue, type StatementSync } from "node:sqlit
 import { idOfBytes } from "../data_types/stream_id.ts";
 import type { StringForm } from "../data_types/strings.ts";
 import type { Dataset } from "../dataset.ts";
-import type { Engine } from "../engine.ts";
 import { type DumpedStream, writeValue } from "../values.ts";
+import type { Contents } from "./contents.ts";
 import type { StoredLogs } from "./stored_logs.ts";
 import { KeyType } from "../schema.ts";
 
@@ -56,7 +56,7 @@ export class OldDatabase implements Disposable {
   }
 
   /** Creates everything in `engine`. Calls `onKey` after each key. */
-  copyTo(engine: Engine, logs: StoredLogs, onKey: () => void): void {
+  copyTo(engine: Contents, logs: StoredLogs, onKey: () => void): void {
     const tables = this.#all<[string]>("SELECT name FROM sqlite_schema WHERE type = 'table'").map(([name]) => name);
     for (const name of tables) {
       const number = /^keys(?:_(\d+))?$/.exec(name);
@@ -74,12 +74,12 @@ export class OldDatabase implements Disposable {
     if (tables.includes("functions")) this.#copyLibraries(engine);
     if (tables.includes("replicas")) this.#copyLogs(logs);
   }
-  #copyLibraries({ libraries }: Engine): void {
+  #copyLibraries({ libraries }: Contents): void {
     const rows = this.#all<[string, Uint8Array]>("SELECT library, code FROM functions");
     for (const [name, code] of rows) libraries.put(name, code);
   }
 
-  #copyKey(engine: Engine, dataset: Dataset, [id, key, type, expiresAt, count, value]: KeyRow): void {
+  #copyKey(engine: Contents, dataset: Dataset, [id, key, type, expiresAt, count, value]: KeyRow): void {
     if (type === KeyType.String) dataset.strings.create(key, value!, count as StringForm);
     else if (type === KeyType.Item) {
       const [flags, marks, cas] = this.#all<[number, number, number]>(

@@ -1,9 +1,5 @@
 /** The changes that belong to no key: libraries of functions, facts about Memcached items, and logs of replicas. */
-import type { BinaryReader } from "../../../lib/binary_codec.ts";
-import { integer } from "../../../lib/binary_codec.ts";
-import { decode, encode } from "../../../lib/bytes.ts";
-import type { Engine } from "../engine.ts";
-import type { StoredLogs } from "./stored_logs.ts";
+import { encode } from "../../../lib/bytes.ts";
 import { type ChangeBuffer, ChangeKind } from "./change_buffer.ts";
 
 export class NodeChanges {
@@ -61,43 +57,5 @@ export class NodeChanges {
     if (!buffer.isRecording) return false;
     buffer.out.byte(kind);
     return true;
-  }
-}
-
-/** Makes one of these changes again. `place`: that of the first byte of `input`, see `DataFile.placeOf`. */
-export function readNodeChange(
-  kind: number,
-  input: BinaryReader,
-  { libraries, items }: Engine,
-  logs: StoredLogs,
-  place: number,
-): void {
-  const number = () => integer.read(input);
-  const bytes = () => {
-    const length = input.count();
-    const start = input.take(length);
-    return input.bytes.subarray(start, start + length);
-  };
-  switch (kind) {
-    case ChangeKind.Library:
-      return libraries.put(decode(bytes()), bytes());
-    case ChangeKind.RemoveLibrary:
-      return libraries.delete(decode(bytes()));
-    case ChangeKind.ItemMetadata:
-      return items.restoreMetadata(number(), number());
-    case ChangeKind.LogState:
-      return logs.restoreState(number(), number(), bytes());
-    case ChangeKind.LogEntry: {
-      const [replicaSet, position] = [number(), number()];
-      const start = input.offset;
-      input.take(input.count());
-      return logs.restoreEntry(replicaSet, position, place + start);
-    }
-    case ChangeKind.TrimLog:
-      return logs.trim(number(), number(), number());
-    case ChangeKind.RemoveLog:
-      return logs.delete(number());
-    default:
-      throw new Error(`unknown change ${kind}`);
   }
 }

@@ -6,8 +6,8 @@
 import { decode } from "../../../../core/lib/bytes.ts";
 import { CommandError } from "../../../../core/storage/embedded/command_error.ts";
 import type { Engine } from "../../../../core/storage/embedded/engine.ts";
-import { evictionPolicies } from "../../../../core/storage/embedded/eviction.ts";
 import type { EngineFile } from "../../../../core/storage/embedded/file/engine_file.ts";
+import { evictionPolicies } from "../../../../core/storage/embedded/settings.ts";
 import { parseClasses } from "../keyspace_events.ts";
 import { parseInteger } from "../../../../core/storage/embedded/numbers.ts";
 import type { Call, Handler } from "../call.ts";
@@ -42,7 +42,7 @@ function fixedSettings({ file }: Engine): Readonly<Record<string, string>> {
 /** `CONFIG GET name`, or `CONFIG GET *`. The node selects what its client has asked for. */
 function get(call: Call): void {
   const wanted = call.word(2);
-  const { engine } = call.dataset;
+  const { engine } = call;
   const { settings } = engine;
   const sync = syncNames[engine.file?.synchronous ?? "normal"];
   const own = { ...settings.values, [EVENTS]: settings.notifiedEvents, [POLICY]: settings.policy, [SYNC]: sync };
@@ -58,7 +58,7 @@ function get(call: Call): void {
 }
 
 function set(call: Call): void {
-  const { engine } = call.dataset;
+  const { engine } = call;
   const { settings } = engine;
   const fixed = fixedSettings(engine);
   const changes = new Map<string, () => void>();
@@ -117,7 +117,7 @@ function readLimit(call: Call, arg: number, min: number): number {
 }
 
 /** With a file, every acknowledged write is in it already. */
-function checkFile({ dataset: { engine: { file } } }: Call): EngineFile {
+function checkFile({ engine: { file } }: Call): EngineFile {
   if (file !== undefined) return file;
   throw new CommandError("ERR the data is in memory only; the option servers can name a file: embedded:PATH");
 }

@@ -1,8 +1,13 @@
 /** XGROUP, XACK, XPENDING, XCLAIM and XAUTOCLAIM. */
 import { decode, decodeToZero } from "../../../../core/lib/bytes.ts";
 import { CommandError, syntaxError, wrongSubcommand } from "../../../../core/storage/embedded/command_error.ts";
-import type { ConsumerGroup, PendingEntry } from "../../../../core/storage/embedded/data_types/consumer_groups.ts";
-import { LAST_ID, parseId, type StreamId } from "../../../../core/storage/embedded/data_types/stream_id.ts";
+import {
+  type ConsumerGroup,
+  LAST_ID,
+  parseId,
+  type PendingEntry,
+  type StreamId,
+} from "../../../../core/storage/embedded/data_types/stream_id.ts";
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
 import { findKey } from "../arguments.ts";
 import type { Call, Handler } from "../call.ts";

@@ -6,7 +6,7 @@ import type { Call, Handler } from "../call.ts";
 export const sameObject = "ERR source and destination objects are the same";
 
 function move(call: Call): void {
-  const { keyspace, engine } = call.dataset;
+  const { dataset: { keyspace }, engine } = call;
   const target = engine.dataset(readDatabase(call, 2)).keyspace;
   if (target === keyspace) throw new CommandError(sameObject);
   const id = keyspace.find(call.arg(1));
@@ -16,7 +16,7 @@ function move(call: Call): void {
 }
 
 function swapdb(call: Call): void {
-  const { engine } = call.dataset;
+  const { engine } = call;
   const numbers = [1, 2].map((index) => {
     const number = parseInteger(call.arg(index));
     if (number !== undefined && isInt32(number)) return Number(number);
@@ -36,7 +36,7 @@ export function readDatabase(call: Call, index: number): number {
   if (!isInt32(number)) {
     throw new CommandError("ERR value is out of range, value must between -2147483648 and 2147483647");
   }
-  return checkDatabase(Number(number), call.dataset.engine.databases);
+  return checkDatabase(Number(number), call.engine.databases);
 }
 function isInt32(number: number | bigint): boolean {
   return number >= -(2 ** 31) && number < 2 ** 31;
@@ -48,7 +48,7 @@ function checkDatabase(number: number, databases: number): number {
 
 /** Only in a transaction, for the commands behind it. Otherwise the node keeps the database of each client. */
 function select(call: Call): void {
-  call.dataset = call.dataset.engine.dataset(readDatabase(call, 1));
+  call.dataset = call.engine.dataset(readDatabase(call, 1));
   call.out.status("OK");
 }
 
@@ -61,7 +61,7 @@ function flush(everything: boolean): Handler {
   return (call) => {
     const word = call.argCount === 2 ? call.word(1) : "sync";
     if (call.argCount > 2 || (word !== "sync" && word !== "async")) throw new CommandError(syntaxError);
-    if (everything) call.dataset.engine.clear();
+    if (everything) call.engine.clear();
     else call.dataset.keyspace.clear();
     call.out.status("OK");
   };

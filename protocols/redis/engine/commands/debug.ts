@@ -61,7 +61,7 @@ const subcommands: Readonly<Record<string, readonly [argCount: number, run: Hand
     for (const [name, [, , help]] of all) out.status(`${name.toUpperCase()} ${help}`);
   }, "- this text"],
   object: [1, (call) => call.dataset.expiry.ignoreDuring(() => describe(call)), "<key> - describes the value of a key"],
-  digest: [0, ({ dataset, out }) => out.status(String(digestAll(dataset.engine.datasets))), "- a hash of all data"],
+  digest: [0, ({ engine, out }) => out.status(String(digestAll(engine.datasets))), "- a hash of all data"],
   "digest-value": [Infinity, (call) => {
     call.out.array(call.argCount - 2);
     for (let i = 2; i < call.argCount; i++) {
@@ -84,11 +84,11 @@ const subcommands: Readonly<Record<string, readonly [argCount: number, run: Hand
     call.out.status("OK");
   }, "<seconds> - blocks the node"],
   "set-active-expire": [1, (call) => {
-    call.dataset.engine.expiry.isSweeping = call.integer(2) !== 0n;
+    call.engine.expiry.isSweeping = call.integer(2) !== 0n;
     call.out.status("OK");
   }, "<0|1> - with 0, expired keys stay until a command looks them up"],
   "set-disable-deny-scripts": [1, (call) => {
-    call.dataset.engine.settings.allowsDeniedCommands = call.integer(2) !== 0n;
+    call.engine.settings.allowsDeniedCommands = call.integer(2) !== 0n;
     call.out.status("OK");
   }, "<0|1> - with 1, scripts may call any command"],
   reload: [Infinity, reload, "- reads the file again; has no effect on an engine in memory"],
@@ -98,7 +98,7 @@ const subcommands: Readonly<Record<string, readonly [argCount: number, run: Hand
 };
 
 function reload(call: Call): void {
-  call.dataset.engine.file?.reload();
+  call.engine.file?.reload();
   call.out.status("OK");
 }
 

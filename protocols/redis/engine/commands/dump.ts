@@ -61,7 +61,7 @@ function restore(call: Call): void {
   if (replace) keyspace.delete(key);
   if (expiresAt === 0 || expiresAt > now) {
     writeValue(dataset, key, value, expiresAt);
-    const { usage } = dataset.engine;
+    const { usage } = call.engine;
     if (usage.countsUses ? frequency >= 0 : idleTime >= 0) {
       keyspace.records.setUsage(
         keyspace.peek(key),

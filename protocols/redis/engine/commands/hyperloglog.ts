@@ -12,7 +12,7 @@ function merge(call: Call, arg: number, target: HyperLogLog): boolean {
   return true;
 }
 function store(call: Call, value: HyperLogLog): void {
-  const { strings, engine } = call.dataset;
+  const { dataset: { strings }, engine } = call;
   strings.load(call.arg(1));
   strings.store(call.arg(1), value.encode(engine.settings.values["hll-sparse-max-bytes"]), StringForm.Changed);
 }

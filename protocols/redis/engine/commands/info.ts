@@ -30,7 +30,7 @@ function info(call: Call): void {
   const wanted = call.argCount > 1 ? call.word(1) : undefined;
   const texts = Object.entries(sections)
     .filter(([name]) => wanted === undefined || wanted === name.toLowerCase())
-    .map(([name, read]) => [`# ${name}`, ...read(call.dataset.engine), ""].join("\r\n"));
+    .map(([name, read]) => [`# ${name}`, ...read(call.engine), ""].join("\r\n"));
   call.out.bulkText(texts.join("\r\n"));
 }
 

@@ -53,7 +53,7 @@ function renamenx(call: Call): void {
 }
 
 function copy(call: Call): void {
-  const { keyspace, engine } = call.dataset;
+  const { dataset: { keyspace }, engine } = call;
   let target = keyspace;
   let replace = false;
   for (let i = 3; i < call.argCount; i++) {
@@ -100,12 +100,12 @@ const objectRefcount = object((call, id, keyType) => {
   call.out.integer(shared ? SHARED_REFCOUNT : 1);
 });
 
-const objectIdletime = object(({ dataset: { keyspace, engine: { usage } }, out }, id) => {
+const objectIdletime = object(({ dataset: { keyspace }, engine: { usage }, out }, id) => {
   if (usage.countsUses) throw new CommandError(`ERR An LFU maxmemory policy is selected, idle time not ${tracked}`);
   out.integer(usage.idleSecondsOf(keyspace.records.usageOf(id)));
 });
 
-const objectFreq = object(({ dataset: { keyspace, engine: { usage } }, out }, id) => {
+const objectFreq = object(({ dataset: { keyspace }, engine: { usage }, out }, id) => {
   if (!usage.countsUses) {
     throw new CommandError(`ERR An LFU maxmemory policy is not selected, access frequency not ${tracked}`);
   }

@@ -2,8 +2,11 @@
 import { decodeToZero } from "../../../../core/lib/bytes.ts";
 import type { ValueWriter } from "../../../../core/reply_writer.ts";
 import { CommandError, wrongSubcommand } from "../../../../core/storage/embedded/command_error.ts";
-import type { ConsumerGroup, PendingEntry } from "../../../../core/storage/embedded/data_types/consumer_groups.ts";
-import { LAST_ID } from "../../../../core/storage/embedded/data_types/stream_id.ts";
+import {
+  type ConsumerGroup,
+  LAST_ID,
+  type PendingEntry,
+} from "../../../../core/storage/embedded/data_types/stream_id.ts";
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
 import { findKey } from "../arguments.ts";
 import type { Call, Handler } from "../call.ts";
@@ -84,7 +87,7 @@ function stream(call: Call): void {
   const asked = options === 3 ? readInteger(call, 5) : COUNT;
   const count = asked < 0 ? COUNT : asked === 0 ? -1 : asked;
   const { dataset: { streams, groups }, out } = call;
-  const nodes = Math.ceil(state.length / (call.dataset.engine.settings.values["stream-node-max-entries"] || Infinity));
+  const nodes = Math.ceil(state.length / (call.engine.settings.values["stream-node-max-entries"] || Infinity));
   out.map(isFull ? 9 : 10);
   out.bulkText("length");
   out.integer(state.length);

@@ -2,8 +2,7 @@
 import { decode, decodeToZero } from "../../../../core/lib/bytes.ts";
 import { CommandError, syntaxError } from "../../../../core/storage/embedded/command_error.ts";
 import type { Dataset } from "../../../../core/storage/embedded/dataset.ts";
-import type { ConsumerGroup } from "../../../../core/storage/embedded/data_types/consumer_groups.ts";
-import { LAST_ID, type StreamId } from "../../../../core/storage/embedded/data_types/stream_id.ts";
+import { type ConsumerGroup, LAST_ID, type StreamId } from "../../../../core/storage/embedded/data_types/stream_id.ts";
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
 import { findKey } from "../arguments.ts";
 import type { Call, Handler } from "../call.ts";

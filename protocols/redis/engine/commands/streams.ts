@@ -34,7 +34,7 @@ interface AddOptions {
 }
 
 /** Redis removes only whole nodes if it may, which have this many entries if they are small. */
-function nodeEntries({ dataset: { engine } }: Call): number {
+function nodeEntries({ engine }: Call): number {
   return engine.settings.values["stream-node-max-entries"] || Infinity;
 }
 

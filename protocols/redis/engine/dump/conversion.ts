@@ -9,19 +9,9 @@ import { ByteWriter, equalBytes } from "../../../../core/lib/bytes.ts";
 import type { PayloadConverter } from "../../payload_converter.ts";
 import { replaceEnd } from "./crc64.ts";
 import type { DumpedValue } from "../../../../core/storage/embedded/values.ts";
+import { writeLength, writeString, writeTime } from "./encoding.ts";
 import { BadPayload } from "./listpack.ts";
-import {
-  FOOTER_BYTES,
-  readPayload,
-  Type,
-  VALKEY_VERSION,
-  versionOf,
-  writeFooter,
-  writeLength,
-  writePayload,
-  writeString,
-  writeTime,
-} from "./payload.ts";
+import { FOOTER_BYTES, readPayload, Type, VALKEY_VERSION, versionOf, writeFooter, writePayload } from "./payload.ts";
 
 /** Redis 7.0. */
 const OLDEST_VERSION = 10;

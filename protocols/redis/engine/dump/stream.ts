@@ -4,20 +4,21 @@
  * got something, and the ids by which producers avoid duplicates.
  */
 import { type ByteWriter, encode, equalBytes } from "../../../../core/lib/bytes.ts";
-import type { Consumer, PendingEntry } from "../../../../core/storage/embedded/data_types/consumer_groups.ts";
 import {
   bytesOfId,
+  type Consumer,
   idOfBytes,
   millisecondsOf,
+  type PendingEntry,
   sequenceOf,
   type StreamId,
   streamId,
 } from "../../../../core/storage/embedded/data_types/stream_id.ts";
 import type { StreamEntry } from "../../../../core/storage/embedded/data_types/streams.ts";
 import type { DumpedGroup, DumpedStream } from "../../../../core/storage/embedded/values.ts";
+import { type PayloadReader, writeLength, writeString, writeTime } from "./encoding.ts";
 import { BadPayload, ListpackWriter, readListpack } from "./listpack.ts";
 import { countUntil } from "../stream_lag.ts";
-import { type PayloadReader, writeLength, writeString, writeTime } from "./payload.ts";
 
 /** Each has what those before it have, and more. */
 export const StreamForm = {

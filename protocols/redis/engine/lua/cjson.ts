@@ -2,26 +2,11 @@
 import { formatDouble } from "../../../../core/lib/format_double.ts";
 import { ByteWriter } from "../../../../core/lib/bytes.ts";
 import { type Lua, LuaType } from "./interpreter.ts";
-import { JsonReader } from "./json_reader.ts";
+import { type JsonOptions, JsonReader } from "./json_reader.ts";
 import { pushLibrary } from "./library.ts";
 
 const INT_MAX = 2 ** 31 - 1;
 const QUOTE = 34;
-
-export interface JsonOptions {
-  /** An array with more gaps than `sparseRatio` allows becomes an object, or else is an error. */
-  convertsSparse: boolean;
-  sparseRatio: number;
-  /** An array of up to this length is never too sparse. */
-  sparseSafe: number;
-  encodeDepth: number;
-  decodeDepth: number;
-  /** What to do with infinity and NaN: an error, the number, or null. */
-  encodeInvalid: "off" | "on" | "null";
-  decodesInvalid: boolean;
-  precision: number;
-  keepsBuffer: boolean;
-}
 
 /** How a character is written in a string, if not as itself. */
 const escapes: readonly (string | undefined)[] = Array.from({ length: 256 }, (_, code) => {

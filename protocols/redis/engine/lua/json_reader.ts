@@ -3,8 +3,22 @@
  * can't hold nil.
  */
 import { ByteWriter, decodeLatin1, encode } from "../../../../core/lib/bytes.ts";
-import type { JsonOptions } from "./cjson.ts";
 import type { Lua } from "./interpreter.ts";
+
+export interface JsonOptions {
+  /** An array with more gaps than `sparseRatio` allows becomes an object, or else is an error. */
+  convertsSparse: boolean;
+  sparseRatio: number;
+  /** An array of up to this length is never too sparse. */
+  sparseSafe: number;
+  encodeDepth: number;
+  decodeDepth: number;
+  /** What to do with infinity and NaN: an error, the number, or null. */
+  encodeInvalid: "off" | "on" | "null";
+  decodesInvalid: boolean;
+  precision: number;
+  keepsBuffer: boolean;
+}
 
 /** Named in errors as cjson names them. */
 const punctuation: Readonly<Record<number, string>> = {

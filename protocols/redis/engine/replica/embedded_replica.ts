@@ -17,6 +17,7 @@ import {
 import { Deque } from "../../../../core/lib/deque.ts";
 import { Needs, type ReplicaEffects } from "../../../../core/effects/effect_codec.ts";
 import { EffectList } from "../../../../core/effects/effect_list.ts";
+import type { ReusableValueWriter } from "../../../../core/reply_writer.ts";
 import { messageOf } from "../../../../core/system/logger.ts";
 import type { Protocol, RequestParser } from "../../../../core/protocol.ts";
 import type {
@@ -35,7 +36,6 @@ import type { Dataset } from "../../../../core/storage/embedded/dataset.ts";
 import type { Executor, WriteRecorder } from "../../../../core/storage/embedded/embedded_datastore.ts";
 import type { Engine } from "../../../../core/storage/embedded/engine.ts";
 import { ExpiryMode } from "../../../../core/storage/embedded/expiry.ts";
-import type { ReusableValueWriter } from "../executor.ts";
 import { KeyCopies } from "./key_copies.ts";
 import type { StoredLogs } from "../../../../core/storage/embedded/file/stored_logs.ts";
 

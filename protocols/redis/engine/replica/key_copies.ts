@@ -1,11 +1,11 @@
 /** The values of keys as effects: commands that give another replica the same keys. */
 import { ByteWriter, encode } from "../../../../core/lib/bytes.ts";
 import { type Effect, EffectKind } from "../../../../core/effects/effect.ts";
+import type { ReusableValueWriter } from "../../../../core/reply_writer.ts";
 import type { Dataset } from "../../../../core/storage/embedded/dataset.ts";
 import { asciiText } from "../../../../core/storage/embedded/numbers.ts";
 import { readValue } from "../../../../core/storage/embedded/values.ts";
 import { writePayload } from "../dump/payload.ts";
-import type { ReusableValueWriter } from "../executor.ts";
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
 
 const [SET, PXAT, DEL, RESTORE, REPLACE, ABSTTL] = ["SET", "PXAT", "DEL", "RESTORE", "REPLACE", "ABSTTL"].map((word) =>

@@ -5,7 +5,8 @@ import { decodeToZero } from "../../../../core/lib/bytes.ts";
 import type { Engine } from "../../../../core/storage/embedded/engine.ts";
 import type { Call, Handler } from "../call.ts";
 import { type Header, readHeader } from "./flags.ts";
-import { type ScriptHost, ScriptRunner } from "./runner.ts";
+import type { ScriptHost } from "./redis_library.ts";
+import { ScriptRunner } from "./runner.ts";
 
 interface Script {
   readonly text: Uint8Array;

@@ -12,8 +12,9 @@ import type { Call, Handler } from "../call.ts";
 import { readLibraries, writeLibraries } from "../dump/libraries.ts";
 import { cannotWrite, checkKeyCount, refuseKill, unknownArgument } from "./eval.ts";
 import { readFirstLine, scriptFlags } from "./flags.ts";
+import type { ScriptHost } from "./redis_library.ts";
 import { fail, type LibraryFunction, readFunction } from "./register_function.ts";
-import { type ScriptHost, ScriptRunner } from "./runner.ts";
+import { ScriptRunner } from "./runner.ts";
 
 interface Library {
   readonly name: string;

@@ -3,7 +3,7 @@
  * a command such as SPOP depends on it.
  */
 import { ByteWriter } from "../../../../core/lib/bytes.ts";
-import type { ReusableValueWriter } from "../executor.ts";
+import type { ReusableValueWriter } from "../../../../core/reply_writer.ts";
 
 export class RecordedReply implements ReusableValueWriter {
   /** Has the reply in the wire format. */

@@ -1,9 +1,32 @@
 /** The functions of the library `redis` that need nothing of a running script. */
 import { createHash } from "node:crypto";
 import { decode } from "../../../../core/lib/bytes.ts";
+import type { ReusableValueWriter } from "../../../../core/reply_writer.ts";
+import { type Command, Request } from "../../../../core/request.ts";
+import type { Clock } from "../../../../core/system/clock.ts";
+import type { Logger } from "../../../../core/system/logger.ts";
 import { type HostFunction, type Lua, LuaType } from "../lua/interpreter.ts";
-import type { ScriptHost } from "./runner.ts";
 import { pushError } from "./values.ts";
+
+/** What scripts need of the engine. */
+export interface ScriptHost {
+  readonly clock: Pick<Clock, "now">;
+  /** `lua-time-limit`, ms: a script that has written nothing is stopped. */
+  readonly timeMax: () => number;
+  /** `maxmemory` is reached. */
+  readonly isMemoryFull: () => boolean;
+  /** Scripts may call commands that Redis denies them. */
+  readonly allowsDenied: () => boolean;
+  readonly logger: Logger | undefined;
+  /** The command table of the protocol. `resolve` finds the command of a request. */
+  readonly table: {
+    readonly unknown: Command;
+    readonly wrongArity: Command;
+    resolve(request: Request): void;
+  };
+  /** Runs a command, and writes its reply to `out`. */
+  execute(request: Request, out: ReusableValueWriter): void;
+}
 
 export const versions = {
   REDIS_VERSION: "7.0.15",

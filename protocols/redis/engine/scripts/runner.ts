@@ -3,40 +3,17 @@
  * too long. While a script runs, the node does nothing else, as Redis.
  */
 import { assert } from "../../../../core/lib/assert.ts";
-import type { Clock } from "../../../../core/system/clock.ts";
 import { ByteWriter, decode, decodeToZero, encode } from "../../../../core/lib/bytes.ts";
 import { formatDouble } from "../../../../core/lib/format_double.ts";
-import type { Logger } from "../../../../core/system/logger.ts";
 import { Access, type Command, Request } from "../../../../core/request.ts";
 import { CommandError, outOfMemory } from "../../../../core/storage/embedded/command_error.ts";
 import { type HostFunction, type Lua, LuaType } from "../lua/interpreter.ts";
 import type { Call } from "../call.ts";
-import type { ReusableValueWriter } from "../executor.ts";
 import type { ScriptFlag } from "./flags.ts";
 import { Lrand48 } from "./lrand48.ts";
-import { redisLibrary, versions } from "./redis_library.ts";
+import { redisLibrary, type ScriptHost, versions } from "./redis_library.ts";
 import { Sandbox } from "./sandbox.ts";
 import { LuaValueWriter, pushError, writeResult } from "./values.ts";
-
-/** What scripts need of the engine. */
-export interface ScriptHost {
-  readonly clock: Pick<Clock, "now">;
-  /** `lua-time-limit`, ms: a script that has written nothing is stopped. */
-  readonly timeMax: () => number;
-  /** `maxmemory` is reached. */
-  readonly isMemoryFull: () => boolean;
-  /** Scripts may call commands that Redis denies them. */
-  readonly allowsDenied: () => boolean;
-  readonly logger: Logger | undefined;
-  /** The command table of the protocol. `resolve` finds the command of a request. */
-  readonly table: {
-    readonly unknown: Command;
-    readonly wrongArity: Command;
-    resolve(request: Request): void;
-  };
-  /** Runs a command, and writes its reply to `out`. */
-  execute(request: Request, out: ReusableValueWriter): void;
-}
 
 /** A script that has written is stopped after this time. What it has done stays. */
 const WRITING_TIME_MAX = 5000;

@@ -1,6 +1,5 @@
 import { assertEquals } from "@std/assert";
-import type { NodeStatus, RingView } from "../../../../core/admin/cluster.ts";
-import { findNotices } from "../../../../core/admin/notices.ts";
+import { findNotices, type NodeStatus, type RingView } from "../../../../core/admin/cluster.ts";
 import { ringView } from "../../../support/ring_view.ts";
 
 const records = [1, 2, 3, 4].map((i) => `10.0.0.${i}:8101:rack${i}:dc1:0`);

@@ -1,6 +1,7 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import fc from "fast-check";
-import { Backpressure, Budget, defaultBufferBudget, Throttled } from "../../../../core/net/backpressure.ts";
+import { Backpressure, defaultBufferBudget, Throttled } from "../../../../core/net/backpressure.ts";
+import { Budget } from "../../../../core/net/budget.ts";
 import { BufferPool } from "../../../../core/net/buffer_pool.ts";
 import { settled } from "../../../support/settled.ts";
 import { TestConnection } from "../../../support/test_connection.ts";

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { Budget } from "../../../../core/net/backpressure.ts";
+import { Budget } from "../../../../core/net/budget.ts";
 import { BufferPool } from "../../../../core/net/buffer_pool.ts";
 import { Eviction } from "../../../../core/net/eviction.ts";
 import { TestConnection } from "../../../support/test_connection.ts";

@@ -1,7 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
 import fc from "fast-check";
 import { ByteWriter, decode, encode } from "../../../../core/lib/bytes.ts";
-import { Budget } from "../../../../core/net/backpressure.ts";
+import { Budget } from "../../../../core/net/budget.ts";
 import { BufferPool } from "../../../../core/net/buffer_pool.ts";
 import { RateLimiter } from "../../../../core/net/rate_limiter.ts";
 

@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertLessOrEqual, assertRejects } from "@std/assert";
 import fc from "fast-check";
 import { encode } from "../../../../core/lib/bytes.ts";
-import { Budget } from "../../../../core/net/backpressure.ts";
+import { Budget } from "../../../../core/net/budget.ts";
 import { BufferPool } from "../../../../core/net/buffer_pool.ts";
 import { ReadBuffer } from "../../../../core/net/read_buffer.ts";
 import { SeededRandom } from "../../../../core/system/random.ts";

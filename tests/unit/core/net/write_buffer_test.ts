@@ -1,8 +1,8 @@
 import { assert, assertEquals, assertLess } from "@std/assert";
 import fc from "fast-check";
 import { encode } from "../../../../core/lib/bytes.ts";
+import { Budget } from "../../../../core/net/budget.ts";
 import { Tick } from "../../../../core/system/clock.ts";
-import { Budget } from "../../../../core/net/backpressure.ts";
 import { BufferPool } from "../../../../core/net/buffer_pool.ts";
 import { WriteBuffer } from "../../../../core/net/write_buffer.ts";
 import { SeededRandom } from "../../../../core/system/random.ts";

@@ -1,6 +1,5 @@
 import { assertEquals } from "@std/assert";
-import type { Effect } from "../../../../../core/effects/effect.ts";
-import type { EntryId } from "../../../../../core/effects/log_entry.ts";
+import type { Effect, EntryId } from "../../../../../core/effects/effect.ts";
 import { LogMemory } from "../../../../../core/replication/log/log_memory.ts";
 import { StoredLog } from "../../../../../core/replication/log/stored_log.ts";
 import { RecentChanges } from "../../../../../core/replication/datacenters/recent_changes.ts";

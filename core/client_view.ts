@@ -1,0 +1,28 @@
+import type { Blockable } from "./blocked_request.ts";
+import type { Session } from "./session.ts";
+
+/** One open client connection. */
+export interface ClientView {
+  /** Unique for the life of the process, from 1. */
+  readonly id: number;
+  /** `host:port` of the client, and of the node's end. */
+  readonly remote: string;
+  readonly local: string;
+  readonly session: Session;
+  /** Monotonic ms. */
+  readonly connectedAt: number;
+  readonly lastRequestAt: number;
+  /** Name of its last command. */
+  readonly lastCommand: string;
+  /** Requests without a reply, and reply bytes not sent yet. */
+  readonly pendingRequests: number;
+  readonly outputBytes: number;
+  /** Memory for the commands that it has queued for a transaction. */
+  queuedBytes: number;
+  readonly replies: Blockable;
+  /** Forgets the keys that it watches for its next transaction. */
+  unwatch(): void;
+  /** Sends `message[0, length)`, borrowed for the call, behind the replies to earlier requests. */
+  push(message: Uint8Array, length: number): void;
+  close(): void;
+}

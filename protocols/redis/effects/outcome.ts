@@ -1,0 +1,17 @@
+/** The contract of the functions that turn a write and its reply into an effect. */
+import type { Request } from "../../../core/request.ts";
+import type { CommandWriter } from "../wire/command_writer.ts";
+import type { ReplyCursor } from "../wire/reply_cursor.ts";
+
+export const Outcome = {
+  /** The write changed nothing. */
+  Unchanged: 0,
+  /** The write is its own effect. */
+  AsIs: 1,
+  /** The effect was written. */
+  Written: 2,
+} as const;
+export type Outcome = typeof Outcome[keyof typeof Outcome];
+
+/** `reply` is at its first value, which is no error. Relative expiry times are absolute already. */
+export type EffectWriter = (write: Request, reply: ReplyCursor, nowMs: number, out: CommandWriter) => Outcome;
