@@ -157,7 +157,14 @@ export interface Command {
   readonly isDeniedInScripts?: boolean;
   /** Why it isn't supported (Routing.Refused): the protocol's error text without its prefix. */
   readonly refusal?: string;
+  /** The fields `redis_req_<group>` of `/info` that count it. Without any it counts as `other`. */
+  readonly groups?: readonly StatsGroup[];
 }
+
+/** The names are C Dynomite's, `lreqm` for LREM included. */
+export type StatsGroup =
+  | ("get" | "set" | "del" | "incr_decr" | "keys" | "mget" | "scan" | "sort" | "lreqm" | "sunion" | "ping")
+  | ("lists" | "sets" | "hashes" | "sortedsets");
 
 export class Request {
   command: Command;

@@ -3,9 +3,6 @@ import { decode, equalsIgnoreCase } from "../../core/lib/bytes.ts";
 import type { Request } from "../../core/request.ts";
 import { numberAt } from "./transaction_codec.ts";
 
-/** Commands that can name databases in their arguments. */
-export const databaseCommands: ReadonlySet<string> = new Set(["select", "move", "swapdb", "copy"]);
-
 export const outOfRange = "ERR DB index is out of range";
 export const legacyPeersError =
   "ERR SELECT: only database 0 can be used, because the ring has a node of C Dynomite; the connection is closed";
@@ -16,7 +13,7 @@ export function isSelect(request: Request): boolean {
 }
 
 /**
- * True if one of `databaseCommands` names a database that clients can't use: the last one of the server is reserved.
+ * True if a command with `Row.namesDatabases` names a database that clients can't use: the last one of the server is reserved.
  * With a single database only SELECT can name it, because the server may know it by another number
  * (`datastore_database`).
  */

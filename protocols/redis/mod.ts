@@ -33,7 +33,7 @@ import { readWait } from "./answers/server.ts";
 import { blockingCodec } from "./blocking.ts";
 import { buildRequest } from "./wire/build_request.ts";
 import { isLegacy, legacyForm } from "./commands/legacy_commands.ts";
-import { CommandTable } from "./commands/command_table.ts";
+import { CommandTable, type RedisCommand } from "./commands/command_table.ts";
 import { copyCodec } from "./copies.ts";
 import { RedisEffects } from "./effects/effects.ts";
 import { RedisExpiry } from "./effects/expiry.ts";
@@ -52,7 +52,6 @@ import {
 import { errorText, readClusterMode, readOutage, RETRY_CODE } from "./failures.ts";
 import { errorName, isError, RedisReplyParser } from "./wire/reply_parser.ts";
 import { RedisRequestParser } from "./wire/request_parser.ts";
-import { datastoreReports, testCommands } from "./commands/routing.ts";
 import { scanCodec } from "./scan.ts";
 import { RedisSession } from "./session.ts";
 import { datastoreChanges, trackingCodec } from "./tracking.ts";
@@ -195,10 +194,10 @@ export class RedisProtocol implements Protocol {
     const { localOnly, replyFormat } = session;
     if (localOnly) return undefined;
     if (request.command === this.table.digest) return this.copies.questionFor(request, node.clock.wall());
-    const { name } = request.command;
+    const { name, row } = request.command as RedisCommand;
     // The embedded engine alone counts its keys, and has nothing to report.
-    if (datastoreReports.has(name)) return node.dataStore.keyCount ? undefined : passOn(request, this.table.passedOn);
-    if (testCommands.has(name)) return node.options.allowsDebug ? passOn(request, this.table.passedOn) : undefined;
+    if (row.isReport) return node.dataStore.keyCount ? undefined : passOn(request, this.table.passedOn);
+    if (row.isTest) return node.options.allowsDebug ? passOn(request, this.table.passedOn) : undefined;
     const args = Array.from({ length: request.argCount }, (_, index) => decode(request.arg(index)));
     if (name === "client|no-touch") {
       return node.dataStore.keyCount ? undefined : askNoTouch(args, session as RedisSession, this.table);

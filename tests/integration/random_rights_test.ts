@@ -6,7 +6,7 @@
  */
 import { assertEquals } from "@std/assert";
 import { SeededRandom } from "../../core/system/random.ts";
-import { refusals } from "../../protocols/redis/commands/routing.ts";
+import { rowOf } from "../../protocols/redis/commands/rows.ts";
 import { Choose } from "../support/generators/choose.ts";
 import { isHarmless, request, rule } from "../support/generators/rights.ts";
 import { REDIS_7_0, startRedis, testWith } from "../support/real_servers.ts";
@@ -14,6 +14,8 @@ import { type Args, RespClient } from "../support/resp_client.ts";
 import { type RespReply, type RespValue, showValue } from "../support/resp_value.ts";
 import { seed } from "../support/seed.ts";
 import { startEmbeddedNode, startEngineNode } from "../support/test_node.ts";
+
+const isRefused = (name: string) => rowOf(name).refusal !== undefined || rowOf(name).isTest;
 
 const cases = Number(Deno.env.get("RIGHTS_CASES") ?? 4_000);
 const REQUESTS_PER_USER = 40;
@@ -40,7 +42,7 @@ async function checkScripts(
   requests: readonly Args[],
 ): Promise<void> {
   const isComparable = ([command, sub]: Args) =>
-    !refusals.has(String(command)) && !refusals.has(`${command}|${sub}`) && !/^sort|subscribe/.test(String(command));
+    !isRefused(String(command)) && !isRefused(`${command}|${sub}`) && !/^sort|subscribe/.test(String(command));
   const tried = requests.filter(isComparable).slice(0, SCRIPTS_PER_USER);
   await admin.call("ACL", "SETUSER", name, "+eval");
   const expected = await admin.pipeline(tried.map((one) => ["ACL", "DRYRUN", name, ...one]));

@@ -10,6 +10,7 @@ import admin from "../../core/admin/README.md" with { type: "text" };
 import replication from "../../core/replication/README.md" with { type: "text" };
 import gossip from "../../gossip/README.md" with { type: "text" };
 import protocols from "../../protocols/README.md" with { type: "text" };
+import redis from "../../protocols/redis/README.md" with { type: "text" };
 import bench from "../bench/README.md" with { type: "text" };
 
 /** Every document by its path in the repository. */
@@ -25,6 +26,7 @@ export const documents: Readonly<Record<string, string>> = {
   "core/replication/README.md": replication,
   "gossip/README.md": gossip,
   "protocols/README.md": protocols,
+  "protocols/redis/README.md": redis,
   "tests/bench/README.md": bench,
 };
 

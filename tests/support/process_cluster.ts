@@ -5,7 +5,7 @@
  *     await using cluster = await ProcessCluster.start([{ rack: "r1", tokens: [0] }, { rack: "r2", tokens: [0] }]);
  *     using client = await cluster.connect(1);
  */
-import { freePort, Program, until } from "./program.ts";
+import { freePort, type Launch, Program, until } from "./program.ts";
 import { RespClient } from "./resp_client.ts";
 
 export interface ProcessLocation {
@@ -39,7 +39,11 @@ export class ProcessCluster implements AsyncDisposable {
   }
 
   /** Starts the nodes and waits until they are connected. `lines` are added to every configuration file. */
-  static async start(locations: readonly ProcessLocation[], lines: readonly string[] = []): Promise<ProcessCluster> {
+  static async start(
+    locations: readonly ProcessLocation[],
+    lines: readonly string[] = [],
+    launch?: Launch,
+  ): Promise<ProcessCluster> {
     const cluster = new ProcessCluster(await Deno.makeTempDir({ prefix: "dynomite_cluster_" }));
     const hosts = locations.map((_, i) => `127.0.0.${i + 1}`);
     const peerPorts = locations.map(() => freePort());
@@ -68,7 +72,8 @@ export class ProcessCluster implements AsyncDisposable {
           "",
         ].join("\n");
         await Deno.writeTextFile(confPath, text);
-        return { host, port, statsPort, confPath, program: await Program.start(["-c", confPath], cluster.#folder) };
+        const program = await Program.start(["-c", confPath], cluster.#folder, [], launch);
+        return { host, port, statsPort, confPath, program };
       }));
       cluster.nodes.push(...nodes);
       for (const [i, { host }] of nodes.entries()) {

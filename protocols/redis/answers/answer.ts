@@ -26,7 +26,6 @@ import { isSelect, outOfRange } from "../databases.ts";
 import { RespWriter } from "../wire/encode.ts";
 import { errorText } from "../failures.ts";
 import { endsDebugger, missingDatabase, modeOf, refuseMode, scriptDebugger } from "../refused_modes.ts";
-import { testCommands } from "../commands/routing.ts";
 import { endTransaction, type RedisSession } from "../session.ts";
 
 /** Most handlers need the text of the arguments, but not those that answer the most requests. */
@@ -177,8 +176,8 @@ function refuse(request: Request, client: ClientView, node: NodeView, table: Com
 }
 
 /** In a transaction the datastore executes them; otherwise see Protocol.ask. */
-function allowsTest({ name }: Command, { options }: NodeView): boolean {
-  return options.allowsDebug === true && testCommands.has(name);
+function allowsTest(command: Command, { options }: NodeView): boolean {
+  return options.allowsDebug === true && (command as RedisCommand).row.isTest === true;
 }
 
 function refuseCommand(request: Request, session: RedisSession, out: RespWriter): void {

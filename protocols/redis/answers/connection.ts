@@ -4,7 +4,7 @@ import { consistencyNames, parseConsistency } from "../../../core/consistency.ts
 import { After } from "../../../core/protocol.ts";
 import { Scope } from "../../../core/request.ts";
 import { usersOf } from "../acl/users.ts";
-import { CONNECTION_CONSISTENCY } from "../commands/routing.ts";
+import { CONNECTION_CONSISTENCY } from "../commands/rows.ts";
 import { endTransaction } from "../session.ts";
 import { isResp3, ReplyFormat } from "../wire/encode.ts";
 import { isInteger } from "../wire/integers.ts";

@@ -42,6 +42,18 @@ export interface CommandMetadata {
 
 export const commandMetadata = commandData as unknown as Readonly<Record<string, CommandMetadata>>;
 
+export const noKeys: CommandMetadata = { arity: -1, flags: [], keys: { first: 0, last: 0, step: 0 }, categories: [] };
+
+/** Describes a command whose only key is its first argument. */
+export function oneKey(arity: number, flags: readonly string[], categories: readonly string[]): CommandMetadata {
+  const spec: KeySpec = {
+    flags: flags.includes("write") ? ["RW", "access", "update"] : ["RO", "access"],
+    begin_search: { type: "index", spec: { index: 1 } },
+    find_keys: { type: "range", spec: { lastkey: 0, keystep: 1, limit: 0 } },
+  };
+  return { arity, flags, keys: { first: 1, last: 1, step: 1 }, categories, key_specs: [spec] };
+}
+
 const dataTypes = [
   "bitmap",
   "geo",

@@ -1,34 +1,20 @@
 /**
  * The command table: all commands of Redis 7.0 as its COMMAND reply describes them (commands.json: arity, flags,
- * positions of the keys), combined with this node's routing (routing.ts).
+ * positions of the keys), combined with what this node decides about each (rows.ts).
  */
 import { equalsIgnoreCase } from "../../../core/lib/bytes.ts";
-import { Access, ChannelKind, type Command, Merge, type Request, Routing } from "../../../core/request.ts";
+import { Access, type Command, Merge, type Request, Routing, type StatsGroup } from "../../../core/request.ts";
 import { buildRequest } from "../wire/build_request.ts";
-import { type CommandMetadata, commandMetadata } from "./command_metadata.ts";
-import { databaseCommands } from "../databases.ts";
+import { type CommandMetadata, commandMetadata, noKeys } from "./command_metadata.ts";
 import { type DatastoreVersion, embeddedVersion } from "../datastore_version.ts";
-import { type KnownOptions, knownOptions } from "../effects/options.ts";
-import { type EffectRule, effectRules, expiringCommands } from "../effects/table.ts";
-import {
-  allNodesCommands,
-  CONNECTION_CONSISTENCY,
-  datastoreReports,
-  moduleCommands,
-  notifyingCommands,
-  refusals,
-  routingOf,
-  slowCommands,
-  spanningCommands,
-  splitCommands,
-  testCommands,
-  unflaggedWrites,
-  unorderedCommands,
-} from "./routing.ts";
+import type { KnownOptions } from "../effects/options.ts";
 import { NameTable } from "./name_table.ts";
 import { isTransaction } from "../transaction_codec.ts";
+import type { EffectRule, Row } from "./row.ts";
+import { rowOf, rows as commandRows } from "./rows.ts";
 
 export interface RedisCommand extends Command {
+  readonly row: Row;
   readonly metadata: CommandMetadata;
   /** `metadata.arity`. Every request reads it, and `metadata` has several shapes. */
   readonly arity: number;
@@ -49,7 +35,8 @@ export interface RedisCommand extends Command {
   readonly whenBlocking: RedisCommand | undefined;
 }
 
-/** For commands of the datastore. Statistics have room for all rows. */
+const TEST_REFUSAL = "not allowed; it is for tests, and the option enable_debug_command allows it";
+/** Number of rows for commands that a datastore has and this program doesn't know. Statistics have room for all. */
 const SPARE_ROWS = 500;
 
 export class CommandTable {
@@ -143,11 +130,11 @@ export class CommandTable {
     });
     top.set("post", this.http);
     top.set("host:", this.http);
-    for (const [name, metadata] of Object.entries({ ...commandMetadata, ...extraMetadata })) {
+    for (const [name, metadata] of Object.entries({ ...commandMetadata, ...addedMetadata("") })) {
       let subcommands: NameTable<RedisCommand> | undefined;
       if (metadata.subcommands !== undefined) {
         const inner = new Map<string, RedisCommand>();
-        for (const [sub, subMetadata] of Object.entries({ ...metadata.subcommands, ...extraSubcommands[name] })) {
+        for (const [sub, subMetadata] of Object.entries({ ...metadata.subcommands, ...addedMetadata(`${name}|`) })) {
           inner.set(sub, add(`${name}|${sub}`, subMetadata, undefined));
         }
         subcommands = new NameTable(inner);
@@ -219,7 +206,8 @@ export class CommandTable {
         isLearned: true,
         routing: row.routing === Routing.Local ? Routing.SameOwner : row.routing,
         access: isWrite ? Access.Write : Access.Read,
-        effect: isWrite ? effectRules.get(name) ?? "values" : undefined,
+        effect: isWrite ? row.effect ?? "values" : undefined,
+        groups: [],
       };
       this.#rows[this.#spareId++] = learned;
       this.#all.set(name, learned);
@@ -331,11 +319,6 @@ function isBlocking(request: Request): boolean {
   return false;
 }
 
-const publishingCommands: ReadonlyMap<string, Command["publishesTo"]> = new Map([
-  ["publish", ChannelKind.Channel],
-  ["spublish", ChannelKind.Shard],
-]);
-
 /** Each row gets every field (`Protocol.commands`). */
 function buildRow(
   id: number,
@@ -344,26 +327,21 @@ function buildRow(
   subcommands: NameTable<RedisCommand> | undefined,
   whenBlocking: RedisCommand | undefined,
 ): RedisCommand {
-  const specs = metadata.key_specs ?? [];
-  const hasKeys = specs.length > 0 || metadata.keys.first > 0;
-  const routing = routingOf(name) ??
-    (subcommands !== undefined || !hasKeys
-      ? Routing.Local
-      : hasOneKey(metadata) && !metadata.flags.includes("blocking")
-      ? Routing.Owner
-      : Routing.SameOwner);
+  const row = rowOf(name);
+  const container = rowOf(name.split("|")[0]!);
+  const refusal = row.isTest ? TEST_REFUSAL : row.refusal;
+  const routing = refusal !== undefined ? Routing.Refused : routingOf(row, container, metadata);
   const isBlockingRow = metadata.flags.includes("blocking") && !hasBlockOption(metadata);
-  const merge = splitCommands.get(name) ?? allNodesCommands.get(name) ?? notifyingCommands.get(name) ?? Merge.None;
-  const isWrite = metadata.flags.includes("write") || unflaggedWrites.has(name);
+  const isWrite = metadata.flags.includes("write") || row.writes;
   const access = routing === Routing.Local || routing === Routing.Refused || routing === Routing.Subscribers
     ? Access.None
     : isWrite
     ? Access.Write
     : Access.Read;
   const interrupts = routing === Routing.AllNodes && metadata.flags.includes("allow_busy");
-  const mayTakeLong = slowCommands.has(name);
-  const ignoresDatabase = /^(script\||function\||unwatch$|bg|lastsave$)/.test(name);
-  const [spec] = specs;
+  const { mayTakeLong = false, expiresFrom } = row;
+  const ignoresDatabase = container.ignoresDatabase ?? false;
+  const spec = metadata.key_specs?.[0];
   const firstKey = spec?.begin_search.type === "index" && spec.find_keys.type === "range"
     ? spec.begin_search.spec.index
     : metadata.keys.first;
@@ -372,44 +350,71 @@ function buildRow(
     name,
     access,
     routing,
-    merge,
-    unordered: unorderedCommands.has(name),
+    merge: row.split ?? row.allNodes ?? row.subscribers ?? Merge.None,
+    unordered: row.unordered ?? false,
     nondeterministic: metadata.tips?.includes("nondeterministic_output") ?? false,
     byPrimary: name === "watch" ? "watch" : isBlockingRow ? "block" : undefined,
     denyOom: metadata.flags.includes("denyoom"),
     isDeniedInScripts: metadata.flags.includes("noscript"),
-    expiresFrom: expiringCommands.get(name),
-    refusal: refusals.get(name),
-    isBrief: metadata.flags.includes("fast") || name === "set" || name === "mset",
-    untimed: name === "ping" || name === "multi",
-    publishesTo: publishingCommands.get(name),
-    subscribes: ["subscribe", "psubscribe", "ssubscribe", "client|tracking"].includes(name),
-    changesUsers: ["acl|setuser", "acl|deluser", "acl|load", "acl|save"].includes(name),
-    asksDatastores: /^(wait|info|client\|no-touch|config\|(get|set|resetstat))$/.test(name) || testCommands.has(name) ||
-      datastoreReports.has(name),
-    awaitsCopies: name === "wait",
-    spans: spanningCommands.get(name),
+    expiresFrom,
+    refusal,
+    isBrief: row.isBrief ?? metadata.flags.includes("fast"),
+    untimed: row.untimed ?? false,
+    publishesTo: row.publishesTo,
+    subscribes: row.subscribes ?? false,
+    changesUsers: row.changesUsers ?? false,
+    asksDatastores: row.asksDatastores ?? row.isTest ?? row.isReport ?? false,
+    awaitsCopies: row.awaitsCopies ?? false,
+    spans: row.spans,
     interrupts,
-    scripts: /^(eval|fcall)/.test(name)
-      ? "run"
-      : /^(script|function)\|(load|flush|delete|restore)$/.test(name)
-      ? "change"
-      : undefined,
+    scripts: row.scripts,
     ignoresDatabase,
-    isIntercepted: interrupts || ignoresDatabase || mayTakeLong || expiringCommands.has(name),
+    isIntercepted: interrupts || ignoresDatabase || mayTakeLong || expiresFrom !== undefined,
     mayTakeLong,
     isPlaceholder: false,
     isLearned: false,
-    isOfModule: metadata.flags.includes("module") || moduleCommands.some(([command]) => command === name),
+    isOfModule: metadata.flags.includes("module") || row.isOfModule === true,
+    groups: row.groups ?? groupsOf(metadata),
+    row,
     metadata,
     arity: metadata.arity,
     firstKey,
     subcommands,
-    namesDatabases: databaseCommands.has(name),
-    effect: effectRules.get(name),
-    options: name === "set" ? undefined : knownOptions.get(name),
+    namesDatabases: row.namesDatabases ?? false,
+    effect: row.log,
+    options: name === "set" ? undefined : row.options,
     whenBlocking,
   };
+}
+
+function routingOf(row: Row, container: Row, metadata: CommandMetadata): Routing {
+  if (row.subscribers !== undefined) return Routing.Subscribers;
+  if (row.local || container.local) return Routing.Local;
+  if (row.split !== undefined) return Routing.Split;
+  if (row.allNodes !== undefined) return Routing.AllNodes;
+  const hasKeys = (metadata.key_specs ?? []).length > 0 || metadata.keys.first > 0;
+  if (metadata.subcommands !== undefined || !hasKeys) return Routing.Local;
+  return hasOneKey(metadata) && !metadata.flags.includes("blocking") ? Routing.Owner : Routing.SameOwner;
+}
+
+const groupByCategory: Readonly<Record<string, StatsGroup>> = {
+  list: "lists",
+  set: "sets",
+  hash: "hashes",
+  sortedset: "sortedsets",
+};
+
+/** C Dynomite has no blocking commands, so they are in none of its groups. */
+function groupsOf({ flags, categories }: CommandMetadata): readonly StatsGroup[] {
+  return flags.includes("blocking") ? [] : categories.flatMap((category) => groupByCategory[category] ?? []);
+}
+
+const addedRows = Object.entries(commandRows).filter(([, { metadata }]) => metadata !== undefined);
+
+/** The commands that Redis 7.0 doesn't have; with a `prefix` such as `client|`, the subcommands. */
+function addedMetadata(prefix: string): Record<string, CommandMetadata> {
+  const added = addedRows.filter(([name]) => name.slice(0, name.indexOf("|") + 1) === prefix);
+  return Object.fromEntries(added.map(([name, { metadata }]) => [name.slice(prefix.length), metadata!]));
 }
 
 function hasOneKey(metadata: CommandMetadata): boolean {
@@ -419,40 +424,3 @@ function hasOneKey(metadata: CommandMetadata): boolean {
   const find = specs[0]!.find_keys;
   return specs[0]!.begin_search.type === "index" && find.type === "range" && find.spec.lastkey === 0;
 }
-
-const noKeys: CommandMetadata = { arity: -1, flags: [], keys: { first: 0, last: 0, step: 0 }, categories: [] };
-const oneKey = (isWrite: boolean, arity: number): CommandMetadata => ({
-  arity,
-  flags: [isWrite ? "write" : "readonly"],
-  keys: { first: 1, last: 1, step: 1 },
-  categories: [],
-});
-
-const connection = ["slow", "connection"];
-
-/** Commands that Redis itself doesn't have. */
-const extraMetadata: Readonly<Record<string, CommandMetadata>> = {
-  ...Object.fromEntries(moduleCommands.map(([name, isWrite, arity]) => [name, oneKey(isWrite, arity)])),
-  [CONNECTION_CONSISTENCY]: { ...noKeys, arity: 2, categories: connection },
-  // As a sentinel has it (answers/sentinel.ts).
-  sentinel: {
-    ...noKeys,
-    arity: -2,
-    categories: connection,
-    subcommands: Object.fromEntries([
-      ...["masters", "myid"].map((name) => [name, { ...noKeys, arity: 2, categories: connection }]),
-      ...["get-master-addr-by-name", "master", "replicas", "slaves", "sentinels", "ckquorum"].map((name) => [
-        name,
-        { ...noKeys, arity: 3, categories: connection },
-      ]),
-    ]),
-  },
-};
-
-/** Subcommands of Redis 7.2 that clients send when they connect. */
-const extraSubcommands: Readonly<Record<string, Readonly<Record<string, CommandMetadata>>>> = {
-  client: {
-    setinfo: { ...noKeys, arity: 4, categories: connection },
-    "no-touch": { ...noKeys, arity: 3, categories: connection },
-  },
-};

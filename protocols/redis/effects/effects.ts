@@ -1,5 +1,6 @@
 /**
- * The effects of Redis commands: see core/effects/effect_codec.ts for their use, effects/table.ts for the rule of each command.
+ * The effects of Redis commands: see core/effects/effect_codec.ts for their use, and commands/rows.ts for
+ * the rule of each command.
  *
  * An error reply means that nothing has changed, except for a script, which may have failed in the middle. A
  * transaction has the effects of all its commands.
@@ -11,6 +12,7 @@ import { type EffectCodec, Needs } from "../../../core/effects/effect_codec.ts";
 import type { Reply } from "../../../core/reply.ts";
 import { Access, Request, Routing } from "../../../core/request.ts";
 import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
+import type { WrittenRule } from "../commands/row.ts";
 import { CommandWriter } from "../wire/command_writer.ts";
 import { otherDatabaseOf } from "../databases.ts";
 import { RedisExpiry } from "./expiry.ts";
@@ -21,7 +23,6 @@ import { remoteWriters } from "./remote.ts";
 import { type Script, Scripts } from "./scripts.ts";
 import { hasUndefinedOrder, State, writeQuery, writeState, writtenKeys } from "./state.ts";
 import { trimsApproximately, writeCappedXadd } from "./streams.ts";
-import type { WrittenRule } from "./table.ts";
 import { needsOfSet, writers } from "./writers.ts";
 import { integerAt, ReplyCursor } from "../wire/reply_cursor.ts";
 import { errorName } from "../wire/reply_parser.ts";
@@ -33,9 +34,6 @@ const QUICK_RUNS = 20;
 const EXPIRE_FIELD = "hpexpireat";
 /** The size of a database with hashes whose fields expire, as Redis 7.4 and Valkey 9 tell it. */
 const EXPIRING_FIELDS = /,(?:subexpiry|keys_with_volatile_items)=[1-9]/;
-
-/** Commands that remove what their arguments name. */
-const removals: ReadonlySet<string> = new Set(["del", "unlink", "hdel", "srem", "zrem"]);
 
 export class RedisEffects implements EffectCodec {
   /** See ReplicaEffects. */
@@ -393,18 +391,17 @@ export class RedisEffects implements EffectCodec {
 
   /** Writes the effect of one command, without what depends on the state. */
   #writeOne(write: Request, reply: ReplyCursor, nowMs: number, isRemote: boolean, out: CommandWriter): Outcome {
-    const { effect, name } = write.command as RedisCommand;
+    const { effect, row } = write.command as RedisCommand;
     if (effect === undefined) return Outcome.Unchanged;
     if (effect === "script") return this.#writeScript(write, out);
-    const remote = isRemote ? remoteWriters.get(name) : undefined;
-    if (remote !== undefined) return remote(write, reply, nowMs, out);
+    if (isRemote && row.remote !== undefined) return remoteWriters[row.remote](write, reply, nowMs, out);
     switch (effect) {
       case "as is":
       case "values":
       case "fields":
         return Outcome.AsIs;
       case "as is, unless 0":
-        return integerAt(reply.bytes, reply.start) > 0 || (this.logsAbsent && removals.has(name))
+        return integerAt(reply.bytes, reply.start) > 0 || (this.logsAbsent && row.removes)
           ? Outcome.AsIs
           : Outcome.Unchanged;
       case "as is, unless empty":

@@ -22,27 +22,12 @@ import { ReplyCursor } from "../wire/reply_cursor.ts";
 import { FIRST_COMMAND, readCommand } from "../transaction_codec.ts";
 import { ARRAY } from "../wire/type_bytes.ts";
 
-const kinds: ReadonlyMap<string, EffectKind> = new Map(
-  ([
-    [EffectKind.Overwrite, "set del restore flushall flushdb"],
-    [EffectKind.Commutative, "incr incrby decr decrby incrbyfloat hincrby hincrbyfloat sadd pfadd zincrby"],
-    [EffectKind.Add, "lpush rpush lpushx rpushx zadd"],
-    [EffectKind.Remove, "lrem srem zrem"],
-    [EffectKind.Expiry, "pexpireat persist"],
-  ] as const).flatMap(([kind, names]) => names.split(" ").map((name) => [name, kind] as const)),
-);
 /** `SET k v KEEPTTL`; with another expiry time it has 5 arguments. */
 const KEEPTTL_ARGS = 4;
 /** Their results have more or fewer digits on some machines. */
 const floats: ReadonlySet<string> = new Set(["incrbyfloat", "hincrbyfloat"]);
 /** Needs an exact result only where fields expire. Until then it is its own effect. */
 const HINCRBY = "hincrby";
-/** They are logged as other datacenters need them: a pop removes the elements that it returned, a float is added. */
-const remoteForms: ReadonlySet<string> = new Set([
-  ..."lpop rpop lmpop zpopmin zpopmax zmpop blpop brpop blmpop bzpopmin bzpopmax bzmpop".split(" "),
-  ...floats,
-  HINCRBY,
-]);
 const moves: ReadonlySet<string> = new Set(["lmove", "rpoplpush"]);
 const severalEffects: ReadonlySet<string> = new Set(["mset", "del", "unlink", "move", "copy", ...moves]);
 
@@ -55,12 +40,12 @@ interface OwnEffect {
   readonly argCount: number;
 }
 
-function ownEffectOf({ name, effect, routing, firstKey, expiresFrom }: RedisCommand): OwnEffect | undefined {
+function ownEffectOf({ name, row, effect, routing, firstKey, expiresFrom }: RedisCommand): OwnEffect | undefined {
   const isSet = name === "set";
   const isOwn = isSet || (effect === "as is" && expiresFrom === undefined && !severalEffects.has(name));
   if (!isOwn || routing !== Routing.Owner || firstKey !== 1) return undefined;
   const elementsFrom = name === "lpush" || name === "rpush" ? 2 : 0;
-  return { kind: kinds.get(name) ?? EffectKind.Other, elementsFrom, argCount: isSet ? 3 : 0 };
+  return { kind: row.kind ?? EffectKind.Other, elementsFrom, argCount: isSet ? 3 : 0 };
 }
 
 const firstArg = new KeyList();
@@ -136,7 +121,10 @@ export class LoggedEffects {
   /** Adds the effects of a write to `out`: none if it changed nothing. See `EffectCodec.effectOf`. */
   addEffects(write: Request, nowMs: number, reply: Reply, state: Reply | undefined, out: EffectList): void {
     if (write.command.publishesTo !== undefined) return addMessage(write, out);
-    const isRemote = remoteForms.has(write.command.name) || write.command === this.#table.transaction;
+    // They are logged as other datacenters need them: a pop removes the elements that it returned, a float is added.
+    const command = write.command as RedisCommand;
+    const isRemote = command.row.remote !== undefined || command.name === HINCRBY ||
+      command === this.#table.transaction;
     const effect = isRemote
       ? this.#codec.remoteEffectOf(write, nowMs, reply, state)
       : this.#codec.effectOf(write, nowMs, reply, state);
@@ -246,7 +234,7 @@ export class LoggedEffects {
     const elements = this.#elements;
     elements.clear();
     findElements(effect, elements);
-    let kind = exact ?? kinds.get(name) ?? EffectKind.Other;
+    let kind = exact ?? (effect.command as RedisCommand).row.kind ?? EffectKind.Other;
     const hasOptions = kind === EffectKind.Add && elements.count === 0;
     const keepsTime = kind === EffectKind.Overwrite && name === "set" && effect.argCount === KEEPTTL_ARGS;
     if (hasOptions || keepsTime) kind = EffectKind.Other;

@@ -1,6 +1,6 @@
 /**
- * The options of Redis 7.0 for the writes whose effect depends on them, as data, and some later ones. Another word can
- * have any meaning. So of a request with such a word, the log has the values of its keys (state.ts).
+ * The options of the writes whose effect depends on them (`Row.options`). Another word can have any meaning, so of a
+ * request with such a word, the log has the values of its keys (state.ts).
  */
 import { equalsIgnoreCase } from "../../../core/lib/bytes.ts";
 import type { Request } from "../../../core/request.ts";
@@ -17,42 +17,17 @@ export interface KnownOptions {
   readonly endAtValue: boolean;
 }
 
-const TIMES = "ex:1 px:1 exat:1 pxat:1";
-/** KEEPREF, of Redis 8.2, is what streams do without it. DELREF removes messages from groups that aren't named. */
-const TRIM = "maxlen:1 minid:1 limit:1 keepref";
 /** The rest of the arguments. */
-const REST = 1 << 20;
+export const REST = 1 << 20;
 
-const commands: readonly (readonly [names: string, from: number, words: string])[] = [
-  ["set", 3, `nx xx get keepttl ${TIMES}`],
-  ["getex", 2, `persist ${TIMES}`],
-  ["expire pexpire expireat pexpireat", 3, "nx xx gt lt"],
-  ["restore", 4, "replace absttl idletime:1 freq:1"],
-  ["bitop", 1, `and:${REST} or:${REST} xor:${REST} not:${REST}`],
-  ["zunionstore zinterstore", 3, "weights aggregate sum min max"],
-  ["geosearchstore", 3, "frommember:1 fromlonlat:2 byradius:2 bybox:3 asc desc count:1 any storedist"],
-  ["xadd", 2, `nomkstream ${TRIM}`],
-  ["xtrim", 2, TRIM],
-  ["xreadgroup", 1, `group:2 count:1 block:1 claim:1 noack streams:${REST}`],
-  ["xackdel", 3, `keepref acked ids:${REST}`],
-  ["xdelex", 2, `keepref acked ids:${REST}`],
-  ["xclaim", 5, "idle:1 time:1 retrycount:1 force justid lastid:1"],
-  ["xautoclaim", 6, "count:1 justid"],
-];
-
-/** By command. */
-export const knownOptions: ReadonlyMap<string, KnownOptions> = new Map(
-  commands.flatMap(([names, from, text]) => {
-    const words = text.split(" ").map((word) => {
-      const [name, values = "0"] = word.split(":");
-      return [name!, Number(values)] as const;
-    });
-    return names.split(" ").map((name) => {
-      const keyCountArg = name.startsWith("z") ? 2 : 0;
-      return [name, { from, keyCountArg, words, endAtValue: name === "xadd" }] as const;
-    });
-  }),
-);
+/** `text` lists the words, such as `nx ex:1`: a number says how many arguments follow. */
+export function options(from: number, text: string, { keyCountArg = 0, endAtValue = false } = {}): KnownOptions {
+  const words = text.split(" ").map((word) => {
+    const [name, values = "0"] = word.split(":");
+    return [name!, Number(values)] as const;
+  });
+  return { from, keyCountArg, words, endAtValue };
+}
 
 export function hasUnknownOption(write: Request, { from, keyCountArg, words, endAtValue }: KnownOptions): boolean {
   const { bytes, argCount } = write;

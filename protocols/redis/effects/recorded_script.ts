@@ -15,7 +15,7 @@ import { createHash } from "node:crypto";
 import { concatBytes, encode } from "../../../core/lib/bytes.ts";
 import { Access } from "../../../core/request.ts";
 import type { CommandTable } from "../commands/command_table.ts";
-import { knownOptions } from "./options.ts";
+import { rows } from "../commands/rows.ts";
 
 export interface RecordedScript {
   readonly text: Uint8Array;
@@ -141,7 +141,9 @@ local library=setmetatable({call=wrap(true),pcall=wrap(false)},{__index=redis})
 return main(library,library)`;
 
 /** Returns the options of a command: `{4,NX=0,EX=1}`. An index is one higher in Lua. */
-const OPTIONS = [...knownOptions].map(([name, { from, keyCountArg, words, endAtValue }]) => {
+const OPTIONS = Object.entries(rows).flatMap(([name, { options }]) => {
+  if (options === undefined) return [];
+  const { from, keyCountArg, words, endAtValue } = options;
   const fields = words.map(([word, values]) => `${word.toUpperCase()}=${values}`);
   if (endAtValue) fields.push("ends=true");
   if (keyCountArg > 0) fields.push(`keys=${keyCountArg + 1}`);

@@ -1,5 +1,5 @@
 /**
- * Effects for other datacenters where they aren't those of table.ts. There a list may begin with other elements, so a
+ * Effects for other datacenters where they aren't those of `Row.log`. There a list may begin with other elements, so a
  * pop removes the elements that the reply names.
  */
 import type { Request } from "../../../core/request.ts";
@@ -61,13 +61,5 @@ function removeElements(write: Request, key: number, reply: ReplyCursor, out: Co
   }
 }
 
-const asIs: EffectWriter = () => Outcome.AsIs;
-
-export const remoteWriters: ReadonlyMap<string, EffectWriter> = new Map<string, EffectWriter>([
-  ...["lpop", "rpop", "zpopmin", "zpopmax"].map((name) => [name, pop] as const),
-  ...["lmpop", "zmpop", "blmpop", "bzmpop", "blpop", "brpop", "bzpopmin", "bzpopmax"].map((name) =>
-    [name, popOfSeveral] as const
-  ),
-  ["incrbyfloat", asIs],
-  ["hincrbyfloat", asIs],
-]);
+/** The writers by `Row.remote`. */
+export const remoteWriters = { pop, "pop of several": popOfSeveral, "as is": (): Outcome => Outcome.AsIs };

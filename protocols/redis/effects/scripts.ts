@@ -9,7 +9,6 @@ import { createHash } from "node:crypto";
 import { decode, equalBytes } from "../../../core/lib/bytes.ts";
 import { Access, type Request, Routing } from "../../../core/request.ts";
 import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
-import { expiringCommands } from "./table.ts";
 
 export interface Script {
   readonly text: Uint8Array;
@@ -139,7 +138,7 @@ export function analyze(text: string, table: CommandTable): Omit<Script, "text" 
     isSimple,
     isRecordable,
     selects: /\bselect\b|\bmove\b|\bcopy\b/i.test(text),
-    setsExpiry: calls.some(({ name }) => expiringCommands.has(name)),
+    setsExpiry: calls.some(({ name }) => table.find(name)?.expiresFrom !== undefined),
     usesHashes: calls.some(({ name }) => name.startsWith("h")),
     writes: calls.some(({ name }) => table.find(name)?.access !== Access.Read),
   };

@@ -1,14 +1,14 @@
-/** The functions behind the rules of table.ts that depend on the reply. Streams have a file of their own. */
+/** The functions behind the rules of `Row.log` that depend on the reply. Streams have a file of their own. */
 import { equalsIgnoreCase } from "../../../core/lib/bytes.ts";
 import { Needs } from "../../../core/effects/effect_codec.ts";
 import { KeyList, type Request } from "../../../core/request.ts";
+import type { WrittenRule } from "../commands/row.ts";
 import type { CommandWriter } from "../wire/command_writer.ts";
 import { findWrittenKeys } from "../commands/multi_key.ts";
 import { integerAt, type ReplyCursor } from "../wire/reply_cursor.ts";
 import { optionsOf, SetOption, timeArgOf, timeAt } from "./expiry.ts";
 import { type EffectWriter, Outcome } from "./outcome.ts";
 import { deletedMessages, xadd, xautoclaim, xclaim, xreadgroup, xtrim } from "./streams.ts";
-import type { WrittenRule } from "./table.ts";
 
 /** Options of SET with which the reply tells whether it has set the key. */
 const CONDITIONS = SetOption.Nx | SetOption.Xx | SetOption.Compares | SetOption.Get;

@@ -17,9 +17,9 @@ import type { Executor, WriteRecorder } from "../../../core/storage/embedded/emb
 import type { Dataset } from "../../../core/storage/embedded/dataset.ts";
 import type { Engine } from "../../../core/storage/embedded/engine.ts";
 import type { Watch } from "../../../core/storage/embedded/watches.ts";
+import type { RedisCommand } from "../commands/command_table.ts";
 import type { Handler } from "./call.ts";
 import { CallWithArguments } from "./call_with_arguments.ts";
-import { handlers } from "./commands/mod.ts";
 import { KeyspaceEvents } from "./keyspace_events.ts";
 import { Scripts } from "./scripts/eval.ts";
 import { Functions } from "./scripts/functions.ts";
@@ -32,7 +32,7 @@ const changesAll = new Set(["flushall", "flushdb", "swapdb"]);
 export interface RedisCommands {
   /** Finds the commands of scripts. */
   readonly table: ScriptHost["table"];
-  readonly commands: readonly Command[];
+  readonly commands: readonly RedisCommand[];
   readonly transactions: TransactionCodec;
   isError(bytes: Uint8Array, start: number, end: number): boolean;
   /** Adds the argument indexes of the keys that a request may change. */
@@ -88,12 +88,11 @@ export class RedisExecutor implements Executor {
       table,
       execute: (request, out) => this.#executeOfScript(request, out),
     };
-    const all: Readonly<Record<string, Handler>> = {
-      ...handlers,
+    const ofScripts: Readonly<Record<string, Handler>> = {
       ...new Scripts(host, engine).commands,
       ...new Functions(host, engine).commands,
     };
-    this.#handlers = commands.map(({ name }) => Object.hasOwn(all, name) ? all[name] : undefined);
+    this.#handlers = commands.map(({ name, row }) => row.run ?? ofScripts[name]);
   }
 
   execute(request: Request, replyFormat: number, out: ByteWriter, watch?: Watch): void {

@@ -5,67 +5,15 @@
  *     CONFIG SET notify-keyspace-events KEA
  *     SET a 1      the channel __keyspace@0__:a gets "set", and __keyevent@0__:set gets "a"
  *
- * The events of a command are derived from its name, and from what it did to its keys.
+ * The events of a command are derived from its row (`Row.event`), and from what it did to its keys.
  */
 import { compareBytes, concatBytes, decode, encode } from "../../../core/lib/bytes.ts";
 import { KeyList, type Request } from "../../../core/request.ts";
 import type { Engine } from "../../../core/storage/embedded/engine.ts";
 import { KeyType } from "../../../core/storage/embedded/schema.ts";
+import type { RedisCommand } from "../commands/command_table.ts";
+import { allClasses } from "./commands/config.ts";
 
-/** Classes of events, in the order in which CONFIG GET shows them. `A` stands for the first ten. */
-const classes = "g$lshzxetdnKEm";
-const allClasses = classes.slice(0, 10);
-
-/** Returns the classes as CONFIG GET shows them. Undefined if one is unknown. */
-export function parseClasses(text: string): string | undefined {
-  const wanted = new Set(text.replaceAll("A", allClasses));
-  const found = [...classes].filter((one) => wanted.delete(one)).join("");
-  if (wanted.size > 0) return undefined;
-  return found.startsWith(allClasses) ? found.replace(allClasses, "A").replace("n", "") : found;
-}
-
-/**
- * By command: the class of its events, then the event of each written key. The last one is that of all further keys.
- * `%` stands for the name of the command. `lpop|rpop` depends on the words behind the keys, such as LEFT.
- */
-const events: Readonly<Record<string, readonly string[]>> = Object.fromEntries(
-  Object.entries({
-    "g del": "del unlink getdel",
-    "g expire": "expire pexpire expireat pexpireat getex",
-    "g rename_from rename_to": "rename renamenx",
-    "g %": "move persist restore",
-    "g copy_to": "copy",
-    "$ set": "set setex psetex setnx getset mset msetnx bitop",
-    "$ incrby": "incr decr incrby decrby",
-    "$ setbit": "setbit bitfield",
-    "$ pfadd": "pfadd pfmerge",
-    "$ %": "setrange append incrbyfloat",
-    "l lpush": "lpush lpushx",
-    "l rpush": "rpush rpushx",
-    "l lpop": "lpop blpop",
-    "l rpop": "rpop brpop",
-    "l lpop|rpop": "lmpop blmpop",
-    "l rpop lpush": "rpoplpush brpoplpush",
-    "l lpop|rpop lpush|rpush": "lmove blmove",
-    "l sortstore": "sort",
-    "l %": "linsert lset lrem ltrim",
-    "s srem sadd": "smove",
-    "s %": "sadd srem spop sinterstore sunionstore sdiffstore",
-    "h hset": "hset hmset hsetnx",
-    "h %": "hincrby hincrbyfloat hdel",
-    "z zadd": "zadd geoadd",
-    "z zincr": "zincrby",
-    "z zpopmin": "zpopmin bzpopmin",
-    "z zpopmax": "zpopmax bzpopmax",
-    "z zpopmin|zpopmax": "zmpop bzmpop",
-    "z georadiusstore": "georadius georadiusbymember",
-    "z %": "zrem zremrangebyscore zremrangebyrank zremrangebylex " +
-      "zunionstore zinterstore zdiffstore zrangestore geosearchstore",
-    "t %": "xadd xtrim xdel xsetid xgroup|create xgroup|setid xgroup|destroy xgroup|createconsumer xgroup|delconsumer",
-  }).flatMap(([value, commands]) =>
-    commands.split(" ").map((name) => [name, value.replace("%", name.replace("|", "-")).split(" ")])
-  ),
-);
 /** If the result is empty, they delete the key, and that is the only event. */
 const storing = /store$|^(?:sort|bitop|georadius)/;
 
@@ -95,7 +43,7 @@ export class KeyspaceEvents {
   /** To be called before each command. */
   begin(request: Request): void {
     this.#changes = -1;
-    if (!Object.hasOwn(events, request.command.name)) return;
+    if ((request.command as RedisCommand).row.event === undefined) return;
     this.#keys.clear();
     this.#target.findWrittenKeys(request, this.#keys);
     for (let i = 0; i < this.#keys.count; i++) this.#before[i] = this.#find(request, i);
@@ -110,7 +58,7 @@ export class KeyspaceEvents {
     if (changes === -1 || changes === this.#engine.changeCount) return;
     const { command: { name }, database } = request;
     if (name === "move") return this.#endMove(request.arg(1), database, Number(decode(request.arg(2))));
-    const [kind, ...names] = events[name]!;
+    const [kind, ...names] = (request.command as RedisCommand).row.event!.split(" ");
     const { args, count } = this.#keys;
     // LMOVE from a list to itself.
     const isRotation = count === 2 && compareBytes(request.arg(args[0]!), request.arg(args[1]!)) === 0;

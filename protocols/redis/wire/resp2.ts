@@ -4,13 +4,13 @@
  *     RESP3   _      ,1.5       #t   %2     ~2   =7 txt:abc   (123
  *     RESP2   $-1    $3 1.5     :1   *4     *2   $3 abc       $3 123
  *
- * Some commands differ: their null is `*-1`, their pairs have no arrays of their own, or their map is an array of
- * pairs.
+ * Some commands differ (`Row.resp2`): their null is `*-1`, their pairs have no arrays of their own, or their map is
+ * an array of pairs.
  */
 import { ByteWriter, CR, NO_BYTES } from "../../../core/lib/bytes.ts";
 import { Reply } from "../../../core/reply.ts";
 import { type Command, Request } from "../../../core/request.ts";
-import type { CommandTable } from "../commands/command_table.ts";
+import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
 import { integerAt } from "./reply_cursor.ts";
 import { FIRST_COMMAND, readCommand } from "../transaction_codec.ts";
 import {
@@ -38,20 +38,6 @@ const FORMAT_BYTES = 4;
 /** A buffer that has grown above this is freed. */
 const BUFFER_BYTES_MAX = 64 * 1024;
 const TRUE = "t".charCodeAt(0);
-
-const setOf = (names: string): ReadonlySet<string> => new Set(names.split(" "));
-/** Their reply is null instead of an array. */
-const nullArrays = setOf("blpop brpop bzpopmin bzpopmax lmpop blmpop zmpop bzmpop xread xreadgroup xrange xrevrange");
-/** The same, if they have an argument more than the key. */
-const countedPops = setOf("lpop rpop");
-/** An element is null instead of an array. */
-const nullElements = setOf("geopos xreadgroup");
-/** Each pair is an array of its own in RESP3 only. */
-const pairs = setOf(
-  "hrandfield zrandmember zrange zrevrange zrangebyscore zrevrangebyscore zpopmin zpopmax zdiff zinter zunion",
-);
-/** A map is an array of pairs in RESP2. */
-const maps = setOf("xread xreadgroup");
 
 export class Resp2Replies {
   readonly #table: CommandTable;
@@ -95,17 +81,18 @@ export class Resp2Replies {
   }
 
   #reply(command: Command, argCount: number): void {
-    const { name } = command;
+    const form = (command as RedisCommand).row.resp2;
+    const isStreams = form === "streams" || form === "group streams";
     const bytes = this.#bytes;
     const type = bytes[this.#next];
     if (type === NULL) {
       this.#line();
-      const isArray = nullArrays.has(name) || command.byPrimary === "transaction" ||
-        (argCount > 2 && countedPops.has(name));
+      const isArray = form === "null array" || isStreams || command.byPrimary === "transaction" ||
+        (argCount > 2 && form === "counted pop");
       return this.#out.ascii(isArray ? NULL_ARRAY : NULL_BULK);
     }
-    this.#nullElement = nullElements.has(name) ? NULL_ARRAY : NULL_BULK;
-    if (type === MAP && maps.has(name)) {
+    this.#nullElement = form === "null elements" || form === "group streams" ? NULL_ARRAY : NULL_BULK;
+    if (type === MAP && isStreams) {
       const count = this.#line();
       this.#head(ARRAY, count);
       for (let i = 0; i < count; i++) {
@@ -113,9 +100,9 @@ export class Resp2Replies {
         this.#value();
         this.#value();
       }
-    } else if (type === MAP && name === "vsim") this.#similar();
-    else if (type === ARRAY && pairs.has(name)) this.#pairs();
-    else if (type === ARRAY && name === "xpending") this.#summary();
+    } else if (type === MAP && form === "similar") this.#similar();
+    else if (type === ARRAY && form === "pairs") this.#pairs();
+    else if (type === ARRAY && form === "summary") this.#summary();
     else this.#value();
   }
   #pairs(): void {

@@ -5,7 +5,7 @@
 import { CommandError, notInteger, syntaxError } from "../../../../core/storage/embedded/command_error.ts";
 import { STRING_BYTES_MAX, StringForm } from "../../../../core/storage/embedded/data_types/strings.ts";
 import { asciiText, parseInteger } from "../../../../core/storage/embedded/numbers.ts";
-import type { Call, Handler } from "../call.ts";
+import type { Call } from "../call.ts";
 import { badOffset, padded, parseBitOffset } from "./bits.ts";
 
 const badType = "ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.";
@@ -24,11 +24,11 @@ interface Operation {
   readonly overflow: Overflow;
 }
 
-function bitfield(call: Call): void {
+export function bitfield(call: Call): void {
   run(call, false);
 }
 
-function bitfieldReadOnly(call: Call): void {
+export function bitfieldReadOnly(call: Call): void {
   run(call, true);
 }
 
@@ -154,5 +154,3 @@ function limit(value: bigint, { kind, signed, width, overflow }: Operation): big
   if (value < 0n) return signed ? -(1n << (bits - 1n)) : 0n;
   return signed ? signedMax : (1n << bits) - 1n;
 }
-
-export const bitfieldCommands: Record<string, Handler> = { bitfield, bitfield_ro: bitfieldReadOnly };

@@ -4,7 +4,7 @@ import { CommandError, syntaxError } from "../../../../core/storage/embedded/com
 import { STRING_BYTES_MAX, StringForm } from "../../../../core/storage/embedded/data_types/strings.ts";
 import { parseInteger } from "../../../../core/storage/embedded/numbers.ts";
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
-import type { Call, Handler } from "../call.ts";
+import type { Call } from "../call.ts";
 
 export const badOffset = "ERR bit offset is not an integer or out of range";
 
@@ -23,7 +23,7 @@ export function padded(value: Uint8Array, length: number): Uint8Array {
   return longer;
 }
 
-function setbit(call: Call): void {
+export function setbit(call: Call): void {
   const { strings, keyspace } = call.dataset;
   const offset = parseBitOffset(call.arg(2));
   const bit = parseInteger(call.arg(3));
@@ -36,7 +36,7 @@ function setbit(call: Call): void {
   call.out.integer((old & mask) !== 0 ? 1 : 0);
 }
 
-function getbit(call: Call): void {
+export function getbit(call: Call): void {
   const offset = parseBitOffset(call.arg(2));
   const value = call.dataset.strings.view(call.arg(1)) ?? NO_BYTES;
   const byte = value[Math.floor(offset / 8)] ?? 0;
@@ -64,7 +64,7 @@ function readUnit(call: Call, index: number): boolean {
   return word === "bit";
 }
 
-function bitcount(call: Call): void {
+export function bitcount(call: Call): void {
   const { argCount, out } = call;
   const value = call.dataset.strings.view(call.arg(1));
   // Redis doesn't check the other arguments if the key doesn't exist.
@@ -78,7 +78,7 @@ function bitcount(call: Call): void {
   out.integer(range === undefined ? 0 : countBits(value, range.from, range.to));
 }
 
-function bitpos(call: Call): void {
+export function bitpos(call: Call): void {
   const { argCount, out } = call;
   const bit = call.integer(2);
   if (bit !== 0n && bit !== 1n) throw new CommandError("ERR The bit argument must be 1 or 0.");
@@ -105,7 +105,7 @@ const operations: Readonly<Record<string, Combine | undefined>> = {
   not: (a) => ~a,
 };
 
-function bitop(call: Call): void {
+export function bitop(call: Call): void {
   const { strings, keyspace } = call.dataset;
   const name = call.word(1);
   const operation = Object.hasOwn(operations, name) ? operations[name] : undefined;
@@ -176,5 +176,3 @@ function findBit(bytes: Uint8Array, from: number, to: number, set: boolean): num
   }
   return -1;
 }
-
-export const bitCommands: Record<string, Handler> = { setbit, getbit, bitcount, bitpos, bitop };

@@ -8,9 +8,20 @@ import { CommandError } from "../../../../core/storage/embedded/command_error.ts
 import type { Engine } from "../../../../core/storage/embedded/engine.ts";
 import type { EngineFile } from "../../../../core/storage/embedded/file/engine_file.ts";
 import { evictionPolicies } from "../../../../core/storage/embedded/settings.ts";
-import { parseClasses } from "../keyspace_events.ts";
 import { parseInteger } from "../../../../core/storage/embedded/numbers.ts";
 import type { Call, Handler } from "../call.ts";
+
+/** Classes of events, in the order in which CONFIG GET shows them. `A` stands for the first ten. */
+const classes = "g$lshzxetdnKEm";
+export const allClasses = classes.slice(0, 10);
+
+/** Returns the classes as CONFIG GET shows them. Undefined if one is unknown. */
+export function parseClasses(text: string): string | undefined {
+  const wanted = new Set(text.replaceAll("A", allClasses));
+  const found = [...classes].filter((one) => wanted.delete(one)).join("");
+  if (wanted.size > 0) return undefined;
+  return found.startsWith(allClasses) ? found.replace(allClasses, "A").replace("n", "") : found;
+}
 
 const EVENTS = "notify-keyspace-events";
 const POLICY = "maxmemory-policy";
@@ -40,7 +51,7 @@ function fixedSettings({ file }: Engine): Readonly<Record<string, string>> {
 }
 
 /** `CONFIG GET name`, or `CONFIG GET *`. The node selects what its client has asked for. */
-function get(call: Call): void {
+export function get(call: Call): void {
   const wanted = call.word(2);
   const { engine } = call;
   const { settings } = engine;
@@ -57,7 +68,7 @@ function get(call: Call): void {
   }
 }
 
-function set(call: Call): void {
+export function set(call: Call): void {
   const { engine } = call;
   const { settings } = engine;
   const fixed = fixedSettings(engine);
@@ -122,16 +133,13 @@ function checkFile({ engine: { file } }: Call): EngineFile {
   throw new CommandError("ERR the data is in memory only; the option servers can name a file: embedded:PATH");
 }
 
-export const configCommands: Record<string, Handler> = {
-  "config|get": get,
-  "config|set": set,
-  bgsave(call) {
-    checkFile(call);
-    call.out.status("Background saving started");
-  },
-  bgrewriteaof(call) {
-    checkFile(call).compact();
-    call.out.status("Background append only file rewriting started");
-  },
-  lastsave: ({ dataset, out }) => out.integer(Math.floor(dataset.clock.wall() / 1000)),
-};
+export function bgsave(call: Call): void {
+  checkFile(call);
+  call.out.status("Background saving started");
+}
+
+export function bgrewriteaof(call: Call): void {
+  checkFile(call).compact();
+  call.out.status("Background append only file rewriting started");
+}
+export const lastsave: Handler = ({ dataset, out }) => out.integer(Math.floor(dataset.clock.wall() / 1000));

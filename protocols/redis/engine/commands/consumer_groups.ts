@@ -10,7 +10,7 @@ import {
 } from "../../../../core/storage/embedded/data_types/stream_id.ts";
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
 import { findKey } from "../arguments.ts";
-import type { Call, Handler } from "../call.ts";
+import type { Call } from "../call.ts";
 import { readFirst, readId, readInteger, readLast, writeId } from "../stream_arguments.ts";
 
 interface Found {
@@ -55,7 +55,7 @@ function readGroupOptions(call: Call, subcommand: "CREATE" | "SETID") {
   return { createsStream, readCount };
 }
 
-function create(call: Call): void {
+export function create(call: Call): void {
   const { dataset: { streams, groups, keyspace }, out } = call;
   const { createsStream, readCount } = readGroupOptions(call, "CREATE");
   const key = call.arg(2);
@@ -71,7 +71,7 @@ function create(call: Call): void {
   out.status("OK");
 }
 
-function setid(call: Call): void {
+export function setid(call: Call): void {
   const { readCount } = readGroupOptions(call, "SETID");
   const { stream, group } = findGroup(call);
   const { streams, groups } = call.dataset;
@@ -85,7 +85,7 @@ function setid(call: Call): void {
   call.out.status("OK");
 }
 
-function destroy(call: Call): void {
+export function destroy(call: Call): void {
   const { groups } = call.dataset;
   const stream = findKey(call, 2, KeyType.Stream);
   if (stream === 0) throw missingStream();
@@ -94,7 +94,7 @@ function destroy(call: Call): void {
   call.out.integer(exists ? 1 : 0);
 }
 
-function createconsumer(call: Call): void {
+export function createconsumer(call: Call): void {
   const { stream, group: { name: group } } = findGroup(call);
   const { groups } = call.dataset;
   const name = call.arg(4);
@@ -103,7 +103,7 @@ function createconsumer(call: Call): void {
   call.out.integer(exists ? 0 : 1);
 }
 
-function delconsumer(call: Call): void {
+export function delconsumer(call: Call): void {
   const { stream, group: { name: group } } = findGroup(call);
   const { groups } = call.dataset;
   const pending = groups.countPending(stream, group, call.arg(4));
@@ -125,7 +125,7 @@ function noGroup(call: Call): CommandError {
   );
 }
 
-function xack(call: Call): void {
+export function xack(call: Call): void {
   const found = findNamed(call);
   if (found === undefined) return call.out.integer(0);
   const ids = Array.from({ length: call.argCount - 3 }, (_, i) => readId(call.arg(i + 3)));
@@ -133,7 +133,7 @@ function xack(call: Call): void {
   call.out.integer(ids.filter((id) => groups.deletePending(found.stream, found.group.name, id)).length);
 }
 
-function xpending(call: Call): void {
+export function xpending(call: Call): void {
   if (call.argCount !== 3 && (call.argCount < 6 || call.argCount > 9)) throw new CommandError(syntaxError);
   if (call.argCount === 3) return summarize(call);
   let start = 3;
@@ -240,7 +240,7 @@ function writeClaimed(call: Call, stream: number, ids: readonly StreamId[], only
   }
 }
 
-function xclaim(call: Call): void {
+export function xclaim(call: Call): void {
   const found = findNamed(call);
   if (found === undefined) throw noGroup(call);
   const { streams, groups } = call.dataset;
@@ -277,7 +277,7 @@ function xclaim(call: Call): void {
 const ATTEMPTS = 10;
 const COUNT_MAX = Number.MAX_SAFE_INTEGER - 1;
 
-function xautoclaim(call: Call): void {
+export function xautoclaim(call: Call): void {
   const idleMin = Math.max(0, readInteger(call, 4, "ERR Invalid min-idle-time argument for XAUTOCLAIM"));
   const first = readFirst(call.arg(5));
   let count = 100;
@@ -318,15 +318,3 @@ function xautoclaim(call: Call): void {
   out.array(deleted.length);
   for (const id of deleted) writeId(out, id);
 }
-
-export const consumerGroupCommands: Record<string, Handler> = {
-  "xgroup|create": create,
-  "xgroup|setid": setid,
-  "xgroup|destroy": destroy,
-  "xgroup|createconsumer": createconsumer,
-  "xgroup|delconsumer": delconsumer,
-  xack,
-  xpending,
-  xclaim,
-  xautoclaim,
-};

@@ -5,7 +5,7 @@ import type { Call, Handler } from "../call.ts";
 
 export const sameObject = "ERR source and destination objects are the same";
 
-function move(call: Call): void {
+export function move(call: Call): void {
   const { dataset: { keyspace }, engine } = call;
   const target = engine.dataset(readDatabase(call, 2)).keyspace;
   if (target === keyspace) throw new CommandError(sameObject);
@@ -15,7 +15,7 @@ function move(call: Call): void {
   call.out.integer(1);
 }
 
-function swapdb(call: Call): void {
+export function swapdb(call: Call): void {
   const { engine } = call;
   const numbers = [1, 2].map((index) => {
     const number = parseInteger(call.arg(index));
@@ -47,12 +47,12 @@ function checkDatabase(number: number, databases: number): number {
 }
 
 /** Only in a transaction, for the commands behind it. Otherwise the node keeps the database of each client. */
-function select(call: Call): void {
+export function select(call: Call): void {
   call.dataset = call.engine.dataset(readDatabase(call, 1));
   call.out.status("OK");
 }
 
-function dbsize(call: Call): void {
+export function dbsize(call: Call): void {
   call.out.integer(call.dataset.keyspace.size());
 }
 
@@ -67,11 +67,5 @@ function flush(everything: boolean): Handler {
   };
 }
 
-export const databaseCommands: Record<string, Handler> = {
-  move,
-  swapdb,
-  select,
-  dbsize,
-  flushall: flush(true),
-  flushdb: flush(false),
-};
+export const flushall = flush(true);
+export const flushdb = flush(false);

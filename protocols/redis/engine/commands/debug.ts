@@ -103,7 +103,7 @@ function reload(call: Call): void {
 }
 
 /** DEBUG, and PFDEBUG, which comes as the same command. */
-function debug(call: Call): void {
+export function debug(call: Call): void {
   if (call.word(0) === "pfdebug") return debugHyperLogLog(call);
   const [argCount, run] = subcommands[call.word(1)] ?? [-1];
   if (run === undefined || (argCount !== Infinity && call.argCount !== 2 + argCount)) {
@@ -112,5 +112,3 @@ function debug(call: Call): void {
   }
   run(call);
 }
-
-export const debugCommands: Record<string, Handler> = { debug };

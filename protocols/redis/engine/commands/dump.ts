@@ -1,12 +1,12 @@
 /** DUMP and RESTORE. */
 import { ByteWriter } from "../../../../core/lib/bytes.ts";
 import { CommandError, syntaxError } from "../../../../core/storage/embedded/command_error.ts";
-import type { Call, Handler } from "../call.ts";
+import type { Call } from "../call.ts";
 import { BadPayload } from "../dump/listpack.ts";
 import { type DumpedValue, readValue, writeValue } from "../../../../core/storage/embedded/values.ts";
 import { hasValidFooter, readPayload, writePayload } from "../dump/payload.ts";
 
-function dump(call: Call): void {
+export function dump(call: Call): void {
   const key = call.arg(1);
   if (call.dataset.keyspace.find(key) === 0) return call.out.nil();
   const payload = new ByteWriter();
@@ -45,7 +45,7 @@ function readOptions(call: Call): RestoreOptions {
   return { replace, isAbsolute, idleTime, frequency };
 }
 
-function restore(call: Call): void {
+export function restore(call: Call): void {
   const { dataset } = call;
   const { keyspace } = dataset;
   const key = call.arg(1);
@@ -80,5 +80,3 @@ function readOrRefuse(payload: Uint8Array): DumpedValue {
     throw error;
   }
 }
-
-export const dumpCommands: Record<string, Handler> = { dump, restore };

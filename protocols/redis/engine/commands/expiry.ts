@@ -31,7 +31,7 @@ function readConditions(call: Call): Conditions {
   return conditions;
 }
 
-function expire(command: string, unit: TimeUnit): Handler {
+function expireBy(command: string, unit: TimeUnit): Handler {
   return (call) => {
     const { keyspace, expiry } = call.dataset;
     const conditions = readConditions(call);
@@ -65,7 +65,7 @@ function timeOf(convert: (expiresAt: number, now: number) => number): Handler {
   };
 }
 
-function persist(call: Call): void {
+export function persist(call: Call): void {
   const { keyspace } = call.dataset;
   const id = keyspace.find(call.arg(1));
   const hasExpiry = id !== 0 && keyspace.expiresAt !== 0;
@@ -75,14 +75,11 @@ function persist(call: Call): void {
 
 const toSeconds = (milliseconds: number) => Math.floor((milliseconds + 500) / 1000);
 
-export const expiryCommands: Record<string, Handler> = {
-  expire: expire("expire", timeUnits.ex),
-  pexpire: expire("pexpire", timeUnits.px),
-  expireat: expire("expireat", timeUnits.exat),
-  pexpireat: expire("pexpireat", timeUnits.pxat),
-  ttl: timeOf((expiresAt, now) => toSeconds(Math.max(0, expiresAt - now))),
-  pttl: timeOf((expiresAt, now) => Math.max(0, expiresAt - now)),
-  expiretime: timeOf(toSeconds),
-  pexpiretime: timeOf((expiresAt) => expiresAt),
-  persist,
-};
+export const expire = expireBy("expire", timeUnits.ex);
+export const pexpire = expireBy("pexpire", timeUnits.px);
+export const expireat = expireBy("expireat", timeUnits.exat);
+export const pexpireat = expireBy("pexpireat", timeUnits.pxat);
+export const ttl = timeOf((expiresAt, now) => toSeconds(Math.max(0, expiresAt - now)));
+export const pttl = timeOf((expiresAt, now) => Math.max(0, expiresAt - now));
+export const expiretime = timeOf(toSeconds);
+export const pexpiretime = timeOf((expiresAt) => expiresAt);

@@ -16,7 +16,7 @@ import {
 import { ListedCall } from "../call_with_arguments.ts";
 import type { Call, Handler } from "../call.ts";
 import { readInteger } from "../stream_arguments.ts";
-import { sortedSetCommands } from "./sorted_sets.ts";
+import { zadd } from "./sorted_sets.ts";
 
 /** Meters. */
 const units: Readonly<Record<string, number>> = { m: 1, km: 1000, ft: 0.3048, mi: 1609.34 };
@@ -43,7 +43,7 @@ function readLength(call: Call, index: number, error: string): number {
 }
 
 /** Converts the places to scores, and adds them as ZADD does. */
-function geoadd(call: Call): void {
+export function geoadd(call: Call): void {
   let first = 2;
   while (first < call.argCount && ["nx", "xx", "ch"].includes(call.word(first))) first++;
   const options = Array.from({ length: first - 2 }, (_, i) => call.word(i + 2));
@@ -54,7 +54,7 @@ function geoadd(call: Call): void {
   for (let i = first; i < call.argCount; i += 3) {
     args.push(encode(String(scoreOf(readPlace(call, i)))), call.arg(i + 2));
   }
-  sortedSetCommands.zadd!(new ListedCall(call, args));
+  zadd(new ListedCall(call, args));
 }
 
 function placeOfMember({ dataset: { sortedSets } }: Call, id: number, member: Uint8Array): Place | undefined {
@@ -75,7 +75,7 @@ function writePlace({ out }: Call, { longitude, latitude }: Place): void {
   for (const value of [longitude, latitude]) out.double(value, value.toFixed(17).replace(/\.?0+$/, ""));
 }
 
-function geopos(call: Call): void {
+export function geopos(call: Call): void {
   const id = call.dataset.sortedSets.find(call.arg(1));
   call.out.array(call.argCount - 2);
   for (let i = 2; i < call.argCount; i++) {
@@ -85,7 +85,7 @@ function geopos(call: Call): void {
   }
 }
 
-function geohash(call: Call): void {
+export function geohash(call: Call): void {
   const id = call.dataset.sortedSets.find(call.arg(1));
   call.out.array(call.argCount - 2);
   for (let i = 2; i < call.argCount; i++) {
@@ -95,7 +95,7 @@ function geohash(call: Call): void {
   }
 }
 
-function geodist(call: Call): void {
+export function geodist(call: Call): void {
   const unit = call.argCount === 5 ? readUnit(call, 4) : 1;
   if (call.argCount > 5) throw new CommandError(syntaxError);
   const id = call.dataset.sortedSets.find(call.arg(1));
@@ -283,15 +283,9 @@ function searchCommand(kind: SearchKind): Handler {
   };
 }
 
-export const geoCommands: Record<string, Handler> = {
-  geoadd,
-  geopos,
-  geohash,
-  geodist,
-  georadius: searchCommand({ source: 1, center: "coordinates", canStore: true }),
-  georadius_ro: searchCommand({ source: 1, center: "coordinates", canStore: false }),
-  georadiusbymember: searchCommand({ source: 1, center: "member", canStore: true }),
-  georadiusbymember_ro: searchCommand({ source: 1, center: "member", canStore: false }),
-  geosearch: searchCommand({ source: 1, center: "option", canStore: false }),
-  geosearchstore: searchCommand({ source: 2, center: "option", canStore: true }),
-};
+export const georadius = searchCommand({ source: 1, center: "coordinates", canStore: true });
+export const georadiusRo = searchCommand({ source: 1, center: "coordinates", canStore: false });
+export const georadiusbymember = searchCommand({ source: 1, center: "member", canStore: true });
+export const georadiusbymemberRo = searchCommand({ source: 1, center: "member", canStore: false });
+export const geosearch = searchCommand({ source: 1, center: "option", canStore: false });
+export const geosearchstore = searchCommand({ source: 2, center: "option", canStore: true });

@@ -37,18 +37,18 @@ function setPair(call: Call, id: number, index: number): boolean {
   );
 }
 
-function hset(call: Call): void {
+export function hset(call: Call): void {
   if (call.argCount % 2 !== 0) throw wrongArgumentCount("hset");
   call.out.integer(setPairs(call));
 }
 
-function hmset(call: Call): void {
+export function hmset(call: Call): void {
   if (call.argCount % 2 !== 0) throw wrongArgumentCount("hmset");
   setPairs(call);
   call.out.status("OK");
 }
 
-function hsetnx(call: Call): void {
+export function hsetnx(call: Call): void {
   const { hashes, keyspace } = call.dataset;
   const id = findOrCreateKey(call, 1, KeyType.Hash);
   const added = hashes.insert(id, call.arg(2), call.arg(3));
@@ -68,11 +68,11 @@ function writeValue(call: Call, id: number, index: number): void {
   else hashes.writeValue(record, call.out);
 }
 
-function hget(call: Call): void {
+export function hget(call: Call): void {
   writeValue(call, findKey(call, 1, KeyType.Hash), 2);
 }
 
-function hmget(call: Call): void {
+export function hmget(call: Call): void {
   const id = findKey(call, 1, KeyType.Hash);
   call.out.array(call.argCount - 2);
   for (let i = 2; i < call.argCount; i++) writeValue(call, id, i);
@@ -93,7 +93,7 @@ function writeAll(names: boolean, values: boolean): Handler {
   };
 }
 
-function hdel(call: Call): void {
+export function hdel(call: Call): void {
   const { hashes, keyspace } = call.dataset;
   const id = findKey(call, 1, KeyType.Hash);
   if (id === 0) return call.out.integer(0);
@@ -103,17 +103,17 @@ function hdel(call: Call): void {
   call.out.integer(removed);
 }
 
-function hexists(call: Call): void {
+export function hexists(call: Call): void {
   call.out.integer(findField(call, findKey(call, 1, KeyType.Hash), 2) === 0 ? 0 : 1);
 }
 
-function hstrlen(call: Call): void {
+export function hstrlen(call: Call): void {
   const { hashes } = call.dataset;
   const record = findField(call, findKey(call, 1, KeyType.Hash), 2);
   call.out.integer(record === 0 ? 0 : hashes.lengthOf(record));
 }
 
-function hlen(call: Call): void {
+export function hlen(call: Call): void {
   const { keyspace } = call.dataset;
   call.out.integer(findKey(call, 1, KeyType.Hash) === 0 ? 0 : keyspace.count);
 }
@@ -125,7 +125,7 @@ function store(call: Call, value: Uint8Array): void {
   if (hashes.set(id, call.arg(2), value)) keyspace.setCount(id, keyspace.count + 1);
 }
 
-function hincrby(call: Call): void {
+export function hincrby(call: Call): void {
   const { hashes } = call.dataset;
   const increment = call.integer(3);
   const old = hashes.get(findKey(call, 1, KeyType.Hash), call.arg(2));
@@ -137,7 +137,7 @@ function hincrby(call: Call): void {
   call.out.integer(sum);
 }
 
-function hincrbyfloat(call: Call): void {
+export function hincrbyfloat(call: Call): void {
   const { hashes } = call.dataset;
   const increment = LongDouble.parse(call.arg(3));
   if (increment === undefined) throw new CommandError(notFloat);
@@ -154,7 +154,7 @@ function hincrbyfloat(call: Call): void {
 
 const ZERO = encode("0");
 
-function hrandfield(call: Call): void {
+export function hrandfield(call: Call): void {
   const { hashes, random } = call.dataset;
   const { out } = call;
   if (call.argCount === 2) {
@@ -176,7 +176,7 @@ function hrandfield(call: Call): void {
   }
 }
 
-function hscan(call: Call): void {
+export function hscan(call: Call): void {
   const { hashes } = call.dataset;
   scanElements(call, KeyType.Hash, hashes, 2, (record) => {
     hashes.writeName(record, call.out);
@@ -184,21 +184,6 @@ function hscan(call: Call): void {
   });
 }
 
-export const hashCommands: Record<string, Handler> = {
-  hset,
-  hmset,
-  hsetnx,
-  hget,
-  hmget,
-  hgetall: writeAll(true, true),
-  hkeys: writeAll(true, false),
-  hvals: writeAll(false, true),
-  hdel,
-  hexists,
-  hstrlen,
-  hlen,
-  hincrby,
-  hincrbyfloat,
-  hrandfield,
-  hscan,
-};
+export const hgetall = writeAll(true, true);
+export const hkeys = writeAll(true, false);
+export const hvals = writeAll(false, true);

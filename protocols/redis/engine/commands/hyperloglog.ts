@@ -1,7 +1,7 @@
 import { CommandError } from "../../../../core/storage/embedded/command_error.ts";
 import { HyperLogLog, isHyperLogLog } from "../../../../core/storage/embedded/data_types/hyperloglog.ts";
 import { StringForm } from "../../../../core/storage/embedded/data_types/strings.ts";
-import type { Call, Handler } from "../call.ts";
+import type { Call } from "../call.ts";
 
 /** Merges the HyperLogLog of a key, if that exists. Returns false if it doesn't. Throws if it isn't one. */
 function merge(call: Call, arg: number, target: HyperLogLog): boolean {
@@ -17,7 +17,7 @@ function store(call: Call, value: HyperLogLog): void {
   strings.store(call.arg(1), value.encode(engine.settings.values["hll-sparse-max-bytes"]), StringForm.Changed);
 }
 
-function pfadd(call: Call): void {
+export function pfadd(call: Call): void {
   const value = new HyperLogLog();
   let hasChanged = !merge(call, 1, value);
   for (let arg = 2; arg < call.argCount; arg++) hasChanged = value.add(call.arg(arg)) || hasChanged;
@@ -25,13 +25,13 @@ function pfadd(call: Call): void {
   call.out.integer(hasChanged ? 1 : 0);
 }
 
-function pfcount(call: Call): void {
+export function pfcount(call: Call): void {
   const union = new HyperLogLog();
   for (let arg = 1; arg < call.argCount; arg++) merge(call, arg, union);
   call.out.integer(union.count());
 }
 
-function pfmerge(call: Call): void {
+export function pfmerge(call: Call): void {
   const union = new HyperLogLog();
   for (let arg = 1; arg < call.argCount; arg++) merge(call, arg, union);
   store(call, union);
@@ -54,5 +54,3 @@ export function debugHyperLogLog(call: Call): void {
     strings.store(call.arg(2), value.encode(0), StringForm.Changed);
   } else throw new CommandError(`ERR Unknown PFDEBUG subcommand '${word}'`);
 }
-
-export const hyperLogLogCommands: Record<string, Handler> = { pfadd, pfcount, pfmerge };

@@ -1,6 +1,6 @@
 /** INFO: what only the engine knows. The node that a client is connected to adds the rest. */
 import type { Engine } from "../../../../core/storage/embedded/engine.ts";
-import type { Call, Handler } from "../call.ts";
+import type { Call } from "../call.ts";
 
 const sections: Readonly<Record<string, (engine: Engine) => readonly string[]>> = {
   Memory: ({ arena, lazyRemoval, cachedScripts, libraries, settings }) => [
@@ -26,12 +26,10 @@ const sections: Readonly<Record<string, (engine: Engine) => readonly string[]>> 
 };
 
 /** `INFO [section]` */
-function info(call: Call): void {
+export function info(call: Call): void {
   const wanted = call.argCount > 1 ? call.word(1) : undefined;
   const texts = Object.entries(sections)
     .filter(([name]) => wanted === undefined || wanted === name.toLowerCase())
     .map(([name, read]) => [`# ${name}`, ...read(call.engine), ""].join("\r\n"));
   call.out.bulkText(texts.join("\r\n"));
 }
-
-export const infoCommands: Record<string, Handler> = { info };

@@ -11,31 +11,31 @@ const noSuchKey = "ERR no such key";
 const SHARED_INTEGERS = 10000;
 const SHARED_REFCOUNT = 2147483647;
 
-function del(call: Call): void {
+export function del(call: Call): void {
   let removed = 0;
   for (let i = 1; i < call.argCount; i++) if (call.dataset.keyspace.delete(call.arg(i))) removed++;
   call.out.integer(removed);
 }
 
 /** A key that is given twice counts twice. */
-function exists(call: Call): void {
+export function exists(call: Call): void {
   let found = 0;
   for (let i = 1; i < call.argCount; i++) if (call.dataset.keyspace.peek(call.arg(i)) !== 0) found++;
   call.out.integer(found);
 }
-function touch(call: Call): void {
+export function touch(call: Call): void {
   let found = 0;
   for (let i = 1; i < call.argCount; i++) if (call.dataset.keyspace.find(call.arg(i)) !== 0) found++;
   call.out.integer(found);
 }
 
-function type(call: Call): void {
+export function type(call: Call): void {
   const { keyspace } = call.dataset;
   keyspace.peek(call.arg(1));
   call.out.status(typeNames[keyspace.type]);
 }
 
-function rename(call: Call): void {
+export function rename(call: Call): void {
   const { keyspace } = call.dataset;
   const id = keyspace.find(call.arg(1));
   if (id === 0) throw new CommandError(noSuchKey);
@@ -43,7 +43,7 @@ function rename(call: Call): void {
   call.out.status("OK");
 }
 
-function renamenx(call: Call): void {
+export function renamenx(call: Call): void {
   const { keyspace } = call.dataset;
   const id = keyspace.find(call.arg(1));
   if (id === 0) throw new CommandError(noSuchKey);
@@ -52,7 +52,7 @@ function renamenx(call: Call): void {
   call.out.integer(1);
 }
 
-function copy(call: Call): void {
+export function copy(call: Call): void {
   const { dataset: { keyspace }, engine } = call;
   let target = keyspace;
   let replace = false;
@@ -74,7 +74,7 @@ function copy(call: Call): void {
   call.out.integer(1);
 }
 
-function randomkey(call: Call): void {
+export function randomkey(call: Call): void {
   const key = call.dataset.keyspace.randomKey();
   if (key === undefined) call.out.nil();
   else call.out.bulk(key);
@@ -89,23 +89,23 @@ function object(reply: (call: Call, id: number, type: KeyType) => void): Handler
   };
 }
 
-const objectEncoding = object((call, id, keyType) => {
+export const objectEncoding = object((call, id, keyType) => {
   call.out.bulkText(call.dataset.encodings.nameOf(id, keyType, call.dataset.keyspace.count));
 });
 
-const objectRefcount = object((call, id, keyType) => {
+export const objectRefcount = object((call, id, keyType) => {
   const { encodings } = call.dataset;
   const value = keyType === KeyType.String ? encodings.integerOf(id) : undefined;
   const shared = value !== undefined && value >= 0 && value < SHARED_INTEGERS;
   call.out.integer(shared ? SHARED_REFCOUNT : 1);
 });
 
-const objectIdletime = object(({ dataset: { keyspace }, engine: { usage }, out }, id) => {
+export const objectIdletime = object(({ dataset: { keyspace }, engine: { usage }, out }, id) => {
   if (usage.countsUses) throw new CommandError(`ERR An LFU maxmemory policy is selected, idle time not ${tracked}`);
   out.integer(usage.idleSecondsOf(keyspace.records.usageOf(id)));
 });
 
-const objectFreq = object(({ dataset: { keyspace }, engine: { usage }, out }, id) => {
+export const objectFreq = object(({ dataset: { keyspace }, engine: { usage }, out }, id) => {
   if (!usage.countsUses) {
     throw new CommandError(`ERR An LFU maxmemory policy is not selected, access frequency not ${tracked}`);
   }
@@ -114,7 +114,7 @@ const objectFreq = object(({ dataset: { keyspace }, engine: { usage }, out }, id
 const tracked = "tracked. Please note that when switching between policies at runtime LRU and LFU data will take " +
   "some time to adjust.";
 
-function memoryUsage(call: Call): void {
+export function memoryUsage(call: Call): void {
   const { keyspace, encodings } = call.dataset;
   let samples = 5;
   for (let i = 3; i < call.argCount; i++) {
@@ -126,20 +126,3 @@ function memoryUsage(call: Call): void {
   if (id === 0) call.out.nil();
   else call.out.integer(encodings.bytesOf(id, keyspace.type as KeyType, samples));
 }
-
-export const keyCommands: Record<string, Handler> = {
-  del,
-  unlink: del,
-  exists,
-  touch,
-  type,
-  rename,
-  renamenx,
-  copy,
-  randomkey,
-  "object|encoding": objectEncoding,
-  "object|refcount": objectRefcount,
-  "object|idletime": objectIdletime,
-  "object|freq": objectFreq,
-  "memory|usage": memoryUsage,
-};

@@ -7,14 +7,14 @@ import { NO_BYTES } from "../../../../core/lib/bytes.ts";
 import { CommandError, syntaxError } from "../../../../core/storage/embedded/command_error.ts";
 import { STRING_BYTES_MAX } from "../../../../core/storage/embedded/data_types/strings.ts";
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
-import type { Call, Handler } from "../call.ts";
+import type { Call } from "../call.ts";
 
 /**
  * Matching runs, the last one first. Four numbers each: start and end in the first string, start and end in the second.
  */
 type Runs = number[];
 
-function lcs(call: Call): void {
+export function lcs(call: Call): void {
   const a = readString(call, 1);
   const b = readString(call, 2);
   let lengthOnly = false;
@@ -119,5 +119,3 @@ function writeRuns(call: Call, runs: Runs, withLengths: boolean, length: number)
   out.bulkText("len");
   out.integer(length);
 }
-
-export const lcsCommands: Record<string, Handler> = { lcs };

@@ -65,12 +65,12 @@ function popMany(call: Call, id: number, count: number, end: End): void {
   keyspace.setCount(id, keyspace.count - popped);
 }
 
-function llen(call: Call): void {
+export function llen(call: Call): void {
   const { keyspace } = call.dataset;
   call.out.integer(findKey(call, 1, KeyType.List) === 0 ? 0 : keyspace.count);
 }
 
-function lrange(call: Call): void {
+export function lrange(call: Call): void {
   const { lists, keyspace } = call.dataset;
   const start = call.count(2);
   const stop = call.count(3);
@@ -89,7 +89,7 @@ function readIndex(call: Call, arg: number, size: number): number | undefined {
   return index >= 0 && index < size ? index : undefined;
 }
 
-function lindex(call: Call): void {
+export function lindex(call: Call): void {
   const { lists, keyspace } = call.dataset;
   const id = findKey(call, 1, KeyType.List);
   if (id === 0) return call.out.nil();
@@ -98,7 +98,7 @@ function lindex(call: Call): void {
   else lists.write(id, keyspace.count, index, index, call.out);
 }
 
-function lset(call: Call): void {
+export function lset(call: Call): void {
   const { lists, keyspace } = call.dataset;
   const id = findKey(call, 1, KeyType.List);
   if (id === 0) throw new CommandError("ERR no such key");
@@ -108,7 +108,7 @@ function lset(call: Call): void {
   call.out.status("OK");
 }
 
-function linsert(call: Call): void {
+export function linsert(call: Call): void {
   const { lists, keyspace } = call.dataset;
   const word = call.word(2);
   if (word !== "before" && word !== "after") throw new CommandError(syntaxError);
@@ -119,7 +119,7 @@ function linsert(call: Call): void {
   call.out.integer(keyspace.count);
 }
 
-function lrem(call: Call): void {
+export function lrem(call: Call): void {
   const { lists, keyspace } = call.dataset;
   const count = call.count(2);
   const id = findKey(call, 1, KeyType.List);
@@ -130,7 +130,7 @@ function lrem(call: Call): void {
   call.out.integer(removed);
 }
 
-function ltrim(call: Call): void {
+export function ltrim(call: Call): void {
   const { lists, keyspace } = call.dataset;
   const start = call.count(2);
   const stop = call.count(3);
@@ -177,7 +177,7 @@ function readRank(call: Call, index: number): number {
   return rank === INT64_MIN ? -1 : clampToSafe(rank);
 }
 
-function lpos(call: Call): void {
+export function lpos(call: Call): void {
   const { lists, keyspace } = call.dataset;
   const { out } = call;
   const { rank, count, maxLength } = readPositionOptions(call);
@@ -202,11 +202,11 @@ function readEnd(call: Call, index: number): End {
   return word === "left" ? End.Left : End.Right;
 }
 
-function lmove(call: Call): void {
+export function lmove(call: Call): void {
   move(call, readEnd(call, 3), readEnd(call, 4));
 }
 
-function rpoplpush(call: Call): void {
+export function rpoplpush(call: Call): void {
   move(call, End.Right, End.Left);
 }
 
@@ -233,7 +233,7 @@ function move(call: Call, from: End, to: End): void {
   call.out.bulk(value);
 }
 
-function lmpop(call: Call): void {
+export function lmpop(call: Call): void {
   popFromFirst(call, 1);
 }
 
@@ -269,43 +269,27 @@ function blockingPop(end: End): Handler {
   };
 }
 
-function blmove(call: Call): void {
+export function blmove(call: Call): void {
   const [from, to] = [readEnd(call, 3), readEnd(call, 4)];
   checkTimeout(call, 5);
   move(call, from, to);
 }
 
-function brpoplpush(call: Call): void {
+export function brpoplpush(call: Call): void {
   checkTimeout(call, 3);
   move(call, End.Right, End.Left);
 }
 
-function blmpop(call: Call): void {
+export function blmpop(call: Call): void {
   checkTimeout(call, 1);
   popFromFirst(call, 2);
 }
 
-export const listCommands: Record<string, Handler> = {
-  lpush: push(End.Left),
-  rpush: push(End.Right),
-  lpushx: pushExisting(End.Left),
-  rpushx: pushExisting(End.Right),
-  lpop: pop(End.Left, "lpop"),
-  rpop: pop(End.Right, "rpop"),
-  llen,
-  lrange,
-  lindex,
-  lset,
-  linsert,
-  lrem,
-  ltrim,
-  lpos,
-  lmove,
-  rpoplpush,
-  lmpop,
-  blpop: blockingPop(End.Left),
-  brpop: blockingPop(End.Right),
-  blmove,
-  brpoplpush,
-  blmpop,
-};
+export const lpush = push(End.Left);
+export const rpush = push(End.Right);
+export const lpushx = pushExisting(End.Left);
+export const rpushx = pushExisting(End.Right);
+export const lpop = pop(End.Left, "lpop");
+export const rpop = pop(End.Right, "rpop");
+export const blpop = blockingPop(End.Left);
+export const brpop = blockingPop(End.Right);

@@ -9,7 +9,7 @@ import { CommandError, syntaxError } from "../../../../core/storage/embedded/com
 import type { Collection } from "../../../../core/storage/embedded/data_types/collection.ts";
 import { asciiText } from "../../../../core/storage/embedded/numbers.ts";
 import { type KeyType, typeNames } from "../../../../core/storage/embedded/schema.ts";
-import type { Call, Handler } from "../call.ts";
+import type { Call } from "../call.ts";
 import { Glob } from "../../../../core/lib/glob.ts";
 
 interface ScanOptions {
@@ -55,7 +55,7 @@ function readOptions(call: Call, first: number, allowType: boolean): ScanOptions
   return { glob, count, type };
 }
 
-function keys(call: Call): void {
+export function keys(call: Call): void {
   const glob = new Glob(call.arg(1));
   const { keyspace } = call.dataset;
   if (glob.literal) {
@@ -71,7 +71,7 @@ function keys(call: Call): void {
   writeKeys(call, found);
 }
 
-function scan(call: Call): void {
+export function scan(call: Call): void {
   const { keyspace } = call.dataset;
   const cursor = readCursor(call, 1);
   const { glob, count, type } = readOptions(call, 2, true);
@@ -124,5 +124,3 @@ export function scanElements(
   out.array(found.length * width);
   for (const record of found) write(record);
 }
-
-export const scanCommands: Record<string, Handler> = { keys, scan };

@@ -43,7 +43,7 @@ function store(operation: Operation): Handler {
   };
 }
 
-function sintercard(call: Call): void {
+export function sintercard(call: Call): void {
   const keys = readKeyCount(call, 1);
   if (keys > call.argCount - 2) throw new CommandError("ERR Number of keys can't be greater than number of args");
   let limit = 0;
@@ -57,12 +57,9 @@ function sintercard(call: Call): void {
   sets.free(result);
 }
 
-export const setAlgebraCommands: Record<string, Handler> = {
-  sinter: reply("intersection"),
-  sunion: reply("union"),
-  sdiff: reply("difference"),
-  sinterstore: store("intersection"),
-  sunionstore: store("union"),
-  sdiffstore: store("difference"),
-  sintercard,
-};
+export const sinter = reply("intersection");
+export const sunion = reply("union");
+export const sdiff = reply("difference");
+export const sinterstore = store("intersection");
+export const sunionstore = store("union");
+export const sdiffstore = store("difference");

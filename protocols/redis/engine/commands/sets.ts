@@ -3,10 +3,10 @@ import { CommandError, syntaxError } from "../../../../core/storage/embedded/com
 import { pickRecords } from "../../../../core/storage/embedded/data_types/random_picks.ts";
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
 import { findKey, findOrCreateKey, readCount, readRandomCount } from "../arguments.ts";
-import type { Call, Handler } from "../call.ts";
+import type { Call } from "../call.ts";
 import { scanElements } from "./scan.ts";
 
-function sadd(call: Call): void {
+export function sadd(call: Call): void {
   const { sets, keyspace } = call.dataset;
   const id = findOrCreateKey(call, 1, KeyType.Set);
   let added = 0;
@@ -15,7 +15,7 @@ function sadd(call: Call): void {
   call.out.integer(added);
 }
 
-function srem(call: Call): void {
+export function srem(call: Call): void {
   const { sets, keyspace } = call.dataset;
   const id = findKey(call, 1, KeyType.Set);
   let removed = 0;
@@ -24,17 +24,17 @@ function srem(call: Call): void {
   call.out.integer(removed);
 }
 
-function scard(call: Call): void {
+export function scard(call: Call): void {
   const { keyspace } = call.dataset;
   findKey(call, 1, KeyType.Set);
   call.out.integer(keyspace.count);
 }
 
-function sismember(call: Call): void {
+export function sismember(call: Call): void {
   call.out.integer(hasMember(call, findKey(call, 1, KeyType.Set), 2) ? 1 : 0);
 }
 
-function smismember(call: Call): void {
+export function smismember(call: Call): void {
   const id = findKey(call, 1, KeyType.Set);
   call.out.array(call.argCount - 2);
   for (let i = 2; i < call.argCount; i++) call.out.integer(hasMember(call, id, i) ? 1 : 0);
@@ -45,7 +45,7 @@ function hasMember(call: Call, id: number, index: number): boolean {
   return call.dataset.sets.has(id, call.bytesOf(index), call.startOf(index), call.endOf(index));
 }
 
-function smembers(call: Call): void {
+export function smembers(call: Call): void {
   const { sets } = call.dataset;
   const id = findKey(call, 1, KeyType.Set);
   const records = id === 0 ? [] : sets.records(id);
@@ -57,7 +57,7 @@ export function writeMembers(call: Call, records: readonly number[]): void {
   for (const record of records) call.dataset.sets.write(record, call.out);
 }
 
-function smove(call: Call): void {
+export function smove(call: Call): void {
   const { sets, keyspace } = call.dataset;
   const member = call.arg(3);
   const source = findKey(call, 1, KeyType.Set);
@@ -73,7 +73,7 @@ function smove(call: Call): void {
   call.out.integer(1);
 }
 
-function spop(call: Call): void {
+export function spop(call: Call): void {
   const { sets, keyspace, random } = call.dataset;
   if (call.argCount > 3) throw new CommandError(syntaxError);
   if (call.argCount === 3) return popMany(call);
@@ -97,7 +97,7 @@ function popMany(call: Call): void {
   if (records.length > 0) keyspace.setCount(id, size - records.length);
 }
 
-function srandmember(call: Call): void {
+export function srandmember(call: Call): void {
   const { sets, random } = call.dataset;
   if (call.argCount > 3) throw new CommandError(syntaxError);
   const hasCount = call.argCount === 3;
@@ -111,20 +111,7 @@ function srandmember(call: Call): void {
   else sets.write(sets.table.random(sets.tableOf(id), random), call.out);
 }
 
-function sscan(call: Call): void {
+export function sscan(call: Call): void {
   const { sets } = call.dataset;
   scanElements(call, KeyType.Set, sets, 1, (record) => sets.write(record, call.out));
 }
-
-export const setCommands: Record<string, Handler> = {
-  sadd,
-  srem,
-  scard,
-  sismember,
-  smismember,
-  smembers,
-  smove,
-  spop,
-  srandmember,
-  sscan,
-};

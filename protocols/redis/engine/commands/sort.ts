@@ -206,7 +206,5 @@ function store(call: Call, elements: readonly Uint8Array[], { get, storeArg }: S
   call.out.integer(values.length);
 }
 
-export const sortCommands: Record<string, Handler> = {
-  sort: (call) => run(call, true),
-  sort_ro: (call) => run(call, false),
-};
+export const sort: Handler = (call) => run(call, true);
+export const sortRo: Handler = (call) => run(call, false);

@@ -111,17 +111,14 @@ function store(command: string, operation: Operation): Handler {
   };
 }
 
-function zintercard(call: Call): void {
+export function zintercard(call: Call): void {
   const { sources, limit } = read(call, "zintercard", "intersection", "count", 1);
   call.out.integer(call.dataset.sortedSetAlgebra.countCommon(sources, limit === 0 ? Infinity : limit));
 }
 
-export const sortedSetAlgebraCommands: Record<string, Handler> = {
-  zunion: reply("zunion", "union"),
-  zinter: reply("zinter", "intersection"),
-  zdiff: reply("zdiff", "difference"),
-  zunionstore: store("zunionstore", "union"),
-  zinterstore: store("zinterstore", "intersection"),
-  zdiffstore: store("zdiffstore", "difference"),
-  zintercard,
-};
+export const zunion = reply("zunion", "union");
+export const zinter = reply("zinter", "intersection");
+export const zdiff = reply("zdiff", "difference");
+export const zunionstore = store("zunionstore", "union");
+export const zinterstore = store("zinterstore", "intersection");
+export const zdiffstore = store("zdiffstore", "difference");

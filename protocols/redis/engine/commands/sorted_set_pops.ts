@@ -28,7 +28,7 @@ function pop(max: boolean): Handler {
   };
 }
 
-function zmpop(call: Call): void {
+export function zmpop(call: Call): void {
   popFromFirst(call, 1);
 }
 
@@ -69,16 +69,12 @@ function blockingPop(max: boolean): Handler {
   };
 }
 
-function bzmpop(call: Call): void {
+export function bzmpop(call: Call): void {
   checkTimeout(call, 1);
   popFromFirst(call, 2);
 }
 
-export const sortedSetPopCommands: Record<string, Handler> = {
-  zpopmin: pop(false),
-  zpopmax: pop(true),
-  zmpop,
-  bzpopmin: blockingPop(false),
-  bzpopmax: blockingPop(true),
-  bzmpop,
-};
+export const zpopmin = pop(false);
+export const zpopmax = pop(true);
+export const bzpopmin = blockingPop(false);
+export const bzpopmax = blockingPop(true);

@@ -129,17 +129,15 @@ export function removeSelected({ dataset: { sortedSets, keyspace } }: Call, id: 
   keyspace.setCount(id, keyspace.count - sortedSets.count);
 }
 
-export const sortedSetRangeCommands: Record<string, Handler> = {
-  zrange: range({}),
-  zrevrange: range({ kind: "rank", descending: true }),
-  zrangebyscore: range({ kind: "score", descending: false }),
-  zrevrangebyscore: range({ kind: "score", descending: true }),
-  zrangebylex: range({ kind: "lex", descending: false }),
-  zrevrangebylex: range({ kind: "lex", descending: true }),
-  zrangestore: range({ stores: true }),
-  zcount: count("score"),
-  zlexcount: count("lex"),
-  zremrangebyrank: remove("rank"),
-  zremrangebyscore: remove("score"),
-  zremrangebylex: remove("lex"),
-};
+export const zrange = range({});
+export const zrevrange = range({ kind: "rank", descending: true });
+export const zrangebyscore = range({ kind: "score", descending: false });
+export const zrevrangebyscore = range({ kind: "score", descending: true });
+export const zrangebylex = range({ kind: "lex", descending: false });
+export const zrevrangebylex = range({ kind: "lex", descending: true });
+export const zrangestore = range({ stores: true });
+export const zcount = count("score");
+export const zlexcount = count("lex");
+export const zremrangebyrank = remove("rank");
+export const zremrangebyscore = remove("score");
+export const zremrangebylex = remove("lex");

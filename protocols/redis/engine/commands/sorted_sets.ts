@@ -65,11 +65,11 @@ function checkAddOptions(options: AddOptions, argCount: number): void {
   }
 }
 
-function zadd(call: Call): void {
+export function zadd(call: Call): void {
   addMembers(call, readAddOptions(call, noOptions));
 }
 
-function zincrby(call: Call): void {
+export function zincrby(call: Call): void {
   addMembers(call, readAddOptions(call, incrementOnly));
 }
 
@@ -123,7 +123,7 @@ function findMember(call: Call, id: number, index: number): number {
   return call.dataset.sortedSets.member(id, call.bytesOf(index), call.startOf(index), call.endOf(index));
 }
 
-function zrem(call: Call): void {
+export function zrem(call: Call): void {
   const { sortedSets, keyspace } = call.dataset;
   const id = findKey(call, 1, KeyType.SortedSet);
   let removed = 0;
@@ -137,11 +137,11 @@ function zrem(call: Call): void {
   call.out.integer(removed);
 }
 
-function zscore(call: Call): void {
+export function zscore(call: Call): void {
   writeScore(call, findMember(call, findKey(call, 1, KeyType.SortedSet), 2));
 }
 
-function zmscore(call: Call): void {
+export function zmscore(call: Call): void {
   const id = findKey(call, 1, KeyType.SortedSet);
   call.out.array(call.argCount - 2);
   for (let i = 2; i < call.argCount; i++) writeScore(call, findMember(call, id, i));
@@ -152,7 +152,7 @@ function writeScore({ out, dataset }: Call, member: number): void {
   else out.double(dataset.sortedSets.sets.scoreOf(member));
 }
 
-function zcard(call: Call): void {
+export function zcard(call: Call): void {
   findKey(call, 1, KeyType.SortedSet);
   call.out.integer(call.dataset.keyspace.count);
 }
@@ -168,7 +168,7 @@ function rank(fromEnd: boolean): Handler {
   };
 }
 
-function zrandmember(call: Call): void {
+export function zrandmember(call: Call): void {
   const { sortedSets, random } = call.dataset;
   if (call.argCount === 2) {
     const id = findKey(call, 1, KeyType.SortedSet);
@@ -184,7 +184,7 @@ function zrandmember(call: Call): void {
   for (const member of members) writeMember(call, member, form);
 }
 
-function zscan(call: Call): void {
+export function zscan(call: Call): void {
   const { sortedSets } = call.dataset;
   scanElements(call, KeyType.SortedSet, sortedSets, 2, (member) => {
     writeMember(call, member, MemberForm.Names);
@@ -206,15 +206,5 @@ function formatScanned({ dataset: { encodings, keyspace } }: Call, score: number
   return isListpack ? BigInt(score).toString() : formatDouble(score);
 }
 
-export const sortedSetCommands: Record<string, Handler> = {
-  zadd,
-  zincrby,
-  zrem,
-  zscore,
-  zmscore,
-  zcard,
-  zrank: rank(false),
-  zrevrank: rank(true),
-  zrandmember,
-  zscan,
-};
+export const zrank = rank(false);
+export const zrevrank = rank(true);

@@ -9,7 +9,7 @@ import {
 } from "../../../../core/storage/embedded/data_types/stream_id.ts";
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
 import { findKey } from "../arguments.ts";
-import type { Call, Handler } from "../call.ts";
+import type { Call } from "../call.ts";
 import { readInteger, writeEntries, writeId } from "../stream_arguments.ts";
 import { lagOf, type StreamState } from "../stream_lag.ts";
 import { stateOf } from "./stream_reads.ts";
@@ -36,7 +36,7 @@ function writeGroupMetadata(out: ValueWriter, group: ConsumerGroup, state: Strea
   integerOrNil(out, lagOf(group, state));
 }
 
-function groups(call: Call): void {
+export function groups(call: Call): void {
   const { id, state } = findStream(call);
   const { dataset, out } = call;
   const found = dataset.groups.groups(id);
@@ -53,7 +53,7 @@ function groups(call: Call): void {
   }
 }
 
-function consumers(call: Call): void {
+export function consumers(call: Call): void {
   const { id } = findStream(call);
   const { dataset, out } = call;
   const group = call.arg(3);
@@ -76,7 +76,7 @@ function consumers(call: Call): void {
   }
 }
 
-function stream(call: Call): void {
+export function stream(call: Call): void {
   const options = call.argCount - 3;
   const isFull = options > 0;
   const isValid = options === 0 || (call.word(3) === "full" && (options === 1 || call.word(4) === "count"));
@@ -158,9 +158,3 @@ function writeDelivery(out: ValueWriter, entry: PendingEntry, hasConsumer: boole
   out.integer(entry.deliveredAt);
   out.integer(entry.deliveries);
 }
-
-export const streamInfoCommands: Record<string, Handler> = {
-  "xinfo|stream": stream,
-  "xinfo|groups": groups,
-  "xinfo|consumers": consumers,
-};

@@ -5,7 +5,7 @@ import type { Dataset } from "../../../../core/storage/embedded/dataset.ts";
 import { type ConsumerGroup, LAST_ID, type StreamId } from "../../../../core/storage/embedded/data_types/stream_id.ts";
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
 import { findKey } from "../arguments.ts";
-import type { Call, Handler } from "../call.ts";
+import type { Call } from "../call.ts";
 import { readId, readInteger, writeEntries, writeId } from "../stream_arguments.ts";
 import { advance, type StreamState } from "../stream_lag.ts";
 
@@ -76,7 +76,7 @@ function writeStreams(call: Call, found: readonly (readonly [key: Uint8Array, wr
   }
 }
 
-function xread(call: Call): void {
+export function xread(call: Call): void {
   const { streams } = call.dataset;
   const { firstKey, keyCount, count } = readOptions(call, false);
   const reads = Array.from({ length: keyCount }, (_, i) => {
@@ -140,7 +140,7 @@ function writeHistory(call: Call, stream: number, group: Uint8Array, options: Re
   }
 }
 
-function xreadgroup(call: Call): void {
+export function xreadgroup(call: Call): void {
   const { dataset } = call;
   const { streams, groups, keyspace, clock } = dataset;
   const options = readOptions(call, true);
@@ -181,5 +181,3 @@ function xreadgroup(call: Call): void {
   }
   writeStreams(call, found);
 }
-
-export const streamReadCommands: Record<string, Handler> = { xread, xreadgroup };

@@ -128,7 +128,7 @@ function completeId({ id, isPartial }: NewId, lastId: StreamId): StreamId {
   throw new CommandError("ERR The ID specified in XADD is equal or smaller than the target stream top item");
 }
 
-function xadd(call: Call): void {
+export function xadd(call: Call): void {
   const { dataset: { streams, keyspace, clock }, out } = call;
   const { trimming, createsStream, id: idArg, isAutomatic } = readOptions(call, true);
   const newId = isAutomatic || idArg === call.argCount ? undefined : readNewId(call.arg(idArg));
@@ -150,13 +150,13 @@ function xadd(call: Call): void {
   if (trimming !== undefined) trim(call, stream, trimming);
 }
 
-function xtrim(call: Call): void {
+export function xtrim(call: Call): void {
   const { trimming } = readOptions(call, false);
   const stream = findKey(call, 1, KeyType.Stream);
   call.out.integer(stream === 0 ? 0 : trim(call, stream, trimming!));
 }
 
-function xdel(call: Call): void {
+export function xdel(call: Call): void {
   const { dataset: { streams, keyspace }, out } = call;
   const stream = findKey(call, 1, KeyType.Stream);
   if (stream === 0) return out.integer(0);
@@ -171,7 +171,7 @@ function xdel(call: Call): void {
   out.integer(removed.length);
 }
 
-function xlen(call: Call): void {
+export function xlen(call: Call): void {
   const { keyspace } = call.dataset;
   call.out.integer(findKey(call, 1, KeyType.Stream) === 0 ? 0 : keyspace.count);
 }
@@ -193,7 +193,7 @@ function range(isBackward: boolean): Handler {
   };
 }
 
-function xsetid(call: Call): void {
+export function xsetid(call: Call): void {
   const { dataset: { streams, keyspace }, out } = call;
   const lastId = readId(call.arg(2));
   let added: number | undefined;
@@ -228,12 +228,5 @@ function xsetid(call: Call): void {
   out.status("OK");
 }
 
-export const streamCommands: Record<string, Handler> = {
-  xadd,
-  xtrim,
-  xdel,
-  xlen,
-  xrange: range(false),
-  xrevrange: range(true),
-  xsetid,
-};
+export const xrange = range(false);
+export const xrevrange = range(true);

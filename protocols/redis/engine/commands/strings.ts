@@ -21,7 +21,7 @@ function checkLength(length: number): void {
   }
 }
 
-function get(call: Call): void {
+export function get(call: Call): void {
   const { keyspace } = call.dataset;
   const id = keyspace.findRange(call.bytesOf(1), call.startOf(1), call.endOf(1), KeyType.String);
   if (id === 0) call.out.nil();
@@ -33,7 +33,7 @@ function writeString({ out, dataset: { strings, keyspace } }: Call, id: number):
   out.bulk(strings.bytesOf(id), start, start + keyspace.count);
 }
 
-function set(call: Call): void {
+export function set(call: Call): void {
   if (call.argCount > 3) return setWithOptions(call);
   setArgs(call, 1);
   call.out.status("OK");
@@ -122,14 +122,14 @@ function setWithExpiry(unit: TimeUnit, command: string): Handler {
   };
 }
 
-function setnx(call: Call): void {
+export function setnx(call: Call): void {
   const { strings, keyspace } = call.dataset;
   const isNew = keyspace.find(call.arg(1)) === 0;
   if (isNew) strings.set(call.arg(1), call.arg(2));
   call.out.integer(isNew ? 1 : 0);
 }
 
-function getex(call: Call): void {
+export function getex(call: Call): void {
   const { strings, keyspace, expiry } = call.dataset;
   const options = readOptions(call, 2, false);
   const id = strings.load(call.arg(1));
@@ -143,7 +143,7 @@ function getex(call: Call): void {
   call.out.bulk(value);
 }
 
-function getdel(call: Call): void {
+export function getdel(call: Call): void {
   const { strings, keyspace } = call.dataset;
   const id = strings.load(call.arg(1));
   if (id === 0) return call.out.nil();
@@ -151,7 +151,7 @@ function getdel(call: Call): void {
   call.out.bulk(strings.value);
 }
 
-function getset(call: Call): void {
+export function getset(call: Call): void {
   const { strings } = call.dataset;
   const old = strings.get(call.arg(1));
   strings.set(call.arg(1), call.arg(2));
@@ -159,7 +159,7 @@ function getset(call: Call): void {
   else call.out.bulk(old);
 }
 
-function mget(call: Call): void {
+export function mget(call: Call): void {
   const { keyspace } = call.dataset;
   call.out.array(call.argCount - 1);
   for (let i = 1; i < call.argCount; i++) {
@@ -169,13 +169,13 @@ function mget(call: Call): void {
   }
 }
 
-function mset(call: Call): void {
+export function mset(call: Call): void {
   if (call.argCount % 2 === 0) throw wrongArgumentCount("mset");
   setAll(call);
   call.out.status("OK");
 }
 
-function msetnx(call: Call): void {
+export function msetnx(call: Call): void {
   if (call.argCount % 2 === 0) throw wrongArgumentCount("msetnx");
   for (let i = 1; i < call.argCount; i += 2) {
     if (call.dataset.keyspace.find(call.arg(i)) !== 0) return call.out.integer(0);
@@ -188,7 +188,7 @@ function setAll(call: Call): void {
   for (let i = 1; i < call.argCount; i += 2) setArgs(call, i);
 }
 
-function append(call: Call): void {
+export function append(call: Call): void {
   const { strings, keyspace } = call.dataset;
   const tail = call.arg(2);
   const id = keyspace.find(call.arg(1), KeyType.String);
@@ -199,13 +199,13 @@ function append(call: Call): void {
   call.out.integer(length + tail.length);
 }
 
-function strlen(call: Call): void {
+export function strlen(call: Call): void {
   const { keyspace } = call.dataset;
   keyspace.findRange(call.bytesOf(1), call.startOf(1), call.endOf(1), KeyType.String);
   call.out.integer(keyspace.count);
 }
 
-function getrange(call: Call): void {
+export function getrange(call: Call): void {
   let start = call.count(2);
   let end = call.count(3);
   const { strings, keyspace } = call.dataset;
@@ -219,7 +219,7 @@ function getrange(call: Call): void {
   call.out.bulk(strings.bytesOf(id), first + start, first + end + 1);
 }
 
-function setrange(call: Call): void {
+export function setrange(call: Call): void {
   const { strings, keyspace } = call.dataset;
   const offset = call.count(2);
   const patch = call.arg(3);
@@ -259,13 +259,13 @@ function readIncrement(call: Call): number | bigint {
   return value;
 }
 
-function decrby(call: Call): void {
+export function decrby(call: Call): void {
   const value = readIncrement(call);
   if (value === INT64_MIN) throw new CommandError("ERR decrement would overflow");
   add(call, -value);
 }
 
-function incrbyfloat(call: Call): void {
+export function incrbyfloat(call: Call): void {
   const { strings } = call.dataset;
   const isNew = strings.load(call.arg(1)) === 0;
   const old = LongDouble.parse(isNew ? ZERO : strings.value);
@@ -280,26 +280,8 @@ function incrbyfloat(call: Call): void {
 
 const ZERO = encode("0");
 
-export const stringCommands: Record<string, Handler> = {
-  get,
-  set,
-  setex: setWithExpiry(timeUnits.ex, "setex"),
-  psetex: setWithExpiry(timeUnits.px, "psetex"),
-  setnx,
-  getex,
-  getdel,
-  getset,
-  mget,
-  mset,
-  msetnx,
-  append,
-  strlen,
-  getrange,
-  substr: getrange,
-  setrange,
-  incr: (call) => add(call, 1),
-  decr: (call) => add(call, -1),
-  incrby: (call) => add(call, readIncrement(call)),
-  decrby,
-  incrbyfloat,
-};
+export const setex = setWithExpiry(timeUnits.ex, "setex");
+export const psetex = setWithExpiry(timeUnits.px, "psetex");
+export const incr: Handler = (call) => add(call, 1);
+export const decr: Handler = (call) => add(call, -1);
+export const incrby: Handler = (call) => add(call, readIncrement(call));

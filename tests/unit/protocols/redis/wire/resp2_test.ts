@@ -1,13 +1,14 @@
 /** tests/integration/resp2_replies_test.ts compares the replies to all commands of Redis 7.0 with a server. */
 import { assertEquals } from "@std/assert";
 import { Reply } from "../../../../../core/reply.ts";
+import { rowOf } from "../../../../../protocols/redis/commands/rows.ts";
 import { Resp2Replies } from "../../../../../protocols/redis/wire/resp2.ts";
 import { table } from "../../../../support/redis_requests.ts";
 import { fromLatin1, latin1 } from "../../../../support/resp_value.ts";
 
 Deno.test("Resp2Replies.convert() flattens the replies to VSIM", () => {
   const replies = new Resp2Replies(table);
-  const command = { ...table.find("get")!, name: "vsim" };
+  const command = { ...table.find("get")!, name: "vsim", row: rowOf("vsim") };
   const convert = (text: string) => latin1(replies.convert(command, 5, Reply.of(fromLatin1(text))).copyBytes());
   // As Redis 8.8 replies to `VSIM key ELE a`, and with WITHSCORES, WITHSCORES WITHATTRIBS.
   const [a, b] = ["$1\r\na\r\n", "$1\r\nb\r\n"];

@@ -1,0 +1,129 @@
+/** The fields of a row in rows.ts. */
+import type { EffectKind } from "../../../core/effects/effect.ts";
+import type { Command, Merge } from "../../../core/request.ts";
+import type { KnownOptions } from "../effects/options.ts";
+import type { Handler } from "../engine/call.ts";
+import type { CommandMetadata } from "./command_metadata.ts";
+
+/** The fields that `Command` explains. `ignoresDatabase` of a container applies to its subcommands. */
+type CommandFields = Pick<
+  Command,
+  | "asksDatastores"
+  | "awaitsCopies"
+  | "changesUsers"
+  | "expiresFrom"
+  | "groups"
+  | "ignoresDatabase"
+  | "isBrief"
+  | "mayTakeLong"
+  | "publishesTo"
+  | "refusal"
+  | "scripts"
+  | "spans"
+  | "subscribes"
+  | "unordered"
+  | "untimed"
+>;
+
+/**
+ * Without `local`, `split`, `allNodes`, `subscribers` and `refusal`, a command is routed by its keys: to the owner of
+ * its key, or to the common owner of several. Without `groups`, it is counted with its data type.
+ */
+export interface Row extends Partial<CommandFields> {
+  /** Arity, flags and keys of a command that Redis 7.0 doesn't have. */
+  readonly metadata?: CommandMetadata;
+  /** Executes it on the embedded engine. */
+  readonly run?: Handler;
+
+  /** This node answers it (answers/); for a container, all of its subcommands. */
+  readonly local?: true;
+  /** It is split into one request for each owner of its keys, whose replies are merged in this way. */
+  readonly split?: Merge;
+  /** It has no key, and goes to every node: of the local rack if it reads, of the cluster if it writes. */
+  readonly allNodes?: Merge;
+  /** Every node answers it whose clients may be subscribed. */
+  readonly subscribers?: Merge;
+  /** It is refused, unless the option enable_debug_command allows it. */
+  readonly isTest?: true;
+  /** The datastore of the node answers it, unless that is the embedded engine. */
+  readonly isReport?: true;
+  readonly isOfModule?: true;
+  /** Some arguments can be numbers of databases (databases.ts). */
+  readonly namesDatabases?: true;
+
+  /** It writes, although Redis doesn't flag it as `write`. A script may write whatever it declares. */
+  readonly writes?: true;
+  /** How a write is logged (core/effects/effect_codec.ts). Every write needs it. */
+  readonly log?: EffectRule;
+  /** How it is logged for other datacenters, if that differs (effects/remote.ts). */
+  readonly remote?: "pop" | "pop of several" | "as is";
+  /** What kind of change it is when logs are merged. Default: `EffectKind.Other`. */
+  readonly kind?: EffectKind;
+  /** It removes what its arguments name, so it may be logged although it found nothing (`logsAbsent`). */
+  readonly removes?: true;
+  /** Its options, if its effect depends on them. */
+  readonly options?: KnownOptions;
+
+  /**
+   * The keyspace event on the embedded engine: its class, then the name for each written key. The last name is that of
+   * all further keys. `lpop|rpop` depends on the words behind the keys, such as LEFT. Every write with a key needs it:
+   * it also tells clients that cache the key.
+   */
+  readonly event?: string;
+  /** How its reply in RESP2 differs from the usual conversion of RESP3 (wire/resp2.ts). */
+  readonly resp2?: Resp2Form;
+}
+
+/** These rules are for commands that have the same result on equal copies. The reply may say that nothing has changed. */
+type AsIsRule = "as is" | "as is, unless 0" | "as is, unless empty";
+
+/** Rules that have a function of their own (effects/writers.ts). */
+export type WrittenRule =
+  | "set"
+  | "getset"
+  | "setnx"
+  | "hsetnx"
+  | "msetnx"
+  | "getdel"
+  | "conditional deletion"
+  | "getex"
+  | "expire"
+  | "restore"
+  | "spop"
+  | "incrbyfloat"
+  | "hincrbyfloat"
+  | "blocking pop"
+  | "blocking multi-pop"
+  | "blocking move"
+  | "bitfield"
+  | "store"
+  | "xadd"
+  | "xtrim"
+  | "xreadgroup"
+  | "xclaim"
+  | "xautoclaim"
+  | "deletion of messages";
+
+/**
+ * - `values`: its effect isn't known. Replicas get the values of its keys.
+ * - `fields`: they get the fields of a hash that it names (effects/fields.ts).
+ */
+export type EffectRule = AsIsRule | WrittenRule | "script" | "transaction" | "values" | "fields";
+
+/**
+ * - `null array`: its null is `*-1`.
+ * - `counted pop`: its null is `*-1` if it has an argument behind the key.
+ * - `null elements`: the nulls in its array are `*-1`.
+ * - `pairs`: each pair is an array of its own in RESP3 only.
+ * - `streams`: its map is an array of pairs, and its null is `*-1`. With `group streams`, all nulls are.
+ * - `summary`, `similar`: the forms of XPENDING and VSIM.
+ */
+type Resp2Form =
+  | "null array"
+  | "counted pop"
+  | "null elements"
+  | "pairs"
+  | "streams"
+  | "group streams"
+  | "summary"
+  | "similar";

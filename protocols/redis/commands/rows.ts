@@ -1,0 +1,450 @@
+/**
+ * One row for each Redis command: all that this node decides about it. row.ts explains the fields, and ../README.md how
+ * to add a command. Arity, flags and the positions of keys are Redis' own (commands.json).
+ *
+ * Names are in lower case, `container|subcommand` for a subcommand. A command without a row has the default of every
+ * field.
+ */
+import { EffectKind } from "../../../core/effects/effect.ts";
+import { ChannelKind, Merge, Span } from "../../../core/request.ts";
+import { options, REST } from "../effects/options.ts";
+import * as bitfield from "../engine/commands/bitfield.ts";
+import * as bits from "../engine/commands/bits.ts";
+import * as config from "../engine/commands/config.ts";
+import * as connection from "../engine/commands/connection.ts";
+import * as groups from "../engine/commands/consumer_groups.ts";
+import * as databases from "../engine/commands/databases.ts";
+import * as debug from "../engine/commands/debug.ts";
+import * as dump from "../engine/commands/dump.ts";
+import * as expiry from "../engine/commands/expiry.ts";
+import * as geo from "../engine/commands/geo.ts";
+import * as hashes from "../engine/commands/hashes.ts";
+import * as hyperLogLog from "../engine/commands/hyperloglog.ts";
+import * as info from "../engine/commands/info.ts";
+import * as keys from "../engine/commands/keys.ts";
+import * as lcs from "../engine/commands/lcs.ts";
+import * as lists from "../engine/commands/lists.ts";
+import * as scan from "../engine/commands/scan.ts";
+import * as setAlgebra from "../engine/commands/set_algebra.ts";
+import * as sets from "../engine/commands/sets.ts";
+import * as sort from "../engine/commands/sort.ts";
+import * as zsetAlgebra from "../engine/commands/sorted_set_algebra.ts";
+import * as zsetPops from "../engine/commands/sorted_set_pops.ts";
+import * as zsetRanges from "../engine/commands/sorted_set_ranges.ts";
+import * as zsets from "../engine/commands/sorted_sets.ts";
+import * as streamInfo from "../engine/commands/stream_info.ts";
+import * as streamReads from "../engine/commands/stream_reads.ts";
+import * as streams from "../engine/commands/streams.ts";
+import * as strings from "../engine/commands/strings.ts";
+import { type CommandMetadata, noKeys, oneKey } from "./command_metadata.ts";
+import type { Row } from "./row.ts";
+
+/** C Dynomite's own command: sets the consistency level of the connection. */
+export const CONNECTION_CONSISTENCY = "dyno_config:conn_consistency";
+
+const REPLICATED = "Dynomite replicates the data, not the datastore";
+const ONE_DATASTORE = "this command acts on one datastore; send it to the datastore directly";
+
+const { Add, Commutative, Expiry, Overwrite, Remove } = EffectKind;
+
+const TIMES = "ex:1 px:1 exat:1 pxat:1";
+/** KEEPREF, of Redis 8.2, is what streams do without it. DELREF removes messages from groups that aren't named. */
+const TRIM = "maxlen:1 minid:1 limit:1 keepref";
+const expireOptions = options(3, "nx xx gt lt");
+const algebraOptions = options(3, "weights aggregate sum min max", { keyCountArg: 2 });
+
+const ofConnection = (arity: number): CommandMetadata => ({ ...noKeys, arity, categories: ["slow", "connection"] });
+/** The command as a sentinel has it (answers/sentinel.ts). */
+const sentinel: CommandMetadata = {
+  ...ofConnection(-2),
+  subcommands: Object.fromEntries([
+    ...["masters", "myid"].map((name) => [name, ofConnection(2)]),
+    ...["get-master-addr-by-name", "master", "replicas", "slaves", "sentinels", "ckquorum"]
+      .map((name) => [name, ofConnection(3)]),
+  ]),
+};
+
+/** Only the server knows the categories and key specifications of a module's command. */
+function json(flag: "readonly" | "write", arity: number): Row {
+  return { metadata: { ...oneKey(arity, [flag], []), key_specs: undefined }, isOfModule: true };
+}
+
+// deno-fmt-ignore
+export const rows: Readonly<Record<string, Row>> = {
+  // ---- Strings
+  append: { run: strings.append, log: "as is", event: "$ append" },
+  decr: { run: strings.decr, log: "as is", kind: Commutative, event: "$ incrby", groups: ["incr_decr"] },
+  decrby: { run: strings.decrby, log: "as is", kind: Commutative, event: "$ incrby", groups: ["incr_decr"] },
+  get: { run: strings.get, groups: ["get"] },
+  getdel: { run: strings.getdel, log: "getdel", event: "g del" },
+  getex: { run: strings.getex, log: "getex", options: options(2, `persist ${TIMES}`), expiresFrom: 4,
+    event: "g expire" },
+  getrange: { run: strings.getrange },
+  getset: { run: strings.getset, log: "getset", event: "$ set" },
+  incr: { run: strings.incr, log: "as is", kind: Commutative, event: "$ incrby", groups: ["incr_decr"] },
+  incrby: { run: strings.incrby, log: "as is", kind: Commutative, event: "$ incrby", groups: ["incr_decr"] },
+  incrbyfloat: { run: strings.incrbyfloat, log: "incrbyfloat", remote: "as is", kind: Commutative,
+    event: "$ incrbyfloat", groups: ["incr_decr"] },
+  lcs: { run: lcs.lcs },
+  mget: { run: strings.mget, split: Merge.KeyOrder, groups: ["mget"] },
+  mset: { run: strings.mset, split: Merge.AllSucceeded, isBrief: true, log: "as is", event: "$ set" },
+  msetnx: { run: strings.msetnx, log: "msetnx", event: "$ set" },
+  psetex: { run: strings.psetex, log: "set", expiresFrom: 4, event: "$ set", groups: ["set"] },
+  set: { run: strings.set, isBrief: true, log: "set", kind: Overwrite,
+    options: options(3, `nx xx get keepttl ${TIMES}`), expiresFrom: 5, event: "$ set", groups: ["set"] },
+  setex: { run: strings.setex, log: "set", expiresFrom: 4, event: "$ set", groups: ["set"] },
+  setnx: { run: strings.setnx, log: "setnx", event: "$ set", groups: ["set"] },
+  setrange: { run: strings.setrange, log: "as is", event: "$ setrange", groups: ["set"] },
+  strlen: { run: strings.strlen },
+  substr: { run: strings.getrange },
+
+  // ---- Bitmaps and HyperLogLog
+  bitcount: { run: bits.bitcount },
+  bitfield: { run: bitfield.bitfield, log: "bitfield", event: "$ setbit" },
+  bitfield_ro: { run: bitfield.bitfieldReadOnly },
+  bitop: { run: bits.bitop, log: "as is", options: options(1, `and:${REST} or:${REST} xor:${REST} not:${REST}`),
+    event: "$ set" },
+  bitpos: { run: bits.bitpos },
+  getbit: { run: bits.getbit },
+  pfadd: { run: hyperLogLog.pfadd, log: "as is, unless 0", kind: Commutative, event: "$ pfadd" },
+  pfcount: { run: hyperLogLog.pfcount },
+  pfmerge: { run: hyperLogLog.pfmerge, log: "as is", event: "$ pfadd" },
+  setbit: { run: bits.setbit, log: "as is", event: "$ setbit", groups: ["set"] },
+
+  // ---- Keys and databases
+  copy: { run: keys.copy, namesDatabases: true, log: "as is, unless 0", event: "g copy_to" },
+  dbsize: { run: databases.dbsize, allNodes: Merge.Sum, spans: Span.Keys },
+  del: { run: keys.del, split: Merge.Sum, log: "as is, unless 0", kind: Overwrite, removes: true, event: "g del",
+    groups: ["del"] },
+  dump: { run: dump.dump },
+  exists: { run: keys.exists, split: Merge.Sum },
+  expire: { run: expiry.expire, log: "expire", options: expireOptions, expiresFrom: 3, event: "g expire" },
+  expireat: { run: expiry.expireat, log: "expire", options: expireOptions, event: "g expire" },
+  expiretime: { run: expiry.expiretime },
+  flushall: { run: databases.flushall, allNodes: Merge.AllSucceeded, mayTakeLong: true, log: "as is", kind: Overwrite },
+  flushdb: { run: databases.flushdb, allNodes: Merge.AllSucceeded, mayTakeLong: true, log: "as is", kind: Overwrite },
+  keys: { run: scan.keys, allNodes: Merge.Concat, spans: Span.Keys, unordered: true, mayTakeLong: true,
+    groups: ["keys"] },
+  migrate: { refusal: ONE_DATASTORE },
+  move: { run: databases.move, namesDatabases: true, log: "as is, unless 0", event: "g move" },
+  "object|encoding": { run: keys.objectEncoding },
+  "object|freq": { run: keys.objectFreq },
+  "object|help": { local: true },
+  "object|idletime": { run: keys.objectIdletime },
+  "object|refcount": { run: keys.objectRefcount },
+  persist: { run: expiry.persist, log: "as is, unless 0", kind: Expiry, event: "g persist" },
+  pexpire: { run: expiry.pexpire, log: "expire", options: expireOptions, expiresFrom: 3, event: "g expire" },
+  pexpireat: { run: expiry.pexpireat, log: "expire", kind: Expiry, options: expireOptions, event: "g expire" },
+  pexpiretime: { run: expiry.pexpiretime },
+  pttl: { run: expiry.pttl },
+  randomkey: { run: keys.randomkey, allNodes: Merge.AnyValue, spans: Span.Keys },
+  rename: { run: keys.rename, log: "as is", event: "g rename_from rename_to" },
+  renamenx: { run: keys.renamenx, log: "as is, unless 0", event: "g rename_from rename_to" },
+  restore: { run: dump.restore, log: "restore", kind: Overwrite,
+    options: options(4, "replace absttl idletime:1 freq:1"), expiresFrom: 4, event: "g restore" },
+  "restore-asking": { refusal: ONE_DATASTORE },
+  scan: { run: scan.scan, allNodes: Merge.Cursor, spans: Span.Keys, groups: ["scan"] },
+  select: { run: databases.select, local: true, namesDatabases: true },
+  sort: { run: sort.sort, mayTakeLong: true, log: "store", event: "l sortstore", groups: ["sort"] },
+  sort_ro: { run: sort.sortRo, mayTakeLong: true, groups: ["sort"] },
+  swapdb: { run: databases.swapdb, allNodes: Merge.AllSucceeded, namesDatabases: true, log: "as is" },
+  touch: { run: keys.touch, split: Merge.Sum },
+  ttl: { run: expiry.ttl },
+  type: { run: keys.type },
+  unlink: { run: keys.del, split: Merge.Sum, log: "as is, unless 0", removes: true, event: "g del", groups: ["del"] },
+
+  // ---- Hashes
+  hdel: { run: hashes.hdel, log: "as is, unless 0", removes: true, event: "h hdel" },
+  hexists: { run: hashes.hexists },
+  hget: { run: hashes.hget },
+  hgetall: { run: hashes.hgetall, unordered: true },
+  hincrby: { run: hashes.hincrby, log: "as is", kind: Commutative, event: "h hincrby" },
+  hincrbyfloat: { run: hashes.hincrbyfloat, log: "hincrbyfloat", remote: "as is", kind: Commutative,
+    event: "h hincrbyfloat" },
+  hkeys: { run: hashes.hkeys, unordered: true },
+  hlen: { run: hashes.hlen },
+  hmget: { run: hashes.hmget },
+  hmset: { run: hashes.hmset, log: "as is", event: "h hset" },
+  hrandfield: { run: hashes.hrandfield, resp2: "pairs" },
+  hscan: { run: hashes.hscan },
+  hset: { run: hashes.hset, log: "as is", event: "h hset" },
+  hsetnx: { run: hashes.hsetnx, log: "hsetnx", event: "h hset" },
+  hstrlen: { run: hashes.hstrlen },
+  hvals: { run: hashes.hvals, unordered: true },
+
+  // ---- Lists
+  blmove: { run: lists.blmove, log: "blocking move", event: "l lpop|rpop lpush|rpush" },
+  blmpop: { run: lists.blmpop, log: "blocking multi-pop", remote: "pop of several", event: "l lpop|rpop",
+    resp2: "null array" },
+  blpop: { run: lists.blpop, log: "blocking pop", remote: "pop of several", event: "l lpop", resp2: "null array" },
+  brpop: { run: lists.brpop, log: "blocking pop", remote: "pop of several", event: "l rpop", resp2: "null array" },
+  brpoplpush: { run: lists.brpoplpush, log: "blocking move", event: "l rpop lpush" },
+  lindex: { run: lists.lindex },
+  linsert: { run: lists.linsert, log: "as is, unless 0", event: "l linsert" },
+  llen: { run: lists.llen },
+  lmove: { run: lists.lmove, log: "as is, unless empty", event: "l lpop|rpop lpush|rpush" },
+  lmpop: { run: lists.lmpop, log: "as is, unless empty", remote: "pop of several", event: "l lpop|rpop",
+    resp2: "null array" },
+  lpop: { run: lists.lpop, log: "as is, unless empty", remote: "pop", event: "l lpop", resp2: "counted pop" },
+  lpos: { run: lists.lpos },
+  lpush: { run: lists.lpush, log: "as is", kind: Add, event: "l lpush" },
+  lpushx: { run: lists.lpushx, log: "as is, unless 0", kind: Add, event: "l lpush" },
+  lrange: { run: lists.lrange },
+  lrem: { run: lists.lrem, log: "as is, unless 0", kind: Remove, event: "l lrem", groups: ["lreqm", "lists"] },
+  lset: { run: lists.lset, log: "as is", event: "l lset" },
+  ltrim: { run: lists.ltrim, log: "as is", event: "l ltrim" },
+  rpop: { run: lists.rpop, log: "as is, unless empty", remote: "pop", event: "l rpop", resp2: "counted pop" },
+  rpoplpush: { run: lists.rpoplpush, log: "as is, unless empty", event: "l rpop lpush" },
+  rpush: { run: lists.rpush, log: "as is", kind: Add, event: "l rpush" },
+  rpushx: { run: lists.rpushx, log: "as is, unless 0", kind: Add, event: "l rpush" },
+
+  // ---- Sets
+  sadd: { run: sets.sadd, log: "as is, unless 0", kind: Commutative, event: "s sadd" },
+  scard: { run: sets.scard },
+  sdiff: { run: setAlgebra.sdiff, unordered: true },
+  sdiffstore: { run: setAlgebra.sdiffstore, mayTakeLong: true, log: "as is", event: "s sdiffstore" },
+  sinter: { run: setAlgebra.sinter, unordered: true },
+  sintercard: { run: setAlgebra.sintercard },
+  sinterstore: { run: setAlgebra.sinterstore, mayTakeLong: true, log: "as is", event: "s sinterstore" },
+  sismember: { run: sets.sismember },
+  smembers: { run: sets.smembers, unordered: true },
+  smismember: { run: sets.smismember },
+  smove: { run: sets.smove, log: "as is, unless 0", event: "s srem sadd" },
+  spop: { run: sets.spop, log: "spop", event: "s spop" },
+  srandmember: { run: sets.srandmember },
+  srem: { run: sets.srem, log: "as is, unless 0", kind: Remove, removes: true, event: "s srem" },
+  sscan: { run: sets.sscan },
+  sunion: { run: setAlgebra.sunion, unordered: true, groups: ["sunion", "sets"] },
+  sunionstore: { run: setAlgebra.sunionstore, mayTakeLong: true, log: "as is", event: "s sunionstore" },
+
+  // ---- Sorted sets
+  bzmpop: { run: zsetPops.bzmpop, log: "blocking multi-pop", remote: "pop of several", event: "z zpopmin|zpopmax",
+    resp2: "null array" },
+  bzpopmax: { run: zsetPops.bzpopmax, log: "blocking pop", remote: "pop of several", event: "z zpopmax",
+    resp2: "null array" },
+  bzpopmin: { run: zsetPops.bzpopmin, log: "blocking pop", remote: "pop of several", event: "z zpopmin",
+    resp2: "null array" },
+  zadd: { run: zsets.zadd, log: "as is, unless empty", kind: Add, event: "z zadd" },
+  zcard: { run: zsets.zcard },
+  zcount: { run: zsetRanges.zcount },
+  zdiff: { run: zsetAlgebra.zdiff, resp2: "pairs" },
+  zdiffstore: { run: zsetAlgebra.zdiffstore, mayTakeLong: true, log: "as is", event: "z zdiffstore" },
+  zincrby: { run: zsets.zincrby, log: "as is", kind: Commutative, event: "z zincr" },
+  zinter: { run: zsetAlgebra.zinter, resp2: "pairs" },
+  zintercard: { run: zsetAlgebra.zintercard },
+  zinterstore: { run: zsetAlgebra.zinterstore, mayTakeLong: true, log: "as is", options: algebraOptions,
+    event: "z zinterstore" },
+  zlexcount: { run: zsetRanges.zlexcount },
+  zmpop: { run: zsetPops.zmpop, log: "as is, unless empty", remote: "pop of several", event: "z zpopmin|zpopmax",
+    resp2: "null array" },
+  zmscore: { run: zsets.zmscore },
+  zpopmax: { run: zsetPops.zpopmax, log: "as is, unless empty", remote: "pop", event: "z zpopmax", resp2: "pairs" },
+  zpopmin: { run: zsetPops.zpopmin, log: "as is, unless empty", remote: "pop", event: "z zpopmin", resp2: "pairs" },
+  zrandmember: { run: zsets.zrandmember, resp2: "pairs" },
+  zrange: { run: zsetRanges.zrange, resp2: "pairs" },
+  zrangebylex: { run: zsetRanges.zrangebylex },
+  zrangebyscore: { run: zsetRanges.zrangebyscore, resp2: "pairs" },
+  zrangestore: { run: zsetRanges.zrangestore, log: "as is", event: "z zrangestore" },
+  zrank: { run: zsets.zrank },
+  zrem: { run: zsets.zrem, log: "as is, unless 0", kind: Remove, removes: true, event: "z zrem" },
+  zremrangebylex: { run: zsetRanges.zremrangebylex, log: "as is, unless 0", event: "z zremrangebylex" },
+  zremrangebyrank: { run: zsetRanges.zremrangebyrank, log: "as is, unless 0", event: "z zremrangebyrank" },
+  zremrangebyscore: { run: zsetRanges.zremrangebyscore, log: "as is, unless 0", event: "z zremrangebyscore" },
+  zrevrange: { run: zsetRanges.zrevrange, resp2: "pairs" },
+  zrevrangebylex: { run: zsetRanges.zrevrangebylex },
+  zrevrangebyscore: { run: zsetRanges.zrevrangebyscore, resp2: "pairs" },
+  zrevrank: { run: zsets.zrevrank },
+  zscan: { run: zsets.zscan },
+  zscore: { run: zsets.zscore },
+  zunion: { run: zsetAlgebra.zunion, resp2: "pairs" },
+  zunionstore: { run: zsetAlgebra.zunionstore, mayTakeLong: true, log: "as is", options: algebraOptions,
+    event: "z zunionstore" },
+
+  // ---- Geo
+  geoadd: { run: geo.geoadd, log: "as is", event: "z zadd" },
+  geodist: { run: geo.geodist },
+  geohash: { run: geo.geohash },
+  geopos: { run: geo.geopos, resp2: "null elements" },
+  georadius: { run: geo.georadius, log: "store", event: "z georadiusstore" },
+  georadius_ro: { run: geo.georadiusRo },
+  georadiusbymember: { run: geo.georadiusbymember, log: "store", event: "z georadiusstore" },
+  georadiusbymember_ro: { run: geo.georadiusbymemberRo },
+  geosearch: { run: geo.geosearch },
+  geosearchstore: { run: geo.geosearchstore, log: "as is",
+    options: options(3, "frommember:1 fromlonlat:2 byradius:2 bybox:3 asc desc count:1 any storedist"),
+    event: "z geosearchstore" },
+
+  // ---- Streams
+  xack: { run: groups.xack, log: "as is, unless 0" },
+  xadd: { run: streams.xadd, log: "xadd", options: options(2, `nomkstream ${TRIM}`, { endAtValue: true }),
+    event: "t xadd" },
+  xautoclaim: { run: groups.xautoclaim, log: "xautoclaim", options: options(6, "count:1 justid") },
+  xclaim: { run: groups.xclaim, log: "xclaim",
+    options: options(5, "idle:1 time:1 retrycount:1 force justid lastid:1") },
+  xdel: { run: streams.xdel, log: "as is, unless 0", event: "t xdel" },
+  "xgroup|create": { run: groups.create, log: "as is", event: "t xgroup-create" },
+  "xgroup|createconsumer": { run: groups.createconsumer, log: "as is, unless 0", event: "t xgroup-createconsumer" },
+  "xgroup|delconsumer": { run: groups.delconsumer, log: "as is", event: "t xgroup-delconsumer" },
+  "xgroup|destroy": { run: groups.destroy, log: "as is, unless 0", event: "t xgroup-destroy" },
+  "xgroup|help": { local: true },
+  "xgroup|setid": { run: groups.setid, log: "as is", event: "t xgroup-setid" },
+  "xinfo|consumers": { run: streamInfo.consumers },
+  "xinfo|groups": { run: streamInfo.groups },
+  "xinfo|help": { local: true },
+  "xinfo|stream": { run: streamInfo.stream },
+  xlen: { run: streams.xlen },
+  xpending: { run: groups.xpending, resp2: "summary" },
+  xrange: { run: streams.xrange, resp2: "null array" },
+  xread: { run: streamReads.xread, resp2: "streams" },
+  xreadgroup: { run: streamReads.xreadgroup, log: "xreadgroup",
+    options: options(1, `group:2 count:1 block:1 claim:1 noack streams:${REST}`), resp2: "group streams" },
+  xrevrange: { run: streams.xrevrange, resp2: "null array" },
+  xsetid: { run: streams.xsetid, log: "as is", event: "t xsetid" },
+  xtrim: { run: streams.xtrim, log: "xtrim", options: options(2, TRIM), event: "t xtrim" },
+
+  // ---- Scripts and functions: their handlers have state, and are in engine/scripts/
+  eval: { writes: true, scripts: "run", log: "script" },
+  eval_ro: { scripts: "run", mayTakeLong: true },
+  evalsha: { writes: true, scripts: "run", log: "script" },
+  evalsha_ro: { scripts: "run", mayTakeLong: true },
+  fcall: { writes: true, scripts: "run", log: "script" },
+  fcall_ro: { scripts: "run", mayTakeLong: true },
+  function: { ignoresDatabase: true },
+  "function|delete": { allNodes: Merge.AllSucceeded, spans: Span.Nodes, scripts: "change", log: "as is" },
+  "function|dump": { allNodes: Merge.AnyValue },
+  "function|flush": { allNodes: Merge.AllSucceeded, spans: Span.Nodes, scripts: "change", log: "as is" },
+  "function|help": { local: true },
+  "function|kill": { allNodes: Merge.AnySucceeded, writes: true, log: "as is" },
+  "function|list": { allNodes: Merge.AnyValue },
+  "function|load": { allNodes: Merge.AllSucceeded, spans: Span.Nodes, scripts: "change", log: "as is" },
+  "function|restore": { allNodes: Merge.AllSucceeded, spans: Span.Nodes, scripts: "change", log: "as is" },
+  "function|stats": { allNodes: Merge.AnySucceeded },
+  script: { ignoresDatabase: true },
+  "script|debug": { refusal: ONE_DATASTORE },
+  "script|exists": { allNodes: Merge.And },
+  "script|flush": { allNodes: Merge.AllSucceeded, spans: Span.Nodes, writes: true, scripts: "change", log: "as is" },
+  "script|help": { local: true },
+  "script|kill": { allNodes: Merge.AnySucceeded, writes: true, log: "as is" },
+  "script|load": { allNodes: Merge.AllSucceeded, spans: Span.Nodes, writes: true, scripts: "change", log: "as is" },
+
+  // ---- Publish/subscribe
+  psubscribe: { local: true, subscribes: true },
+  publish: { subscribers: Merge.Sum, publishesTo: ChannelKind.Channel },
+  pubsub: { local: true },
+  "pubsub|channels": { subscribers: Merge.Union },
+  "pubsub|numpat": { subscribers: Merge.UnionSize },
+  "pubsub|numsub": { subscribers: Merge.SumByName },
+  "pubsub|shardchannels": { subscribers: Merge.Union },
+  "pubsub|shardnumsub": { subscribers: Merge.SumByName },
+  punsubscribe: { local: true },
+  spublish: { subscribers: Merge.Sum, publishesTo: ChannelKind.Shard },
+  ssubscribe: { local: true, subscribes: true },
+  subscribe: { local: true, subscribes: true },
+  sunsubscribe: { local: true },
+  unsubscribe: { local: true },
+
+  // ---- Commands of modules that C Dynomite supports
+  "json.set": { ...json("write", -4), log: "as is, unless empty" },
+  "json.get": json("readonly", -2),
+  "json.del": { ...json("write", -2), log: "as is, unless 0" },
+  "json.type": json("readonly", -2),
+  "json.mget": json("readonly", -3),
+  "json.arrappend": { ...json("write", -4), log: "as is" },
+  "json.arrinsert": { ...json("write", -5), log: "as is" },
+  "json.arrlen": json("readonly", -2),
+  "json.objkeys": json("readonly", -2),
+  "json.objlen": json("readonly", -2),
+
+  // ---- Connections and transactions
+  asking: { local: true },
+  auth: { local: true },
+  client: { local: true },
+  "client|setinfo": { metadata: ofConnection(4) },
+  "client|no-touch": { metadata: ofConnection(3), asksDatastores: true },
+  "client|tracking": { subscribes: true },
+  discard: { local: true },
+  [CONNECTION_CONSISTENCY]: { metadata: ofConnection(2) },
+  echo: { run: connection.echo, local: true },
+  exec: { local: true },
+  hello: { local: true },
+  multi: { local: true, untimed: true },
+  ping: { run: connection.ping, local: true, untimed: true, groups: ["ping"] },
+  quit: { local: true },
+  readonly: { local: true },
+  readwrite: { local: true },
+  reset: { local: true },
+  sentinel: { metadata: sentinel, local: true },
+  unwatch: { local: true, ignoresDatabase: true },
+  wait: { local: true, awaitsCopies: true, asksDatastores: true },
+
+  // ---- The server
+  acl: { local: true },
+  "acl|deluser": { changesUsers: true },
+  "acl|load": { changesUsers: true },
+  "acl|save": { changesUsers: true },
+  "acl|setuser": { changesUsers: true },
+  bgrewriteaof: { run: config.bgrewriteaof, allNodes: Merge.AllSucceeded, ignoresDatabase: true },
+  bgsave: { run: config.bgsave, allNodes: Merge.AllSucceeded, ignoresDatabase: true },
+  cluster: { local: true },
+  command: { local: true },
+  config: { local: true },
+  "config|get": { run: config.get, asksDatastores: true },
+  "config|resetstat": { asksDatastores: true },
+  "config|set": { run: config.set, spans: Span.Nodes, asksDatastores: true },
+  debug: { run: debug.debug, isTest: true, mayTakeLong: true },
+  failover: { refusal: REPLICATED },
+  info: { run: info.info, local: true, spans: Span.Keys, asksDatastores: true },
+  lastsave: { run: config.lastsave, allNodes: Merge.Min, ignoresDatabase: true },
+  latency: { local: true },
+  "latency|doctor": { isReport: true },
+  "latency|graph": { isReport: true },
+  "latency|history": { isReport: true },
+  "latency|latest": { isReport: true },
+  "latency|reset": { isReport: true },
+  lolwut: { local: true },
+  "memory|doctor": { local: true, isReport: true },
+  "memory|help": { local: true },
+  "memory|malloc-stats": { local: true, isReport: true },
+  "memory|purge": { local: true, isReport: true },
+  "memory|stats": { local: true, isReport: true },
+  "memory|usage": { run: keys.memoryUsage },
+  "module|help": { local: true },
+  "module|list": { local: true },
+  "module|load": { refusal: ONE_DATASTORE },
+  "module|loadex": { refusal: ONE_DATASTORE },
+  "module|unload": { refusal: ONE_DATASTORE },
+  monitor: { local: true },
+  pfdebug: { isTest: true },
+  pfselftest: { isTest: true },
+  psync: { refusal: REPLICATED },
+  replconf: { refusal: REPLICATED },
+  replicaof: { refusal: REPLICATED },
+  role: { local: true },
+  save: { refusal: ONE_DATASTORE },
+  shutdown: { refusal: ONE_DATASTORE },
+  slaveof: { refusal: REPLICATED },
+  slowlog: { local: true },
+  sync: { refusal: REPLICATED },
+  time: { run: connection.time, local: true },
+
+  // ---- Later versions of Redis and Valkey: these rows apply if the datastore has the command
+  delex: { log: "conditional deletion" },
+  delifeq: { log: "conditional deletion" },
+  hexpire: { log: "fields" },
+  hexpireat: { log: "fields" },
+  hgetdel: { log: "fields" },
+  hgetex: { log: "fields" },
+  hpersist: { log: "fields" },
+  hpexpire: { log: "fields" },
+  hpexpireat: { log: "fields" },
+  hsetex: { log: "fields" },
+  vsim: { resp2: "similar" },
+  xackdel: { log: "deletion of messages", options: options(3, `keepref acked ids:${REST}`) },
+  xdelex: { log: "deletion of messages", options: options(2, `keepref acked ids:${REST}`) },
+};
+
+const noRow: Row = {};
+
+export function rowOf(name: string): Row {
+  return Object.hasOwn(rows, name) ? rows[name]! : noRow;
+}
