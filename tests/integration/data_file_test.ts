@@ -132,12 +132,12 @@ Deno.test("DataFile refuses files that are damaged, missing, in use, of another 
     changeByte(`${path}.1`, 50);
     assertThrows(() => open(path), Error, `${path}.1 is damaged at offset 37`);
     changeByte(`${path}.1`, 50);
-    changeByte(path, 8);
+    changeByte(path, 12);
     assertThrows(() => open(path), Error, "is damaged at offset 0");
     const header = Deno.readFileSync(path);
     header[8] = 9;
     Deno.writeFileSync(path, header);
-    assertThrows(() => open(path), Error, "expected version 1 or lower, got 9");
+    assertThrows(() => open(path), Error, "expected version 2 or lower, got 9");
     Deno.writeTextFileSync(path, "a text that belongs to another program");
     assertThrows(() => open(path), Error, "it is not a data file of this program");
   });

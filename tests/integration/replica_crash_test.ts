@@ -1,11 +1,12 @@
 /** Replicas in a file: after a crash they continue exactly where their log ends. */
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { positionOf } from "../../core/effects/entry_codec.ts";
 import { TestPosition } from "../support/log_position.ts";
 import { RecordingSink } from "../support/recording_sink.ts";
 import { redisRequest } from "../support/redis_request.ts";
 import { openStore, TestReplica } from "../support/replica.ts";
-import { endOf } from "../support/replica_writer.ts";
+import { elementAt, endOf } from "../support/replica_writer.ts";
+import { latin1 } from "../support/resp_value.ts";
 import { settled } from "../support/settled.ts";
 import { SimClock } from "../support/sim_clock.ts";
 
@@ -49,6 +50,7 @@ Deno.test("the data of a replica is exactly that of its log after SIGKILL", asyn
       const { state, entries } = test.replica.load(new TestPosition())!;
       assert(state.promised <= end);
       assertEquals(entries.map((bytes) => positionOf(bytes, 0)), entries.map((_, i) => end - entries.length + 1 + i));
+      for (const bytes of entries) assertStringIncludes(latin1(bytes), `$40\r\n${elementAt(positionOf(bytes, 0))}\r\n`);
     }
     assert(acknowledged > 100);
   } finally {

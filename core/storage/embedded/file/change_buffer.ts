@@ -9,6 +9,7 @@
 import { integer, writeFixed } from "../../../lib/binary_codec.ts";
 import { ByteWriter } from "../../../lib/bytes.ts";
 import { BATCH_HEAD_BYTES } from "./segment.ts";
+import { SHARED_BYTES_MIN, SharedValues } from "./shared_values.ts";
 
 /** The numbers are stored in files: append only. */
 export const ChangeKind = {
@@ -56,6 +57,8 @@ export const ChangeKind = {
   LogEntry: 36,
   TrimLog: 37,
   RemoveLog: 38,
+  /** Since version 2 of the format: see shared_values.ts. */
+  SharedLogEntry: 39,
 } as const;
 export type ChangeKind = typeof ChangeKind[keyof typeof ChangeKind];
 
@@ -77,7 +80,9 @@ export class ChangeBuffer {
   out = new ByteWriter(INITIAL_BYTES);
   /** Stands for the segment that gets the changes: a number from 1 to 255 (data_file.ts). */
   segment = 1;
-  /** As selected last. -1 and 0: none. */
+  /** The values of this batch that entries of logs can refer to. */
+  readonly values = new SharedValues();
+  /** The database and the key that were selected last; -1 and 0 for none. */
   #database = -1;
   #key = 0;
 
@@ -111,6 +116,7 @@ export class ChangeBuffer {
   clear(): void {
     if (this.out.bytes.length > RETAINED_BYTES_MAX) this.out = new ByteWriter(INITIAL_BYTES);
     this.out.length = BATCH_HEAD_BYTES;
+    this.values.clear();
     this.#database = -1;
     this.#key = 0;
   }
@@ -120,8 +126,13 @@ export class ChangeBuffer {
     if (value < 128) this.out.byte(value);
     else integer.write(value, this.out);
   }
-  /** `bytes[start, end)` behind its length. */
+  /** Writes `bytes[start, end)` of a key or its value behind their length. */
   bytes(bytes: Uint8Array, start = 0, end: number = bytes.length): void {
+    this.unsharedBytes(bytes, start, end);
+    if (end - start >= SHARED_BYTES_MIN) this.values.add(this.out.length - (end - start), this.out.length);
+  }
+  /** Like `bytes`, for those that no entry of a log has. */
+  unsharedBytes(bytes: Uint8Array, start = 0, end: number = bytes.length): void {
     this.number(end - start);
     this.out.copy(bytes, start, end);
   }

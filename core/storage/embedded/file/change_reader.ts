@@ -407,11 +407,12 @@ export function readNodeChange(
       return items.restoreMetadata(number(), number());
     case ChangeKind.LogState:
       return logs.restoreState(number(), number(), bytes());
-    case ChangeKind.LogEntry: {
+    case ChangeKind.LogEntry:
+    case ChangeKind.SharedLogEntry: {
       const [replicaSet, position] = [number(), number()];
       const start = input.offset;
       input.take(input.count());
-      return logs.restoreEntry(replicaSet, position, place + start);
+      return logs.restoreEntry(replicaSet, position, place + start, kind === ChangeKind.SharedLogEntry);
     }
     case ChangeKind.TrimLog:
       return logs.trim(number(), number(), number());

@@ -18,7 +18,7 @@ import { BinaryReader, byteString } from "../../../lib/binary_codec.ts";
 import { messageOf } from "../../../system/logger.ts";
 import { AllocatedFile, isNoSpace } from "./allocated_file.ts";
 import type { ChangeBuffer } from "./change_buffer.ts";
-import { Segment } from "./segment.ts";
+import { FORMAT_VERSION, Segment } from "./segment.ts";
 import { createReplacement, isOldFile, nextPath, numberedPath, openSegments, replaceOldFile } from "./segment_names.ts";
 
 const MB = 1 << 20;
@@ -131,6 +131,8 @@ export class DataFile {
         visit(bytes, start, end, slot * PLACE_FACTOR + offset);
       cut = segment.read(visitInSlot, segment === this.#last);
     }
+    // An earlier version must refuse the file as soon as it may have changes that this one has added.
+    if (this.#last.version < FORMAT_VERSION) this.#last.writeHeader();
     this.#useLast();
     this.#completeReserve();
     return cut;
@@ -165,6 +167,12 @@ export class DataFile {
     if (segment !== this.#last || offset < segment.readableBytes) return segment.readRange(offset, length);
     const index = offset - segment.size;
     return this.#buffer.out.bytes.slice(index, index + length);
+  }
+  /** Like `readRange`, for many small values in their order. The result is borrowed. */
+  readShared(place: number, length: number): Uint8Array {
+    const segment = this.#segmentAt(place);
+    const offset = place % PLACE_FACTOR;
+    return offset < segment.readableBytes ? segment.readShared(offset, length) : this.readRange(place, length);
   }
   #segmentAt(place: number): Segment {
     return this.#segments.find(({ number }) => slotOfSegment(number) === slotOfPlace(place))!;

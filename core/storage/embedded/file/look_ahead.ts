@@ -42,6 +42,7 @@ const forms: { readonly [kind: number]: readonly [bytes: number, integers: numbe
   [ChangeKind.Entry]: [16, 0, 1],
   [ChangeKind.ItemMetadata]: [0, 2, 0],
   [ChangeKind.LogEntry]: [0, 2, 1],
+  [ChangeKind.SharedLogEntry]: [0, 2, 1],
   [ChangeKind.TrimLog]: [0, 3, 0],
 };
 

@@ -1,4 +1,4 @@
-/** The changes that belong to no key: libraries of functions, facts about Memcached items, and logs of replicas. */
+/** The changes that belong to no key: libraries of functions, metadata of Memcached items, and logs of replicas. */
 import { encode } from "../../../lib/bytes.ts";
 import { type ChangeBuffer, ChangeKind } from "./change_buffer.ts";
 
@@ -11,11 +11,11 @@ export class NodeChanges {
 
   library(name: string, code: Uint8Array): void {
     if (!this.#begin(ChangeKind.Library)) return;
-    this.#buffer.bytes(encode(name));
-    this.#buffer.bytes(code);
+    this.#buffer.unsharedBytes(encode(name));
+    this.#buffer.unsharedBytes(code);
   }
   removeLibrary(name: string): void {
-    if (this.#begin(ChangeKind.RemoveLibrary)) this.#buffer.bytes(encode(name));
+    if (this.#begin(ChangeKind.RemoveLibrary)) this.#buffer.unsharedBytes(encode(name));
   }
 
   /** No CAS value above `casLimit` was used. `flushAt`: wall ms of a scheduled `flush_all`; 0 for none. */
@@ -30,16 +30,24 @@ export class NodeChanges {
     if (!this.#begin(ChangeKind.LogState)) return;
     this.#buffer.number(replicaSet);
     this.#buffer.number(after);
-    this.#buffer.bytes(state);
+    this.#buffer.unsharedBytes(state);
   }
-  /** Returns the index of the entry's length in the buffer. */
+  /** Returns the index of the entry's length in the buffer, negated if it refers to values (shared_values.ts). */
   logEntry(replicaSet: number, position: number, entry: Uint8Array): number {
+    const buffer = this.#buffer;
+    const kindIndex = buffer.out.length;
     if (!this.#begin(ChangeKind.LogEntry)) return 0;
-    this.#buffer.number(replicaSet);
-    this.#buffer.number(position);
-    const index = this.#buffer.out.length;
-    this.#buffer.bytes(entry);
-    return index;
+    buffer.number(replicaSet);
+    buffer.number(position);
+    const index = buffer.out.length;
+    const shared = buffer.values.share(entry, buffer.out.bytes, index);
+    if (shared === undefined) {
+      buffer.unsharedBytes(entry);
+      return index;
+    }
+    buffer.out.bytes[kindIndex] = ChangeKind.SharedLogEntry;
+    buffer.unsharedBytes(shared.bytes, 0, shared.length);
+    return -index;
   }
   /** Only the entries behind `after` and up to `end` stay. */
   trimLog(replicaSet: number, after: number, end: number): void {

@@ -13,14 +13,14 @@ import { BinaryReader, integer, readFixed, readLength, writeFixed, writeLength }
 import { encode, equalBytes, NO_BYTES } from "../../../lib/bytes.ts";
 
 const MAGIC = encode("DynoData");
-/** Of the format of files. A later one is refused. */
-export const FORMAT_VERSION = 1;
+/** A file of a later version is refused. Version 2 has added `ChangeKind.SharedLogEntry`. */
+export const FORMAT_VERSION = 2;
 const HEADER_BYTES = 37;
 const CHECKSUM_AT = HEADER_BYTES - 4;
 /** In front of the changes of a batch. */
 export const BATCH_HEAD_BYTES = 22;
 const READ_BYTES = 4 << 20;
-/** `readBytes` reads this much at once. */
+/** `readBytes` and `readShared` read this much at once. */
 const WINDOW_BYTES = 64 << 10;
 /** Longest encoding of a length. */
 const LENGTH_BYTES = 8;
@@ -37,6 +37,12 @@ export function isSegment(path: string): boolean {
   return file.readSync(magic) === magic.length && equalBytes(magic, 0, magic.length, MAGIC);
 }
 
+interface Window {
+  bytes: Uint8Array;
+  /** The offset of its first byte in the file. */
+  start: number;
+}
+
 export class Segment {
   /** Changes when the file is renamed. */
   path: string;
@@ -46,7 +52,9 @@ export class Segment {
   first: number;
   /** Number of keys in all files when the header was written. The next start makes room for them. */
   keys: number;
-  /** Of the header and of the whole batches. */
+  /** The version of the format that the header names. */
+  version = FORMAT_VERSION;
+  /** Number of bytes in the header and in the whole batches. */
   size = HEADER_BYTES;
   /** This part is on the disk. */
   synced = 0;
@@ -55,9 +63,9 @@ export class Segment {
   readonly #file: Deno.FsFile;
   /** The same file: one can't be written while it is synced in the background. */
   #syncedFile: Deno.FsFile | undefined;
-  /** A part of the file that was read for `readBytes`. */
-  #window: Uint8Array = NO_BYTES;
-  #windowStart = 0;
+  /** The parts of the file that were read for `readBytes` and for `readShared`. */
+  readonly #window: Window = { bytes: NO_BYTES, start: 0 };
+  readonly #sharedWindow: Window = { bytes: NO_BYTES, start: 0 };
   /** There may be a part of a batch behind `size`. */
   #isTorn = false;
 
@@ -85,7 +93,7 @@ export class Segment {
   writeHeader(): void {
     const header = new Uint8Array(HEADER_BYTES);
     header.set(MAGIC);
-    writeLength(FORMAT_VERSION, header, 8);
+    writeLength(this.version = FORMAT_VERSION, header, 8);
     writeFixed(this.number, header, 12);
     writeFixed(this.first, header, 19);
     writeFixed(this.keys, header, 26);
@@ -110,7 +118,9 @@ export class Segment {
       if (version > FORMAT_VERSION) throw new Error(`expected version ${FORMAT_VERSION} or lower, got ${version}`);
       const checksum = crc32(header.subarray(0, CHECKSUM_AT));
       if (length < HEADER_BYTES || readLength(header, CHECKSUM_AT) !== checksum) throw damage(path, 0);
-      return new Segment(path, file, readFixed(header, 12), readFixed(header, 19), readFixed(header, 26));
+      const segment = new Segment(path, file, readFixed(header, 12), readFixed(header, 19), readFixed(header, 26));
+      segment.version = version;
+      return segment;
     } catch (error) {
       file.close();
       throw error;
@@ -175,16 +185,24 @@ export class Segment {
   }
   /** Reads bytes that follow their length at `offset`. */
   readBytes(offset: number): Uint8Array {
-    const isInWindow = offset >= this.#windowStart && offset + LENGTH_BYTES <= this.#windowStart + this.#window.length;
-    if (!isInWindow) {
-      this.#window = this.readRange(offset, Math.min(WINDOW_BYTES, this.readableBytes - offset));
-      this.#windowStart = offset;
-    }
-    const input = new BinaryReader(this.#window, offset - this.#windowStart);
+    const head = this.#readThrough(this.#window, offset, Math.min(LENGTH_BYTES, this.readableBytes - offset));
+    const input = new BinaryReader(head);
     const length = integer.read(input);
-    const { offset: start } = input;
-    if (start + length <= this.#window.length) return this.#window.slice(start, start + length);
-    return this.readRange(this.#windowStart + start, length);
+    if (length > WINDOW_BYTES) return this.readRange(offset + input.offset, length);
+    return this.#readThrough(this.#window, offset + input.offset, length).slice();
+  }
+  /** Like `readRange`, for many small values in their order. The result is borrowed. */
+  readShared(offset: number, length: number): Uint8Array {
+    return length > WINDOW_BYTES
+      ? this.readRange(offset, length)
+      : this.#readThrough(this.#sharedWindow, offset, length);
+  }
+  #readThrough(window: Window, offset: number, length: number): Uint8Array {
+    if (offset < window.start || offset + length > window.start + window.bytes.length) {
+      window.bytes = this.readRange(offset, Math.max(length, Math.min(WINDOW_BYTES, this.readableBytes - offset)));
+      window.start = offset;
+    }
+    return window.bytes.subarray(offset - window.start, offset - window.start + length);
   }
   readRange(offset: number, length: number): Uint8Array {
     const bytes = new Uint8Array(length);

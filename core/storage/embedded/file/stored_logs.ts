@@ -11,6 +11,7 @@ import { epochStart, logBase } from "../../../effects/log_codec.ts";
 import type { ReplicaState, StoredReplica } from "../../../effects/replica_datastore.ts";
 import { type DataFile, slotOfPlace } from "./data_file.ts";
 import type { NodeChanges } from "./node_changes.ts";
+import { joinEntry } from "./shared_values.ts";
 
 /** -1 stands for no epoch, and is written as 0. */
 const epochOrNone: Codec<number> = {
@@ -35,7 +36,10 @@ interface StoredLog {
   state: Uint8Array;
   /** The entries follow this position. */
   after: number;
-  /** Of each entry in the file. 0 while the file is read, if the entry comes later. */
+  /**
+   * The place of each entry in the file, negated if it refers to values (shared_values.ts). 0 while the file is read, if
+   * the entry comes later.
+   */
   readonly places: Deque<number>;
 }
 
@@ -65,8 +69,12 @@ export class StoredLogs {
   load(replicaSet: number): StoredReplica | undefined {
     const log = this.#logs.get(replicaSet);
     if (log === undefined || log.state.length === 0) return undefined;
-    const entries = log.places.slice(0).map((place) => this.#file.readBytes(place));
+    const entries = log.places.slice(0).map((place) => this.#read(place));
     return { state: stateCodec.read(new BinaryReader(log.state)), after: log.after, entries };
+  }
+  #read(place: number): Uint8Array {
+    const bytes = this.#file.readBytes(Math.abs(place));
+    return place > 0 ? bytes : joinEntry(bytes, (distance, length) => this.#file.readShared(-place - distance, length));
   }
 
   saveState(replicaSet: number, state: ReplicaState): void {
@@ -80,9 +88,10 @@ export class StoredLogs {
     this.restoreState(replicaSet, after, state);
     this.#changes.logState(replicaSet, after, state);
   }
-  /** Behind all others. */
+  /** Adds an entry behind all others, or replaces one. */
   saveEntry(replicaSet: number, position: number, entry: Uint8Array): void {
-    this.restoreEntry(replicaSet, position, this.#file.placeOf(this.#changes.logEntry(replicaSet, position, entry)));
+    const index = this.#changes.logEntry(replicaSet, position, entry);
+    this.restoreEntry(replicaSet, position, this.#file.placeOf(Math.abs(index)), index < 0);
   }
   /** Removes the entries up to `after` and those behind `end`. */
   trim(replicaSet: number, after: number, end: number): void {
@@ -109,7 +118,7 @@ export class StoredLogs {
     if (log !== undefined) log.state = state.slice();
     else this.#logs.set(replicaSet, { state: state.slice(), after, places: new Deque() });
   }
-  restoreEntry(replicaSet: number, position: number, place: number): void {
+  restoreEntry(replicaSet: number, position: number, place: number, isShared: boolean): void {
     let log = this.#logs.get(replicaSet);
     if (log === undefined) {
       log = { state: NO_BYTES, after: position - 1, places: new Deque() };
@@ -120,11 +129,11 @@ export class StoredLogs {
     const index = position - log.after - 1;
     while (log.places.length <= index) log.places.push(0);
     this.#count(log.places.at(index), -1);
-    log.places.set(index, place);
+    log.places.set(index, isShared ? -place : place);
     this.#count(place, 1);
   }
   #count(place: number | undefined, difference: number): void {
-    if (place) this.#live[slotOfPlace(place)]! += difference;
+    if (place) this.#live[slotOfPlace(Math.abs(place))]! += difference;
   }
 
   // ---- Segments of the file
@@ -142,7 +151,7 @@ export class StoredLogs {
       for (let position = log.after + 1; position <= log.after + log.places.length; position++) {
         const place = log.places.at(position - log.after - 1);
         if (place === undefined) continue;
-        if (isLeft(slotOfPlace(place))) this.saveEntry(replicaSet, position, this.#file.readBytes(place));
+        if (isLeft(slotOfPlace(Math.abs(place)))) this.saveEntry(replicaSet, position, this.#read(place));
         if (position % STEP_ENTRIES === 0) yield;
       }
     }

@@ -1,0 +1,77 @@
+/** The file of a replica has its data and its log: each value once, and also in the first version of the format. */
+import { assertEquals, assertLess } from "@std/assert";
+import { FORMAT_VERSION } from "../../core/storage/embedded/file/segment.ts";
+import { TestPosition } from "../support/log_position.ts";
+import { TestReplica } from "../support/replica.ts";
+import { logWrites } from "../support/replica_writer.ts";
+import { SimClock } from "../support/sim_clock.ts";
+import { dirname } from "node:path";
+
+async function inFolder(test: (path: string) => void | Promise<void>): Promise<void> {
+  const folder = await Deno.makeTempDir({ prefix: "dynomite_replica_" });
+  try {
+    await test(`${folder}/node.db`);
+  } finally {
+    await Deno.remove(folder, { recursive: true });
+  }
+}
+
+const entriesOf = ({ replica }: TestReplica) => replica.load(new TestPosition())!.entries;
+const lengthsOf = (test: TestReplica) => [test.read("DBSIZE"), test.read("HLEN", "h"), test.read("STRLEN", "a")];
+const valueOf = (i: number, length: number) => `value ${i} `.padEnd(length, String(i));
+
+/** Writes of every type that has values, each with `length` bytes. */
+function writesOf(count: number, length: number): string[][] {
+  const commands = ["SET s%", "HSET h f%", "RPUSH l", "SADD set", "ZADD z %", "APPEND a"];
+  return Array.from(
+    { length: count },
+    (_, i) => [...commands[i % commands.length]!.replace("%", String(i)).split(" "), valueOf(i, length)],
+  );
+}
+
+for (const [count, length, batch] of [[2_000, 1_000, 1], [2_000, 1_000, 100], [12, 200_000, 3]] as const) {
+  Deno.test(`the file of a replica has each value once (${length} bytes, ${batch} in a batch)`, () =>
+    inFolder((path) => {
+      const entries: Uint8Array[] = [];
+      let lengths: string[];
+      {
+        using test = new TestReplica(new SimClock(), path);
+        const writes = writesOf(count, length);
+        while (writes.length > 0) {
+          entries.push(...logWrites(test, entries.length, writes.splice(0, batch)));
+          if (writes.length === 0) assertEquals(entriesOf(test), entries, "before the last batch is written");
+          test.engine.commit();
+        }
+        assertLess(Deno.statSync(path).size, 1.2 * count * length);
+        lengths = lengthsOf(test);
+      }
+      for (const step of ["after a start", "after the segments were replaced"]) {
+        using test = new TestReplica(new SimClock(), path);
+        assertEquals(entriesOf(test), entries, step);
+        assertEquals(lengthsOf(test), lengths, step);
+        test.engine.file!.compact();
+        while ([...Deno.readDirSync(dirname(path))].some(({ name }) => /\.\d+$/.test(name))) test.engine.maintain();
+      }
+    }));
+}
+
+Deno.test("a replica continues in a file of version 1, which commit c16e47e7 wrote", () =>
+  inFolder(async (path) => {
+    const fixture = await Deno.open(new URL("../fixtures/version1_node.db.gz", import.meta.url));
+    await Deno.writeFile(path, fixture.readable.pipeThrough(new DecompressionStream("gzip")));
+    const versionOf = () => Deno.readFileSync(path)[8];
+    assertEquals(versionOf(), 1);
+    // The file has the first 60 of these writes.
+    const writes = writesOf(120, 100);
+    using expected = new TestReplica();
+    const entries = logWrites(expected, 0, writes.slice(0, 60));
+    {
+      using test = new TestReplica(new SimClock(), path);
+      assertEquals([entriesOf(test), test.contents(), versionOf()], [entries, expected.contents(), FORMAT_VERSION]);
+      logWrites(test, 60, writes.slice(60));
+      test.engine.commit();
+    }
+    entries.push(...logWrites(expected, 60, writes.slice(60)));
+    using test = new TestReplica(new SimClock(), path);
+    assertEquals([entriesOf(test), test.contents()], [entries, expected.contents()]);
+  }));
