@@ -2,7 +2,9 @@
  * The stats port: an HTTP server on `stats_listen`. The paths are in routes.ts.
  *
  * `Deno.serve` isn't used because it limits neither the number of connections nor the time for a request, and stops
- * when it can't accept a connection.
+ * when it can't accept a connection. `node:http` refuses a new connection at its limit where this server closes an idle
+ * one, enforces no deadline on connections that it hasn't accepted itself, and refuses lines that end without CR, as
+ * scripts send them.
  */
 import { AcceptLoop, type AcceptParts } from "../system/accept_loop.ts";
 import type { InboundPort } from "../system/descriptor_reserve.ts";
