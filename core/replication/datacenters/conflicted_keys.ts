@@ -13,8 +13,7 @@
 import { NO_BYTES } from "../../lib/bytes.ts";
 import { type Effect, EffectKind, type EntryId } from "../../effects/effect.ts";
 import { EffectList } from "../../effects/effect_list.ts";
-import { Copying } from "../replica/catch_up.ts";
-import { DatastoreCall } from "../replica/datastore_link.ts";
+import { Applying, Copying } from "../replica/datastore_link.ts";
 import { toKeyName } from "../log/entry_log.ts";
 import type { LogReplica } from "../replica/log_replica.ts";
 import { datacenterOf } from "../log_rules.ts";
@@ -202,14 +201,6 @@ export class ConflictedKeys {
       reply: NO_BYTES,
     });
   }
-}
-
-class Applying extends DatastoreCall {
-  constructor(override readonly applied: (isRefused: boolean) => void) {
-    super();
-  }
-  /** The primary is down. */
-  failed(): void {}
 }
 
 function textOf({ epoch, position }: EntryId): string {

@@ -14,7 +14,7 @@ import { NO_BYTES } from "../../lib/bytes.ts";
 import { type Effect, EffectKind, type EntryId, type KeyName } from "../../effects/effect.ts";
 import { EffectList } from "../../effects/effect_list.ts";
 import type { Entry } from "../../effects/log_entry.ts";
-import { DatastoreCall } from "../replica/datastore_link.ts";
+import { Applying, Copying } from "../replica/datastore_link.ts";
 import type { LogReplica } from "../replica/log_replica.ts";
 import { datacenterOf } from "../log_rules.ts";
 import { namesOf, withoutExact } from "../log/merge.ts";
@@ -48,7 +48,7 @@ export class CopiedKeys {
 
   /** To be called when the datastore has answered all earlier commands. */
   take(message: Copied, from: number, done: (isRefused: boolean) => void): void {
-    const { datastore, log, datacenters, replicaSet } = this.#replica;
+    const { datastore, log, datacenters, replicaSet, node } = this.#replica;
     const { datacenter } = replicaSet.remote.find(({ peer }) => peer === from)!;
     const version = new VersionVector(message.version);
     this.#index(version);
@@ -61,10 +61,12 @@ export class CopiedKeys {
       const isChangedThere = message.isChanged[i];
       if (isChanged === true && isChangedThere !== false) kept.push(toKeyName(name));
       if (keepsValue(isChanged, isChangedThere, replicaSet.datacenter < datacenter)) continue;
-      operations.push(copy, ...this.#changesBehind(name, version, message.overwrittenAt[i]!));
+      const changes = this.#changesBehind(name, version, message.overwrittenAt[i]!);
+      operations.push(copy);
+      for (const effect of changes) operations.push(node.lateForm(effect));
       this.#included.set(name, version);
     }
-    if (kept.length > 0) datastore.copyKeys(kept, new Keeping((values) => this.#append(values, [])));
+    if (kept.length > 0) datastore.copyKeys(kept, new Copying((values) => this.#append(values, [])));
     const applied = (isRefused: boolean) => {
       if (isRefused) return done(true);
       if (operations.length > 0) this.#append([], operations);
@@ -142,18 +144,4 @@ export class CopiedKeys {
 /** The table above. `isFirst`: this datacenter is before the other one. */
 function keepsValue(isChanged: boolean | undefined, isChangedThere: boolean | undefined, isFirst: boolean): boolean {
   return isChanged ?? (isChangedThere === undefined ? isFirst : !isChangedThere);
-}
-
-class Applying extends DatastoreCall {
-  constructor(override readonly applied: (isRefused: boolean) => void) {
-    super();
-  }
-  /** The primary is down, and another one gets the keys. */
-  failed(): void {}
-}
-class Keeping extends DatastoreCall {
-  constructor(override readonly copied: (values: readonly Effect[]) => void) {
-    super();
-  }
-  failed(): void {}
 }

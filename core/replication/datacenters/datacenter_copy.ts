@@ -5,7 +5,7 @@
  */
 import type { Effect, EntryId } from "../../effects/effect.ts";
 import { CopySize } from "../replica/key_copy.ts";
-import { DatastoreCall } from "../replica/datastore_link.ts";
+import { Copying } from "../replica/datastore_link.ts";
 import { effectBytes } from "../log/log_memory.ts";
 import type { LogReplica } from "../replica/log_replica.ts";
 import { namesOf } from "../log/merge.ts";
@@ -75,14 +75,15 @@ export class DatacenterCopy {
       // The log doesn't know which ones changed.
       this.#isScanning = changed === undefined;
     }
-    if (this.#isScanning) return datastore.copyNext(this.#cursor, this.#size.count, new Copying(this, false));
+    const call = (isLast: boolean) => new Copying((values, cursor) => this.#copied(values, cursor, isLast));
+    if (this.#isScanning) return datastore.copyNext(this.#cursor, this.#size.count, call(false));
     const names = [...this.#names].slice(0, this.#size.count);
     for (const name of names) this.#names.delete(name);
     const isLast = this.#names.size === 0;
-    if (names.length === 0) this.copied([], undefined, isLast);
-    else datastore.copyKeys(names.map(toKeyName), new Copying(this, isLast));
+    if (names.length === 0) this.#copied([], undefined, isLast);
+    else datastore.copyKeys(names.map(toKeyName), call(isLast));
   }
-  copied(copies: readonly Effect[], cursor: string | undefined, isLast: boolean): void {
+  #copied(copies: readonly Effect[], cursor: string | undefined, isLast: boolean): void {
     const { log, isPrimary, node, datacenters: { changes } } = this.#replica;
     if (!isPrimary || log.epoch.epoch !== this.#epoch) return;
     this.#cursor = cursor;
@@ -106,15 +107,4 @@ export class DatacenterCopy {
       if (this.#replica.isPrimary) this.#replica.scheduleFlush();
     });
   }
-}
-
-class Copying extends DatastoreCall {
-  constructor(readonly copy: DatacenterCopy, readonly isLast: boolean) {
-    super();
-  }
-  override copied(values: readonly Effect[], cursor: string | undefined): void {
-    this.copy.copied(values, cursor, this.isLast);
-  }
-  /** The primary is down, and another one copies the keys. */
-  failed(): void {}
 }

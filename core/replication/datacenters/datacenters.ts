@@ -19,7 +19,7 @@ import type { Entry } from "../../effects/log_entry.ts";
 import { ConflictedKeys } from "./conflicted_keys.ts";
 import { CopiedKeys } from "./copied_keys.ts";
 import { DroppedChanges } from "../log/dropped_changes.ts";
-import { DatastoreCall } from "../replica/datastore_link.ts";
+import { Applying } from "../replica/datastore_link.ts";
 import { nameOf } from "../log/entry_log.ts";
 import type { LogReplica } from "../replica/log_replica.ts";
 import { datacenterOf } from "../log_rules.ts";
@@ -312,12 +312,4 @@ export class Datacenters {
     for (const [datacenter, { peer }] of this.#sources) if (peer === from) this.#sources.delete(datacenter);
     this.#notBefore = this.#replica.node.now + RESTART_AFTER;
   }
-}
-
-class Applying extends DatastoreCall {
-  constructor(override readonly applied: (isRefused: boolean) => void) {
-    super();
-  }
-  /** The primary is down, and another one pulls these entries. */
-  failed(): void {}
 }

@@ -37,7 +37,11 @@ class LogStream {
   readonly has: VersionVector;
   /** What it said last that it has. */
   received: VersionVector;
-  /** A majority of its replicas has that. */
+  /** What it had when it logged the entries that this log still lacks, or earlier. */
+  known = NOTHING;
+  /** What it said later. That becomes `known` when this log has all that it had logged by then. */
+  pending: VersionVector;
+  /** A majority of its replicas has `received`. */
   isCommitted = false;
   /** Entries of this datacenter were sent up to this position. */
   sent = 0;
@@ -56,7 +60,7 @@ class LogStream {
     version: readonly EntryId[],
   ) {
     this.has = new VersionVector(version);
-    this.received = this.has;
+    this.received = this.pending = new VersionVector(version);
   }
   /**
    * Entries of its own datacenter come back to it only if it has lost them. Those of its current epoch aren't lost.
@@ -246,12 +250,20 @@ export class LogStreams {
   }
 
   // ---- What the others have
-  /** The position up to which a datacenter has the log, as far as it has told. */
+  /**
+   * The position up to which a datacenter no longer needs the log. It has these entries, and this log has those that it
+   * logged before it got them: to merge an entry takes all changes that it didn't know of.
+   */
   sharedWith(datacenter: number): number {
     const { log, replicaSet: { remote } } = this.#replica;
     const stream = this.#streamTo(datacenter);
     if (stream === undefined) return 0;
-    const own = sharedEnd(log, stream.received);
+    const hasAll = ({ ids }: VersionVector) => ids.every((id) => datacenterOf(id.epoch) !== datacenter || log.has(id));
+    if (hasAll(stream.pending)) {
+      stream.known = hasAll(stream.received) ? stream.received : stream.pending;
+      stream.pending = stream.received;
+    }
+    const own = sharedEnd(log, stream.known);
     return remote.every((other) => other.datacenter === datacenter) ? own : Math.min(own, stream.forwarded);
   }
   /** What a datacenter has told last that it has. */

@@ -3,6 +3,7 @@ import { type Effect, EffectKind, type EntryId } from "../../effects/effect.ts";
 import type { EffectList } from "../../effects/effect_list.ts";
 import type { Entry, EntryHead } from "../../effects/log_entry.ts";
 import { nameOf } from "../log/entry_log.ts";
+import { TIMESTAMPS_PER_MS } from "../log/hybrid_clock.ts";
 import { isNewer, KeyChanges, NEVER, newer, type Time, timeOf } from "../log/key_changes.ts";
 import type { LogReplicaSet } from "../log_node.ts";
 import { datacenterOf } from "../log_rules.ts";
@@ -12,6 +13,8 @@ import { sharedEnd, type VersionVector } from "../log/version_vector.ts";
 
 /** Names of keys in the index. Beyond it, and beyond those that the log can have, the index is emptied. */
 const NAMES_MAX = 300_000;
+/** By how much the clocks of two datacenters may differ without a loss of entries of a stream that both add to. */
+const SKEW = 10_000 * TIMESTAMPS_PER_MS;
 
 export interface RecentChangesParts {
   /** What a datacenter has told about its log last. */
@@ -76,8 +79,10 @@ export class RecentChanges {
     const merged: Entry[] = [];
     this.#merged.clear();
     const datacenters = new Set(entries.map(({ id }) => datacenterOf(id.epoch)));
+    const hasLateForm = (effect: Effect) => effect.kind === EffectKind.Add && this.#parts.lateForm(effect) !== effect;
+    const margin = entries.some(({ effects }) => effects.some(hasLateForm)) ? SKEW : 0;
     this.#include(
-      entries.reduce((min, { timestamp }) => Math.min(min, timestamp), Infinity),
+      entries.reduce((min, { timestamp }) => Math.min(min, timestamp), Infinity) - margin,
       Math.min(...datacenters.values().map((datacenter) => this.#sharedWith(datacenter))),
     );
     const overwrites = lastOverwrites(entries);
@@ -101,9 +106,20 @@ export class RecentChanges {
     const isRecent = entry.effects.some((effect) => this.#hasNewer(effect, entry));
     const operations = isRecent ? this.#mergedWithNewer(entry, merged, overwrites) : entry.effects;
     const conflicts = new Set(entry.effects.filter((effect) => this.#conflicts(effect, entry)).flatMap(namesOf));
-    if (conflicts.size === 0) return operations;
     for (const name of conflicts) this.#parts.onConflict(name);
-    return operations.map((effect) => this.#parts.lateForm(effect));
+    const mayBeLate = isRecent || conflicts.size > 0 ||
+      entry.effects.some((effect) => this.#hasOtherWriter(effect, entry));
+    return mayBeLate ? operations.map((effect) => this.#parts.lateForm(effect)) : operations;
+  }
+  /**
+   * True if another datacenter than that of the entry may have added to the key lately. Even if that one knew of it, the
+   * values can differ until they are settled: each has given other IDs to the entries of a stream that came late.
+   */
+  #hasOtherWriter(effect: Effect, { id, timestamp }: Entry): boolean {
+    if (effect.kind !== EffectKind.Add) return false;
+    // The log has lost what was before.
+    if (this.#after > 0 && this.#since > timestamp - SKEW) return true;
+    return namesOf(effect).some((name) => this.#keys.get(name)?.hasOtherWriter(datacenterOf(id.epoch)));
   }
 
   // ---- The order of the timestamps

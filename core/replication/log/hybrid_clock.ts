@@ -2,7 +2,7 @@ import type { Clock } from "../../system/clock.ts";
 
 /** 2025-01-01 UTC. Times since then fit 40 bits until 2059. */
 const START = Date.UTC(2025, 0, 1);
-const PER_MS = 2 ** 13;
+export const TIMESTAMPS_PER_MS = 2 ** 13;
 
 /**
  * A hybrid logical clock (Kulkarni et al., "Logical physical clocks", 2014). Its timestamps follow the wall clock, and
@@ -29,7 +29,7 @@ export class HybridClock {
   }
   /** Reads the clock. To be called for each event. */
   refresh(): void {
-    this.#now = this.wall * PER_MS;
+    this.#now = this.wall * TIMESTAMPS_PER_MS;
   }
   /** Milliseconds since 2025. */
   get wall(): number {
@@ -40,7 +40,7 @@ export class HybridClock {
   }
   /** Age of a timestamp, ms. */
   ageOf(timestamp: number): number {
-    return this.wall - timestamp / PER_MS;
+    return this.wall - timestamp / TIMESTAMPS_PER_MS;
   }
   observe(timestamp: number): void {
     if (timestamp > this.#last) this.#last = timestamp;

@@ -1,5 +1,6 @@
 import { EffectKind } from "../../effects/effect.ts";
 import type { EntryHead } from "../../effects/log_entry.ts";
+import { datacenterOf } from "../log_rules.ts";
 
 /** When an entry was logged. Entries of different datacenters are merged in this order. */
 export interface Time {
@@ -20,6 +21,7 @@ export function newer(a: Time, b: Time): Time {
 
 /** Positions of a key that are kept, even if the log no longer has the entries. */
 const POSITIONS_MIN = 16;
+const SEVERAL = -1;
 
 /** What has happened to a key: its changes, as positions in the log. */
 export class KeyChanges {
@@ -35,10 +37,18 @@ export class KeyChanges {
   /** For each datacenter, the position up to which it knew all sums, and all ordered changes, when it was asked last. */
   readonly knownSums: number[] = [];
   readonly knownOrdered: number[] = [];
+  /** The datacenter that has made all these changes, or `SEVERAL`. */
+  #writer: number | undefined;
+
+  hasOtherWriter(datacenter: number): boolean {
+    return this.#writer !== datacenter;
+  }
 
   /** `position`: 0 if the log doesn't have it yet. The log has no entries up to `after`. */
   add(kind: EffectKind, time: Time, position: number, after: number): void {
     this.changed = newer(this.changed, time);
+    const writer = datacenterOf(time.epoch);
+    this.#writer = (this.#writer ?? writer) === writer ? writer : SEVERAL;
     if (kind === EffectKind.Overwrite) this.overwritten = newer(this.overwritten, time);
     if (position === 0 || kind === EffectKind.Exact) return;
     const positions = kind === EffectKind.Overwrite

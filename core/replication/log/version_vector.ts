@@ -114,18 +114,29 @@ function previous(epoch: number): number {
 }
 
 /**
- * The position up to which another datacenter has everything that this one logged: entries get there in the order of
- * this log, so it has all before the last one that was logged first here. Only in a degraded epoch some had to wait.
+ * The position up to which another datacenter has everything that this one logged. `log` is that of a primary. Both of
+ * these are lower bounds:
+ *
+ * - where the first entry that it lacks can be. One that was merged, from an epoch that this log didn't follow, can be
+ *   anywhere;
+ * - the last entry of a full epoch that it has: such an epoch sends the whole log in order.
  */
 export function sharedEnd(
   log: { readonly epochs: readonly EpochStart[]; readonly end: number; readonly version: VersionVector },
   version: VersionVector,
 ): number {
-  for (const { epoch, start, isDegraded } of log.epochs) {
-    // Behind its last entry, the epoch may have others that came from other datacenters.
-    const end = log.version.lastOf(epoch);
-    const last = isDegraded ? start : version.lastOf(epoch);
-    if (last < end) return Math.max(start, last);
+  const { epochs } = log;
+  const datacenter = datacenterOf(epochs.at(-1)!.epoch);
+  const reached = (index: number) => {
+    if (index < 0) return 0;
+    const { epoch, start } = epochs[index]!;
+    return Math.min(Math.max(start, version.lastOf(epoch)), epochs[index + 1]?.start ?? log.end);
+  };
+  let beforeLacked = log.end;
+  for (const id of log.version.ids) {
+    if (datacenterOf(id.epoch) !== datacenter || version.has(id)) continue;
+    beforeLacked = Math.min(beforeLacked, reached(epochs.findLastIndex(({ epoch }) => epoch === id.epoch)));
   }
-  return log.end;
+  const lastFull = epochs.findLastIndex(({ epoch, start, isDegraded }) => !isDegraded && version.lastOf(epoch) > start);
+  return Math.max(beforeLacked, reached(lastFull));
 }

@@ -10,7 +10,7 @@ import { EffectList } from "../../effects/effect_list.ts";
 import type { Entry, LogBase } from "../../effects/log_entry.ts";
 import type { Reply } from "../../reply.ts";
 import { STANDS_FOR_COPIES } from "../datacenters/copied_keys.ts";
-import { DatastoreCall } from "./datastore_link.ts";
+import { Applying, Copying, DatastoreCall } from "./datastore_link.ts";
 import { nameOf, textOf, toKeyName } from "../log/entry_log.ts";
 import { portionAfter } from "./followers.ts";
 import { KeyCopy, type KeyCopyPlan } from "./key_copy.ts";
@@ -18,6 +18,7 @@ import { exists } from "../log/key_names.ts";
 import { sizeOf } from "../log/log_memory.ts";
 import type { LogReplica } from "./log_replica.ts";
 import { datacenterOf } from "../log_rules.ts";
+import type { LogSizes } from "../log_sizes.ts";
 import { ChangeIndex, changesAllKeys, namesOf } from "../log/merge.ts";
 import type { Message, PrimaryStatus } from "../messages/messages.ts";
 import { sharedLength, type StoredLog } from "../log/stored_log.ts";
@@ -25,8 +26,6 @@ import { sharedLength, type StoredLog } from "../log/stored_log.ts";
 type Join = Message & { type: "join" };
 type Catchup = Message & { type: "catchup" };
 
-/** Size of the earlier entries that a restarted replica gets. Less than that of all entries in one `catchup`. */
-const EARLIER_BYTES = 2 * 2 ** 20;
 /** Keys whose values a `catchup` has itself. */
 const KEYS_AT_ONCE = 16;
 const NO_BYTES = new Uint8Array(0);
@@ -191,7 +190,8 @@ export class CatchUp {
         return { ...entry, effects: [], operations: [], request: undefined, reply: NO_BYTES };
       }
       counters.divergentMerged++;
-      const merged = { ...entry, operations: rules.keepsNewerChanges() ? changes.merge(entry) : entry.effects };
+      const operations = rules.keepsNewerChanges() ? changes.merge(entry) : entry.effects;
+      const merged = { ...entry, operations: operations.map((effect) => node.lateForm(effect)) };
       changes.add(merged);
       return merged;
     });
@@ -213,8 +213,8 @@ export class CatchUp {
     this.#answer(from, join, names);
   }
   #answer(from: number, join: Join, divergent: ReadonlySet<string>): void {
-    const { log, datastore } = this.#replica;
-    const plan = planCatchup(log, join, divergent);
+    const { log, datastore, node } = this.#replica;
+    const plan = planCatchup(log, join, divergent, node.sizes);
     const { scan, names } = plan.copy;
     if (scan === undefined && names.size === 0) return this.#send(from, join, plan, [], true);
     if (scan !== undefined || names.size > KEYS_AT_ONCE) return this.#sendPartly(from, join, plan);
@@ -404,13 +404,13 @@ function planCatchup(
   log: StoredLog,
   { shared, needsAllKeys, hasMerged, deletesExpired, needsEarlier, partial }: Join,
   divergent: ReadonlySet<string>,
+  sizes: LogSizes,
 ): CatchupPlan {
   const { end } = log;
   const hasEntries = shared >= log.after;
-  // Of the entries that it doesn't apply, it gets the last ones: as the primary, it needs them.
   const after = hasEntries && !needsAllKeys && !needsEarlier
     ? shared
-    : log.startOf(hasEntries && !needsAllKeys ? shared : end, EARLIER_BYTES);
+    : earlierStart(log, hasEntries && !needsAllKeys ? shared : end, sizes);
   const base = after < shared || !hasEntries || needsAllKeys ? log.baseAt(after, log.base) : undefined;
   if (!needsAllKeys && hasEntries) {
     // Applied to data that differs, some entries give other results.
@@ -428,6 +428,16 @@ function planCatchup(
   const merged = hasMerged ? log.changedSinceMerge : undefined;
   const copy = { scan: "values", names: merged ?? new Set<string>(), since: end } as const;
   return { after, base, applyAfter: end, copy, hasAllKeys: merged === undefined };
+}
+
+/**
+ * Where the entries begin that a replica gets although its data has them: it needs them as the primary. These are the
+ * last ones, for requests that are sent again, and those that another datacenter lacks: without them it could only copy
+ * keys there, which loses increments if that datacenter has to do the same.
+ */
+function earlierStart(log: StoredLog, end: number, sizes: LogSizes): number {
+  const lacked = Math.max(log.sharedWithOthers(), log.startOf(end, sizes.log / 2));
+  return Math.min(log.startOf(end, 2 * sizes.portion), lacked);
 }
 
 /**
@@ -453,20 +463,6 @@ class Reading extends DatastoreCall {
   }
   override executed(reply: Reply | undefined): void {
     this.replied(reply!.copyBytes());
-  }
-  /** The replica is down, and then joins again. */
-  failed(): void {}
-}
-export class Copying extends DatastoreCall {
-  constructor(override readonly copied: (values: readonly Effect[]) => void) {
-    super();
-  }
-  /** The primary is down, and another one takes over. */
-  failed(): void {}
-}
-class Applying extends DatastoreCall {
-  constructor(override readonly applied: (isRefused: boolean) => void) {
-    super();
   }
   /** The replica is down, and then joins again. */
   failed(): void {}

@@ -29,6 +29,21 @@ export abstract class DatastoreCall {
   }
 }
 
+/** Applies effects. If the datastore fails, the replica is down: it joins again, or another one takes over. */
+export class Applying extends DatastoreCall {
+  constructor(override readonly applied: (isRefused: boolean) => void) {
+    super();
+  }
+  failed(): void {}
+}
+/** Reads the values of keys. If the datastore fails, another primary reads them. */
+export class Copying extends DatastoreCall {
+  constructor(override readonly copied: (values: readonly Effect[], cursor: string | undefined) => void) {
+    super();
+  }
+  failed(): void {}
+}
+
 interface HeldTask {
   readonly run: () => void;
   readonly failed: () => void;

@@ -11,7 +11,7 @@
  */
 import type { Effect, KeyName } from "../../effects/effect.ts";
 import type { KeyPage } from "../../effects/replica_datastore.ts";
-import { DatastoreCall } from "./datastore_link.ts";
+import { Copying } from "./datastore_link.ts";
 import { nameOf, toKeyName } from "../log/entry_log.ts";
 import { effectBytes } from "../log/log_memory.ts";
 import type { LogReplica } from "./log_replica.ts";
@@ -107,11 +107,12 @@ export class KeyCopy {
     this.#isBusy = true;
     const { datastore, node: { keys }, replicaSet } = this.#replica;
     const { count } = this.#size;
+    const call = new Copying((values, cursor) => this.#copied(values, cursor));
     if (this.#names.length > 0 || this.#scan === undefined) {
       const names = this.#names.slice(0, count);
       this.#reading = names.length;
-      datastore.copyKeys(names.map(toKeyName), new Copying(this));
-    } else if (this.#scan === "values") datastore.copyNext(this.#cursor, count, new Copying(this));
+      datastore.copyKeys(names.map(toKeyName), call);
+    } else if (this.#scan === "values") datastore.copyNext(this.#cursor, count, call);
     else {
       const page = keys.scan(replicaSet.id, this.#cursor, NAMES_MAX);
       if (page instanceof Promise) page.then((page) => this.#offer(page));
@@ -139,12 +140,12 @@ export class KeyCopy {
     }
     this.#existingKeys += offered.length - this.#names.length;
     // Without any, there is still the end of the scan.
-    if (this.#names.length === 0 && this.#cursor === undefined) this.copied([], undefined);
+    if (this.#names.length === 0 && this.#cursor === undefined) this.#copied([], undefined);
     else this.continue();
   }
 
   // ---- Values
-  copied(copies: readonly Effect[], cursor: string | undefined): void {
+  #copied(copies: readonly Effect[], cursor: string | undefined): void {
     this.#isBusy = false;
     if (!this.#isActive) return;
     const { primary: { followers }, log } = this.#replica;
@@ -186,15 +187,4 @@ export class KeyCopy {
       this.continue();
     });
   }
-}
-
-class Copying extends DatastoreCall {
-  constructor(readonly copy: KeyCopy) {
-    super();
-  }
-  override copied(values: readonly Effect[], cursor: string | undefined): void {
-    this.copy.copied(values, cursor);
-  }
-  /** The primary is down, and the follower joins another one. */
-  failed(): void {}
 }

@@ -13,7 +13,7 @@ import { EntryFlags } from "../../effects/entry_codec.ts";
 import type { Entry, RequestId } from "../../effects/log_entry.ts";
 import { Reply, ReplyKind } from "../../reply.ts";
 import { BlockedRequests } from "./blocked_requests.ts";
-import { Copying } from "./catch_up.ts";
+import { Copying } from "./datastore_link.ts";
 import { textOf } from "../log/entry_log.ts";
 import { Execution } from "./execution.ts";
 import { FlowControl } from "./flow_control.ts";

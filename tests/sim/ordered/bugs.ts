@@ -32,9 +32,9 @@ const quorumStorm: Partial<Settings> = {
   hasSlowDatastores: false,
 };
 const slowStorm: Partial<Settings> = { ...quorumStorm, hasSlowClients: true };
-const datastoreFaults: Partial<Settings> = { storage: "engine", faults: "engines" };
+const datastoreFaults: Partial<Settings> = { storage: "datastore", faults: "datastores" };
 const journalFaults: Partial<Settings> = {
-  storage: "engine",
+  storage: "datastore",
   hasJournal: true,
   faults: "all",
   hasSlowDatastores: true,
@@ -64,7 +64,7 @@ const restarts: Partial<Settings> = {
   ...datacenters,
   racks: 2,
   level: Consistency.Quorum,
-  storage: "engine",
+  storage: "datastore",
   hasJournal: true,
   faults: "processes",
   isStorm: false,
@@ -206,7 +206,7 @@ export const BUG_TESTS: readonly BugTest[] = [
     name: "trust-any-copy",
     description: "a replica trusts a copy from a primary that had lost its own log",
     rules: { copyIsConsistent: () => true },
-    settings: { ...quorumStorm, racks: 4, storage: "engine" },
+    settings: { ...quorumStorm, racks: 4, storage: "datastore" },
   },
   {
     name: "leave-conflicts",
@@ -368,7 +368,7 @@ export const BUG_TESTS: readonly BugTest[] = [
     isRare: true,
     description: "a degraded primary that has lost its log pulls entries that its data already has",
     rules: { mayPull: () => true },
-    settings: { ...datacenters, level: Consistency.One, storage: "engine", faults: "processes" },
+    settings: { ...datacenters, level: Consistency.One, storage: "datastore", faults: "processes" },
   },
   {
     name: "take-back-in-degraded-epoch",

@@ -1,4 +1,6 @@
 /** What the simulated clients know of their requests. */
+import type { Cluster } from "./cluster.ts";
+import type { Command, Reply } from "./data.ts";
 
 /** A key to which one client writes 1, 2, 3 ... */
 export interface Register {
@@ -39,4 +41,26 @@ export interface Count {
 export class SharedWork {
   readonly counter: Count = { min: 0, max: 0 };
   readonly clients: Client[] = [];
+}
+
+/** Sends a command through a live node of the datacenter. `then` gets undefined if there was no reply. */
+export function sendToAnyNode(
+  cluster: Cluster,
+  replicaSet: number,
+  datacenter: number,
+  command: Command,
+  then: (reply: Reply | undefined) => void,
+): void {
+  const { network, nodes, random, settings: { level } } = cluster;
+  const live = cluster.nodesIn(datacenter).filter((id) => network.isUp(id));
+  if (live.length === 0) return network.after(30, () => sendToAnyNode(cluster, replicaSet, datacenter, command, then));
+  let isDone = false;
+  const finish = (reply: Reply | undefined) => {
+    if (!isDone) then(reply);
+    isDone = true;
+  };
+  const id = live[random.below(live.length)]!;
+  network.after(0.05, () => void nodes.get(id)!.submit(replicaSet, command, level, finish), id);
+  // The node may have died.
+  network.after(2500, () => finish(undefined));
 }

@@ -12,7 +12,7 @@ import { Consistency } from "../../../core/consistency.ts";
 import type { Random } from "../../../core/system/random.ts";
 import type { LogReplicaSet } from "../../../core/replication/log_node.ts";
 import type { LogRules } from "../../../core/replication/log_rules.ts";
-import { DatastoreProcess, type LogStorage } from "./engine.ts";
+import { DatastoreProcess, type LogStorage } from "./datastore.ts";
 import { Network } from "./network.ts";
 import { type Packet, SimNode } from "./node.ts";
 import type { Settings } from "./settings.ts";

@@ -22,6 +22,8 @@ export type Reply = string | number | null | readonly (string | number | null)[]
 export type Command =
   | { readonly name: "get" | "incr" | "lpop" | "del"; readonly key: string }
   | { readonly name: "set" | "setnx" | "delif" | "lpush" | "sadd"; readonly key: string; readonly value: string }
+  /** Adds an entry to a stream. Its ID is the time, or the one behind the last entry. */
+  | { readonly name: "xadd"; readonly key: string; readonly value: string; readonly time: number }
   /** Sets two keys, or reads them. */
   | { readonly name: "mset"; readonly key: string; readonly other: string; readonly value: string }
   | { readonly name: "mget"; readonly key: string; readonly other: string }
@@ -80,6 +82,14 @@ type Change =
   | { readonly type: "delete"; readonly key: string }
   | { readonly type: "increment"; readonly key: string }
   | { readonly type: "push" | "remove" | "add"; readonly key: string; readonly item: string }
+  /** If the stream has this ID or a higher one, a late entry gets the next one, and any other is refused. */
+  | {
+    readonly type: "append";
+    readonly key: string;
+    readonly item: string;
+    readonly id: number;
+    readonly isLate?: true;
+  }
   | { readonly type: "copy"; readonly key: string; readonly from: string }
   | { readonly type: "lease"; readonly key: string; readonly lease: Lease }
   | { readonly type: "use"; readonly key: string }
@@ -93,6 +103,7 @@ const kinds: Readonly<Record<Change["type"], EffectKind>> = {
   increment: EffectKind.Commutative,
   add: EffectKind.Commutative,
   push: EffectKind.Add,
+  append: EffectKind.Add,
   remove: EffectKind.Remove,
   lease: EffectKind.Overwrite,
   use: EffectKind.Commutative,
@@ -109,7 +120,7 @@ function toEffect(change: Change): Effect {
     bytes,
     database: 0,
     keys: [change.key],
-    elements: change.type === "push" || change.type === "remove" ? [change.item] : [],
+    elements: change.type === "push" || change.type === "remove" || change.type === "append" ? [change.item] : [],
     readsOtherKeys: change.type === "copy",
   };
 }
@@ -117,6 +128,15 @@ function changeOf({ bytes }: Effect): Change {
   let change = changes.get(bytes);
   if (change === undefined) changes.set(bytes, change = JSON.parse(decode(bytes)) as Change);
   return change;
+}
+
+/** See `Protocol.lateForm`. */
+export function lateForm(effect: Effect): Effect {
+  const change = changeOf(effect);
+  return change.type === "append" ? toEffect({ ...change, isLate: true }) : effect;
+}
+function nextId(stream: Value | undefined, min: number): number {
+  return Math.max(min, parseInt(itemsOf(stream).at(-1) ?? "0") + 1);
 }
 
 /** The keys that a command may change. */
@@ -154,7 +174,7 @@ function run(data: Data, command: Command): { reply: Reply; changes: readonly Ch
       return { reply: "OK", changes: [{ type: "set", key, value: command.value }] };
     case "watch":
     case "exists":
-      throw new Error("the engine doesn't get this command");
+      throw new Error("the datastore doesn't get this command");
     case "mset": {
       const { other, value } = command;
       return { reply: "OK", changes: [{ type: "set", key, value }, { type: "set", key: other, value }] };
@@ -170,6 +190,10 @@ function run(data: Data, command: Command): { reply: Reply; changes: readonly Ch
       return { reply: Number(value ?? 0) + 1, changes: [{ type: "increment", key }] };
     case "lpush":
       return { reply: itemsOf(value).length + 1, changes: [{ type: "push", key, item: command.value }] };
+    case "xadd": {
+      const id = nextId(value, command.time);
+      return { reply: id, changes: [{ type: "append", key, item: command.value, id }] };
+    }
     case "lpop":
     case "blpop": {
       const item = itemsOf(value)[0];
@@ -245,6 +269,11 @@ export function apply(data: Data, effect: Effect): void {
       return void data.set(key, Number(value ?? 0) + 1);
     case "push":
       return void data.set(key, [change.item, ...itemsOf(value)]);
+    case "append": {
+      const id = nextId(value, change.id);
+      if (id === change.id || change.isLate) data.set(key, [...itemsOf(value), `${id}:${change.item}`]);
+      return;
+    }
     case "add":
       return void data.set(key, new Set([...itemsOf(value), change.item]));
     case "remove": {

@@ -1,7 +1,7 @@
 /** Injects the faults of a run, and repairs them in the end. */
 import type { LogReplicaSet } from "../../../core/replication/log_node.ts";
 import type { Cluster } from "./cluster.ts";
-import type { DatastoreState } from "./engine.ts";
+import type { DatastoreState } from "./datastore.ts";
 
 // ms since the start
 const FIRST_FAULT = 300;
@@ -28,6 +28,19 @@ export class Faults {
     return isQuorum || faults === "none" || !hasLargeValues;
   }
   /**
+   * At `dc_one` a lost message together with a lost process may lose what a single replica had, and so may a log that
+   * is shorter than a partition.
+   */
+  get keepsAcknowledged(): boolean {
+    const { isQuorum, settings: { faults, storage, hasShortLogs } } = this.#cluster;
+    return this.deliversAll && (isQuorum || faults !== "all" || (storage === "file" && !hasShortLogs));
+  }
+  /** Of keys that changed in two datacenters while the logs were shorter than a cut, one value wins. */
+  get keepsAdded(): boolean {
+    const { datacenters, hasShortLogs, hasArchive } = this.#cluster.settings;
+    return this.keepsAcknowledged && (datacenters === 1 || !hasShortLogs || hasArchive);
+  }
+  /**
    * At `dc_one` both sides of a partition go on, so things may be done twice.
    */
   get keepsExactlyOnce(): boolean {
@@ -45,7 +58,7 @@ export class Faults {
   /** A majority of the datastores always works, so there is always a primary soon. */
   get keepsAvailable(): boolean {
     const { isQuorum, settings: { faults, isStorm, racks, datacenters, hasLargeValues } } = this.#cluster;
-    return datacenters === 1 && faults === "engines" && !isStorm && !hasLargeValues && (!isQuorum || racks > 2);
+    return datacenters === 1 && faults === "datastores" && !isStorm && !hasLargeValues && (!isQuorum || racks > 2);
   }
 
   start(): void {
@@ -70,7 +83,7 @@ export class Faults {
     const node = () => ids[random.below(ids.length)]!;
     const pause = random.next() * (isStorm ? 50 : 500);
     network.after(pause, () => this.#inject());
-    if (faults === "engines" || (faults === "all" && storage === "engine" && random.next() < 0.25)) {
+    if (faults === "datastores" || (faults === "all" && storage === "datastore" && random.next() < 0.25)) {
       const replicas = ids.filter((id) => this.#cluster.isReplica(id));
       return this.#failDatastore(replicas[random.below(replicas.length)]!);
     }

@@ -2,6 +2,7 @@
  * Clients whose keys expire while they write them. The clocks of the datastores differ, so a key can expire on some of
  * them before a write, and on others after it. In the end all replicas must be equal, and have the acknowledged writes.
  */
+import { sendToAnyNode } from "./clients.ts";
 import type { Cluster } from "./cluster.ts";
 import { type Command, countOf, type Data, type Reply } from "./data.ts";
 import { LAST_REQUEST } from "./workload.ts";
@@ -54,20 +55,8 @@ export class Leases {
         }));
     });
   }
-  /** `then` gets undefined if there was no reply. */
   #send(command: Command, then: (reply: Reply | undefined) => void): void {
-    const { network, nodes, random, settings: { level } } = this.#cluster;
-    const live = this.#cluster.nodesIn(0).filter((id) => network.isUp(id));
-    if (live.length === 0) return network.after(30, () => this.#send(command, then));
-    let isDone = false;
-    const finish = (reply: Reply | undefined) => {
-      if (!isDone) then(reply);
-      isDone = true;
-    };
-    const id = live[random.below(live.length)]!;
-    network.after(0.05, () => void nodes.get(id)!.submit(this.#replicaSet, command, level, finish), id);
-    // The node may have died.
-    network.after(2500, () => finish(undefined));
+    sendToAnyNode(this.#cluster, this.#replicaSet, 0, command, then);
   }
 
   /** Checks the data when all replicas are equal. Returns a problem. */

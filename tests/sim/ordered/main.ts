@@ -9,6 +9,7 @@ const HELP = `Usage: deno task sim [options]
 
   --seeds N       number of seeds to run (default 300)
   --from S        first seed (default 1)
+  --datacenters   only seeds with two or three datacenters
   --bug NAME      break one rule, and run seeds until a check fails; "all" for one rule after the other
   --list-bugs     print the names of the bugs
   --trace SEED    print the messages and faults of one run
@@ -24,6 +25,7 @@ function main(): void {
     options: {
       seeds: { type: "string", default: "300" },
       from: { type: "string", default: "1" },
+      datacenters: { type: "boolean" },
       bug: { type: "string" },
       "list-bugs": { type: "boolean" },
       trace: { type: "string" },
@@ -49,7 +51,7 @@ function main(): void {
     });
     console.log(`${describe(settings)}\n${problems.join("\n") || "no check failed"}`);
   } else if (args.bug !== undefined) findBugs(args.bug, from, seeds);
-  else runSeeds(from, seeds);
+  else runSeeds(from, seeds, args.datacenters ? 2 : 1);
 }
 
 function integer(name: string, text: string): number {
@@ -57,10 +59,11 @@ function integer(name: string, text: string): number {
   return Number(text);
 }
 
-function runSeeds(from: number, seeds: number): void {
+function runSeeds(from: number, seeds: number, datacentersMin: number): void {
   const startedAt = performance.now();
   const results: Result[] = [];
-  for (let seed = from; seed < from + seeds; seed++) {
+  for (let seed = from; results.length < seeds; seed++) {
+    if (settingsOf(seed).datacenters < datacentersMin) continue;
     const result = simulate(seed);
     results.push(result);
     if (result.problems.length > 0) {

@@ -16,7 +16,7 @@ class Restart {
   readonly other: number;
 
   constructor(level: Consistency) {
-    const topology = { datacenters: 2, racks: 2, level, storage: "engine", hasJournal: true } as const;
+    const topology = { datacenters: 2, racks: 2, level, storage: "datastore", hasJournal: true } as const;
     const settings = { ...settingsOf(1), ...topology, hasShortLogs: false };
     this.#level = level;
     this.#cluster = new Cluster(1, settings, new LogRules());

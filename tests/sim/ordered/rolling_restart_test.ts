@@ -14,7 +14,7 @@ Deno.test("a key that was deleted during a cut is deleted everywhere, also after
     datacenters: 2,
     racks: 2,
     level: Consistency.Quorum,
-    storage: "engine",
+    storage: "datastore",
     hasJournal: true,
     hasShortLogs: false,
   } as const;

@@ -11,13 +11,13 @@ export interface Settings {
    * What a replica has after a crash. `file`: everything. `memory`: nothing. `datastore`: the data, because the
    * datastore is a process of its own, but not the log.
    */
-  readonly storage: "file" | "memory" | "engine";
+  readonly storage: "file" | "memory" | "datastore";
   /**
    * `processes`: killed and frozen ones. `links`: lost connections. `one-pair`: two nodes can't talk to each other, while
    * all others can. `datastores`: datastores fail, but nodes and links don't. `datacenters`: cuts between them.
    * `all`: these, several cuts at once, one-way cuts, partitions, nodes that only hear, and power cuts.
    */
-  readonly faults: "none" | "processes" | "links" | "one-pair" | "engines" | "datacenters" | "all";
+  readonly faults: "none" | "processes" | "links" | "one-pair" | "datastores" | "datacenters" | "all";
   /** The datastore has a journal: it knows what its data has of the log (`ReplicaJournal`). Only for `datastore`. */
   readonly hasJournal: boolean;
   /** Faults come ten times as often, and every fourth message is slow. */
@@ -37,6 +37,8 @@ export interface Settings {
   readonly hasLargeValues: boolean;
   /** Datastores delete expired keys by themselves, and report it late. Only for `datastore`. */
   readonly hasExpiry: boolean;
+  /** Clients add to streams, which refuse entries that come late. */
+  readonly hasStreams: boolean;
   /** Datastores work on commands that take up to 600 ms, instead of freezing. */
   readonly hasSlowCommands: boolean;
   /** Nodes are busy: what happens within 2 ms is one tick, at whose end all messages leave. */
@@ -49,7 +51,7 @@ export function settingsOf(seed: number): Settings {
   const pick = <T>(...values: readonly T[]) => values[random.below(values.length)]!;
   const racks = pick(2, 3, 3, 4, 5);
   const level = pick(Consistency.One, Consistency.Quorum);
-  const storage = pick("file", "memory", "engine");
+  const storage = pick("file", "memory", "datastore");
   const onePair = racks > 2 ? "one-pair" : "processes";
   const faults = pick("none", "processes", "processes", "links", onePair, "all", "all", "all");
   const settings: Settings = {
@@ -58,16 +60,17 @@ export function settingsOf(seed: number): Settings {
     level,
     storage,
     // The storage makes no difference as long as no process is killed. These runs test the datastores instead.
-    faults: storage === "engine" && faults !== "processes" && faults !== "all" ? "engines" : faults,
-    hasJournal: storage === "engine" && seed % 3 !== 1,
+    faults: storage === "datastore" && faults !== "processes" && faults !== "all" ? "datastores" : faults,
+    hasJournal: storage === "datastore" && seed % 3 !== 1,
     isStorm: seed % 4 === 0,
     hasSlowClients: seed % 5 < 2,
     hasShortLogs: seed % 3 === 0,
     hasArchive: false,
-    hasSlowDatastores: storage === "engine" && seed % 2 === 0,
+    hasSlowDatastores: storage === "datastore" && seed % 2 === 0,
     hasLargeValues: seed % 5 > 1,
-    hasExpiry: storage === "engine" && seed % 4 !== 1 && seed % 5 < 3,
-    hasSlowCommands: storage === "engine" && seed % 5 < 2,
+    hasExpiry: storage === "datastore" && seed % 4 !== 1 && seed % 5 < 3,
+    hasStreams: seed % 4 === 1 || seed % 8 === 2,
+    hasSlowCommands: storage === "datastore" && seed % 5 < 2,
     hasLongTicks: seed % 7 === 0,
   };
   if (seed % 4 !== 1) return settings;
@@ -97,8 +100,9 @@ export function describe(settings: Settings): string {
     isStorm && "storm",
     hasSlowClients && "slow clients",
     hasShortLogs && `short logs${settings.hasArchive ? " with an archive" : ""}`,
+    settings.hasStreams && "streams",
     settings.hasExpiry && "expiry",
-    settings.hasSlowDatastores && "slow engines",
+    settings.hasSlowDatastores && "slow datastores",
     settings.hasLargeValues && "large values",
     settings.hasSlowCommands && "slow commands",
     settings.hasLongTicks && "long ticks",

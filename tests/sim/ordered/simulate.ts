@@ -17,6 +17,7 @@ import { Faults } from "./faults.ts";
 import { type Settings, settingsOf } from "./settings.ts";
 import { type Figures, SharedWork } from "./clients.ts";
 import { Leases } from "./leases.ts";
+import { Streams } from "./streams.ts";
 import { LAST_REQUEST, Workload } from "./workload.ts";
 
 const REPLICA_SETS = [0, 1];
@@ -25,7 +26,7 @@ const PROBLEMS_MAX = 20;
 /** So that most runs with several datacenters have more. */
 const EPOCHS_MAX = 10;
 /** Keys to which all datacenters add. After a cut that is longer than their logs reach back, they can differ. */
-const ADDED_EVERYWHERE = ["counter", "members", "notes"];
+const ADDED_EVERYWHERE = /^(counter|members|notes|events\d+)$/;
 
 export interface Result extends Figures {
   readonly settings: Settings;
@@ -82,9 +83,10 @@ export function simulate(seed: number, options: RunOptions = {}): Result {
     }
   }
   const leases = settings.hasExpiry ? REPLICA_SETS.map((id) => new Leases(cluster, id)) : [];
+  const streams = settings.hasStreams ? REPLICA_SETS.map((id) => new Streams(cluster, id)) : [];
   try {
     for (const id of ids) cluster.start(id);
-    for (const workload of [...workloads, ...leases]) workload.start();
+    for (const workload of [...workloads, ...leases, ...streams]) workload.start();
     faults.start();
     network.runUntil(LAST_REQUEST + 1000);
     faults.repair();
@@ -114,6 +116,8 @@ export function simulate(seed: number, options: RunOptions = {}): Result {
       }
       const lost = difference === undefined && faults.keepsExactlyOnce ? leases[id]?.check(data) : undefined;
       if (lost !== undefined) problem(`replica set ${id}: ${lost}`);
+      const lacking = difference === undefined && faults.keepsAdded ? streams[id]?.check(data) : undefined;
+      if (lacking !== undefined) problem(`replica set ${id}: ${lacking}`);
       checkLog(cluster, logs[id]!, problem);
     }
   }
@@ -128,7 +132,7 @@ function findDifference(cluster: Cluster, faults: Faults, replicaSet: number): s
   const groups = copies.map((some) => new Set(some.map(format)));
   const { datacenters, hasShortLogs, hasArchive } = cluster.settings;
   if (datacenters > 1 && faults.keepsDatacentersEqual) {
-    const isCompared = ([key]: [string, unknown]) => !hasShortLogs || hasArchive || !ADDED_EVERYWHERE.includes(key);
+    const isCompared = ([key]: [string, unknown]) => !hasShortLogs || hasArchive || !ADDED_EVERYWHERE.test(key);
     groups.push(new Set(copies.flat().map((data) => format(new Map([...data].filter(isCompared))))));
   }
   for (const group of groups) {

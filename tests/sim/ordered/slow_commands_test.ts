@@ -11,7 +11,7 @@ const REPLICA_SET = 0;
 
 for (const state of ["working", "frozen"] as const) {
   Deno.test(`a primary is ${state === "frozen" ? "" : "not "}replaced while its engine is ${state}`, () => {
-    const topology = { datacenters: 1, racks: 3, level: Consistency.Quorum, storage: "engine" } as const;
+    const topology = { datacenters: 1, racks: 3, level: Consistency.Quorum, storage: "datastore" } as const;
     const settings = { ...settingsOf(2), ...topology, hasJournal: true, hasShortLogs: false, hasSlowDatastores: true };
     const cluster = new Cluster(1, settings, new LogRules());
     const { network, nodes } = cluster;

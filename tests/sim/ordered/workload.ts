@@ -344,16 +344,12 @@ export class Workload {
   }
   /** Checks the data when all replicas are equal. */
   check(data: Data): void {
-    const { isQuorum, settings: { datacenters, faults, storage, hasShortLogs, hasArchive } } = this.#cluster;
+    const { isQuorum, settings: { faults } } = this.#cluster;
     const isExact = this.#faults.keepsExactlyOnce;
     if (data.get("pair 1") !== data.get("pair 2")) this.#problem("keys set by one command differ in the end");
-    // At `dc_one` a lost message together with a lost process may lose what a single replica had, and so may a log that
-    // is shorter than a partition.
-    if (!isQuorum && faults === "all" && (storage !== "file" || hasShortLogs)) return;
-    if (!this.#faults.deliversAll) return;
+    if (!this.#faults.keepsAcknowledged) return;
     this.#checkCount(data, this.#own("tickets"), this.#ticketCount);
-    // Of keys that changed in two datacenters while the logs were shorter than a cut, one value wins.
-    if (datacenters === 1 || !hasShortLogs || hasArchive) {
+    if (this.#faults.keepsAdded) {
       if (this.#faults.keepsDatacentersEqual) this.#checkCount(data, "counter", this.#shared.counter);
       const members = new Set(itemsOf(data.get("members")));
       for (const member of this.#members) if (!members.has(member)) this.#problem(`set member ${member} is lost`);

@@ -43,4 +43,15 @@ Deno.test("sharedEnd() returns where the first entry can be that another datacen
   const endOf = (...ids: [epoch: number, position: number][]) => sharedEnd(log, versionOf(ids));
   assertEquals([endOf(), endOf([1, 4]), endOf([1, 9]), endOf([1, 9], [2, 15])], [0, 4, 10, 15]);
   assertEquals(endOf([1, 9], [2, 18]), 20);
+  // An entry of epoch 3 was merged at 19 or 20.
+  log.version.add({ epoch: 3, position: 25 });
+  assertEquals([endOf([1, 9], [2, 18]), endOf([1, 9], [2, 18], [3, 25])], [18, 20]);
+});
+
+Deno.test("sharedEnd() passes a degraded epoch when the other datacenter has a later entry", () => {
+  const epochs = [1, 2, 3].map((epoch) => ({ epoch, start: 10 * (epoch - 1), isDegraded: epoch === 2 }));
+  const ids = [{ epoch: 1, position: 10 }, { epoch: 2, position: 20 }, { epoch: 3, position: 30 }];
+  const log = { epochs, end: 30, version: new VersionVector(ids) };
+  assertEquals(sharedEnd(log, new VersionVector([{ epoch: 1, position: 8 }, ids[1]!])), 8);
+  assertEquals(sharedEnd(log, new VersionVector([ids[0]!, ids[1]!, { epoch: 3, position: 25 }])), 25);
 });
