@@ -11,7 +11,7 @@ import type { ClientView } from "./client_view.ts";
 import { ChangeKind } from "./datastore.ts";
 import type { ByteWriter } from "./lib/bytes.ts";
 import type { CopyCodec } from "./copy_codec.ts";
-import type { Effect } from "./effects/effect.ts";
+import type { Effect, KeyName } from "./effects/effect.ts";
 import type { EffectCodec, ExpiryCodec } from "./effects/effect_codec.ts";
 import type { ClientAddress, NodeView } from "./node_view.ts";
 import type { Outage } from "./outage.ts";
@@ -324,6 +324,8 @@ export interface Protocol {
    * comes late. Mostly the effect itself.
    */
   lateForm?(effect: Effect): Effect;
+  /** All keys that an effect reads or changes. */
+  keysOfEffect?(effect: Effect): readonly KeyName[];
   /** What a datastore says that it can't serve by this error reply, such as `LOADING`; undefined for other errors. */
   readOutage(error: Reply): Outage | undefined;
   /**

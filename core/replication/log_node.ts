@@ -1,5 +1,5 @@
 import type { Flushable } from "../system/clock.ts";
-import type { Effect, EntryId } from "../effects/effect.ts";
+import type { Effect, EntryId, KeyName } from "../effects/effect.ts";
 import type { HybridClock } from "./log/hybrid_clock.ts";
 import type { RequestId } from "../effects/log_entry.ts";
 import type { Random } from "../system/random.ts";
@@ -146,6 +146,8 @@ export interface LogNode {
   isError(bytes: Uint8Array, start: number, end: number): boolean;
   /** See Protocol. */
   lateForm(effect: Effect): Effect;
+  /** See `Protocol.keysOfEffect`. */
+  keysOf(effect: Effect): readonly KeyName[];
   /** True for an error that says that the datastore has no room for a write. It has changed nothing. */
   isFull(error: Reply): boolean;
 }

@@ -397,6 +397,7 @@ export class Replication {
       onDiscarded: (ids) => reportDiscarded(ids, this.#parts.logger),
       isError: (bytes, start, end) => protocol.isError(bytes, start, end),
       lateForm: (effect) => protocol.lateForm?.(effect) ?? effect,
+      keysOf: (effect) => protocol.keysOfEffect?.(effect) ?? [],
       isFull: (error) => protocol.readOutage(error)?.kinds === Kinds.Writes,
     });
   }

@@ -5,7 +5,7 @@
 import { assert } from "../lib/assert.ts";
 import type { Clock, Flushable, Tick } from "../system/clock.ts";
 import type { Consistency } from "../consistency.ts";
-import type { ClientCommand, Effect, EntryId } from "../effects/effect.ts";
+import type { ClientCommand, Effect, EntryId, KeyName } from "../effects/effect.ts";
 import { HybridClock } from "./log/hybrid_clock.ts";
 import type { LogArchive } from "../system/log_archive.ts";
 import type { RequestId } from "../effects/log_entry.ts";
@@ -54,6 +54,8 @@ export interface RunningLogsOptions {
   isFull(error: Reply): boolean;
   /** See LogNode. */
   lateForm?(effect: Effect): Effect;
+  /** See `Protocol.keysOfEffect`. */
+  keysOf?(effect: Effect): readonly KeyName[];
   readonly rules?: LogRules;
   /** See LogNode. */
   describe?(peer: number): Pick<Replica, "name" | "rack">;
@@ -214,6 +216,9 @@ export class RunningLogs implements LogNode, Flushable {
   }
   lateForm(effect: Effect): Effect {
     return this.#options.lateForm?.(effect) ?? effect;
+  }
+  keysOf(effect: Effect): readonly KeyName[] {
+    return this.#options.keysOf?.(effect) ?? [];
   }
   /** Ends a command that waits (`CommandKind.Block`): its sink gets a reply. */
   cancel(replicaSet: number, id: RequestId): void {

@@ -5,7 +5,7 @@
 import { assertEquals } from "@std/assert";
 import { racks, SimCluster } from "../support/sim_cluster.ts";
 
-/** A type: how a key begins, and commands without their key. */
+/** A type: how a key begins, and commands. `%` stands for the key, and `%2` for a second one. */
 const types: Readonly<Record<string, { readonly start: string; readonly commands: readonly string[] }>> = {
   number: {
     start: "SET % 10",
@@ -70,6 +70,52 @@ const types: Readonly<Record<string, { readonly start: string; readonly commands
       ...["XGROUP CREATE % g 0", "XGROUP CREATE % g $", "DEL %"],
     ],
   },
+  "string, and one that is derived from it,": {
+    start: "SET % abc",
+    commands: [
+      "SET % xyz",
+      "APPEND % d",
+      "DEL %",
+      "SET %2 x",
+      "COPY % %2 REPLACE",
+      "RENAME % %2",
+      "RENAMENX % %2",
+      "BITOP NOT %2 %",
+      "MSETNX %2 y",
+    ],
+  },
+  "list, and one that is derived from it,": {
+    start: "RPUSH % c a b",
+    commands: ["LPUSH % x", "LPOP %", "RPUSH %2 y", "LMOVE % %2 LEFT RIGHT", "SORT % ALPHA STORE %2", "RENAME % %2"],
+  },
+  "set, and one that is derived from it,": {
+    start: "SADD % a b",
+    commands: [
+      "SADD % x",
+      "SREM % a",
+      "SADD %2 b",
+      "SMOVE % %2 a",
+      "SUNIONSTORE %2 %",
+      "SDIFFSTORE %2 % %2",
+      "SINTERSTORE %2 %",
+    ],
+  },
+  "sorted set, and one that is derived from it,": {
+    start: "ZADD % 1 a 2 b",
+    commands: [
+      "ZINCRBY % 2 a",
+      "ZREM % b",
+      "ZADD %2 3 c",
+      "ZUNIONSTORE %2 2 % %2",
+      "ZINTERSTORE %2 1 %",
+      "ZDIFFSTORE %2 1 %",
+      "ZRANGESTORE %2 % 0 0",
+    ],
+  },
+  "HyperLogLog, and one that is derived from it,": {
+    start: "PFADD % a b",
+    commands: ["PFADD % c", "PFADD %2 d", "PFMERGE %2 %"],
+  },
   HyperLogLog: { start: "PFADD % a b", commands: ["PFADD % c", "PFADD % d e", "PFMERGE % %", "DEL %"] },
 };
 
@@ -82,7 +128,7 @@ for (const [type, { start, commands }] of Object.entries(types)) {
     });
     await cluster.clock.until(() => cluster.nodes.every(({ running }) => running.node.logs.hasLogs), 10_000);
     const run = (node: number, command: string, key: string) =>
-      cluster.call(node, ...command.split(" ").map((word) => word === "%" ? key : word));
+      cluster.call(node, ...command.split(" ").map((word) => word.replace("%", key)));
     const pairs = commands.flatMap((one) => commands.map((other) => [one, other] as const));
     const keys = pairs.map(([one, other]) => `${one} | ${other}`);
     for (const key of keys) await run(0, start, key);
@@ -94,6 +140,7 @@ for (const [type, { start, commands }] of Object.entries(types)) {
       await run(1, other, keys[i]!);
     }
     cluster.heal(0, 1);
+    keys.push(...keys.map((key) => `${key}2`));
     const valuesAt = async (node: number) => {
       const values = await Promise.all(keys.map((key) => cluster.call(node, "DEBUG", "DIGEST-VALUE", key)));
       const times = await Promise.all(keys.map((key) => cluster.call(node, "PEXPIRETIME", key)));

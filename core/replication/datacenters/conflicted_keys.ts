@@ -79,16 +79,21 @@ export class ConflictedKeys {
       // The value of a snapshot that was taken.
       const isTaken = effects.length === 0 && !this.#settles;
       if (isTaken) { for (const name of operations.flatMap(namesOf)) changedIn.set(name, SETTLED); }
+      const isOwn = datacenter === replicaSet.datacenter;
+      const isDivergent = isOwn && !log.isFirstAt(id, position);
       for (const effect of effects) {
         for (const name of namesOf(effect)) {
           const other = changedIn.get(name);
           if (other === SETTLED) continue;
+          // The snapshot that a third datacenter asks for can have arrived before its request.
+          if (effect.elements[0] === REQUEST && isSnapshot(effect) && !this.#settles && !isOwn) continue;
           if (isSnapshot(effect)) {
             this.received(effect, datacenter);
             // Another datacenter may not have had the snapshot when it changed the key.
             if (other !== undefined && other !== replicaSet.datacenter) this.add(name);
             changedIn.set(name, SETTLED);
-          } else if (isOrdered(effect)) {
+          } else if (isDivergent) this.settle(name);
+          else if (isOrdered(effect)) {
             if (other !== undefined && other !== datacenter) this.add(name);
             changedIn.set(name, datacenter);
           }
@@ -144,7 +149,9 @@ export class ConflictedKeys {
     datastore.apply(
       EffectList.of(values),
       new Applying((isRefused) => {
-        if (!isRefused) this.#log([], values);
+        if (!isRefused) return this.#log([], values);
+        // The datastore has no room now.
+        for (const name of values.flatMap(namesOf)) this.settle(name);
       }),
     );
   }

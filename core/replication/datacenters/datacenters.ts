@@ -13,14 +13,13 @@
  * order of the timestamps (log/merge.ts). Other changes are applied when they arrive. Where their order matters, such as
  * for a list that two datacenters change at the same time, one of them settles the value (conflicted_keys.ts).
  */
-import type { EntryId, KeyName } from "../../effects/effect.ts";
+import type { EntryId } from "../../effects/effect.ts";
 import { EffectList } from "../../effects/effect_list.ts";
 import type { Entry } from "../../effects/log_entry.ts";
 import { ConflictedKeys } from "./conflicted_keys.ts";
 import { CopiedKeys } from "./copied_keys.ts";
 import { DroppedChanges } from "../log/dropped_changes.ts";
 import { Applying } from "../replica/datastore_link.ts";
-import { nameOf } from "../log/entry_log.ts";
 import type { LogReplica } from "../replica/log_replica.ts";
 import { datacenterOf } from "../log_rules.ts";
 import { LogStreams } from "./log_streams.ts";
@@ -80,7 +79,10 @@ export class Datacenters {
       receivedFrom: (datacenter) => this.streams.receivedFrom(datacenter),
       onConflict: (name) => this.#conflicts.add(name),
       onSnapshot: (value, datacenter) => this.#conflicts.received(value, datacenter),
+      onUnnoticed: (name) => this.#conflicts.settle(name),
       lateForm: (effect) => replica.node.lateForm(effect),
+      keysOf: (effect) => replica.node.keysOf(effect),
+      now: () => replica.node.now,
     });
     this.dropped = new DroppedChanges(replica.log);
     this.#copied = new CopiedKeys(replica);
@@ -108,10 +110,10 @@ export class Datacenters {
     this.#conflicts.begin();
     this.#pull();
   }
-  /** These keys have changed in a way that no log has, so each datacenter may make another value of it. */
-  settle(keys: readonly KeyName[]): void {
+  /** Only this datacenter knows that these keys may differ from those of others. `names`: see `nameOf`. */
+  settle(names: readonly string[]): void {
     if (this.#replica.replicaSet.remote.length === 0) return;
-    for (const { database, key } of keys) this.#conflicts.settle(nameOf(database, key));
+    for (const name of names) this.#conflicts.settle(name);
   }
   /** Its followers have acknowledged entries, which may now be sent. */
   onAck(): void {

@@ -1,30 +1,33 @@
 import { decodeLatin1 } from "../../lib/bytes.ts";
-import { type Effect, EffectKind, type EntryId } from "../../effects/effect.ts";
+import { type Effect, EffectKind, type EntryId, type KeyName } from "../../effects/effect.ts";
+import { DerivedKeys } from "../../effects/derived_keys.ts";
 import type { EffectList } from "../../effects/effect_list.ts";
-import type { Entry, EntryHead } from "../../effects/log_entry.ts";
+import type { Entry } from "../../effects/log_entry.ts";
 import { nameOf } from "../log/entry_log.ts";
 import { TIMESTAMPS_PER_MS } from "../log/hybrid_clock.ts";
 import { isNewer, KeyChanges, NEVER, newer, type Time, timeOf } from "../log/key_changes.ts";
-import type { LogReplicaSet } from "../log_node.ts";
+import type { LogNode, LogReplicaSet } from "../log_node.ts";
 import { datacenterOf } from "../log_rules.ts";
-import { type Change, changesAllKeys, isSnapshot, namesOf, withNewer, withoutExact } from "../log/merge.ts";
+import { type Change, changesAllKeys, isOrdered, isSnapshot, namesOf, withNewer, withoutExact } from "../log/merge.ts";
 import type { StoredLog } from "../log/stored_log.ts";
 import { sharedEnd, type VersionVector } from "../log/version_vector.ts";
 
 /** Names of keys in the index. Beyond it, and beyond those that the log can have, the index is emptied. */
 const NAMES_MAX = 300_000;
 /** By how much the clocks of two datacenters may differ without a loss of entries of a stream that both add to. */
-const SKEW = 10_000 * TIMESTAMPS_PER_MS;
+const SKEW_MS = 10_000;
+const SKEW = SKEW_MS * TIMESTAMPS_PER_MS;
 
-export interface RecentChangesParts {
+export interface RecentChangesParts extends Pick<LogNode, "lateForm" | "keysOf"> {
+  now(): number;
   /** What a datacenter has told about its log last. */
   receivedFrom(datacenter: number): VersionVector;
   /** Two datacenters have changed this key at the same time, in a way for which the order matters. */
   onConflict(name: string): void;
   /** Another datacenter has settled the value of a key. */
   onSnapshot(value: Effect, datacenter: number): void;
-  /** See Protocol. */
-  lateForm(effect: Effect): Effect;
+  /** The key may differ from that of another datacenter, which can't notice it. */
+  onUnnoticed(name: string): void;
 }
 
 /**
@@ -50,10 +53,15 @@ export class RecentChanges {
   /** Entries that aren't in the index are older. */
   #since = Infinity;
 
+  /** Set if there are three datacenters or more: the change of a key can then arrive behind an entry that has read it. */
+  readonly #derived: DerivedKeys | undefined;
+
   constructor(log: StoredLog, replicaSet: LogReplicaSet, parts: RecentChangesParts) {
     this.#log = log;
     this.#replicaSet = replicaSet;
     this.#parts = parts;
+    const hasThird = new Set(replicaSet.remote.map(({ datacenter }) => datacenter)).size > 1;
+    if (hasThird) this.#derived = new DerivedKeys(parts.keysOf, parts.now, SKEW_MS);
   }
 
   /** To be called when the log may have changed otherwise than by new entries. */
@@ -79,8 +87,9 @@ export class RecentChanges {
     const merged: Entry[] = [];
     this.#merged.clear();
     const datacenters = new Set(entries.map(({ id }) => datacenterOf(id.epoch)));
-    const hasLateForm = (effect: Effect) => effect.kind === EffectKind.Add && this.#parts.lateForm(effect) !== effect;
-    const margin = entries.some(({ effects }) => effects.some(hasLateForm)) ? SKEW : 0;
+    const needsPast = (effect: Effect) =>
+      effect.readsOtherKeys || (isOrdered(effect) && this.#parts.lateForm(effect) !== effect);
+    const margin = entries.some(({ effects }) => effects.some(needsPast)) ? SKEW : 0;
     this.#include(
       entries.reduce((min, { timestamp }) => Math.min(min, timestamp), Infinity) - margin,
       Math.min(...datacenters.values().map((datacenter) => this.#sharedWith(datacenter))),
@@ -107,19 +116,45 @@ export class RecentChanges {
     const operations = isRecent ? this.#mergedWithNewer(entry, merged, overwrites) : entry.effects;
     const conflicts = new Set(entry.effects.filter((effect) => this.#conflicts(effect, entry)).flatMap(namesOf));
     for (const name of conflicts) this.#parts.onConflict(name);
+    for (const effect of entry.effects) this.#checkSources(effect, entry);
     const mayBeLate = isRecent || conflicts.size > 0 ||
-      entry.effects.some((effect) => this.#hasOtherWriter(effect, entry));
+      entry.effects.some((effect) =>
+        isOrdered(effect) && namesOf(effect).some((name) => this.#hasOtherWriter(name, entry))
+      );
     return mayBeLate ? operations.map((effect) => this.#parts.lateForm(effect)) : operations;
   }
   /**
-   * True if another datacenter than that of the entry may have added to the key lately. Even if that one knew of it, the
+   * True if another primary than that of the entry may have changed the key lately. Even if that one knew of it, the
    * values can differ until they are settled: each has given other IDs to the entries of a stream that came late.
    */
-  #hasOtherWriter(effect: Effect, { id, timestamp }: Entry): boolean {
-    if (effect.kind !== EffectKind.Add) return false;
+  #hasOtherWriter(name: string, { id, timestamp }: Entry): boolean {
     // The log has lost what was before.
     if (this.#after > 0 && this.#since > timestamp - SKEW) return true;
-    return namesOf(effect).some((name) => this.#keys.get(name)?.hasOtherWriter(datacenterOf(id.epoch)));
+    return this.#keys.get(name)?.isOnlyOf(id.epoch, timestamp - SKEW) === false;
+  }
+  /** A key that is derived from others (`SUNIONSTORE d s`) can differ if these did at that time. */
+  #checkSources(effect: Effect, entry: Entry): void {
+    const { database, keys, readsOtherKeys } = effect;
+    const settle = (key: KeyName) => this.#settle(nameOf(key.database, key.key), entry);
+    if (this.#derived !== undefined) { for (const key of keys) this.#derived.take({ database, key }).forEach(settle); }
+    if (!readsOtherKeys) return;
+    this.#derived?.add([effect]);
+    const isKnown = this.#knownBy(entry);
+    const mayDiffer = ({ key }: KeyName) => {
+      const changes = this.#keys.get(nameOf(database, key));
+      if (changes === undefined) return false;
+      const { mixedAt, overwrites, sums, ordered, knownOverwrites, knownSums, knownOrdered } = changes;
+      const areKnown = (positions: number[], known: number[]) =>
+        this.#areKnown(positions, known, datacenterOf(entry.id.epoch), isKnown);
+      return mixedAt >= entry.timestamp - SKEW || !areKnown(overwrites, knownOverwrites) ||
+        !areKnown(sums, knownSums) || !areKnown(ordered, knownOrdered);
+    };
+    if (this.#parts.keysOf(effect).some(mayDiffer)) { for (const key of keys) settle({ database, key }); }
+  }
+  #settle(name: string, { timestamp }: Entry): void {
+    this.#parts.onUnnoticed(name);
+    const changes = this.#changesOf(name);
+    changes.mixedAt = Math.max(changes.mixedAt, timestamp);
   }
 
   // ---- The order of the timestamps
@@ -180,16 +215,21 @@ export class RecentChanges {
     const { kind } = effect;
     if (kind === EffectKind.Overwrite || kind === EffectKind.Exact) return false;
     const datacenter = datacenterOf(entry.id.epoch);
-    const received = this.#parts.receivedFrom(datacenter);
-    // Otherwise it may have got some of it later.
-    const hadIt = received.lastOf(entry.id.epoch) < entry.id.position;
-    const isKnown = (id: EntryId) => datacenterOf(id.epoch) === datacenter || (hadIt && received.has(id));
+    const isKnown = this.#knownBy(entry);
     return namesOf(effect).some((name) => {
       const changes = this.#keys.get(name);
       if (changes === undefined) return false;
       return !this.#areKnown(changes.ordered, changes.knownOrdered, datacenter, isKnown) ||
         (kind !== EffectKind.Commutative && !this.#areKnown(changes.sums, changes.knownSums, datacenter, isKnown));
     });
+  }
+  /** Tells which entries the other datacenter certainly had when it logged this one. */
+  #knownBy({ id: { epoch, position } }: Entry): (id: EntryId) => boolean {
+    const datacenter = datacenterOf(epoch);
+    const received = this.#parts.receivedFrom(datacenter);
+    // Otherwise it may have got some of it later.
+    const hadIt = received.lastOf(epoch) < position;
+    return (id) => datacenterOf(id.epoch) === datacenter || (hadIt && received.has(id));
   }
   /** `known`: see KeyChanges. */
   #areKnown(
@@ -249,9 +289,12 @@ export class RecentChanges {
   };
   /** `position`: 0 if the log doesn't have the change yet. */
   #addKey(name: string, kind: EffectKind, time: Time, position: number): void {
+    this.#changesOf(name).add(kind, time, position, this.#log.oldest);
+  }
+  #changesOf(name: string): KeyChanges {
     let changes = this.#keys.get(name);
     if (changes === undefined) this.#keys.set(name, changes = new KeyChanges());
-    changes.add(kind, time, position, this.#log.oldest);
+    return changes;
   }
   /**
    * Indexes the entries that are new in the log. Called often, so that nothing is left to do at once when the link to
@@ -271,7 +314,7 @@ export class RecentChanges {
     let after = this.#after;
     while ((this.#since > timestamp || after > position) && after > log.oldest) {
       const entry = log.headAt(after);
-      if (this.#isFromHere(entry, after)) this.#since = entry.timestamp;
+      if (log.isFirstAt(entry.id, after)) this.#since = entry.timestamp;
       after--;
     }
     if (after === this.#after) return;
@@ -279,23 +322,15 @@ export class RecentChanges {
     this.#begin(Math.max(log.oldest, Math.min(after, 2 * this.#after - log.end)));
     this.advance();
   }
-  /** The entries up to this position are older. */
+  /** The entries up to this position are older: a primary gives its own later timestamps than all that its log has. */
   #positionBefore(timestamp: number): number {
     const log = this.#log;
     let position = log.end;
     for (; position > log.oldest; position--) {
       const entry = log.headAt(position);
-      if (entry.timestamp < timestamp && this.#isFromHere(entry, position)) break;
+      if (entry.timestamp < timestamp && log.isFirstAt(entry.id, position)) break;
     }
     return position;
-  }
-  /**
-   * It was logged first at this position, not merged. A primary gives its entries later timestamps than all that its
-   * log has.
-   */
-  #isFromHere({ id: { epoch, position } }: EntryHead, at: number): boolean {
-    if (position !== at || datacenterOf(epoch) !== this.#replicaSet.datacenter) return false;
-    return this.#log.epochs.findLast(({ start }) => start < position)?.epoch === epoch;
   }
 }
 

@@ -1,6 +1,5 @@
 import { EffectKind } from "../../effects/effect.ts";
 import type { EntryHead } from "../../effects/log_entry.ts";
-import { datacenterOf } from "../log_rules.ts";
 
 /** When an entry was logged. Entries of different datacenters are merged in this order. */
 export interface Time {
@@ -21,7 +20,6 @@ export function newer(a: Time, b: Time): Time {
 
 /** Positions of a key that are kept, even if the log no longer has the entries. */
 const POSITIONS_MIN = 16;
-const SEVERAL = -1;
 
 /** What has happened to a key: its changes, as positions in the log. */
 export class KeyChanges {
@@ -34,21 +32,25 @@ export class KeyChanges {
   readonly ordered: number[] = [];
   /** Those of them that remove elements. */
   readonly removals: number[] = [];
-  /** For each datacenter, the position up to which it knew all sums, and all ordered changes, when it was asked last. */
+  /** For each datacenter, the position up to which it knew all changes of each kind when it was asked last. */
+  readonly knownOverwrites: number[] = [];
   readonly knownSums: number[] = [];
   readonly knownOrdered: number[] = [];
-  /** The datacenter that has made all these changes, or `SEVERAL`. */
-  #writer: number | undefined;
+  /** The epoch of the last change, in the order of the log. */
+  #epoch: number | undefined;
+  /** The newest timestamp at the time when a change last followed one of another epoch. */
+  mixedAt = -Infinity;
 
-  hasOtherWriter(datacenter: number): boolean {
-    return this.#writer !== datacenter;
+  /** True if all changes since this timestamp are of this epoch. */
+  isOnlyOf(epoch: number, since: number): boolean {
+    return this.#epoch === epoch && this.mixedAt < since;
   }
 
   /** `position`: 0 if the log doesn't have it yet. The log has no entries up to `after`. */
   add(kind: EffectKind, time: Time, position: number, after: number): void {
     this.changed = newer(this.changed, time);
-    const writer = datacenterOf(time.epoch);
-    this.#writer = (this.#writer ?? writer) === writer ? writer : SEVERAL;
+    if ((this.#epoch ?? time.epoch) !== time.epoch) this.mixedAt = this.changed.timestamp;
+    this.#epoch = time.epoch;
     if (kind === EffectKind.Overwrite) this.overwritten = newer(this.overwritten, time);
     if (position === 0 || kind === EffectKind.Exact) return;
     const positions = kind === EffectKind.Overwrite

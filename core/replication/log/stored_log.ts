@@ -279,6 +279,10 @@ export class StoredLog extends EntryLog implements LogPosition {
     if (names !== undefined) { for (const name of before!) names.add(name); }
     return names;
   }
+  /** True if the entry at `position` was logged there first, not merged. */
+  isFirstAt(id: EntryId, position: number): boolean {
+    return id.position === position && this.epochs.findLast(({ start }) => start < position)?.epoch === id.epoch;
+  }
   /** True if the log has, or had, this entry; or if it has followed the epoch up to this position. */
   has(id: EntryId): boolean {
     if (this.version.has(id)) return true;

@@ -168,7 +168,7 @@ export class CatchUp {
   }
   /** What gets into the log for entries that this datacenter logged and this log lacks. */
   merge(entries: readonly Entry[]): Entry[] {
-    const { log, replicaSet, node } = this.#replica;
+    const { log, replicaSet, node, datacenters } = this.#replica;
     const { rules, counters } = node;
     const discarded: EntryId[] = [];
     // Other datacenters send their own entries again. One that stands for copies says nothing about the data here.
@@ -184,6 +184,8 @@ export class CatchUp {
       const isDone = request !== undefined &&
         (log.findRequest(request) !== undefined || requests.has(textOf(request)));
       if (request !== undefined) requests.add(textOf(request));
+      // Other datacenters may have got it from the former primary: in another order, or in addition to its retry.
+      if (entry.isRepliedEarly) datacenters.settle(entry.effects.flatMap(namesOf));
       const isNoop = rules.isDiscarded(entry) || rules.isKnown(isDone);
       if (isNoop) {
         discarded.push(entry.id);

@@ -49,6 +49,8 @@ interface HeldTask {
   readonly failed: () => void;
   /** It waits until the datastore has answered everything. */
   readonly needsAnswers: boolean;
+  /** True if it needn't wait for this number of calls that are still without an answer. */
+  readonly passes?: ((calls: number) => boolean) | undefined;
 }
 
 const ignore = () => {};
@@ -125,13 +127,16 @@ export class DatastoreLink implements ExecuteTask, ApplyTask, CopyTask {
   inOrder(run: () => void, failed: () => void = ignore): void {
     this.#hold({ run, failed, needsAnswers: false });
   }
-  /** The same, but `run` waits until the datastore has answered all earlier calls. */
-  whenAnswered(run: () => void, failed: () => void = ignore): void {
-    this.#hold({ run, failed, needsAnswers: true });
+  /** Like `inOrder`, but `run` also waits until the datastore has answered all earlier calls, or `passes` the rest. */
+  whenAnswered(run: () => void, failed: () => void = ignore, passes?: HeldTask["passes"]): void {
+    this.#hold({ run, failed, needsAnswers: true, passes });
+  }
+  #mustWait({ needsAnswers, passes }: HeldTask): boolean {
+    return needsAnswers && this.#inFlight.length > 0 && passes?.(this.#inFlight.length) !== true;
   }
   #hold(task: HeldTask): void {
     if (this.isDown) return task.failed();
-    if (!this.isHolding && !(task.needsAnswers && this.#inFlight.length > 0)) return task.run();
+    if (!this.isHolding && !this.#mustWait(task)) return task.run();
     this.heldCount++;
     if (task.needsAnswers) this.#barriers++;
     this.#held.push(task);
@@ -140,7 +145,7 @@ export class DatastoreLink implements ExecuteTask, ApplyTask, CopyTask {
     if (this.#isRunningHeld) return;
     this.#isRunningHeld = true;
     while (this.#held.length > 0 && this.#exclusive === undefined) {
-      if (this.#held.at(0)!.needsAnswers && this.#inFlight.length > 0) break;
+      if (this.#mustWait(this.#held.at(0)!)) break;
       const task = this.#held.shift()!;
       if (task.needsAnswers) this.#barriers--;
       task.run();

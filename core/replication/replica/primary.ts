@@ -14,7 +14,7 @@ import type { Entry, RequestId } from "../../effects/log_entry.ts";
 import { Reply, ReplyKind } from "../../reply.ts";
 import { BlockedRequests } from "./blocked_requests.ts";
 import { Copying } from "./datastore_link.ts";
-import { textOf } from "../log/entry_log.ts";
+import { nameOf, textOf } from "../log/entry_log.ts";
 import { Execution } from "./execution.ts";
 import { FlowControl } from "./flow_control.ts";
 import { Followers } from "./followers.ts";
@@ -44,6 +44,8 @@ export class Primary {
   readonly #executions = new Deque<Execution>();
   /** Requests that were sent again, and are running. */
   readonly #retrying = new Set<string>();
+  /** Requests that were looked up in the log in vain, and that the datastore has now. */
+  readonly #rerun = new Set<string>();
   /**
    * Set after a pause of the process: it serves nothing until its followers have acknowledged this round. 0 for none.
    */
@@ -102,7 +104,7 @@ export class Primary {
       // Other datacenters may have newer changes of these keys. They get copies, which they merge.
       const entry = { id, timestamp: timestamps.next(), effects: [], operations: values, isRepliedEarly: false };
       this.append({ ...entry, request: undefined, isRetry: false, reply: NO_BYTES });
-      this.#replica.datacenters.settle(log.uncertainKeys);
+      this.#replica.datacenters.settle(log.uncertainKeys.map(({ database, key }) => nameOf(database, key)));
       log.uncertainKeys = [];
     };
     datastore.copyKeys(log.uncertainKeys, new Copying(copied));
@@ -118,6 +120,7 @@ export class Primary {
     this.#unmetSince.fill(Infinity);
     this.followers.clear();
     this.#retrying.clear();
+    this.#rerun.clear();
     this.#refused.clear();
     replica.primaryChanged();
     this.replies.retryAll();
@@ -139,9 +142,12 @@ export class Primary {
     const wasRetried = log.wasRetried(id) || (this.#retrying.size > 0 && this.#retrying.has(textOf(id)));
     const needsLog = (kind >= CommandKind.Watch && !isBlocking(kind)) || watched !== undefined;
     if (needsLog || rules.looksUpRequest(request.isRetry, wasRetried)) {
-      if (request.isRetry) this.#retrying.add(textOf(id));
+      const name = textOf(id);
+      if (request.isRetry) this.#retrying.add(name);
       const kept = keepRequest(request);
-      return datastore.whenAnswered(() => this.#lookUp(from, kept), () => this.failed(from, kept));
+      // A whole pipeline can be sent again. One of its requests needn't wait for the answers to the others.
+      const passes = (calls: number) => !needsLog && calls === this.#rerun.size && !this.#rerun.has(name);
+      return datastore.whenAnswered(() => this.#lookUp(from, kept), () => this.failed(from, kept), passes);
     }
     if (!datastore.isHolding) return this.#run(from, request);
     const kept = keepRequest(request);
@@ -227,8 +233,9 @@ export class Primary {
     const { epoch } = log.epoch;
     const isChanged = watched !== undefined &&
       (watched.since.epoch !== epoch || log.hasChanged(watched.keys, watched.since.position, awaited.length > 0));
-    if (!isChanged) return this.#run(from, request);
-    this.executed(from, request, Reply.of(watched.changedReply), noEffects, false);
+    if (isChanged) return this.executed(from, request, Reply.of(watched.changedReply), noEffects, false);
+    this.#rerun.add(textOf(id));
+    this.#run(from, request);
   }
 
   /** Replies with the end of the log, and whether watched keys exist there. */
@@ -321,6 +328,7 @@ export class Primary {
   /** A retry is no longer running. */
   #retried(id: RequestId): void {
     if (this.#retrying.size > 0) this.#retrying.delete(textOf(id));
+    if (this.#rerun.size > 0) this.#rerun.delete(textOf(id));
   }
   /** The command wasn't run. */
   failed(from: number, request: LogRequest, outcome: Outcome = RETRY): void {

@@ -366,6 +366,8 @@ export class LogCoordinator {
     const key = this.#keyOf(id);
     const pending = this.#pending.get(key) ?? this.#takeBatched(id, from);
     if (pending === undefined || pending.target !== from) return;
+    // Otherwise a long pipeline that was sent again would be sent once more, and so on, before its turn has come.
+    if (outcome.type === "done" && pending.wasBatched) this.#repliedAt = this.#node.now;
     if (!this.#node.rules.isLatestAttempt(attempt, pending.attempt)) return;
     if (outcome.type === "done") {
       const latest = pending.attempt;

@@ -1,6 +1,9 @@
-/** Effects of other datacenters that would fail if they arrive behind newer changes of their key. */
-import { equalsIgnoreCase } from "../../../core/lib/bytes.ts";
-import type { Effect } from "../../../core/effects/effect.ts";
+/** What it takes to merge effects that arrive behind newer changes of their keys. */
+import { assert } from "../../../core/lib/assert.ts";
+import { KeyList, type Request } from "../../../core/request.ts";
+import { findKeys } from "../commands/multi_key.ts";
+import { decodeLatin1, equalsIgnoreCase } from "../../../core/lib/bytes.ts";
+import type { Effect, KeyName } from "../../../core/effects/effect.ts";
 import { commandOf } from "../wire/build_request.ts";
 import type { CommandTable } from "../commands/command_table.ts";
 import { RedisRequestParser } from "../wire/request_parser.ts";
@@ -18,17 +21,42 @@ for i=1,#facts,2 do
 end
 return redis.call('XADD',key,unpack(ARGV))`;
 
-export function lateFormIn(table: CommandTable): (effect: Effect) => Effect {
-  const parser = new RedisRequestParser(table, { maxRequestBytes: Infinity });
-  return (effect) => {
+/** Lua's `unpack` returns at most 8,000 values. */
+const ARGS_MAX = 7_900;
+
+export class LateEffects {
+  readonly #parser: RedisRequestParser;
+  readonly #keys = new KeyList();
+
+  constructor(table: CommandTable) {
+    this.#parser = new RedisRequestParser(table, { maxRequestBytes: Infinity });
+  }
+
+  /** See `Protocol.lateForm`. */
+  readonly lateForm = (effect: Effect): Effect => {
     const { bytes } = effect;
     const name = bytes.indexOf(0x0a, bytes.indexOf(0x0a) + 1) + 1;
     if (!equalsIgnoreCase(bytes, name, name + 4, "xadd") || bytes[name + 4] !== 0x0d) return effect;
-    parser.reset();
-    if (parser.parse(bytes, 0, bytes.length) !== bytes.length) return effect;
-    const { request } = parser;
+    const request = this.#parse(effect);
+    if (request === undefined || request.argCount > ARGS_MAX) return effect;
     const args = Array.from({ length: request.argCount - 2 }, (_, i) => request.arg(i + 2));
     const place = String(idArgOf(request) - 1);
     return { ...effect, bytes: commandOf("EVAL", ADD, "1", request.arg(1), place, ...args) };
   };
+  /** See `Protocol.keysOfEffect`. */
+  readonly keysOf = (effect: Effect): readonly KeyName[] => {
+    const request = this.#parse(effect);
+    assert(request !== undefined, "an effect that reads other keys is one command");
+    const keys = this.#keys;
+    keys.clear();
+    findKeys(request, keys);
+    const textAt = (arg: number) => decodeLatin1(request.bytes, request.argStart(arg), request.argEnd(arg));
+    return Array.from(keys.args.subarray(0, keys.count), (arg) => ({ database: effect.database, key: textAt(arg) }));
+  };
+
+  /** Returns undefined for several commands, which copy a value. */
+  #parse({ bytes }: Effect): Request | undefined {
+    this.#parser.reset();
+    return this.#parser.parse(bytes, 0, bytes.length) === bytes.length ? this.#parser.request : undefined;
+  }
 }

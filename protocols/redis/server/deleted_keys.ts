@@ -13,8 +13,6 @@
 import { decodeLatin1 } from "../../../core/lib/bytes.ts";
 import { type Effect, EffectKind, type KeyName } from "../../../core/effects/effect.ts";
 import type { EffectList } from "../../../core/effects/effect_list.ts";
-import type { Protocol } from "../../../core/protocol.ts";
-import { KeyList, type Request } from "../../../core/request.ts";
 import type { DeletedKey } from "./codec.ts";
 
 /** Missing keys that are remembered; then the oldest are forgotten. */
@@ -122,17 +120,6 @@ export class DeletedKeys {
   }
 }
 
-/** Those that it reads or changes. */
-export function keysOf(request: Request, protocol: Pick<Protocol, "findKeys">): readonly KeyName[] {
-  const keys = new KeyList();
-  protocol.findKeys(request, keys);
-  const { bytes, database } = request;
-  const nameAt = (arg: number) => ({
-    database,
-    key: decodeLatin1(bytes, request.argStart(arg), request.argEnd(arg)),
-  });
-  return [...keys.args.subarray(0, keys.count)].map(nameAt);
-}
 export function nameOf({ database, key }: KeyName): string {
   return `${database} ${key}`;
 }

@@ -32,7 +32,6 @@ import { noSink, Reply, ReplyKind, type ReplySink } from "../../../core/reply.ts
 import type { Request } from "../../../core/request.ts";
 import { NO_TOUCH } from "../../../core/session.ts";
 import { Applying, type CallOwner, Execution, Reading } from "./datastore_calls.ts";
-import { keysOf } from "./deleted_keys.ts";
 import type { Journal } from "./journal.ts";
 import { KeyCopies } from "./key_copies.ts";
 import { removeKeys } from "./key_removal.ts";
@@ -94,7 +93,7 @@ export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica,
       copyValues: (keys, copied) => this.#copies.copyKeys(keys, { copied, failed: () => copied(undefined) }),
       deletionOf: (key) => codec.deletionOf(key),
       expiryOf: (effect) => codec.expiryOf(effect),
-      keysOf: (effect) => this.#keysOf(effect),
+      keysOf: (effect) => parts.protocol.keysOfEffect!(effect),
       findUnextended: (effects, reply) => codec.findUnextended(effects, reply),
       onChanges: () => parts.onUnlogged(),
       onWrong: () => parts.journal.logChanged(range.replicaSet),
@@ -298,10 +297,6 @@ export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica,
   }
   takeWrongKeys(ageMs: number): readonly KeyName[] {
     return this.#reported.takeWrong(ageMs);
-  }
-  /** Also those that it reads. */
-  #keysOf({ bytes, database }: Effect): readonly KeyName[] {
-    return keysOf(this.#parse({ bytes, start: 0, end: bytes.length, database, replyFormat: 0 }), this.#parts.protocol);
   }
   #noEffects(): EffectList {
     this.#effects.clear();

@@ -16,8 +16,8 @@ import { type Effect, EffectKind, type KeyName } from "../../../core/effects/eff
 import { EffectList } from "../../../core/effects/effect_list.ts";
 import type { Reply } from "../../../core/reply.ts";
 import { DeletedKeys, type EffectBytes, nameOf } from "./deleted_keys.ts";
-import { DerivedKeys } from "./derived_keys.ts";
-import type { RecentOverwrites } from "./recent_overwrites.ts";
+import { DerivedKeys } from "../../../core/effects/derived_keys.ts";
+import { LATE_MS, type RecentOverwrites } from "./recent_overwrites.ts";
 import type { DeletedKey } from "./codec.ts";
 
 export interface ReportedKeysParts {
@@ -75,7 +75,7 @@ export class ReportedKeys {
 
   constructor(parts: ReportedKeysParts) {
     this.#parts = parts;
-    this.#derived = new DerivedKeys((effect) => parts.keysOf(effect), () => parts.now());
+    this.#derived = new DerivedKeys((effect) => parts.keysOf(effect), () => parts.now(), LATE_MS);
     this.#deleted = new DeletedKeys({ ...parts, keysReadBy: parts.keysOf });
   }
 
@@ -145,8 +145,8 @@ export class ReportedKeys {
   }
   /** Keys that were derived from these, which may have expired before that. */
   #addDerived(): void {
-    for (const name of this.#asked.keys()) {
-      for (const key of this.#derived.take(name)) {
+    for (const source of this.#asked.values()) {
+      for (const key of this.#derived.take(source)) {
         if (this.#isPrimary) this.#add({ ...key, isEvicted: false });
         else this.#deleted.addWrong(key);
       }

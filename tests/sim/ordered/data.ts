@@ -103,7 +103,7 @@ const kinds: Readonly<Record<Change["type"], EffectKind>> = {
   increment: EffectKind.Commutative,
   add: EffectKind.Commutative,
   push: EffectKind.Add,
-  append: EffectKind.Add,
+  append: EffectKind.Other,
   remove: EffectKind.Remove,
   lease: EffectKind.Overwrite,
   use: EffectKind.Commutative,
@@ -120,7 +120,7 @@ function toEffect(change: Change): Effect {
     bytes,
     database: 0,
     keys: [change.key],
-    elements: change.type === "push" || change.type === "remove" || change.type === "append" ? [change.item] : [],
+    elements: change.type === "push" || change.type === "remove" ? [change.item] : [],
     readsOtherKeys: change.type === "copy",
   };
 }

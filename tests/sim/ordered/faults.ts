@@ -48,10 +48,10 @@ export class Faults {
     return isQuorum || (settings.faults !== "all" && this.deliversAll);
   }
   /**
-   * At `dc_one`, a new primary merges what the others have missed. A request that was done twice then counts once, and
-   * lists have another order. Another datacenter may already have the entries as they were.
+   * At `dc_one`, a request can be done on both sides of a partition. Another datacenter may get both, and then its value
+   * can be the one that all end up with.
    */
-  get keepsDatacentersEqual(): boolean {
+  get keepsCounts(): boolean {
     const { isQuorum, settings: { datacenters, faults } } = this.#cluster;
     return isQuorum || datacenters === 1 || faults === "none" || (faults === "datacenters" && this.deliversAll);
   }

@@ -15,7 +15,7 @@ import type { Heartbeat, Message } from "../../../core/replication/messages/mess
 import { isBatched } from "../../../core/replication/requests/batched_request.ts";
 import type { Reply as SentReply, ReplySink } from "../../../core/reply.ts";
 import { MemoryArchive } from "../../support/memory_archive.ts";
-import { type Command, lateForm, readReply, type Reply, toClientCommand } from "./data.ts";
+import { type Command, keysOfEffect, lateForm, readReply, type Reply, toClientCommand } from "./data.ts";
 import { type DatastoreProcess, isFull, type LogStorage, SimDatastore } from "./datastore.ts";
 import type { Network, Process } from "./network.ts";
 
@@ -119,6 +119,7 @@ export class SimNode implements Process<Packet> {
       isError: () => false,
       isFull: ({ bytes, start, end }) => isFull(bytes.subarray(start, end)),
       lateForm,
+      keysOf: (effect) => keysOfEffect(effect).map((key) => ({ database: 0, key })),
       rules,
     });
     this.runningLogs.start(id, nodes.filter((node) => node !== id), replicaSets);

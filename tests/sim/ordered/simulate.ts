@@ -26,7 +26,7 @@ const PROBLEMS_MAX = 20;
 /** So that most runs with several datacenters have more. */
 const EPOCHS_MAX = 10;
 /** Keys to which all datacenters add. After a cut that is longer than their logs reach back, they can differ. */
-const ADDED_EVERYWHERE = /^(counter|members|notes|events\d+)$/;
+const ADDED_EVERYWHERE = /^(counter|members( copy)?|notes|events\d+)$/;
 
 export interface Result extends Figures {
   readonly settings: Settings;
@@ -91,7 +91,7 @@ export function simulate(seed: number, options: RunOptions = {}): Result {
     network.runUntil(LAST_REQUEST + 1000);
     faults.repair();
     const repairedAt = network.now;
-    const areEqual = () => REPLICA_SETS.every((id) => findDifference(cluster, faults, id) === undefined);
+    const areEqual = () => REPLICA_SETS.every((id) => findDifference(cluster, id) === undefined);
     while (network.now < END) {
       network.runUntil(network.now + 100);
       if (!areEqual()) equalAfter = Infinity;
@@ -106,12 +106,12 @@ export function simulate(seed: number, options: RunOptions = {}): Result {
   }
 
   for (const id of REPLICA_SETS) {
-    const difference = findDifference(cluster, faults, id);
+    const difference = findDifference(cluster, id);
     if (difference !== undefined) problem(`replica set ${id}: ${difference}`);
     for (const [datacenter, logs] of replicaSets.entries()) {
       const { data } = cluster.datastoreOf(logs[id]!.replicas[0]!).storedOf(id);
       for (const workload of workloads) {
-        const isHere = faults.keepsDatacentersEqual || workload.datacenter === datacenter;
+        const isHere = faults.keepsCounts || workload.datacenter === datacenter;
         if (difference === undefined && workload.replicaSet === id && isHere) workload.check(data);
       }
       const lost = difference === undefined && faults.keepsExactlyOnce ? leases[id]?.check(data) : undefined;
@@ -125,13 +125,13 @@ export function simulate(seed: number, options: RunOptions = {}): Result {
 }
 
 /** All replicas of a replica set have the same data, and the logs of all datacenters the same entries. */
-function findDifference(cluster: Cluster, faults: Faults, replicaSet: number): string | undefined {
+function findDifference(cluster: Cluster, replicaSet: number): string | undefined {
   const copies = cluster.replicaSets.map((logs) =>
     logs[replicaSet]!.replicas.map((node) => cluster.datastoreOf(node).storedOf(replicaSet).data)
   );
   const groups = copies.map((some) => new Set(some.map(format)));
   const { datacenters, hasShortLogs, hasArchive } = cluster.settings;
-  if (datacenters > 1 && faults.keepsDatacentersEqual) {
+  if (datacenters > 1) {
     const isCompared = ([key]: [string, unknown]) => !hasShortLogs || hasArchive || !ADDED_EVERYWHERE.test(key);
     groups.push(new Set(copies.flat().map((data) => format(new Map([...data].filter(isCompared))))));
   }

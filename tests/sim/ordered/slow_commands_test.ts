@@ -10,7 +10,7 @@ import { settingsOf } from "./settings.ts";
 const REPLICA_SET = 0;
 
 for (const state of ["working", "frozen"] as const) {
-  Deno.test(`a primary is ${state === "frozen" ? "" : "not "}replaced while its engine is ${state}`, () => {
+  Deno.test(`a primary is ${state === "frozen" ? "" : "not "}replaced while its datastore is ${state}`, () => {
     const topology = { datacenters: 1, racks: 3, level: Consistency.Quorum, storage: "datastore" } as const;
     const settings = { ...settingsOf(2), ...topology, hasJournal: true, hasShortLogs: false, hasSlowDatastores: true };
     const cluster = new Cluster(1, settings, new LogRules());
@@ -41,3 +41,24 @@ for (const state of ["working", "frozen"] as const) {
     assert(replies.includes(4), "each request was run once");
   });
 }
+
+Deno.test("a long pipeline is sent once more after a takeover, and its requests don't wait for each other", () => {
+  const topology = { datacenters: 1, racks: 3, level: Consistency.Quorum, storage: "datastore" } as const;
+  const plain = { hasShortLogs: false, hasLargeValues: false, hasExpiry: false };
+  const settings = { ...settingsOf(2), ...topology, ...plain, hasJournal: true, hasSlowDatastores: true };
+  const cluster = new Cluster(1, settings, new LogRules());
+  const { network, nodes } = cluster;
+  for (const id of cluster.ids) cluster.start(id);
+  network.runUntil(1000);
+  const { replicas } = cluster.replicaSets[0]![REPLICA_SET]!;
+  const primary = replicas.find((id) => nodes.get(id)!.replicaOf(REPLICA_SET).isPrimary)!;
+  const node = nodes.get(replicas.at(-1)!)!;
+  cluster.datastoreOf(primary).state = "frozen";
+  const replies: (Reply | undefined)[] = [];
+  const count = 3000;
+  for (let i = 0; i < count; i++) {
+    node.submit(REPLICA_SET, { name: "incr", key: "counter" }, Consistency.Quorum, (reply) => replies.push(reply));
+  }
+  network.runUntil(network.now + 2 * TIMINGS.primaryTimeout);
+  assertEquals(replies, Array.from({ length: count }, (_, i) => i + 1));
+});

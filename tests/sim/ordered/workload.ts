@@ -194,7 +194,7 @@ export class Workload {
         const kind = random.below(5);
         const { datacenters } = this.#cluster.settings;
         if (kind === 0) return this.#request(client, { name: "del", key: "word" }, done);
-        if (kind === 1 && datacenters === 1) {
+        if (kind === 1) {
           return this.#request(client, { name: "copy", key: "members", other: "members copy" }, done);
         }
         if (kind === 2) {
@@ -350,7 +350,7 @@ export class Workload {
     if (!this.#faults.keepsAcknowledged) return;
     this.#checkCount(data, this.#own("tickets"), this.#ticketCount);
     if (this.#faults.keepsAdded) {
-      if (this.#faults.keepsDatacentersEqual) this.#checkCount(data, "counter", this.#shared.counter);
+      if (this.#faults.keepsCounts) this.#checkCount(data, "counter", this.#shared.counter);
       const members = new Set(itemsOf(data.get("members")));
       for (const member of this.#members) if (!members.has(member)) this.#problem(`set member ${member} is lost`);
       const notes = itemsOf(data.get("notes"));

@@ -26,6 +26,9 @@ function merge(
     onConflict: (name) => void conflicts.push(name),
     onSnapshot: () => {},
     lateForm: (effect) => effect,
+    keysOf: () => [],
+    onUnnoticed() {},
+    now: () => 0,
   });
   for (const [i, [timestamp, effect]] of logged.entries()) log.append(entryAt(i + 1, [effect], { timestamp }));
   const entries = received.map(([timestamp, effect], i) =>
@@ -86,6 +89,9 @@ Deno.test("RecentChanges.hasOthers() is false for a key whose changes the other 
     onConflict: () => {},
     onSnapshot: () => {},
     lateForm: (effect) => effect,
+    keysOf: () => [],
+    onUnnoticed() {},
+    now: () => 0,
   });
   log.append(entryAt(1, [overwrite("a")]));
   log.append(entryAt(2, [push("q", "x")]));

@@ -1,10 +1,8 @@
 /**
- * Remembers for a moment which keys the log has derived from others (`SUNIONSTORE d s`): if `s` had expired at that
- * time, `d` can differ between the replicas. That becomes known a little later.
+ * Remembers for a moment which keys the log has derived from others (`SUNIONSTORE d s`). If it turns out a little later
+ * that `s` wasn't the same everywhere at that time, `d` can differ too.
  */
-import type { Effect, KeyName } from "../../../core/effects/effect.ts";
-import { nameOf } from "./deleted_keys.ts";
-import { LATE_MS } from "./recent_overwrites.ts";
+import type { Effect, KeyName } from "./effect.ts";
 
 /** Sources that are remembered, and keys for each of them. */
 const SOURCES_MAX = 1_000;
@@ -21,9 +19,11 @@ export class DerivedKeys {
   readonly #derived = new Map<string, Derived>();
   readonly #keysReadBy: (effect: Effect) => readonly KeyName[];
   readonly #now: () => number;
+  readonly #keptMs: number;
 
   /** `keysReadBy` is called for effects with `readsOtherKeys`. */
-  constructor(keysReadBy: (effect: Effect) => readonly KeyName[], now: () => number) {
+  constructor(keysReadBy: (effect: Effect) => readonly KeyName[], now: () => number, keptMs: number) {
+    this.#keptMs = keptMs;
     this.#keysReadBy = keysReadBy;
     this.#now = now;
   }
@@ -51,11 +51,15 @@ export class DerivedKeys {
   }
 
   /** Returns the keys once that were derived from `source`. */
-  take(source: string): readonly KeyName[] {
+  take(source: KeyName): readonly KeyName[] {
     if (this.#derived.size === 0) return [];
-    const derived = this.#derived.get(source);
+    const derived = this.#derived.get(nameOf(source));
     if (derived === undefined) return [];
-    this.#derived.delete(source);
-    return this.#now() - derived.at < LATE_MS ? derived.keys : [];
+    this.#derived.delete(nameOf(source));
+    return this.#now() - derived.at < this.#keptMs ? derived.keys : [];
   }
+}
+
+function nameOf({ database, key }: KeyName): string {
+  return `${database} ${key}`;
 }
