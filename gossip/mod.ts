@@ -5,6 +5,7 @@
  *     links --bytes--> decode --> Gossiper --newer states--> Membership --ring, nodes down--> node
  *     links <--bytes-- encode <-- Gossiper <--live peers---- Membership <--phi-- FailureDetector
  */
+import { BinaryError } from "../core/lib/binary_codec.ts";
 import type { Clock } from "../core/system/clock.ts";
 import type { GossipDescription, GossipPort } from "../core/gossip_port.ts";
 import type { Logger } from "../core/system/logger.ts";
@@ -15,7 +16,7 @@ import { ApplicationState, valueOf } from "./endpoint_state.ts";
 import { FailureDetector } from "./failure_detector.ts";
 import { Gossiper } from "./gossiper.ts";
 import { Membership } from "./membership.ts";
-import { decodeMessage, encodeMessage, GossipFormatError, type GossipMessage } from "./messages.ts";
+import { decodeMessage, encodeMessage, type GossipMessage } from "./messages.ts";
 import { addressOf, toApplicationStates } from "./node_description.ts";
 
 export interface GossipOptions {
@@ -175,7 +176,7 @@ export class Gossip implements GossipPort {
     try {
       message = decodeMessage(bytes, start, end);
     } catch (error) {
-      if (!(error instanceof GossipFormatError)) throw error;
+      if (!(error instanceof BinaryError)) throw error;
       return this.#parts.logger.warn("invalid gossip message ignored: {reason}", { reason: error.message });
     }
     this.gossiper.receive(message, (reply) => answer(encodeMessage(reply)));

@@ -49,8 +49,9 @@ export class BinaryReader {
     return start;
   }
   /** The number of elements or bytes that follow. Each element takes at least one byte. */
-  count(): number {
+  count(max = Infinity): number {
     const count = integer.read(this);
+    if (count > max) throw new BinaryError(`expected a length of at most ${max}, got ${count}`);
     if (count > this.end - this.offset) {
       throw new BinaryError(`a length of ${count}, ${this.end - this.offset} bytes left`);
     }
@@ -80,7 +81,7 @@ export const integer: Codec<number> = {
       byte = input.byte();
       value += (byte & 127) * factor;
       factor *= 128;
-      if (value > Number.MAX_SAFE_INTEGER) throw new BinaryError("a number above 2 ** 53 - 1");
+      if (value > Number.MAX_SAFE_INTEGER || factor > 2 ** 56) throw new BinaryError("a number above 2 ** 53 - 1");
     }
     return value;
   },
@@ -138,7 +139,7 @@ export const byteString: Codec<Uint8Array> = {
   },
 };
 
-/** The same, but the result of `read` is borrowed: a part of the bytes that are read. */
+/** Like `byteString`, but the result of `read` is borrowed: a part of the bytes that are read. */
 export const byteRange: Codec<ByteRange> = {
   write({ bytes, start, end }, out) {
     integer.write(end - start, out);
@@ -196,7 +197,7 @@ export function added<T>(codec: Codec<T>): Codec<T | undefined> {
   return { write, read: (input) => input.offset === input.end ? undefined : read(input) };
 }
 
-export function list<T>(codec: Codec<T>): Codec<readonly T[]> {
+export function list<T>(codec: Codec<T>, countMax = Infinity): Codec<readonly T[]> {
   return {
     write(values, out) {
       integer.write(values.length, out);
@@ -204,10 +205,15 @@ export function list<T>(codec: Codec<T>): Codec<readonly T[]> {
     },
     read(input) {
       const values: T[] = [];
-      for (let count = input.count(); count > 0; count--) values.push(codec.read(input));
+      for (let count = input.count(countMax); count > 0; count--) values.push(codec.read(input));
       return values;
     },
   };
+}
+
+/** A value that is written as another one, such as a map as a list. */
+export function converted<T, W>(codec: Codec<W>, toWritten: (value: T) => W, fromWritten: (value: W) => T): Codec<T> {
+  return { write: (value, out) => codec.write(toWritten(value), out), read: (input) => fromWritten(codec.read(input)) };
 }
 
 export type Fields<T> = { readonly [K in keyof T]-?: Codec<T[K]> };

@@ -22,6 +22,11 @@ export function encode(text: string): Uint8Array<ArrayBuffer> {
   return encoder.encode(text) as Uint8Array<ArrayBuffer>;
 }
 
+export function isAscii(text: string): boolean {
+  for (let i = 0; i < text.length; i++) if (text.charCodeAt(i) > 127) return false;
+  return true;
+}
+
 /** Reads `bytes[start, end)` as UTF-8. Invalid bytes become U+FFFD. */
 export function decode(bytes: Uint8Array, start = 0, end: number = bytes.length): string {
   return decoder.decode(bytes.subarray(start, end));

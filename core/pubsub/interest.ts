@@ -11,6 +11,7 @@
  *
  * Each message holds whole sections, and `V` ends what belongs together.
  */
+import { BinaryError, BinaryReader, byteString, integer, list } from "../lib/binary_codec.ts";
 import { ByteWriter, encode } from "../lib/bytes.ts";
 import { Glob } from "../lib/glob.ts";
 import { ChannelKind, type Request } from "../request.ts";
@@ -22,7 +23,7 @@ const REMOVED = 45; // -
 const PATTERNS = 80; // P
 const VERSION = 86; // V
 
-/** Of one message; the receiver accepts 64 KB. */
+/** Limit of one message; the receiver accepts 64 KB. */
 const MESSAGE_BYTES_MAX = 60_000;
 /** A number of 24 bits takes up to four bytes. */
 const NUMBER_BYTES_MAX = 4;
@@ -31,6 +32,8 @@ const NUMBERS_MAX = MESSAGE_BYTES_MAX / NUMBER_BYTES_MAX - 2;
 const PATTERNS_MAX = 100;
 const PATTERN_BYTES_MAX = 256;
 const ALL = encode("*");
+const patternNames = list(byteString);
+const distances = list(integer);
 
 /** So that a shard channel and a channel of the same name have different numbers. */
 const SHARD_SALT = 0x2545f491;
@@ -129,12 +132,7 @@ class Messages {
       const part = sorted.subarray(start, start + NUMBERS_MAX);
       this.#makeRoom(part.length * NUMBER_BYTES_MAX);
       this.out.byte(section);
-      writeInteger(part.length, this.out);
-      let previous = 0;
-      for (const number of part) {
-        writeInteger(number - previous, this.out);
-        previous = number;
-      }
+      distances.write(Array.from(part, (number, i) => number - (part[i - 1] ?? 0)), this.out);
     }
   }
 
@@ -143,16 +141,12 @@ class Messages {
     const names = areMany ? [ALL] : patterns.map(({ name }) => name);
     this.#makeRoom(names.reduce((sum, { length }) => sum + length + 2, 0));
     this.out.byte(PATTERNS);
-    writeInteger(names.length, this.out);
-    for (const name of names) {
-      writeInteger(name.length, this.out);
-      this.out.copy(name);
-    }
+    patternNames.write(names, this.out);
   }
 
   end(version: number): Uint8Array[] {
     this.out.byte(VERSION);
-    writeInteger(version, this.out);
+    integer.write(version, this.out);
     return [...this.#full, this.out.take()];
   }
 
@@ -172,10 +166,6 @@ export class RemoteInterest {
   #isWhole = false;
   readonly #numbers = new Set<number>();
   #patterns: Glob[] = [];
-  /** What `read` is reading. */
-  #bytes = ALL;
-  #offset = 0;
-  #end = 0;
 
   /** The link that the node announced it on has ended. */
   clear(): void {
@@ -187,20 +177,26 @@ export class RemoteInterest {
 
   /** Reads a message. Returns the version that is complete with it, or undefined. */
   read(bytes: Uint8Array, start: number, end: number): number | undefined {
-    this.#bytes = bytes as Uint8Array<ArrayBuffer>;
-    this.#offset = start;
-    this.#end = end;
+    try {
+      return this.#readSections(new BinaryReader(bytes, start, end));
+    } catch (error) {
+      if (!(error instanceof BinaryError)) throw error;
+      return void this.clear();
+    }
+  }
+  #readSections(input: BinaryReader): number | undefined {
     let version: number | undefined;
-    while (this.#offset < this.#end) {
-      const section = bytes[this.#offset++]!;
+    while (input.offset < input.end) {
+      const section = input.byte();
+      let number = 0;
       if (section === FORGET) {
         this.clear();
         this.#isWhole = true;
-      } else if (section === ADDED) this.#readNumbers((number) => this.#numbers.add(number));
-      else if (section === REMOVED) this.#readNumbers((number) => this.#numbers.delete(number));
-      else if (section === PATTERNS) this.#readPatterns();
+      } else if (section === ADDED) distances.read(input).forEach((step) => this.#numbers.add(number += step));
+      else if (section === REMOVED) distances.read(input).forEach((step) => this.#numbers.delete(number += step));
+      else if (section === PATTERNS) this.#patterns = patternNames.read(input).map((name) => new Glob(name));
       else if (section === VERSION) {
-        version = this.#readInteger();
+        version = integer.read(input);
         this.#isKnown = this.#isWhole;
       } else {
         // A later version may have more sections. Without them the interest isn't known.
@@ -208,7 +204,6 @@ export class RemoteInterest {
         break;
       }
     }
-    this.#bytes = ALL;
     return version;
   }
 
@@ -235,41 +230,4 @@ export class RemoteInterest {
     const name = bytes.subarray(start, end);
     return this.#patterns.some((pattern) => pattern.matches(name));
   }
-
-  #readNumbers(change: (number: number) => void): void {
-    let number = 0;
-    for (let left = this.#readInteger(); left > 0 && this.#offset < this.#end; left--) {
-      number += this.#readInteger();
-      change(number);
-    }
-  }
-
-  #readPatterns(): void {
-    this.#patterns = [];
-    for (let left = this.#readInteger(); left > 0 && this.#offset < this.#end; left--) {
-      const length = this.#readInteger();
-      this.#patterns.push(new Glob(this.#bytes.subarray(this.#offset, this.#offset += length)));
-    }
-  }
-
-  #readInteger(): number {
-    let value = 0;
-    let factor = 1;
-    while (this.#offset < this.#end) {
-      const byte = this.#bytes[this.#offset++]!;
-      value += (byte & 127) * factor;
-      if (byte < 128) break;
-      factor *= 128;
-    }
-    return value;
-  }
-}
-
-/** Seven bits per byte, the lowest first; the eighth is set if more follow. */
-function writeInteger(value: number, out: ByteWriter): void {
-  while (value > 127) {
-    out.byte(128 + value % 128);
-    value = Math.floor(value / 128);
-  }
-  out.byte(value);
 }

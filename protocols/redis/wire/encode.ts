@@ -3,7 +3,7 @@
  * the types that RESP3 added as Redis does: a map to a flat array, a set to an array, a double to a bulk string, a
  * boolean to 0 or 1, null to `$-1` or `*-1`.
  */
-import { type ByteWriter, copyBytes, CR, LF, SPACE, ZERO } from "../../../core/lib/bytes.ts";
+import { type ByteWriter, copyBytes, CR, isAscii, LF, SPACE, ZERO } from "../../../core/lib/bytes.ts";
 import { formatDouble } from "../../../core/lib/format_double.ts";
 import type { ValueWriter } from "../../../core/reply_writer.ts";
 import {
@@ -156,9 +156,4 @@ export class RespWriter implements ValueWriter {
     out.byte(CR);
     out.byte(LF);
   }
-}
-
-function isAscii(text: string): boolean {
-  for (let i = 0; i < text.length; i++) if (text.charCodeAt(i) > 127) return false;
-  return true;
 }

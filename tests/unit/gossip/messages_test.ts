@@ -1,11 +1,11 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import fc from "fast-check";
+import { BinaryError } from "../../../core/lib/binary_codec.ts";
 import {
   decodeMessage,
   deltaBytes,
   digestBytes,
   encodeMessage,
-  GossipFormatError,
   type GossipMessage,
   messageBytes,
 } from "../../../gossip/messages.ts";
@@ -35,19 +35,19 @@ Deno.test("decodeMessage() rejects a truncated message and trailing bytes", () =
   fc.assert(
     fc.property(arbitraryMessage, (message) => {
       const bytes = encodeMessage(message);
-      for (let end = 0; end < bytes.length; end++) assertThrows(() => decodeMessage(bytes, 0, end), GossipFormatError);
-      assertThrows(() => decodeMessage(Uint8Array.of(...bytes, 0)), GossipFormatError, "1 unexpected bytes at the end");
+      for (let end = 0; end < bytes.length; end++) assertThrows(() => decodeMessage(bytes, 0, end), BinaryError);
+      assertThrows(() => decodeMessage(Uint8Array.of(...bytes, 0)), BinaryError, "1 unexpected bytes at the end");
     }),
     { numRuns: 30 },
   );
 });
 
-Deno.test("decodeMessage() throws nothing but a GossipFormatError, for any bytes", () => {
+Deno.test("decodeMessage() throws nothing but a BinaryError, for any bytes", () => {
   const decode = (bytes: Uint8Array) => {
     try {
       decodeMessage(bytes);
     } catch (error) {
-      if (!(error instanceof GossipFormatError)) throw error;
+      if (!(error instanceof BinaryError)) throw error;
     }
   };
   fc.assert(fc.property(fc.uint8Array({ maxLength: 200 }), decode));
@@ -61,30 +61,17 @@ Deno.test("decodeMessage() throws nothing but a GossipFormatError, for any bytes
 Deno.test("decodeMessage() checks each count and length against its limit before use", () => {
   const head = [1, 1, 1, 99, 1, 97, 1, 0, 0, 0];
   const rejects = (problem: string, ...rest: number[]) =>
-    assertThrows(() => decodeMessage(Uint8Array.of(...head, ...rest)), GossipFormatError, problem);
-  rejects("digests: expected at most 4096, got 2097151", 255, 255, 127);
-  rejects("generation: a number is longer than 8 bytes", 1, 1, 97, 255, 255, 255, 255, 255, 255, 255, 255, 1);
-  rejects(
-    `generation: expected at most ${2 ** 53 - 1}, got ${2 ** 53}`,
-    1,
-    1,
-    97,
-    128,
-    128,
-    128,
-    128,
-    128,
-    128,
-    128,
-    16,
-  );
-  rejects("length of address: expected at most 255, got 300", 1, 172, 2);
-  rejects("the message ends within address", 1, 50, 97);
-  rejects("values: expected at most 32, got 33", 0, 1, 1, 97, 0, 1, 1, 33);
-  rejects("address isn't valid UTF-8", 1, 1, 255, 1, 1);
-  rejects("down: expected at most 64, got 65", 0, 0, 65);
-  assertThrows(() => decodeMessage(Uint8Array.of(2, 1)), GossipFormatError, "format: expected 1, got 2");
-  assertThrows(() => decodeMessage(Uint8Array.of(1, 9)), GossipFormatError, "kind: expected 1 to 3, got 9");
+    assertThrows(() => decodeMessage(Uint8Array.of(...head, ...rest)), BinaryError, problem);
+  rejects("expected a length of at most 4096, got 2097151", 255, 255, 127);
+  rejects("a number above 2 ** 53 - 1", 1, 1, 97, ...Array(200).fill(128), 0);
+  rejects("a number above 2 ** 53 - 1", 1, 1, 97, ...Array(7).fill(128), 16);
+  rejects("expected a length of at most 255, got 300", 1, 172, 2);
+  rejects("a length of 50, 1 bytes left", 1, 50, 97);
+  rejects("expected a length of at most 32, got 33", 0, 1, 1, 97, 0, 1, 1, 33);
+  rejects("a text isn't valid UTF-8", 1, 1, 255, 1, 1);
+  rejects("expected a length of at most 64, got 65", 0, 0, 65);
+  assertThrows(() => decodeMessage(Uint8Array.of(2, 1)), BinaryError, "format: expected 1, got 2");
+  assertThrows(() => decodeMessage(Uint8Array.of(1, 9)), BinaryError, "kind: expected 1 to 3, got 9");
 });
 
 Deno.test("messageBytes(), digestBytes() and deltaBytes() return encoded sizes", () => {
