@@ -1,7 +1,7 @@
 /** `dynomite describe`: the ring as one node sees it, or the nodes that hold a key. */
+import { type OwnerBody, ownerBody, type RingNode, type TopologyBody, topologyBody } from "../../core/admin_bodies.ts";
 import { textArgument } from "../getopt.ts";
 import { wrap } from "../wrap.ts";
-import { type OwnerBody, ownerBody, type RingNode, type TopologyBody, topologyBody } from "./bodies.ts";
 import type { Command } from "./command.ts";
 import { amount, count, countStates, nodeName } from "./format.ts";
 import { describeLag, describePrimaries } from "./replicas.ts";

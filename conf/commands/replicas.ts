@@ -1,5 +1,5 @@
 /** The replicas of a node that share logs with others (`replication: ordered`), as text. */
-import type { RingNode, TopologyBody } from "./bodies.ts";
+import type { RingNode, TopologyBody } from "../../core/admin_bodies.ts";
 import { amount, count, duration } from "./format.ts";
 
 type Replicas = NonNullable<RingNode["replicas"]>;

@@ -1,7 +1,7 @@
 /** `dynomite verify`: compares all copies of the cluster, and repairs them with --repair. A node does the work. */
+import { type VerifyBody, verifyBody } from "../../core/admin_bodies.ts";
 import { integer } from "../value_types.ts";
 import { AdminError } from "./admin_client.ts";
-import { type VerifyBody, verifyBody } from "./bodies.ts";
 import type { Command } from "./command.ts";
 import { amount, count } from "./format.ts";
 import { type Column, formatTable } from "./text_table.ts";

@@ -2,11 +2,11 @@
  * Two datacenters of three racks on this machine, with the proxies between their nodes. It carries out the faults of
  * the schedule.
  */
+import { type RingNode, topologyBody, type VerifyBody, verifyBody } from "../../core/admin_bodies.ts";
 import type { Consistency } from "../../core/consistency.ts";
 import { describeNode } from "../cluster/files.ts";
 import { ClusterError, planCluster } from "../cluster/plan.ts";
 import { AdminClient, AdminError } from "../commands/admin_client.ts";
-import { type RingNode, topologyBody, type VerifyBody, verifyBody } from "../commands/bodies.ts";
 import { nameOf } from "../demo/names.ts";
 import { isFree, portsOf } from "../demo/ports.ts";
 import { describeSample } from "../describe.ts";

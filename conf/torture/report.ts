@@ -1,7 +1,7 @@
 /** The report at the end of a run. */
+import type { VerifyBody } from "../../core/admin_bodies.ts";
 import type { Consistency } from "../../core/consistency.ts";
 import { describeResult } from "../commands/verify.ts";
-import type { VerifyBody } from "../commands/bodies.ts";
 import { amount, count } from "../commands/format.ts";
 import { consistency } from "../value_types.ts";
 import { type CopyFinding, isAllowed } from "./audit.ts";

@@ -3,11 +3,11 @@
  *
  *     start the cluster -> clients write while nodes and links fail -> everything works again -> audit
  */
+import type { VerifyBody } from "../../core/admin_bodies.ts";
 import type { Consistency } from "../../core/consistency.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import { ClusterError } from "../cluster/plan.ts";
 import { AdminError } from "../commands/admin_client.ts";
-import type { VerifyBody } from "../commands/bodies.ts";
 import { amount, count } from "../commands/format.ts";
 import { auditKey, type CopyFinding } from "./audit.ts";
 import { Client, ConnectionLost } from "./client.ts";

@@ -1,4 +1,5 @@
 /** The ring as operators, Dyno clients and new nodes read it. */
+import type { Notice, TopologyBody } from "../admin_bodies.ts";
 import type { DatacenterStatus } from "../datacenter_status.ts";
 import { Kinds, type NodeState } from "../node_state.ts";
 import type { NodeReport } from "../node_report.ts";
@@ -102,7 +103,7 @@ export function describeCluster({ topology, stateOf }: RingView): unknown {
  * `/topology`: all tokens, the percentage of its rack's keys that each node owns, and what operators should know. If replicas share logs, also the
  * primary of each replica set, and how far the others are behind; otherwise these are null.
  */
-export function describeTopology(view: RingView, hash: string, hashTag: string | undefined): unknown {
+export function describeTopology(view: RingView, hash: string, hashTag: string | undefined): TopologyBody {
   const { topology, logs } = view;
   const replicasOf = logs && replicasByNode(logs);
   const datacenters = topology.datacenters.map(({ name, racks }) => ({
@@ -214,22 +215,10 @@ export function seedsList({ nodes }: Topology): string {
     .join("|");
 }
 
-/** What operators should know now: `dynomite top`, `dynomite describe` and the dashboard show these messages. */
-export interface Notice {
-  readonly about: "datacenter" | "datastore";
-  /** A datacenter, or the `host:port` of the node with the datastore. Null for several nodes. */
-  readonly name: string | null;
-  readonly state: DatacenterStatus["state"] | "UNAVAILABLE" | "READ_ONLY";
-  /** Otherwise, it says how a problem is being solved. */
-  readonly problem: boolean;
-  /** One sentence without a full stop. */
-  readonly text: string;
-}
-
 /** Names in one message. */
 const NAMES_SHOWN = 3;
 
-export function findNotices({ topology, datacenters = [], stateOf, problemOf }: RingView): readonly Notice[] {
+export function findNotices({ topology, datacenters = [], stateOf, problemOf }: RingView): Notice[] {
   const links = datacenters.map(({ name, state, text }) =>
     ({ about: "datacenter", name, state, problem: state === "unreachable", text }) as const
   );

@@ -1,4 +1,5 @@
 /** `/owner?key=K`: the nodes that hold a key, and the order in which reads use them. */
+import type { OwnerBody } from "../admin_bodies.ts";
 import { Consistency, consistencyNames } from "../consistency.ts";
 import { Access } from "../request.ts";
 import type { AdminNode, RingNode } from "./admin_node.ts";
@@ -33,7 +34,7 @@ export function answerQuery(query: URLSearchParams, ring: RingView, rules: KeyRu
   if (encoding !== "text" && encoding !== "base64") return badValue("encoding", encoding, "text or base64");
   const key = encoding === "text" ? new TextEncoder().encode(given) : decodeBase64(given);
   if (key === undefined) return badValue("key", given, "base64");
-  return json({ key: given, ...describeOwners(key, ring, rules) });
+  return json({ key: given, ...describeOwners(key, ring, rules) } satisfies OwnerBody);
 }
 
 function decodeBase64(value: string): Uint8Array | undefined {
@@ -45,7 +46,7 @@ function decodeBase64(value: string): Uint8Array | undefined {
   }
 }
 
-export function describeOwners(key: Uint8Array, { topology, stateOf, logs }: RingView, rules: KeyRules): object {
+export function describeOwners(key: Uint8Array, { topology, stateOf, logs }: RingView, rules: KeyRules) {
   const token = rules.tokenOf(key, 0, key.length);
   const { id, nearest } = topology.replicaSetOf(token);
   const primaries = logs?.replicaSets.filter(({ replicaSet }) => replicaSet === id).map(({ primary }) => primary);
@@ -76,14 +77,11 @@ export function describeOwners(key: Uint8Array, { topology, stateOf, logs }: Rin
         token: String(owningToken(node)),
         state: stateOf(node),
         self: node === topology.local,
-        // Null with replication: leaderless.
         primary: primaries?.includes(index) ?? null,
-        // Names in `reads` need not be unique; this is.
         read_order: position < 0 ? null : position + 1,
       };
     }),
     reads: reads.nodes.map((index) => topology.nodes[index]!.name),
-    // Null if they work.
     read_problem: reads.failure?.toString() ?? null,
     write_problem: writes.failure?.toString() ?? null,
     why: explain(token, tag !== undefined, primaries !== undefined, reads.needed, rules),

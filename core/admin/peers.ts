@@ -1,4 +1,5 @@
 /** The other nodes as this one sees them, and what an operator can order for them. Orders affect this node alone. */
+import type { PeersBody } from "../admin_bodies.ts";
 import type { GossipDescription } from "../gossip_port.ts";
 import type { PeerOrder } from "../node_view.ts";
 import { addressOf, type AdminNode, type RingNode } from "./admin_node.ts";
@@ -6,7 +7,7 @@ import { ringOf } from "./cluster.ts";
 import { badValue, OK, text } from "./responses.ts";
 
 /** `/peers`: one object for each other node of the ring, in the ring's order. */
-export function describePeers(node: AdminNode): unknown[] {
+export function describePeers(node: AdminNode): PeersBody {
   const { topology, stateOf, problemOf, missedWritesOf } = ringOf(node);
   return topology.nodes.filter((one) => one !== topology.local).map((one) => {
     const gossip: GossipDescription | undefined = node.parts.gossip?.describe(addressOf(one));

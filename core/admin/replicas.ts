@@ -1,20 +1,6 @@
 /** The replicas that share logs, as operators see them: by node, and by replica set. */
+import type { NodeReplicas } from "../admin_bodies.ts";
 import type { LogReport, ReplicaLag, ReplicaSetReport } from "../node_view.ts";
-
-/** Of all replicas of a node. */
-export interface NodeReplicas {
-  /** Replica sets of which it has a replica, and those of which that is the primary. */
-  readonly placements: number;
-  readonly primaries: number;
-  /** Of the replica that is furthest behind its primary. */
-  readonly lag_entries: number;
-  readonly lag_ms: number;
-  /** While keys are copied to it: how many it got, and how many are left. */
-  readonly keys_copied: number | null;
-  readonly keys_left: number | null;
-  /** False if no primary is known that could tell what a replica lacks. The lag is 0 then. */
-  readonly lag_known: boolean;
-}
 
 /** By node index. */
 export function replicasByNode({ replicaSets }: LogReport): (node: number) => NodeReplicas {

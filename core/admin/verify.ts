@@ -1,4 +1,5 @@
 /** `/verify`: compares the copies of all keys, for `dynomite verify`. */
+import type { VerifyBody } from "../admin_bodies.ts";
 import { decode, encodeLatin1 } from "../lib/bytes.ts";
 import type { VerifyReport } from "../verify_report.ts";
 import { addressOf, type AdminNode, type Topology } from "./admin_node.ts";
@@ -15,7 +16,7 @@ export function showVerification({ verifier, topology }: VerifyingNode): Respons
   return report === undefined ? text("no copies were compared yet\n", 409) : json(describeReport(report, topology));
 }
 
-function describeReport(report: VerifyReport, { nodes }: Topology): unknown {
+function describeReport(report: VerifyReport, { nodes }: Topology): VerifyBody {
   const placeOf = (index: number) => {
     const node = nodes[index]!;
     return { datacenter: node.datacenter, rack: node.rack, node: addressOf(node) };

@@ -33,7 +33,7 @@ type GaugeName = typeof gaugeNames[number];
 /** `time` is wall-clock ms. Counters are per second. */
 export const sampleNames = ["time", ...counterNames, ...gaugeNames, ...latencyNames] as const;
 export type SampleName = typeof sampleNames[number];
-export type Sample = Readonly<Record<SampleName, number | null>>;
+export type Sample = Readonly<Record<SampleName, number | null> & Record<"time" | CounterName | GaugeName, number>>;
 
 export class History {
   readonly #latencyUs: Histogram;

@@ -1,8 +1,8 @@
 /** Responses of the stats ports of a cluster with two datacenters and one node down, and a client that returns them. */
 import { type GenericSchema, type InferOutput, parse } from "valibot";
 import { AdminError, type TcpAddress } from "../../conf/commands/admin_client.ts";
-import type { OwnerBody, PeersBody, TopologyBody } from "../../conf/commands/bodies.ts";
 import type { StatsClient } from "../../conf/commands/top/sampler.ts";
+import type { OwnerBody, PeersBody, TopologyBody } from "../../core/admin_bodies.ts";
 
 function ringNode(host: string, tokens: readonly string[], ownership: number, state = "NORMAL", self = false) {
   const isDown = state === "DOWN";
@@ -93,7 +93,13 @@ export const cutTopology: TopologyBody = {
     { primary: "10.0.1.1:8101", degraded: false, cut_off: false },
     { primary: null, degraded: false, cut_off: true },
   ],
-  notices: [{ problem: true, text: "dc2 can't be reached; 1,200 writes wait (1 m 10 s)" }],
+  notices: [{
+    about: "datacenter",
+    name: "dc2",
+    state: "unreachable",
+    problem: true,
+    text: "dc2 can't be reached; 1,200 writes wait (1 m 10 s)",
+  }],
 };
 
 export const owner: OwnerBody = {
@@ -111,6 +117,7 @@ export const owner: OwnerBody = {
       state: node!.state,
       self: node!.self,
       primary: null,
+      read_order: null,
     }))
   ),
   reads: ["10.0.1.1", "10.0.2.1"],
@@ -132,7 +139,9 @@ export const peers: PeersBody = topology.datacenters.flatMap(({ name: datacenter
       last_error: problem,
       last_heard_ms_ago: state === "DOWN" ? null : 120 + i,
       links: [{ connected: state !== "DOWN", in_queue: 1, out_queue: 2, in_queue_bytes: 2048 }],
+      software_version: null,
       requests: 100,
+      responses: 100,
       timeouts: state === "DOWN" ? 5 : 0,
       missed_writes,
       failures: missed_writes,

@@ -1,24 +1,18 @@
 /** Responses of the stats port for simulated clusters of any size. */
-import type {
-  HotKeys,
-  Info,
-  Ownership,
-  Peer,
-  Replicas,
-  Sample,
-  SlowCommand,
-  Topology,
-} from "../../core/admin/ui/bodies.ts";
+import type { InfoBody, NodeReplicas, OwnerBody, Peer, TopologyBody } from "../../core/admin_bodies.ts";
+import type { Sample } from "../../core/stats/history.ts";
+import type { HotKeysJson } from "../../core/stats/hot_keys.ts";
+import type { SlowEntryJson } from "../../core/stats/slow_log.ts";
 
 export interface UiFixture {
-  topology: Topology;
+  topology: TopologyBody;
   peers: readonly Peer[];
-  slowlog: readonly SlowCommand[];
-  hotkeys: HotKeys;
+  slowlog: readonly SlowEntryJson[];
+  hotkeys: HotKeysJson;
   history: readonly Sample[];
   /** The counters rise with time. */
-  info(): Info;
-  owner(key: string): Ownership;
+  info(): InfoBody;
+  owner(key: string): OwnerBody;
 }
 
 export interface RackSize {
@@ -29,7 +23,7 @@ export interface RackSize {
 
 export interface FixtureOptions {
   /** With `replication: ordered`. By name of the node: what its replicas lack. */
-  readonly replicas?: Readonly<Record<string, Partial<Replicas>>>;
+  readonly replicas?: Readonly<Record<string, Partial<NodeReplicas>>>;
   /** States by name; all others are NORMAL. */
   readonly states?: Readonly<Record<string, string>>;
   readonly nameOf?: (rack: number, node: number) => string;
@@ -51,10 +45,11 @@ export function racksOf(description: string): RackSize[] {
 export function fixture(racks: readonly RackSize[], options: FixtureOptions = {}): UiFixture {
   const { states = {}, tokens: tokenCount = 1, nameOf = (rack, node) => `10.0.${rack + 1}.${node + 1}` } = options;
   const names = [...new Set(racks.map(({ datacenter }) => datacenter))];
-  const topology: Topology = {
+  const topology: TopologyBody = {
     version: 1,
     hash: "murmur",
     hash_tag: "{}",
+    notices: [],
     datacenters: names.map((name) => ({
       name,
       racks: racks.map((rack, index) => ({ ...rack, index })).filter(({ datacenter }) => datacenter === name).map((
@@ -71,6 +66,7 @@ export function fixture(racks: readonly RackSize[], options: FixtureOptions = {}
           ),
           ownership_percent: 100 / nodes,
           state: states[nameOf(index, i)] ?? "NORMAL",
+          problem: null,
           missed_writes: 0,
           keys: 1_204_518,
           requests_per_second: 11_300 + 100 * i,
@@ -78,14 +74,14 @@ export function fixture(racks: readonly RackSize[], options: FixtureOptions = {}
           latency_99th: 1180,
           replicas: options.replicas === undefined ? null : {
             ...{ placements: 3, primaries: index % 3 === 0 ? 3 : 0, lag_entries: 2, lag_ms: 1 },
-            ...{ keys_copied: null, keys_left: null },
+            ...{ keys_copied: null, keys_left: null, lag_known: true },
             ...options.replicas[nameOf(index, i)],
           },
           self: index === 0 && i === 0,
         })),
       })),
     })),
-    placements: options.replicas === undefined ? null : [{ primary: "10.0.1.1:8101", degraded: false }],
+    placements: options.replicas === undefined ? null : [{ primary: "10.0.1.1:8101", degraded: false, cut_off: false }],
   };
   const all = topology.datacenters.flatMap((datacenter) =>
     datacenter.racks.flatMap((rack) =>
@@ -109,6 +105,7 @@ export function fixture(racks: readonly RackSize[], options: FixtureOptions = {}
       requests: 120_000 + 913 * i,
       responses: 119_990 + 913 * i,
       timeouts: node.state === "DOWN" ? 12 : 0,
+      missed_writes: 0,
       failures: node.state === "DOWN" ? 230 : 0,
     })),
     slowlog: slowlog(),
@@ -126,10 +123,13 @@ export function fixture(racks: readonly RackSize[], options: FixtureOptions = {}
           const { token, node } = sorted.find(({ token }) => Number(token) >= 2_576_980_377) ?? sorted[0]!;
           const { name, host, port, state, self } = node;
           const read_order = datacenter.name === names[0] ? datacenter.racks.indexOf(rack) + 1 : null;
-          return { datacenter: datacenter.name, rack: rack.name, name, host, port, token, state, self, read_order };
+          const location = { datacenter: datacenter.name, rack: rack.name };
+          return { ...location, name, host, port, token, state, self, primary: null, read_order };
         })
       ),
       reads: topology.datacenters[0]!.racks.map(({ nodes }) => nodes[Math.floor(nodes.length * 0.6)]!.name),
+      read_problem: null,
+      write_problem: null,
       why: "murmur of the key is 2576980377; in every rack the owner is the node with the first token at or after it",
     }),
   };
@@ -147,7 +147,7 @@ function link(connected: boolean, i: number) {
   };
 }
 
-function slowlog(): SlowCommand[] {
+function slowlog(): SlowEntryJson[] {
   const commands = [
     ["ZRANGEBYSCORE", "leaderboard:eu", "-inf", "+inf"],
     ["SUNION", "tags:news", "tags:sport", "tags:music"],
@@ -166,7 +166,7 @@ function slowlog(): SlowCommand[] {
   }));
 }
 
-function hotkeys(): HotKeys {
+function hotkeys(): HotKeysJson {
   const keys = ["product:1001", "session:9f21c0", "config:flags", "cart:77120", "user:4"];
   return {
     sampled_requests: 18_221,
@@ -193,6 +193,9 @@ export function samples(count: number): Sample[] {
       errors: 0,
       missed_writes: 0,
       mean: 290 + 30 * wave,
+      received_bytes: 0,
+      sent_bytes: 0,
+      p50: null,
       p95: 640 + 70 * wave,
       p99: 1180 + 240 * wave,
       p999: 2900 + 600 * wave,
@@ -207,7 +210,7 @@ export function samples(count: number): Sample[] {
   });
 }
 
-function busyInfo(): () => Info {
+function busyInfo(): () => InfoBody {
   const started = Date.now();
   const state = { reads: 1_000_000, writes: 400_000, errors: 12, last: started };
   return () => {

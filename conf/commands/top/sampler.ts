@@ -6,8 +6,6 @@
  * same on all nodes. That is right if all nodes use the same ports, and if the nodes on one host count their ports up.
  */
 import type { GenericSchema, InferOutput } from "valibot";
-import { formatAddress } from "../../../core/system/transport.ts";
-import { AdminError, type TcpAddress } from "../admin_client.ts";
 import {
   type InfoBody,
   infoBody,
@@ -16,7 +14,9 @@ import {
   type RingNode,
   type TopologyBody,
   topologyBody,
-} from "../bodies.ts";
+} from "../../../core/admin_bodies.ts";
+import { formatAddress } from "../../../core/system/transport.ts";
+import { AdminError, type TcpAddress } from "../admin_client.ts";
 import { type Counters, type Rates, ratesBetween, readCounters } from "./counters.ts";
 
 /** The part of AdminClient that the sampler uses. */

@@ -1,7 +1,7 @@
 // @ts-check
 /** The samples of the last hour, which the node keeps (`/history`). */
 
-/** @import { Sample } from "./bodies.ts" */
+/** @import { Sample } from "../../stats/history.ts" */
 
 /** Samples further apart than this are not connected by a line: the node was down. */
 const GAP_MS = 12_000;

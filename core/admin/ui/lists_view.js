@@ -4,7 +4,8 @@
 import { byId, element, setText, syncRows } from "./dom.js";
 import { count, duration, percent, rate, timeOfDay } from "./format.js";
 
-/** @import { HotKeys, SlowCommand } from "./bodies.ts" */
+/** @import { HotKeysJson } from "../../stats/hot_keys.ts" */
+/** @import { SlowEntryJson } from "../../stats/slow_log.ts" */
 
 const ROWS_MAX = 50;
 
@@ -27,7 +28,7 @@ function fill(at, texts) {
   });
 }
 
-/** @param {readonly SlowCommand[]} commands */
+/** @param {readonly SlowEntryJson[]} commands */
 export function showSlowLog(commands) {
   const body = byId("slow-body");
   const shown = commands.slice(0, ROWS_MAX);
@@ -43,7 +44,7 @@ export function showSlowLog(commands) {
   setText(byId("slow-note"), shown.length === 0 ? "No slow commands." : "");
 }
 
-/** @param {HotKeys} hot */
+/** @param {HotKeysJson} hot */
 export function showHotKeys({ sampled_requests, window_seconds, keys }) {
   const body = byId("hot-body");
   const shown = keys.slice(0, ROWS_MAX);

@@ -16,7 +16,10 @@ import { changesOf, showHealth, showIdentity, showMeasures } from "./summary_vie
 import { startTheme } from "./theme.js";
 
 /** @import { ApiError } from "./api.js" */
-/** @import { HotKeys, Info, Peer, Sample, SlowCommand, Topology } from "./bodies.ts" */
+/** @import { HotKeysJson } from "../../stats/hot_keys.ts" */
+/** @import { InfoBody, Peer, TopologyBody } from "../../admin_bodies.ts" */
+/** @import { Sample } from "../../stats/history.ts" */
+/** @import { SlowEntryJson } from "../../stats/slow_log.ts" */
 
 const FAST_MS = 2000;
 const SLOW_MS = 5000;
@@ -24,7 +27,7 @@ const HOUR_S = 3600;
 
 const api = new Api();
 const history = new History(HOUR_S * 1000);
-/** @type {Topology | undefined} */
+/** @type {TopologyBody | undefined} */
 let topology;
 /** The ring as it is drawn, to skip rendering if nothing changed. */
 let ringText = "";
@@ -91,7 +94,7 @@ function select(id) {
 
 /** @param {unknown} body */
 function showInfo(body) {
-  const info = /** @type {Info} */ (body);
+  const info = /** @type {InfoBody} */ (body);
   showIdentity(info, topology);
   connection.responded();
 }
@@ -115,7 +118,7 @@ byId("span").addEventListener("change", (event) => {
 function showTopology(body) {
   connection.askToken(undefined);
   showProblem("topology", undefined);
-  const next = /** @type {Topology} */ (body);
+  const next = /** @type {TopologyBody} */ (body);
   const changes = changesOf(topology, next);
   const isFirst = topology === undefined;
   topology = next;
@@ -199,14 +202,14 @@ const pollers = [
     api,
     "slowlog",
     SLOW_MS,
-    onBody("slow", (body) => showSlowLog(/** @type {SlowCommand[]} */ (body))),
+    onBody("slow", (body) => showSlowLog(/** @type {SlowEntryJson[]} */ (body))),
     onError("slow"),
   ),
   new Poller(
     api,
     "hotkeys",
     SLOW_MS,
-    onBody("hot", (body) => showHotKeys(/** @type {HotKeys} */ (body))),
+    onBody("hot", (body) => showHotKeys(/** @type {HotKeysJson} */ (body))),
     onError("hot"),
   ),
 ];

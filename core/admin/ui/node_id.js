@@ -1,7 +1,7 @@
 // @ts-check
 /** Ids and display names of nodes. */
 
-/** @import { Topology } from "./bodies.ts" */
+/** @import { TopologyBody } from "../../admin_bodies.ts" */
 
 /**
  * A unique id. Names aren't unique: the same can occur in two racks.
@@ -18,7 +18,7 @@ export function nodeId(datacenter, rack, node) {
  * Returns a function that gives the name of a node. If several nodes have the same one, because they run on one host, it
  * is the place in the cluster instead: `rack2`, `dc1 rack2 node1`.
  *
- * @param {Topology} topology
+ * @param {TopologyBody} topology
  * @returns {(node: { readonly name: string, readonly host: string, readonly port: number }) => string}
  */
 export function namer({ datacenters }) {

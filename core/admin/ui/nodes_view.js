@@ -8,7 +8,7 @@ import { serves } from "./node_states.js";
 import { copiedShare, isBehind, lagText } from "./replicas.js";
 import { stateChip } from "./state_chip.js";
 
-/** @import { Peer, Topology, TopologyNode } from "./bodies.ts" */
+/** @import { Peer, RingNode, TopologyBody } from "../../admin_bodies.ts" */
 
 /**
  * @typedef {object} Row
@@ -16,7 +16,7 @@ import { stateChip } from "./state_chip.js";
  * @property {string} label
  * @property {string} datacenter
  * @property {string} rack
- * @property {TopologyNode} node
+ * @property {RingNode} node
  * @property {Peer | undefined} peer
  */
 
@@ -35,7 +35,7 @@ export class NodesView {
   /** Of the columns. A narrow page shows them in each cell. */
   #labels = [...byId("nodes-table").querySelectorAll("thead th")].map((cell) => cell.textContent?.trim() ?? "");
   #select;
-  /** @type {Topology | undefined} */
+  /** @type {TopologyBody | undefined} */
   #topology;
   /** @type {Map<string, Peer>} */
   #peers = new Map();
@@ -49,7 +49,7 @@ export class NodesView {
     this.#onlyFailing.addEventListener("change", () => this.#render());
   }
 
-  /** @param {Topology} topology */
+  /** @param {TopologyBody} topology */
   show(topology) {
     this.#topology = topology;
     this.#render();
@@ -142,7 +142,7 @@ export class NodesView {
 
 /**
  * @param {HTMLElement} cell
- * @param {TopologyNode} node
+ * @param {RingNode} node
  */
 function showReplicas(cell, node) {
   const text = node.replicas ? lagText(node.replicas) : NONE;
@@ -157,7 +157,7 @@ function showReplicas(cell, node) {
 }
 
 /**
- * @param {TopologyNode} node
+ * @param {RingNode} node
  * @param {Peer | undefined} peer
  */
 function trafficTexts(node, peer) {

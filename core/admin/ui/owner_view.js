@@ -9,7 +9,7 @@ import { serves } from "./node_states.js";
 import { stateChip } from "./state_chip.js";
 
 /** @import { Api } from "./api.js" */
-/** @import { Owner, Ownership, Topology } from "./bodies.ts" */
+/** @import { Owner, OwnerBody, TopologyBody } from "../../admin_bodies.ts" */
 
 export class OwnerView {
   #api;
@@ -28,7 +28,7 @@ export class OwnerView {
 
   /**
    * @param {Api} api
-   * @param {(ownership: Ownership | undefined) => void} onChange called with the owners to highlight in the ring
+   * @param {(ownership: OwnerBody | undefined) => void} onChange called with the owners to highlight in the ring
    */
   constructor(api, onChange) {
     this.#api = api;
@@ -52,7 +52,7 @@ export class OwnerView {
   /**
    * Repeats the query after the ring changed.
    *
-   * @param {Topology} topology
+   * @param {TopologyBody} topology
    */
   refresh(topology) {
     this.#nameOf = namer(topology);
@@ -72,7 +72,7 @@ export class OwnerView {
   async #search(isNew) {
     const number = ++this.#queryNumber;
     try {
-      const ownership = /** @type {Ownership} */ (await this.#api.get("owner", this.#query));
+      const ownership = /** @type {OwnerBody} */ (await this.#api.get("owner", this.#query));
       if (number !== this.#queryNumber) return;
       this.#show(ownership, isNew);
       this.#onChange(ownership);
@@ -87,7 +87,7 @@ export class OwnerView {
   }
 
   /**
-   * @param {Ownership} ownership
+   * @param {OwnerBody} ownership
    * @param {boolean} isNew
    */
   #show({ key, hashed, token, owners, why }, isNew) {

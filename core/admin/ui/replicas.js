@@ -2,7 +2,7 @@
 /** The replicas that share logs with those of other nodes (`replication: ordered`), as text. */
 import { count, plural, span } from "./format.js";
 
-/** @import { Replicas, Topology, TopologyNode } from "./bodies.ts" */
+/** @import { NodeReplicas, RingNode, TopologyBody } from "../../admin_bodies.ts" */
 
 /** Under load, entries are always on their way. */
 const NORMAL_LAG_MS = 100;
@@ -10,7 +10,7 @@ const NORMAL_LAG_MS = 100;
 /**
  * True if the node lacks writes that others have.
  *
- * @param {TopologyNode} node
+ * @param {RingNode} node
  */
 export function isBehind({ replicas }) {
   return replicas !== null && replicas !== undefined &&
@@ -20,7 +20,7 @@ export function isBehind({ replicas }) {
 /**
  * What the node lacks: `nothing`, `unknown`, `1,234 entries (12 s)`, `12,000 keys`.
  *
- * @param {Replicas} replicas
+ * @param {NodeReplicas} replicas
  */
 export function lagText({ lag_entries, lag_ms, keys_copied, keys_left, lag_known = true }) {
   if (keys_copied !== null) {
@@ -33,7 +33,7 @@ export function lagText({ lag_entries, lag_ms, keys_copied, keys_left, lag_known
 /**
  * How much of the keys a replica has got, 0 to 1; undefined if none are copied, or if their number is unknown.
  *
- * @param {Replicas} replicas
+ * @param {NodeReplicas} replicas
  */
 export function copiedShare({ keys_copied, keys_left }) {
   if (keys_copied === null || keys_left === null) return undefined;
@@ -43,7 +43,7 @@ export function copiedShare({ keys_copied, keys_left }) {
 /**
  * What is wrong with the logs of the cluster; "" if nothing is.
  *
- * @param {Topology} topology
+ * @param {TopologyBody} topology
  */
 export function logProblem({ placements, datacenters }) {
   const nodes = datacenters.flatMap(({ racks }) => racks).flatMap(({ nodes }) => nodes);

@@ -7,7 +7,7 @@
  */
 import { serves } from "./node_states.js";
 
-/** @import { TopologyDatacenter, TopologyNode, TopologyRack } from "./bodies.ts" */
+/** @import { RingDatacenter, RingNode, RingRack } from "../../admin_bodies.ts" */
 
 /** Number of tokens. */
 const TOKENS = 2 ** 32;
@@ -16,7 +16,7 @@ const TOKENS = 2 ** 32;
  * @typedef {object} Arc
  * @property {number} start
  * @property {number} end at most `start + 1`; above 1 if the arc crosses the top
- * @property {TopologyNode} node
+ * @property {RingNode} node
  * @property {number} index along the circle
  */
 
@@ -30,7 +30,7 @@ export function angleOf(token) {
 /**
  * The arcs of a rack, in order.
  *
- * @param {TopologyRack} rack
+ * @param {RingRack} rack
  * @returns {Arc[]}
  */
 export function arcsOf(rack) {
@@ -69,7 +69,7 @@ export function mergeArcs(arcs, limit) {
 /**
  * The number of copies of each key in a datacenter, and how many of them are up for every key.
  *
- * @param {TopologyDatacenter} datacenter
+ * @param {RingDatacenter} datacenter
  * @returns {{ total: number, min: number }}
  */
 export function coverage(datacenter) {

@@ -13,7 +13,7 @@ import { lookOf, serves } from "./node_states.js";
 import { stateChip } from "./state_chip.js";
 import { angleOf, arcsOf, bandPath, besideTop, coverage, mergeArcs, pointAt, textPath } from "./ring_geometry.js";
 
-/** @import { Topology, TopologyDatacenter, TopologyNode, TopologyRack, Ownership } from "./bodies.ts" */
+/** @import { OwnerBody, RingDatacenter, RingNode, RingRack, TopologyBody } from "../../admin_bodies.ts" */
 /** @import { Arc } from "./ring_geometry.js" */
 
 /** Dimensions in SVG units. */
@@ -32,16 +32,16 @@ const TEXT_BAND_MIN = 15;
 export class RingView {
   #frame;
   #select;
-  /** @type {Topology | undefined} */
+  /** @type {TopologyBody | undefined} */
   #topology;
-  /** @type {Ownership | undefined} */
+  /** @type {OwnerBody | undefined} */
   #ownership;
   /** @type {string | undefined} */
   #selected;
   /** @type {Map<string, SVGElement[]>} */
   #arcs = new Map();
   #shapes = 0;
-  /** @type {(node: TopologyNode) => string} */
+  /** @type {(node: RingNode) => string} */
   #nameOf = ({ name }) => name;
 
   /**
@@ -59,14 +59,14 @@ export class RingView {
     });
   }
 
-  /** @param {Topology} topology */
+  /** @param {TopologyBody} topology */
   show(topology) {
     this.#topology = topology;
     this.#nameOf = namer(topology);
     this.#render();
   }
 
-  /** @param {Ownership | undefined} ownership of the key whose owners are highlighted */
+  /** @param {OwnerBody | undefined} ownership of the key whose owners are highlighted */
   showOwners(ownership) {
     this.#ownership = ownership;
     this.#render();
@@ -109,7 +109,7 @@ export class RingView {
   }
 
   /**
-   * @param {TopologyDatacenter} datacenter
+   * @param {RingDatacenter} datacenter
    * @param {Set<string> | undefined} owners
    */
   #datacenter(datacenter, owners) {
@@ -153,8 +153,8 @@ export class RingView {
   }
 
   /**
-   * @param {TopologyDatacenter} datacenter
-   * @param {TopologyRack} rack
+   * @param {RingDatacenter} datacenter
+   * @param {RingRack} rack
    * @param {number} inner
    * @param {number} outer
    * @param {number} tagWidth
@@ -215,7 +215,7 @@ export class RingView {
 }
 
 /**
- * @param {TopologyNode} node
+ * @param {RingNode} node
  * @param {string} name
  * @param {string} rack
  */
@@ -225,7 +225,7 @@ function tooltipOf(node, name, rack) {
     `owns ${percent(node.ownership_percent)} of its rack\n${tokensOf(node)}`;
 }
 
-/** @param {TopologyNode} node */
+/** @param {RingNode} node */
 function tokensOf({ tokens }) {
   const some = tokens.length > 4 ? `${tokens.slice(0, 4).join(", ")} and ${tokens.length - 4} more` : tokens.join(", ");
   return `token${tokens.length === 1 ? "" : "s"} ${some}`;

@@ -9,7 +9,7 @@ import { logProblem } from "./replicas.js";
 import { coverage } from "./ring_geometry.js";
 import { stateChip } from "./state_chip.js";
 
-/** @import { Info, Topology } from "./bodies.ts" */
+/** @import { InfoBody, TopologyBody } from "../../admin_bodies.ts" */
 /** @import { History } from "./history.js" */
 
 /**
@@ -23,8 +23,8 @@ function tile(id, value, note) {
 }
 
 /**
- * @param {Info} info
- * @param {Topology | undefined} topology
+ * @param {InfoBody} info
+ * @param {TopologyBody | undefined} topology
  */
 export function showIdentity(info, topology) {
   const self = topology?.datacenters.flatMap(({ racks }) => racks).flatMap(({ nodes }) => nodes).find((node) =>
@@ -59,7 +59,7 @@ export function showMeasures(history) {
 /**
  * Says in the header what fails for clients, and why.
  *
- * @param {Topology} topology
+ * @param {TopologyBody} topology
  * @returns {boolean} true if something fails
  */
 function showOutage({ client_problems: problems = [] }) {
@@ -78,7 +78,7 @@ function showOutage({ client_problems: problems = [] }) {
 /**
  * Shows what else operators should know: another datacenter is cut off, or a datastore can't serve.
  *
- * @param {Topology} topology
+ * @param {TopologyBody} topology
  */
 function showNotices({ notices = [] }) {
   byId("notices").hidden = notices.length === 0;
@@ -98,7 +98,7 @@ function showNotices({ notices = [] }) {
 /**
  * How many copies of the keys are up where fewest are.
  *
- * @param {Topology} topology
+ * @param {TopologyBody} topology
  * @param {string} datacenter
  * @param {{ min: number, total: number }} copies
  */
@@ -112,7 +112,7 @@ function coverageText({ notices = [] }, datacenter, { min, total }) {
 }
 
 /**
- * @param {Topology} topology
+ * @param {TopologyBody} topology
  * @returns {string} what is wrong; "" if nothing is
  */
 export function showHealth(topology) {
@@ -148,8 +148,8 @@ function showLegend(states) {
 /**
  * The state changes between two topologies, for screen readers: `10.0.0.2 in rack2 is DOWN`.
  *
- * @param {Topology | undefined} before
- * @param {Topology} now
+ * @param {TopologyBody | undefined} before
+ * @param {TopologyBody} now
  * @returns {string}
  */
 export function changesOf(before, now) {
@@ -161,7 +161,7 @@ export function changesOf(before, now) {
   return changes.length > 5 ? `${changes.slice(0, 5).join(", ")} and ${changes.length - 5} more` : changes.join(", ");
 }
 
-/** @param {Topology} topology */
+/** @param {TopologyBody} topology */
 function statesOf(topology) {
   const nameOf = namer(topology);
   return new Map(

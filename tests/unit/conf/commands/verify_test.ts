@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
-import type { VerifyBody } from "../../../../conf/commands/bodies.ts";
 import { describeProgress, describeResult } from "../../../../conf/commands/verify.ts";
+import type { VerifyBody } from "../../../../core/admin_bodies.ts";
 
 const place = (rack: string) => ({ datacenter: "dc1", rack, node: `10.0.0.1:${rack}` });
 const body: VerifyBody = {

@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
-import type { Sample } from "../../../../../core/admin/ui/bodies.ts";
 import { History } from "../../../../../core/admin/ui/history.js";
+import type { Sample } from "../../../../../core/stats/history.ts";
 import { samples } from "../../../../support/ui_fixtures.ts";
 
 const at = (time: number, errors = 0): Sample => ({ ...samples(1)[0]!, time, requests: time / 1000, errors });

@@ -52,7 +52,7 @@ Deno.test("serveFile() returns 304 if the browser has the current version", asyn
 });
 
 Deno.test("serveFile() returns 404 for unknown files, and redirects /ui/ to /ui", () => {
-  for (const name of ["bodies.ts", "mod.ts", "index.html", "../routes.ts", "constructor", "main.js/"]) {
+  for (const name of ["mod.ts", "index.html", "../routes.ts", "constructor", "main.js/"]) {
     assertEquals(serveFile(name, null).status, 404, name);
   }
   const slash = serveFile("", null);

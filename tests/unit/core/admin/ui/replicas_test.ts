@@ -2,7 +2,15 @@ import { assertEquals } from "@std/assert";
 import { copiedShare, isBehind, lagText, logProblem } from "../../../../../core/admin/ui/replicas.js";
 import { fixture, racksOf } from "../../../../support/ui_fixtures.ts";
 
-const equal = { placements: 3, primaries: 1, lag_entries: 0, lag_ms: 0, keys_copied: null, keys_left: null };
+const equal = {
+  placements: 3,
+  primaries: 1,
+  lag_entries: 0,
+  lag_ms: 0,
+  keys_copied: null,
+  keys_left: null,
+  lag_known: true,
+};
 
 Deno.test("lagText() has entries with their age, or keys while they are copied", () => {
   assertEquals(lagText({ ...equal, lag_entries: 7, lag_ms: 4 }), "nothing");
@@ -22,7 +30,7 @@ Deno.test("isBehind() and logProblem() ignore what is on its way, and leaderless
   assertEquals(problemOf({ replicas: { "10.0.2.1": { lag_ms: 3000 } } }), "1 node lacks writes");
   const { topology } = fixture(racksOf("dc1:1x1"), { replicas: {} });
   assertEquals(
-    logProblem({ ...topology, placements: [{ primary: null, degraded: false }] }),
+    logProblem({ ...topology, placements: [{ primary: null, degraded: false, cut_off: false }] }),
     "1 replica set without a primary",
   );
   assertEquals(topology.datacenters[0]!.racks[0]!.nodes.map(isBehind), [false]);

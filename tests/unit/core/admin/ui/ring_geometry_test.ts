@@ -1,6 +1,5 @@
 import { assert, assertAlmostEquals, assertEquals } from "@std/assert";
 import fc from "fast-check";
-import type { TopologyNode, TopologyRack } from "../../../../../core/admin/ui/bodies.ts";
 import {
   arcsOf,
   bandPath,
@@ -10,13 +9,15 @@ import {
   pointAt,
   textPath,
 } from "../../../../../core/admin/ui/ring_geometry.js";
+import type { RingNode, RingRack } from "../../../../../core/admin_bodies.ts";
 import { Ring } from "../../../../../core/ring/ring.ts";
 
-function node(name: string, tokens: readonly number[], state = "NORMAL"): TopologyNode {
-  return { name, host: name, port: 1, tokens: tokens.map(String), ownership_percent: 0, state, self: false };
+function node(name: string, tokens: readonly number[], state = "NORMAL"): RingNode {
+  const unused = { ownership_percent: 0, problem: null, missed_writes: 0, replicas: null, self: false };
+  return { name, host: name, port: 1, tokens: tokens.map(String), state, ...unused };
 }
-const rack = (...nodes: TopologyNode[]): TopologyRack => ({ name: "rack1", nodes });
-const datacenter = (...racks: TopologyRack[]) => ({ name: "dc1", racks });
+const rack = (...nodes: RingNode[]): RingRack => ({ name: "rack1", nodes });
+const datacenter = (...racks: RingRack[]) => ({ name: "dc1", racks });
 const QUARTER = 2 ** 30;
 
 Deno.test("arcsOf() returns arcs from the previous token to the own one; that of the lowest crosses the top", () => {

@@ -1,0 +1,171 @@
+/**
+ * The JSON bodies of the stats port. The node's functions return these types, the dashboard reads them, and commands such
+ * as `dynomite top` check responses against the schemas.
+ *
+ * A reader allows other fields, and `optional` ones can be missing: the node may be of another version.
+ */
+import {
+  array,
+  boolean,
+  type InferOutput,
+  looseObject,
+  nullable,
+  number,
+  optional,
+  picklist,
+  record,
+  string,
+  unknown,
+} from "valibot";
+
+const nodeAddress = { name: string(), host: string(), port: number() };
+const location = { datacenter: string(), rack: string() };
+
+/** All replicas of one node. */
+const nodeReplicas = looseObject({
+  /** Replica sets of which it has a replica, and those of which that is the primary. */
+  placements: number(),
+  primaries: number(),
+  /** The lag of the replica that is furthest behind its primary. */
+  lag_entries: number(),
+  lag_ms: number(),
+  /** While keys are copied to it: how many it got, and how many are left. */
+  keys_copied: nullable(number()),
+  keys_left: nullable(number()),
+  /** False if no primary is known that could tell what a replica lacks. The lag is 0 then. */
+  lag_known: optional(boolean(), true),
+});
+
+const ringNode = looseObject({
+  ...nodeAddress,
+  /** In decimal, from 0 to 2 ** 32 - 1. */
+  tokens: array(string()),
+  /** Its part of its rack's keys. */
+  ownership_percent: number(),
+  state: string(),
+  /** Why it doesn't serve all requests. */
+  problem: nullable(string()),
+  /** Writes from clients of the queried node that it didn't get. */
+  missed_writes: number(),
+  /** What the node says of itself. */
+  keys: optional(nullable(number())),
+  requests_per_second: optional(nullable(number())),
+  errors_per_second: optional(nullable(number())),
+  latency_99th: optional(nullable(number())),
+  /** Null with `replication: leaderless`. */
+  replicas: nullable(nodeReplicas),
+  /** True for the node that responded. */
+  self: boolean(),
+});
+const rack = looseObject({ name: string(), nodes: array(ringNode) });
+const datacenter = looseObject({ name: string(), racks: array(rack) });
+
+/** What operators should know now: another datacenter is cut off, or a datastore can't serve. */
+const notice = looseObject({
+  about: string(),
+  /** A datacenter, or the `host:port` of the node with the datastore. Null for several nodes. */
+  name: nullable(string()),
+  state: string(),
+  /** If false, the text says how a problem is being solved. */
+  problem: boolean(),
+  /** One sentence without a full stop. */
+  text: string(),
+});
+
+/** The body of `/topology`. */
+export const topologyBody = looseObject({
+  version: number(),
+  hash: string(),
+  hash_tag: nullable(string()),
+  /** What fails for clients now. */
+  client_problems: optional(array(looseObject({ what: string(), all_keys: boolean(), reason: string() }))),
+  notices: optional(array(notice), []),
+  datacenters: array(datacenter),
+  /** The replica sets; null with `replication: leaderless`. */
+  placements: nullable(
+    array(looseObject({ primary: nullable(string()), degraded: boolean(), cut_off: optional(boolean(), false) })),
+  ),
+});
+
+const owner = looseObject({
+  ...location,
+  ...nodeAddress,
+  token: string(),
+  state: string(),
+  self: boolean(),
+  /** Null with `replication: leaderless`. */
+  primary: nullable(boolean()),
+  /** Position in the order of reads, from 1; null if reads don't use it. Unlike the names in `reads`, it is unique. */
+  read_order: nullable(number()),
+});
+
+/** The body of `/owner?key=K`. */
+export const ownerBody = looseObject({
+  key: string(),
+  /** The hash tag of the key, if it has one. */
+  hashed: nullable(string()),
+  token: string(),
+  owners: array(owner),
+  /** Names of the nodes that reads use, in order. */
+  reads: array(string()),
+  /** Why reads or writes fail; null if they work. */
+  read_problem: nullable(string()),
+  write_problem: nullable(string()),
+  why: string(),
+});
+
+/** The body of `/peers`. */
+export const peersBody = array(looseObject({
+  ...nodeAddress,
+  ...location,
+  state: string(),
+  phi: nullable(number()),
+  software_version: nullable(string()),
+  last_error: nullable(string()),
+  last_heard_ms_ago: nullable(number()),
+  /** `in_queue` has the requests to be sent, and `out_queue` those without a reply. */
+  links: array(
+    looseObject({ connected: boolean(), in_queue: number(), out_queue: number(), in_queue_bytes: number() }),
+  ),
+  requests: number(),
+  responses: number(),
+  timeouts: number(),
+  missed_writes: number(),
+  failures: number(),
+}));
+
+/** The body of `/verify`: see verify_report.ts. */
+export const verifyBody = looseObject({
+  state: picklist(["running", "finished", "stopped"]),
+  problem: nullable(string()),
+  repairs: boolean(),
+  total_keys: number(),
+  scanned_keys: number(),
+  compared_keys: number(),
+  different_keys: number(),
+  repaired_keys: number(),
+  changing_keys: number(),
+  missing_nodes: array(looseObject({ ...location, node: string(), reason: string() })),
+  examples: array(looseObject({
+    database: number(),
+    key: string(),
+    copies: array(looseObject({ ...location, node: string(), group: nullable(number()) })),
+    problem: nullable(string()),
+  })),
+});
+
+/** The body of `/info`: see admin/stats_table.ts. Times are in microseconds. */
+export const infoBody = record(string(), unknown());
+
+export type NodeReplicas = InferOutput<typeof nodeReplicas>;
+export type RingNode = InferOutput<typeof ringNode>;
+export type RingRack = InferOutput<typeof rack>;
+export type RingDatacenter = InferOutput<typeof datacenter>;
+export type Notice = InferOutput<typeof notice>;
+export type TopologyBody = InferOutput<typeof topologyBody>;
+export type Owner = InferOutput<typeof owner>;
+export type OwnerBody = InferOutput<typeof ownerBody>;
+export type PeersBody = InferOutput<typeof peersBody>;
+export type Peer = PeersBody[number];
+export type VerifyBody = InferOutput<typeof verifyBody>;
+export type InfoBody = InferOutput<typeof infoBody>;
