@@ -1,10 +1,14 @@
 import type { Address, Connection, Listener } from "../system/transport.ts";
 
-/** Several addresses as one listener. Its address is the first one. */
+/** Several addresses as one listener. Its address is the first one. One `accept` may wait at a time. */
 export class JoinedListener implements Listener {
   readonly #listeners: readonly Listener[];
-  /** The accepted connection, or error, that each listener waits for. */
-  readonly #pending: (Promise<Connection> | undefined)[] = [];
+  /** Those that wait for a connection, or have one in `#settled`. */
+  readonly #busy = new Set<Listener>();
+  /** Connections and errors that `accept` hasn't returned yet, at most one of each listener. */
+  readonly #settled: { readonly listener: Listener; readonly outcome: Promise<Connection> }[] = [];
+  #wake: (() => void) | undefined;
+  #isClosed = false;
 
   constructor(listeners: readonly Listener[]) {
     this.#listeners = listeners;
@@ -16,18 +20,31 @@ export class JoinedListener implements Listener {
   get lastAddress(): Address {
     return this.#listeners.at(-1)!.address;
   }
-  accept(): Promise<Connection> {
-    return Promise.race(this.#listeners.map((listener, i) => this.#pending[i] ??= this.#acceptFrom(listener, i)));
+  async accept(): Promise<Connection> {
+    for (const listener of this.#listeners) if (!this.#busy.has(listener)) this.#acceptFrom(listener);
+    while (this.#settled.length === 0) await new Promise<void>((resolve) => this.#wake = resolve);
+    const { listener, outcome } = this.#settled.shift()!;
+    this.#busy.delete(listener);
+    return await outcome;
   }
   close(): void {
+    this.#isClosed = true;
     for (const listener of this.#listeners) listener.close();
+    for (const { outcome } of this.#settled) discard(outcome);
   }
 
-  async #acceptFrom(listener: Listener, index: number): Promise<Connection> {
-    try {
-      return await listener.accept();
-    } finally {
-      this.#pending[index] = undefined;
-    }
+  #acceptFrom(listener: Listener): void {
+    this.#busy.add(listener);
+    const outcome = listener.accept();
+    const onSettled = () => {
+      if (this.#isClosed) discard(outcome);
+      this.#settled.push({ listener, outcome });
+      this.#wake?.();
+    };
+    outcome.then(onSettled, onSettled);
   }
+}
+
+function discard(outcome: Promise<Connection>): void {
+  outcome.then((connection) => connection.close(), () => {});
 }
