@@ -78,9 +78,9 @@ async function main(args: readonly string[]): Promise<number> {
 }
 
 async function generateCluster(flags: Flags, datacenters: readonly DatacenterLayout[]): Promise<number> {
-  const { outputDir = ".", tokensPerNode, settings, tls: hasTls } = flags;
+  const { outputDir = ".", tokensPerNode, settings, tls: hasTls, redisCluster } = flags;
   try {
-    const request = { datacenters, hosts: await readHosts(flags.hosts), tokensPerNode, settings, hasTls };
+    const request = { datacenters, hosts: await readHosts(flags.hosts), tokensPerNode, settings, hasTls, redisCluster };
     for (const { path, host, values } of await writeCluster(request, outputDir)) {
       console.log(`${path}  on ${host}, clients on ${values.listen}`);
     }

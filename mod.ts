@@ -46,9 +46,9 @@ import { DenoTransport } from "./core/net/deno_transport.ts";
 import type { NodeEvent } from "./core/node/events.ts";
 import { Node } from "./core/node/node.ts";
 import { openNetworks } from "./core/node/networks.ts";
-import { tlsAddressOf } from "./core/node/ports.ts";
 import { databasesOf, DATASTORE_REPLY_BYTES_MAX, openDataStore } from "./core/node/datastore.ts";
 import type { NodeOptions } from "./core/node/options.ts";
+import type { ClientPortName } from "./core/node/ports.ts";
 import { stateByPath } from "./core/node_state.ts";
 import type { ProcessInfo } from "./core/system/process_info.ts";
 import { type Random, systemRandom } from "./core/system/random.ts";
@@ -108,6 +108,9 @@ export interface RunningNode {
   readonly addresses: {
     readonly listen: string;
     readonly listenTls: string | undefined;
+    /** The ports to which clients of Redis Cluster are sent, without and with TLS. */
+    readonly cluster: string | undefined;
+    readonly clusterTls: string | undefined;
     readonly dynListen: string | undefined;
     readonly stats: string;
   };
@@ -246,10 +249,16 @@ export async function startNode(conf: Conf, overrides: Overrides = {}): Promise<
   let finish: () => void;
   const finished = new Promise<void>((resolve) => finish = resolve);
   const stop = () => stopping ??= stopParts().finally(() => finish());
+  const addressOfPort = (name: ClientPortName) => {
+    const address = node.clientPort!.addresses[name];
+    return address && formatAddress(address);
+  };
   return {
     addresses: {
       listen: formatAddress(node.listenAddress),
-      listenTls: tlsAddressOf(node.clientPort),
+      listenTls: addressOfPort("tls"),
+      cluster: addressOfPort("cluster"),
+      clusterTls: addressOfPort("clusterTls"),
       dynListen: node.peerAddress,
       stats: admin?.address ?? "",
     },
@@ -371,6 +380,8 @@ function nodeOptions(conf: Conf, self: NodeDescription): NodeOptions {
     maxRequestBytes: conf.maxRequestBytes,
     databases: databasesOf(conf),
     announcedListen: conf.announcedListen,
+    announcedListenTls: conf.announcedListenTls,
+    redisCluster: conf.redisCluster ? { portOffset: conf.redisClusterPortOffset } : undefined,
     sentinelMasters: conf.sentinelMasters,
     allowsDebug: conf.enableDebugCommand,
     patienceMs: Math.max(1000, conf.timeoutMs),
@@ -381,7 +392,7 @@ function nodeOptions(conf: Conf, self: NodeDescription): NodeOptions {
     hotKeys: { sampleEvery: conf.hotkeysSampleEvery },
     traceSampleEvery: conf.traceSampleEvery,
     hash: conf.hash,
-    hashTag: conf.hashTag,
+    hashTag: conf.hash === "redis_slots" ? "{}" : conf.hashTag,
     hashTagPrefixes: conf.hashTagPrefixes,
     topology: buildTopology(1, self, conf.dynSeeds),
     peers: {

@@ -11,8 +11,23 @@ dyn_o_mite:
   #listen_tls:
 
   # Address that clients are told, if they can't use that of listen: behind NAT, or if a container
-  # publishes another port. Clients ask for it with SENTINEL.
+  # publishes another port. Clients ask for it with SENTINEL and CLUSTER.
   #announced_listen:
+
+  # Address that clients with TLS are told, in place of listen_tls. Use a name that the certificate
+  # has. Without it, they are told the host of announced_listen, if that is set.
+  #announced_listen_tls:
+
+  # If true, the node answers CLUSTER, so that clients of Redis Cluster learn all nodes, and use
+  # another one when one fails. Plain clients work as before. With hash: redis_slots, cluster clients
+  # also save a hop.
+  #redis_cluster: false
+
+  # With redis_cluster, the node also listens on the ports of listen and listen_tls plus this number,
+  # and sends cluster clients there: that tells them from plain clients. It is added to announced
+  # ports, too. With 0 there are no such ports: no client gets MOVED, and every node answers DBSIZE,
+  # KEYS and SCAN for all keys.
+  #redis_cluster_port_offset: 10000
 
   # Names under which clients look for the cluster with SENTINEL MASTERS, as redis-py does. Without
   # any, the name is mymaster. Clients that send a name with their question can use any.
@@ -88,7 +103,8 @@ dyn_o_mite:
   #tokens: 0
 
   # Hash function that maps keys to tokens. It must be the same on all nodes; changing it assigns
-  # almost every key to another node.
+  # almost every key to another node. redis_slots places keys by the slots of Redis Cluster, and
+  # implies hash_tag: {}; C Dynomite doesn't have it.
   #hash: murmur
 
   # Two characters, such as {}. If a key contains both, only the part between them is hashed, so that

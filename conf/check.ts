@@ -29,6 +29,7 @@ export interface CheckedConf {
 export function checkConf(values: Values, written: WrittenValues): CheckedConf {
   const check = new Check(values, written);
   check.addresses();
+  check.redisCluster();
   check.dataStore();
   check.embeddedEngine();
   check.bufferBudget();
@@ -72,6 +73,7 @@ class Check {
     if (hasListen && listen === undefined && listenTls === undefined) {
       this.#missing("listen", "a node needs it or listen_tls");
     }
+    if (hasListen && listenTls === undefined) this.#noEffect("announcedListenTls", "listen_tls isn't set");
     const listeners = [
       ["listen", listen],
       ["listenTls", listenTls],
@@ -90,6 +92,33 @@ class Check {
         const own = `${formatAddress(server)}, this node's own ${options[field].key}`;
         this.#problem("server", `expected the address of a Redis or Memcached server, got ${own}`);
       }
+    }
+  }
+
+  redisCluster(): void {
+    const { redisCluster, redisClusterPortOffset: offset = 0, dataStore, hash, hashTag } = this.#values;
+    if (hash === "redis_slots" && hashTag !== undefined && hashTag !== "{}") {
+      this.#problem("hashTag", `expected {}, as hash: redis_slots requires, got ${hashTag}`);
+    }
+    if (redisCluster === false) this.#noEffect("redisClusterPortOffset", "redis_cluster is false");
+    if (redisCluster !== true) return;
+    const { listen, listenTls, dynListen, statsListen, server } = this.#values;
+    if (dataStore === "memcached") this.#problem("redisCluster", "requires data_store: redis");
+    if (listen?.kind === "unix" && listenTls === undefined) {
+      this.#problem("redisCluster", "requires a TCP port for clients, but listen is a unix socket");
+    }
+    if (offset === 0) return;
+    const field = this.#written.has("redisClusterPortOffset") ? "redisClusterPortOffset" : "redisCluster";
+    for (const source of ["listen", "listenTls", "announcedListen", "announcedListenTls"] as const) {
+      const address = this.#values[source];
+      if (address?.kind !== "tcp") continue;
+      const shifted = { ...address, port: address.port + offset };
+      const sum = `the port of ${options[source].key} plus redis_cluster_port_offset is ${shifted.port}`;
+      if (shifted.port > 65535) this.#problem(field, `${sum}; expected at most 65535`);
+      if (source !== "listen" && source !== "listenTls") continue;
+      const isTaken = [listen, listenTls, dynListen, statsListen].some((other) => other && overlap(shifted, other)) ||
+        (server && server.kind !== "embedded" && reaches(server, shifted));
+      if (isTaken) this.#problem(field, `${sum}; expected a port that no other option has`);
     }
   }
 

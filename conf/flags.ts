@@ -33,13 +33,14 @@ export interface Flags {
   readonly statsAddr: string | undefined;
   /** Print this many tokens and exit. */
   readonly generateTokens: number | undefined;
-  /** Write the configuration files of this cluster and exit. The next five fields belong to it. */
+  /** Write the configuration files of this cluster and exit. The next six fields belong to it. */
   readonly generateCluster: readonly DatacenterLayout[] | undefined;
   readonly outputDir: string | undefined;
   readonly hosts: string | undefined;
   readonly tokensPerNode: number | undefined;
   readonly settings: readonly ClusterSetting[];
   readonly tls: boolean;
+  readonly redisCluster: boolean;
   /** Internal: set by the parent process of a daemon. */
   readonly daemonChild: boolean;
   /** Internal: stop when stdin ends, so that the node doesn't outlive the program that started it. */
@@ -252,6 +253,15 @@ const rows: readonly NodeFlagRow[] = [
     ofCluster: true,
     wholeName: true,
   },
+  {
+    long: "redis-cluster",
+    field: "redisCluster",
+    doc:
+      "with --generate-cluster: set redis_cluster: true and hash: redis_slots, so that clients of Redis Cluster send " +
+      "each request to the node that runs it. The hash can't be changed later, and C Dynomite doesn't have it",
+    ofCluster: true,
+    wholeName: true,
+  },
   { long: "daemon-child", field: "daemonChild", doc: "", hidden: true },
   { long: "stop-with-stdin", field: "stopWithStdin", doc: "", hidden: true },
 ];
@@ -309,6 +319,7 @@ export function parseFlags(args: readonly string[]): Flags {
     hosts: values.hosts as string | undefined,
     tokensPerNode: values.tokensPerNode as number | undefined,
     tls: flag("tls"),
+    redisCluster: flag("redisCluster"),
     settings: (values.settings ?? []) as readonly ClusterSetting[],
     notices,
   };

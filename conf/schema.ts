@@ -44,6 +44,7 @@ export const hashNames = [
   "murmur",
   "jenkins",
   "murmur3",
+  "redis_slots",
 ] as const;
 
 export const options = {
@@ -62,7 +63,31 @@ export const options = {
     key: "announced_listen",
     group: "Addresses",
     doc: "Address that clients are told, if they can't use that of listen: behind NAT, or if a container publishes " +
-      "another port. Clients ask for it with SENTINEL.",
+      "another port. Clients ask for it with SENTINEL and CLUSTER.",
+  }),
+  announcedListenTls: scalar(tcpAddress, {
+    key: "announced_listen_tls",
+    group: "Addresses",
+    doc:
+      "Address that clients with TLS are told, in place of listen_tls. Use a name that the certificate has. Without " +
+      "it, they are told the host of announced_listen, if that is set.",
+  }),
+  redisCluster: scalar(boolean, {
+    key: "redis_cluster",
+    group: "Addresses",
+    default: "false",
+    doc:
+      "If true, the node answers CLUSTER, so that clients of Redis Cluster learn all nodes, and use another one when " +
+      "one fails. Plain clients work as before. With hash: redis_slots, cluster clients also save a hop.",
+  }),
+  redisClusterPortOffset: scalar(integer(0, 65534), {
+    key: "redis_cluster_port_offset",
+    group: "Addresses",
+    default: "10000",
+    doc:
+      "With redis_cluster, the node also listens on the ports of listen and listen_tls plus this number, and sends " +
+      "cluster clients there: that tells them from plain clients. It is added to announced ports, too. With 0 there " +
+      "are no such ports: no client gets MOVED, and every node answers DBSIZE, KEYS and SCAN for all keys.",
   }),
   sentinelMasters: list(text, {
     key: "sentinel_masters",
@@ -198,7 +223,8 @@ export const options = {
     group: "Ring",
     default: "murmur",
     doc: "Hash function that maps keys to tokens. It must be the same on all nodes; changing it assigns almost every " +
-      "key to another node.",
+      "key to another node. redis_slots places keys by the slots of Redis Cluster, and implies hash_tag: {}; C " +
+      "Dynomite doesn't have it.",
   }),
   hashTag: scalar(hashTag, {
     key: "hash_tag",

@@ -26,3 +26,9 @@ export interface ClientView {
   push(message: Uint8Array, length: number): void;
   close(): void;
 }
+
+/** Where clients can connect to a node. */
+export interface ClientAddress {
+  readonly host: string;
+  readonly port: number;
+}

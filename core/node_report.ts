@@ -33,10 +33,17 @@ export interface NodeReport extends ReportPlace {
   readonly clients?: ReportedClientPorts | undefined;
 }
 /** The ports without and with TLS; null for none. */
-export interface ReportedClientPorts {
-  readonly host: string | null;
+export interface PortPair {
   readonly plain: number | null;
   readonly tls: number | null;
+}
+export interface ReportedClientPorts extends PortPair {
+  readonly host: string | null;
+  readonly tlsHost: string | null;
+  /** For clients of Redis Cluster, on the same hosts. Undefined without the option redis_cluster. */
+  readonly cluster: PortPair | undefined;
+  /** It serves all requests. A node sends a report when that changes. */
+  readonly isReady: boolean;
 }
 
 /** The options by which a node maps keys to tokens, for `NodeReport.hashing`. */
@@ -117,9 +124,20 @@ export function readReport(bytes: Uint8Array, start: number, end: number): NodeR
 
 function readClientPorts(value: unknown): ReportedClientPorts | undefined {
   if (typeof value !== "object" || value === null) return undefined;
-  const { host, plain, tls } = value as Partial<Record<keyof ReportedClientPorts, unknown>>;
+  const { host, tlsHost = host, cluster, isReady } = value as Partial<Record<keyof ReportedClientPorts, unknown>>;
+  const hostOf = (host: unknown) => typeof host === "string" && /^\S+$/.test(host) ? host : null;
+  return {
+    ...readPortPair(value),
+    host: hostOf(host),
+    tlsHost: hostOf(tlsHost),
+    cluster: typeof cluster === "object" && cluster !== null ? readPortPair(cluster) : undefined,
+    // Earlier versions don't say it.
+    isReady: isReady !== false,
+  };
+}
+function readPortPair({ plain, tls }: Partial<Record<keyof PortPair, unknown>>): PortPair {
   const portOf = (port: unknown) => Number.isInteger(port) ? port as number : null;
-  return { host: typeof host === "string" ? host : null, plain: portOf(plain), tls: portOf(tls) };
+  return { plain: portOf(plain), tls: portOf(tls) };
 }
 function readLink(value: Partial<Record<keyof DatacenterLink, unknown>> | null): DatacenterLink | undefined {
   const { datacenter, silentMs, backlog, waited } = value ?? {};

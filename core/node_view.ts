@@ -2,7 +2,7 @@
  * What a node shows of itself to its protocols (INFO, CONFIG, CLIENT, `stats`) and to the stats port. Nothing here has
  * the names or formats of one protocol.
  */
-import type { ClientView } from "./client_view.ts";
+import type { ClientAddress, ClientView } from "./client_view.ts";
 import type { Clock } from "./system/clock.ts";
 import type { Levels } from "./consistency.ts";
 import type { DataStore } from "./datastore.ts";
@@ -17,6 +17,7 @@ import type { Tracking } from "./pubsub/tracking.ts";
 import type { Failure } from "./reply.ts";
 import { type Request, Scope } from "./request.ts";
 import type { RequestGate } from "./request_gate.ts";
+import type { ClusterClientsView } from "./slots.ts";
 import type { CommandStats } from "./stats/command_stats.ts";
 import type { HotKeys } from "./stats/hot_keys.ts";
 import type { Measures } from "./stats/measures.ts";
@@ -24,12 +25,6 @@ import type { SlowLog } from "./stats/slow_log.ts";
 import type { Stats } from "./stats/stats.ts";
 import type { Address } from "./system/transport.ts";
 import type { AclFile, UserDirectory, UserSharing } from "./users.ts";
-
-/** Where clients can connect to a node. */
-export interface ClientAddress {
-  readonly host: string;
-  readonly port: number;
-}
 
 /** An option by its name in the configuration. */
 export interface Setting {
@@ -54,6 +49,10 @@ export interface FixedOptions {
   readonly aclFile?: AclFile | undefined;
   /** What clients are told instead of `listen`. */
   readonly announcedListen?: Address | undefined;
+  /** What clients are told instead of `listen_tls`. */
+  readonly announcedListenTls?: Address | undefined;
+  /** Undefined: the node doesn't serve clients of Redis Cluster. */
+  readonly redisCluster?: { readonly portOffset: number } | undefined;
   /** The names under which clients look for this cluster with SENTINEL. */
   readonly sentinelMasters?: readonly string[];
   /** Clients can send commands to the datastore that serve only tests (DEBUG). */
@@ -175,9 +174,11 @@ export interface NodeView {
   readonly users: UserDirectory | undefined;
   readonly sharedUsers: UserSharing;
   readonly clientAddresses: {
-    /** Of the nodes that can serve clients, the nearest first. `local`: see ClientView. */
+    /** Of the nodes that are ready in the nearest datacenter that has some, the nearest first. `local`: see ClientView. */
     find(local: string): readonly ClientAddress[];
   };
+  /** Undefined without the option redis_cluster. */
+  readonly clusterClients?: ClusterClientsView | undefined;
   readonly levels: Levels;
   readonly slowLog: SlowLog;
   readonly hotKeys: HotKeys;

@@ -7,13 +7,13 @@
  * payload bytes without scanning them.
  */
 import type { BlockingCodec } from "./blocked_request.ts";
-import type { ClientView } from "./client_view.ts";
+import type { ClientAddress, ClientView } from "./client_view.ts";
 import { ChangeKind } from "./datastore.ts";
 import type { ByteWriter } from "./lib/bytes.ts";
 import type { CopyCodec } from "./copy_codec.ts";
 import type { Effect, KeyName } from "./effects/effect.ts";
 import type { EffectCodec, ExpiryCodec } from "./effects/effect_codec.ts";
-import type { ClientAddress, NodeView } from "./node_view.ts";
+import type { NodeView } from "./node_view.ts";
 import type { Outage } from "./outage.ts";
 import type { TrackingCodec } from "./pubsub/tracking.ts";
 import type { Question } from "./question.ts";
@@ -21,6 +21,7 @@ import type { Failure, Reply } from "./reply.ts";
 import type { Command, KeyCopies, KeyList, Merge, Request } from "./request.ts";
 import type { GateCodec } from "./request_gate.ts";
 import type { Session } from "./session.ts";
+import type { SlotCodec } from "./slots.ts";
 import type { Connection } from "./system/transport.ts";
 import type { UserDirectory } from "./users.ts";
 
@@ -274,6 +275,8 @@ export interface Protocol {
 
   /** For protocols with commands that have Merge.Cursor. */
   readonly scan?: ScanCodec;
+  /** For protocols with cluster clients. */
+  readonly slots?: SlotCodec;
   /** For protocols with transactions. */
   readonly transactions?: TransactionCodec;
   /** For protocols with commands that can have an expiry time. */

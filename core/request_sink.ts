@@ -12,6 +12,8 @@ export interface Client extends ClientView {
   readonly stats: Stats;
   /** Undefined if it watches none. */
   watchedKeys: WatchedKeys | undefined;
+  /** While a request is submitted: it has arrived without another one, and all earlier ones have their replies. */
+  readonly isRequestAlone?: boolean;
   /** Ends the connection: once all replies are sent (Close), or at once (Drop). */
   end(after: After): void;
 }

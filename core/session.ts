@@ -23,6 +23,8 @@ export interface Session {
   authenticated: boolean;
   /** `Protocol.answer` gets all requests, also those for the data store: it refuses them. */
   readonly localOnly: boolean;
+  /** The client reads from replicas of its own choice (READONLY). */
+  readonly readsReplicas?: boolean;
   /** The levels of this connection; undefined for those of the node. */
   readConsistency: Consistency | undefined;
   writeConsistency: Consistency | undefined;

@@ -34,6 +34,8 @@ export interface ClusterRequest {
   readonly settings?: readonly ClusterSetting[] | undefined;
   /** Write certificates, with which the nodes connect to each other. */
   readonly hasTls?: boolean;
+  /** The nodes serve clients of Redis Cluster, and place keys by their slots. */
+  readonly redisCluster?: boolean;
 }
 
 export interface PlannedNode {
@@ -54,6 +56,8 @@ const PORT_STEP = 10;
 /** In the whole cluster. Every file lists all tokens, and the size of a file is limited. */
 const MAX_TOKENS = 16_384;
 
+const redisClusterSettings = [{ key: "redis_cluster", value: "true" }, { key: "hash", value: "redis_slots" }];
+
 /** Options that follow from the layout and the hosts. */
 const derivedKeys = ["datacenter", "rack", "tokens", "dyn_seeds"];
 const addressKeys = ["listen", "dyn_listen", "stats_listen"] as const;
@@ -69,7 +73,8 @@ const addressKeys = ["listen", "dyn_listen", "stats_listen"] as const;
  * ```
  */
 export function planCluster(request: ClusterRequest): readonly PlannedNode[] {
-  const { datacenters, hosts = "127.0.0.1", tokensPerNode = 1, settings = [] } = request;
+  const { datacenters, hosts = "127.0.0.1", tokensPerNode = 1 } = request;
+  const settings = [...request.redisCluster ? redisClusterSettings : [], ...request.settings ?? []];
   for (const { key } of settings) checkKey(key);
   const positions = datacenters.flatMap(positionsIn).map((position, index) => ({ ...position, n: index + 1 }));
   if (positions.length * tokensPerNode > MAX_TOKENS) {

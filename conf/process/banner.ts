@@ -6,6 +6,8 @@ import type { Conf } from "../schema.ts";
 export interface BoundAddresses {
   readonly listen: string;
   readonly listenTls: string | undefined;
+  readonly cluster?: string | undefined;
+  readonly clusterTls?: string | undefined;
   readonly dynListen: string | undefined;
   readonly stats: string;
 }
@@ -25,6 +27,8 @@ export function startBanner(
     `dynomite ${version} is ready, configured by ${source}`,
     ...(conf.listen === undefined ? [] : [`  clients  ${bound.listen}    try: ${connectCommand(conf, conf.listen)}`]),
     ...(bound.listenTls === undefined ? [] : [`  clients  ${bound.listenTls}, with TLS`]),
+    ...(bound.cluster === undefined ? [] : [`  cluster  ${bound.cluster}, where clients of Redis Cluster are sent`]),
+    ...(bound.clusterTls === undefined ? [] : [`  cluster  ${bound.clusterTls}, with TLS`]),
     ...(bound.dynListen === undefined ? [] : [`  peers    ${bound.dynListen}`]),
     ...(bound.stats === "" ? [] : [`  stats    ${conf.statsTls ? "https" : "http"}://${statsAddress(bound.stats)}/ui`]),
     `  data     ${describeStore(conf)}${keys === undefined ? "" : keys === 0 ? ", empty" : `, ${keys} keys`}`,

@@ -2,6 +2,7 @@
  * The node as the stats port sees it, and the orders that operators can give it. mod.ts passes a `Node`, which has all
  * of this; nothing in this folder imports it.
  */
+import type { ClientAddress } from "../client_view.ts";
 import type { DataStore } from "../datastore.ts";
 import type { DatacenterStatus } from "../datacenter_status.ts";
 import type { GossipPort } from "../gossip_port.ts";
@@ -108,6 +109,13 @@ export interface AdminNode extends NodeView {
     /** Sums over the peers of this datacenter, or of all others. */
     totals(sameDatacenter: boolean): UpstreamStats;
     queues(sameDatacenter: boolean): QueueGauges;
+  };
+  readonly clientAddresses: NodeView["clientAddresses"] & {
+    /** Where clients connect to a node; undefined if that isn't known. */
+    addressOf(
+      node: RingNode,
+      client: { readonly host: undefined; readonly usesTls: boolean },
+    ): ClientAddress | undefined;
   };
   readonly partitioner: {
     tokenOf(bytes: Uint8Array, start: number, end: number): number;

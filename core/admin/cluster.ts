@@ -1,5 +1,6 @@
 /** The ring as operators, Dyno clients and new nodes read it. */
 import type { Notice, TopologyBody } from "../admin_bodies.ts";
+import type { ClientAddress } from "../client_view.ts";
 import type { DatacenterStatus } from "../datacenter_status.ts";
 import { Kinds, type NodeState } from "../node_state.ts";
 import type { NodeReport } from "../node_report.ts";
@@ -169,15 +170,23 @@ export interface DynoEntry {
  * node that owns it in that rack. The owners stay the same, because no rack has a token between two neighbours of that
  * list.
  *
- * Nodes know only each other's peer ports, so the client port of this node is given for all.
+ * `addressOf` tells where clients connect to a node. For a node that hasn't reported it, such as one of C Dynomite, the
+ * ports of this node are given. Nodes that are down stay in the map, which would be rejected without them.
  */
-export function dynoTokenMap(topology: Topology, clientPort: number, hashTag: string | undefined): DynoEntry[] {
-  const port = String(clientPort);
+export function dynoTokenMap(
+  topology: Topology,
+  addressOf: (node: RingNode, usesTls: boolean) => ClientAddress | undefined,
+  hashTag: string | undefined,
+): DynoEntry[] {
   return topology.datacenters.flatMap(({ name: dc, racks }) => {
     const tokens = [...new Set(racks.flatMap(({ ring }) => [...ring.tokens]))].sort((a, b) => a - b);
     return racks.filter(({ ring }) => ring.size > 0).flatMap(({ name: rack, ring }) =>
       tokens.map((token) => {
-        const { host } = topology.nodes[ring.owner(token)]!;
+        const node = topology.nodes[ring.owner(token)]!;
+        const host = (addressOf(node, false) ?? addressOf(node, true) ?? node).host;
+        const [plain, tls] = [false, true].map((usesTls) =>
+          (addressOf(node, usesTls) ?? addressOf(topology.local, usesTls))?.port
+        );
         return {
           token: String(token),
           hostname: host,
@@ -185,8 +194,8 @@ export function dynoTokenMap(topology: Topology, clientPort: number, hashTag: st
           zone: rack,
           rack,
           dc,
-          port,
-          secure_port: port,
+          port: String(plain ?? tls ?? 0),
+          secure_port: String(tls ?? plain ?? 0),
           hashtag: hashTag ?? "",
         };
       })

@@ -1,5 +1,6 @@
 /** The table of paths of the stats port. `/help`, the 404 response and the table in README.md are generated from it. */
 import type { Access } from "./access.ts";
+import type { RingNode } from "./admin_node.ts";
 import { describeCluster, describeTopology, dynoTokenMap, ringOf, showSeeds } from "./cluster.ts";
 import { metricsResponse } from "./metrics.ts";
 import { showOwners } from "./owner.ts";
@@ -81,8 +82,10 @@ export const routes: readonly Route[] = [
     access: "anyone",
     doc: "The cluster in the format of Netflix's Dyno clients.",
     handle: ({ node }) => {
-      const { topology, listenAddress, options } = node;
-      return json(dynoTokenMap(topology, listenAddress.kind === "tcp" ? listenAddress.port : 0, options.hashTag));
+      const { topology, clientAddresses, options } = node;
+      const addressOf = (one: RingNode, usesTls: boolean) =>
+        clientAddresses.addressOf(one, { host: undefined, usesTls });
+      return json(dynoTokenMap(topology, addressOf, options.hashTag));
     },
   },
   {

@@ -372,6 +372,7 @@ export class Coordinator implements RequestSink {
       this.#planner.plan(asked, session, cluster, plan);
       const { replicas, candidates, first, flags, readers } = plan;
       if (plan.action === Action.One) replicas[candidates[first]!]!.send(asked, sink, part, flags);
+      else if (plan.action === Action.Scan) this.#scan(asked, plan, sink, part);
       // Also without a majority of the racks: INFO must tell about that, too.
       else if (plan.action === Action.Latest) this.#sendLatest(asked, Consistency.One, readers, sink, part);
       else sink.onFailure(part, plan.failure);

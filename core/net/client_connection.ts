@@ -71,6 +71,7 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
   readonly #onAdmitted = () => this.#wake();
   #state: State = State.Open;
   #readBytes = 0;
+  #lastReadBytes = 0;
   #queuedBytes = 0;
   /** Waits for the client to send, or for memory to read it. */
   #isReading = false;
@@ -125,6 +126,10 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
   get pendingRequests(): number {
     return this.replies.count;
   }
+  get isRequestAlone(): boolean {
+    const { start, end } = this.#parser.request;
+    return end - start === this.#lastReadBytes && this.#in.start === this.#in.end && this.replies.count === 0;
+  }
   get outputBytes(): number {
     return this.#out.pendingBytes + this.earlyBytes;
   }
@@ -172,6 +177,7 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
         this.#isReading = false;
         if (count === null) break;
         this.#readBytes += count;
+        this.#lastReadBytes = count;
         tick.begin();
         stats.bytes_in += count;
         this.lastRequestAt = tick.now;

@@ -17,9 +17,6 @@ export class JoinedListener implements Listener {
   get address(): Address {
     return this.#listeners[0]!.address;
   }
-  get lastAddress(): Address {
-    return this.#listeners.at(-1)!.address;
-  }
   async accept(): Promise<Connection> {
     for (const listener of this.#listeners) if (!this.#busy.has(listener)) this.#acceptFrom(listener);
     while (this.#settled.length === 0) await new Promise<void>((resolve) => this.#wake = resolve);

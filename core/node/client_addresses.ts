@@ -1,101 +1,178 @@
 /**
- * Where clients can connect: to this node, and to the others, which tell their ports (peers.ts). When one of them can't
- * serve clients any more, those of this node are told (`Protocol.lostMessages`).
+ * Where clients can connect: to this node, and to the others, which report their addresses and whether they are ready
+ * (peers.ts). When a node can't serve clients any more, those of this node are told (`Protocol.lostMessages`).
  */
+import type { DataStore } from "../datastore.ts";
 import type { NodeState } from "../node_state.ts";
-import type { ClientAddress, NodeView } from "../node_view.ts";
+import type { ClientAddress } from "../client_view.ts";
+import type { NodeView } from "../node_view.ts";
 import type { ReportedClientPorts } from "../node_report.ts";
+import { ChannelKind } from "../request.ts";
 import type { TopologyNode } from "../ring/topology.ts";
-import { type Address, formatAddress } from "../system/transport.ts";
+import { type Address, formatAddress, isLocal } from "../system/transport.ts";
 import type { PeersNode } from "./peers.ts";
-import { tlsAddressOf } from "./ports.ts";
+import type { ClientPort, ClientPortName } from "./ports.ts";
 
 /** A node that can't serve clients for this time counts as lost. */
 const LOST_MS = 1_000;
 
+/** What follows from the address of this node that a client is connected to. */
+export interface ClientEnd {
+  /** Undefined for a unix socket. */
+  readonly host: string | undefined;
+  readonly usesTls: boolean;
+  /** It is a port that only the map of slots names. */
+  readonly isClusterPort: boolean;
+}
+
 /** What it needs of its node. */
-type AddressedNode = Omit<NodeView & PeersNode, "clientAddresses"> & {
+type AddressedNode = Pick<NodeView, "pubsub" | "clientOutage" | "clients"> & Omit<PeersNode, "clientAddresses"> & {
   readonly state: NodeState;
   readonly serving: boolean;
+  readonly dataStore: Pick<DataStore, "outage">;
+  readonly clientPort: ClientPort | undefined;
+  readonly logs: { heardAt(node: TopologyNode): number };
+  tellPeers(): void;
 };
 
 export class ClientAddresses {
   readonly #node: AddressedNode;
-  /** The other nodes that could serve clients, by the `host:port` of their peer ports, and until when: clock ms. */
-  readonly #ready = new Map<string, { readonly address: ClientAddress; readonly until: number }>();
+  /** The nodes that were ready, by the `host:port` of their peer ports, and when they last were: clock ms. */
+  readonly #seen = new Map<string, { readonly address: ClientAddress; readonly at: number }>();
+  #wasReady = false;
 
   constructor(node: AddressedNode) {
     this.#node = node;
   }
 
-  /** Those of this node. */
-  get ports(): Pick<ReportedClientPorts, "plain" | "tls"> {
-    const { clientPort, options: { listen } } = this.#node;
-    const tls = tlsAddressOf(clientPort);
-    const plain = listen?.kind === "tcp" ? portOf(clientPort?.address) ?? listen.port : null;
-    return { plain, tls: tls === undefined ? null : Number(tls.slice(tls.lastIndexOf(":") + 1)) };
-  }
-
   /** What the other nodes are told. */
   get reported(): ReportedClientPorts {
-    const { ports } = this;
-    const { announcedListen: announced } = this.#node.options;
-    return announced?.kind === "tcp"
-      ? { ...ports, host: announced.host, plain: announced.port }
-      : { ...ports, host: null };
+    const { options: { listen, listenTls, announcedListen, announcedListenTls, redisCluster } } = this.#node;
+    const portOf = (name: ClientPortName) => tcpOf(this.#node.clientPort?.addresses[name])?.port ?? null;
+    const plain = listen?.kind === "tcp" ? tcpOf(announcedListen)?.port ?? portOf("plain") : null;
+    const tls = listenTls === undefined ? null : tcpOf(announcedListenTls)?.port ?? portOf("tls");
+    const clusterPortOf = (port: number | null, announced: Address | undefined, name: ClientPortName) =>
+      port !== null && announced !== undefined ? port + redisCluster!.portOffset : portOf(name) ?? port;
+    return {
+      host: hostOf(announcedListen) ?? hostOf(listen) ?? null,
+      plain,
+      tls,
+      tlsHost: hostOf(announcedListenTls) ?? hostOf(announcedListen) ?? hostOf(listenTls) ?? null,
+      cluster: redisCluster && {
+        plain: clusterPortOf(plain, announcedListen, "cluster"),
+        tls: clusterPortOf(tls, announcedListenTls, "clusterTls"),
+      },
+      isReady: this.isReady(this.#node.topology.local),
+    };
+  }
+
+  /** `local`: see ClientView. */
+  endOf(local: string): ClientEnd {
+    const [, host, port] = /^\[?([^/]+?)\]?:(\d+)$/.exec(local) ?? [];
+    const is = (name: ClientPortName) => {
+      const address = tcpOf(this.#node.clientPort?.addresses[name]);
+      return address !== undefined && address.port === Number(port);
+    };
+    return { host, usesTls: is("tls") || is("clusterTls"), isClusterPort: is("cluster") || is("clusterTls") };
+  }
+
+  /** Whether a node of the topology serves all requests, as far as this one knows. Its `/readyz` says the same. */
+  isReady(other: TopologyNode): boolean {
+    const { topology: { local }, serving, state, dataStore, clientOutage, peers, datacenters, logs, options, clock } =
+      this.#node;
+    if (other === local) {
+      return serving && state === "NORMAL" && dataStore.up && dataStore.outage === undefined &&
+        clientOutage === undefined;
+    }
+    const name = peerNameOf(other);
+    const peer = peers.find(name);
+    if (peer?.state !== "NORMAL" || peer.report?.clients?.isReady !== true) return false;
+    if (!peer.sameDatacenter) return !datacenters.isCutOff(name);
+    // The links to a frozen or unplugged node stay open, but its heartbeats end.
+    return !logs.hasLogs || clock.now() - logs.heardAt(other) < (options.logs?.primaryTimeoutMs ?? Infinity);
   }
 
   /**
-   * Of the nodes that can serve clients, the nearest first. `local` is the address of this node that a client uses: it
-   * is told ports of the same kind.
+   * The address of a node for a client like that of `end`; undefined if it has none, or hasn't reported it. `isCluster`:
+   * for clients of Redis Cluster.
    */
+  addressOf(other: TopologyNode, end: Omit<ClientEnd, "isClusterPort">, isCluster = false): ClientAddress | undefined {
+    const isSelf = other === this.#node.topology.local;
+    const reported = isSelf ? this.reported : this.#node.peers.find(peerNameOf(other))?.report?.clients;
+    const port = (isCluster ? reported?.cluster : reported)?.[end.usesTls ? "tls" : "plain"] ?? null;
+    if (port === null) return undefined;
+    const host = (end.usesTls ? reported!.tlsHost : reported!.host) ?? (isSelf ? end.host : undefined) ?? other.host;
+    // A port for the clients of another machine only.
+    if (!isSelf && isLoopback(host) && !isLoopback(other.host)) return undefined;
+    return { host, port };
+  }
+
+  /** See NodeView. */
   find(local: string): readonly ClientAddress[] {
-    const { nodes, local: self } = this.#node.topology;
-    const [, host = self.host, port = this.ports.plain ?? this.ports.tls] = /^\[?([^/]+?)\]?:(\d+)$/.exec(local) ?? [];
-    const usesTls = Number(port) === this.ports.tls;
-    const own = this.#announced({ host, port: Number(port) }, usesTls);
-    return nodes.flatMap((node) => {
-      if (node === self) return this.#isServing ? own : [];
-      return this.#addressOf(node, usesTls) ?? [];
-    });
+    return this.#readyFor(this.endOf(local));
   }
-  get #isServing(): boolean {
-    const { state, clientOutage, serving } = this.#node;
-    return serving && state === "NORMAL" && clientOutage === undefined;
+  #readyFor(end: Omit<ClientEnd, "isClusterPort">): readonly ClientAddress[] {
+    const { localRacks, remoteRacks } = this.#node.topology;
+    for (const racks of [localRacks, ...remoteRacks]) {
+      const found = racks.flatMap(({ nodes }) => nodes).filter((node) => this.isReady(node))
+        .flatMap((node) => this.addressOf(node, end) ?? []);
+      if (found.length > 0) return found;
+    }
+    return [];
   }
-  #announced(own: ClientAddress, usesTls: boolean): ClientAddress {
-    const { announcedListen: announced } = this.#node.options;
-    return announced?.kind === "tcp" ? { host: announced.host, port: usesTls ? own.port : announced.port } : own;
-  }
-  #addressOf({ host, port }: TopologyNode, usesTls: boolean): ClientAddress | undefined {
-    const peer = this.#node.peers.find(formatAddress({ kind: "tcp", host, port }));
-    const clients = peer?.report?.clients;
-    if (peer?.state !== "NORMAL" || clients === undefined) return undefined;
-    const clientPort = usesTls ? clients.tls : clients.plain;
-    return clientPort === null ? undefined : { host: clients.host ?? host, port: clientPort };
+
+  /** Tells the other nodes if this one has become ready, or no longer is. */
+  reportChange(): void {
+    const isReady = this.isReady(this.#node.topology.local);
+    if (isReady === this.#wasReady) return;
+    this.#wasReady = isReady;
+    this.#node.tellPeers();
   }
 
   /** To be called a few times per second. */
   update(): void {
-    const { topology: { nodes, local }, parts: { protocol }, pubsub, clock, options: { sentinelMasters = [] } } =
-      this.#node;
+    this.reportChange();
+    const { topology: { localRacks, local }, parts: { protocol }, pubsub, clock, options } = this.#node;
     if (protocol.lostMessages === undefined) return;
     const now = clock.now();
-    for (const node of nodes) {
-      const address = node === local ? undefined : this.#addressOf(node, false) ?? this.#addressOf(node, true);
-      if (address === undefined) continue;
-      this.#ready.set(formatAddress({ kind: "tcp", host: node.host, port: node.port }), { address, until: now });
+    const usesTls = options.listen?.kind !== "tcp";
+    for (const node of localRacks.flatMap(({ nodes }) => nodes)) {
+      const address = this.isReady(node) ? this.addressOf(node, { host: local.host, usesTls }) : undefined;
+      if (address !== undefined) this.#seen.set(peerNameOf(node), { address, at: now });
     }
-    for (const [name, { address, until }] of this.#ready) {
-      if (now - until < LOST_MS) continue;
-      this.#ready.delete(name);
-      const { plain, tls } = this.ports;
-      const own = this.#announced({ host: local.host, port: plain ?? tls ?? 0 }, plain === null);
-      for (const message of protocol.lostMessages(address, own, sentinelMasters)) pubsub.publish(message);
+    for (const [name, { address, at }] of this.#seen) {
+      if (now - at < LOST_MS) continue;
+      this.#seen.delete(name);
+      // A message is the same for all subscribers, so it names this node as the latest of them reaches it.
+      const subscriber = [...this.#node.clients()].findLast((client) =>
+        pubsub.subscriptionsOf(client, ChannelKind.Channel).size > 0
+      );
+      const [next] = subscriber === undefined
+        ? this.#readyFor({ host: local.host, usesTls })
+        : this.find(subscriber.local);
+      if (next === undefined) continue;
+      for (const message of protocol.lostMessages(address, next, options.sentinelMasters ?? [])) {
+        pubsub.publish(message);
+      }
     }
   }
 }
 
-function portOf(address: Address | undefined): number | undefined {
-  return address?.kind === "tcp" ? address.port : undefined;
+/** The `host:port` of its port for other nodes. */
+export function peerNameOf({ host, port }: TopologyNode): string {
+  return formatAddress({ kind: "tcp", host, port });
+}
+
+function tcpOf(address: Address | undefined): ClientAddress | undefined {
+  return address?.kind === "tcp" ? address : undefined;
+}
+
+/** Undefined for an address of every interface, to which no client can connect. */
+function hostOf(address: Address | undefined): string | undefined {
+  const host = tcpOf(address)?.host;
+  return host === "0.0.0.0" || host === "::" ? undefined : host;
+}
+
+function isLoopback(host: string): boolean {
+  return isLocal({ kind: "tcp", host, port: 0 });
 }

@@ -15,6 +15,7 @@ import type { Clock } from "../system/clock.ts";
 import type { Levels } from "../consistency.ts";
 import { createClusterView } from "../coordinator/cluster_view.ts";
 import { ClientAddresses } from "./client_addresses.ts";
+import { ClusterClients } from "./cluster_clients.ts";
 import { Coordinator } from "../coordinator/coordinator.ts";
 import { deliverMessage } from "../coordinator/datastore_messages.ts";
 import { Planner } from "../coordinator/planner.ts";
@@ -31,7 +32,7 @@ import { createReplication } from "./replication.ts";
 import { DatacenterWatches } from "./datacenters.ts";
 import type { NodeOptions, NodeParts, StartSteps } from "./options.ts";
 import { awaitPeers, createOwnReport, createPeer, sendReports, warnIfEmpty } from "./peers.ts";
-import { bindClients, bindPeers, serveClients, servePeers } from "./ports.ts";
+import { bindClients, bindPeers, type ClientPort, serveClients, servePeers } from "./ports.ts";
 import type { NodeState } from "../node_state.ts";
 import type { BufferUsage, ClientProblem, NodeView, PeerOrder } from "../node_view.ts";
 import type { Outage } from "../outage.ts";
@@ -108,6 +109,7 @@ export class Node implements NodeView {
   readonly users: UserDirectory | undefined;
   readonly sharedUsers: SharedUsers = new SharedUsers(this);
   readonly clientAddresses: ClientAddresses = new ClientAddresses(this);
+  readonly clusterClients: ClusterClients | undefined;
   clientsMax: number;
   clientIdleMsMax: number;
   outputLimits: OutputLimits;
@@ -123,7 +125,7 @@ export class Node implements NodeView {
   #announcedState: NodeState = "NORMAL";
   #contacts: readonly NodeDescription[] = [];
   #timeoutFactor = 1;
-  clientPort: Listener | undefined;
+  clientPort: ClientPort | undefined;
   #peerListener: Listener | undefined;
   #clients: ClientListener | undefined;
   #inboundPeers: ClientListener | undefined;
@@ -193,6 +195,7 @@ export class Node implements NodeView {
       logs: this.logs,
       cluster: () => this.coordinator.cluster,
     });
+    this.clusterClients = options.redisCluster && new ClusterClients(this, protocol.slots!);
     this.keyChanges = new KeyChanges(this);
     dataStore.onMessage = (message) => deliverMessage(message, this);
   }
@@ -211,7 +214,7 @@ export class Node implements NodeView {
         throw addressError("servers", dataStore.name, error);
       });
     } catch (error) {
-      this.clientPort?.close();
+      this.clientPort?.listener.close();
       this.#peerListener?.close();
       throw error;
     }
@@ -227,7 +230,8 @@ export class Node implements NodeView {
     warnIfEmpty(this);
     this.#updateReachability();
     this.#updateClientOutage();
-    this.#clients = serveClients(this, this.clientPort);
+    this.#clients = serveClients(this, this.clientPort.listener);
+    this.clientAddresses.reportChange();
     this.#timers.push(
       clock.every(SWEEP_MS, () => this.#sweep()),
       this.measures.start(clock, () => readActivity(this)),
@@ -238,6 +242,7 @@ export class Node implements NodeView {
   async stop(): Promise<void> {
     const { patienceMs } = this.options;
     this.#stopping = true;
+    this.clientAddresses.reportChange();
     this.verifier.stop();
     this.parts.gossip?.stop();
     this.localStore.stop();
@@ -353,6 +358,7 @@ export class Node implements NodeView {
     this.#updateClientOutage();
     this.clientAddresses.update();
     this.logs.update();
+    this.clusterClients?.update();
     const now = this.clock.now();
     this.peers.sweep(now);
     this.datacenters.update();
@@ -386,7 +392,7 @@ export class Node implements NodeView {
   readonly stateOf = (address: string): NodeState =>
     address === this.peerAddress ? this.state : this.peers.find(address)?.state ?? "DOWN";
   get listenAddress(): Address {
-    return this.clientPort?.address ?? this.options.listen ?? this.options.listenTls!;
+    return this.clientPort?.listener.address ?? this.options.listen ?? this.options.listenTls!;
   }
   /** What peers connect to, with the real port; undefined if they can't. */
   get peerAddress(): string | undefined {

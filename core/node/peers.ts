@@ -31,7 +31,7 @@ export interface PeersNode extends Pick<NodeView, "clock" | "logger" | "measures
   readonly sharedUsers: SharedUsers;
   readonly datacenters: DatacenterWatches<TopologyNode>;
   readonly clientAddresses: { readonly reported: ReportedClientPorts };
-  readonly clientPort: Listener | undefined;
+  readonly clientPort: { readonly listener: Listener } | undefined;
   stop(): Promise<void>;
 }
 
@@ -126,7 +126,7 @@ export async function awaitPeers(node: PeersNode, limitMs: number): Promise<void
   }
   const problem = node.peers.list().map((peer) => hashingProblem(node, peer)).find((problem) => problem !== undefined);
   if (problem === undefined) return;
-  node.clientPort?.close();
+  node.clientPort?.listener.close();
   await node.stop();
   throw new Error(problem);
 }

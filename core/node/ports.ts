@@ -5,37 +5,57 @@ import { clientRole, type InboundRole, peerRole } from "../net/inbound_role.ts";
 import { JoinedListener } from "../net/joined_listener.ts";
 import type { NodeView } from "../node_view.ts";
 import type { Replication } from "../replication/replication.ts";
+import type { RequestSink } from "../request_sink.ts";
 import { inboundPeersMax } from "./options.ts";
 import { type PeersNode, receiveReport } from "./peers.ts";
 import type { InboundMeasures } from "../stats/measures.ts";
 import type { Stats } from "../stats/stats.ts";
-import { bind, formatAddress, type Listener } from "../system/transport.ts";
+import { type Address, bind, type Listener } from "../system/transport.ts";
 
 /** What the ports need of their node. */
 type PortsNode = NodeView & PeersNode & {
   readonly coordinator: Coordinator;
   readonly logs: Pick<Replication, "openInput">;
   readonly peerStats: Stats;
+  readonly clusterClients: RequestSink | undefined;
 };
 
-/** Listens on the addresses for clients, as one port. The one with TLS is the last of a `JoinedListener`. */
-export async function bindClients({ options, parts }: PortsNode): Promise<Listener> {
-  const { listen, listenTls, backlog } = options;
-  const { plain, tls } = parts.clientNetworks ?? { plain: parts.transport };
-  const first = listen && await bind(plain, "listen", listen, backlog);
-  if (listenTls === undefined) return first!;
-  try {
-    const second = await bind(tls!, "listen_tls", listenTls, backlog);
-    return new JoinedListener(first === undefined ? [second] : [first, second]);
-  } catch (error) {
-    first?.close();
-    throw error;
-  }
+/** `cluster` and `clusterTls` are for clients of Redis Cluster (cluster_clients.ts). */
+export type ClientPortName = "plain" | "tls" | "cluster" | "clusterTls";
+
+/** The ports for clients, as one listener. */
+export interface ClientPort {
+  readonly listener: Listener;
+  /** With the real port where the options have port 0. */
+  readonly addresses: Readonly<Partial<Record<ClientPortName, Address>>>;
 }
 
-/** Where a port of `bindClients` accepts clients with TLS. */
-export function tlsAddressOf(port: Listener | undefined): string | undefined {
-  return port instanceof JoinedListener ? formatAddress(port.lastAddress) : undefined;
+export async function bindClients({ options, parts }: PortsNode): Promise<ClientPort> {
+  const { listen, listenTls, backlog, redisCluster: { portOffset = 0 } = {} } = options;
+  const { plain, tls } = parts.clientNetworks ?? { plain: parts.transport };
+  const shifted = (address: Address | undefined) =>
+    address?.kind === "tcp" && portOffset > 0
+      ? { ...address, port: address.port && address.port + portOffset }
+      : undefined;
+  const wanted = [
+    ["plain", plain, "listen", listen],
+    ["tls", tls, "listen_tls", listenTls],
+    ["cluster", plain, "redis_cluster_port_offset", shifted(listen)],
+    ["clusterTls", tls, "redis_cluster_port_offset", shifted(listenTls)],
+  ] as const;
+  const listeners: Listener[] = [];
+  const addresses: Partial<Record<ClientPortName, Address>> = {};
+  try {
+    for (const [name, transport, option, address] of wanted) {
+      if (address === undefined) continue;
+      listeners.push(await bind(transport!, option, address, backlog));
+      addresses[name] = listeners.at(-1)!.address;
+    }
+  } catch (error) {
+    for (const listener of listeners) listener.close();
+    throw error;
+  }
+  return { listener: listeners.length === 1 ? listeners[0]! : new JoinedListener(listeners), addresses };
 }
 
 export async function bindPeers({ options, parts: { transport } }: PortsNode): Promise<Listener | undefined> {
@@ -76,6 +96,8 @@ function serve(
   const { protocol, tick, backpressure } = nodeParts;
   const { earlyReplies: early, retries } = coordinator;
   const replies = { protocol, measures, time: tick, early, retries };
-  const parts = { protocol, createRole, sink: coordinator, node, tick, backpressure, stats, replies };
+  const hasClusterPort = options.kind === "client" && (node.options.redisCluster?.portOffset ?? 0) > 0;
+  const sink = hasClusterPort ? node.clusterClients! : coordinator;
+  const parts = { protocol, createRole, sink, node, tick, backpressure, stats, replies };
   return new ClientListener(listener, options, parts, nodeParts);
 }

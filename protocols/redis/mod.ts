@@ -26,6 +26,7 @@ import { writeMessage } from "./answers/pubsub.ts";
 import { datastoreMessages } from "./server/datastore_messages.ts";
 import { embeddedVersion, readVersion } from "./datastore_version.ts";
 import { askNoTouch } from "./answers/client.ts";
+import { askKeysInSlot, slotCodec } from "./answers/cluster.ts";
 import { askSettings } from "./answers/config.ts";
 import { askInfo } from "./answers/info.ts";
 import { lostMessages } from "./answers/sentinel.ts";
@@ -81,6 +82,7 @@ export class RedisProtocol implements Protocol {
   readonly isLegacy = isLegacy;
   readonly legacyForm = (request: Request): Request | undefined => legacyForm(request, this.table);
   readonly scan = scanCodec;
+  readonly slots = slotCodec;
   readonly findWrittenKeys = findWrittenKeys;
   readonly lostMessages: NonNullable<Protocol["lostMessages"]> = (lost, next, names) =>
     lostMessages(lost, next, names, this.table);
@@ -204,6 +206,7 @@ export class RedisProtocol implements Protocol {
     if (name === "client|no-touch") {
       return node.dataStore.keyCount ? undefined : askNoTouch(args, session as RedisSession, this.table);
     }
+    if (name.startsWith("cluster|")) return node.clusterClients && askKeysInSlot(args, replyFormat, this.table);
     const ask = name === "info" ? askInfo : askSettings;
     return ask(args, replyFormat, node, this.table);
   }

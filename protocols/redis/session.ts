@@ -29,6 +29,7 @@ export class RedisSession implements Session {
   localOnly = false;
   readConsistency: Consistency | undefined;
   writeConsistency: Consistency | undefined;
+  readsReplicas = false;
   name = "";
   library = "";
   libraryVersion = "";
@@ -119,6 +120,7 @@ export class RedisSession implements Session {
     this.#transaction = undefined;
     this.authenticated = authenticated;
     this.readConsistency = this.writeConsistency = undefined;
+    this.readsReplicas = false;
     this.name = "";
     this.noEvict = false;
     this.replies = Replies.All;

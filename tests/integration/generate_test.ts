@@ -1,5 +1,6 @@
 /** --generate-tokens and --generate-cluster as a process: output, exit codes and files. */
 import { assert, assertEquals, assertMatch } from "@std/assert";
+import { parseConf } from "../../conf/parse.ts";
 import { runProgram } from "../support/program.ts";
 
 async function inFolder(test: (folder: string) => Promise<void>): Promise<void> {
@@ -67,6 +68,17 @@ Deno.test("--generate-cluster writes nothing if the hosts or the folder are inva
     );
     assertMatch(await refused("--output-dir", "out", "--hosts", "@none"), /^dynomite: --hosts: file none: /);
     assertMatch(await refused("--output-dir", "file"), /^dynomite: file: /);
+  }));
+
+Deno.test("--generate-cluster --redis-cluster places keys by their slots; without it the hash stays murmur", () =>
+  inFolder(async (folder) => {
+    const confOf = async (name: string, ...flags: string[]) => {
+      assertEquals((await runProgram(["--generate-cluster=dc1:1x2", "--output-dir", name, ...flags], folder)).code, 0);
+      const { conf } = parseConf(await Deno.readTextFile(`${folder}/${name}/dc1-rack1-node2.yml`), name);
+      return [conf.redisCluster, conf.hash];
+    };
+    assertEquals(await confOf("slots", "--redis-cluster"), [true, "redis_slots"]);
+    assertEquals(await confOf("plain"), [false, "murmur"]);
   }));
 
 Deno.test("--generate-cluster makes files with a password readable only by their owner", () =>

@@ -55,7 +55,7 @@ interface ClusterMember {
   readonly settings: Partial<Conf>;
 }
 
-async function startCluster(members: readonly ClusterMember[]): Promise<TestNode[]> {
+export async function startCluster(members: readonly ClusterMember[]): Promise<TestNode[]> {
   const host = "127.0.0.1";
   const places = members.map(({ rack, tokens }, i) => {
     return { name: `node${i}`, host, port: freePort(), rack, datacenter: "dc1", tokens };

@@ -8,6 +8,7 @@ import { md5 } from "./md5.ts";
 import { murmur } from "./murmur.ts";
 import { murmur3 } from "./murmur3.ts";
 import { oneAtATime } from "./one_at_a_time.ts";
+import { redisSlots } from "./redis_slots.ts";
 
 export type KeyHash = (bytes: Uint8Array, start: number, end: number) => number;
 
@@ -35,6 +36,7 @@ export const hashByName = {
   murmur,
   jenkins,
   murmur3,
+  redis_slots: redisSlots,
 } as const satisfies Readonly<Record<string, KeyHash>>;
 
 export type HashName = keyof typeof hashByName;

@@ -125,7 +125,7 @@ const parameters: Readonly<Record<string, Parameter>> = {
   "tcp-backlog": { get: ({ options }) => String(options.backlog) },
   "proto-max-bulk-len": { get: ({ options }) => String(options.maxRequestBytes) },
   databases: { get: ({ options }) => String(options.databases) },
-  "cluster-enabled": fixed("no"),
+  "cluster-enabled": { get: ({ clusterClients }) => clusterClients === undefined ? "no" : "yes" },
   // Redis' names for what a node doesn't have.
   daemonize: fixed("no"),
   replicaof: fixed(""),

@@ -74,7 +74,7 @@ function hello(call: Call): void {
   out.bulkText("id");
   out.integer(client.id);
   out.bulkText("mode");
-  out.bulkText("standalone");
+  out.bulkText(call.node.clusterClients === undefined ? "standalone" : "cluster");
   out.bulkText("role");
   out.bulkText("master");
   out.bulkText("modules");
@@ -137,7 +137,4 @@ export const connectionHandlers: Readonly<Record<string, Handler>> = {
     request.quiet = 0;
     out.status("RESET");
   },
-  readonly: ({ out }) => out.status("OK"),
-  readwrite: ({ out }) => out.status("OK"),
-  asking: ({ out }) => out.error("ERR This instance has cluster support disabled"),
 };

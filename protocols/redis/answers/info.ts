@@ -39,7 +39,7 @@ const sections: readonly Section[] = [
   { name: "Replication", read: replication },
   { name: "CPU", read: cpu },
   { name: "Dynomite", read: dynomite },
-  { name: "Cluster", read: () => [["cluster_enabled", 0]] },
+  { name: "Cluster", read: ({ clusterClients }) => [["cluster_enabled", clusterClients === undefined ? 0 : 1]] },
   { name: "Keyspace", read: keyspace },
   { name: "Commandstats", isLong: true, read: commandStats },
   { name: "Errorstats", isLong: true, read: errorStats },
@@ -127,7 +127,7 @@ function server(node: NodeView, _keyspace: Reply | undefined, datastore: Datasto
   return [
     ...datastore.entries,
     ["redis_git_sha1", "00000000"],
-    ["redis_mode", "standalone"],
+    ["redis_mode", node.clusterClients === undefined ? "standalone" : "cluster"],
     ["dynomite_version", version],
     ["os", processInfo.platform],
     ["arch_bits", 64],

@@ -3,7 +3,7 @@
  * master, so each answers with its own address, and with that of another one while it can't serve clients.
  */
 import { createHash } from "node:crypto";
-import type { ClientAddress } from "../../../core/node_view.ts";
+import type { ClientAddress } from "../../../core/client_view.ts";
 import type { Request } from "../../../core/request.ts";
 import { buildRequest } from "../wire/build_request.ts";
 import type { CommandTable } from "../commands/command_table.ts";
@@ -12,7 +12,6 @@ import type { Call, Handler } from "./call.ts";
 
 /** What clients ask for if nothing else is configured. */
 const DEFAULT_NAME = "mymaster";
-const SWITCH = "+switch-master";
 
 /** The names of `sentinel_masters`. Any other name is accepted where a client sends one. */
 function namesOf({ node }: Pick<Call, "node">): readonly string[] {
@@ -121,12 +120,10 @@ export function lostMessages(
   names: readonly string[],
   table: CommandTable,
 ): Request[] {
-  return (names.length === 0 ? [DEFAULT_NAME] : names).map((name) =>
-    buildRequest(
-      table.find("publish")!,
-      "PUBLISH",
-      SWITCH,
-      `${name} ${lost.host} ${lost.port} ${next.host} ${next.port}`,
-    )
-  );
+  const build = (channel: string, text: string) => buildRequest(table.find("publish")!, "PUBLISH", channel, text);
+  return (names.length === 0 ? [DEFAULT_NAME] : names).flatMap((name) => [
+    // node-redis listens only for this one.
+    build("+sdown", `master ${name} ${lost.host} ${lost.port}`),
+    build("+switch-master", `${name} ${lost.host} ${lost.port} ${next.host} ${next.port}`),
+  ]);
 }

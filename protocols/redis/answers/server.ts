@@ -1,7 +1,7 @@
 /** Commands about the server: TIME, ROLE, WAIT, LATENCY, MEMORY, ACL and others that tools expect an answer to. */
 import { decode } from "../../../core/lib/bytes.ts";
 import type { Request } from "../../../core/request.ts";
-import { commandMetadata } from "../commands/command_metadata.ts";
+import { clusterHandlers } from "./cluster.ts";
 import { isInteger } from "../wire/integers.ts";
 import type { Call, Handler } from "./call.ts";
 import { info, memory } from "./info.ts";
@@ -22,11 +22,6 @@ function wait({ args, out }: Call): void {
   else out.integer(0);
 }
 
-const clusterOff: Handler = ({ out }) => out.error("ERR This instance has cluster support disabled");
-/** Every subcommand, even HELP, has this error in a Redis without cluster support. */
-const clusterAnswers = Object.fromEntries(
-  Object.keys(commandMetadata["cluster"]!.subcommands!).map((name) => [`cluster|${name}`, clusterOff]),
-);
 const empty: Handler = ({ out }) => out.array(0);
 const ok: Handler = ({ out }) => out.status("OK");
 
@@ -95,5 +90,5 @@ export const serverHandlers: Readonly<Record<string, Handler>> = {
   },
   "memory|malloc-stats": ({ out }) => out.verbatim("Stats not supported for the current allocator"),
   "module|list": empty,
-  ...clusterAnswers,
+  ...clusterHandlers,
 };

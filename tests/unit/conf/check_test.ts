@@ -101,3 +101,17 @@ Deno.test("checkConf() checks the options of TLS together", () => {
   ]);
   assertEquals(noticed("servers: rediss://redis.example:6379", "datastore_tls_ca_file: a"), []);
 });
+
+Deno.test("checkConf() refuses options with which cluster clients couldn't work", () => {
+  const refuses = (message: string, ...lines: string[]) =>
+    assertThrows(() => noticed("servers: 127.0.0.1:8200:1", ...lines), ConfError, message);
+  const on = "redis_cluster: true";
+  refuses("redis_cluster: requires data_store: redis", on, "data_store: memcached");
+  refuses("hash_tag: expected {}, as hash: redis_slots requires, got []", "hash: redis_slots", 'hash_tag: "[]"');
+  refuses("is 68102; expected at most 65535", on, "redis_cluster_port_offset: 60000");
+  refuses("announced_listen plus redis_cluster_port_offset is 70000", on, "announced_listen: a.example:60000");
+  refuses("is 18102; expected a port that no other option has", on, "stats_listen: 0.0.0.0:18102");
+  refuses("is 8200; expected a port that no other option has", on, "redis_cluster_port_offset: 98");
+  const withoutEffect = ["redis_cluster_port_offset: 1", "announced_listen_tls: a.example:1"];
+  assertEquals(noticed("servers: embedded", ...withoutEffect), ["redis_cluster_port_offset", "announced_listen_tls"]);
+});

@@ -249,6 +249,19 @@ const ours: readonly Row[] = [
     valid: [own("10.0.0.1:6379"), own("redis.example:6379")],
     invalid: [...notAddresses, "/run/d.sock"],
   },
+  {
+    key: "announced_listen_tls",
+    valid: [own("redis.example:6380")],
+    invalid: [...notAddresses, "/run/d.sock"],
+    with: [...withCertificate, "listen_tls: 127.0.0.1:8103"],
+  },
+  { key: "redis_cluster", valid: [own("true"), own("false")], invalid: ["maybe"] },
+  {
+    key: "redis_cluster_port_offset",
+    valid: [own("0"), own("100")],
+    invalid: ["-1", "65535", "x"],
+    with: ["redis_cluster: true"],
+  },
   { key: "sentinel_masters", valid: [own("cache"), ["[cache, sessions]", "cache sessions"]], invalid: ["''"] },
   {
     key: "listen_tls",

@@ -84,6 +84,23 @@ Deno.test("describeTopology() has tokens as strings, and ownership in percent of
   });
 });
 
+/** No other node has reported its address. */
+const onlyOwn: Parameters<typeof dynoTokenMap>[1] = ({ index, host }, usesTls) =>
+  index === 0 && !usesTls ? { host, port: 8102 } : undefined;
+
+Deno.test("dynoTokenMap() names the address that each node has reported, with and without TLS", () => {
+  const { topology } = ringView(["10.0.0.1:8101:r1:dc1:0", "10.0.0.2:8101:r2:dc1:0"]);
+  const map = dynoTokenMap(
+    topology,
+    ({ index }, usesTls) => ({ host: `public${index}`, port: (usesTls ? 7000 : 6000) + index }),
+    undefined,
+  );
+  assertEquals(map.map(({ hostname, port, secure_port }) => [hostname, port, secure_port]), [
+    ["public0", "6000", "7000"],
+    ["public1", "6001", "7001"],
+  ]);
+});
+
 Deno.test("dynoTokenMap() has the fields that Dyno clients read, all of them strings", () => {
   const { topology } = ringView(["10.0.0.1:8101:r1:dc1:0", "10.0.0.2:8101:r2:dc1:0", "10.1.0.1:8101:r1:dc2:0"]);
   const entry = (host: string, rack: string, dc: string) => ({
@@ -97,12 +114,12 @@ Deno.test("dynoTokenMap() has the fields that Dyno clients read, all of them str
     secure_port: "8102",
     hashtag: "{}",
   });
-  assertEquals(dynoTokenMap(topology, 8102, "{}"), [
+  assertEquals(dynoTokenMap(topology, onlyOwn, "{}"), [
     entry("10.0.0.1", "r1", "dc1"),
     entry("10.0.0.2", "r2", "dc1"),
     entry("10.1.0.1", "r1", "dc2"),
   ]);
-  assertEquals(dynoTokenMap(topology, 8102, undefined)[0]!.hashtag, "");
+  assertEquals(dynoTokenMap(topology, onlyOwn, undefined)[0]!.hashtag, "");
 });
 
 /** How a Dyno client finds the node for a token: the first entry at or after it, or the lowest. */
@@ -132,7 +149,7 @@ const topologies: fc.Arbitrary<Topology> = fc
 
 Deno.test("dynoTokenMap() lists each token of a datacenter equally often, and leads clients to the owner of each key", () => {
   fc.assert(fc.property(topologies, (topology) => {
-    const map = dynoTokenMap(topology, 8102, undefined);
+    const map = dynoTokenMap(topology, onlyOwn, undefined);
     for (const { name, racks } of topology.datacenters) {
       const counts = new Map<string, number>();
       for (const { dc, token } of map) if (dc === name) counts.set(token, (counts.get(token) ?? 0) + 1);

@@ -23,6 +23,6 @@ Deno.test("a lost node is announced as one that sentinels have replaced", () => 
     protocol.lostMessages(lost, next, names).map((message) =>
       [1, 2].map((arg) => new TextDecoder().decode(message.arg(arg))).join(" ")
     );
-  assertEquals(textOf([]), ["+switch-master mymaster 10.0.0.2 1 10.0.0.1 2"]);
-  assertEquals(textOf(["a", "b"]).length, 2);
+  assertEquals(textOf([]), ["+sdown master mymaster 10.0.0.2 1", "+switch-master mymaster 10.0.0.2 1 10.0.0.1 2"]);
+  assertEquals(textOf(["a", "b"]).length, 4);
 });

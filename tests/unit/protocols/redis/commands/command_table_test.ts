@@ -17,7 +17,8 @@ const classes: Readonly<Record<string, string>> = {
     client|caching client|pause client|tracking client|trackinginfo client|unblock client|unpause cluster|addslots cluster|addslotsrange cluster|bumpepoch
     cluster|count-failure-reports cluster|countkeysinslot cluster|delslots cluster|delslotsrange cluster|failover
     cluster|flushslots cluster|forget cluster|getkeysinslot cluster|help cluster|info cluster|keyslot cluster|links
-    cluster|meet cluster|myid cluster|nodes cluster|replicas cluster|replicate cluster|reset cluster|saveconfig
+    cluster|meet cluster|myid cluster|myshardid
+    cluster|nodes cluster|replicas cluster|replicate cluster|reset cluster|saveconfig
     cluster|set-config-epoch cluster|setslot cluster|shards cluster|slaves cluster|slots command command|count
     command|docs command|getkeys command|getkeysandflags command|help command|info command|list config|get config|help
     config|resetstat config|rewrite config|set discard dyno_config:conn_consistency echo exec function|help hello info latency|doctor

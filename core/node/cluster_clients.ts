@@ -1,0 +1,222 @@
+/**
+ * Clients of Redis Cluster (option redis_cluster): the map that they get, and the requests that they treat differently.
+ *
+ * Nothing that such a client sends tells it from a plain one: most libraries read the map over a connection of its own.
+ * So the map names ports that nothing else names, and only requests that arrive there are treated differently:
+ *
+ *     another node would save a hop   MOVED, which makes the client read the map again
+ *     DBSIZE, KEYS, SCAN              this node's share of the keys, because the client asks every master
+ */
+import { createHash } from "node:crypto";
+import { Consistency } from "../consistency.ts";
+import { ByteWriter } from "../lib/bytes.ts";
+import { Kinds } from "../node_state.ts";
+import type { LogReport, NodeView } from "../node_view.ts";
+import { locationOf } from "../replication/cluster/log_replica_sets.ts";
+import { Reply, ReplyKind } from "../reply.ts";
+import { Access, KeyList, type Request, Routing, Scope } from "../request.ts";
+import type { Client, RequestSink } from "../request_sink.ts";
+import { tokenOfSlot } from "../ring/hash/redis_slots.ts";
+import type { Partitioner, ReplicaSet } from "../ring/replica_set.ts";
+import { buildSlotMap, type SlotMap } from "../ring/slot_map.ts";
+import type { Topology, TopologyNode } from "../ring/topology.ts";
+import { type ClusterClientsView, type SlotCodec, type SlotNode, slotOfKey, type SlotView } from "../slots.ts";
+import { type ClientAddresses, type ClientEnd, peerNameOf } from "./client_addresses.ts";
+import type { PeersNode } from "./peers.ts";
+
+/**
+ * No client is redirected for this time after the map has changed. Until then other nodes may have the old one, and
+ * would send the client back.
+ */
+const SETTLE_MS = 1_000;
+
+/** The index of this node in its topology. */
+const SELF = 0;
+
+/** The map for clients with TLS, or for those without. A node may have a port for only one of them. */
+interface CurrentMap extends SlotMap {
+  readonly topology: Topology;
+  /** By `ReplicaSet.id`; empty without logs. */
+  readonly primaries: ReadonlyMap<number, number>;
+  /** Clock ms. */
+  readonly changedAt: number;
+}
+
+/** What it needs of its node. */
+type ClusterNode = Pick<NodeView, "clientOutage" | "levels"> & PeersNode & {
+  readonly clientAddresses: ClientAddresses;
+  readonly coordinator: RequestSink;
+  readonly partitioner: Partitioner;
+  readonly logs: { report(): LogReport | undefined };
+};
+
+export class ClusterClients implements ClusterClientsView, RequestSink {
+  readonly #node: ClusterNode;
+  readonly #codec: SlotCodec;
+  /** Without and with TLS; undefined until a client needs it. */
+  readonly #maps: (CurrentMap | undefined)[] = [undefined, undefined];
+  readonly #ends = new WeakMap<Client, ClientEnd>();
+  readonly #keys = new KeyList();
+
+  constructor(node: ClusterNode, codec: SlotCodec) {
+    this.#node = node;
+    this.#codec = codec;
+  }
+
+  /** To be called a few times per second. */
+  update(): void {
+    for (const usesTls of [false, true]) if (this.#maps[Number(usesTls)] !== undefined) this.#refresh(usesTls);
+  }
+
+  #refresh(usesTls: boolean): CurrentMap {
+    const { topology, clientAddresses, logs, options, clock, clientOutage } = this.#node;
+    const end = { host: undefined, usesTls };
+    const hasPort = topology.nodes.filter((node) => clientAddresses.addressOf(node, end, true) !== undefined);
+    const ready = new Set(hasPort.filter((node) => clientAddresses.isReady(node)).map(({ index }) => index));
+    // If no node can write, for example because all are full, clients can still read and delete.
+    const canRead = ((clientOutage?.kinds ?? Kinds.None) & Kinds.Reads) === 0;
+    if (ready.size === 0 && canRead && hasPort.includes(topology.local)) ready.add(SELF);
+    const primaries = new Map<number, number>();
+    for (const { replicaSet, primary } of logs.report()?.replicaSets ?? []) {
+      const isLocal = primary !== undefined && topology.nodes[primary]!.datacenter === topology.local.datacenter;
+      if (isLocal) primaries.set(replicaSet, primary);
+    }
+    const isBySlots = options.hash === "redis_slots";
+    const map = buildSlotMap({ topology, isBySlots, ready, primaryOf: ({ id }) => primaries.get(id) });
+    const last = this.#maps[Number(usesTls)];
+    const isSame = last?.topology === topology && last.masters.join() === map.masters.join();
+    return this.#maps[Number(usesTls)] = {
+      ...map,
+      topology,
+      primaries,
+      changedAt: isSame ? last.changedAt : clock.now(),
+    };
+  }
+
+  describe(local: string): SlotView {
+    const { clientAddresses } = this.#node;
+    const end = clientAddresses.endOf(local);
+    const { topology, nodes: indexes, ranges } = this.#refresh(end.usesTls);
+    const nodes = new Map<number, SlotNode>();
+    for (const index of indexes.includes(SELF) ? indexes : [...indexes, SELF]) {
+      const node = topology.nodes[index]!;
+      nodes.set(index, {
+        id: idOf(node),
+        // Only this node can be without one: its clients use a unix socket.
+        address: clientAddresses.addressOf(node, end, true) ?? { host: "", port: 0 },
+        peerPort: node.port,
+        isSelf: index === SELF,
+      });
+    }
+    const nodeAt = (index: number) => nodes.get(index)!;
+    return {
+      id: nodeAt(SELF).id,
+      usesTls: end.usesTls,
+      nodes: [...nodes.values()],
+      ranges: ranges.map((range) => ({ ...range, master: nodeAt(range.master), replicas: range.replicas.map(nodeAt) })),
+    };
+  }
+
+  links(): { readonly id: string; readonly unsentBytes: number }[] {
+    const { topology, peers } = this.#node;
+    return topology.nodes.slice(1).flatMap((node) => {
+      const peer = peers.find(peerNameOf(node));
+      return peer?.up ? [{ id: idOf(node), unsentBytes: peer.pool.queues().in_queue_bytes }] : [];
+    });
+  }
+
+  mustWait(request: Request, client: Client): boolean {
+    return this.#node.coordinator.mustWait(request, client);
+  }
+
+  submit(request: Request, client: Client): void {
+    const { command } = request;
+    if (command.routing === Routing.AllNodes) return this.#submitShare(request, client);
+    // Libraries retry a single command, but pass the errors of a pipeline on, or retry it in another order.
+    const isAlone = command.access !== Access.None && client.isRequestAlone === true;
+    if (!isAlone || !this.#redirect(request, client)) this.#node.coordinator.submit(request, client);
+  }
+
+  /** Returns undefined for a plain client, and for one whose commands are queued or refused. */
+  #mapFor(client: Client): CurrentMap | undefined {
+    const { isClusterPort, usesTls } = this.#endOf(client);
+    if (!isClusterPort || client.session.localOnly) return undefined;
+    const map = this.#maps[Number(usesTls)];
+    return map?.topology === this.#node.topology ? map : this.#refresh(usesTls);
+  }
+  #endOf(client: Client): ClientEnd {
+    let end = this.#ends.get(client);
+    if (end === undefined) this.#ends.set(client, end = this.#node.clientAddresses.endOf(client.local));
+    return end;
+  }
+
+  /** The shares of all masters have each key once. If nodes don't have the keys of their slots, the first has all. */
+  #submitShare(request: Request, client: Client): void {
+    const { coordinator } = this.#node;
+    const empty = this.#codec.emptyReplyOf(request.command);
+    const map = empty && this.#mapFor(client);
+    if (map === undefined) return coordinator.submit(request, client);
+    if (map.isAligned) return coordinator.submit(Object.assign(request.copy(), { scope: Scope.Node }), client);
+    if ((map.ranges[0]?.master ?? SELF) === SELF) return coordinator.submit(request, client);
+    client.replies.onReply(client.replies.push(request.quiet), Reply.of(empty!));
+  }
+
+  /** Replies with MOVED if that saves the client a hop. Returns false if it doesn't. */
+  #redirect(request: Request, client: Client): boolean {
+    // The client wouldn't see the error, or would lose the keys that it watches.
+    if (request.quiet !== 0 || request.command.byPrimary === "watch" || client.watchedKeys !== undefined) return false;
+    const map = this.#mapFor(client);
+    if (map === undefined || map.masters.length === 0) return false;
+    const slot = this.#slotOf(request);
+    if (slot < 0) return false;
+    const replicaSet = map.topology.replicaSetOf(tokenOfSlot(slot));
+    const master = map.masters[replicaSet.id]!;
+    if (master === SELF || !this.#savesHop(request, client, replicaSet, map)) return false;
+    const { clientAddresses, clock } = this.#node;
+    const node = map.topology.nodes[master]!;
+    if (clock.now() - map.changedAt < SETTLE_MS || !clientAddresses.isReady(node)) return false;
+    const address = clientAddresses.addressOf(node, this.#endOf(client), true);
+    if (address === undefined) return false;
+    const out = new ByteWriter(64);
+    this.#codec.writeMoved(slot, address, out);
+    client.replies.onReply(client.replies.push(), new Reply().set(out.bytes, 0, out.length, ReplyKind.Error));
+    return true;
+  }
+
+  /** Returns the slot of all keys of the request; -1 if they have several, or aren't placed by it. */
+  #slotOf(request: Request): number {
+    const { partitioner, parts: { protocol } } = this.#node;
+    const keys = this.#keys;
+    keys.clear();
+    if (request.command.routing === Routing.Owner) keys.add(request.keyArg);
+    else protocol.findKeys(request, keys);
+    let slot = -1;
+    for (let i = 0; i < keys.count; i++) {
+      const start = request.argStart(keys.args[i]!);
+      const end = request.argEnd(keys.args[i]!);
+      const own = slotOfKey(request.bytes, start, end);
+      // hash_tag_prefixes can place a key elsewhere.
+      if (i > 0 && own !== slot || partitioner.tokenOf(request.bytes, start, end) !== tokenOfSlot(own)) return -1;
+      slot = own;
+    }
+    return slot;
+  }
+
+  /** Whether the master of the replica set, which is another node, runs the request with fewer hops. */
+  #savesHop({ command }: Request, { session }: Client, { id, local }: ReplicaSet, map: CurrentMap): boolean {
+    const master = map.masters[id]!;
+    const isOwner = local.includes(SELF);
+    if (command.access === Access.Read && command.byPrimary === undefined) {
+      // The client would come back with its next read, as long as it takes this node for a replica.
+      if (session.readsReplicas === true && (isOwner || !map.isAligned)) return false;
+      if ((session.readConsistency ?? this.#node.levels.read) === Consistency.One) {
+        return !isOwner && local.includes(master);
+      }
+    }
+    return this.#node.logs.hasLogs ? map.primaries.get(id) === master : !isOwner && local.includes(master);
+  }
+}
+
+function idOf(node: TopologyNode): string {
+  return createHash("sha1").update(locationOf(node)).digest("hex");
+}

@@ -1,0 +1,95 @@
+/**
+ * The cluster as clients of Redis Cluster see it (https://redis.io/docs/latest/operate/oss_and_stack/reference/cluster-spec/):
+ * each key has one of 16,384 slots, and each slot a master and replicas. Any node serves any key, so the map decides
+ * only how many hops a request takes. ring/slot_map.ts makes it.
+ */
+import type { ByteWriter } from "./lib/bytes.ts";
+import type { ClientAddress } from "./client_view.ts";
+import type { Command } from "./request.ts";
+
+export const SLOT_COUNT = 16_384;
+
+const OPEN_BRACE = 123;
+const CLOSE_BRACE = 125;
+
+/** CRC16/XMODEM: polynomial 0x1021 from 0. */
+const crcTable = Uint16Array.from({ length: 256 }, (_, byte) => {
+  let crc = byte << 8;
+  for (let bit = 0; bit < 8; bit++) crc = (crc & 0x8000) !== 0 ? (crc << 1) ^ 0x1021 : crc << 1;
+  return crc;
+});
+
+/** Returns the slot of `bytes[start, end)`, without regard to a hash tag. */
+export function hashSlot(bytes: Uint8Array, start: number, end: number): number {
+  let crc = 0;
+  for (let i = start; i < end; i++) crc = ((crc << 8) & 0xffff) ^ crcTable[(crc >>> 8) ^ bytes[i]!]!;
+  return crc & (SLOT_COUNT - 1);
+}
+
+/**
+ * Returns the slot of the key `bytes[start, end)`. Of a key with a hash tag in braces, only the tag counts.
+ *
+ * ```ts
+ * import { assertEquals } from "@std/assert";
+ *
+ * const key = new TextEncoder().encode("{foo}.bar");
+ * assertEquals(slotOfKey(key, 0, key.length), 12182);
+ * ```
+ */
+export function slotOfKey(bytes: Uint8Array, start: number, end: number): number {
+  let open = start;
+  while (open < end && bytes[open] !== OPEN_BRACE) open++;
+  let close = open + 1;
+  while (close < end && bytes[close] !== CLOSE_BRACE) close++;
+  return close < end && close > open + 1 ? hashSlot(bytes, open + 1, close) : hashSlot(bytes, start, end);
+}
+
+/** A node that is ready for cluster clients. */
+export interface SlotNode {
+  /** 40 hexadecimal digits, the same after a restart. */
+  readonly id: string;
+  readonly address: ClientAddress;
+  /** The port for other nodes; 0 if it has none. */
+  readonly peerPort: number;
+  readonly isSelf: boolean;
+}
+
+/** The slots `first` to `last`. A node that is the master of a range is no replica of another one. */
+export interface SlotRange<Node> {
+  readonly first: number;
+  readonly last: number;
+  readonly master: Node;
+  /** The nearest first. */
+  readonly replicas: readonly Node[];
+}
+
+/** What one client is told. */
+export interface SlotView {
+  /** The id of this node, also if it isn't ready. */
+  readonly id: string;
+  /** The client uses TLS, so the addresses are those with TLS. */
+  readonly usesTls: boolean;
+  /** Always includes this node, which may have no slots. */
+  readonly nodes: readonly SlotNode[];
+  /** Ascending, and without a gap. Empty if no node can serve clients. */
+  readonly ranges: readonly SlotRange<SlotNode>[];
+}
+
+/** What a node shows to cluster clients. */
+export interface ClusterClientsView {
+  /** `local`: see ClientView. */
+  describe(local: string): SlotView;
+  /** The other nodes that this one is connected to, by their ids, and the bytes that wait to be sent to each. */
+  links(): readonly { readonly id: string; readonly unsentBytes: number }[];
+}
+
+/** What a protocol with cluster clients writes for them. */
+export interface SlotCodec {
+  /** Writes the error that sends a client to another node. */
+  writeMoved(slot: number, address: ClientAddress, out: ByteWriter): void;
+  /**
+   * For a command that lists or counts all keys, which cluster clients send to every master: the reply of a node
+   * without keys. Undefined for other commands.
+   */
+  emptyReplyOf(command: Command): Uint8Array | undefined;
+}
