@@ -41,7 +41,7 @@ jobs:
           sudo apt-get update -q
           sudo RUNLEVEL=1 apt-get install -qy --no-install-recommends redis-server redis-tools memcached libmemcached-tools \
             python3-redis python3-rq python3-celery ruby-sidekiq ruby-redis-namespace \
-            ruby-dalli php-cli php-memcached
+            ruby-dalli php-cli php-memcached haproxy golang-go golang-gopkg-redis.v5-dev
           # For the tests of commands of a module, which are skipped without it.
           sudo apt-get install -qy --no-install-recommends redis-redisearch || true
       - name: Install engines and add loopback addresses

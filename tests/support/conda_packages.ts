@@ -10,8 +10,18 @@ export const redisPackages: Readonly<Record<string, string>> = {
   "redis-server-8.8": "redis-server=8.8",
   "valkey-server": "valkey-server=9.1",
 };
-export const condaPackages: Readonly<Record<string, string>> = { ...redisPackages, actionlint: "actionlint" };
+export const condaPackages: Readonly<Record<string, string>> = {
+  ...redisPackages,
+  actionlint: "actionlint",
+  "python-redis-7": "redis-py=7.4",
+};
+
+/** The name of a package's program in its folder `bin`. That of a Python library is the interpreter that has it. */
+export function fileOf(package_: string): string {
+  const name = package_.split("=")[0]!;
+  return name.endsWith("-py") ? "python" : name;
+}
 
 if (import.meta.main) {
-  for (const [program, name] of Object.entries(condaPackages)) console.log(`${program} ${name}`);
+  for (const [program, name] of Object.entries(condaPackages)) console.log(`${program} ${name} ${fileOf(name)}`);
 }

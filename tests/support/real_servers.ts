@@ -6,7 +6,7 @@
  *       ...server.port...
  *     });
  */
-import { condaPackages } from "./conda_packages.ts";
+import { condaPackages, fileOf } from "./conda_packages.ts";
 import { freePort, until } from "./program.ts";
 
 /** The server of tests that don't name one. `tests/run.ts` sets it. */
@@ -15,7 +15,7 @@ const redisProgram = Deno.env.get("REDIS_SERVER") ?? "redis-server";
 /** A module for `redis-server --loadmodule`, of Debian's package redis-redisearch. Not all distributions have it. */
 export const SEARCH_MODULE = "/usr/lib/redis/modules/redisearch.so";
 
-/** Libraries of Debian's Python (/usr/bin/python3), Ruby and PHP, and a path of each. */
+/** Libraries of Debian's Python (/usr/bin/python3), Ruby, PHP and Go, and a path of each. */
 const libraries: Readonly<Record<string, string>> = {
   "python3-redis": "/usr/lib/python3/dist-packages/redis",
   "python3-rq": "/usr/lib/python3/dist-packages/rq",
@@ -23,6 +23,7 @@ const libraries: Readonly<Record<string, string>> = {
   "ruby-sidekiq": "/usr/bin/sidekiq",
   "ruby-redis-namespace": "/usr/lib/ruby/vendor_ruby/redis-namespace.rb",
   "ruby-dalli": "/usr/share/rubygems-integration/all/gems/dalli-3.0.6/lib/dalli.rb",
+  "golang-gopkg-redis.v5-dev": "/usr/share/gocode/src/gopkg.in/redis.v5",
   "php-memcached": "/etc/php/8.2/mods-available/memcached.ini",
 };
 
@@ -34,6 +35,8 @@ export const packages: Readonly<Record<string, string>> = {
   "memcached": "memcached",
   "memccapable": "libmemcached-tools",
   "chromium": "chromium",
+  "haproxy": "haproxy",
+  "go": "golang-go",
   ...Object.fromEntries(Object.keys(libraries).map((library) => [library, library])),
 };
 
@@ -69,9 +72,8 @@ export function installCommand(programs: readonly string[]): string {
 export function condaCommand(program: string): string {
   const package_ = condaPackages[program]!;
   const path = `/opt/${program}`;
-  const server = package_.split("=")[0];
   return `micromamba create -qy -p ${path} -c conda-forge ${package_} && ` +
-    `ln -s ${path}/bin/${server} /usr/local/bin/${program}`;
+    `ln -s ${path}/bin/${fileOf(package_)} /usr/local/bin/${program}`;
 }
 
 /**
