@@ -1,5 +1,6 @@
 /** `deno task bench NAME... [options]` runs benchmarks by name. They print tables; none of them passes or fails. */
 import { parseArgs } from "@std/cli/parse-args";
+import { benchClusterClients } from "./cluster_clients.ts";
 import { baselineLauncher } from "./contenders.ts";
 import { benchEmbedded } from "./embedded.ts";
 import { benchGossip } from "./gossip.ts";
@@ -37,6 +38,7 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   three_racks_quorum: benchRacks(3, "dc_quorum", "dc_quorum"),
   ordered: benchOrdered,
   transactions: benchTransactions,
+  cluster_clients: benchClusterClients,
   idle: benchIdleClients,
   gossip: benchGossip,
 };
