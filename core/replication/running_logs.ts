@@ -64,6 +64,8 @@ export interface RunningLogsOptions {
 
 /** Longest wait until the other nodes have been told of a pause. */
 const PAUSE_WAIT_MS = 100;
+/** Time that a node may take for the reply to a long command, in units of `primaryTimeout`. */
+const LONG_REPLY_TIMEOUTS = 7;
 /** Bytes per second, to all peers. */
 const COPY_RATE = 32 * 2 ** 20;
 
@@ -98,6 +100,8 @@ export class RunningLogs implements LogNode, Flushable {
   #scheduled: Flushable[] = [];
   /** The time of this tick is known. */
   #isAwake = false;
+  /** At the last heartbeat, the datastore worked on a long command. */
+  #worksLong = false;
 
   /** Nodes of other datacenters that have replicas of the same replica sets. */
   #remotePeers: readonly number[] = [];
@@ -277,6 +281,12 @@ export class RunningLogs implements LogNode, Flushable {
     const { patience = 0 } = this.#options.datastore;
     if (this.#datastoreSilence > Math.max(this.timings.primaryTimeout / 2, patience)) this.#setDatastoreDown(true);
     this.#sendHeartbeats();
+    // To log what a long script has changed can block this node, too. By then it is too late to say so.
+    const worksLong = patience > 0 && !this.isDatastoreDown && this.#datastoreSilence >= this.timings.heartbeatInterval;
+    if (worksLong || this.#worksLong) {
+      this.#tellPause(worksLong ? LONG_REPLY_TIMEOUTS * this.timings.primaryTimeout : 0);
+    }
+    this.#worksLong = worksLong;
     this.#transfers.tick(this.peers, this.now, this.timings.heartbeatInterval);
     const isDown = (peer: number) => this.isDown(peer);
     for (const coordinator of this.#replicaSets.values()) coordinator.resend(isDown);
@@ -397,18 +407,18 @@ export class RunningLogs implements LogNode, Flushable {
   /** Tells the other nodes that this one may be silent for `ms`, and then calls `run` as an event of its own. */
   pause(ms: number, run: () => void): void {
     const peers = [...this.peers, ...this.#remotePeers];
-    const tell = (ms: number) => {
-      for (const peer of peers) this.#options.links.sendPause(peer, ms);
-    };
-    tell(ms);
+    this.#tellPause(ms);
     const deadline = this.now + PAUSE_WAIT_MS;
     const runWhenSent = () => {
       const isSent = peers.every((peer) => this.isDown(peer) || this.unsentBytes(peer) === 0);
       if (!isSent && this.now < deadline) return this.after(1, runWhenSent);
       run();
-      tell(0);
+      this.#tellPause(0);
     };
     this.after(0, runWhenSent);
+  }
+  #tellPause(ms: number): void {
+    for (const peer of [...this.peers, ...this.#remotePeers]) this.#options.links.sendPause(peer, ms);
   }
   receive(peer: number, replicaSet: number, message: Message): void {
     if (this.#isStopped) return;

@@ -175,7 +175,7 @@ export class CatchUp {
     entries = entries.filter(({ id, timestamp }) =>
       datacenterOf(id.epoch) === replicaSet.datacenter && timestamp !== STANDS_FOR_COPIES
     );
-    const changes = new ChangeIndex(log, entries);
+    const changes = new ChangeIndex(log, entries.filter((entry) => !rules.isDiscarded(entry)));
     const requests = new Set<string>();
     const isNew = ({ id }: Entry) => !rules.isKnown(log.has(id)) && rules.takesDivergent();
     const merged = entries.filter(isNew).map((entry) => {

@@ -19,7 +19,10 @@ import { type Command, keysOfEffect, lateForm, readReply, type Reply, toClientCo
 import { type DatastoreProcess, isFull, type LogStorage, SimDatastore } from "./datastore.ts";
 import type { Network, Process } from "./network.ts";
 
-export type Packet = { readonly replicaSet: number; readonly message: Message } | Heartbeat;
+export type Packet = { readonly replicaSet: number; readonly message: Message } | Heartbeat | {
+  readonly type: "pause";
+  readonly ms: number;
+};
 
 /** Shorter than in production, so that a run has more of everything. */
 export const TIMINGS: LogTimings = {
@@ -92,7 +95,7 @@ export class SimNode implements Process<Packet> {
         sendHeartbeat: (to, heartbeat) => network.send(id, to, heartbeat),
         unsentBytes: (to) => network.unsentBytes(id, to),
         sentBytes: (to) => network.sentBytes(id, to),
-        sendPause: () => {},
+        sendPause: (to, ms) => network.send(id, to, { type: "pause", ms }),
       },
       datastore,
       datastoreOf: ({ id: replicaSet }) => {
@@ -187,8 +190,9 @@ export class SimNode implements Process<Packet> {
     });
   }
   receive(from: number, packet: Packet): void {
-    if ("type" in packet) this.runningLogs.onHeartbeat(from, packet);
-    else this.runningLogs.receive(from, packet.replicaSet, packet.message);
+    if (!("type" in packet)) this.runningLogs.receive(from, packet.replicaSet, packet.message);
+    else if (packet.type === "pause") this.runningLogs.onPause(from, packet.ms);
+    else this.runningLogs.onHeartbeat(from, packet);
   }
   receivePart(from: number): void {
     this.runningLogs.onPart(from);

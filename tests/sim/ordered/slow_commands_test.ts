@@ -32,6 +32,13 @@ for (const state of ["working", "frozen"] as const) {
     run(4 * TIMINGS.primaryTimeout);
     assertEquals(replies.length > 0, state === "frozen");
     assertEquals(primaries().includes(before!), state === "working");
+    if (state === "working") {
+      // To log what a long script has changed takes long, too.
+      network.freeze(before!);
+      run(1.5 * TIMINGS.primaryTimeout);
+      assertEquals(primaries(), [before]);
+      network.thaw(before!);
+    }
     datastore.state = "ready";
     cluster.event(before!, () => datastore.answer());
     run(1000);

@@ -24,7 +24,7 @@ export function traceRun(
   options?: RunOptions,
 ): Result {
   const isShown = (packet: Packet) => {
-    if ("type" in packet) return types?.includes("heartbeat") === true;
+    if ("type" in packet) return types?.includes(packet.type) === true;
     if (replicaSet !== undefined && packet.replicaSet !== replicaSet) return false;
     const { message } = packet;
     if (types !== undefined) return types.includes(message.type);
