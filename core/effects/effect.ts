@@ -27,7 +27,7 @@ export const CommandKind = {
   Watch: 2,
   /** Waits until one of the keys `awaited` has what it asks for (BLPOP). */
   Block: 3,
-  /** The same, but it has waited before: a key that got another type since isn't an error. */
+  /** Like `Block`, but it has waited before: a key that got another type since isn't an error. */
   BlockAgain: 4,
   /**
    * Ends a `Block` with the same request id, because its client has gone or has waited long enough. The reply is that
@@ -52,7 +52,7 @@ export function isBlocking(kind: CommandKind): boolean {
  */
 export interface ClientCommand {
   readonly kind: CommandKind;
-  /** The same, parsed, as long as it is borrowed from the client; undefined if the datastore has to parse it. */
+  /** The parsed command, as long as it is borrowed from the client; undefined if the datastore has to parse it. */
   readonly request?: Request | undefined;
   /** `bytes[start, end)` is one frame of the clients' protocol, as request parsers read it. So is a transaction. */
   readonly bytes: Uint8Array;

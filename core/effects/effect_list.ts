@@ -33,7 +33,7 @@ const PORTION_BYTES = 128 * 1024;
  * Belongs to the part that fills it. For all others it is borrowed: valid until the call returns that it was passed to.
  */
 export class EffectList {
-  /** Of the effect that `next` has found: its request is `bytes[start, end)`. */
+  /** The request of the effect that `next` has found is `bytes[start, end)`. */
   bytes: Uint8Array = NO_BYTES;
   kind: EffectKind = EffectKind.Other;
   start = 0;
@@ -47,7 +47,7 @@ export class EffectList {
   #partsLength = 0;
   readonly #input = new BinaryReader(NO_BYTES);
   #offset = 0;
-  /** Of the effect that `next` has found. */
+  /** Where the effect begins that `next` has found. */
   #start = 0;
   /** Index in `#parts` behind the part that `next` reads. */
   #next = 0;

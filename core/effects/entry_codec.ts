@@ -47,7 +47,7 @@ const NUMBER = ORIGIN + FIXED_BYTES;
 const EFFECTS_LENGTH = NUMBER + FIXED_BYTES;
 const EFFECTS = EFFECTS_LENGTH + LENGTH_BYTES;
 
-/** Of its fields, without effects and reply. */
+/** Size of the fields of an entry, without effects and reply. */
 export const ENTRY_HEAD_BYTES = EFFECTS;
 
 export function endOfEntry(bytes: Uint8Array, offset: number): number {
@@ -188,7 +188,7 @@ function checkEffects(bytes: Uint8Array, offset: number, end: number): number {
   return next;
 }
 
-/** For places where speed doesn't matter. The result of `read` owns its memory. */
+/** The codec of entries for places where speed doesn't matter. The result of `read` owns its memory. */
 export const entry: Codec<Entry> = {
   write({ id, timestamp, effects, operations, isRepliedEarly, request, isRetry, reply }, out) {
     const start = out.length;

@@ -11,7 +11,7 @@ export interface RequestId {
 
 export interface EntryHead {
   readonly id: EntryId;
-  /** Of a hybrid logical clock: later than every timestamp that the primary had seen. */
+  /** The time by a hybrid logical clock: later than every timestamp that the primary had seen. */
   readonly timestamp: number;
 }
 

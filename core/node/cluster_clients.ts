@@ -12,7 +12,7 @@ import { Consistency } from "../consistency.ts";
 import { ByteWriter } from "../lib/bytes.ts";
 import { Kinds } from "../node_state.ts";
 import type { LogReport, NodeView } from "../node_view.ts";
-import { locationOf } from "../replication/cluster/log_replica_sets.ts";
+import { locationOf } from "../replication/cluster/locations.ts";
 import { Reply, ReplyKind } from "../reply.ts";
 import { Access, KeyList, type Request, Routing, Scope } from "../request.ts";
 import type { Client, RequestSink } from "../request_sink.ts";

@@ -122,7 +122,7 @@ export interface LogNode {
   /** The datastore is unreachable, silent, or refuses everything. */
   readonly isDatastoreDown: boolean;
   isDown(peer: number): boolean;
-  /** For errors. */
+  /** Names a peer in errors. */
   describe(peer: number): Pick<Replica, "name" | "rack">;
   /** Bytes that wait for the peer. */
   unsentBytes(peer: number): number;
@@ -140,7 +140,7 @@ export interface LogNode {
   nextRequestId(): RequestId;
   /** In place of `origin`, for batched requests: each replica set counts its own. */
   readonly batchedOrigin: number;
-  /** Of the clients' requests that have no reply, without those that are blocked. */
+  /** Size of the clients' requests that have no reply, without those that are blocked. */
   requestBytes: number;
   /** True if the reply `bytes[start, end)` is an error. */
   isError(bytes: Uint8Array, start: number, end: number): boolean;

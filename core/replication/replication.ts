@@ -28,7 +28,8 @@ import type { InitialKeys, LogReplicaSet } from "./log_node.ts";
 import { LogPeers } from "./cluster/log_peers.ts";
 import { findInitialKeys, NO_KEYS } from "./cluster/initial_keys.ts";
 import { awaitLatestWrites } from "./requests/latest_writes.ts";
-import { canShareLogs, locationOf, logReplicaSetOf, startOf } from "./cluster/log_replica_sets.ts";
+import { locationOf } from "./cluster/locations.ts";
+import { canShareLogs, logReplicaSetOf, startOf } from "./cluster/log_replica_sets.ts";
 import type { ReplicationOptions, ReplicationParts } from "./replication_parts.ts";
 import { ModeChanges } from "./cluster/mode_changes.ts";
 import { logRemovedKeys } from "./log/removed_keys.ts";
@@ -82,7 +83,10 @@ export class Replication {
     this.topology = topology;
     const { clock, tick, datastore, isIdle } = parts;
     this.#location = locationOf(topology.local);
-    this.#moved = new MovedRequests((key) => this.#logOf(key), (...request) => this.submit(...request));
+    this.#moved = new MovedRequests(
+      (key) => this.#logOf(key),
+      (log, { command, level, sink }) => this.submit(log, command, level, sink),
+    );
     this.#startedAt = Math.floor(clock.wall());
     this.#links = new LogLinks({
       clock,

@@ -27,7 +27,7 @@ export interface ReplicationParts
   readonly tick: Tick;
   readonly random: Random;
   readonly logger: Logger;
-  /** Of the entries that another datacenter lacks. */
+  /** Keeps the entries that another datacenter lacks. */
   readonly archive?: LogArchive | undefined;
   /** Undefined if this node's datastore can't be replicated by a log. */
   readonly datastore: LogDatastore | undefined;

@@ -162,7 +162,7 @@ export class RunningLogs implements LogNode, Flushable {
   /** All replicas of the replica sets that this node leads have their entries, and it follows the other primaries. */
   get isSettled(): boolean {
     return this.isDatastoreDown || this.#replicas.every((replica) => {
-      const { isPrimary, joinedEpoch, primary, replicaSet, datacenters, log } = replica;
+      const { isPrimary, role: { joinedEpoch }, primary, replicaSet, datacenters, log } = replica;
       if (!isPrimary) return joinedEpoch >= 0;
       const isKnown = replicaSet.remote.length === 0 || datacenters.streams.haveAll(log.version.ids);
       return primary.followers.replicated === log.end && isKnown;
@@ -175,7 +175,7 @@ export class RunningLogs implements LogNode, Flushable {
   isComplete(replicaSet: number): boolean {
     const replica = this.#replicaSets.get(replicaSet)?.replica;
     return replica !== undefined && !this.isDatastoreDown && !replica.log.isCopying &&
-      (replica.isPrimary || (replica.joinedEpoch >= 0 && replica.log.canVote));
+      (replica.isPrimary || (replica.role.joinedEpoch >= 0 && replica.log.canVote));
   }
   /** The names of the keys that changed since the log of the replica set began; undefined if they aren't known. */
   changedKeys(replicaSet: number): ReadonlySet<string> | undefined {

@@ -38,13 +38,11 @@ const edges = [
   "conf/",
 ];
 
-/** The only import circles: the files of each are one data structure. A folder stands for all of its files. */
+/** The only import circles: the files of each are one data structure. */
 const allowedCircles: readonly (readonly string[])[] = [
   // The record of a key holds strings and Memcached items itself.
   ["keyspace.ts", "file/key_state.ts", "data_types/strings.ts", "data_types/items.ts"]
     .map((file) => `core/storage/embedded/${file}`),
-  ["core/replication/"],
-  ["protocols/redis/server/"],
 ];
 
 interface Import {
@@ -125,7 +123,7 @@ Deno.test("files import only what the import rules allow, and use Deno only at t
 Deno.test("files import each other in a circle only within one data structure, also if they import types", () => {
   const circles = findCircles(imports);
   const isWithin = (circle: readonly string[], paths: readonly string[]) =>
-    circle.every((file) => paths.some((path) => file.startsWith(path)));
+    circle.every((file) => paths.includes(file));
   assertEquals(circles.filter((circle) => !allowedCircles.some((paths) => isWithin(circle, paths))), []);
   assertEquals(allowedCircles.filter((paths) => !circles.some((circle) => isWithin(circle, paths))), [], "unused");
 });

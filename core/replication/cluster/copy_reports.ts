@@ -1,7 +1,7 @@
 /** Tells operators in the log that other replicas get copies of keys, how far they are, and when they have all. */
 import type { Logger } from "../../system/logger.ts";
 import type { Replica } from "../../replica.ts";
-import type { ReplicaSetProgress } from "./progress.ts";
+import type { ReplicaSetProgress } from "../messages/messages.ts";
 
 /** A copy that takes less isn't mentioned, ms. */
 const SHORT_MS = 2_000;

@@ -10,7 +10,7 @@
  */
 import { added, choice, type Codec, flag, integer, list, struct, text } from "../../lib/binary_codec.ts";
 import { buildTopology, isSamePlace, type NodeDescription, type Place, type Topology } from "../../ring/topology.ts";
-import { hash48, locationOf } from "./log_replica_sets.ts";
+import { hash48, locationOf } from "./locations.ts";
 
 export const Phase = {
   /** Every replica gets each write. */
@@ -69,11 +69,14 @@ export const announcement: Codec<Announcement> = struct<Announcement>({
   isFresh: added(flag),
 });
 
-/** The same on all nodes that know the same ring. Addresses don't count: a node that has moved keeps its place. */
+/**
+ * An id that is equal on all nodes that know the same ring. Addresses don't count: a node that has moved keeps its
+ * place.
+ */
 export function ringId(nodes: readonly Place[]): number {
   return hash48(nodes.filter(({ tokens }) => tokens.length > 0).map(locationOf).sort().join(";"));
 }
-/** Of the change to this mode. */
+/** The id of the change to this mode. */
 export function changeId({ number, phase, ring }: Mode): number {
   return hash48(`${number} ${phase} ${ringId(ring)}`);
 }

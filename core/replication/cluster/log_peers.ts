@@ -5,7 +5,7 @@ import { formatAddress } from "../../system/transport.ts";
 import type { RunningLogs } from "../running_logs.ts";
 import type { LogHandshake, LogLinks, PeerLink, PeerObserver } from "../messages/log_links.ts";
 import type { Announcement } from "./log_mode.ts";
-import { locationOf } from "./log_replica_sets.ts";
+import { locationOf } from "./locations.ts";
 import type { LogReports } from "./log_reports.ts";
 
 /** A connection to another node (net/log_link.ts). */
@@ -67,7 +67,7 @@ export class LogPeers {
 
   readonly numberOf = (node: Parameters<typeof locationOf>[0]): number => this.#parts.links.numberOf(locationOf(node));
 
-  /** For errors. */
+  /** Names a peer in errors. */
   readonly describe = (peer: number): Pick<Replica, "name" | "rack"> => {
     const node = this.#nodes.find((node) => this.numberOf(node) === peer);
     if (node === undefined) return { name: "the datastore of this node" };
@@ -201,7 +201,7 @@ export class LogPeers {
   get live(): readonly (Announcement | undefined)[] {
     return this.#announcementsOf(this.#nodes);
   }
-  /** The same of one ring. The nodes of another one may be leaving, and needn't agree. */
+  /** The announcements of the live nodes of one ring. The nodes of another one may be leaving, and needn't agree. */
   liveOf({ nodes }: Topology): readonly (Announcement | undefined)[] {
     return this.#announcementsOf(nodes.slice(1));
   }

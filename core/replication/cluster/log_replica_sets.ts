@@ -1,15 +1,9 @@
-/** The names of replica sets and nodes that all nodes of a cluster have in common, whatever their own view of it is. */
-import { encode } from "../../lib/bytes.ts";
+/** Which replica sets share a log, and its id and replicas: the same on all nodes. */
 import type { ReplicaSet } from "../../ring/replica_set.ts";
-import type { Place, Topology, TopologyNode } from "../../ring/topology.ts";
+import type { Topology, TopologyNode } from "../../ring/topology.ts";
 import type { LogReplicaSet } from "../log_node.ts";
 import { RACKS_MAX } from "../log_rules.ts";
-
-/** Where a node is in the ring, in latin-1. No other node has the same place. */
-export function locationOf({ datacenter, rack, tokens }: Place): string {
-  const ordered = [...tokens].sort((a, b) => a - b);
-  return String.fromCharCode(...encode(`${datacenter}/${rack}/`)) + ordered.join(",");
-}
+import { hash48, locationOf } from "./locations.ts";
 
 /** Every key has several copies, and one of them in each datacenter. */
 export function canShareLogs({ datacenters }: Topology): boolean {
@@ -56,13 +50,4 @@ export function startOf(id: number): number {
 
 function compare(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0;
-}
-
-/** 48 bits of FNV-1a, never 0. */
-export function hash48(text: string): number {
-  let hash = 0xcbf29ce484222325n;
-  for (let i = 0; i < text.length; i++) {
-    hash = ((hash ^ BigInt(text.charCodeAt(i))) * 0x100000001b3n) & 0xffffffffffffffffn;
-  }
-  return Number(hash >> 16n) || 1;
 }

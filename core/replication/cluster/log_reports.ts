@@ -5,8 +5,8 @@ import type { LogReport, ReplicaSetReport } from "../../node_view.ts";
 import type { Topology, TopologyNode } from "../../ring/topology.ts";
 import type { RunningLogs } from "../running_logs.ts";
 import type { CopyReports } from "./copy_reports.ts";
-import type { Progress } from "../messages/messages.ts";
-import { progressOf, type ReplicaSetProgress } from "./progress.ts";
+import type { Progress, ReplicaSetProgress } from "../messages/messages.ts";
+import { progressOf } from "./progress.ts";
 
 /** Ids in one line of the log. */
 const IDS_SHOWN = 20;

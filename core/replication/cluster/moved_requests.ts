@@ -2,8 +2,10 @@
 import { encodeLatin1, NO_BYTES } from "../../lib/bytes.ts";
 import type { RequestId } from "../../effects/log_entry.ts";
 import type { WaitingCommand } from "../requests/pending_request.ts";
-import type { Replication } from "../replication.ts";
 import { textOf } from "../log/entry_log.ts";
+
+/** Returns the id of the request in that log. */
+type Submit = (log: number, waiting: WaitingCommand) => RequestId | undefined;
 
 interface Moved {
   readonly log: number;
@@ -14,10 +16,10 @@ export class MovedRequests {
   /** By their ids in the former logs, by which their clients cancel them. */
   readonly #moved = new Map<string, Moved>();
   readonly #logOf: (key: Uint8Array) => number | undefined;
-  readonly #submit: Replication["submit"];
+  readonly #submit: Submit;
 
   /** `logOf`: the log of a key; undefined if there are no logs any more. */
-  constructor(logOf: (key: Uint8Array) => number | undefined, submit: Replication["submit"]) {
+  constructor(logOf: (key: Uint8Array) => number | undefined, submit: Submit) {
     this.#logOf = logOf;
     this.#submit = submit;
   }
@@ -27,7 +29,8 @@ export class MovedRequests {
   }
   move(waiting: readonly WaitingCommand[]): void {
     this.#moved.clear();
-    for (const { id, command, level, sink } of waiting) {
+    for (const request of waiting) {
+      const { id, command, sink } = request;
       const logs = new Set(command.awaited.map(({ key }) => this.#logOf(encodeLatin1(key))));
       const [log] = logs;
       if (logs.size !== 1 || log === undefined) {
@@ -35,7 +38,7 @@ export class MovedRequests {
         sink.replied(NO_BYTES, undefined);
         continue;
       }
-      const moved = this.#submit(log, command, level, sink);
+      const moved = this.#submit(log, request);
       if (moved !== undefined) this.#moved.set(textOf(id), { log, id: moved });
     }
   }

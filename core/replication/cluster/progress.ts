@@ -4,21 +4,8 @@
  * whole cluster at any node.
  */
 import type { ReplicaLag } from "../../node_view.ts";
+import type { ReplicaSetProgress } from "../messages/messages.ts";
 import type { LogReplica } from "../replica/log_replica.ts";
-
-/** A replica that lacks entries or keys. */
-export interface FollowerLag extends ReplicaLag {
-  /** Its number: its index in `LogReplicaSet.replicas`. */
-  readonly replica: number;
-}
-
-/** A replica set whose replicas aren't all equal, or have no majority. */
-export interface ReplicaSetProgress {
-  /** Its id. */
-  readonly replicaSet: number;
-  readonly isDegraded: boolean;
-  readonly followers: readonly FollowerLag[];
-}
 
 /** What the primary of a replica set knows; undefined if all replicas have its whole log. */
 export function progressOf(primary: LogReplica): ReplicaSetProgress | undefined {

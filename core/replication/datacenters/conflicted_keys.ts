@@ -15,10 +15,17 @@ import { type Effect, EffectKind, type EntryId } from "../../effects/effect.ts";
 import { EffectList } from "../../effects/effect_list.ts";
 import { Applying, Copying } from "../replica/datastore_link.ts";
 import { toKeyName } from "../log/entry_log.ts";
-import type { LogReplica } from "../replica/log_replica.ts";
+import type { SharedReplica } from "../replica/shared.ts";
+import type { Primary } from "../replica/primary.ts";
+import type { RecentChanges } from "./recent_changes.ts";
 import { datacenterOf } from "../log_rules.ts";
 import { isOrdered, isSnapshot, namesOf } from "../log/merge.ts";
 import { VersionVector } from "../log/version_vector.ts";
+
+interface SettlingReplica extends SharedReplica {
+  readonly primary: Pick<Primary, "append">;
+  readonly datacenters: { readonly changes: Pick<RecentChanges, "hasOthers"> };
+}
 
 /** From a conflict to the snapshot, ms. Other changes may still be on their way. */
 const PAUSE = 500;
@@ -42,7 +49,7 @@ interface Snapshot {
 }
 
 export class ConflictedKeys {
-  readonly #replica: LogReplica;
+  readonly #replica: SettlingReplica;
   /** When their snapshots are due. */
   readonly #due = new Map<string, number>();
   /** When the next snapshot of a large value may follow. */
@@ -52,10 +59,10 @@ export class ConflictedKeys {
   readonly #received = new Map<string, Snapshot>();
   /** Earlier primaries may have left something unsettled in the entries up to this position. */
   #unsearched = 0;
-  /** Of the entries behind it: the datacenter that changed a key, or `SETTLED` if a snapshot follows. */
+  /** For the keys of the searched entries: the datacenter that changed one, or `SETTLED` if a snapshot follows. */
   readonly #changedIn = new Map<string, number>();
 
-  constructor(replica: LogReplica) {
+  constructor(replica: SettlingReplica) {
     this.#replica = replica;
   }
   /** This replica has become the primary. Its predecessor may have left something unsettled. */

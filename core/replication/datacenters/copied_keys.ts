@@ -15,20 +15,24 @@ import { type Effect, EffectKind, type EntryId, type KeyName } from "../../effec
 import { EffectList } from "../../effects/effect_list.ts";
 import type { Entry } from "../../effects/log_entry.ts";
 import { Applying, Copying } from "../replica/datastore_link.ts";
-import type { LogReplica } from "../replica/log_replica.ts";
+import type { SharedReplica } from "../replica/shared.ts";
+import type { Primary } from "../replica/primary.ts";
+import type { DroppedChanges } from "../log/dropped_changes.ts";
 import { datacenterOf } from "../log_rules.ts";
-import { namesOf, withoutExact } from "../log/merge.ts";
+import { namesOf, STANDS_FOR_COPIES, withoutExact } from "../log/merge.ts";
 import type { Message } from "../messages/messages.ts";
 import { toKeyName } from "../log/entry_log.ts";
 import { sharedEnd, VersionVector } from "../log/version_vector.ts";
 
-/** The timestamp of an empty entry that stands for all earlier ones of its epoch. */
-export const STANDS_FOR_COPIES = 0;
+interface ReceivingReplica extends SharedReplica {
+  readonly primary: Pick<Primary, "append">;
+  readonly datacenters: { readonly dropped: DroppedChanges };
+}
 
 type Copied = Message & { type: "copied" };
 
 export class CopiedKeys {
-  readonly #replica: LogReplica;
+  readonly #replica: ReceivingReplica;
   /** For each key the positions of entries that the other datacenter lacked at first. */
   readonly #missing = new Map<string, number[]>();
   /** `#missing` has the entries up to this position. */
@@ -36,7 +40,7 @@ export class CopiedKeys {
   /** For each copied key the entries that its value includes. Some may still arrive from a third datacenter. */
   readonly #included = new Map<string, VersionVector>();
 
-  constructor(replica: LogReplica) {
+  constructor(replica: ReceivingReplica) {
     this.#replica = replica;
   }
   /** Another copy begins. */

@@ -7,9 +7,17 @@ import type { Effect, EntryId } from "../../effects/effect.ts";
 import { CopySize } from "../replica/key_copy.ts";
 import { Copying } from "../replica/datastore_link.ts";
 import { effectBytes } from "../log/log_memory.ts";
-import type { LogReplica } from "../replica/log_replica.ts";
+import type { SharedReplica } from "../replica/shared.ts";
+import type { RecentChanges } from "./recent_changes.ts";
 import { namesOf } from "../log/merge.ts";
 import { toKeyName } from "../log/entry_log.ts";
+
+export interface CopyingReplica extends SharedReplica {
+  readonly datacenters: {
+    readonly changes: Pick<RecentChanges, "overwrittenAt">;
+    changedSince(position: number): Set<string> | undefined;
+  };
+}
 
 export interface CopiedPart {
   /** The values are those behind this position. */
@@ -27,7 +35,7 @@ export class DatacenterCopy {
   part: CopiedPart | undefined;
   /** Keys that were read. */
   copiedKeys = 0;
-  readonly #replica: LogReplica;
+  readonly #replica: CopyingReplica;
   readonly #epoch: number;
   readonly #hasAllKeys: boolean;
   #isScanning: boolean;
@@ -41,7 +49,7 @@ export class DatacenterCopy {
   readonly #size: CopySize;
 
   /** `position`: the other datacenter has what this one has logged up to there. */
-  constructor(replica: LogReplica, position: number, hasAllKeys: boolean) {
+  constructor(replica: CopyingReplica, position: number, hasAllKeys: boolean) {
     this.#replica = replica;
     this.#size = new CopySize(replica.node.sizes.portion);
     this.#epoch = replica.log.epoch.epoch;

@@ -20,12 +20,20 @@ import { ConflictedKeys } from "./conflicted_keys.ts";
 import { CopiedKeys } from "./copied_keys.ts";
 import { DroppedChanges } from "../log/dropped_changes.ts";
 import { Applying } from "../replica/datastore_link.ts";
-import type { LogReplica } from "../replica/log_replica.ts";
+import type { SharedReplica } from "../replica/shared.ts";
+import type { Primary } from "../replica/primary.ts";
+import type { CatchUp } from "../replica/catch_up.ts";
 import { datacenterOf } from "../log_rules.ts";
 import { LogStreams } from "./log_streams.ts";
 import { changesAllKeys, namesOf } from "../log/merge.ts";
 import type { Message, PrimaryStatus } from "../messages/messages.ts";
 import { RecentChanges } from "./recent_changes.ts";
+
+interface ExchangingReplica extends SharedReplica {
+  readonly primary: Pick<Primary, "append" | "followers" | "replies" | "sendReadyReplies">;
+  readonly catchUp: Pick<CatchUp, "merge">;
+  readonly datacenters: Datacenters;
+}
 
 /** Before the entries that the datastore refused are pulled again, ms. */
 const RESTART_AFTER = 1000;
@@ -51,7 +59,7 @@ export class Datacenters {
   readonly changes: RecentChanges;
   /** What this datacenter changed with entries that have left the log. */
   readonly dropped: DroppedChanges;
-  readonly #replica: LogReplica;
+  readonly #replica: ExchangingReplica;
   readonly #copied: CopiedKeys;
   readonly #conflicts: ConflictedKeys;
   /** Replicas in other datacenters that say that they are the primary. */
@@ -71,7 +79,7 @@ export class Datacenters {
   /** What it had at some position of the log. It is told to the others when a majority has the log up to there. */
   #unconfirmed: { readonly position: number; readonly version: readonly EntryId[] } | undefined;
 
-  constructor(replica: LogReplica) {
+  constructor(replica: ExchangingReplica) {
     this.#replica = replica;
     this.streams = new LogStreams(replica);
     this.#conflicts = new ConflictedKeys(replica);

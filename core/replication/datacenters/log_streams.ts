@@ -11,15 +11,18 @@
 import type { EntryId } from "../../effects/effect.ts";
 import type { Entry, EntryHead } from "../../effects/log_entry.ts";
 import type { DatacenterBacklog } from "../../datacenter_status.ts";
-import { STANDS_FOR_COPIES } from "./copied_keys.ts";
 import { BacklogCounter } from "./datacenter_backlog.ts";
-import { DatacenterCopy } from "./datacenter_copy.ts";
-import type { LogReplica } from "../replica/log_replica.ts";
+import { type CopyingReplica, DatacenterCopy } from "./datacenter_copy.ts";
+import type { Primary } from "../replica/primary.ts";
 import { datacenterOf } from "../log_rules.ts";
-import { effectsForOthers } from "../log/merge.ts";
+import { effectsForOthers, STANDS_FOR_COPIES } from "../log/merge.ts";
 import type { Message } from "../messages/messages.ts";
 import type { StoredLog } from "../log/stored_log.ts";
 import { sharedEnd, VersionVector } from "../log/version_vector.ts";
+
+interface SendingReplica extends CopyingReplica {
+  readonly primary: Pick<Primary, "followers" | "replies">;
+}
 
 /** Entries of a third datacenter are forwarded if the log has had them for this time, ms, or up to twice as long. */
 const FORWARD_AFTER = 1000;
@@ -78,7 +81,7 @@ interface Mark {
 }
 
 export class LogStreams {
-  readonly #replica: LogReplica;
+  readonly #replica: SendingReplica;
   readonly #streams = new Map<number, LogStream>();
   /** The last mark, and the one before it. */
   #mark: Mark | undefined;
@@ -87,7 +90,7 @@ export class LogStreams {
   /** By datacenter. */
   readonly #backlogs = new Map<number, BacklogCounter>();
 
-  constructor(replica: LogReplica) {
+  constructor(replica: SendingReplica) {
     this.#replica = replica;
   }
 

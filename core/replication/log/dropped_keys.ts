@@ -16,7 +16,7 @@ const LENGTH = DATABASE + 4;
 const NAME = LENGTH + 4;
 
 const TABLE_SIZE_MIN = 128;
-/** Of a name, about. */
+/** The typical size of a name. */
 const NAME_BYTES = 16;
 const NONE = -1;
 const BATCH_SIZE = 64;
@@ -33,7 +33,7 @@ export class DroppedKeys {
   #last = 0;
   #records = new Uint8Array(0);
   #end = 0;
-  /** Of the records that weren't removed. */
+  /** Size of the records that weren't removed. */
   #usedBytes = 0;
   /** The offset of a record is at the place that is its hash, or in one of the next ones. */
   #table = new Int32Array(TABLE_SIZE_MIN).fill(NONE);

@@ -39,7 +39,7 @@ const UNUSED_MAX = 100_000;
 export class EntryLog {
   readonly #entries = new EntryStore();
   readonly #memory: LogMemory;
-  /** Of the entries. */
+  /** Size of the entries in memory. */
   bytes = 0;
   /** What was before the archived entries. */
   #archiveBase: LogBase = { version: [], timestamp: 0 };
@@ -50,7 +50,7 @@ export class EntryLog {
   /** Called before entries are dropped. */
   onDrop: (() => void) | undefined;
   readonly #dropped = new DroppedKeys();
-  /** Of the entry that is being dropped. */
+  /** The position of the entry that is being dropped. */
   #droppedPosition = 0;
   readonly #operations = new EffectList();
 

@@ -18,7 +18,7 @@ const SEGMENT_BYTES = 2 ** 20;
 const FIRST_SEGMENT_BYTES = 1024;
 /** What an entry takes beside its bytes. */
 const OFFSET_BYTES = 4;
-/** Of the segments, this part is kept when their entries are dropped: new memory costs more than to write an entry. */
+/** This share of the segments is kept when their entries are dropped: new memory costs more than to write an entry. */
 const SPARE_PART = 1 / 8;
 /** Archived segments whose bytes are in memory: those that were read last. */
 const LOADED_MAX = 4;

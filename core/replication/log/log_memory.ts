@@ -2,7 +2,17 @@ import type { Effect } from "../../effects/effect.ts";
 import { ENTRY_HEAD_BYTES } from "../../effects/entry_codec.ts";
 import type { LogArchive } from "../../system/log_archive.ts";
 import type { Entry } from "../../effects/log_entry.ts";
-import type { StoredLog } from "./stored_log.ts";
+
+/** What it needs of a `StoredLog`. */
+interface TrimmedLog {
+  readonly bytes: number;
+  readonly after: number;
+  readonly end: number;
+  readonly neededAfter: number;
+  readonly nameCount: number;
+  drop(count: number): void;
+  dropNames(count: number): void;
+}
 
 /** The share of a log that is dropped at once. */
 const PORTION = 1 / 16;
@@ -19,7 +29,7 @@ export class LogMemory {
     return this.bytes > this.maxBytes || this.names > this.maxNames;
   }
   /** Drops the oldest entries and names, until the rest is within the limits. */
-  trim(logs: Iterable<StoredLog>): void {
+  trim(logs: Iterable<TrimmedLog>): void {
     while (this.bytes > this.maxBytes) {
       const log = largest(logs, ({ bytes, after, neededAfter }) => neededAfter > after ? bytes : 0);
       if (log === undefined) break;
@@ -33,8 +43,8 @@ export class LogMemory {
   }
 }
 
-function largest(logs: Iterable<StoredLog>, measure: (log: StoredLog) => number): StoredLog | undefined {
-  let [found, max]: [StoredLog | undefined, number] = [undefined, 0];
+function largest(logs: Iterable<TrimmedLog>, measure: (log: TrimmedLog) => number): TrimmedLog | undefined {
+  let [found, max]: [TrimmedLog | undefined, number] = [undefined, 0];
   for (const log of logs) if (measure(log) > max) [found, max] = [log, measure(log)];
   return found;
 }

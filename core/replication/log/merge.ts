@@ -7,6 +7,9 @@ import type { Entry } from "../../effects/log_entry.ts";
 import { nameOf } from "./entry_log.ts";
 import type { StoredLog } from "./stored_log.ts";
 
+/** The timestamp of an empty entry that stands for all earlier ones of its epoch. */
+export const STANDS_FOR_COPIES = 0;
+
 export interface Change {
   readonly timestamp: number;
   readonly epoch: number;

@@ -19,7 +19,7 @@ import type { InitialKeys } from "../log_node.ts";
 import { VersionVector } from "./version_vector.ts";
 
 const EMPTY_BASE: LogBase = { version: [], timestamp: 0 };
-/** Of a replica that has lost its memory. */
+/** The state of a replica that has lost its memory. */
 const INITIAL_STATE: ReplicaState = {
   promised: 0,
   candidateFor: -1,

@@ -90,7 +90,7 @@ const SILENCE_MS_MAX = 2_000;
 
 class PeerState {
   link: PeerLink | undefined;
-  /** Of the connection whose messages count. */
+  /** The handshake of the connection whose messages count. */
   handshake: LogHandshake | undefined;
   input: object | undefined;
   /** It is in another datacenter. */

@@ -29,8 +29,16 @@ import { Consistency } from "../../consistency.ts";
 import { entry, entryRange } from "../../effects/entry_codec.ts";
 import { clientCommand, effect, entryId, epochStart, keyName, logBase, requestId } from "../../effects/log_codec.ts";
 import { announcement } from "../cluster/log_mode.ts";
-import type { LogSummary, Message, NodeMessage, Outcome, PartialCopy, PrimaryStatus } from "./messages.ts";
-import type { FollowerLag, ReplicaSetProgress } from "../cluster/progress.ts";
+import type {
+  FollowerLag,
+  LogSummary,
+  Message,
+  NodeMessage,
+  Outcome,
+  PartialCopy,
+  PrimaryStatus,
+  ReplicaSetProgress,
+} from "./messages.ts";
 
 const LENGTH_BYTES = 4;
 const REPLICA_SET_BYTES = 6;

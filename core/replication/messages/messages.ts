@@ -10,8 +10,8 @@ import type { Consistency } from "../../consistency.ts";
 import type { ClientCommand, Effect, EntryId, KeyName } from "../../effects/effect.ts";
 import type { EntryRange } from "../../effects/entry_codec.ts";
 import type { Entry, EpochStart, LogBase, RequestId } from "../../effects/log_entry.ts";
+import type { ReplicaLag } from "../../node_view.ts";
 import type { Announcement } from "../cluster/log_mode.ts";
-import type { ReplicaSetProgress } from "../cluster/progress.ts";
 
 /** What a replica tells about its log in an election. */
 export interface LogSummary {
@@ -51,6 +51,20 @@ export interface Heartbeat {
   readonly type: "heartbeat";
   /** The sender's datastore is unreachable, silent, or refuses everything. */
   readonly isDatastoreDown: boolean;
+}
+
+/** A replica that lacks entries or keys. */
+export interface FollowerLag extends ReplicaLag {
+  /** Its number: its index in `LogReplicaSet.replicas`. */
+  readonly replica: number;
+}
+
+/** A replica set whose replicas aren't all equal, or have no majority. */
+export interface ReplicaSetProgress {
+  /** Its id. */
+  readonly replicaSet: number;
+  readonly isDegraded: boolean;
+  readonly followers: readonly FollowerLag[];
 }
 
 /** From a node to all others: how far the replicas are whose primary it is. */
@@ -116,7 +130,7 @@ export type Message =
   /** Replies to batched requests (replica/waiting_replies.ts). */
   | {
     readonly type: "replies";
-    /** Of the requests. */
+    /** The origin of the requests. */
     readonly origin: number;
     /** As in `Outcome`, for the last of them that has one. */
     readonly entry: EntryId | undefined;

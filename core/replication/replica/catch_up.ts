@@ -9,19 +9,29 @@ import { type Effect, EffectKind, type EntryId, type KeyName } from "../../effec
 import { EffectList } from "../../effects/effect_list.ts";
 import type { Entry, LogBase } from "../../effects/log_entry.ts";
 import type { Reply } from "../../reply.ts";
-import { STANDS_FOR_COPIES } from "../datacenters/copied_keys.ts";
 import { Applying, Copying, DatastoreCall } from "./datastore_link.ts";
 import { nameOf, textOf, toKeyName } from "../log/entry_log.ts";
 import { portionAfter } from "./followers.ts";
 import { KeyCopy, type KeyCopyPlan } from "./key_copy.ts";
 import { exists } from "../log/key_names.ts";
 import { sizeOf } from "../log/log_memory.ts";
-import type { LogReplica } from "./log_replica.ts";
+import type { SharedReplica } from "./shared.ts";
+import type { Election } from "./election.ts";
+import type { Follower } from "./follower.ts";
+import type { Primary } from "./primary.ts";
+import { RoleKind } from "./role.ts";
 import { datacenterOf } from "../log_rules.ts";
 import type { LogSizes } from "../log_sizes.ts";
-import { ChangeIndex, changesAllKeys, namesOf } from "../log/merge.ts";
+import { ChangeIndex, changesAllKeys, namesOf, STANDS_FOR_COPIES } from "../log/merge.ts";
 import type { Message, PrimaryStatus } from "../messages/messages.ts";
 import { sharedLength, type StoredLog } from "../log/stored_log.ts";
+
+interface JoiningReplica extends SharedReplica {
+  readonly primary: Pick<Primary, "append" | "stepDown" | "followers">;
+  readonly election: Pick<Election, "start" | "summary">;
+  readonly follower: Pick<Follower, "joined" | "acknowledge">;
+  readonly datacenters: { settle(names: readonly string[]): void };
+}
 
 type Join = Message & { type: "join" };
 type Catchup = Message & { type: "catchup" };
@@ -31,9 +41,7 @@ const KEYS_AT_ONCE = 16;
 const NO_BYTES = new Uint8Array(0);
 
 export class CatchUp {
-  readonly #replica: LogReplica;
-  /** The epoch that this replica has asked to join; -1 for none. */
-  #joiningEpoch = -1;
+  readonly #replica: JoiningReplica;
   #joinCount = 0;
   #notBefore = 0;
   /** What the last `join` said. `dataEnd`: the data already has the entries up to there, if that is behind the log. */
@@ -50,19 +58,21 @@ export class CatchUp {
   /** On the primary: keys that the divergent entries of a peer's unfinished `join` touched. */
   readonly #divergentKeys = new Map<number, Set<string>>();
 
-  constructor(replica: LogReplica) {
+  constructor(replica: JoiningReplica) {
     this.#replica = replica;
   }
 
+  /** Forgets the joins that aren't finished: that of this replica, and those of others with it. */
   cancel(): void {
-    this.#joiningEpoch = -1;
+    const { role } = this.#replica;
+    if (role.kind === RoleKind.Joining) role.becomeAlone();
     this.#divergentKeys.clear();
   }
 
   /** `from` says that it is the primary. Joins it, unless this replica has a better one. */
   considerPrimary(from: number, primary: PrimaryStatus): void {
     const replica = this.#replica;
-    const { log, node, known, election, datastore } = replica;
+    const { log, node, known, election, datastore, role } = replica;
     const { epoch, isDegraded, epochs } = primary;
     // What the datastore still runs may be divergent, too.
     if (datastore.isLate || node.now < this.#notBefore) return;
@@ -71,10 +81,10 @@ export class CatchUp {
       const yields = isDegraded ? own.isDegraded && epoch > own.epoch : own.isDegraded || epoch > own.epoch;
       if (!yields) return;
     } else {
-      const hasJoined = replica.joinedEpoch === epoch || this.#joiningEpoch === epoch;
+      const hasJoined = role.is(RoleKind.Follower, epoch) || role.is(RoleKind.Joining, epoch);
       if (known.peer === from && hasJoined && (isDegraded || epoch >= log.promised)) return;
-      const hasOther = known.live !== undefined && known.live !== from && replica.joinedEpoch >= 0;
-      if (hasOther && (isDegraded || (!own.isDegraded && epoch < replica.joinedEpoch))) return;
+      const hasOther = known.live !== undefined && known.live !== from && role.kind === RoleKind.Follower;
+      if (hasOther && (isDegraded || (!own.isDegraded && epoch < role.joinedEpoch))) return;
     }
     const mayJoin = !isDegraded ||
       node.rules.mayJoinDegraded(this.#hasAllEntries(primary), primary.isConsistent, log.canVote);
@@ -84,8 +94,7 @@ export class CatchUp {
     }
     if (replica.isPrimary) replica.primary.stepDown();
     known.set(from, epoch);
-    replica.joinedEpoch = -1;
-    this.#joiningEpoch = epoch;
+    role.becomeJoining(epoch);
     const number = ++this.#joinCount;
     datastore.whenAnswered(() => void (number === this.#joinCount && this.#join(from, epoch, epochs)));
     replica.coordinator.resend();
@@ -236,7 +245,7 @@ export class CatchUp {
   }
   /** The keys follow in further messages. */
   #sendPartly(from: number, join: Join, plan: CatchupPlan): void {
-    const copy = new KeyCopy(this.#replica, from, join.number, plan.copy);
+    const copy = new KeyCopy(this.#replica, this.#replica.primary.followers, from, join.number, plan.copy);
     this.#send(from, join, plan, [], false, copy);
     copy.continue();
   }
@@ -260,12 +269,16 @@ export class CatchUp {
   // ---- On the replica that joins
   /** The primary couldn't take its entries. It joins again at the next heartbeat. */
   onRefused(from: number, epoch: number): void {
-    if (this.#replica.known.peer === from && this.#joiningEpoch === epoch) this.#joiningEpoch = -1;
+    if (this.#joins(from, epoch)) this.#replica.role.becomeAlone();
+  }
+  #joins(primary: number, epoch: number): boolean {
+    const { known, role } = this.#replica;
+    return known.peer === primary && role.is(RoleKind.Joining, epoch);
   }
   onCatchup(from: number, message: Catchup): void {
-    const { log, datastore, known, isPrimary, node: { rules } } = this.#replica;
+    const { log, datastore, node: { rules } } = this.#replica;
     const { epoch, epochs, entries, copies, after } = message;
-    if (isPrimary || known.peer !== from || this.#joiningEpoch !== epoch) return;
+    if (!this.#joins(from, epoch)) return;
     if (!rules.isLatestJoin(message.number, this.#joinCount)) return;
     if (!epochs.at(-1)!.isDegraded && epoch < log.promised) return this.cancel();
     const applyAfter = Math.max(message.applyAfter, this.#joined!.dataEnd);
@@ -296,7 +309,7 @@ export class CatchUp {
     { epoch, epochs, after, base, entries, applyAfter, isLast, round, ...copy }: Catchup,
   ): void {
     const replica = this.#replica;
-    const { log, node, known, follower } = replica;
+    const { log, node, follower } = replica;
     if (base === undefined) log.truncate(after);
     else log.replaceAfter(after, base);
     for (const entry of entries) {
@@ -313,9 +326,8 @@ export class CatchUp {
     const isCopying = !isLast || isBehind;
     const candidateFor = canVote ? log.candidateFor : -1;
     log.update({ epochs, lateEntries: 0, isConsistent: isConsistent && !isBehind, isCopying, canVote, candidateFor });
-    if (known.peer !== from || this.#joiningEpoch !== epoch) return;
-    this.#joiningEpoch = -1;
-    replica.joinedEpoch = epoch;
+    if (!this.#joins(from, epoch)) return;
+    replica.role.becomeFollower();
     replica.round = round;
     follower.joined(applyAfter);
     replica.votesChanged();
@@ -366,8 +378,8 @@ export class CatchUp {
     });
   }
   #isLatestCopy(from: number, number: number, epoch: number): boolean {
-    const { isPrimary, known, joinedEpoch } = this.#replica;
-    return !isPrimary && known.peer === from && joinedEpoch === epoch && number === this.#joinCount;
+    const { known, role } = this.#replica;
+    return known.peer === from && role.is(RoleKind.Follower, epoch) && number === this.#joinCount;
   }
   onCopy(from: number, { number, epoch, after, copies, isLast, round }: Message & { type: "copy" }): void {
     const replica = this.#replica;

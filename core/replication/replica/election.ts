@@ -3,9 +3,15 @@
  * epoch is *full*, with fewer it is *degraded*: it serves `dc_one` only, and ends as soon as a full one begins. The
  * replica with the best log becomes the primary, which needn't be the one that asked.
  */
-import type { LogReplica } from "./log_replica.ts";
+import type { SharedReplica } from "./shared.ts";
+import type { Primary } from "./primary.ts";
 import { RACKS_MAX } from "../log_rules.ts";
 import type { LogSummary, Message } from "../messages/messages.ts";
+
+interface ElectingReplica extends SharedReplica {
+  readonly primary: Pick<Primary, "begin" | "stepDown" | "flush" | "replies">;
+  readonly catchUp: { onRefused(from: number, epoch: number): void };
+}
 
 interface Ballot {
   readonly epoch: number;
@@ -14,12 +20,12 @@ interface Ballot {
 }
 
 export class Election {
-  readonly #replica: LogReplica;
+  readonly #replica: ElectingReplica;
   #ballot: Ballot | undefined;
   #notBefore = 0;
   #isStarting = false;
 
-  constructor(replica: LogReplica) {
+  constructor(replica: ElectingReplica) {
     this.#replica = replica;
   }
 
@@ -43,7 +49,7 @@ export class Election {
     if (this.#ballot !== undefined || node.now < this.#notBefore || node.isDatastoreDown) return;
     // The followers must get what it has run before they promise another epoch.
     if (replica.isPrimary) replica.primary.flush();
-    const number = replicaSet.datacenter * RACKS_MAX + replica.numberOf(node.self)!;
+    const number = replicaSet.datacenter * RACKS_MAX + replicaSet.replicas.indexOf(node.self);
     const epoch = node.rules.nextEpoch(log.promised, node.timestamps.wall, number);
     replica.promise(epoch);
     const summary = this.summary();
@@ -94,7 +100,7 @@ export class Election {
     // It may know of this epoch from others, without having promised it.
     const isOutdated = epoch < log.promised || epoch === log.candidateFor;
     if (isServed || isOutdated || !rules.canTakePart(node.isDatastoreDown)) {
-      const live = isServed ? replica.numberOf(primary) : undefined;
+      const live = isServed ? replica.replicaSet.replicas.indexOf(primary!) : undefined;
       return replica.send(from, { type: "refused", epoch, promised: log.promised, primary: live });
     }
     replica.promise(epoch, epoch);

@@ -3,11 +3,17 @@ import type { Reply } from "../../reply.ts";
 import { DatastoreCall } from "./datastore_link.ts";
 import type { LogRequest } from "../messages/messages.ts";
 import { BatchedRequest } from "../requests/batched_request.ts";
-import type { Primary } from "./primary.ts";
+
+/** What a call needs of `Primary`. */
+interface ExecutionOwner {
+  executed(from: number, request: LogRequest, reply: Reply | undefined, effects: EffectList, isLate: boolean): void;
+  failed(from: number, request: LogRequest): void;
+  release(call: Execution): void;
+}
 
 /** A client's command in the datastore. */
 export class Execution extends DatastoreCall {
-  readonly #primary: Primary;
+  readonly #primary: ExecutionOwner;
   readonly #batched = new BatchedRequest();
   #from = 0;
   #request: LogRequest = this.#batched;
@@ -16,7 +22,7 @@ export class Execution extends DatastoreCall {
   /** The request was borrowed, and the datastore answers later. */
   #isKept = false;
 
-  constructor(primary: Primary) {
+  constructor(primary: ExecutionOwner) {
     super();
     this.#primary = primary;
   }

@@ -1,7 +1,7 @@
 /** Decides on a primary which requests wait until others have taken what they were sent (held_requests.ts). */
 import type { Followers } from "./followers.ts";
 import { HeldRequests } from "./held_requests.ts";
-import type { LogReplica } from "./log_replica.ts";
+import type { SharedReplica } from "./shared.ts";
 import type { LogRequest } from "../messages/messages.ts";
 import { keepRequest } from "../requests/batched_request.ts";
 import type { PrimaryReplies } from "./primary_replies.ts";
@@ -12,7 +12,7 @@ const LARGE_REPLY_BYTES = 64 * 1024;
 const CHECK_MS = 5;
 
 export class FlowControl {
-  readonly #replica: LogReplica;
+  readonly #replica: SharedReplica;
   readonly #followers: Followers;
   readonly #replies: PrimaryReplies;
   readonly #execute: (from: number, request: LogRequest) => void;
@@ -21,7 +21,7 @@ export class FlowControl {
   #isChecking = false;
 
   constructor(
-    replica: LogReplica,
+    replica: SharedReplica,
     followers: Followers,
     replies: PrimaryReplies,
     execute: (from: number, request: LogRequest) => void,
@@ -80,7 +80,7 @@ export class FlowControl {
     const behind = this.#followers.areMoving ? this.#replies.waitingNodes : [];
     for (const to of new Set([...this.#held.nodes, ...behind])) {
       if (to === node.self) coordinator.onBusy();
-      else coordinator.send(to, { type: "busy" });
+      else this.#replica.send(to, { type: "busy" });
     }
   }
 

@@ -8,8 +8,13 @@ import { ByteWriter } from "../../lib/bytes.ts";
 import { EffectList } from "../../effects/effect_list.ts";
 import { addOperations, endOfEntry, epochOf, positionOf, storeEntries } from "../../effects/entry_codec.ts";
 import { DatastoreCall } from "./datastore_link.ts";
-import type { LogReplica } from "./log_replica.ts";
+import type { SharedReplica } from "./shared.ts";
+import { RoleKind } from "./role.ts";
 import type { Message } from "../messages/messages.ts";
+
+interface FollowingReplica extends SharedReplica {
+  readonly catchUp: { onAppended(): void };
+}
 
 type Append = Message & { type: "append" };
 
@@ -20,7 +25,7 @@ const BUFFERS_MAX = 2;
 const REPLACE_AFTER = 1000;
 
 export class Follower {
-  readonly #replica: LogReplica;
+  readonly #replica: FollowingReplica;
   /** After a loss of memory: the peers that reported which epoch they promised, and whether each of them can vote. */
   readonly #promiseReports = new Map<number, boolean>();
   #ackIsDue = false;
@@ -32,14 +37,14 @@ export class Follower {
   #applyAfter = 0;
   /** The last one that had to wait for the datastore. */
   #waiting: WaitingAppend | undefined;
-  /** Of the entries that the datastore gets. */
+  /** The operations of the entries that the datastore gets. */
   readonly #operations = new EffectList();
   /**
    * Idle buffers for entries that the datastore works on, or that wait for it. New ones in each tick would cost much.
    */
   readonly #buffers: ByteWriter[] = [];
 
-  constructor(replica: LogReplica) {
+  constructor(replica: FollowingReplica) {
     this.#replica = replica;
   }
 
@@ -128,8 +133,8 @@ export class Follower {
     return Math.max(this.#replica.log.end, this.#sentEnd);
   }
   #follows(primary: number, epoch: number): boolean {
-    const { known, joinedEpoch, isPrimary } = this.#replica;
-    return !isPrimary && known.peer === primary && joinedEpoch === epoch;
+    const { known, role } = this.#replica;
+    return known.peer === primary && role.is(RoleKind.Follower, epoch);
   }
   /**
    * The datastore has run the entries. They are logged even if this replica is no longer a follower: its data has them.
@@ -209,7 +214,7 @@ export class Follower {
   }
   flush(): void {
     const replica = this.#replica;
-    const { log, joinedEpoch, known, round, node } = replica;
+    const { log, role: { joinedEpoch }, known, round, node } = replica;
     if (!this.#ackIsDue) return;
     this.#ackIsDue = this.#hasNews = false;
     if (joinedEpoch < 0 || known.peer === undefined) return;

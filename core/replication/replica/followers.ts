@@ -4,7 +4,7 @@ import { CommandKind } from "../../effects/effect.ts";
 import { noEntries } from "../../effects/entry_codec.ts";
 import type { Entry } from "../../effects/log_entry.ts";
 import type { KeyCopy } from "./key_copy.ts";
-import type { LogReplica } from "./log_replica.ts";
+import type { SharedReplica } from "./shared.ts";
 import type { LogSizes } from "../log_sizes.ts";
 import type { LogRequest, Message } from "../messages/messages.ts";
 import { BatchedRequest } from "../requests/batched_request.ts";
@@ -57,7 +57,7 @@ class FollowerProgress {
 }
 
 export class Followers {
-  readonly #replica: LogReplica;
+  readonly #replica: SharedReplica;
   #followers: FollowerProgress[] = [];
   /** The ends of the logs of replicas that don't follow any more, as far as they were acknowledged. */
   readonly #lastEnds = new Map<number, number>();
@@ -73,7 +73,7 @@ export class Followers {
   /** It lacks so much that requests have to wait, too. */
   isBehind = false;
 
-  constructor(replica: LogReplica) {
+  constructor(replica: SharedReplica) {
     this.#replica = replica;
   }
 
@@ -367,7 +367,7 @@ function atOneReplica(request: LogRequest): LogRequest {
 }
 
 /** The next entries behind `after`, as many as fit into one message. */
-export function portionAfter({ log, node: { sizes: { portion } } }: LogReplica, after: number): Entry[] {
+export function portionAfter({ log, node: { sizes: { portion } } }: SharedReplica, after: number): Entry[] {
   let [end, bytes] = [after, 0];
   while (end < log.end && bytes < portion) {
     const range = log.rangeAfter(end, portion - bytes);

@@ -14,7 +14,7 @@ import type { KeyPage } from "../../effects/replica_datastore.ts";
 import { Copying } from "./datastore_link.ts";
 import { nameOf, toKeyName } from "../log/entry_log.ts";
 import { effectBytes } from "../log/log_memory.ts";
-import type { LogReplica } from "./log_replica.ts";
+import type { SharedReplica } from "./shared.ts";
 
 /** Keys that are copied at once, at most. */
 const KEYS_MAX = 1024;
@@ -45,10 +45,20 @@ export interface KeyCopyPlan {
   readonly since: number;
 }
 
+/** What a copy needs of `Followers`. */
+interface CopyFollowers {
+  isCopying(peer: number, copy: KeyCopy): boolean;
+  hasAnswered(peer: number, round: number): boolean;
+  isCurrent(peer: number): boolean;
+  sendRound(): void;
+  restart(peer: number): void;
+}
+
 export class KeyCopy {
-  readonly #replica: LogReplica;
+  readonly #followers: CopyFollowers;
+  readonly #replica: SharedReplica;
   readonly #peer: number;
-  /** Of the `join` that it answers. */
+  /** The number of the `join` that it answers. */
   readonly #number: number;
   readonly #size: CopySize;
   /** Keys to copy next. */
@@ -75,8 +85,15 @@ export class KeyCopy {
   /** Keys of the scan that the follower had. */
   #existingKeys = 0;
 
-  constructor(replica: LogReplica, peer: number, number: number, { scan, names, since }: KeyCopyPlan) {
+  constructor(
+    replica: SharedReplica,
+    followers: CopyFollowers,
+    peer: number,
+    number: number,
+    { scan, names, since }: KeyCopyPlan,
+  ) {
     this.#replica = replica;
+    this.#followers = followers;
     this.#peer = peer;
     this.#number = number;
     this.#size = new CopySize(replica.node.sizes.portion);
@@ -94,13 +111,13 @@ export class KeyCopy {
   }
 
   get #isActive(): boolean {
-    return this.#replica.isPrimary && this.#replica.primary.followers.isCopying(this.#peer, this);
+    return this.#replica.isPrimary && this.#followers.isCopying(this.#peer, this);
   }
 
   /** Copies the next keys, if the follower has everything that was sent before. */
   continue(): void {
     const isDue = !this.isDone && !this.#isBusy && this.#offered === undefined && this.#isActive &&
-      this.#replica.primary.followers.hasAnswered(this.#peer, this.#round);
+      this.#followers.hasAnswered(this.#peer, this.#round);
     if (isDue) this.#copyNext();
   }
   #copyNext(): void {
@@ -148,7 +165,8 @@ export class KeyCopy {
   #copied(copies: readonly Effect[], cursor: string | undefined): void {
     this.#isBusy = false;
     if (!this.#isActive) return;
-    const { primary: { followers }, log } = this.#replica;
+    const { log } = this.#replica;
+    const followers = this.#followers;
     // The values belong behind the last entry. If the follower can't get all entries now, the keys are copied again.
     followers.sendRound();
     this.isStarved = !followers.isCurrent(this.#peer);

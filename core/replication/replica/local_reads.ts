@@ -3,7 +3,7 @@ import { NO_BYTES } from "../../lib/bytes.ts";
 import type { ClientCommand, EntryId } from "../../effects/effect.ts";
 import type { Reply } from "../../reply.ts";
 import { DatastoreCall } from "./datastore_link.ts";
-import type { LogReplica } from "./log_replica.ts";
+import type { SharedReplica } from "./shared.ts";
 
 export interface LocalReadSink {
   replied(reply: Uint8Array): void;
@@ -19,11 +19,11 @@ interface WaitingRead {
 }
 
 export class LocalReads {
-  readonly #replica: LogReplica;
+  readonly #replica: SharedReplica;
   /** They wait for entries that are still on their way. */
   #waiting: WaitingRead[] = [];
 
-  constructor(replica: LogReplica) {
+  constructor(replica: SharedReplica) {
     this.#replica = replica;
   }
 
@@ -34,7 +34,7 @@ export class LocalReads {
   }
   /** After a loss of memory it may have old data, or none. */
   get #isComplete(): boolean {
-    const { log, joinedEpoch } = this.#replica;
+    const { log, role: { joinedEpoch } } = this.#replica;
     return !log.isCopying && (joinedEpoch >= 0 || (log.isConsistent && log.canVote));
   }
   /**

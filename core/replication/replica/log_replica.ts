@@ -6,6 +6,7 @@
  *                                       v                                  |
  *                                     follower.ts: apply entries in order, acknowledge
  *
+ *     role.ts               what the replica is: alone, joining, a follower or the primary
  *     election.ts           a replica without a primary asks the others for a higher epoch
  *     catch_up.ts           a replica joins a new primary: it hands over its divergent entries and gets what it lacks
  *     datastore_link.ts        the datastore, which may answer later
@@ -25,38 +26,35 @@ import { DatastoreLink } from "./datastore_link.ts";
 import { Follower } from "./follower.ts";
 import type { KnownPrimary } from "./known_primary.ts";
 import { LocalReads } from "./local_reads.ts";
-import type { LogCoordinator } from "../requests/log_coordinator.ts";
 import type { LogMemory } from "../log/log_memory.ts";
 import type { LogNode, LogReplicaSet } from "../log_node.ts";
 import type { Message } from "../messages/messages.ts";
 import { StoredLog } from "../log/stored_log.ts";
 import { Primary } from "./primary.ts";
+import { Role, RoleKind } from "./role.ts";
+import type { ReplicaCoordinator, SharedReplica } from "./shared.ts";
 
 /** A datastore that was full counts as full for this long, in units of `primaryTimeout`. */
 const FULL_TIMEOUTS = 5;
 
-export class LogReplica {
+export class LogReplica implements SharedReplica {
   readonly node: LogNode;
   readonly replicaSet: LogReplicaSet;
-  /** The other replicas. */
   readonly peers: readonly number[];
   readonly majority: number;
   readonly log: StoredLog;
   readonly datastore: DatastoreLink;
   readonly known: KnownPrimary;
-  readonly coordinator: LogCoordinator;
+  readonly coordinator: ReplicaCoordinator;
 
-  readonly primary = new Primary(this);
-  readonly follower = new Follower(this);
-  readonly election = new Election(this);
-  readonly catchUp = new CatchUp(this);
+  readonly primary: Primary = new Primary(this);
+  readonly follower: Follower = new Follower(this);
+  readonly election: Election = new Election(this);
+  readonly catchUp: CatchUp = new CatchUp(this);
   readonly reads = new LocalReads(this);
   readonly datacenters: Datacenters;
 
-  isPrimary = false;
-  /** The epoch that this replica takes part in, as primary or follower; -1 for none. */
-  joinedEpoch = -1;
-  /** Number of the last `append` that it sent as primary or received as follower. */
+  readonly role = new Role();
   round = 0;
   /** When its datastore last refused a write because its memory or disk is full. */
   #refusedAt = -Infinity;
@@ -71,7 +69,7 @@ export class LogReplica {
     replicaSet: LogReplicaSet,
     datastore: ReplicaDatastore,
     memory: LogMemory,
-    coordinator: LogCoordinator,
+    coordinator: ReplicaCoordinator,
   ) {
     this.node = node;
     this.replicaSet = replicaSet;
@@ -89,9 +87,10 @@ export class LogReplica {
     node.timestamps.observe(log.baseAtEnd.timestamp);
   }
 
-  /**
-   * The log reaches back far enough to tell if a request was done that is sent again. Clocks may differ by the timeout.
-   */
+  get isPrimary(): boolean {
+    return this.role.kind === RoleKind.Primary;
+  }
+  /** Clocks may differ by the timeout. */
   get remembersRequests(): boolean {
     const { log: { forgottenRequests }, node: { timestamps, timings } } = this;
     return forgottenRequests === 0 || timestamps.ageOf(forgottenRequests) >= 2 * timings.requestTimeout;
@@ -99,10 +98,6 @@ export class LogReplica {
 
   send(peer: number, message: Message): void {
     this.node.send(peer, this.replicaSet, message);
-  }
-  /** The number by which messages name a replica. */
-  numberOf(peer: number | undefined): number | undefined {
-    return peer === undefined ? undefined : this.replicaSet.replicas.indexOf(peer);
   }
 
   scheduleFlush(): void {
@@ -124,13 +119,12 @@ export class LogReplica {
       this.datacenters.flush();
     } else this.follower.flush();
   }
-  /** To be called when this replica becomes the primary, or no longer is. */
   primaryChanged(): void {
     this.#statusIsDueTo = [...this.node.peers, ...this.replicaSet.remote.map(({ peer }) => peer)];
     this.datacenters.primaryChanged();
     this.scheduleFlush();
   }
-  /** To be called when something else changes that `sendStatus` tells. Only other replicas need to know it. */
+  /** Only other replicas need to know it. */
   votesChanged(): void {
     if (this.#statusIsDueTo.length === 0) this.#statusIsDueTo = this.peers;
     this.scheduleFlush();
@@ -142,25 +136,21 @@ export class LogReplica {
     this.send(peer, { type: "status", promised, canVote, primary, lacksRoom });
   }
 
-  /** The datastore has refused a write because its memory or disk is full. */
   noteFull(): void {
     this.#refusedAt = this.node.now;
     if (!this.#saidToLackRoom) this.votesChanged();
   }
-  /** The datastore probably refuses writes that need room. Another replica should be the primary. */
   get lacksRoom(): boolean {
     return this.node.now - this.#refusedAt < FULL_TIMEOUTS * this.node.timings.primaryTimeout;
   }
-  /** Takes no part in any epoch until it joins one again. */
   leaveEpoch(): void {
     if (this.isPrimary) {
       this.primary.stepDown();
       this.known.peer = undefined;
     }
-    this.joinedEpoch = -1;
+    this.role.becomeAlone();
     this.catchUp.cancel();
   }
-  /** Remembers a promise. */
   promise(epoch: number, candidateFor: number = this.log.candidateFor): void {
     if (epoch <= this.log.promised && candidateFor === this.log.candidateFor) return;
     this.log.update({ promised: Math.max(epoch, this.log.promised), candidateFor });
@@ -183,7 +173,7 @@ export class LogReplica {
       this.datacenters.tick();
     } else if (this.known.live === undefined) {
       if (this.peers.length === 0 || this.node.random.next() < 0.2) this.election.start();
-    } else if (this.joinedEpoch >= 0) this.follower.tick();
+    } else if (this.role.kind === RoleKind.Follower) this.follower.tick();
   }
 
   opened(peer: number): void {
@@ -191,9 +181,7 @@ export class LogReplica {
     this.primary.lost(peer);
     if (!this.replicaSet.replicas.includes(peer)) return;
     this.primary.followers.remove(peer);
-    if (this.known.peer !== peer || this.isPrimary) return;
-    this.joinedEpoch = -1;
-    this.catchUp.cancel();
+    if (this.known.peer === peer && !this.isPrimary) this.leaveEpoch();
   }
   /** The peer or its datastore is down. */
   lost(peer: number): void {

@@ -18,13 +18,23 @@ import { nameOf, textOf } from "../log/entry_log.ts";
 import { Execution } from "./execution.ts";
 import { FlowControl } from "./flow_control.ts";
 import { Followers } from "./followers.ts";
-import type { LogReplica } from "./log_replica.ts";
+import type { SharedReplica } from "./shared.ts";
 import type { LogRequest, Message, Outcome } from "../messages/messages.ts";
 import { Reading } from "./local_reads.ts";
 import { keepRequest } from "../requests/batched_request.ts";
-import { PrimaryReplies } from "./primary_replies.ts";
+import { PrimaryReplies, type ReplyingReplica } from "./primary_replies.ts";
 import { RefusedRequests } from "./refused_requests.ts";
 import type { OtherRequest } from "./waiting_replies.ts";
+
+interface PrimaryReplica extends SharedReplica {
+  readonly election: { readonly isRunning: boolean; start(): void };
+  readonly catchUp: { cancel(): void };
+  readonly datacenters: ReplyingReplica["datacenters"] & {
+    readonly streams: { readonly haveMajorities: boolean };
+    settle(names: readonly string[]): void;
+    onAck(): void;
+  };
+}
 
 const RETRY: Outcome = { type: "retry" };
 const REFUSED: Outcome = { type: "refused" };
@@ -34,7 +44,7 @@ const noEffects = new EffectList();
 const EXECUTIONS_MAX = 4096;
 
 export class Primary {
-  readonly #replica: LogReplica;
+  readonly #replica: PrimaryReplica;
   readonly followers: Followers;
   readonly blocked = new BlockedRequests();
   readonly #flow: FlowControl;
@@ -54,7 +64,7 @@ export class Primary {
   /** Since when each level can't be met, by `Consistency`; Infinity if it can. */
   readonly #unmetSince = new Float64Array(Consistency.EachSafeQuorum + 1).fill(Infinity);
 
-  constructor(replica: LogReplica) {
+  constructor(replica: PrimaryReplica) {
     this.#replica = replica;
     this.followers = new Followers(replica);
     this.replies = new PrimaryReplies(replica, this.followers);
@@ -79,8 +89,7 @@ export class Primary {
       ...trusted,
     });
     log.partial = undefined;
-    replica.isPrimary = true;
-    replica.joinedEpoch = epoch;
+    replica.role.becomePrimary(epoch);
     node.counters.epochs++;
     if (isDegraded) node.counters.degradedEpochs++;
     known.set(node.self, epoch);
@@ -114,8 +123,7 @@ export class Primary {
     const replica = this.#replica;
     // What it ran in this tick, it ran as the primary.
     this.flush();
-    replica.isPrimary = false;
-    replica.joinedEpoch = -1;
+    replica.role.becomeAlone();
     this.#roundToConfirm = 0;
     this.#unmetSince.fill(Infinity);
     this.followers.clear();

@@ -5,25 +5,30 @@
 import { Consistency } from "../../consistency.ts";
 import type { Reply } from "../../reply.ts";
 import type { Followers } from "./followers.ts";
-import type { LogReplica } from "./log_replica.ts";
+import type { SharedReplica } from "./shared.ts";
+import type { EntryId } from "../../effects/effect.ts";
 import type { LogRequest, Outcome } from "../messages/messages.ts";
 import { TickReplies } from "./tick_replies.ts";
 import { WaitingReplies } from "./waiting_replies.ts";
+
+export interface ReplyingReplica extends SharedReplica {
+  readonly datacenters: { readonly streams: { haveAll(version: readonly EntryId[]): boolean } };
+}
 
 const RETRY: Outcome = { type: "retry" };
 
 export class PrimaryReplies {
   /** The primary has acknowledged nothing beyond this position at a quorum level. */
   acknowledged = 0;
-  readonly #replica: LogReplica;
+  readonly #replica: ReplyingReplica;
   readonly #followers: Followers;
-  /** For `dc_one`. */
+  /** Replies at `dc_one`. */
   readonly #atOnce = new Map<number, TickReplies>();
   readonly #pending = new Map<number, WaitingReplies>();
-  /** For `dc_each_safe_quorum`: they wait for a majority in every datacenter. */
+  /** Replies at `dc_each_safe_quorum` wait for a majority in every datacenter. */
   readonly #everywhere = new Map<number, WaitingReplies>();
 
-  constructor(replica: LogReplica, followers: Followers) {
+  constructor(replica: ReplyingReplica, followers: Followers) {
     this.#replica = replica;
     this.#followers = followers;
   }
@@ -106,7 +111,7 @@ export class PrimaryReplies {
     while (isReady(count)) count++;
     return count;
   }
-  /** For `dc_one`. */
+  /** Sends the replies at `dc_one`. */
   sendAtOnce(): void {
     const { coordinator, log: { epoch: { epoch } } } = this.#replica;
     for (const [from, replies] of this.#atOnce) replies.send(from, coordinator, epoch);

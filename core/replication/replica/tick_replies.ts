@@ -4,7 +4,7 @@
  */
 import { ByteWriter } from "../../lib/bytes.ts";
 import type { Reply } from "../../reply.ts";
-import type { LogCoordinator } from "../requests/log_coordinator.ts";
+import type { ReplicaCoordinator } from "./shared.ts";
 import type { LogRequest } from "../messages/messages.ts";
 import { requestsOf, writeBatchedReply } from "../requests/batched_reply.ts";
 import { BatchedRequest } from "../requests/batched_request.ts";
@@ -19,10 +19,10 @@ interface OtherReply extends OtherRequest {
 }
 
 export class TickReplies {
-  /** Of the batched requests. */
+  /** The origin of the batched requests. */
   #origin = 0;
   #out = new ByteWriter();
-  /** For the replies that are added while others are sent. */
+  /** A buffer for the replies that are added while others are sent. */
   #spare: ByteWriter | undefined = new ByteWriter();
   /** Position of the last entry that they report. */
   #entry: number | undefined;
@@ -40,13 +40,13 @@ export class TickReplies {
     } else this.#others.push({ ...otherRequest(request), reply: reply.copyBytes(), entry });
   }
 
-  /** Of the replies to batched requests. */
+  /** Size of the replies to batched requests. */
   get byteCount(): number {
     return this.#out.length;
   }
 
   /** Sends them to node `to`, which may add others. */
-  send(to: number, coordinator: LogCoordinator, epoch: number): void {
+  send(to: number, coordinator: ReplicaCoordinator, epoch: number): void {
     const idOf = (position: number | undefined) => position === undefined ? undefined : { epoch, position };
     const out = this.#out;
     if (out.length > 0) {

@@ -17,9 +17,9 @@ import type { Consistency } from "../../consistency.ts";
 import type { ClientCommand } from "../../effects/effect.ts";
 import { noSink, Reply, ReplyKind, type ReplySink } from "../../reply.ts";
 import { RingBuffer } from "../../lib/ring_buffer.ts";
-import type { LogCoordinator } from "./log_coordinator.ts";
+import type { LogReplica } from "../replica/log_replica.ts";
 import type { LogNode } from "../log_node.ts";
-import type { Message } from "../messages/messages.ts";
+import type { LogRequest, Message } from "../messages/messages.ts";
 import { BatchedReply } from "./batched_reply.ts";
 import { BatchedRequest, writeBatchedRequest } from "./batched_request.ts";
 
@@ -40,9 +40,21 @@ export interface TakenRequest {
   readonly sentAt: number;
 }
 
+/** What they need of their `LogCoordinator`. */
+interface BatchOwner {
+  readonly replica: LogReplica | undefined;
+  readonly batchedTarget: number | undefined;
+  readonly retriedBatched: number;
+  send(to: number, message: Message): void;
+  resendBatched(request: TakenRequest): void;
+  onRequest(from: number, request: LogRequest): void;
+  onRequests(from: number, message: Requests): void;
+  onLateReply(from: number, number: number, reply: Uint8Array, message: Replies): void;
+}
+
 export class BatchedRequests implements Flushable {
   readonly #node: LogNode;
-  readonly #coordinator: LogCoordinator;
+  readonly #coordinator: BatchOwner;
   /** The requests as they are sent. */
   readonly #bytes = new ByteQueue();
   readonly #ring = new RingBuffer((capacity) => this.#grow(capacity));
@@ -66,7 +78,7 @@ export class BatchedRequests implements Flushable {
   readonly #batchedReply = new BatchedReply();
   readonly #reply = new Reply();
 
-  constructor(node: LogNode, coordinator: LogCoordinator) {
+  constructor(node: LogNode, coordinator: BatchOwner) {
     this.#node = node;
     this.#coordinator = coordinator;
   }

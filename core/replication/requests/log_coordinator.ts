@@ -26,7 +26,7 @@ type Replies = Message & { type: "replies" };
 /** Before a refused request is sent again, ms. */
 const RETRY_DELAY = 3;
 const RETRY: Outcome = { type: "retry" };
-/** Of a read that only one replica can answer. In each of them it waits for its entry. */
+/** Attempts of a read that only one replica can answer. In each of them it waits for its entry. */
 const READ_ATTEMPTS = 5;
 
 export class LogCoordinator {

@@ -29,7 +29,7 @@ export class OwnVote {
     if (vote === undefined) return true;
     const { replica } = this.#owner;
     if (replica === undefined) return false;
-    const { log, joinedEpoch, follower } = replica;
+    const { log, role: { joinedEpoch }, follower } = replica;
     return this.#node.rules.canAddVote(vote, follower.end, joinedEpoch, log.promised, log.canVote);
   }
   /** Calls `use` as soon as the replica can add the vote, or else `fail`. Maybe at once. */
@@ -40,7 +40,7 @@ export class OwnVote {
   }
   #mayGetEntry({ epoch }: EntryId): boolean {
     const { replica } = this.#owner;
-    return replica?.joinedEpoch === epoch && replica.datastore.isHolding;
+    return replica?.role.joinedEpoch === epoch && replica.datastore.isHolding;
   }
   /** Called when this replica has got entries, and every heartbeat interval. */
   retry(): void {

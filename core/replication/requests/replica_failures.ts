@@ -27,7 +27,7 @@ const unknownOutcomes: ReadonlySet<FailureKind> = new Set([
   FailureKind.Deferred,
 ]);
 
-/** Of a replica that wasn't sent the request. */
+/** The failure of a replica that wasn't sent the request. */
 export const isDown = new Failure(FailureKind.NotConnected, "Dynomite", "The replica is down");
 
 export interface Need {

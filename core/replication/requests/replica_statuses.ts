@@ -1,19 +1,21 @@
 /**
  * What the replicas of a replica set said last about themselves. From it, this node learns which one is the primary.
  */
-import type { LogCoordinator } from "./log_coordinator.ts";
+import type { LogReplica } from "../replica/log_replica.ts";
+import type { ReplicaCoordinator } from "../replica/shared.ts";
 import type { LogNode } from "../log_node.ts";
 import type { Message } from "../messages/messages.ts";
 
+type Owner = Pick<ReplicaCoordinator, "known" | "resend"> & { readonly replica: LogReplica | undefined };
 type Status = Message & { type: "status" };
 
 export class ReplicaStatuses {
   readonly #node: LogNode;
-  readonly #coordinator: LogCoordinator;
+  readonly #coordinator: Owner;
   /** By node, as long as their connections last. */
   readonly #statuses = new Map<number, Status>();
 
-  constructor(node: LogNode, coordinator: LogCoordinator) {
+  constructor(node: LogNode, coordinator: Owner) {
     this.#node = node;
     this.#coordinator = coordinator;
   }

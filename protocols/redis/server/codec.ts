@@ -1,12 +1,11 @@
 /** What replicas need of the Redis protocol, besides effects (core/effects/effect_codec.ts). */
-import type { ByteWriter } from "../../../core/lib/bytes.ts";
+import type { ByteRange, ByteWriter } from "../../../core/lib/bytes.ts";
 import type { ClientCommand, Effect, KeyName } from "../../../core/effects/effect.ts";
 import type { EffectList } from "../../../core/effects/effect_list.ts";
 import type { Credentials, Handshake, ReplyParser } from "../../../core/protocol.ts";
 import type { Reply } from "../../../core/reply.ts";
 import type { Command, Request } from "../../../core/request.ts";
 import type { DatastoreEvents } from "../../../core/storage/datastore_subscription.ts";
-import type { EffectBytes } from "./deleted_keys.ts";
 
 /** The cursor at the start of a scan, and at its end. */
 export const SCAN_START = "0";
@@ -18,7 +17,7 @@ export interface ScanPosition {
 }
 
 export interface ReplicaCodec {
-  /** Of a link that gets typed replies. */
+  /** The reply format of a link that gets typed replies. */
   readonly replyFormat: number;
   handshake(credentials: Credentials): Handshake;
   createReplyParser(maxReplyBytes: number, onMessage: (message: Reply) => void): ReplyParser;
@@ -70,7 +69,7 @@ export interface ReplicaCodec {
   findUnextended(effects: EffectList, reply: Reply): readonly KeyName[];
   deletionOf(key: KeyName): Effect;
   /** See ReportedKeysParts. */
-  expiryOf(effect: EffectBytes): number;
+  expiryOf(effect: ByteRange): number;
   /** Empties databases without other effects: FLUSHALL would also delete what the journal has. */
   flushRequest(databases: readonly number[]): Request;
   deleteRequest(keys: readonly KeyName[]): Request;

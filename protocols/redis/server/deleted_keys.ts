@@ -10,7 +10,7 @@
  * The follower then lacks `k`, and `d` is empty. These keys are wrong until the log replaces them, which mostly happens
  * soon: the key expires on the primary, too. If not, the follower asks the primary for their values.
  */
-import { decodeLatin1 } from "../../../core/lib/bytes.ts";
+import { type ByteRange, decodeLatin1 } from "../../../core/lib/bytes.ts";
 import { type Effect, EffectKind, type KeyName } from "../../../core/effects/effect.ts";
 import type { EffectList } from "../../../core/effects/effect_list.ts";
 import type { DeletedKey } from "./codec.ts";
@@ -19,19 +19,12 @@ import type { DeletedKey } from "./codec.ts";
 const MISSING_MAX = 100_000;
 const NO_KEYS: readonly KeyName[] = [];
 
-/** The request of an effect is `bytes[start, end)`. */
-export interface EffectBytes {
-  readonly bytes: Uint8Array;
-  readonly start: number;
-  readonly end: number;
-}
-
 export interface DeletedKeysParts {
   /**
    * When a key expires after an effect that replaces or deletes it: Unix time in ms, Infinity for never, 0 if that
    * depends on the key before.
    */
-  expiryOf(effect: EffectBytes): number;
+  expiryOf(effect: ByteRange): number;
   /** Called for effects with `readsOtherKeys`. */
   keysReadBy(effect: Effect): readonly KeyName[];
   /** A key is wrong. */

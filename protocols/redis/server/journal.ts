@@ -213,7 +213,7 @@ export class Journal implements DatastoreStatus, ReplySink {
     if (!keys.complete) journal.addAllKeys();
     this.#sent(replicaSet, journal);
   }
-  /** The same for effects. */
+  /** Notes the keys of effects that the server is about to get. */
   willApply(replicaSet: number, effects: EffectList): void {
     const journal = this.#journals.get(replicaSet);
     if (journal === undefined) return;

@@ -9,7 +9,7 @@ import { logBase } from "../../../core/effects/log_codec.ts";
 import type { LogBase } from "../../../core/effects/log_entry.ts";
 import type { LogPosition, StoredReplica } from "../../../core/effects/replica_datastore.ts";
 
-/** Of one replica set. If there are more, the server has none. */
+/** Size of the kept entries of one replica set. If there are more, the server has none. */
 const BYTES_MAX = 32 * 2 ** 20;
 
 interface Part {

@@ -39,7 +39,7 @@ export interface RedisLogDatastoreOptions
     Pick<ServerHost, "heardAt" | "worksElsewhere">,
     Pick<RedisReplicaParts, "protocol" | "codec" | "effects" | "scripts" | "databases"> {
   readonly credentials: Credentials;
-  /** For one reply; 0 for no timeout. */
+  /** Longest wait for a reply; 0 for no timeout. */
   readonly timeoutMs: number;
   readonly journalCodec: JournalCodec;
 }

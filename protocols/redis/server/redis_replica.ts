@@ -6,7 +6,6 @@
  * log with the next command that is answered: there it has the same place as in the data.
  */
 import { decode, encode, encodeLatin1, equalsIgnoreCase } from "../../../core/lib/bytes.ts";
-import type { Clock } from "../../../core/system/clock.ts";
 import { Deque } from "../../../core/lib/deque.ts";
 import {
   type ClientCommand,
@@ -16,9 +15,9 @@ import {
   isBlocking,
   type KeyName,
 } from "../../../core/effects/effect.ts";
-import { Needs, type ReplicaEffects, type ScriptRecorder } from "../../../core/effects/effect_codec.ts";
+import { Needs } from "../../../core/effects/effect_codec.ts";
 import { EffectList } from "../../../core/effects/effect_list.ts";
-import type { Protocol, RequestParser } from "../../../core/protocol.ts";
+import type { RequestParser } from "../../../core/protocol.ts";
 import type {
   ApplyTask,
   CopyTask,
@@ -37,22 +36,13 @@ import { KeyCopies } from "./key_copies.ts";
 import { removeKeys } from "./key_removal.ts";
 import { BatchedCalls, BatchedKind } from "./batched_calls.ts";
 import type { RecentOverwrites } from "./recent_overwrites.ts";
-import type { DeletedKey, ReplicaCodec } from "./codec.ts";
+import type { DeletedKey } from "./codec.ts";
 import { ReportedKeys } from "./reported_keys.ts";
-import { runScript, type ScriptReplica } from "./script_calls.ts";
+import { runScript, type ScriptParts, type ScriptReplica } from "./script_calls.ts";
 import { SlowApply } from "./slow_apply.ts";
-import type { WriteLink } from "./write_link.ts";
 
-export interface RedisReplicaParts {
-  readonly link: WriteLink;
+export interface RedisReplicaParts extends ScriptParts {
   readonly journal: Journal;
-  readonly codec: ReplicaCodec;
-  readonly effects: ReplicaEffects;
-  readonly scripts: ScriptRecorder;
-  readonly protocol: Protocol;
-  readonly clock: Pick<Clock, "wall" | "now">;
-  /** Number of databases that clients can select. */
-  readonly databases: number;
   readonly overwrites: RecentOverwrites;
   /** Number of keys in the server, as it was a moment ago. */
   keyCount(): number;
@@ -74,7 +64,7 @@ export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica,
   readonly #parser: RequestParser;
   readonly #copies: KeyCopies;
   readonly #reported: ReportedKeys;
-  /** Of the command that was answered. */
+  /** The effects of the command that was answered. */
   readonly #effects = new EffectList();
   readonly #batched = new BatchedCalls();
   readonly #known = new EffectList();
@@ -387,7 +377,7 @@ export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica,
   #isOrdinary({ command: { name } }: Request): boolean {
     return name !== "flushdb" && name !== "flushall" && (name !== "swapdb" || this.#range.isWhole);
   }
-  /** Of FLUSHDB and FLUSHALL, the server must delete only the keys of this replica set. */
+  /** FLUSHDB and FLUSHALL must delete only the keys of this replica set. */
   #executeInSteps(request: Request, task: ExecuteTask): void {
     const { codec, effects, clock } = this.#parts;
     const databases = this.#flushedBy(request);

@@ -87,7 +87,7 @@ export class RedisReplicaCodec {
   readonly #moduleCalls: ModuleCalls;
   readonly #cursor = new ReplyCursor();
   readonly #deletions = new Deletions();
-  /** For the origin of requests that no client has sent. */
+  /** Stands for the origin of requests that no client has sent. */
   readonly #origin: Request;
   /** The server's number of the database that is 0 for clients. If it isn't 0, they have no other. */
   #ownDatabase = 0;
@@ -115,7 +115,7 @@ export class RedisReplicaCodec {
   createReplyParser(maxReplyBytes: number, onEvent: (event: Reply) => void): EventReplyParser {
     return new EventReplyParser(maxReplyBytes, onEvent);
   }
-  /** Of the connection for events. */
+  /** The commands and messages of the connection for events. */
   readonly events = {
     replyFormat: ReplyFormat.Resp3,
     handshake: (credentials: Credentials): Handshake => {

@@ -23,7 +23,7 @@ import type { EpochStart, LogBase } from "../../../core/effects/log_entry.ts";
 import type { LogPosition, StoredReplica } from "../../../core/effects/replica_datastore.ts";
 import { RingBuffer } from "../../../core/lib/ring_buffer.ts";
 
-/** Of the format. Records of other versions are ignored. */
+/** The version of the format. Records of other versions are ignored. */
 const VERSION = 2;
 /** In place of a database: any key of the replica set may have changed. */
 const ALL_KEYS = 0xffff;
@@ -50,9 +50,9 @@ export class ReplicaJournal {
   #log: LogPosition;
   readonly #id: number;
   readonly #wrongKeys: () => readonly KeyName[];
-  /** Of the last record. */
+  /** The number of the last record. */
   #number = 0;
-  /** Of the record in front of the last write that the server has answered. */
+  /** The number of the record in front of the last write that the server has answered. */
   #answeredNumber = 0;
   /** Keys of the writes that the next record names, oldest first. */
   readonly #names = new ByteWriter(1024);

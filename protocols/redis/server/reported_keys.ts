@@ -11,11 +11,11 @@
  * On the primary, the current state of the key is logged: its deletion, or its value. On a follower it tells whether
  * the key can differ from that of the log (deleted_keys.ts).
  */
-import { decodeLatin1 } from "../../../core/lib/bytes.ts";
+import { type ByteRange, decodeLatin1 } from "../../../core/lib/bytes.ts";
 import { type Effect, EffectKind, type KeyName } from "../../../core/effects/effect.ts";
 import { EffectList } from "../../../core/effects/effect_list.ts";
 import type { Reply } from "../../../core/reply.ts";
-import { DeletedKeys, type EffectBytes, nameOf } from "./deleted_keys.ts";
+import { DeletedKeys, nameOf } from "./deleted_keys.ts";
 import { DerivedKeys } from "../../../core/effects/derived_keys.ts";
 import { LATE_MS, type RecentOverwrites } from "./recent_overwrites.ts";
 import type { DeletedKey } from "./codec.ts";
@@ -26,11 +26,11 @@ export interface ReportedKeysParts {
    * replies to all commands. It is undefined if the server doesn't answer.
    */
   countKeys(keys: readonly KeyName[], counted: (count: number | undefined) => void): void;
-  /** The same for effects that give each of the keys the value that it has, or delete it. */
+  /** Like `countKeys`, but asks for effects that give each of the keys the value that it has, or delete it. */
   copyValues(keys: readonly KeyName[], copied: (values: readonly Effect[] | undefined) => void): void;
   deletionOf(key: KeyName): Effect;
   /** See DeletedKeysParts. */
-  expiryOf(effect: EffectBytes): number;
+  expiryOf(effect: ByteRange): number;
   /** All keys that an effect reads or changes. */
   keysOf(effect: Effect): readonly KeyName[];
   /** The keys whose expiry time these effects should have changed, but which didn't exist, as the reply says. */
@@ -70,7 +70,7 @@ export class ReportedKeys {
   #evicted: KeyName[] = [];
   /** The last effects that were sent, if they change expiry times. */
   readonly #sent = new EffectList();
-  /** Of the keys that the current effect replaces. */
+  /** When the keys expire that the current effect replaces. */
   #expiresAt = 0;
 
   constructor(parts: ReportedKeysParts) {

@@ -3,16 +3,30 @@
  * changed keys of a watched script are copied, other commands wait, so that these values belong to its place in the log.
  */
 import type { KeyName } from "../../../core/effects/effect.ts";
-import { ScriptRun } from "../../../core/effects/effect_codec.ts";
+import { type ReplicaEffects, type ScriptRecorder, ScriptRun } from "../../../core/effects/effect_codec.ts";
 import type { EffectList } from "../../../core/effects/effect_list.ts";
 import type { ExecuteTask } from "../../../core/effects/replica_datastore.ts";
 import { Reply, type ReplySink } from "../../../core/reply.ts";
 import type { Request } from "../../../core/request.ts";
-import type { RedisReplicaParts } from "./redis_replica.ts";
+import type { Protocol } from "../../../core/protocol.ts";
+import type { Clock } from "../../../core/system/clock.ts";
+import type { ReplicaCodec } from "./codec.ts";
+import type { WriteLink } from "./write_link.ts";
+
+export interface ScriptParts {
+  readonly link: WriteLink;
+  readonly codec: ReplicaCodec;
+  readonly effects: ReplicaEffects;
+  readonly scripts: ScriptRecorder;
+  readonly protocol: Protocol;
+  readonly clock: Pick<Clock, "wall" | "now">;
+  /** Number of databases that clients can select. */
+  readonly databases: number;
+}
 
 /** What scripts need of their replica. */
 export interface ScriptReplica {
-  readonly parts: RedisReplicaParts;
+  readonly parts: ScriptParts;
   owns(key: KeyName): boolean;
   /** Keys that the script doesn't declare can change, too. */
   willChangeAll(): void;

@@ -166,7 +166,7 @@ export class WriteLink implements UpstreamObserver, Flushable {
     this.sent(request.command.access === Access.Write, replies, target, replyCount);
     this.#stats.countRequest(request);
   }
-  /** For commands that are written without a request. `sent` must follow. */
+  /** The buffer for commands that are written without a request. `sent` must follow. */
   get out(): ByteWriter {
     return this.#batch.out;
   }

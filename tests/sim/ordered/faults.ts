@@ -115,13 +115,13 @@ export class Faults {
   /** The other replicas that don't lag. */
   #currentBeside(id: number, { id: replicaSet, replicas }: LogReplicaSet): readonly number[] {
     const { network, nodes } = this.#cluster;
-    const { joinedEpoch } = nodes.get(id)!.replicaOf(replicaSet);
+    const { joinedEpoch } = nodes.get(id)!.replicaOf(replicaSet).role;
     return replicas.filter((other) => {
       if (other === id || !network.isUp(other) || network.isFrozen(other)) return false;
       const node = nodes.get(other)!;
       const replica = node.replicaOf(replicaSet);
-      return node.datastore.state === "ready" && !replica.log.isCopying && replica.joinedEpoch >= 0 &&
-        replica.joinedEpoch === joinedEpoch;
+      return node.datastore.state === "ready" && !replica.log.isCopying && replica.role.joinedEpoch >= 0 &&
+        replica.role.joinedEpoch === joinedEpoch;
     });
   }
   /**

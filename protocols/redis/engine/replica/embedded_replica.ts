@@ -71,7 +71,7 @@ export class EmbeddedReplica implements ReplicaDatastore {
   readonly #stored: StoredLogs | undefined;
   readonly #out = new ByteWriter(1024);
   readonly #reply = new Reply();
-  /** Of the current command. Begins with the deletions of keys that it has found expired. */
+  /** The effects of the current command. They begin with the deletions of keys that it has found expired. */
   readonly #effects = new EffectList();
   /** The write inside a script or a transaction that is running. */
   #running: Request | undefined;
@@ -406,7 +406,7 @@ export class EmbeddedReplica implements ReplicaDatastore {
     const { engine } = this.#parts;
     return name === "flushdb" ? [engine.dataset(request.database)] : engine.datasets;
   }
-  /** Of the keys of this replica set only. */
+  /** Deletes only the keys of this replica set. */
   #flush(request: Request, databases: readonly Dataset[]): void {
     const { writer, effects } = this.#parts;
     const option = request.argCount > 1 ? request.arg(1) : undefined;
