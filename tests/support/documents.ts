@@ -8,6 +8,7 @@ import deploy from "../../conf/deploy/README.md" with { type: "text" };
 import core from "../../core/README.md" with { type: "text" };
 import admin from "../../core/admin/README.md" with { type: "text" };
 import replication from "../../core/replication/README.md" with { type: "text" };
+import protocol from "../../core/replication/PROTOCOL.md" with { type: "text" };
 import gossip from "../../gossip/README.md" with { type: "text" };
 import protocols from "../../protocols/README.md" with { type: "text" };
 import redis from "../../protocols/redis/README.md" with { type: "text" };
@@ -24,6 +25,7 @@ export const documents: Readonly<Record<string, string>> = {
   "core/README.md": core,
   "core/admin/README.md": admin,
   "core/replication/README.md": replication,
+  "core/replication/PROTOCOL.md": protocol,
   "gossip/README.md": gossip,
   "protocols/README.md": protocols,
   "protocols/redis/README.md": redis,

@@ -58,7 +58,7 @@ function summarize(packet: Packet): string {
   });
   return text.replaceAll(/["\\]/g, "").slice(0, 500);
 }
-function readEntries({ bytes, start, end }: EntryRange): readonly Entry[] {
+export function readEntries({ bytes, start, end }: EntryRange): readonly Entry[] {
   const input = new BinaryReader(bytes, start, end);
   const entries: Entry[] = [];
   while (input.offset < end) entries.push(entryCodec.read(input));
