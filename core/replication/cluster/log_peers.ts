@@ -43,6 +43,8 @@ export interface LogPeersParts {
  * version.
  */
 const SILENCE_MS_MAX = 3_000;
+/** The limit for a node that took part, and wasn't seen to end. It is more likely overloaded than replaced. */
+const MEMBER_SILENCE_MS_MAX = 60_000;
 /** A node that says that it will be silent counts as up for this long. */
 const PAUSE_MS_MAX = 10_000;
 
@@ -54,6 +56,8 @@ export class LogPeers {
   readonly #refusing = new Set<number>();
   /** Nodes that are up and have announced nothing, and since when. */
   readonly #silentSince = new Map<number, number>();
+  /** Nodes that have sent a handshake, and have refused no connection since. */
+  readonly #members = new Set<number>();
   readonly #datacenter: string;
   #nodes: readonly TopologyNode[] = [];
   /** Nodes that aren't in the ring, but use it: they have just started, or are leaving. */
@@ -153,10 +157,12 @@ export class LogPeers {
       },
       refused: () => {
         this.#refusing.add(peer);
+        this.#members.delete(peer);
         reports.forget(peer);
         runningLogs()?.closed(peer);
       },
       onHandshake: ({ announcement, address }) => {
+        this.#members.add(peer);
         if (!this.#nodes.some((node) => this.numberOf(node) === peer)) this.#guests.set(peer, address);
         this.#connections.get(peer)?.link.reconnectNow();
         onHandshake(address);
@@ -212,7 +218,7 @@ export class LogPeers {
       const number = this.numberOf(node);
       return isUp(node) || (links.handshakeOf(number) !== undefined && runningLogs()?.isDown(number) !== true);
     };
-    return nodes.filter((node) => isLive(node) && !this.#isOutsider(this.numberOf(node)))
+    return nodes.filter((node) => isLive(node) && !this.#isOutsider(node))
       .map((node) => links.handshakeOf(this.numberOf(node)) && this.announcementOf(node));
   }
   /** Requests reach all nodes. */
@@ -231,11 +237,13 @@ export class LogPeers {
       datacenter === this.#datacenter || live.some((node) => node.datacenter === datacenter)
     );
   }
-  #isOutsider(node: number): boolean {
-    return this.#parts.now() - (this.#silentSince.get(node) ?? Infinity) > SILENCE_MS_MAX;
+  #isOutsider(node: TopologyNode): boolean {
+    const number = this.numberOf(node);
+    const limit = this.#members.has(number) && this.#parts.isReady(node) ? MEMBER_SILENCE_MS_MAX : SILENCE_MS_MAX;
+    return this.#parts.now() - (this.#silentSince.get(number) ?? Infinity) > limit;
   }
   /** A node is up, and takes no part in logs. */
   get hasOutsider(): boolean {
-    return this.#nodes.some((node) => this.#isOutsider(this.numberOf(node)));
+    return this.#nodes.some((node) => this.#isOutsider(node));
   }
 }

@@ -165,7 +165,7 @@ export class RecentChanges {
   }
   #mergedWithNewer(entry: Entry, merged: readonly Entry[], overwrites: ReadonlyMap<string, Time>): readonly Effect[] {
     if (entry.effects.some(changesAllKeys)) {
-      const after = this.#positionBefore(entry.timestamp);
+      const after = this.#log.positionBefore(entry.timestamp);
       return this.#flush(entry, [...this.#log.slice(after), ...merged]);
     }
     const time = timeOf(entry);
@@ -321,16 +321,6 @@ export class RecentChanges {
     // At least twice as many as before, so that few of such steps index the whole log.
     this.#begin(Math.max(log.oldest, Math.min(after, 2 * this.#after - log.end)));
     this.advance();
-  }
-  /** The entries up to this position are older: a primary gives its own later timestamps than all that its log has. */
-  #positionBefore(timestamp: number): number {
-    const log = this.#log;
-    let position = log.end;
-    for (; position > log.oldest; position--) {
-      const entry = log.headAt(position);
-      if (entry.timestamp < timestamp && log.isFirstAt(entry.id, position)) break;
-    }
-    return position;
   }
 }
 

@@ -301,10 +301,9 @@ export class EntryLog {
   }
   /**
    * The keys that changed behind `after`, or undefined if the log doesn't know them all: the names of some were
-   * dropped, or an effect such as FLUSHALL changed them without their names. `onlyDependent`: those whose new value
-   * also depended on other keys.
+   * dropped, or an effect such as FLUSHALL changed them without their names. `only`: of the effects that it accepts.
    */
-  changedKeys(after: number, onlyDependent = false): Set<string> | undefined {
+  changedKeys(after: number, only?: (effect: EffectList) => boolean): Set<string> | undefined {
     if (after < this.#dropped.after) return undefined;
     const names = new Set<string>();
     if (after < this.after) this.#dropped.forEach(after, (database, key) => names.add(nameOf(database, key)));
@@ -314,8 +313,8 @@ export class EntryLog {
     this.#forEach(Math.max(after, this.after), this.end, (bytes, offset) => {
       const operations = this.#operationsAt(bytes, offset);
       while (operations.next()) {
-        if (!operations.hasKeys && !onlyDependent) knowsAll = false;
-        if (operations.readsOtherKeys || !onlyDependent) operations.forEachKey(addName);
+        if (!operations.hasKeys && only === undefined) knowsAll = false;
+        if (only?.(operations) !== false) operations.forEachKey(addName);
       }
     });
     return knowsAll ? names : undefined;
@@ -384,6 +383,11 @@ export class EntryLog {
   wasRetried(request: RequestId): boolean {
     return this.#retried.count > 0 && this.#retried.get(request) !== undefined;
   }
+}
+
+/** For `changedKeys`: the new value also depends on other keys. */
+export function isDerived({ readsOtherKeys }: EffectList): boolean {
+  return readsOtherKeys;
 }
 
 export function textOf({ origin, number }: RequestId): string {

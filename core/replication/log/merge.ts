@@ -26,7 +26,9 @@ export class ChangeIndex {
       for (const effect of effects) for (const name of namesOf(effect)) this.#changes.set(name, []);
     }
     if (this.#changes.size === 0) return;
-    for (const entry of log.changesOf(this.#changes, log.after)) this.add(entry);
+    // Only newer changes matter.
+    const after = log.positionBefore(entries.reduce((min, { timestamp }) => Math.min(min, timestamp), Infinity));
+    for (const entry of log.changesOf(this.#changes, Math.max(after, log.after))) this.add(entry);
   }
   add({ effects, timestamp, id: { epoch } }: Entry): void {
     for (const effect of effects) {

@@ -279,6 +279,15 @@ export class StoredLog extends EntryLog implements LogPosition {
     if (names !== undefined) { for (const name of before!) names.add(name); }
     return names;
   }
+  /** The entries up to this position are older: a primary gives its own later timestamps than all that its log has. */
+  positionBefore(timestamp: number): number {
+    let position = this.end;
+    for (; position > this.oldest; position--) {
+      const entry = this.headAt(position);
+      if (entry.timestamp < timestamp && this.isFirstAt(entry.id, position)) break;
+    }
+    return position;
+  }
   /** True if the entry at `position` was logged there first, not merged. */
   isFirstAt(id: EntryId, position: number): boolean {
     return id.position === position && this.epochs.findLast(({ start }) => start < position)?.epoch === id.epoch;

@@ -5,16 +5,15 @@
  * The replica hands them over, and the primary merges those that clients know of. Then the primary sends the entries
  * that the replica lacks, and the current values of all keys that the divergent entries touched.
  */
-import { type Effect, EffectKind, type EntryId, type KeyName } from "../../effects/effect.ts";
+import { type Effect, EffectKind, type EntryId } from "../../effects/effect.ts";
 import { EffectList } from "../../effects/effect_list.ts";
 import type { Entry, LogBase } from "../../effects/log_entry.ts";
 import type { Reply } from "../../reply.ts";
 import { Applying, Copying, DatastoreCall } from "./datastore_link.ts";
-import { nameOf, textOf, toKeyName } from "../log/entry_log.ts";
+import { isDerived, nameOf, textOf, toKeyName } from "../log/entry_log.ts";
 import { portionAfter } from "./followers.ts";
 import { KeyCopy, type KeyCopyPlan } from "./key_copy.ts";
 import { exists } from "../log/key_names.ts";
-import { sizeOf } from "../log/log_memory.ts";
 import type { SharedReplica } from "./shared.ts";
 import type { Election } from "./election.ts";
 import type { Follower } from "./follower.ts";
@@ -52,7 +51,7 @@ export class CatchUp {
    */
   #refill: { readonly end: number; readonly isConsistent: boolean } | undefined;
   /** Keys that this replica's own divergent entries have changed. */
-  #ownDivergentKeys: readonly KeyName[] = [];
+  #ownDivergentKeys: ReadonlySet<string> = new Set();
   /** The primary's data was consistent when it began to copy its keys. */
   #copyIsConsistent = false;
   /** On the primary: keys that the divergent entries of a peer's unfinished `join` touched. */
@@ -110,45 +109,50 @@ export class CatchUp {
     return !log.isConsistent || this.#shared(epochs) >= fullEpochEnd ||
       epochs.some((other) => !other.isDegraded && other.epoch > fullEpoch);
   }
+  /** Hands over the divergent entries, one message in each event: a script can have changed a million keys. */
   #join(primary: number, epoch: number, epochs: PrimaryStatus["epochs"]): void {
-    const { log, replicaSet, datastore: { deletesExpired }, node: { rules, sizes } } = this.#replica;
+    const { log, node } = this.#replica;
+    const number = this.#joinCount;
     const shared = this.#shared(epochs);
+    const keys = this.#ownDivergentKeys = new Set<string>();
+    // The primary must know which keys they have changed.
+    let areKeysKnown = shared >= log.after;
+    const sendAfter = (after: number) => {
+      if (number !== this.#joinCount || !this.#joins(primary, epoch)) return;
+      // Another log of this node has needed the memory.
+      if (after < log.after) return this.cancel();
+      const firstLate = log.end - log.lateEntries;
+      const divergent = portionAfter(this.#replica, after).map((entry, i) => {
+        const isRepliedEarly = node.rules.lateIsRepliedEarly(entry.isRepliedEarly);
+        return after + i < firstLate ? entry : { ...entry, isRepliedEarly };
+      });
+      for (const effect of divergent.flatMap(({ operations }) => operations)) {
+        areKeysKnown &&= !changesAllKeys(effect);
+        for (const name of namesOf(effect)) keys.add(name);
+      }
+      const isLast = after + divergent.length === log.end;
+      const needs = this.#needs(epochs, shared, areKeysKnown, isLast);
+      this.#replica.send(primary, { type: "join", number, epoch, shared, divergent, isLast, ...needs });
+      if (!isLast) node.after(0, () => sendAfter(after + divergent.length));
+    };
+    sendAfter(Math.max(shared, log.after));
+  }
+  /** What a `join` says that this replica needs. Only that of the last part counts. */
+  #needs(epochs: PrimaryStatus["epochs"], shared: number, areKeysKnown: boolean, isLast: boolean) {
+    const { log, replicaSet, datastore: { deletesExpired }, node: { rules } } = this.#replica;
     const needsEarlier = replicaSet.remote.length > 0 && rules.needsEarlierEntries(shared === log.after);
-    // The primary must know which keys the divergent entries changed.
-    const isKnown = shared >= log.after &&
-      !log.slice(shared).some(({ operations }) => operations.some(changesAllKeys));
     const refill = this.#refill;
     const hasData = refill !== undefined && sharedLength(epochs, log.epochs, refill.end) === refill.end;
     const isConsistent = refill === undefined ? log.isConsistent : refill.isConsistent && hasData;
-    const needsAllKeys = !isConsistent || !isKnown;
-    const partial = log.partial !== undefined && isKnown
+    const needsAllKeys = !isConsistent || !areKeysKnown;
+    const partial = log.partial !== undefined && areKeysKnown
       ? { since: Math.min(log.partial.since, shared), lacksKeys: log.partial.lacksKeys }
       : undefined;
     this.#joined = { shared, partial, dataEnd: hasData ? refill.end : 0 };
-    const firstLate = log.end - log.lateEntries;
-    const divergentNames = new Set<string>();
-    let divergent: Entry[] = [];
-    let bytes = 0;
-    const send = (isLast: boolean) => {
-      const hasUncertain = isLast && (!needsAllKeys || partial !== undefined) && !rules.trustsUncertainKeys();
-      const uncertainKeys = hasUncertain ? log.uncertainKeys : [];
-      const hasMerged = log.initialKeys?.type === "merged";
-      const part = { shared, divergent, isLast, needsAllKeys, hasMerged, uncertainKeys, deletesExpired, needsEarlier };
-      this.#replica.send(primary, { type: "join", number: this.#joinCount, epoch, ...part, partial });
-      [divergent, bytes] = [[], 0];
-    };
-    for (let position = Math.max(shared, log.after) + 1; position <= log.end; position++) {
-      const entry = log.at(position);
-      const isRepliedEarly = rules.lateIsRepliedEarly(entry.isRepliedEarly);
-      for (const effect of [...entry.effects, ...entry.operations]) {
-        for (const name of namesOf(effect)) divergentNames.add(name);
-      }
-      divergent.push(position > firstLate ? { ...entry, isRepliedEarly } : entry);
-      bytes += sizeOf(entry);
-      if (bytes > sizes.portion) send(false);
-    }
-    send(true);
-    this.#ownDivergentKeys = [...divergentNames].map(toKeyName);
+    const hasUncertain = isLast && (!needsAllKeys || partial !== undefined) && !rules.trustsUncertainKeys();
+    const uncertainKeys = hasUncertain ? log.uncertainKeys : [];
+    const hasMerged = log.initialKeys?.type === "merged";
+    return { needsAllKeys, hasMerged, uncertainKeys, deletesExpired, needsEarlier, partial };
   }
 
   // ---- On the primary
@@ -237,7 +241,7 @@ export class CatchUp {
       if (plan.after < log.after) return this.#answer(from, join, divergent);
       // The values are those after the last entry, so all entries must be in the same message.
       const isWhole = portionAfter(this.#replica, plan.after).length === log.end - plan.after &&
-        log.changedKeys(plan.copy.since, true)?.size === 0;
+        log.changedKeys(plan.copy.since, isDerived)?.size === 0;
       if (isWhole) this.#send(from, join, plan, copies, true);
       else this.#sendPartly(from, join, plan);
     };
@@ -349,7 +353,8 @@ export class CatchUp {
     const { log } = this.#replica;
     const { shared, partial } = this.#joined!;
     if (isLast || hasAllKeys) log.uncertainKeys = [];
-    else log.uncertainKeys = [...log.uncertainKeys, ...this.#ownDivergentKeys];
+    else log.uncertainKeys = [...log.uncertainKeys, ...this.#ownDivergentKeys.values().map(toKeyName)];
+    this.#ownDivergentKeys = new Set();
     // Keys that were merged can have other values than those of the primary.
     if (isLast || (!hasAllKeys && log.initialKeys?.type === "merged")) log.partial = undefined;
     else if (hasAllKeys) log.partial = { since: applyAfter, lacksKeys: true };
@@ -428,7 +433,7 @@ function planCatchup(
   const base = after < shared || !hasEntries || needsAllKeys ? log.baseAt(after, log.base) : undefined;
   if (!needsAllKeys && hasEntries) {
     // Applied to data that differs, some entries give other results.
-    const dependent = divergent.size === 0 ? [] : log.changedKeys(shared, true)!;
+    const dependent = divergent.size === 0 ? [] : log.changedKeys(shared, isDerived)!;
     const kept = deletesExpired ? keptKeys(log, shared) : [];
     const names = new Set([...divergent, ...dependent, ...kept]);
     return { after, base, applyAfter: shared, copy: { scan: undefined, names, since: end }, hasAllKeys: false };
@@ -460,15 +465,7 @@ function earlierStart(log: StoredLog, end: number, sizes: LogSizes): number {
  * misses has expired on the primary as well, and then the log has its deletion.
  */
 function keptKeys(log: StoredLog, after: number): ReadonlySet<string> {
-  const names = new Set<string>();
-  for (const { operations } of log.slice(after)) {
-    for (const effect of operations) {
-      if (effect.kind === EffectKind.Expiry || effect.readsOtherKeys) {
-        for (const name of namesOf(effect)) names.add(name);
-      }
-    }
-  }
-  return names;
+  return log.changedKeys(after, (effect) => effect.kind === EffectKind.Expiry || effect.readsOtherKeys)!;
 }
 
 class Reading extends DatastoreCall {

@@ -12,7 +12,7 @@
 import type { Effect, KeyName } from "../../effects/effect.ts";
 import type { KeyPage } from "../../effects/replica_datastore.ts";
 import { Copying } from "./datastore_link.ts";
-import { nameOf, toKeyName } from "../log/entry_log.ts";
+import { isDerived, nameOf, toKeyName } from "../log/entry_log.ts";
 import { effectBytes } from "../log/log_memory.ts";
 import type { SharedReplica } from "./shared.ts";
 
@@ -175,7 +175,7 @@ export class KeyCopy {
     else if (this.#scan === "values") this.#cursor = cursor;
     const isPassDone = this.#names.length === 0 && (this.#scan === undefined || this.#cursor === undefined);
     if (!isPassDone) return this.#send(copies, false);
-    const wrong = log.changedKeys(this.#since, this.#scan === undefined);
+    const wrong = log.changedKeys(this.#since, this.#scan === undefined ? isDerived : undefined);
     // The log no longer knows which keys changed.
     if (wrong === undefined) return followers.restart(this.#peer);
     for (const name of this.#later) wrong.add(name);

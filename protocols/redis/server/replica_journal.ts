@@ -27,8 +27,8 @@ import { RingBuffer } from "../../../core/lib/ring_buffer.ts";
 const VERSION = 2;
 /** In place of a database: any key of the replica set may have changed. */
 const ALL_KEYS = 0xffff;
-/** Above this, a record doesn't name them. */
-const WRONG_KEYS_MAX = 1_000;
+/** A record names no more keys whose values may be wrong: one is written in each tick. */
+const UNCERTAIN_KEYS_MAX = 1_000;
 
 interface Position {
   readonly end: number;
@@ -167,9 +167,7 @@ export class ReplicaJournal {
     // Where the data isn't that of the log, the record says nothing about it.
     out.byte(isConsistent && !isCopying && lateEntries === 0 ? VERSION : 0);
     const wrongKeys = this.#wrongKeys();
-    const uncertain = wrongKeys.length === 0
-      ? uncertainKeys
-      : wrongKeys.length > WRONG_KEYS_MAX
+    const uncertain = uncertainKeys.length + wrongKeys.length > UNCERTAIN_KEYS_MAX
       ? [{ database: ALL_KEYS, key: "" }]
       : [...uncertainKeys, ...wrongKeys];
     position.write({ end, epochs, base: baseAtEnd, uncertainKeys: uncertain }, out);

@@ -1,5 +1,6 @@
 import { assertEquals } from "@std/assert";
 import type { EpochStart } from "../../../../../core/effects/log_entry.ts";
+import { isDerived } from "../../../../../core/replication/log/entry_log.ts";
 import { LogMemory } from "../../../../../core/replication/log/log_memory.ts";
 import { sharedLength, StoredLog } from "../../../../../core/replication/log/stored_log.ts";
 import { effect, entryAt, increment, overwrite } from "../../../../support/log_entries.ts";
@@ -163,7 +164,7 @@ Deno.test("StoredLog.changedKeys() is undefined over an effect that names no key
 Deno.test("StoredLog.changedKeys() can select keys that depend on others", () => {
   const log = logOf(2);
   log.append(entryAt(3, [{ ...effect(0, "copy"), readsOtherKeys: true }, increment("n")]));
-  assertEquals(namesOf(log.changedKeys(0, true)), ["0:copy"]);
+  assertEquals(namesOf(log.changedKeys(0, isDerived)), ["0:copy"]);
 });
 
 Deno.test("StoredLog.hasChanged() looks behind a position, and doesn't trust what it no longer has", () => {
