@@ -54,7 +54,7 @@ import type { ProcessInfo } from "./core/system/process_info.ts";
 import { type Random, systemRandom } from "./core/system/random.ts";
 import { buildTopology, isContact, type NodeDescription } from "./core/ring/topology.ts";
 import type { Tracer } from "./core/tracer.ts";
-import { formatAddress, type Transport } from "./core/system/transport.ts";
+import { addressOf, formatAddress, type Transport } from "./core/system/transport.ts";
 import { Gossip, type GossipParts } from "./gossip/mod.ts";
 import { namesFromEnvironment, openSeeds, readEnvironment, type SeedsProvider } from "./gossip/seeds/mod.ts";
 import { DnodeCodec } from "./protocols/dnode/mod.ts";
@@ -276,10 +276,6 @@ export async function startNode(conf: Conf, overrides: Overrides = {}): Promise<
   };
 }
 
-function addressOf({ host, port }: Pick<NodeDescription, "host" | "port">): string {
-  return formatAddress({ kind: "tcp", host, port });
-}
-
 /** Writes for a datacenter that can't be reached. */
 const ARCHIVE_BYTES_MAX = 2 ** 30;
 
@@ -330,7 +326,7 @@ function openGossip(
   nodeOf: () => Node,
 ): Gossip {
   if (self.host === "0.0.0.0" || self.host === "::") {
-    const address = formatAddress({ kind: "tcp", host: self.host, port: self.port });
+    const address = addressOf(self);
     const variable = conf.env === "aws" ? "EC2_PUBLIC_HOSTNAME" : "PUBLIC_HOSTNAME";
     throw new Error(
       `dyn_listen: expected an address that gossip can announce to other nodes, got ${address}; ` +

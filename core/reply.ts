@@ -1,5 +1,5 @@
 /** The outcome of a request: a `Reply`, or a `Failure` that says why there is none. Both go to a `ReplySink`. */
-import { decode } from "./lib/bytes.ts";
+import { decode, NO_BYTES } from "./lib/bytes.ts";
 
 export const ReplyKind = {
   Value: 0,
@@ -35,8 +35,6 @@ export class Reply {
     return this.bytes.slice(this.start, this.end);
   }
 }
-
-const NO_BYTES = new Uint8Array(0);
 
 /** The part that failed, as the client sees it: `-ERR Storage: ...`. */
 export type FailureSource = "Dynomite" | "Peer" | "Storage";

@@ -6,7 +6,7 @@
  * offsets from the frame's first byte, so the buffer may move while a frame is still arriving.
  */
 
-import { ByteWriter, copyBytes, encode, equalBytes } from "./lib/bytes.ts";
+import { ByteWriter, copyBytes, encode, equalBytes, equalsIgnoreCase, NO_BYTES } from "./lib/bytes.ts";
 
 export const Access = { None: 0, Read: 1, Write: 2 } as const;
 export type Access = typeof Access[keyof typeof Access];
@@ -224,6 +224,10 @@ export class Request {
   arg(index: number): Uint8Array {
     return this.bytes.subarray(this.argStart(index), this.argEnd(index));
   }
+  /** True if argument `index` is `word` in any case. `word` is ASCII in lower case. */
+  isWord(index: number, word: string): boolean {
+    return equalsIgnoreCase(this.bytes, this.argStart(index), this.argEnd(index), word);
+  }
   /** Returns a request that owns its bytes. */
   copy(): Request {
     const copy = Object.assign(new Request(this.command), this);
@@ -255,8 +259,6 @@ export class Request {
     this.offsets[2 * index + 1] = to;
   }
 }
-
-const NO_BYTES = new Uint8Array(0);
 
 /** Argument indexes of all keys of a request, in order. Reused. */
 export class KeyList {

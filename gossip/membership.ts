@@ -20,10 +20,11 @@ import type { Clock } from "../core/system/clock.ts";
 import type { Logger } from "../core/system/logger.ts";
 import { type NodeState, readState } from "../core/node_state.ts";
 import type { NodeDescription } from "../core/ring/topology.ts";
+import { addressOf } from "../core/system/transport.ts";
 import type { Digest } from "./digest.ts";
 import { ApplicationState, type EndpointState, maxVersion, Status, valueOf } from "./endpoint_state.ts";
 import type { FailureDetector } from "./failure_detector.ts";
-import { addressOf, toNodeDescription } from "./node_description.ts";
+import { toNodeDescription } from "./node_description.ts";
 import type { PeerLists } from "./peer_selector.ts";
 import { type Candidate, type RingObserver, RingPublisher } from "./ring_publisher.ts";
 

@@ -12,12 +12,13 @@ import type { Logger } from "../core/system/logger.ts";
 import type { NodeState } from "../core/node_state.ts";
 import type { Random } from "../core/system/random.ts";
 import type { NodeDescription } from "../core/ring/topology.ts";
+import { addressOf } from "../core/system/transport.ts";
 import { ApplicationState, valueOf } from "./endpoint_state.ts";
 import { FailureDetector } from "./failure_detector.ts";
 import { Gossiper } from "./gossiper.ts";
 import { Membership } from "./membership.ts";
 import { decodeMessage, encodeMessage, type GossipMessage } from "./messages.ts";
-import { addressOf, toApplicationStates } from "./node_description.ts";
+import { toApplicationStates } from "./node_description.ts";
 
 export interface GossipOptions {
   /** The pool's name; nodes ignore gossip of other pools. */

@@ -3,7 +3,6 @@
  * state comes from the network, so it is validated as strictly as a line of `dyn_seeds`.
  */
 import type { NodeDescription } from "../core/ring/topology.ts";
-import { formatAddress } from "../core/system/transport.ts";
 import { ApplicationState, type EndpointState, Status, valueOf, type VersionedValue } from "./endpoint_state.ts";
 import { VALUE_BYTES_MAX } from "./messages.ts";
 
@@ -11,11 +10,6 @@ const TOKEN_MAX = 4294967295;
 // deno-lint-ignore no-control-regex -- control characters are exactly what is looked for
 const NAME = /^[^\s:,|$\u0000-\u001f\u007f]{1,255}$/;
 const ADDRESS = /^(?:\[([0-9a-fA-F:.%]{2,64})\]|([^\s:/[\]]{1,240})):([1-9][0-9]{0,4})$/;
-
-/** `host:port` of a node's peer port: its identity in gossip. */
-export function addressOf({ host, port }: { readonly host: string; readonly port: number }): string {
-  return formatAddress({ kind: "tcp", host, port });
-}
 
 /**
  * The parts of a `host:port` address, or undefined if it isn't valid.

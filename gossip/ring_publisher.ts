@@ -5,7 +5,7 @@
  */
 import type { Logger } from "../core/system/logger.ts";
 import { isContact, type NodeDescription } from "../core/ring/topology.ts";
-import { addressOf } from "./node_description.ts";
+import { addressOf } from "../core/system/transport.ts";
 import { describeMissingData, describeNodeChanges } from "./ring_changes.ts";
 
 export interface RingObserver {

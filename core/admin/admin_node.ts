@@ -16,7 +16,6 @@ import type { Failure } from "../reply.ts";
 import type { Access } from "../request.ts";
 import type { Stats } from "../stats/stats.ts";
 import type { QueueGauges, UpstreamStats } from "../stats/upstream_stats.ts";
-import { formatAddress } from "../system/transport.ts";
 import type { VerifyOptions, VerifyReport } from "../verify_report.ts";
 
 export interface RingNode {
@@ -173,9 +172,4 @@ export interface AdminNode extends NodeView {
   /** Returns why the state can't be set, or undefined. */
   setState(state: NodeState): string | undefined;
   setPeer(address: string, order: PeerOrder): void;
-}
-
-/** `host:port` of a node's peer port. */
-export function addressOf({ host, port }: Pick<RingNode, "host" | "port">): string {
-  return formatAddress({ kind: "tcp", host, port });
 }

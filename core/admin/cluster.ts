@@ -6,7 +6,8 @@ import { Kinds, type NodeState } from "../node_state.ts";
 import type { NodeReport } from "../node_report.ts";
 import type { ClientProblem, LogReport } from "../node_view.ts";
 import { describeOutage, type Outage } from "../outage.ts";
-import { addressOf, type AdminNode, type RingNode, type Topology } from "./admin_node.ts";
+import { addressOf } from "../system/transport.ts";
+import type { AdminNode, RingNode, Topology } from "./admin_node.ts";
 import { describeReplicaSet, replicasByNode } from "./replicas.ts";
 import { text } from "./responses.ts";
 

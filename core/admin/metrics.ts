@@ -7,7 +7,8 @@
  */
 import { FailureKind } from "../reply.ts";
 import { Access } from "../request.ts";
-import { addressOf, type AdminNode } from "./admin_node.ts";
+import { addressOf } from "../system/transport.ts";
+import type { AdminNode } from "./admin_node.ts";
 import { ringOf } from "./cluster.ts";
 import { METRICS_CONTENT_TYPE, MetricsText } from "./metrics_text.ts";
 import { type StatsSnapshot, takeSnapshot } from "./stats_snapshot.ts";

@@ -2,7 +2,8 @@
 import type { PeersBody } from "../admin_bodies.ts";
 import type { GossipDescription } from "../gossip_port.ts";
 import type { PeerOrder } from "../node_view.ts";
-import { addressOf, type AdminNode, type RingNode } from "./admin_node.ts";
+import { addressOf } from "../system/transport.ts";
+import type { AdminNode, RingNode } from "./admin_node.ts";
 import { ringOf } from "./cluster.ts";
 import { badValue, OK, text } from "./responses.ts";
 

@@ -1,8 +1,9 @@
 /** `/verify`: compares the copies of all keys, for `dynomite verify`. */
 import type { VerifyBody } from "../admin_bodies.ts";
 import { decode, encodeLatin1 } from "../lib/bytes.ts";
+import { addressOf } from "../system/transport.ts";
 import type { VerifyReport } from "../verify_report.ts";
-import { addressOf, type AdminNode, type Topology } from "./admin_node.ts";
+import type { AdminNode, Topology } from "./admin_node.ts";
 import { badValue, json, OK, text } from "./responses.ts";
 
 type VerifyingNode = Pick<AdminNode, "verifier" | "topology">;

@@ -4,6 +4,12 @@ export const LF = 10;
 export const SPACE = 32;
 export const ZERO = 48;
 export const NINE = 57;
+export const QUOTE = 34;
+export const DOLLAR = 36;
+export const STAR = 42;
+export const MINUS = 45;
+export const DOT = 46;
+export const BACKSLASH = 92;
 
 /** Up to this length a loop is faster than `TypedArray.set`, which needs a view of its source. */
 const LOOP_LIMIT = 64;
@@ -115,6 +121,13 @@ export function equalsIgnoreCase(bytes: Uint8Array, start: number, end: number, 
     if (byte !== word.charCodeAt(i)) return false;
   }
   return true;
+}
+
+/** The number of decimal digits of an integer that isn't negative. */
+export function digitsOf(value: number): number {
+  let digits = 1;
+  for (let limit = 10; value >= limit; limit *= 10) digits++;
+  return digits;
 }
 
 /** `bytes[start, end)`. */

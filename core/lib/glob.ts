@@ -1,3 +1,5 @@
+import { BACKSLASH, STAR } from "./bytes.ts";
+
 /**
  * Redis' glob patterns over bytes: `*`, `?`, `[a-z]`, `[^abc]`, `\x`.
  *
@@ -8,10 +10,8 @@
  * Special cases, as in Redis: a class without `]` extends to the end of the pattern, `[z-a]` means `[a-z]`, and a `\`
  * at the end matches itself. The empty text matches only the empty pattern and `*`, not `**`.
  */
-const STAR = 42;
 const QUESTION = 63;
 const OPEN = 91;
-const BACKSLASH = 92;
 const CLOSE = 93;
 const CARET = 94;
 const DASH = 45;

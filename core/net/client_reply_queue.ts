@@ -6,6 +6,7 @@
  *
  * Requests that peers relay are recorded where their client is connected.
  */
+import { NO_BYTES } from "../lib/bytes.ts";
 import type { Protocol } from "../protocol.ts";
 import { type Reply, ReplyKind } from "../reply.ts";
 import { type Output, ReplyQueue, type ReplyQueueOwner, type ReplyQueueParts } from "../reply_queue.ts";
@@ -200,7 +201,6 @@ const TEXT_BYTES_MAX = 16 * 1024;
 /** A larger buffer is freed when it holds no text. */
 const TEXT_BYTES_IDLE = 4 * 1024;
 const NO_TEXT = -1;
-const EMPTY = new Uint8Array(0);
 
 /** An entry is four numbers in a row, to touch one cache line. `START` is NO_TEXT if there is no text. */
 const ROW = 0;
@@ -223,7 +223,7 @@ export class PendingRequests implements RequestText {
   readonly #ring: RingBuffer;
   readonly #slowLog: SlowLog;
   #entries: Int32Array;
-  #text: Uint8Array = EMPTY;
+  #text: Uint8Array = NO_BYTES;
   /** Where the oldest text starts and where the newest ends. */
   #textStart = 0;
   #textEnd = 0;
@@ -282,12 +282,12 @@ export class PendingRequests implements RequestText {
       return;
     }
     this.#textStart = this.#textEnd = 0;
-    if (this.#text.length > TEXT_BYTES_IDLE) this.#setText(EMPTY);
+    if (this.#text.length > TEXT_BYTES_IDLE) this.#setText(NO_BYTES);
   }
 
   /** Frees its memory. The ring is empty. */
   close(): void {
-    this.#setText(EMPTY);
+    this.#setText(NO_BYTES);
   }
 
   grow(capacity: number): void {

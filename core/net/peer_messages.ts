@@ -6,7 +6,7 @@
  *     (peer.ts)                     <--- replies, notices ---     PeerReplyQueue       (inbound_role.ts)
  */
 import type { BlockingCodec } from "../blocked_request.ts";
-import { ByteWriter, decode } from "../lib/bytes.ts";
+import { ByteWriter, decode, DOLLAR, SPACE } from "../lib/bytes.ts";
 import {
   DEFERRAL_TEXT,
   Kinds,
@@ -40,9 +40,6 @@ import { SendFlags } from "../replica.ts";
 import { Failure, FailureKind, type FailureSource, Reply, ReplyKind } from "../reply.ts";
 import { type Request, Scope } from "../request.ts";
 import type { LinkFraming } from "./upstream_options.ts";
-
-const SPACE = 32;
-const DOLLAR = 36;
 
 /**
  * Reads envelopes, hands notices to their handler, and skips what isn't for this side. A subclass reads the payloads.

@@ -8,7 +8,7 @@
  * pending at a time. Buffers above a few kilobytes are taken from the pool and returned when they are sent.
  */
 import { assert } from "../lib/assert.ts";
-import { ByteWriter } from "../lib/bytes.ts";
+import { ByteWriter, NO_BYTES } from "../lib/bytes.ts";
 import type { Flushable, Tick } from "../system/clock.ts";
 import type { Connection } from "../system/transport.ts";
 import type { Budget } from "./budget.ts";
@@ -18,7 +18,6 @@ const CHUNK_BYTES_MIN = 64 * 1024;
 /** Size of the first buffer, which the connection keeps while it is idle, and of the next one. */
 const IDLE_BYTES = 4 * 1024;
 const SECOND_BYTES = 16 * 1024;
-const EMPTY = new Uint8Array(0);
 
 /** Learns what the buffer sees of the connection. No call may throw. */
 export interface WriteOwner {
@@ -44,10 +43,10 @@ export class WriteBuffer extends ByteWriter implements Flushable {
   #chunks: { readonly memory: Uint8Array<ArrayBuffer>; readonly length: number }[] = [];
   #chunkBytes = 0;
   /** The second small buffer, used while the first is written. */
-  #spare = EMPTY;
-  #view: Uint8Array = EMPTY;
+  #spare = NO_BYTES;
+  #view: Uint8Array = NO_BYTES;
   /** The pending write: its memory, the offset and length of what isn't sent yet, and whether it is a chunk. */
-  #pending: Uint8Array<ArrayBuffer> = EMPTY;
+  #pending: Uint8Array<ArrayBuffer> = NO_BYTES;
   #pendingOffset = 0;
   #pendingLength = 0;
   #pendingIsChunk = false;
@@ -136,10 +135,10 @@ export class WriteBuffer extends ByteWriter implements Flushable {
     this.#chunkBytes = 0;
     this.#pendingLength = 0;
     this.length = 0;
-    this.bytes = EMPTY;
-    this.#spare = EMPTY;
-    this.#pending = EMPTY;
-    this.#view = EMPTY;
+    this.bytes = NO_BYTES;
+    this.#spare = NO_BYTES;
+    this.#pending = NO_BYTES;
+    this.#view = NO_BYTES;
     this.#charge(-this.chargedBytes);
   }
 
@@ -154,7 +153,7 @@ export class WriteBuffer extends ByteWriter implements Flushable {
     const { bytes, length } = this;
     if (length > 0) {
       this.bytes = this.#spare;
-      this.#spare = EMPTY;
+      this.#spare = NO_BYTES;
       this.length = 0;
       return this.#write(bytes, length, false);
     }
@@ -186,11 +185,11 @@ export class WriteBuffer extends ByteWriter implements Flushable {
       this.#connection.write(rest).then(this.#onWritten, this.#onError);
       return;
     }
-    this.#pending = EMPTY;
+    this.#pending = NO_BYTES;
     this.#charge(-(this.#pendingIsChunk ? memory.length : this.#chargeOf(memory)));
     if (!this.#pendingIsChunk && memory.length <= this.#idleBytes) this.#reuse(memory);
     else {
-      this.#view = EMPTY;
+      this.#view = NO_BYTES;
       this.#budget.memory.release(memory);
     }
     this.#writeNext();
@@ -224,8 +223,8 @@ export class WriteBuffer extends ByteWriter implements Flushable {
   #seal(): void {
     if (this.length === 0) return;
     const { bytes, length } = this;
-    this.bytes = EMPTY;
-    this.#view = EMPTY;
+    this.bytes = NO_BYTES;
+    this.#view = NO_BYTES;
     this.length = 0;
     this.#addChunk(bytes, length, this.#chargeOf(bytes));
   }

@@ -13,7 +13,7 @@ import {
 } from "../datacenter_status.ts";
 import type { Logger } from "../system/logger.ts";
 import type { RemoteOutages } from "./remote_outages.ts";
-import { formatAddress } from "../system/transport.ts";
+import { addressOf } from "../system/transport.ts";
 
 /** A datacenter that was silent for this long is asked for a sign of life, as often as this, ms. */
 const PROBE_MS = 1_000;
@@ -236,7 +236,4 @@ function fieldsOf({ name, state, writes, text }: DatacenterStatus) {
 }
 function datacenterOf({ datacenter }: RingNode): string {
   return datacenter;
-}
-function addressOf({ host, port }: RingNode): string {
-  return formatAddress({ kind: "tcp", host, port });
 }

@@ -4,7 +4,7 @@
  */
 import { type Logger, messageOf } from "../system/logger.ts";
 import type { NodeState } from "../node_state.ts";
-import { formatAddress } from "../system/transport.ts";
+import { addressOf } from "../system/transport.ts";
 
 export type NodeEvent =
   /** The ring changed. `nodes` has the addresses (`host:port`) of all its nodes, this one included. */
@@ -41,7 +41,7 @@ export function takeSnapshot(node: ObservedNode): NodeSnapshot {
   const { version, nodes, local } = node.topology;
   const states = new Map<string, NodeState>();
   for (const one of nodes) {
-    const address = formatAddress({ kind: "tcp", host: one.host, port: one.port });
+    const address = addressOf(one);
     if (one === local) states.set(node.peerAddress ?? address, node.state);
     else states.set(address, node.stateOf(address));
   }

@@ -14,7 +14,7 @@ import {
   type ReportedClientPorts,
   writeReport,
 } from "../node_report.ts";
-import { formatAddress, type Listener } from "../system/transport.ts";
+import { addressOf, type Listener } from "../system/transport.ts";
 import type { SharedUsers } from "./shared_users.ts";
 
 /** What these functions need of their node. */
@@ -87,7 +87,7 @@ export function receiveReport(node: PeersNode, bytes: Uint8Array, start: number,
     node.latestTopology.nodes.find(({ datacenter, rack, tokens }) =>
       datacenter === report.datacenter && rack === report.rack && tokens.includes(report.token)
     );
-  const peer = sender && node.peers.find(formatAddress({ kind: "tcp", host: sender.host, port: sender.port }));
+  const peer = sender && node.peers.find(addressOf(sender));
   if (peer === undefined) return;
   peer.report = report;
   peer.pool.reconnectNow();

@@ -51,6 +51,11 @@ export function formatAddress(address: Address): string {
   return address.host.includes(":") ? `[${address.host}]:${address.port}` : `${address.host}:${address.port}`;
 }
 
+/** `host:port` of a node or a server. */
+export function addressOf({ host, port }: { readonly host: string; readonly port: number }): string {
+  return formatAddress({ kind: "tcp", host, port });
+}
+
 /** The error of an option whose address can't be used: `listen 127.0.0.1:8102: address already in use`. */
 export function addressError(option: string, address: string, cause: unknown): Error {
   const text = cause instanceof Error ? cause.message : String(cause);

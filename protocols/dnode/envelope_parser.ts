@@ -6,13 +6,10 @@
  * Bytes that are no envelope are skipped up to the next `$2014$`, as in C Dynomite. An incomplete line is parsed again
  * from its start. Its length is bounded, so that a peer can't make this node buffer more.
  */
-import { CR, equalBytes, LF, NINE, SPACE, ZERO } from "../../core/lib/bytes.ts";
+import { CR, DOLLAR, DOT, equalBytes, LF, NINE, SPACE, STAR, ZERO } from "../../core/lib/bytes.ts";
 import { type Envelope, type EnvelopeParser, PeerMessage } from "../../core/peer_codec.ts";
 import { INCOMPLETE, INVALID } from "../../core/protocol.ts";
 
-const DOLLAR = 36;
-const STAR = 42;
-const DOT = 46;
 const LETTER_D = 100;
 /** `$2014$` */
 const MAGIC = Uint8Array.of(36, 50, 48, 49, 52, 36);

@@ -8,14 +8,13 @@
  *     1        reply format 1, database 0
  *     1.3.0    reply format 1, `Request.database` 3, `Request.linkDatabase` 0
  */
-import { type ByteWriter, encode, SPACE } from "../../core/lib/bytes.ts";
+import { type ByteWriter, digitsOf, DOT, encode, SPACE } from "../../core/lib/bytes.ts";
 import { type Envelope, type EnvelopeParser, type PeerCodec, PeerMessage } from "../../core/peer_codec.ts";
 import { DnodeEnvelopeParser, REPLY_FORMATS_MAX, typeOf, VERSION } from "./envelope_parser.ts";
 
 const START = encode("   $2014$ ");
 const DATA_END = encode(" *");
 const LINE_END = encode("\r\n");
-const DOT = 46;
 
 export class DnodeCodec implements PeerCodec {
   /** What stands between the id and the data, by kind and datacenter. */
@@ -57,10 +56,4 @@ export class DnodeCodec implements PeerCodec {
     out.decimal(payloadBytes);
     out.copy(LINE_END);
   }
-}
-
-function digitsOf(value: number): number {
-  let digits = 1;
-  for (let limit = 10; value >= limit; limit *= 10) digits++;
-  return digits;
 }

@@ -3,9 +3,8 @@
  * the rest (a plus sign, overflow). If the server rejected a line that is valid here, it would parse the data block
  * after it as commands.
  */
-import { NINE, ZERO } from "../../core/lib/bytes.ts";
+import { MINUS, NINE, ZERO } from "../../core/lib/bytes.ts";
 
-const MINUS = 45;
 const INT32_MAX = 2147483647;
 const UINT32_MAX = 4294967295;
 const UINT64_MAX = "18446744073709551615";

@@ -1,10 +1,11 @@
 /** Commands that wait for an element (BLPOP), as the core needs them: see BlockingCodec. */
 import { type BlockingCodec, Unblock } from "../../core/blocked_request.ts";
-import { type ByteWriter, concatBytes, decode, encode, equalsIgnoreCase, LF } from "../../core/lib/bytes.ts";
+import { type ByteWriter, decode, encode, LF } from "../../core/lib/bytes.ts";
 import { Reply, ReplyKind } from "../../core/reply.ts";
 import { type Command, type KeyList, Request } from "../../core/request.ts";
 import { groupOf } from "./commands/command_metadata.ts";
 import type { CommandTable, RedisCommand } from "./commands/command_table.ts";
+import { resolvedRequest } from "./wire/build_request.ts";
 import { RespWriter } from "./wire/encode.ts";
 import { elementsOf, findKeys, isNil } from "./commands/multi_key.ts";
 import { errorName, isError } from "./wire/reply_parser.ts";
@@ -38,8 +39,7 @@ export function blockingCodec(table: CommandTable): BlockingCodec {
     commandOf: (copy) => standaloneOf(table, copy),
     readReply,
     undo: (transaction, reply) => undo(table, transaction, reply),
-    unblockRequest: (id, reason) =>
-      requestOf(table, ["CLIENT", "UNBLOCK", String(id), reasons[reason]!].map((text) => encode(text))),
+    unblockRequest: (id, reason) => resolvedRequest(table, ["CLIENT", "UNBLOCK", String(id), reasons[reason]!]),
     hasTimedOut: isNil,
     writeUnblocked,
   };
@@ -71,7 +71,7 @@ function timeoutMsOf(request: Request): number | undefined {
 }
 
 function isSide(request: Request, arg: number): boolean {
-  return SIDES.some((side) => equalsIgnoreCase(request.bytes, request.argStart(arg), request.argEnd(arg), side));
+  return SIDES.some((side) => request.isWord(arg, side));
 }
 
 function isValidMultiPop(request: Request): boolean {
@@ -91,7 +91,7 @@ function readsHistory(request: Request): boolean {
   if (request.command.name !== "xreadgroup") return false;
   const firstKey = findWord(request, "streams") + 1;
   for (let arg = firstKey + Math.floor((request.argCount - firstKey) / 2); arg < request.argCount; arg++) {
-    if (!equalsIgnoreCase(request.bytes, request.argStart(arg), request.argEnd(arg), ">")) return true;
+    if (!request.isWord(arg, ">")) return true;
   }
   return false;
 }
@@ -100,7 +100,7 @@ function readsHistory(request: Request): boolean {
 function findWord(request: Request, word: string): number {
   // `GROUP group consumer` comes first.
   let arg = request.command.name === "xreadgroup" ? 4 : 1;
-  while (!equalsIgnoreCase(request.bytes, request.argStart(arg), request.argEnd(arg), word)) arg++;
+  while (!request.isWord(arg, word)) arg++;
   return arg;
 }
 
@@ -129,7 +129,7 @@ function commandOf(table: CommandTable, copy: Request): Request {
 /** The command in a copy, with a first line, which it doesn't have in a transaction. */
 function standaloneOf(table: CommandTable, copy: Request): Request {
   const command = commandOf(table, copy);
-  const request = requestOf(table, Array.from({ length: command.argCount }, (_, arg) => command.arg(arg)));
+  const request = resolvedRequest(table, Array.from({ length: command.argCount }, (_, arg) => command.arg(arg)));
   request.copyOrigin(copy);
   return request;
 }
@@ -141,7 +141,7 @@ function newestIds(request: Request): number[] {
   const firstId = firstKey + (request.argCount - firstKey) / 2;
   const found: number[] = [];
   for (let arg = firstId; arg < request.argCount; arg++) {
-    if (equalsIgnoreCase(request.bytes, request.argStart(arg), request.argEnd(arg), "$")) found.push(arg);
+    if (request.isWord(arg, "$")) found.push(arg);
   }
   return Number.isInteger(firstId) ? found : [];
 }
@@ -152,9 +152,8 @@ function findStart(table: CommandTable, copy: Request): Request | undefined {
   const ids = newestIds(request);
   if (ids.length === 0) return undefined;
   const streamCount = (request.argCount - findWord(request, "streams") - 1) / 2;
-  const words = (...texts: string[]) => texts.map((text) => encode(text));
-  const last = (id: number) => [encode("XREVRANGE"), request.arg(id - streamCount), ...words("+", "-", "COUNT", "1")];
-  return transactionOf(table, copy, ids.map((id) => requestOf(table, last(id))));
+  const last = (id: number) => ["XREVRANGE", request.arg(id - streamCount), "+", "-", "COUNT", "1"];
+  return transactionOf(table, copy, ids.map((id) => resolvedRequest(table, last(id))));
 }
 
 function setStart(table: CommandTable, copy: Request, reply: Reply, error: Reply): Request | undefined {
@@ -172,7 +171,7 @@ function setStart(table: CommandTable, copy: Request, reply: Reply, error: Reply
     }
     args[id] = textsOf(entries)[0] ?? encode("0-0");
   }
-  return transactionOf(table, copy, [requestOf(table, args)]);
+  return transactionOf(table, copy, [resolvedRequest(table, args)]);
 }
 
 /** What a reader of a group gets that was blocked, by the datastore's error for a new request. */
@@ -215,7 +214,7 @@ function undo(table: CommandTable, transaction: Request, reply: Reply): Request 
     args = [encode("ZADD"), key!];
     for (let i = 0; i < popped.length; i += 2) args.push(popped[i + 1]!, popped[i]!);
   }
-  const undo = requestOf(table, args);
+  const undo = resolvedRequest(table, args);
   undo.affinity = transaction.affinity;
   undo.database = transaction.database;
   undo.linkDatabase = transaction.linkDatabase;
@@ -237,23 +236,6 @@ function textsOf({ bytes, start, end }: Reply): Uint8Array[] {
     } else if (type !== ARRAY && type !== SET && type !== MAP) texts.push(line);
   }
   return texts;
-}
-
-function requestOf(table: CommandTable, args: readonly Uint8Array[]): Request {
-  const request = new Request(table.unknown);
-  const parts: Uint8Array[] = [encode(`*${args.length}\r\n`)];
-  let length = parts[0]!.length;
-  for (const arg of args) {
-    const head = encode(`$${arg.length}\r\n`);
-    length += head.length;
-    request.setArg(request.argCount++, length, length + arg.length);
-    length += arg.length + 2;
-    parts.push(head, arg, encode("\r\n"));
-  }
-  request.bytes = concatBytes(...parts);
-  request.end = length;
-  table.resolve(request);
-  return request;
 }
 
 function writeUnblocked(reason: Unblock, replyFormat: number, out: ByteWriter): ReplyKind {

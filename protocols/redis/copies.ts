@@ -5,7 +5,7 @@ import type { Question, QuestionPart } from "../../core/question.ts";
 import type { Reply } from "../../core/reply.ts";
 import { Request } from "../../core/request.ts";
 import type { CommandTable } from "./commands/command_table.ts";
-import { CommandWriter } from "./wire/command_writer.ts";
+import { resolvedRequest } from "./wire/build_request.ts";
 import { addDigests, digestPart, FIRST, readsOf } from "./digests.ts";
 import { integerAt, ReplyCursor } from "./wire/reply_cursor.ts";
 import { errorName } from "./wire/reply_parser.ts";
@@ -24,16 +24,11 @@ const MISSING = -2;
 export function copyCodec(table: CommandTable, toPortable: (payload: Uint8Array) => Uint8Array): CopyCodec {
   /** `%` stands for the first key. Without it, all keys are at the end. */
   const build = (text: string, ...keys: readonly Uint8Array[]): Request => {
-    const writer = new CommandWriter(table);
-    writer.clear();
     const words = text.split(" ");
-    words.forEach((word, i) => {
-      if (i === 0) writer.begin(word);
-      else if (word === "%") writer.bytes(keys[0]!, 0, keys[0]!.length);
-      else writer.text(word);
-    });
-    if (!words.includes("%")) { for (const key of keys) writer.bytes(key, 0, key.length); }
-    return writer.finish(new Request(table.unknown));
+    return resolvedRequest(
+      table,
+      words.includes("%") ? words.map((word) => word === "%" ? keys[0]! : word) : [...words, ...keys],
+    );
   };
   /** A key that was deleted since its type was read, or has got another one, counts as missing. */
   const askValues = (keys: readonly Uint8Array[], types: readonly string[], from: string, nowMs: number): Question => {
@@ -103,30 +98,15 @@ export function copyCodec(table: CommandTable, toPortable: (payload: Uint8Array)
     dump: (key) => build("DUMP %", key),
     timeToLive: (key) => build("PTTL %", key),
     restore(key, dump, timeToLive, nowMs) {
-      const writer = new CommandWriter(table);
-      writer.clear();
       const value = new ReplyCursor().begin(dump);
       const ttl = readInteger(timeToLive);
       if (value.isNull) return build("DEL %", key);
-      writer.begin("RESTORE");
-      writer.bytes(key, 0, key.length);
-      writer.number(ttl < 0 ? 0 : Math.floor(nowMs) + ttl);
+      const expiresAt = String(ttl < 0 ? 0 : Math.floor(nowMs) + ttl);
       // The replicas can have servers of different versions.
       const payload = toPortable(value.bytes.subarray(value.start, value.end));
-      writer.bytes(payload, 0, payload.length);
-      writer.text("REPLACE");
-      writer.text("ABSTTL");
-      return writer.finish(new Request(table.unknown));
+      return resolvedRequest(table, ["RESTORE", key, expiresAt, payload, "REPLACE", "ABSTTL"]);
     },
-    logAgain(key) {
-      const writer = new CommandWriter(table);
-      writer.clear();
-      writer.begin("EVAL");
-      writer.text(REPLACE);
-      writer.number(1);
-      writer.bytes(key, 0, key.length);
-      return writer.finish(new Request(table.unknown));
-    },
+    logAgain: (key) => resolvedRequest(table, ["EVAL", REPLACE, "1", key]),
   };
 }
 

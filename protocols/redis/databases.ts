@@ -1,16 +1,11 @@
 /** The databases that clients select, and commands that name others. */
-import { decode, equalsIgnoreCase } from "../../core/lib/bytes.ts";
+import { decode } from "../../core/lib/bytes.ts";
 import type { Request } from "../../core/request.ts";
 import { numberAt } from "./transaction_codec.ts";
 
 export const outOfRange = "ERR DB index is out of range";
 export const legacyPeersError =
   "ERR SELECT: only database 0 can be used, because the ring has a node of C Dynomite; the connection is closed";
-
-/** True of a SELECT, also if the database is missing. */
-export function isSelect(request: Request): boolean {
-  return equalsIgnoreCase(request.bytes, request.argStart(0), request.argEnd(0), "select");
-}
 
 /**
  * True if a command with `Row.namesDatabases` names a database that clients can't use: the last one of the server is reserved.
@@ -27,7 +22,7 @@ export function namesMissingDatabase(request: Request, databases: number): boole
   if (name === "move") return isMissing(2);
   if (name === "swapdb") return isMissing(1) || isMissing(2);
   for (let arg = 3; arg + 1 < request.argCount; arg++) {
-    if (!equalsIgnoreCase(request.bytes, request.argStart(arg), request.argEnd(arg), "db")) continue;
+    if (!request.isWord(arg, "db")) continue;
     if (isMissing(++arg)) return true;
   }
   return false;
@@ -40,7 +35,7 @@ export function otherDatabaseOf(command: Request): number | undefined {
   if (name === "move") found = numberAt(command, 2);
   else if (name === "copy") {
     for (let arg = 3; arg + 1 < argCount; arg++) {
-      if (!equalsIgnoreCase(command.bytes, command.argStart(arg), command.argEnd(arg), "db")) continue;
+      if (!command.isWord(arg, "db")) continue;
       found = numberAt(command, arg + 1);
     }
   }

@@ -1,5 +1,5 @@
 /** CLIENT PAUSE and MONITOR, as far as they depend on Redis' commands. See core/request_gate.ts. */
-import { ByteWriter, decode, encode } from "../../core/lib/bytes.ts";
+import { BACKSLASH, ByteWriter, decode, encode, QUOTE } from "../../core/lib/bytes.ts";
 import { Access, Request } from "../../core/request.ts";
 import type { GateCodec } from "../../core/request_gate.ts";
 import type { CommandTable, RedisCommand } from "./commands/command_table.ts";
@@ -13,8 +13,6 @@ const SCRIPT = "eval";
 /** The first line of a script can say that it only reads. */
 const READ_ONLY_SCRIPT = /^#!.*\bflags=[^ ]*\bno-writes\b/;
 
-const QUOTE = 34;
-const BACKSLASH = 92;
 const escapes = new Map([[7, "\\a"], [8, "\\b"], [9, "\\t"], [10, "\\n"], [13, "\\r"]]);
 const redacted = encode("(redacted)");
 

@@ -1,7 +1,7 @@
 /** The Redis protocol, RESP2 and RESP3, for clients and for a Redis server behind the node. */
 import type { ClientView } from "../../core/client_view.ts";
 import { assert } from "../../core/lib/assert.ts";
-import { type ByteWriter, decode, encode } from "../../core/lib/bytes.ts";
+import { type ByteWriter, concatBytes, decode, encode } from "../../core/lib/bytes.ts";
 import type { NodeView } from "../../core/node_view.ts";
 import type {
   CopiesWaitCodec,
@@ -32,7 +32,7 @@ import { askInfo } from "./answers/info.ts";
 import { lostMessages } from "./answers/sentinel.ts";
 import { readWait } from "./answers/server.ts";
 import { blockingCodec } from "./blocking.ts";
-import { buildRequest } from "./wire/build_request.ts";
+import { buildRequest, commandOf } from "./wire/build_request.ts";
 import { isLegacy, legacyForm } from "./commands/legacy_commands.ts";
 import { CommandTable, type RedisCommand } from "./commands/command_table.ts";
 import { copyCodec } from "./copies.ts";
@@ -256,11 +256,8 @@ export class RedisProtocol implements Protocol {
     if ((replyFormat & NO_TOUCH) !== 0) commands.push(["CLIENT", "NO-TOUCH", "ON"]);
     if (database !== undefined && database > 0) commands.push(["SELECT", String(database)]);
     if (commands.length === 0) return undefined;
-    const text = commands.map((words) =>
-      `*${words.length}\r\n${words.map((word) => `$${encode(word).length}\r\n${word}\r\n`).join("")}`
-    ).join("");
     return {
-      bytes: encode(text),
+      bytes: concatBytes(...commands.map((words) => commandOf(...words))),
       replies: commands.length,
       mustSucceed: true,
       isUnsupported: replyFormat === ReplyFormat.Resp2 ? undefined : isFormatUnsupported,

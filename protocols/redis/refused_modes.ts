@@ -3,7 +3,6 @@
  * a look at the first reply would empty database 0. So all commands for the datastore are refused as well, until the
  * client leaves the mode that it has asked for.
  */
-import { equalsIgnoreCase } from "../../core/lib/bytes.ts";
 import { type Request, Scope } from "../../core/request.ts";
 import type { RedisSession, RefusedMode } from "./session.ts";
 
@@ -31,8 +30,7 @@ export function modeOf({ command: { name } }: Request): RefusedMode | undefined 
 
 /** SCRIPT DEBUG NO is refused like the others, but ends the mode. */
 export function endsDebugger(request: Request): boolean {
-  const { command, bytes } = request;
-  return command.name === "script|debug" && equalsIgnoreCase(bytes, request.argStart(2), request.argEnd(2), "no");
+  return request.command.name === "script|debug" && request.isWord(2, "no");
 }
 
 /**

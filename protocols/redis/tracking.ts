@@ -1,7 +1,7 @@
 /** Client-side caching, as far as it depends on Redis' commands and messages. See core/pubsub/tracking.ts. */
 import type { ClientView } from "../../core/client_view.ts";
 import { ChangeKind } from "../../core/datastore.ts";
-import { ByteWriter, decode, encode, equalBytes } from "../../core/lib/bytes.ts";
+import { ByteWriter, concatBytes, decode, encode, equalBytes, LF } from "../../core/lib/bytes.ts";
 import type { Credentials, Handshake, Protocol } from "../../core/protocol.ts";
 import type { TrackingCodec } from "../../core/pubsub/tracking.ts";
 import { Access, KeyList, Request } from "../../core/request.ts";
@@ -9,9 +9,11 @@ import { buildRequest } from "./wire/build_request.ts";
 import type { CommandTable } from "./commands/command_table.ts";
 import { isResp3, ReplyFormat, RespWriter } from "./wire/encode.ts";
 import { findKeys, findWrittenKeys } from "./commands/multi_key.ts";
+import { integerAt } from "./wire/reply_cursor.ts";
 import { RedisRequestParser } from "./wire/request_parser.ts";
 import type { RedisSession } from "./session.ts";
 import { FIRST_COMMAND, readCommand } from "./transaction_codec.ts";
+import { ARRAY } from "./wire/type_bytes.ts";
 
 const CHANNEL = "__redis__:invalidate";
 const scripts = new Set(["eval", "eval_ro", "evalsha", "evalsha_ro", "fcall", "fcall_ro"]);
@@ -101,7 +103,6 @@ export function trackingCodec(table: CommandTable): TrackingCodec {
 const TRACK = encode("*4\r\n$6\r\nCLIENT\r\n$8\r\nTRACKING\r\n$2\r\nON\r\n$5\r\nBCAST\r\n");
 /** Behind it follows the array of the keys, or null if all keys were deleted. */
 const HEAD = encode(">2\r\n$10\r\ninvalidate\r\n");
-const ARRAY = 42;
 const KEYS_MAX = 1024 * 1024 - 2;
 const BUFFER_BYTES_MAX = 64 * 1024;
 
@@ -121,19 +122,15 @@ export function datastoreChanges(
     build,
     handshake(credentials) {
       const login = handshake(ReplyFormat.Resp3, credentials)!;
-      const bytes = new Uint8Array(login.bytes.length + TRACK.length);
-      bytes.set(login.bytes);
-      bytes.set(TRACK, login.bytes.length);
-      return { ...login, bytes, replies: login.replies + 1 };
+      return { ...login, bytes: concatBytes(login.bytes, TRACK), replies: login.replies + 1 };
     },
     read({ bytes, start, end }) {
       const array = start + HEAD.length;
       if (end <= array || !equalBytes(bytes, start, array, HEAD)) return undefined;
       if (bytes[array] !== ARRAY) return build(ChangeKind.Emptied);
       // Its elements are written like arguments.
-      const elements = bytes.indexOf(10, array) + 1;
-      let count = 0;
-      for (let i = array + 1; i < elements - 2; i++) count = count * 10 + bytes[i]! - 48;
+      const elements = bytes.indexOf(LF, array) + 1;
+      const count = integerAt(bytes, array + 1);
       if (count > KEYS_MAX) return build(ChangeKind.Unknown);
       out.clear();
       if (out.bytes.length > BUFFER_BYTES_MAX) out.bytes = new Uint8Array(0);

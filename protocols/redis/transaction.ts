@@ -3,12 +3,14 @@
  * Reused (TransactionPool): clients send thousands of short transactions per second.
  */
 import { assert } from "../../core/lib/assert.ts";
-import { ByteWriter, LF } from "../../core/lib/bytes.ts";
+import { ByteWriter, digitsOf, LF } from "../../core/lib/bytes.ts";
 import { Pool } from "../../core/lib/pool.ts";
 import type { Transaction } from "../../core/protocol.ts";
 import { type Command, Request, Routing } from "../../core/request.ts";
 import type { CommandTable, RedisCommand } from "./commands/command_table.ts";
 import { FIRST_COMMAND, numberAt } from "./transaction_codec.ts";
+import { writeLine } from "./wire/build_request.ts";
+import { BULK } from "./wire/type_bytes.ts";
 
 /** A node accepts no request with more. */
 const ARGUMENTS_MAX = 1024 * 1024;
@@ -187,9 +189,7 @@ class CommandList {
   #addNumber(value: number): void {
     const out = this.#out;
     const digits = digitsOf(value);
-    out.ascii("$");
-    out.decimal(digits);
-    out.ascii("\r\n");
+    writeLine(BULK, digits, out);
     out.decimal(value);
     this.#request.setArg(this.#request.argCount++, out.length - digits, out.length);
     out.ascii("\r\n");
@@ -248,10 +248,4 @@ class CommandList {
     }
     return text;
   }
-}
-
-function digitsOf(value: number): number {
-  let digits = 1;
-  for (let limit = 10; value >= limit; limit *= 10) digits++;
-  return digits;
 }

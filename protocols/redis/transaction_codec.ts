@@ -7,18 +7,11 @@
  * No client can send it: to a client, MULTI with arguments is an error. A Redis server gets `MULTI`, `SET k v`, `INCR
  * n` and `EXEC` at once, and replies to each.
  */
-import { ByteWriter, encode, equalsIgnoreCase, NINE, ZERO } from "../../core/lib/bytes.ts";
+import { ByteWriter, encode, NINE, ZERO } from "../../core/lib/bytes.ts";
 import type { Reply } from "../../core/reply.ts";
-import { type Command, Request } from "../../core/request.ts";
+import { Request } from "../../core/request.ts";
+import { type CommandResolver, writeLine } from "./wire/build_request.ts";
 import { ARRAY } from "./wire/type_bytes.ts";
-
-/** The part of the command table that finds the command of a request. */
-export interface CommandResolver {
-  readonly unknown: Command;
-  readonly transaction: Command;
-  resolve(request: Request): void;
-  find(name: string): Command | undefined;
-}
 
 const MULTI = encode("*1\r\n$5\r\nMULTI\r\n");
 const EXEC = encode("*1\r\n$4\r\nEXEC\r\n");
@@ -117,12 +110,9 @@ function writeCommands(transaction: Request, out: ByteWriter): boolean {
   let selects = false;
   for (let arg = FIRST_COMMAND; arg < transaction.argCount;) {
     const count = numberAt(transaction, arg);
-    out.byte(ARRAY);
-    out.decimal(count);
-    out.ascii("\r\n");
+    writeLine(ARRAY, count, out);
     out.copy(transaction.bytes, transaction.argEnd(arg) + 2, transaction.argEnd(arg + count) + 2);
-    const name = transaction.argStart(arg + 1);
-    if (equalsIgnoreCase(transaction.bytes, name, transaction.argEnd(arg + 1), "select")) selects = true;
+    if (transaction.isWord(arg + 1, "select")) selects = true;
     arg += 1 + count;
   }
   return selects;

@@ -1,10 +1,10 @@
 /** Convergence of many gossipers without nodes around them, in simulated rounds, with message loss. */
 import { assert, assertEquals } from "@std/assert";
 import { NOTICE_BYTES_MAX } from "../../core/peer_codec.ts";
+import { addressOf } from "../../core/system/transport.ts";
 import { ApplicationState, maxVersion } from "../../gossip/endpoint_state.ts";
 import { DIGESTS_MAX } from "../../gossip/gossiper.ts";
 import { DOWN_MAX } from "../../gossip/messages.ts";
-import { addressOf } from "../../gossip/node_description.ts";
 import { SimGossip, type SimGossiper, simNode } from "../support/sim_gossip.ts";
 
 /** Nodes that start together and know one seed. */

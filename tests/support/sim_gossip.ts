@@ -6,11 +6,12 @@ import type { Clock } from "../../core/system/clock.ts";
 import { silentLogger } from "../../core/system/logger.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import type { NodeDescription } from "../../core/ring/topology.ts";
+import { addressOf } from "../../core/system/transport.ts";
 import { FailureDetector } from "../../gossip/failure_detector.ts";
 import { Gossiper } from "../../gossip/gossiper.ts";
 import { Membership } from "../../gossip/membership.ts";
 import { decodeMessage, encodeMessage, type GossipMessage, messageBytes } from "../../gossip/messages.ts";
-import { addressOf, toApplicationStates } from "../../gossip/node_description.ts";
+import { toApplicationStates } from "../../gossip/node_description.ts";
 
 export interface SimGossipOptions {
   readonly seed: number;

@@ -1,3 +1,5 @@
+import { MINUS, ZERO } from "../../lib/bytes.ts";
+
 /**
  * Numbers in commands and values, parsed as Redis does. An integer has 64 bits and must be written exactly as Redis
  * prints it: no plus sign, no leading zero, no spaces. A float is what C's strtod accepts, except NaN and surrounding
@@ -6,9 +8,7 @@
 export const INT64_MAX = 9223372036854775807n;
 export const INT64_MIN = -9223372036854775808n;
 
-const MINUS = 45;
 const POINT = 46;
-const ZERO = 48;
 /** Longest 64-bit integer. */
 const INTEGER_CHARS_MAX = 20;
 /** A number of this many digits is always a safe integer. */

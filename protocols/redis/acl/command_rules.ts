@@ -2,7 +2,6 @@
  * The commands that a selector allows: its rules about them, such as `+@read` and `-config|set`, in their order, and what
  * they add up to. A rule about a category also applies to commands that the datastore reports later.
  */
-import { equalsIgnoreCase } from "../../../core/lib/bytes.ts";
 import type { Request } from "../../../core/request.ts";
 import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
 import { problems } from "./problems.ts";
@@ -77,8 +76,7 @@ export class CommandRules {
     const { id, name } = request.command;
     if (this.#allowed[id] === 1) return true;
     if (this.#firstArgs.size === 0 || request.argCount < 2) return false;
-    const [start, end] = [request.argStart(1), request.argEnd(1)];
-    return this.#firstArgs.get(name)?.some((arg) => equalsIgnoreCase(request.bytes, start, end, arg)) === true;
+    return this.#firstArgs.get(name)?.some((arg) => request.isWord(1, arg)) === true;
   }
 
   /** The same for a command without arguments. */

@@ -2,7 +2,7 @@
  * Which keys a command reads and writes, as Redis' access control sees it. Routing needs less: it has to find the keys,
  * but not what happens to them (multi_key.ts).
  */
-import { equalsIgnoreCase } from "../../../core/lib/bytes.ts";
+import { STAR } from "../../../core/lib/bytes.ts";
 import { KeyList, type Request } from "../../../core/request.ts";
 import type { KeySpec } from "../commands/command_metadata.ts";
 import type { RedisCommand } from "../commands/command_table.ts";
@@ -12,7 +12,6 @@ import { numberAt } from "../transaction_codec.ts";
 export const READ = 1;
 export const WRITE = 2;
 
-const STAR = 42;
 /** In the flags of key specifications. */
 const writeFlags = ["insert", "update", "delete"];
 
@@ -146,15 +145,11 @@ function hasValidCount({ begin_search: begin, find_keys: find }: KeySpec, reques
   return count > 0 && index + firstkey + (count - 1) * keystep < request.argCount;
 }
 
-function isWord(request: Request, arg: number, word: string): boolean {
-  return equalsIgnoreCase(request.bytes, request.argStart(arg), request.argEnd(arg), word);
-}
-
 /** What these do with their keys depends on other arguments. */
 const specialCommands: ReadonlyMap<string, (request: Request, keys: KeyAccesses) => void> = new Map([
   ["set", (request, keys) => {
     let needs = WRITE;
-    for (let arg = 3; arg < request.argCount; arg++) if (isWord(request, arg, "get")) needs |= READ;
+    for (let arg = 3; arg < request.argCount; arg++) if (request.isWord(arg, "get")) needs |= READ;
     keys.add(1, needs);
   }],
   ["bitfield", (request, keys) => keys.add(1, onlyGets(request) ? READ : READ | WRITE)],
@@ -164,13 +159,13 @@ const specialCommands: ReadonlyMap<string, (request: Request, keys: KeyAccesses)
     let first = 3;
     let last = 3;
     for (let arg = 6; arg < request.argCount - 1; arg++) {
-      if (isWord(request, arg, "keys")) {
+      if (request.isWord(arg, "keys")) {
         // With a key and KEYS it fails.
         [first, last] = request.argEnd(3) > request.argStart(3) ? [1, 0] : [arg + 1, request.argCount - 1];
         break;
       }
-      if (isWord(request, arg, "auth")) arg++;
-      else if (isWord(request, arg, "auth2")) arg += 2;
+      if (request.isWord(arg, "auth")) arg++;
+      else if (request.isWord(arg, "auth2")) arg += 2;
     }
     for (let arg = first; arg <= last; arg++) keys.add(arg, READ | WRITE);
   }],
@@ -180,8 +175,8 @@ const specialCommands: ReadonlyMap<string, (request: Request, keys: KeyAccesses)
 function onlyGets(request: Request): boolean {
   const { argCount } = request;
   for (let arg = 2; arg < argCount; arg++) {
-    if (isWord(request, arg, "get") && arg + 2 < argCount) arg += 2;
-    else if (isWord(request, arg, "overflow") && arg + 1 < argCount) arg++;
+    if (request.isWord(arg, "get") && arg + 2 < argCount) arg += 2;
+    else if (request.isWord(arg, "overflow") && arg + 1 < argCount) arg++;
     else return false;
   }
   return true;
@@ -193,12 +188,12 @@ function sort(request: Request, keys: KeyAccesses): void {
   keys.add(1, READ);
   let store = 0;
   for (let arg = 2; arg < argCount; arg++) {
-    if (isWord(request, arg, "asc") || isWord(request, arg, "desc") || isWord(request, arg, "alpha")) continue;
-    if (isWord(request, arg, "limit") && arg + 2 < argCount) arg += 2;
-    else if (!isReadOnly && isWord(request, arg, "store") && arg + 1 < argCount) store = ++arg;
-    else if (isWord(request, arg, "by") && arg + 1 < argCount) {
+    if (request.isWord(arg, "asc") || request.isWord(arg, "desc") || request.isWord(arg, "alpha")) continue;
+    if (request.isWord(arg, "limit") && arg + 2 < argCount) arg += 2;
+    else if (!isReadOnly && request.isWord(arg, "store") && arg + 1 < argCount) store = ++arg;
+    else if (request.isWord(arg, "by") && arg + 1 < argCount) {
       if (request.arg(++arg).includes(STAR)) keys.pattern ??= "BY";
-    } else if (isWord(request, arg, "get") && arg + 1 < argCount) {
+    } else if (request.isWord(arg, "get") && arg + 1 < argCount) {
       arg++;
       keys.pattern ??= "GET";
     } else break;

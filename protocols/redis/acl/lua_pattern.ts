@@ -1,10 +1,9 @@
 /** A glob pattern as a pattern of Lua 5.1, for scripts that check the keys of their caller (guard_runtime.ts). */
+import { BACKSLASH, STAR } from "../../../core/lib/bytes.ts";
 import { Glob } from "../../../core/lib/glob.ts";
 
-const STAR = 42;
 const QUESTION = 63;
 const OPEN = 91;
-const BACKSLASH = 92;
 const CLOSE = 93;
 const DASH = 45;
 const CARET = 94;

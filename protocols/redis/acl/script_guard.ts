@@ -4,7 +4,7 @@
  * become EVAL: the node remembers the texts of SCRIPT LOAD and FUNCTION LOAD.
  */
 import { createHash } from "node:crypto";
-import { concatBytes, encode, encodeLatin1, equalsIgnoreCase } from "../../../core/lib/bytes.ts";
+import { concatBytes, encode, encodeLatin1, equalsIgnoreCase, LF } from "../../../core/lib/bytes.ts";
 import { type Reply, ReplyKind } from "../../../core/reply.ts";
 import { type Request, Routing } from "../../../core/request.ts";
 import { buildRequest } from "../wire/build_request.ts";
@@ -18,7 +18,6 @@ import { luaPattern, luaText } from "./lua_pattern.ts";
 import type { Selector } from "./selector.ts";
 import type { User } from "./user.ts";
 
-const LINE_FEED = 10;
 /** No script has this hash, so the datastore replies with the error NOSCRIPT. */
 const UNKNOWN_HASH = "0".repeat(40);
 /** Scripts of which errors can name the hash that the client knows. */
@@ -104,7 +103,7 @@ export class ScriptGuard {
       );
     }
     const name = luaText(request.arg(1));
-    const start = library.text.indexOf(LINE_FEED) + 1;
+    const start = library.text.indexOf(LF) + 1;
     return this.#insert(
       concatBytes(
         encode(
@@ -121,7 +120,7 @@ export class ScriptGuard {
 
   /** Puts the guard behind a first line such as `#!lua flags=no-writes`. */
   #insert(text: Uint8Array, user: User): Uint8Array {
-    const start = text[0] === 0x23 && text[1] === 0x21 ? text.indexOf(LINE_FEED) + 1 : 0;
+    const start = text[0] === 0x23 && text[1] === 0x21 ? text.indexOf(LF) + 1 : 0;
     return concatBytes(text.subarray(0, start), this.#guardOf(user), text.subarray(start));
   }
   #guardOf({ selectors }: User): Uint8Array {

@@ -8,7 +8,7 @@ import { ByteWriter, decode, encode } from "../../../core/lib/bytes.ts";
 import { healthFailure, type NodeView } from "../../../core/node_view.ts";
 import { After } from "../../../core/protocol.ts";
 import { Access, type Command, type Request, Routing } from "../../../core/request.ts";
-import type { Call, Handler } from "./call.ts";
+import { Call, type Handler } from "./call.ts";
 import { commandHandlers } from "./commands.ts";
 import { aclHandlers, receiveUsers } from "./acl.ts";
 import { clientHandlers } from "./client.ts";
@@ -22,35 +22,11 @@ import { serverHandlers } from "./server.ts";
 import { slowLogHandlers } from "./slow_log.ts";
 import { queue, transactionHandlers, unqueuedCommands } from "./transactions.ts";
 import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
-import { isSelect, outOfRange } from "../databases.ts";
+import { outOfRange } from "../databases.ts";
 import { RespWriter } from "../wire/encode.ts";
 import { errorText } from "../failures.ts";
 import { endsDebugger, missingDatabase, modeOf, refuseMode, scriptDebugger } from "../refused_modes.ts";
 import { endTransaction, type RedisSession } from "../session.ts";
-
-/** Most handlers need the text of the arguments, but not those that answer the most requests. */
-class AnswerCall implements Call {
-  readonly request: Request;
-  readonly client: ClientView;
-  readonly session: RedisSession;
-  readonly node: NodeView;
-  readonly table: CommandTable;
-  readonly out: RespWriter;
-  #args: readonly string[] | undefined;
-
-  constructor(request: Request, client: ClientView, node: NodeView, table: CommandTable, out: RespWriter) {
-    this.request = request;
-    this.client = client;
-    this.session = client.session as RedisSession;
-    this.node = node;
-    this.table = table;
-    this.out = out;
-  }
-
-  get args(): readonly string[] {
-    return this.#args ??= Array.from({ length: this.request.argCount }, (_, arg) => decode(this.request.arg(arg)));
-  }
-}
 
 /** By command name, for every command with Routing.Local or Routing.Subscribers, except those that publish. */
 export const handlers: Readonly<Record<string, Handler>> = {
@@ -126,7 +102,7 @@ function writeAnswer(
     return queue({ request, transaction, client, node, table, out: writer });
   }
   if (command === table.missingDatabase) {
-    if (isSelect(request)) refuseMode(missingDatabase, request, session);
+    if (request.isWord(0, "select")) refuseMode(missingDatabase, request, session);
     writer.error(outOfRange);
     return After.Continue;
   }
@@ -146,7 +122,7 @@ function writeAnswer(
     writer.integer(node.pubsub.publish(request));
     return After.Continue;
   }
-  return handlers[command.name]!(new AnswerCall(request, client, node, table, writer)) ?? After.Continue;
+  return handlers[command.name]!(new Call(request, client, node, table, writer)) ?? After.Continue;
 }
 
 /** Writes an error if the request can't be executed. Returns false if it can. */

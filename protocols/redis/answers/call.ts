@@ -1,5 +1,6 @@
 /** The contract of the commands that the node answers itself (answer.ts). */
 import type { ClientView } from "../../../core/client_view.ts";
+import { decode } from "../../../core/lib/bytes.ts";
 import type { NodeView } from "../../../core/node_view.ts";
 import { After } from "../../../core/protocol.ts";
 import type { Request } from "../../../core/request.ts";
@@ -8,14 +9,28 @@ import type { RedisSession } from "../session.ts";
 import { RespWriter } from "../wire/encode.ts";
 
 /** What a handler gets. `args[0]` is the name of the command, `args[1]` may be that of a subcommand. */
-export interface Call {
-  readonly args: readonly string[];
+export class Call {
   readonly request: Request;
   readonly client: ClientView;
   readonly session: RedisSession;
   readonly node: NodeView;
   readonly table: CommandTable;
   readonly out: RespWriter;
+  #args: readonly string[] | undefined;
+
+  constructor(request: Request, client: ClientView, node: NodeView, table: CommandTable, out: RespWriter) {
+    this.request = request;
+    this.client = client;
+    this.session = client.session as RedisSession;
+    this.node = node;
+    this.table = table;
+    this.out = out;
+  }
+
+  /** Decoded when first used: the handlers that answer the most requests need no text. */
+  get args(): readonly string[] {
+    return this.#args ??= Array.from({ length: this.request.argCount }, (_, arg) => decode(this.request.arg(arg)));
+  }
 }
 
 /** Writes the reply. Returns what happens to the connection if it doesn't stay open. */

@@ -6,6 +6,7 @@
 import type { ByteWriter } from "../../../core/lib/bytes.ts";
 import { Glob } from "../../../core/lib/glob.ts";
 import { ChannelKind, type Request, Scope } from "../../../core/request.ts";
+import { writeBulk } from "../wire/build_request.ts";
 import { isResp3 } from "../wire/encode.ts";
 import type { Call, Handler } from "./call.ts";
 
@@ -23,14 +24,6 @@ export function writeMessage(
   } else if (request.command.publishesTo === ChannelKind.Shard) out.ascii("3\r\n$8\r\nsmessage\r\n");
   else out.ascii("3\r\n$7\r\nmessage\r\n");
   for (let arg = 1; arg <= 2; arg++) writeBulk(request.bytes, request.argStart(arg), request.argEnd(arg), out);
-}
-
-function writeBulk(bytes: Uint8Array, start: number, end: number, out: ByteWriter): void {
-  out.ascii("$");
-  out.decimal(end - start);
-  out.ascii("\r\n");
-  out.copy(bytes, start, end);
-  out.ascii("\r\n");
 }
 
 /** The number that confirms a subscription: shard channels are counted apart. */

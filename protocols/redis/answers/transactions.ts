@@ -3,7 +3,7 @@ import { decode } from "../../../core/lib/bytes.ts";
 import { After } from "../../../core/protocol.ts";
 import { Request } from "../../../core/request.ts";
 import { UNKNOWN_DATABASE } from "../../../core/session.ts";
-import { isSelect, legacyPeersError, outOfRange } from "../databases.ts";
+import { legacyPeersError, outOfRange } from "../databases.ts";
 import { isInteger } from "../wire/integers.ts";
 import { usersOf } from "../acl/users.ts";
 import type { Call, Handler } from "./call.ts";
@@ -36,7 +36,7 @@ export function queue({ request, transaction, client, node, table, out }: QueueC
   else if (database !== undefined && database > 0 && node.hasLegacyPeers) {
     out.error(legacyPeersError);
     return After.Close;
-  } else if (isMissing && isSelect(request)) {
+  } else if (isMissing && request.isWord(0, "select")) {
     // The commands behind it would run in another database.
     transaction.isAborted = true;
     out.error(outOfRange);

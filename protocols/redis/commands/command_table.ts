@@ -2,7 +2,6 @@
  * The command table: all commands of Redis 7.0 as its COMMAND reply describes them (commands.json: arity, flags,
  * positions of the keys), combined with what this node decides about each (rows.ts).
  */
-import { equalsIgnoreCase } from "../../../core/lib/bytes.ts";
 import { Access, type Command, Merge, type Request, Routing, type StatsGroup } from "../../../core/request.ts";
 import { buildRequest } from "../wire/build_request.ts";
 import { type CommandMetadata, commandMetadata, noKeys } from "./command_metadata.ts";
@@ -277,9 +276,8 @@ export class CommandTable {
     this.resolve(request);
     const { command } = request;
     if (command === this.unknown) {
-      const [start, end] = [request.argStart(0), request.argEnd(0)];
-      if (equalsIgnoreCase(request.bytes, start, end, this.changes.name)) request.command = this.changes;
-      const isDigest = request.argCount > 2 && equalsIgnoreCase(request.bytes, start, end, this.digest.name);
+      if (request.isWord(0, this.changes.name)) request.command = this.changes;
+      const isDigest = request.argCount > 2 && request.isWord(0, this.digest.name);
       if (isDigest) request.command = this.digest;
       return;
     }
@@ -311,10 +309,9 @@ function hasBlockOption(metadata: CommandMetadata): boolean {
 /** True if BLOCK is among the options, which end at STREAMS. The two arguments of GROUP are names, not options. */
 function isBlocking(request: Request): boolean {
   for (let arg = 1; arg < request.argCount; arg++) {
-    const [start, end] = [request.argStart(arg), request.argEnd(arg)];
-    if (equalsIgnoreCase(request.bytes, start, end, "streams")) return false;
-    if (equalsIgnoreCase(request.bytes, start, end, "block")) return true;
-    if (equalsIgnoreCase(request.bytes, start, end, "group")) arg += 2;
+    if (request.isWord(arg, "streams")) return false;
+    if (request.isWord(arg, "block")) return true;
+    if (request.isWord(arg, "group")) arg += 2;
   }
   return false;
 }

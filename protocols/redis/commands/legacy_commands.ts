@@ -2,7 +2,7 @@
  * The requests that a C Dynomite node accepts, as measured on version 0.6.21. Any other request makes it close the
  * connection, which fails all requests in flight there, so such requests aren't sent to it.
  */
-import { equalsIgnoreCase, NINE, ZERO } from "../../../core/lib/bytes.ts";
+import { NINE, ZERO } from "../../../core/lib/bytes.ts";
 import type { Request } from "../../../core/request.ts";
 import { buildRequest } from "../wire/build_request.ts";
 import type { CommandTable } from "./command_table.ts";
@@ -140,8 +140,7 @@ function isGeoSearch({ command: { name } }: Request): boolean {
 }
 function hasNestedReply(request: Request): boolean {
   for (let arg = 4; arg < request.argCount; arg++) {
-    const [start, end] = [request.argStart(arg), request.argEnd(arg)];
-    if (nestedReplyOptions.some((option) => equalsIgnoreCase(request.bytes, start, end, option))) return true;
+    if (nestedReplyOptions.some((option) => request.isWord(arg, option))) return true;
   }
   return false;
 }

@@ -4,17 +4,16 @@
  *
  * Keys are found by Redis' key specifications (https://redis.io/docs/latest/develop/reference/key-specs/).
  */
-import { type ByteWriter, CR, decode, equalBytes, equalsIgnoreCase, NINE, ZERO } from "../../../core/lib/bytes.ts";
+import { type ByteWriter, CR, decode, decodeLatin1, equalBytes, MINUS, STAR, ZERO } from "../../../core/lib/bytes.ts";
 import { type Reply, ReplyKind } from "../../../core/reply.ts";
 import { KeyList, Merge, Request, Routing } from "../../../core/request.ts";
+import { writeBulk, writeLine } from "../wire/build_request.ts";
+import { integerAt } from "../wire/reply_cursor.ts";
 import type { KeySpec } from "./command_metadata.ts";
 import type { CommandTable, RedisCommand } from "./command_table.ts";
 import { mergeKeyspace } from "../keyspace.ts";
 import { FIRST_COMMAND, readCommand } from "../transaction_codec.ts";
 import { ARRAY, BULK, BULK_ERROR, INTEGER, MAP, NULL, SET, VERBATIM } from "../wire/type_bytes.ts";
-
-const MINUS = 45;
-const STAR = 42;
 
 /**
  * Adds the argument indexes of all keys to `keys`, in order. Invalid arguments add none, and the datastore replies with
@@ -109,10 +108,9 @@ function hasKeyPattern(request: Request): boolean {
   const { name } = request.command;
   if (name !== "sort" && name !== "sort_ro") return false;
   for (let arg = 2; arg + 1 < request.argCount; arg++) {
-    const [start, end] = [request.argStart(arg), request.argEnd(arg)];
-    if (equalsIgnoreCase(request.bytes, start, end, "limit")) arg += 2;
-    else if (equalsIgnoreCase(request.bytes, start, end, "store")) arg++;
-    else if (equalsIgnoreCase(request.bytes, start, end, "by") || equalsIgnoreCase(request.bytes, start, end, "get")) {
+    if (request.isWord(arg, "limit")) arg += 2;
+    else if (request.isWord(arg, "store")) arg++;
+    else if (request.isWord(arg, "by") || request.isWord(arg, "get")) {
       if (request.arg(++arg).includes(STAR)) return true;
     }
   }
@@ -126,7 +124,7 @@ function hasKeyPattern(request: Request): boolean {
 function findKeyword(request: Request, keyword: string, from: number): number {
   const step = from < 0 ? -1 : 1;
   for (let arg = from < 0 ? request.argCount + from : from; arg > 0 && arg < request.argCount; arg += step) {
-    if (equalsIgnoreCase(request.bytes, request.argStart(arg), request.argEnd(arg), keyword)) return arg + 1;
+    if (request.isWord(arg, keyword)) return arg + 1;
   }
   return -1;
 }
@@ -135,11 +133,10 @@ function findKeyword(request: Request, keyword: string, from: number): number {
 function findSortStore(request: Request, keys: KeyList): void {
   let store = 0;
   for (let arg = 2; arg + 1 < request.argCount; arg++) {
-    const [start, end] = [request.argStart(arg), request.argEnd(arg)];
-    if (equalsIgnoreCase(request.bytes, start, end, "limit")) arg += 2;
-    else if (equalsIgnoreCase(request.bytes, start, end, "by") || equalsIgnoreCase(request.bytes, start, end, "get")) {
+    if (request.isWord(arg, "limit")) arg += 2;
+    else if (request.isWord(arg, "by") || request.isWord(arg, "get")) {
       arg++;
-    } else if (equalsIgnoreCase(request.bytes, start, end, "store")) store = ++arg;
+    } else if (request.isWord(arg, "store")) store = ++arg;
   }
   if (store > 0) keys.add(store);
 }
@@ -156,19 +153,13 @@ export function writePart(
   const argsPerKey = (request.command as RedisCommand).metadata.keys.step;
   let count = 0;
   for (let i = 0; i < keys.count; i++) if (partOf[i] === part) count++;
-  out.byte(ARRAY);
-  out.decimal(1 + count * argsPerKey);
-  out.ascii("\r\n");
+  writeLine(ARRAY, 1 + count * argsPerKey, out);
   let index = 0;
   const copyArg = (arg: number) => {
     const start = request.argStart(arg);
     const end = request.argEnd(arg);
-    out.byte(BULK);
-    out.decimal(end - start);
-    out.ascii("\r\n");
-    target.setArg(index++, out.length, out.length + end - start);
-    out.copy(request.bytes, start, end);
-    out.ascii("\r\n");
+    const offset = writeBulk(request.bytes, start, end, out);
+    target.setArg(index++, offset, offset + end - start);
   };
   copyArg(0);
   for (let i = 0; i < keys.count; i++) {
@@ -197,9 +188,9 @@ export function mergeReplies(
   if (failed !== undefined) return copyReply(failed, out);
   switch (merge) {
     case Merge.Sum:
-      return writeInteger(parts.reduce((sum, part) => sum + integerOf(part), 0), out);
+      return writeLine(INTEGER, parts.reduce((sum, part) => sum + integerOf(part), 0), out);
     case Merge.Min:
-      return writeInteger(Math.min(...parts.map(integerOf)), out);
+      return writeLine(INTEGER, Math.min(...parts.map(integerOf)), out);
     case Merge.KeyOrder:
       return mergeInKeyOrder(parts, partOf, keyCount, out);
     case Merge.Concat:
@@ -213,7 +204,7 @@ export function mergeReplies(
     case Merge.Union:
       return mergeUnion(parts, out);
     case Merge.UnionSize:
-      return writeInteger(unionOf(parts).size, out);
+      return writeLine(INTEGER, unionOf(parts).size, out);
     case Merge.SumByName:
       return sumByName(parts, out);
     default:
@@ -244,24 +235,9 @@ function copyReply(reply: Reply, out: ByteWriter): void {
   out.copy(reply.bytes, reply.start, reply.end);
 }
 
-function writeInteger(value: number, out: ByteWriter): void {
-  out.byte(INTEGER);
-  out.decimal(value);
-  out.ascii("\r\n");
-}
-
 /** The integer on a reply's first line. */
 function integerOf({ bytes, start }: Reply): number {
-  return integerAt(bytes, start);
-}
-/** The number in the line at `offset`, behind its type. */
-function integerAt(bytes: Uint8Array, offset: number): number {
-  const isNegative = bytes[offset + 1] === MINUS;
-  let value = 0;
-  for (let i = offset + (isNegative ? 2 : 1); bytes[i]! >= ZERO && bytes[i]! <= NINE; i++) {
-    value = value * 10 + bytes[i]! - ZERO;
-  }
-  return isNegative ? -value : value;
+  return integerAt(bytes, start + 1);
 }
 
 export function isNil({ bytes, start }: Reply): boolean {
@@ -270,7 +246,7 @@ export function isNil({ bytes, start }: Reply): boolean {
 }
 
 /** Offset of the CR that ends the line at `offset`. */
-function lineEnd(bytes: Uint8Array, offset: number): number {
+export function lineEnd(bytes: Uint8Array, offset: number): number {
   while (offset < bytes.length && bytes[offset] !== CR) offset++;
   return offset;
 }
@@ -283,7 +259,7 @@ export function valueEnd(bytes: Uint8Array, offset: number): number {
     const end = lineEnd(bytes, offset);
     const isBulk = type === BULK || type === BULK_ERROR || type === VERBATIM;
     const isAggregate = type === ARRAY || type === SET || type === MAP;
-    const count = isBulk || isAggregate ? integerAt(bytes, offset) : 0;
+    const count = isBulk || isAggregate ? integerAt(bytes, offset + 1) : 0;
     offset = end + 2;
     left--;
     if (isBulk && count >= 0) offset += count + 2;
@@ -299,7 +275,7 @@ export function firstElement(bytes: Uint8Array, offset: number): number {
 
 /** Element i of an aggregate reply is at [offsets[i], offsets[i + 1]). */
 export function elementsOf({ bytes, start }: Pick<Reply, "bytes" | "start">): number[] {
-  let count = integerAt(bytes, start);
+  let count = integerAt(bytes, start + 1);
   if (bytes[start] === MAP) count *= 2;
   const offsets = [firstElement(bytes, start)];
   for (let i = 0; i < count; i++) offsets.push(valueEnd(bytes, offsets[i]!));
@@ -309,9 +285,7 @@ export function elementsOf({ bytes, start }: Pick<Reply, "bytes" | "start">): nu
 function mergeInKeyOrder(parts: readonly Reply[], partOf: Int32Array, keyCount: number, out: ByteWriter): void {
   const elements = parts.map(elementsOf);
   const next = parts.map(() => 0);
-  out.byte(ARRAY);
-  out.decimal(keyCount);
-  out.ascii("\r\n");
+  writeLine(ARRAY, keyCount, out);
   for (let i = 0; i < keyCount; i++) {
     const part = partOf[i]!;
     const element = next[part]!++;
@@ -323,9 +297,7 @@ function concatenate(parts: readonly Reply[], out: ByteWriter): void {
   const elements = parts.map(elementsOf);
   const type = parts[0]!.bytes[parts[0]!.start]!;
   const values = elements.reduce((sum, offsets) => sum + offsets.length - 1, 0);
-  out.byte(type);
-  out.decimal(type === MAP ? values / 2 : values);
-  out.ascii("\r\n");
+  writeLine(type, type === MAP ? values / 2 : values, out);
   parts.forEach((part, index) => {
     const offsets = elements[index]!;
     out.copy(part.bytes, offsets[0]!, offsets[offsets.length - 1]!);
@@ -339,18 +311,15 @@ function unionOf(parts: readonly Reply[]): Map<string, readonly [bytes: Uint8Arr
     const offsets = elementsOf(part);
     for (let i = 0; i + 1 < offsets.length; i++) {
       const [start, end] = [offsets[i]!, offsets[i + 1]!];
-      union.set(latin1.decode(part.bytes.subarray(start, end)), [part.bytes, start, end]);
+      union.set(decodeLatin1(part.bytes, start, end), [part.bytes, start, end]);
     }
   }
   return union;
 }
-const latin1 = new TextDecoder("latin1");
 
 function mergeUnion(parts: readonly Reply[], out: ByteWriter): void {
   const union = unionOf(parts);
-  out.byte(ARRAY);
-  out.decimal(union.size);
-  out.ascii("\r\n");
+  writeLine(ARRAY, union.size, out);
   for (const [bytes, start, end] of union.values()) out.copy(bytes, start, end);
 }
 
@@ -361,7 +330,11 @@ function sumByName(parts: readonly Reply[], out: ByteWriter): void {
   out.copy(first.bytes, first.start, offsets[0]);
   for (let i = 0; i + 2 < offsets.length; i += 2) {
     out.copy(first.bytes, offsets[i]!, offsets[i + 1]!);
-    writeInteger(parts.reduce((sum, { bytes }, part) => sum + integerAt(bytes, elements[part]![i + 1]!), 0), out);
+    writeLine(
+      INTEGER,
+      parts.reduce((sum, { bytes }, part) => sum + integerAt(bytes, elements[part]![i + 1]! + 1), 0),
+      out,
+    );
   }
 }
 
@@ -369,12 +342,10 @@ function sumByName(parts: readonly Reply[], out: ByteWriter): void {
 function mergeAnd(parts: readonly Reply[], out: ByteWriter): void {
   const elements = parts.map(elementsOf);
   const count = elements[0]!.length - 1;
-  out.byte(ARRAY);
-  out.decimal(count);
-  out.ascii("\r\n");
+  writeLine(ARRAY, count, out);
   for (let i = 0; i < count; i++) {
     const all = parts.every((part, index) => part.bytes[elements[index]![i]! + 1] === ZERO + 1);
-    writeInteger(all ? 1 : 0, out);
+    writeLine(INTEGER, all ? 1 : 0, out);
   }
 }
 

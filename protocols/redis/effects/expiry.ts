@@ -8,16 +8,14 @@
  *
  * A time that Redis would refuse stays, so that the client gets Redis' error.
  */
-import { ByteWriter, decode, equalsIgnoreCase, NINE, ZERO } from "../../../core/lib/bytes.ts";
+import { ByteWriter, decode, digitsOf, equalsIgnoreCase, MINUS, NINE, ZERO } from "../../../core/lib/bytes.ts";
 import type { ExpiryCodec } from "../../../core/effects/effect_codec.ts";
 import type { Reply } from "../../../core/reply.ts";
 import { type Command, Request } from "../../../core/request.ts";
-import type { CommandResolver } from "../transaction_codec.ts";
-import { buildRequest } from "../wire/build_request.ts";
+import { buildRequest, type CommandResolver } from "../wire/build_request.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
-import { CommandWriter, digitsOf } from "../wire/command_writer.ts";
+import { CommandWriter } from "../wire/command_writer.ts";
 
-const MINUS = 45;
 /** Longer numbers can be above the range in which JavaScript is exact. */
 const DIGITS_MAX = 15;
 /** Where the name of an option begins behind `$4 CR LF`. */
@@ -101,7 +99,7 @@ function exact(time: number): number {
 export function timeAt(write: Request, arg: number): number {
   const { name } = write.command;
   const isInSeconds = name === "expireat" ||
-    (name !== "pexpireat" && equalsIgnoreCase(write.bytes, write.argStart(arg - 1), write.argEnd(arg - 1), "exat"));
+    (name !== "pexpireat" && write.isWord(arg - 1, "exat"));
   return exact(integerArg(write, arg) * (isInSeconds ? 1000 : 1));
 }
 
@@ -155,24 +153,21 @@ export class RedisExpiry implements ExpiryCodec {
     const timeArg = timeArgOf(options);
     if (timeArg === 0 || (options & SetOption.Unknown) !== 0) return write;
     if ((options & SetOption.SeveralTimes) !== 0) return this.#fixRepeated(write, first, timeArg, nowMs);
-    const from = write.argStart(timeArg - 1);
-    const to = write.argEnd(timeArg - 1);
-    const isInSeconds = equalsIgnoreCase(write.bytes, from, to, "ex");
-    if (!isInSeconds && !equalsIgnoreCase(write.bytes, from, to, "px")) return write;
+    const isInSeconds = write.isWord(timeArg - 1, "ex");
+    if (!isInSeconds && !write.isWord(timeArg - 1, "px")) return write;
     const time = exact(integerArg(write, timeArg) * (isInSeconds ? 1000 : 1) + nowMs);
     return time > nowMs ? this.#absolute.replace(write, timeArg, time) : write;
   }
 
   /** `EX 10 EX 20`: Redis uses the last time, but refuses different options. */
   #fixRepeated(write: Request, first: number, timeArg: number, nowMs: number): Request {
-    const { bytes } = write;
     const option = decode(write.arg(timeArg - 1)).toLowerCase();
     const out = this.#writer;
     out.clear();
     out.begin(write.command.name);
     out.copyArgs(write, 1, first);
     for (let arg = first; arg < write.argCount; arg++) {
-      const isTime = equalsIgnoreCase(bytes, write.argStart(arg), write.argEnd(arg), option);
+      const isTime = write.isWord(arg, option);
       if (isTime && arg !== timeArg - 1) arg++;
       else out.copyArg(write, arg);
     }
@@ -248,7 +243,7 @@ export class RedisExpiry implements ExpiryCodec {
 /** Index of an option of RESTORE; 0 if it is missing. */
 function findWord(write: Request, word: string): number {
   for (let arg = 4; arg < write.argCount; arg++) {
-    if (equalsIgnoreCase(write.bytes, write.argStart(arg), write.argEnd(arg), word)) return arg;
+    if (write.isWord(arg, word)) return arg;
   }
   return 0;
 }

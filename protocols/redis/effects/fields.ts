@@ -7,7 +7,6 @@
  *     HGETDEL h FIELDS 1 f          the same                                  HDEL h f
  *     HINCRBY h f 1                 the same                                  HSET h f 6, HPEXPIREAT ...
  */
-import { equalsIgnoreCase } from "../../../core/lib/bytes.ts";
 import { KeyList, type Request } from "../../../core/request.ts";
 import type { CommandWriter } from "../wire/command_writer.ts";
 import { integerAt, type ReplyCursor } from "../wire/reply_cursor.ts";
@@ -21,14 +20,14 @@ const MISSING = -2;
 
 /** The arguments that are fields: `HINCRBY key field increment`, or others with `... FIELDS count field [field ...]`. */
 function fieldsOf(write: Request): KeyList {
-  const { bytes, argCount, command: { name } } = write;
+  const { argCount, command: { name } } = write;
   const fields = new KeyList();
   if (fieldIncrements.has(name)) {
     fields.add(2);
     return fields;
   }
   let arg = 2;
-  while (arg < argCount && !equalsIgnoreCase(bytes, write.argStart(arg), write.argEnd(arg), "fields")) arg++;
+  while (arg < argCount && !write.isWord(arg, "fields")) arg++;
   // HSETEX has a value behind each field.
   const step = name === "hsetex" ? 2 : 1;
   const end = arg + 1 < argCount ? Math.min(argCount, arg + 2 + step * integerArg(write, arg + 1)) : 0;

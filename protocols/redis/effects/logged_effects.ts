@@ -7,14 +7,14 @@
  *     LMOVE a b ...    ->  LREM a 1 x | RPUSH b x
  */
 import { flag, integer } from "../../../core/lib/binary_codec.ts";
-import { type ByteWriter, decodeLatin1, encode } from "../../../core/lib/bytes.ts";
+import { type ByteWriter, decodeLatin1, digitsOf, encode } from "../../../core/lib/bytes.ts";
 import { EffectKind } from "../../../core/effects/effect.ts";
 import { type EffectList, writeEffect } from "../../../core/effects/effect_list.ts";
 import type { Needs } from "../../../core/effects/effect_codec.ts";
 import { Access, KeyList, Request, Routing } from "../../../core/request.ts";
 import type { Reply } from "../../../core/reply.ts";
 import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
-import { CommandWriter, digitsOf } from "../wire/command_writer.ts";
+import { CommandWriter } from "../wire/command_writer.ts";
 import { otherDatabaseOf } from "../databases.ts";
 import type { RedisEffects } from "./effects.ts";
 import { findKeys, findWrittenKeys } from "../commands/multi_key.ts";

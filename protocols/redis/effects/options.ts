@@ -47,8 +47,7 @@ export function hasUnknownOption(write: Request, { from, keyCountArg, words, end
 }
 
 function isComparison(write: Request, arg: number): boolean {
-  const [start, end] = [write.argStart(arg), write.argEnd(arg)];
-  return equalsIgnoreCase(write.bytes, start, end, "~") || equalsIgnoreCase(write.bytes, start, end, "=");
+  return write.isWord(arg, "~") || write.isWord(arg, "=");
 }
 
 function isLetter(byte: number): boolean {

@@ -12,7 +12,7 @@
  * The messages go to a shard channel, because clients can't match those with a pattern.
  */
 import { createHash } from "node:crypto";
-import { concatBytes, encode } from "../../../core/lib/bytes.ts";
+import { concatBytes, encode, LF } from "../../../core/lib/bytes.ts";
 import { Access } from "../../../core/request.ts";
 import type { CommandTable } from "../commands/command_table.ts";
 import { rows } from "../commands/rows.ts";
@@ -26,7 +26,6 @@ export interface RecordedScript {
   readonly commandCount: number;
 }
 
-const LINE_FEED = 10;
 const HEAD = encode("local main=function(redis,server) ");
 
 /** Kinds of commands: 0 reads, 1 has an effect that follows from its reply. */
@@ -165,9 +164,9 @@ export class ScriptWriter {
   write(text: Uint8Array): RecordedScript {
     // A script can begin with a line such as `#!lua flags=allow-oom`.
     const hasFirstLine = text[0] === 0x23 && text[1] === 0x21;
-    const codeStart = hasFirstLine ? text.indexOf(LINE_FEED) + 1 : 0;
+    const codeStart = hasFirstLine ? text.indexOf(LF) + 1 : 0;
     const code = concatBytes(text.subarray(0, codeStart), HEAD, text.subarray(codeStart), this.#findRuntime());
-    const lastLine = text.reduce((count, byte) => byte === LINE_FEED ? count + 1 : count, 1);
+    const lastLine = text.reduce((count, byte) => byte === LF ? count + 1 : count, 1);
     const hash = createHash("sha1").update(code).digest("hex");
     return { text: code, hash, lastLine, commandCount: this.#rowCount };
   }

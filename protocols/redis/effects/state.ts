@@ -8,7 +8,6 @@
  *     Fields    see fields.ts
  *     Values    DUMP k, PEXPIRETIME k RESTORE k 1766000010000 data REPLACE ABSTTL, or DEL k
  */
-import { equalsIgnoreCase } from "../../../core/lib/bytes.ts";
 import { KeyList, type Request } from "../../../core/request.ts";
 import type { RedisCommand } from "../commands/command_table.ts";
 import type { CommandWriter } from "../wire/command_writer.ts";
@@ -110,9 +109,7 @@ function leavesNoKeys(count: number, cursor: ReplyCursor): boolean {
 export function hasUndefinedOrder(write: Request): boolean {
   let count = 0;
   for (let arg = 2; arg < write.argCount; arg++) {
-    const [start, end] = [write.argStart(arg), write.argEnd(arg)];
-    const isWord = (word: string) => equalsIgnoreCase(write.bytes, start, end, word);
-    if (isWord("by") || isWord("alpha") || isWord("store")) count++;
+    if (write.isWord(arg, "by") || write.isWord(arg, "alpha") || write.isWord(arg, "store")) count++;
   }
   return count >= 3;
 }

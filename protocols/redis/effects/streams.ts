@@ -9,7 +9,7 @@
  *
  * With options that options.ts lacks, the log has the whole stream.
  */
-import { equalBytes, equalsIgnoreCase, NINE, ZERO } from "../../../core/lib/bytes.ts";
+import { equalBytes, NINE, ZERO } from "../../../core/lib/bytes.ts";
 import type { Request } from "../../../core/request.ts";
 import type { CommandWriter } from "../wire/command_writer.ts";
 import { integerAt, type ReplyCursor } from "../wire/reply_cursor.ts";
@@ -26,10 +26,6 @@ const NEWEST = ">";
 /** A `min-idle-time` that no message has. */
 const NEVER = "9223372036854775807";
 
-function isWord(request: Request, arg: number, word: string): boolean {
-  return equalsIgnoreCase(request.bytes, request.argStart(arg), request.argEnd(arg), word);
-}
-
 /**
  * Index behind the options of
  * `XADD key [NOMKSTREAM] [KEEPREF] [MAXLEN | MINID [= | ~] threshold [LIMIT count]] id field value`.
@@ -37,10 +33,10 @@ function isWord(request: Request, arg: number, word: string): boolean {
 export function idArgOf(write: Request): number {
   let arg = 2;
   for (;;) {
-    if (isWord(write, arg, "nomkstream") || isWord(write, arg, "keepref")) arg++;
-    else if (isWord(write, arg, "limit")) arg += 2;
-    else if (isWord(write, arg, "maxlen") || isWord(write, arg, "minid")) {
-      arg += isWord(write, arg + 1, "~") || isWord(write, arg + 1, "=") ? 3 : 2;
+    if (write.isWord(arg, "nomkstream") || write.isWord(arg, "keepref")) arg++;
+    else if (write.isWord(arg, "limit")) arg += 2;
+    else if (write.isWord(arg, "maxlen") || write.isWord(arg, "minid")) {
+      arg += write.isWord(arg + 1, "~") || write.isWord(arg + 1, "=") ? 3 : 2;
     } else return arg;
   }
 }
@@ -48,7 +44,7 @@ export function idArgOf(write: Request): number {
 /** True for XADD and XTRIM with `~`: how much is removed depends on how the datastore stores the stream. */
 export function trimsApproximately(write: Request): boolean {
   const end = write.command.name === "xadd" ? idArgOf(write) : write.argCount;
-  for (let arg = 3; arg < end; arg++) if (isWord(write, arg, "~")) return true;
+  for (let arg = 3; arg < end; arg++) if (write.isWord(arg, "~")) return true;
   return false;
 }
 
@@ -88,7 +84,7 @@ export const xtrim: EffectWriter = (write, { bytes, start }, _nowMs, out) => {
 /** Servers before Redis 8.2 don't know this option, and do the same. */
 function copyWithoutKeepref(write: Request, from: number, to: number, out: CommandWriter): void {
   out.copyArg(write, from);
-  for (let arg = from + 1; arg < to; arg++) if (!isWord(write, arg, "keepref")) out.copyArg(write, arg);
+  for (let arg = from + 1; arg < to; arg++) if (!write.isWord(arg, "keepref")) out.copyArg(write, arg);
 }
 
 /**
@@ -104,15 +100,15 @@ export const xreadgroup: EffectWriter = (write, reply, nowMs, out) => {
   let groupArg = 0;
   let hasNoAck = false;
   let arg = 1;
-  for (; !isWord(write, arg, "streams"); arg++) {
-    if (isWord(write, arg, "block")) {
+  for (; !write.isWord(arg, "streams"); arg++) {
+    if (write.isWord(arg, "block")) {
       arg++;
       continue;
     }
     out.copyArg(write, arg);
-    if (isWord(write, arg, "noack")) hasNoAck = true;
-    else if (isWord(write, arg, "count")) out.copyArg(write, ++arg);
-    else if (isWord(write, arg, "group")) {
+    if (write.isWord(arg, "noack")) hasNoAck = true;
+    else if (write.isWord(arg, "count")) out.copyArg(write, ++arg);
+    else if (write.isWord(arg, "group")) {
       groupArg = arg + 1;
       out.copyArgs(write, groupArg, groupArg + 2);
       arg += 2;
@@ -130,7 +126,7 @@ export const xreadgroup: EffectWriter = (write, reply, nowMs, out) => {
     while (!equalBytes(write.bytes, write.argStart(keyArg), write.argEnd(keyArg), reply.bytes, start, end)) keyArg++;
     reply.next();
     if (reply.count <= 0) continue;
-    if (hasNoAck && isWord(write, keyArg + streams, NEWEST)) reply.skip();
+    if (hasNoAck && write.isWord(keyArg + streams, NEWEST)) reply.skip();
     else copyDelivered(write, keyArg, groupArg, reply, nowMs, out);
   }
   return Outcome.Written;
@@ -138,9 +134,9 @@ export const xreadgroup: EffectWriter = (write, reply, nowMs, out) => {
 
 /** True for XREADGROUP with CLAIM, of Redis 8.4. */
 function claims(write: Request): boolean {
-  for (let arg = 1; !isWord(write, arg, "streams"); arg++) {
-    if (isWord(write, arg, "claim")) return true;
-    if (isWord(write, arg, "group")) arg += 2;
+  for (let arg = 1; !write.isWord(arg, "streams"); arg++) {
+    if (write.isWord(arg, "claim")) return true;
+    if (write.isWord(arg, "group")) arg += 2;
   }
   return false;
 }
@@ -155,11 +151,11 @@ function claims(write: Request): boolean {
  */
 function writeClaimed(write: Request, reply: ReplyCursor, nowMs: number, out: CommandWriter): Outcome {
   let groupArg = 1;
-  while (!isWord(write, groupArg, "group")) groupArg++;
+  while (!write.isWord(groupArg, "group")) groupArg++;
   groupArg++;
   let firstKey = groupArg + 2;
   let hasNoAck = false;
-  for (; !isWord(write, firstKey, "streams"); firstKey++) hasNoAck ||= isWord(write, firstKey, "noack");
+  for (; !write.isWord(firstKey, "streams"); firstKey++) hasNoAck ||= write.isWord(firstKey, "noack");
   firstKey++;
   const streams = (write.argCount - firstKey) / 2;
   const { isMap, bytes } = reply;
@@ -195,7 +191,7 @@ function writeClaimed(write: Request, reply: ReplyCursor, nowMs: number, out: Co
       if (exists) (isPending ? claimed : delivered).push({ start, end });
     }
     claim(keyArg, claimed, "");
-    const isNewest = isWord(write, keyArg + streams, NEWEST);
+    const isNewest = write.isWord(keyArg + streams, NEWEST);
     if (isNewest && delivered.length === 0) continue;
     out.begin("XREADGROUP");
     out.copyArgs(write, groupArg - 1, groupArg + 2);
@@ -257,7 +253,7 @@ export const xclaim: EffectWriter = (write, reply, nowMs, out) => {
   let optionArg = 5;
   while (optionArg < write.argCount && isId(write, optionArg)) optionArg++;
   let movesLastId = false;
-  for (let arg = optionArg; arg < write.argCount; arg++) if (isWord(write, arg, "lastid")) movesLastId = true;
+  for (let arg = optionArg; arg < write.argCount; arg++) if (write.isWord(arg, "lastid")) movesLastId = true;
   const hasUnclaimed = count < optionArg - 5;
   if (count > 0 || movesLastId) {
     out.begin("XCLAIM");
@@ -320,11 +316,11 @@ function copyClaimedIds(reply: ReplyCursor, out: CommandWriter): void {
 function copyClaimOptions(write: Request, first: number, nowMs: number, out: CommandWriter): void {
   let time = nowMs;
   for (let arg = first; arg < write.argCount; arg++) {
-    if (isWord(write, arg, "idle")) time = nowMs - integerArg(write, ++arg);
-    else if (isWord(write, arg, "time")) time = integerArg(write, ++arg);
+    if (write.isWord(arg, "idle")) time = nowMs - integerArg(write, ++arg);
+    else if (write.isWord(arg, "time")) time = integerArg(write, ++arg);
     else {
       out.copyArg(write, arg);
-      if (isWord(write, arg, "retrycount") || isWord(write, arg, "lastid")) out.copyArg(write, ++arg);
+      if (write.isWord(arg, "retrycount") || write.isWord(arg, "lastid")) out.copyArg(write, ++arg);
     }
   }
   out.text("TIME");
@@ -343,7 +339,7 @@ export const xautoclaim: EffectWriter = (write, reply, nowMs, out) => {
     copyClaimedIds(reply, out);
     out.text("TIME");
     out.number(nowMs);
-    if (isWord(write, write.argCount - 1, "justid") || isWord(write, 6, "justid")) out.text("JUSTID");
+    if (write.isWord(write.argCount - 1, "justid") || write.isWord(6, "justid")) out.text("JUSTID");
   }
   const hasDeleted = reply.next().count > 0;
   if (hasDeleted) {

@@ -1,5 +1,4 @@
 /** The functions behind the rules of `Row.log` that depend on the reply. Streams have a file of their own. */
-import { equalsIgnoreCase } from "../../../core/lib/bytes.ts";
 import { Needs } from "../../../core/effects/effect_codec.ts";
 import { KeyList, type Request } from "../../../core/request.ts";
 import type { WrittenRule } from "../commands/row.ts";
@@ -157,7 +156,7 @@ export function popOf(write: Request): string {
 function isSide(write: Request, word: string): boolean {
   const countArg = write.command.name.startsWith("b") ? 2 : 1;
   const arg = countArg + 1 + integerAt(write.bytes, write.argStart(countArg));
-  return equalsIgnoreCase(write.bytes, write.argStart(arg), write.argEnd(arg), word);
+  return write.isWord(arg, word);
 }
 
 /** BLMOVE source destination LEFT | RIGHT LEFT | RIGHT timeout, BRPOPLPUSH source destination timeout */
@@ -171,9 +170,8 @@ const blockingMove: EffectWriter = (write, reply, _nowMs, out) => {
 /** BITFIELD key [GET type offset | OVERFLOW kind | SET type offset value | INCRBY type offset increment ...] */
 const bitfield: EffectWriter = (write) => {
   for (let arg = 2; arg < write.argCount;) {
-    const [start, end] = [write.argStart(arg), write.argEnd(arg)];
-    if (equalsIgnoreCase(write.bytes, start, end, "get")) arg += 3;
-    else if (equalsIgnoreCase(write.bytes, start, end, "overflow")) arg += 2;
+    if (write.isWord(arg, "get")) arg += 3;
+    else if (write.isWord(arg, "overflow")) arg += 2;
     else return Outcome.AsIs;
   }
   return Outcome.Unchanged;

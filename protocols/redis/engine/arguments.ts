@@ -14,7 +14,7 @@ const notPositive = "ERR value is out of range, must be positive";
 
 /** Looks up the key in argument `index`, like `Keyspace.find`. */
 export function findKey(call: Call, index: number, type: KeyType | 0 = 0): number {
-  return call.dataset.keyspace.findRange(call.bytesOf(index), call.startOf(index), call.endOf(index), type);
+  return call.dataset.keyspace.findRange(call.bytes, call.startOf(index), call.endOf(index), type);
 }
 /** The same, but creates a missing key. */
 export function findOrCreateKey(call: Call, index: number, type: KeyType): number {

@@ -1,31 +1,80 @@
-import type { ValueWriter } from "../../../core/reply_writer.ts";
+import { ByteWriter } from "../../../core/lib/bytes.ts";
+import type { ReusableValueWriter } from "../../../core/reply_writer.ts";
+import { Request } from "../../../core/request.ts";
+import { CommandError, notFloat, notInteger } from "../../../core/storage/embedded/command_error.ts";
 import type { Dataset } from "../../../core/storage/embedded/dataset.ts";
 import type { Engine } from "../../../core/storage/embedded/engine.ts";
+import { asciiText, clampToSafe, parseDouble, parseInteger } from "../../../core/storage/embedded/numbers.ts";
+import { writeRequest } from "../wire/build_request.ts";
 
 /**
  * A Redis command in execution: its arguments, and the writer of its reply. Reused for every command. Arguments are
  * borrowed: they are valid until the handler returns.
  */
-export interface Call {
+export class Call {
   readonly engine: Engine;
   /** The database that the client has selected. */
   dataset: Dataset;
-  readonly out: ValueWriter;
+  out: ReusableValueWriter;
   /** Includes the command's name at index 0, and a subcommand's name at index 1. */
-  readonly argCount: number;
-  arg(index: number): Uint8Array;
-  /** For the hot path, without a view: argument `index` is `bytesOf(index)[startOf(index), endOf(index))`. */
-  bytesOf(index: number): Uint8Array;
-  startOf(index: number): number;
-  endOf(index: number): number;
+  argCount = 0;
+  #request!: Request;
+
+  constructor(engine: Engine, out: ReusableValueWriter) {
+    this.engine = engine;
+    this.dataset = engine.dataset(0);
+    this.out = out;
+  }
+
+  begin(request: Request, dataset: Dataset): void {
+    this.#request = request;
+    this.dataset = dataset;
+    this.argCount = request.argCount;
+  }
+  /** Returns a call for another handler, whose reply is the reply to this one. */
+  withArgs(args: readonly Uint8Array[]): Call {
+    const call = new Call(this.engine, this.out);
+    call.begin(writeRequest(args, new Request(this.#request.command), new ByteWriter()), this.dataset);
+    return call;
+  }
+
+  arg(index: number): Uint8Array {
+    return this.#request.arg(index);
+  }
+  /** Argument `index` is `bytes[startOf(index), endOf(index))`. The hot path uses this, because `arg` creates a view. */
+  get bytes(): Uint8Array {
+    return this.#request.bytes;
+  }
+  startOf(index: number): number {
+    return this.#request.argStart(index);
+  }
+  endOf(index: number): number {
+    return this.#request.argEnd(index);
+  }
   /** Argument `index` as lower-case text, to compare with option names. */
-  word(index: number): string;
+  word(index: number): string {
+    return asciiText(this.arg(index)).toLowerCase();
+  }
   /** Throws `ERR value is not an integer or out of range`. */
-  integer(index: number): bigint;
+  integer(index: number): bigint {
+    return BigInt(this.#integer(index));
+  }
   /** Like `integer`, but clamped to the safe integers: for counts and indexes. */
-  count(index: number): number;
+  count(index: number): number {
+    return clampToSafe(this.#integer(index));
+  }
   /** Throws `ERR value is not a valid float`. */
-  float(index: number): number;
+  float(index: number): number {
+    const value = parseDouble(this.bytes, this.startOf(index), this.endOf(index));
+    if (value === undefined) throw new CommandError(notFloat);
+    return value;
+  }
+
+  #integer(index: number): number | bigint {
+    const value = parseInteger(this.arg(index));
+    if (value === undefined) throw new CommandError(notInteger);
+    return value;
+  }
 }
 
 /**

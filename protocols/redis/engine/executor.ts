@@ -14,12 +14,10 @@ import {
   outOfMemory,
 } from "../../../core/storage/embedded/command_error.ts";
 import type { Executor, WriteRecorder } from "../../../core/storage/embedded/embedded_datastore.ts";
-import type { Dataset } from "../../../core/storage/embedded/dataset.ts";
 import type { Engine } from "../../../core/storage/embedded/engine.ts";
 import type { Watch } from "../../../core/storage/embedded/watches.ts";
 import type { RedisCommand } from "../commands/command_table.ts";
-import type { Handler } from "./call.ts";
-import { CallWithArguments } from "./call_with_arguments.ts";
+import { Call, type Handler } from "./call.ts";
 import { KeyspaceEvents } from "./keyspace_events.ts";
 import { Scripts } from "./scripts/eval.ts";
 import { Functions } from "./scripts/functions.ts";
@@ -51,11 +49,11 @@ export class RedisExecutor implements Executor {
   /** By command id; undefined if the engine doesn't support the command. */
   readonly #handlers: readonly (Handler | undefined)[];
   readonly #engine: Engine;
-  readonly #call: RequestCall;
+  readonly #call: Call;
   /** A command of a script, which runs within another one. */
-  readonly #scriptCall: RequestCall;
+  readonly #scriptCall: Call;
   /** Of a recorder, which runs within the others. */
-  readonly #queryCall: RequestCall;
+  readonly #queryCall: Call;
   readonly #recordedReply: RecordedReply;
   readonly #reply = new Reply();
   readonly #protocol: RedisCommands;
@@ -69,9 +67,9 @@ export class RedisExecutor implements Executor {
     this.#protocol = protocol;
     this.#part = new Request(commands[0]!);
     this.#engine = engine;
-    this.#call = new RequestCall(engine, writer);
-    this.#scriptCall = new RequestCall(engine, writer);
-    this.#queryCall = new RequestCall(engine, writer);
+    this.#call = new Call(engine, writer);
+    this.#scriptCall = new Call(engine, writer);
+    this.#queryCall = new Call(engine, writer);
     this.#recordedReply = new RecordedReply(writer);
     this.#events = new KeyspaceEvents(engine, {
       findWrittenKeys: protocol.findWrittenKeys,
@@ -147,7 +145,7 @@ export class RedisExecutor implements Executor {
     this.#call.out.array(this.#protocol.transactions.countCommands(transaction));
     this.#executeParts(this.#call, transaction, this.recorder);
   }
-  #executeParts(call: RequestCall, transaction: Request, recorder?: WriteRecorder): void {
+  #executeParts(call: Call, transaction: Request, recorder?: WriteRecorder): void {
     const { firstCommand, readCommand } = this.#protocol.transactions;
     // A recorder runs queries in between, which may be transactions.
     const part = recorder === undefined ? this.#part : new Request(this.#part.command);
@@ -201,7 +199,7 @@ export class RedisExecutor implements Executor {
     this.recorder!.ran(write, this.#replyAt(recorded.out, 0), this.#query);
   }
 
-  #execute(call: RequestCall, request: Request): void {
+  #execute(call: Call, request: Request): void {
     // Of a script, or logged by a replica that has run one.
     if (request.command.publishesTo !== undefined) {
       this.onMessage?.(request);
@@ -234,37 +232,4 @@ export class RedisExecutor implements Executor {
 function notSupported(command: Command): CommandError {
   const name = command.name.replace("|", " ").toUpperCase();
   return new CommandError(`ERR the embedded engine does not support ${name}`);
-}
-
-class RequestCall extends CallWithArguments {
-  readonly engine: Engine;
-  dataset: Dataset;
-  out: ReusableValueWriter;
-  argCount = 0;
-  #request!: Request;
-
-  constructor(engine: Engine, writer: ReusableValueWriter) {
-    super();
-    this.engine = engine;
-    this.dataset = engine.dataset(0);
-    this.out = writer;
-  }
-
-  begin(request: Request, dataset: Dataset): void {
-    this.#request = request;
-    this.dataset = dataset;
-    this.argCount = request.argCount;
-  }
-  arg(index: number): Uint8Array {
-    return this.#request.arg(index);
-  }
-  bytesOf(): Uint8Array {
-    return this.#request.bytes;
-  }
-  startOf(index: number): number {
-    return this.#request.argStart(index);
-  }
-  endOf(index: number): number {
-    return this.#request.argEnd(index);
-  }
 }

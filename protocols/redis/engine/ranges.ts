@@ -2,6 +2,7 @@
  * Ranges as Redis commands write them: of indexes (`0 -1`), of scores (`(1 +inf`), of members in byte order (`[a (b`,
  * `-`, `+`).
  */
+import { MINUS } from "../../../core/lib/bytes.ts";
 import { CommandError } from "../../../core/storage/embedded/command_error.ts";
 import type { NameBound, NameRange, ScoreRange } from "../../../core/storage/embedded/data_types/sorted_sets.ts";
 import { asciiText, DECIMAL, parseDouble } from "../../../core/storage/embedded/numbers.ts";
@@ -21,7 +22,6 @@ export function parseScoreRange(min: Uint8Array, max: Uint8Array): ScoreRange {
 
 const OPEN_PARENTHESIS = 40;
 const OPEN_BRACKET = 91;
-const MINUS = 45;
 const PLUS = 43;
 
 function parseScoreBound(text: Uint8Array): { readonly value: number; readonly excluded: boolean } {

@@ -9,9 +9,10 @@
  *
  * Several commands become a transaction (transaction_codec.ts).
  */
-import { ByteWriter, ZERO } from "../../../core/lib/bytes.ts";
+import { ByteWriter, digitsOf, ZERO } from "../../../core/lib/bytes.ts";
 import { Request } from "../../../core/request.ts";
-import { type CommandResolver, FIRST_COMMAND } from "../transaction_codec.ts";
+import { FIRST_COMMAND } from "../transaction_codec.ts";
+import { type CommandResolver, writeLine } from "./build_request.ts";
 import { ARRAY, BULK } from "./type_bytes.ts";
 
 /** Room for `*1048576 CR LF $5 CR LF MULTI CR LF $7 CR LF 1048576 CR LF`. */
@@ -98,9 +99,7 @@ export class CommandWriter {
   }
   #beginArg(length: number): void {
     const out = this.#out;
-    out.byte(BULK);
-    out.decimal(length);
-    out.ascii("\r\n");
+    writeLine(BULK, length, out);
     if (2 * this.#argCount === this.#args.length) {
       const larger = new Int32Array(2 * this.#args.length);
       larger.set(this.#args);
@@ -128,9 +127,7 @@ export class CommandWriter {
     const end = out.length;
     const body = isTransaction ? HEAD_BYTES_MAX : this.#args[1]! + 2;
     out.length = 0;
-    out.byte(ARRAY);
-    out.decimal(request.argCount);
-    out.ascii("\r\n");
+    writeLine(ARRAY, request.argCount, out);
     if (isTransaction) {
       out.ascii("$5\r\nMULTI\r\n$");
       out.decimal(String(this.count).length);
@@ -160,11 +157,4 @@ export class CommandWriter {
     } else this.#table.resolve(request);
     return request;
   }
-}
-
-/** The number of decimal digits of an integer that isn't negative. */
-export function digitsOf(value: number): number {
-  let digits = 1;
-  for (let limit = 10; value >= limit; limit *= 10) digits++;
-  return digits;
 }

@@ -1,9 +1,7 @@
 /** Reads the values of a reply one after the other, without copying them. RESP2 and RESP3 look the same. */
-import { CR, LF, ZERO } from "../../../core/lib/bytes.ts";
+import { CR, LF, MINUS, ZERO } from "../../../core/lib/bytes.ts";
 import type { Reply } from "../../../core/reply.ts";
 import { ARRAY, BULK, BULK_ERROR, ERROR, MAP, NULL, PUSH, SET, VERBATIM } from "./type_bytes.ts";
-
-const MINUS = 45;
 
 export class ReplyCursor {
   bytes: Uint8Array = new Uint8Array(0);

@@ -5,7 +5,7 @@
  * Nested aggregates need no stack, only the number of values left: an aggregate of n elements adds n, every value
  * subtracts 1.
  */
-import { CR, decode, LF, NINE, SPACE, ZERO } from "../../../core/lib/bytes.ts";
+import { CR, decode, LF, MINUS, NINE, SPACE, ZERO } from "../../../core/lib/bytes.ts";
 import { INCOMPLETE, INVALID, type ReplyParser } from "../../../core/protocol.ts";
 import { Reply, ReplyKind } from "../../../core/reply.ts";
 import {
@@ -26,7 +26,6 @@ import {
   VERBATIM,
 } from "./type_bytes.ts";
 
-const MINUS = 45;
 /** A line holds a length, a number or an error text. */
 const LINE_BYTES_MAX = 64 * 1024;
 const ABOVE_LIMIT = "the reply is above the limit";

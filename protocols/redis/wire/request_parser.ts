@@ -5,7 +5,7 @@
  * Like Redis' processMultibulkBuffer, it resumes from two counters: the arguments left, and the length of the one in
  * progress. It skips over payload bytes without scanning them.
  */
-import { ByteWriter, CR, LF, NINE, SPACE, ZERO } from "../../../core/lib/bytes.ts";
+import { ByteWriter, CR, LF, MINUS, NINE, SPACE, ZERO } from "../../../core/lib/bytes.ts";
 import {
   INCOMPLETE,
   INVALID,
@@ -16,11 +16,11 @@ import {
 import { Request } from "../../../core/request.ts";
 import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
 import { namesMissingDatabase } from "../databases.ts";
+import { writeBulk, writeLine } from "./build_request.ts";
 import { InlineArguments } from "./inline.ts";
 import { type RedisSession, Replies } from "../session.ts";
 import { ARRAY, BULK } from "./type_bytes.ts";
 
-const MINUS = 45;
 /** Redis' limit for a line, PROTO_INLINE_MAX_SIZE. */
 const INLINE_BYTES_MAX = 64 * 1024;
 /** Redis 6's limit. Redis 7 has none, but here each argument takes memory for its offsets. */
@@ -222,18 +222,12 @@ export class RedisRequestParser implements RequestParser {
     if (!args.split(bytes, start, lineEnd)) return this.#fail("unbalanced quotes in request");
     const out = this.#inline;
     out.clear();
-    out.byte(ARRAY);
-    out.decimal(args.count);
-    out.ascii("\r\n");
+    writeLine(ARRAY, args.count, out);
     for (let i = 0; i < args.count; i++) {
       const from = args.startOf(i);
       const to = args.startOf(i + 1);
-      out.byte(BULK);
-      out.decimal(to - from);
-      out.ascii("\r\n");
-      request.setArg(i, out.length, out.length + to - from);
-      out.copy(args.text.bytes, from, to);
-      out.ascii("\r\n");
+      const offset = writeBulk(args.text.bytes, from, to, out);
+      request.setArg(i, offset, offset + to - from);
     }
     request.bytes = out.bytes;
     request.start = 0;

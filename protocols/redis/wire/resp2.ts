@@ -11,6 +11,7 @@ import { ByteWriter, CR, NO_BYTES } from "../../../core/lib/bytes.ts";
 import { Reply } from "../../../core/reply.ts";
 import { type Command, Request } from "../../../core/request.ts";
 import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
+import { writeBulk, writeLine } from "./build_request.ts";
 import { integerAt } from "./reply_cursor.ts";
 import { FIRST_COMMAND, readCommand } from "../transaction_codec.ts";
 import {
@@ -70,7 +71,7 @@ export class Resp2Replies {
     this.#next = start;
     if (transaction === undefined || type !== ARRAY) this.#reply(command, argCount);
     else {
-      this.#head(ARRAY, this.#line());
+      writeLine(ARRAY, this.#line(), this.#out);
       for (let arg = FIRST_COMMAND; arg < transaction.argCount;) {
         arg = readCommand(this.#table, transaction, arg, this.#part);
         this.#reply(this.#part.command, this.#part.argCount);
@@ -94,9 +95,9 @@ export class Resp2Replies {
     this.#nullElement = form === "null elements" || form === "group streams" ? NULL_ARRAY : NULL_BULK;
     if (type === MAP && isStreams) {
       const count = this.#line();
-      this.#head(ARRAY, count);
+      writeLine(ARRAY, count, this.#out);
       for (let i = 0; i < count; i++) {
-        this.#head(ARRAY, 2);
+        writeLine(ARRAY, 2, this.#out);
         this.#value();
         this.#value();
       }
@@ -108,7 +109,7 @@ export class Resp2Replies {
   #pairs(): void {
     const count = this.#line();
     const arePairs = count > 0 && this.#bytes[this.#next] === ARRAY;
-    this.#head(ARRAY, arePairs ? 2 * count : count);
+    writeLine(ARRAY, arePairs ? 2 * count : count, this.#out);
     for (let i = 0; i < count; i++) {
       if (arePairs) {
         this.#line();
@@ -124,7 +125,7 @@ export class Resp2Replies {
     if (count > 0) this.#skipText();
     const valueCount = count > 0 && this.#bytes[this.#next] === ARRAY ? this.#line() : 0;
     this.#next = first;
-    this.#head(ARRAY, count * (1 + (valueCount || 1)));
+    writeLine(ARRAY, count * (1 + (valueCount || 1)), this.#out);
     for (let i = 0; i < count; i++) {
       this.#value();
       if (valueCount > 0) this.#line();
@@ -134,7 +135,7 @@ export class Resp2Replies {
   /** XPENDING without a range: a count, the first and the last ID, and an array of consumers. */
   #summary(): void {
     const count = this.#line();
-    this.#head(ARRAY, count);
+    writeLine(ARRAY, count, this.#out);
     for (let i = 0; i < count; i++) {
       if (i === 3) this.#nullElement = NULL_ARRAY;
       this.#value();
@@ -161,12 +162,12 @@ export class Resp2Replies {
       case BIG_NUMBER: {
         this.#line();
         const end = this.#next - 2;
-        return this.#bulk(start + 1, end);
+        return void writeBulk(bytes, start + 1, end, out);
       }
       case VERBATIM: {
         const length = this.#skipText();
         const end = this.#next - 2;
-        return this.#bulk(end - length + FORMAT_BYTES, end);
+        return void writeBulk(bytes, end - length + FORMAT_BYTES, end, out);
       }
       case BULK_ERROR: {
         const length = this.#skipText();
@@ -186,7 +187,7 @@ export class Resp2Replies {
       case PUSH:
       case MAP: {
         const count = this.#line() * (type === MAP ? 2 : 1);
-        this.#head(ARRAY, count);
+        writeLine(ARRAY, count, this.#out);
         for (let i = 0; i < count; i++) this.#value();
         return;
       }
@@ -210,15 +211,5 @@ export class Resp2Replies {
     const length = this.#line();
     if (length >= 0) this.#next += length + 2;
     return length;
-  }
-  #head(type: number, count: number): void {
-    this.#out.byte(type);
-    this.#out.decimal(count);
-    this.#out.ascii("\r\n");
-  }
-  #bulk(start: number, end: number): void {
-    this.#head(BULK, end - start);
-    this.#out.copy(this.#bytes, start, end);
-    this.#out.ascii("\r\n");
   }
 }

@@ -1,8 +1,9 @@
 import { assertEquals } from "@std/assert";
 import fc from "fast-check";
+import { addressOf } from "../../../core/system/transport.ts";
 import { FailureDetector } from "../../../gossip/failure_detector.ts";
 import { Liveness, Membership } from "../../../gossip/membership.ts";
-import { addressOf, toApplicationStates } from "../../../gossip/node_description.ts";
+import { toApplicationStates } from "../../../gossip/node_description.ts";
 import { RecordingLogger } from "../../support/recording_logger.ts";
 import { SimClock } from "../../support/sim_clock.ts";
 import { simNode } from "../../support/sim_gossip.ts";

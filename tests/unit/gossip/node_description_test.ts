@@ -1,6 +1,7 @@
 import { assertEquals, assertThrows } from "@std/assert";
+import { addressOf } from "../../../core/system/transport.ts";
 import { ApplicationState } from "../../../gossip/endpoint_state.ts";
-import { addressOf, parseAddress, toApplicationStates, toNodeDescription } from "../../../gossip/node_description.ts";
+import { parseAddress, toApplicationStates, toNodeDescription } from "../../../gossip/node_description.ts";
 
 const self = { name: "n", host: "10.0.0.1", port: 8101, rack: "rack1", datacenter: "dc1", tokens: [0, 4294967295] };
 const state = (changes: [number, string][] = []) => {

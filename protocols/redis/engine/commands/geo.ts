@@ -13,7 +13,6 @@ import {
   rangesOf,
   scoreOf,
 } from "../../../../core/storage/embedded/data_types/geohash.ts";
-import { ListedCall } from "../call_with_arguments.ts";
 import type { Call, Handler } from "../call.ts";
 import { readInteger } from "../stream_arguments.ts";
 import { zadd } from "./sorted_sets.ts";
@@ -54,7 +53,7 @@ export function geoadd(call: Call): void {
   for (let i = first; i < call.argCount; i += 3) {
     args.push(encode(String(scoreOf(readPlace(call, i)))), call.arg(i + 2));
   }
-  zadd(new ListedCall(call, args));
+  zadd(call.withArgs(args));
 }
 
 function placeOfMember({ dataset: { sortedSets } }: Call, id: number, member: Uint8Array): Place | undefined {

@@ -28,10 +28,10 @@ function setPairs(call: Call): number {
 function setPair(call: Call, id: number, index: number): boolean {
   return call.dataset.hashes.setRange(
     id,
-    call.bytesOf(index),
+    call.bytes,
     call.startOf(index),
     call.endOf(index),
-    call.bytesOf(index + 1),
+    call.bytes,
     call.startOf(index + 1),
     call.endOf(index + 1),
   );
@@ -58,7 +58,7 @@ export function hsetnx(call: Call): void {
 
 /** Looks up the field in argument `index` of the hash `id`. */
 function findField(call: Call, id: number, index: number): number {
-  return call.dataset.hashes.find(id, call.bytesOf(index), call.startOf(index), call.endOf(index));
+  return call.dataset.hashes.find(id, call.bytes, call.startOf(index), call.endOf(index));
 }
 
 function writeValue(call: Call, id: number, index: number): void {

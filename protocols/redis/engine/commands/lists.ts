@@ -31,7 +31,7 @@ function pushExisting(end: End): Handler {
 
 function pushAll(call: Call, id: number, end: End): void {
   const { lists, keyspace } = call.dataset;
-  for (let i = 2; i < call.argCount; i++) lists.push(id, end, call.bytesOf(i), call.startOf(i), call.endOf(i));
+  for (let i = 2; i < call.argCount; i++) lists.push(id, end, call.bytes, call.startOf(i), call.endOf(i));
   keyspace.setCount(id, keyspace.count + call.argCount - 2);
   call.out.integer(keyspace.count);
 }

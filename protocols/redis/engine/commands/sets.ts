@@ -10,7 +10,7 @@ export function sadd(call: Call): void {
   const { sets, keyspace } = call.dataset;
   const id = findOrCreateKey(call, 1, KeyType.Set);
   let added = 0;
-  for (let i = 2; i < call.argCount; i++) if (sets.add(id, call.bytesOf(i), call.startOf(i), call.endOf(i))) added++;
+  for (let i = 2; i < call.argCount; i++) if (sets.add(id, call.bytes, call.startOf(i), call.endOf(i))) added++;
   if (added > 0) keyspace.setCount(id, keyspace.count + added);
   call.out.integer(added);
 }
@@ -42,7 +42,7 @@ export function smismember(call: Call): void {
 
 /** Whether the set `id` has the member in argument `index`. */
 function hasMember(call: Call, id: number, index: number): boolean {
-  return call.dataset.sets.has(id, call.bytesOf(index), call.startOf(index), call.endOf(index));
+  return call.dataset.sets.has(id, call.bytes, call.startOf(index), call.endOf(index));
 }
 
 export function smembers(call: Call): void {

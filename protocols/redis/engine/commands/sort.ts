@@ -4,7 +4,7 @@
  * Elements that compare equal are ordered by their bytes, so that all replicas return and store the same order. (Redis
  * does so only when it sorts by number.)
  */
-import { compareBytes, concatBytes, equalBytes, NO_BYTES } from "../../../../core/lib/bytes.ts";
+import { compareBytes, concatBytes, equalBytes, NO_BYTES, STAR } from "../../../../core/lib/bytes.ts";
 import { CommandError, syntaxError, wrongType } from "../../../../core/storage/embedded/command_error.ts";
 import { End } from "../../../../core/storage/embedded/data_types/lists.ts";
 import type { Dataset } from "../../../../core/storage/embedded/dataset.ts";
@@ -54,7 +54,6 @@ function readOptions(call: Call, allowStore: boolean): SortOptions {
   return options;
 }
 
-const STAR = 42;
 const HASH_SIGN = 35;
 const ARROW = new Uint8Array([45, 62]);
 

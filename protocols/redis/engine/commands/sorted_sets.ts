@@ -35,7 +35,7 @@ const LETTER_A = 65;
 /** `options`: those that the command has by its name. */
 function readAddOptions(call: Call, defaults: Readonly<AddOptions>): Readonly<AddOptions> {
   // Most commands have one member and no options.
-  if (call.argCount === 4 && call.bytesOf(2)[call.startOf(2)]! < LETTER_A) return defaults;
+  if (call.argCount === 4 && call.bytes[call.startOf(2)]! < LETTER_A) return defaults;
   const options: AddOptions = { ...defaults };
   for (; options.firstScore < call.argCount; options.firstScore++) {
     const word = call.word(options.firstScore);
@@ -95,7 +95,7 @@ function addMembers(call: Call, options: Readonly<AddOptions>): void {
     if (score === undefined) continue;
     lastScore = score;
     if (member === 0) {
-      sortedSets.add(id, score, call.bytesOf(i + 1), call.startOf(i + 1), call.endOf(i + 1));
+      sortedSets.add(id, score, call.bytes, call.startOf(i + 1), call.endOf(i + 1));
       added++;
     } else if (score !== old) {
       sortedSets.setScore(id, member, score);
@@ -120,7 +120,7 @@ function newScore(options: AddOptions, old: number | undefined, argument: number
 
 /** The member in argument `index`; 0 if it doesn't exist or `id` is 0. */
 function findMember(call: Call, id: number, index: number): number {
-  return call.dataset.sortedSets.member(id, call.bytesOf(index), call.startOf(index), call.endOf(index));
+  return call.dataset.sortedSets.member(id, call.bytes, call.startOf(index), call.endOf(index));
 }
 
 export function zrem(call: Call): void {

@@ -141,7 +141,7 @@ export function xadd(call: Call): void {
   if (stream === 0 && !createsStream) return out.nil();
   if (stream === 0) stream = keyspace.create(call.arg(1), KeyType.Stream);
   const id = newId && completeId(newId, streams.metadata(stream).lastId);
-  for (let i = idArg + 1; i < call.argCount; i++) streams.addField(call.bytesOf(i), call.startOf(i), call.endOf(i));
+  for (let i = idArg + 1; i < call.argCount; i++) streams.addField(call.bytes, call.startOf(i), call.endOf(i));
   const entry = id === undefined ? streams.insertAt(stream, Math.floor(clock.wall())) : streams.insert(stream, id);
   if (entry === 0) throw new CommandError(exhausted);
   // The entry itself may be trimmed.

@@ -23,7 +23,7 @@ function checkLength(length: number): void {
 
 export function get(call: Call): void {
   const { keyspace } = call.dataset;
-  const id = keyspace.findRange(call.bytesOf(1), call.startOf(1), call.endOf(1), KeyType.String);
+  const id = keyspace.findRange(call.bytes, call.startOf(1), call.endOf(1), KeyType.String);
   if (id === 0) call.out.nil();
   else writeString(call, id);
 }
@@ -41,10 +41,10 @@ export function set(call: Call): void {
 /** Sets the key in argument `arg` to the value in the next one. */
 function setArgs(call: Call, arg: number): void {
   call.dataset.strings.setRange(
-    call.bytesOf(arg),
+    call.bytes,
     call.startOf(arg),
     call.endOf(arg),
-    call.bytesOf(arg + 1),
+    call.bytes,
     call.startOf(arg + 1),
     call.endOf(arg + 1),
   );
@@ -163,7 +163,7 @@ export function mget(call: Call): void {
   const { keyspace } = call.dataset;
   call.out.array(call.argCount - 1);
   for (let i = 1; i < call.argCount; i++) {
-    const id = keyspace.findRange(call.bytesOf(i), call.startOf(i), call.endOf(i));
+    const id = keyspace.findRange(call.bytes, call.startOf(i), call.endOf(i));
     if (id === 0 || keyspace.type !== KeyType.String) call.out.nil();
     else writeString(call, id);
   }
@@ -201,7 +201,7 @@ export function append(call: Call): void {
 
 export function strlen(call: Call): void {
   const { keyspace } = call.dataset;
-  keyspace.findRange(call.bytesOf(1), call.startOf(1), call.endOf(1), KeyType.String);
+  keyspace.findRange(call.bytes, call.startOf(1), call.endOf(1), KeyType.String);
   call.out.integer(keyspace.count);
 }
 
@@ -235,7 +235,7 @@ export function setrange(call: Call): void {
 /** INCR, DECR, INCRBY and DECRBY. */
 function add(call: Call, increment: number | bigint): void {
   const { strings, keyspace } = call.dataset;
-  const name = call.bytesOf(1);
+  const name = call.bytes;
   const nameStart = call.startOf(1);
   const nameEnd = call.endOf(1);
   const id = keyspace.findRange(name, nameStart, nameEnd, KeyType.String);

@@ -1,12 +1,11 @@
 /** The library `cjson` (https://www.kyne.com.au/~mark/software/lua-cjson-manual.html), version 2.1. */
 import { formatDouble } from "../../../../core/lib/format_double.ts";
-import { ByteWriter } from "../../../../core/lib/bytes.ts";
+import { ByteWriter, QUOTE } from "../../../../core/lib/bytes.ts";
 import { type Lua, LuaType } from "./interpreter.ts";
 import { type JsonOptions, JsonReader } from "./json_reader.ts";
 import { pushLibrary } from "./library.ts";
 
 const INT_MAX = 2 ** 31 - 1;
-const QUOTE = 34;
 
 /** How a character is written in a string, if not as itself. */
 const escapes: readonly (string | undefined)[] = Array.from({ length: 256 }, (_, code) => {

@@ -2,7 +2,7 @@
  * Reads JSON and pushes it as Lua values, with the errors of cjson. `null` becomes a null pointer, because a table
  * can't hold nil.
  */
-import { ByteWriter, decodeLatin1, encode } from "../../../../core/lib/bytes.ts";
+import { BACKSLASH, ByteWriter, decodeLatin1, encode, QUOTE } from "../../../../core/lib/bytes.ts";
 import type { Lua } from "./interpreter.ts";
 
 export interface JsonOptions {
@@ -39,8 +39,6 @@ const NUMBER = /^[+-]?(?:0x[\da-f]+(?:\.[\da-f]*)?|inf(?:inity)?|nan|(?:\d+\.?\d
 /** A number that strict JSON doesn't have. */
 const INVALID_NUMBER = /^(?:\+|-?(?:0[\dx]|inf|nan))/i;
 
-const QUOTE = 34;
-const BACKSLASH = 92;
 const escapes: Readonly<Record<string, number>> = {
   '"': QUOTE,
   "\\": BACKSLASH,

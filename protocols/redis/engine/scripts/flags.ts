@@ -1,4 +1,5 @@
 /** The first line of a script (`#!lua flags=no-writes`), and the flags of scripts and functions. */
+import { LF } from "../../../../core/lib/bytes.ts";
 import { CommandError } from "../../../../core/storage/embedded/command_error.ts";
 
 /**
@@ -15,7 +16,6 @@ export interface Header {
   readonly codeStart: number;
 }
 
-const LINE_FEED = 10;
 /** A word can have parts in quotes: name="my lib". */
 const WORD = /(?:"[^"]*"|'[^']*'|[^\s"'])+/g;
 const QUOTED = /"([^"]*)"|'([^']*)'/g;
@@ -25,7 +25,7 @@ export function readFirstLine(
   text: Uint8Array,
 ): { readonly words: readonly string[]; readonly end: number } | undefined {
   if (text[0] !== 0x23 || text[1] !== 0x21) return undefined;
-  const end = text.indexOf(LINE_FEED);
+  const end = text.indexOf(LF);
   const line = new TextDecoder().decode(text.subarray(0, end < 0 ? text.length : end));
   return { words: [...line.matchAll(WORD)].map(([word]) => word.replaceAll(QUOTED, "$1$2")), end };
 }

@@ -7,6 +7,7 @@ import { ByteWriter, decode, decodeToZero, encode } from "../../../../core/lib/b
 import { formatDouble } from "../../../../core/lib/format_double.ts";
 import { Access, type Command, Request } from "../../../../core/request.ts";
 import { CommandError, outOfMemory } from "../../../../core/storage/embedded/command_error.ts";
+import { writeBulk } from "../../wire/build_request.ts";
 import { type HostFunction, type Lua, LuaType } from "../lua/interpreter.ts";
 import type { Call } from "../call.ts";
 import type { ScriptFlag } from "./flags.ts";
@@ -22,8 +23,6 @@ const INSTRUCTIONS = 100_000;
 /** Scripts between two collections of garbage. */
 const COLLECTION_PERIOD = 50;
 const needsMemory = "OOM allow-oom flag is not set on the script, can not run it when used memory > 'maxmemory'";
-/** The first byte of a bulk string. */
-const BULK = 36;
 
 export interface Execution {
   /** In errors: the SHA-1 of a script, or the name of a function. */
@@ -201,12 +200,8 @@ export class ScriptRunner {
         return "Lua redis lib command arguments must be strings or integers";
       }
       const arg = type === LuaType.Number ? encode(formatDouble(lua.toNumber(index))) : lua.toBytes(index)!;
-      out.byte(BULK);
-      out.decimal(arg.length);
-      out.ascii("\r\n");
-      request.setArg(index - 1, out.length, out.length + arg.length);
-      out.copy(arg);
-      out.ascii("\r\n");
+      const offset = writeBulk(arg, 0, arg.length, out);
+      request.setArg(index - 1, offset, offset + arg.length);
     }
     lua.top = 0;
     request.bytes = out.bytes;
