@@ -6,14 +6,7 @@ import { Peer } from "../net/peer.ts";
 import type { PeerNode, Peers } from "../net/peers.ts";
 import type { DatacenterWatches } from "./datacenters.ts";
 import { linkOptionsOf, type NodeOptions, type NodeParts } from "./options.ts";
-import {
-  createReport,
-  describeHashing,
-  type NodeReport,
-  readReport,
-  type ReportedClientPorts,
-  writeReport,
-} from "../node_report.ts";
+import { describeHashing, type NodeReport, readReport, type ReportedClientPorts, writeReport } from "../node_report.ts";
 import { addressOf, type Listener } from "../system/transport.ts";
 import type { SharedUsers } from "./shared_users.ts";
 
@@ -63,16 +56,22 @@ export function createPeer(node: PeersNode, { host, port, rack, datacenter }: Pe
 
 export function createOwnReport(node: PeersNode, isFirst = false): NodeReport {
   const { topology, options, dataStore, measures, datacenters, sharedUsers, clientAddresses } = node;
-  return createReport(
-    topology.local,
-    describeHashing(options),
-    dataStore.keyCount?.(),
-    measures.history.latest,
-    datacenters.links,
-    sharedUsers.digest,
-    clientAddresses.reported,
+  const { datacenter, rack, tokens } = topology.local;
+  const { requests = null, errors = null, p99 = null } = measures.history.latest ?? {};
+  return {
+    datacenter,
+    rack,
+    token: tokens[0] ?? -1,
+    hashing: describeHashing(options),
     isFirst,
-  );
+    keys: dataStore.keyCount?.() ?? null,
+    requests,
+    errors,
+    p99,
+    links: [...datacenters.links],
+    users: sharedUsers.digest,
+    clients: clientAddresses.reported,
+  };
 }
 export function sendReports(node: PeersNode): void {
   const report = writeReport(createOwnReport(node));
