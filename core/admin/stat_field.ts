@@ -1,8 +1,7 @@
 /** One field of the statistics, and the functions that make the rows of stats_table.ts. */
 import type { Histogram } from "../stats/histogram.ts";
 import type { Measures } from "../stats/measures.ts";
-import type { CommandGroup } from "./command_groups.ts";
-import type { StatsSnapshot } from "./stats_snapshot.ts";
+import type { CommandGroup, StatsSnapshot } from "./stats_snapshot.ts";
 
 /**
  * `counter` rises until it is reset, `gauge` is a current value, `window` covers the time since the histograms were

@@ -1,11 +1,11 @@
 /** What the fields of the statistics are computed from. Sums over peers and connections are made once per snapshot. */
 import type { LogReport } from "../node_view.ts";
+import type { Command, StatsGroup } from "../request.ts";
 import type { ProcessInfo } from "../system/process_info.ts";
 import type { Measures } from "../stats/measures.ts";
 import type { Stats } from "../stats/stats.ts";
 import { type DatastoreStats, type QueueGauges, sumQueues, type UpstreamStats } from "../stats/upstream_stats.ts";
 import type { AdminNode } from "./admin_node.ts";
-import { type CommandGroup, countGroup } from "./command_groups.ts";
 
 export interface StatsSnapshot {
   readonly node: AdminNode;
@@ -54,4 +54,19 @@ export function takeSnapshot(node: AdminNode): StatsSnapshot {
       return countGroup(group, protocol.commands, counts);
     },
   };
+}
+
+export type CommandGroup = StatsGroup | "other";
+
+/**
+ * Sum of `counts`, which is indexed by command id, over the commands of a group. C Dynomite counts some commands in
+ * surprising groups (INCRBY and most list commands in `other`, set commands in `set`); here each command is in the group
+ * of its name or data type.
+ */
+export function countGroup(group: CommandGroup, commands: readonly Command[], counts: Float64Array): number {
+  let sum = 0;
+  for (const { id, groups = [] } of commands) {
+    if (group === "other" ? groups.length === 0 : groups.includes(group)) sum += counts[id]!;
+  }
+  return sum;
 }

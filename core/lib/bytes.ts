@@ -17,6 +17,7 @@ const LOOP_LIMIT = 64;
 const SHORT_TEXT = 32;
 /** Arguments of one call. */
 const CHARACTERS_MAX = 4096;
+const RETAINED_BYTES_MAX = 64 * 1024;
 const INT_MAX = 2 ** 31 - 1;
 const BILLION = 1e9;
 export const NO_BYTES: Uint8Array<ArrayBuffer> = new Uint8Array(0);
@@ -153,6 +154,12 @@ export class ByteWriter {
   /** Keeps the memory. */
   clear(): void {
     this.length = 0;
+  }
+
+  /** Like `clear`, but frees memory that a large content has needed. */
+  reset(): void {
+    this.length = 0;
+    if (this.bytes.length > RETAINED_BYTES_MAX) this.bytes = NO_BYTES;
   }
 
   /** Makes room for `count` more bytes. */

@@ -7,6 +7,7 @@
  * While too many requests have no reply, or too many replies are unread, it doesn't read (backpressure.ts).
  */
 import type { NodeView } from "../node_view.ts";
+import type { Clock } from "../system/clock.ts";
 import type { Severity } from "../system/logger.ts";
 import { After, INCOMPLETE, INVALID, type RequestParser } from "../protocol.ts";
 import type { Reply } from "../reply.ts";
@@ -23,9 +24,7 @@ import { type Budget, CONNECTION_BYTES_MIN } from "./budget.ts";
 import type { ClientQueueOwner } from "./client_reply_queue.ts";
 import type { Evictable } from "./eviction.ts";
 import type { ClientParts, InboundRole } from "./inbound_role.ts";
-import { linger } from "./linger.ts";
 import { OutputMeter } from "./output_meter.ts";
-import { PostponedRequest } from "./postponed_request.ts";
 import { ReadAhead } from "./read_ahead.ts";
 import { ReadBuffer } from "./read_buffer.ts";
 import { WriteBuffer, type WriteOwner } from "./write_buffer.ts";
@@ -433,4 +432,53 @@ export function logClosed(
   severity: Severity = "warn",
 ): void {
   logger[severity](`${kind} {${kind}} closed: {reason}`, { category: `${kind}s`, [kind]: remote, reason });
+}
+
+/** How long input is discarded. */
+const LINGER_MS = 5000;
+const LINGER_BYTES = 16 * 1024;
+
+/**
+ * Ends a connection after a protocol error, and discards what the client still sends. Closing a socket with unread
+ * bytes resets the connection, and the client could lose the error that explains it. Calls `close` if that takes too
+ * long.
+ */
+async function linger(connection: Connection, clock: Clock, close: () => void): Promise<void> {
+  const discarded = new Uint8Array(LINGER_BYTES);
+  const cancel = clock.after(LINGER_MS, close);
+  try {
+    await connection.closeWrite();
+    while (await connection.read(discarded) !== null);
+  } finally {
+    cancel();
+  }
+}
+
+/**
+ * The request of a connection that was parsed and has to wait. It isn't parsed again: parsers forget what they have
+ * read, such as `CLIENT REPLY SKIP`. The read buffer may move meanwhile, and with it the bytes of the request.
+ */
+class PostponedRequest {
+  /** Length of its frame; 0 if no request waits. */
+  frameBytes = 0;
+  /** Where the request starts in its frame; -1 if its bytes aren't those of the read buffer. */
+  #offset = 0;
+
+  /** The request was parsed from the frame at `input.start`, which ends at `next`. Returns false. */
+  begin(request: Request, { bytes, start }: ReadBuffer, next: number): false {
+    this.frameBytes = next - start;
+    this.#offset = request.bytes === bytes ? request.start - start : -1;
+    return false;
+  }
+
+  /** Returns the end of the frame. */
+  end(request: Request, { bytes, start }: ReadBuffer): number {
+    const next = start + this.frameBytes;
+    this.frameBytes = 0;
+    if (this.#offset < 0) return next;
+    request.end += start + this.#offset - request.start;
+    request.start = start + this.#offset;
+    request.bytes = bytes;
+    return next;
+  }
 }

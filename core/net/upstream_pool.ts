@@ -3,7 +3,7 @@
  * because it keeps both per link: requests of a RESP3 client go over RESP3 links, and their replies need no conversion.
  * A peer has one kind of link: the envelope names format and database.
  *
- * Each client uses one link, so that its writes stay in order (link_group.ts, other_database.ts).
+ * Each client uses one link, so that its writes stay in order (`LinkGroup`, other_database.ts).
  *
  * After `failureMax` consecutive failures (refused, lost, timed out) the pool is ejected: requests fail at once instead
  * of each waiting for its timeout. The first byte from the other side ends that. Links probe it when they open, and
@@ -25,7 +25,6 @@ import { type QueueGauges, sumQueues, type UpstreamStats } from "../stats/upstre
 import { formatAddress, isLocal } from "../system/transport.ts";
 import { DedicatedLinks } from "./dedicated_links.ts";
 import { OutageTracker } from "./outage_tracker.ts";
-import { leastBusy, LinkGroup } from "./link_group.ts";
 import { WaitingRequests } from "./other_database.ts";
 import { UpstreamConnection } from "./upstream_connection.ts";
 import {
@@ -403,4 +402,38 @@ export class UpstreamPool implements UpstreamObserver {
       for (const link of this.#all) link.probe(now);
     } else if (this.#outages.takeProbe(now)) leastBusy(this.#all)?.probe(now);
   }
+}
+
+/**
+ * The links of a pool for one reply format and database. Each client uses one of them, which keeps its requests in
+ * order. If that link is down another one takes over, and is used until no request is in flight on it: a request must
+ * not overtake those before it.
+ */
+class LinkGroup {
+  readonly links: readonly UpstreamConnection[];
+  /** The link that each client used last; indexes as in `links`. */
+  readonly inUse: UpstreamConnection[];
+
+  constructor(links: readonly UpstreamConnection[]) {
+    this.links = links;
+    this.inUse = [...links];
+  }
+
+  /** Chooses the link for the next request of these clients. It may be down, if all are. */
+  choose(index: number): UpstreamConnection {
+    const { links } = this;
+    const own = links[index]!;
+    const inUse = this.inUse[index]!;
+    const mayStay = inUse.usable && (inUse === own || !own.usable || inUse.pendingRequests > 0);
+    if (mayStay) return inUse;
+    return this.inUse[index] = own.usable ? own : links.find((link) => link.usable) ?? own;
+  }
+}
+
+/**
+ * The open link with the fewest requests; undefined if none is open. A script stops the link that it was sent on, and
+ * on the others the server says that it is busy.
+ */
+function leastBusy(links: readonly UpstreamConnection[]): UpstreamConnection | undefined {
+  return links.filter(({ up }) => up).sort((a, b) => a.pendingRequests - b.pendingRequests)[0];
 }

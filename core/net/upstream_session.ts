@@ -9,7 +9,7 @@
  *
  *     Greeting -> Open <-> Paused -> Ended
  */
-import type { ByteWriter } from "../lib/bytes.ts";
+import { type ByteWriter, decode } from "../lib/bytes.ts";
 import { messageOf } from "../system/logger.ts";
 import type { Outage } from "../outage.ts";
 import { INCOMPLETE, INVALID } from "../protocol.ts";
@@ -19,14 +19,13 @@ import type { Connection } from "../system/transport.ts";
 import { Throttled } from "./backpressure.ts";
 import { BlockedAtPeer, FIRST_BLOCKED_ID } from "./blocked_at_peer.ts";
 import { EntryKind, type InFlightQueue, writeRequest } from "./in_flight_queue.ts";
-import { readHandshake } from "./handshake.ts";
 import { CONGESTED_BYTES_LOW_MEMORY, LinkOutput } from "./link_output.ts";
 import { Liveness } from "./liveness.ts";
 import type { RateLimiter } from "./rate_limiter.ts";
 import { ReadBuffer } from "./read_buffer.ts";
 import type { RequestBatch } from "./request_batch.ts";
 import { TransactionReplies } from "./transaction_replies.ts";
-import type { SessionEnd, UpstreamObserver, UpstreamOptions, UpstreamParts } from "./upstream_options.ts";
+import type { LinkFraming, SessionEnd, UpstreamObserver, UpstreamOptions, UpstreamParts } from "./upstream_options.ts";
 import { WriteBuffer, type WriteOwner } from "./write_buffer.ts";
 
 /** Links are few and replies arrive in bulk: always read with a large buffer. */
@@ -385,4 +384,37 @@ export class UpstreamSession implements WriteOwner {
     // `#pause` may wait for memory.
     this.#parts.backpressure.wakeWaiters();
   }
+}
+
+/**
+ * Reads the replies to the handshake of a link that have arrived, and returns how many. An error ends the session, if
+ * the handshake must succeed; else it shows that the other side can't serve.
+ */
+function readHandshake(
+  framing: LinkFraming,
+  input: ReadBuffer,
+  observer: Pick<UpstreamObserver, "onProbeReply">,
+  session: { end(kind: SessionEnd["kind"], reason: string): void },
+): number {
+  const { parser, handshake } = framing;
+  const { mustSucceed, isUnsupported, isMissing } = handshake!;
+  let count = 0;
+  while (input.start < input.end) {
+    const next = parser.parse(input.bytes, input.start, input.end);
+    if (next === INCOMPLETE) break;
+    if (next === INVALID) throw new Error(`malformed reply to the handshake: ${parser.problem}`);
+    const { reply } = parser;
+    input.start = next;
+    if (reply.kind === ReplyKind.Push) continue;
+    count++;
+    const isError = reply.kind === ReplyKind.Error;
+    if (!mustSucceed) observer.onProbeReply(isError ? framing.readOutage(reply) : undefined);
+    else if (isError) {
+      const text = decode(reply.bytes, reply.start, reply.end).trim();
+      const lacksDatabase = framing.database !== undefined && framing.database > 0 && isMissing?.(reply);
+      const kind = isUnsupported?.(reply) ? "unsupported" : lacksDatabase ? "missing" : "error";
+      session.end(kind, `handshake refused: ${text}`);
+    }
+  }
+  return count;
 }

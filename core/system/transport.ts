@@ -21,6 +21,30 @@ export interface Connection {
   close(): void;
 }
 
+/** The base of a connection that changes what is read from another one, or written to it. */
+export abstract class WrappedConnection implements Connection {
+  readonly remote: string;
+  readonly local: string;
+  protected inner: Connection;
+
+  constructor(inner: Connection) {
+    this.remote = inner.remote;
+    this.local = inner.local;
+    this.inner = inner;
+  }
+
+  abstract read(into: Uint8Array): Promise<number | null>;
+  write(bytes: Uint8Array): Promise<number> {
+    return this.inner.write(bytes);
+  }
+  closeWrite(): Promise<void> {
+    return this.inner.closeWrite();
+  }
+  close(): void {
+    this.inner.close();
+  }
+}
+
 export interface Listener {
   /** With the actual port if port 0 was requested. */
   readonly address: Address;

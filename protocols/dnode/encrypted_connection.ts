@@ -8,7 +8,7 @@ import { type ByteWriter, copyBytes, encode } from "../../core/lib/bytes.ts";
 import { ByteQueue } from "../../core/lib/byte_queue.ts";
 import { type Envelope, PeerMessage } from "../../core/peer_codec.ts";
 import { INCOMPLETE } from "../../core/protocol.ts";
-import type { Connection } from "../../core/system/transport.ts";
+import { type Connection, WrappedConnection } from "../../core/system/transport.ts";
 import { PayloadCipher, type SharedKey } from "./cipher.ts";
 import { DnodeEnvelopeParser, typeOf, VERSION } from "./envelope_parser.ts";
 
@@ -27,10 +27,7 @@ export interface EncryptionOptions {
   readonly replyBytesMax: number;
 }
 
-export class EncryptedConnection implements Connection {
-  readonly remote: string;
-  readonly local: string;
-  readonly #connection: Connection;
+export class EncryptedConnection extends WrappedConnection {
   readonly #options: EncryptionOptions;
   readonly #key: SharedKey;
   readonly #received: Messages;
@@ -44,9 +41,7 @@ export class EncryptedConnection implements Connection {
 
   /** `opens`: this side connected, and chooses the key. `received` was read from the connection before. */
   constructor(connection: Connection, opens: boolean, options: EncryptionOptions, received?: Uint8Array) {
-    this.remote = connection.remote;
-    this.local = connection.local;
-    this.#connection = connection;
+    super(connection);
     this.#options = options;
     if (options.key === undefined) throw new Error("this node has no pem_key_file");
     this.#key = options.key;
@@ -69,7 +64,7 @@ export class EncryptedConnection implements Connection {
       if (this.#cipher === undefined && this.#received.payload !== INCOMPLETE) this.#readKey();
       const { out } = this.#received.queue;
       out.reserve(READ_BYTES);
-      const count = await this.#connection.read(out.bytes.subarray(out.length));
+      const count = await this.inner.read(out.bytes.subarray(out.length));
       if (count === null) return null;
       out.length += count;
     }
@@ -81,23 +76,16 @@ export class EncryptedConnection implements Connection {
   }
 
   /** Takes all of `bytes`. A message leaves when its last byte is written. */
-  async write(bytes: Uint8Array): Promise<number> {
+  override async write(bytes: Uint8Array): Promise<number> {
     this.#written.queue.out.copy(bytes);
     while (this.#written.find()) this.#encryptMessage();
     const encrypted = this.#encrypted;
     while (encrypted.length > 0) {
       const { out } = encrypted;
-      const sent = await this.#connection.write(out.bytes.subarray(encrypted.indexOf(encrypted.start), out.length));
+      const sent = await this.inner.write(out.bytes.subarray(encrypted.indexOf(encrypted.start), out.length));
       encrypted.removeTo(encrypted.start + sent);
     }
     return bytes.length;
-  }
-
-  closeWrite(): Promise<void> {
-    return this.#connection.closeWrite();
-  }
-  close(): void {
-    this.#connection.close();
   }
 
   /** Takes the key from the envelope that was found, if it has one. Returns the cipher of the link. */

@@ -1,9 +1,8 @@
 /** Begins links with C Dynomite that may be encrypted (encrypted_connection.ts). */
-import { ByteWriter, concatBytes } from "../../core/lib/bytes.ts";
+import { ByteWriter, concatBytes, copyBytes } from "../../core/lib/bytes.ts";
 import { type LegacyEncryption, PeerMessage } from "../../core/peer_codec.ts";
 import { INCOMPLETE } from "../../core/protocol.ts";
-import { ReceivedConnection } from "../../core/system/received_connection.ts";
-import type { Connection } from "../../core/system/transport.ts";
+import { type Connection, WrappedConnection } from "../../core/system/transport.ts";
 import { EncryptedConnection, type EncryptionOptions } from "./encrypted_connection.ts";
 import { DnodeEnvelopeParser, LINE_BYTES_MAX } from "./envelope_parser.ts";
 import { DnodeCodec } from "./mod.ts";
@@ -48,5 +47,23 @@ export class DnodeEncryption implements LegacyEncryption {
     if (count === null) throw new Error("closed by the other side; is its pem_key_file the same?");
     if (envelopes.parse(reply, 0, count) === INCOMPLETE) throw new Error("expected a reply to the first message");
     return envelopes.envelope.legacy ? link : undefined;
+  }
+}
+
+/** A connection of which the first bytes were read before. They are read again. */
+class ReceivedConnection extends WrappedConnection {
+  #received: Uint8Array;
+
+  constructor(connection: Connection, received: Uint8Array) {
+    super(connection);
+    this.#received = received;
+  }
+
+  read(into: Uint8Array): Promise<number | null> {
+    if (this.#received.length === 0) return this.inner.read(into);
+    const count = Math.min(into.length, this.#received.length);
+    copyBytes(this.#received, 0, count, into, 0);
+    this.#received = this.#received.subarray(count);
+    return Promise.resolve(count);
   }
 }

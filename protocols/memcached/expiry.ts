@@ -13,8 +13,6 @@ import { fixedReplies, type MemcachedCommand, Syntax, timeArgs } from "./command
 const RELATIVE_MAX = 60 * 60 * 24 * 30;
 const LETTER_T = 84;
 const LETTER_N = 78;
-/** A buffer that has grown above this is freed. */
-const BUFFER_BYTES_MAX = 64 * 1024;
 
 export class MemcachedExpiry implements ExpiryCodec {
   readonly #out = new ByteWriter();
@@ -44,8 +42,7 @@ export class MemcachedExpiry implements ExpiryCodec {
     const { bytes, start, end, argCount } = write;
     const request = this.#request;
     const out = this.#out;
-    if (out.bytes.length > BUFFER_BYTES_MAX) out.bytes = new Uint8Array(0);
-    out.clear();
+    out.reset();
     const now = Math.floor(nowMs / 1000);
     // What is copied, and by how much the bytes behind it have moved.
     let copied = start;

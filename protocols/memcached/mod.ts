@@ -8,7 +8,7 @@ import { type ByteWriter, CR, decode, encode, SPACE } from "../../core/lib/bytes
 import type { NodeView } from "../../core/node_view.ts";
 import type { Handshake, ParserLimits, Protocol } from "../../core/protocol.ts";
 import type { Failure, Reply } from "../../core/reply.ts";
-import type { Command, KeyCopies, KeyList, Merge, Request } from "../../core/request.ts";
+import type { Command, Request } from "../../core/request.ts";
 import type { Session } from "../../core/session.ts";
 import type { Connection } from "../../core/system/transport.ts";
 import { answer, logIn } from "./answer.ts";
@@ -69,22 +69,9 @@ export class MemcachedProtocol implements Protocol {
   answer(request: Request, { session }: ClientView, node: NodeView, out: ByteWriter) {
     return session.authenticated ? answer(request, node, out) : logIn(request, session, node, out);
   }
-  findKeys(request: Request, keys: KeyList): void {
-    findKeys(request, keys);
-  }
-  writePart(request: Request, keys: KeyList, partOf: Int32Array, part: number, target: Request, out: ByteWriter): void {
-    writePart(request, keys, partOf, part, target, out);
-  }
-  mergeReplies(
-    merge: Merge,
-    parts: readonly Reply[],
-    partOf: Int32Array,
-    keyCount: number,
-    out: ByteWriter,
-    keys: KeyCopies,
-  ): void {
-    mergeReplies(merge, parts, partOf, keyCount, keys, out);
-  }
+  readonly findKeys = findKeys;
+  readonly writePart = writePart;
+  readonly mergeReplies = mergeReplies;
   /** Only writes: a `get` from a peer can crash C Dynomite 0.6.21. */
   isLegacy({ command }: Request): boolean {
     return legacyWrites.has(command.name);

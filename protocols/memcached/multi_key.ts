@@ -45,8 +45,8 @@ export function mergeReplies(
   parts: readonly Reply[],
   partOf: Int32Array,
   keyCount: number,
-  keys: KeyCopies,
   out: ByteWriter,
+  keys: KeyCopies,
 ): void {
   const failed = parts.find((part) => part.kind === ReplyKind.Error);
   if (failed !== undefined) return out.copy(failed.bytes, failed.start, failed.end);

@@ -214,9 +214,7 @@ export class RedisProtocol implements Protocol {
     if (request.command === this.table.transaction) this.#transactionKeys.find(request, keys);
     else findKeys(request, keys);
   }
-  writePart(request: Request, keys: KeyList, partOf: Int32Array, part: number, target: Request, out: ByteWriter): void {
-    writePart(request, keys, partOf, part, target, out);
-  }
+  readonly writePart = writePart;
   mergeReplies(
     merge: Merge,
     parts: readonly Reply[],

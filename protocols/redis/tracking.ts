@@ -104,7 +104,6 @@ const TRACK = encode("*4\r\n$6\r\nCLIENT\r\n$8\r\nTRACKING\r\n$2\r\nON\r\n$5\r\n
 /** Behind it follows the array of the keys, or null if all keys were deleted. */
 const HEAD = encode(">2\r\n$10\r\ninvalidate\r\n");
 const KEYS_MAX = 1024 * 1024 - 2;
-const BUFFER_BYTES_MAX = 64 * 1024;
 
 export function datastoreChanges(
   table: CommandTable,
@@ -132,8 +131,7 @@ export function datastoreChanges(
       const elements = bytes.indexOf(LF, array) + 1;
       const count = integerAt(bytes, array + 1);
       if (count > KEYS_MAX) return build(ChangeKind.Unknown);
-      out.clear();
-      if (out.bytes.length > BUFFER_BYTES_MAX) out.bytes = new Uint8Array(0);
+      out.reset();
       out.ascii(`*${count + 2}\r\n${head}`);
       out.copy(bytes, elements, end);
       parser.parse(out.bytes, 0, out.length);

@@ -24,7 +24,6 @@ import { HopStats } from "../../stats/hop_stats.ts";
 import { DatastoreStats, noQueues, type QueueGauges } from "../../stats/upstream_stats.ts";
 import { ChangedKeys } from "./changed_keys.ts";
 import type { Engine } from "./engine.ts";
-import { ExpirySweep, SWEEP_PERIOD_MS } from "./expiry_sweep.ts";
 import { ExpiryMode } from "./expiry.ts";
 import { LargeReads } from "./large_reads.ts";
 import type { LogDatastore } from "../../effects/replica_datastore.ts";
@@ -416,5 +415,40 @@ export class EmbeddedDataStore implements DataStore {
     if (now - this.#loggedAt < LOG_PERIOD_MS) return false;
     this.#loggedAt = now;
     return true;
+  }
+}
+
+const SWEEP_PERIOD_MS = 100;
+/** Limits of a sweep: keys per round, rounds, and the time after which no further round starts. */
+const ROUND_KEYS = 100;
+const ROUNDS_MAX = 50;
+const SWEEP_MS_MAX = 5;
+
+/**
+ * Removes expired keys that no command looks up, oldest first. Each sweep does a limited amount of work, so that it
+ * can't block the event loop. Redis calls this the active expire cycle.
+ */
+class ExpirySweep {
+  readonly #engine: Engine;
+  /** Sweeps begin with each database in turn, so that one with many expired keys doesn't take the time of all. */
+  #first = 0;
+
+  constructor(engine: Engine) {
+    this.#engine = engine;
+  }
+
+  /** Runs one sweep, and writes its changes to the file. */
+  run(): void {
+    const { clock, datasets } = this.#engine;
+    const startedAt = clock.now();
+    let done = 0;
+    for (let round = 0; round < ROUNDS_MAX && done < datasets.length; round++) {
+      const { keyspace } = datasets[(this.#first + done) % datasets.length]!;
+      const count = keyspace.removeExpired(ROUND_KEYS);
+      if (count < ROUND_KEYS) done++;
+      if (clock.now() - startedAt > SWEEP_MS_MAX) break;
+    }
+    this.#first = (this.#first + 1) % datasets.length;
+    this.#engine.commit();
   }
 }

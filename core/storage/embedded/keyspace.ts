@@ -5,7 +5,7 @@
  *     KeyRecords    the fields of the record (memory/key_records.ts)
  *     ExpiryQueue   the keys that expire, the next one first
  *
- * An expired key is removed by the first lookup that finds it, or by the expiry sweep (expiry_sweep.ts). Commands
+ * An expired key is removed by the first lookup that finds it, or by the expiry sweep (`ExpirySweep`). Commands
  * therefore never see an expired key. Replicas that share a log do it another way (expiry.ts).
  *
  * `find` stores its result in fields instead of returning an object, because nearly every command begins with it.

@@ -4,7 +4,7 @@
  *
  *     EmbeddedDataStore.send()                 takes a request
  *       RedisExecutor.execute()                finds the handler of the command (Memcached has an executor of its own)
- *         redis/commands/                      the handler reads its arguments and writes the reply to a buffer
+ *         protocols/redis/engine/commands/     the handler reads its arguments and writes the reply to a buffer
  *           Keyspace, Strings, Hashes, ...     read and change the data (data_types/), and note what has changed
  *     at the end of the tick
  *       Engine.commit()                        writes the changes of all requests to the file
@@ -14,7 +14,7 @@
  * - **Memory limit.** At `maxmemory`, keys are removed, or writes refused (eviction.ts).
  * - **Databases.** Each one that clients can select is a `Dataset`, with a hash table of its own.
  * - **Expiry.** A lookup removes the key if it has expired (keyspace.ts). Expired keys that aren't looked up are removed by
- *   a sweep every 100 ms (expiry_sweep.ts).
+ *   a sweep every 100 ms (`ExpirySweep`).
  * - **The file.** A sequence of changes (file/data_file.ts). A reply is sent when its changes are in the file, so an
  *   acknowledged write survives a crash. Reading the file at the start makes the same changes again.
  *
@@ -26,9 +26,7 @@
  * | `normal` | once a second                 | the writes of the last second |
  * | `off`    | when a part of it is complete | the last writes               |
  *
- * To add a Redis command: write a handler in redis/commands/, examples in tests/support/examples/, and a generator of
- * random arguments in tests/support/generators/. tests/integration/differential_test.ts then compares the replies with
- * a real Redis.
+ * protocols/redis/README.md shows how to add a Redis command.
  */
 export { EmbeddedDataStore, type EmbeddedParts } from "./embedded_datastore.ts";
 export { Engine, type EngineOptions } from "./engine.ts";

@@ -9,7 +9,7 @@
 import { assert } from "../../../core/lib/assert.ts";
 import { ByteWriter } from "../../../core/lib/bytes.ts";
 import { INCOMPLETE, INVALID } from "../../../core/protocol.ts";
-import type { Connection } from "../../../core/system/transport.ts";
+import { type Connection, WrappedConnection } from "../../../core/system/transport.ts";
 import { MemcachedReplyParser } from "../reply_parser.ts";
 import { HEADER_BYTES, REQUEST } from "./packets.ts";
 import { translateReply } from "./replies.ts";
@@ -28,45 +28,28 @@ export interface BinaryOptions {
 }
 
 /** Finds out with the first byte which protocol the client speaks. */
-export class DetectingConnection implements Connection {
-  readonly remote: string;
-  readonly local: string;
+export class DetectingConnection extends WrappedConnection {
   readonly #options: BinaryOptions;
-  #connection: Connection;
   #isKnown = false;
 
   constructor(connection: Connection, options: BinaryOptions) {
-    this.#connection = connection;
+    super(connection);
     this.#options = options;
-    this.remote = connection.remote;
-    this.local = connection.local;
   }
 
   read(into: Uint8Array): Promise<number | null> {
-    return this.#isKnown ? this.#connection.read(into) : this.#detect(into);
+    return this.#isKnown ? this.inner.read(into) : this.#detect(into);
   }
   async #detect(into: Uint8Array): Promise<number | null> {
-    const count = await this.#connection.read(into);
+    const count = await this.inner.read(into);
     this.#isKnown = true;
     if (count === null || into[0] !== REQUEST) return count;
-    this.#connection = new BinaryConnection(this.#connection, this.#options, into.slice(0, count));
-    return this.#connection.read(into);
-  }
-  write(bytes: Uint8Array): Promise<number> {
-    return this.#connection.write(bytes);
-  }
-  closeWrite(): Promise<void> {
-    return this.#connection.closeWrite();
-  }
-  close(): void {
-    this.#connection.close();
+    this.inner = new BinaryConnection(this.inner, this.#options, into.slice(0, count));
+    return this.inner.read(into);
   }
 }
 
-class BinaryConnection implements Connection {
-  readonly remote: string;
-  readonly local: string;
-  readonly #connection: Connection;
+class BinaryConnection extends WrappedConnection {
   readonly #options: BinaryOptions;
   /** What the client has sent: `#input[#start, #end)` isn't translated yet. */
   #input: Uint8Array;
@@ -85,10 +68,8 @@ class BinaryConnection implements Connection {
 
   /** `first` is what the client has sent until now. */
   constructor(connection: Connection, options: BinaryOptions, first: Uint8Array) {
-    this.#connection = connection;
+    super(connection);
     this.#options = options;
-    this.remote = connection.remote;
-    this.local = connection.local;
     this.#input = first;
     this.#end = first.length;
   }
@@ -102,7 +83,7 @@ class BinaryConnection implements Connection {
       this.#translate();
       if (text.length > 0) break;
       this.#makeRoom();
-      const count = await this.#connection.read(this.#input.subarray(this.#end));
+      const count = await this.inner.read(this.#input.subarray(this.#end));
       if (count === null) return null;
       this.#end += count;
     }
@@ -150,7 +131,7 @@ class BinaryConnection implements Connection {
     this.#end = arrived;
   }
 
-  async write(bytes: Uint8Array): Promise<number> {
+  override async write(bytes: Uint8Array): Promise<number> {
     const reply = this.#reply;
     reply.copy(bytes);
     const out = new ByteWriter();
@@ -166,14 +147,8 @@ class BinaryConnection implements Connection {
     reply.clear();
     reply.copy(rest);
     for (let sent = 0; sent < out.length;) {
-      sent += await this.#connection.write(out.bytes.subarray(sent, out.length));
+      sent += await this.inner.write(out.bytes.subarray(sent, out.length));
     }
     return bytes.length;
-  }
-  closeWrite(): Promise<void> {
-    return this.#connection.closeWrite();
-  }
-  close(): void {
-    this.#connection.close();
   }
 }

@@ -20,8 +20,6 @@ import { CommandWriter } from "../wire/command_writer.ts";
 const DIGITS_MAX = 15;
 /** Where the name of an option begins behind `$4 CR LF`. */
 const NAME_START = 4;
-/** A buffer that has grown above this is freed. */
-const BUFFER_BYTES_MAX = 64 * 1024;
 
 /** The options of SET and GETEX, as one number: these flags, and above them the index of the expiry time. */
 export const SetOption = {
@@ -268,8 +266,7 @@ class OptionWriter {
     const { bytes, start, end, argCount, offsets } = write;
     const out = this.#out;
     const request = this.#request;
-    if (out.bytes.length > BUFFER_BYTES_MAX) out.bytes = new Uint8Array(0);
-    out.clear();
+    out.reset();
     out.reserve(end - start + 32);
     const nameStart = offsets[2 * timeArg - 3]! + 2;
     out.copy(bytes, start, start + nameStart);

@@ -19,8 +19,6 @@ import { ARRAY, BULK } from "./type_bytes.ts";
 const HEAD_BYTES_MAX = 64;
 /** The place for the number of a command's arguments, which is known at its end. */
 const COUNT = "0000000";
-/** A buffer that has grown above this is freed. */
-const BUFFER_BYTES_MAX = 64 * 1024;
 
 export class CommandWriter {
   /** Commands so far. */
@@ -41,8 +39,7 @@ export class CommandWriter {
 
   clear(): void {
     const out = this.#out;
-    if (out.bytes.length > BUFFER_BYTES_MAX) out.bytes = new Uint8Array(0);
-    out.clear();
+    out.reset();
     out.reserve(HEAD_BYTES_MAX);
     out.length = HEAD_BYTES_MAX;
     this.count = 0;

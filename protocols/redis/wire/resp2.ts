@@ -36,8 +36,6 @@ const NULL_BULK = "$-1\r\n";
 const NULL_ARRAY = "*-1\r\n";
 /** `txt:` */
 const FORMAT_BYTES = 4;
-/** A buffer that has grown above this is freed. */
-const BUFFER_BYTES_MAX = 64 * 1024;
 const TRUE = "t".charCodeAt(0);
 
 export class Resp2Replies {
@@ -65,8 +63,7 @@ export class Resp2Replies {
     const type = bytes[start]!;
     if (type === BULK || type === STATUS || type === INTEGER || type === ERROR) return reply;
     const out = this.#out;
-    if (out.bytes.length > BUFFER_BYTES_MAX) out.bytes = new Uint8Array(1024);
-    out.clear();
+    out.reset();
     this.#bytes = bytes;
     this.#next = start;
     if (transaction === undefined || type !== ARRAY) this.#reply(command, argCount);

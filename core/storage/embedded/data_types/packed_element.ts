@@ -2,6 +2,7 @@
  * An element of a list in memory: `length | bytes | length`, so that a list can be read in both directions. A length
  * below `LONG` takes one byte. Other lengths take four, and a byte `LONG` on the outer side.
  */
+import { writeLength } from "../../../lib/binary_codec.ts";
 import { copyBytes } from "../../../lib/bytes.ts";
 
 export const LONG = 255;
@@ -20,14 +21,8 @@ export function writeElement(bytes: Uint8Array, offset: number, source: Uint8Arr
     return;
   }
   bytes[offset] = LONG;
-  writeLength(bytes, offset + 1, length);
+  writeLength(length, bytes, offset + 1);
   const end = copyBytes(source, from, to, bytes, offset + 5);
-  writeLength(bytes, end, length);
+  writeLength(length, bytes, end);
   bytes[end + 4] = LONG;
-}
-function writeLength(bytes: Uint8Array, offset: number, length: number): void {
-  for (let i = 0; i < 4; i++) bytes[offset + i] = length >>> (8 * i);
-}
-export function readLength(bytes: Uint8Array, offset: number): number {
-  return bytes[offset]! | (bytes[offset + 1]! << 8) | (bytes[offset + 2]! << 16) | (bytes[offset + 3]! << 24);
 }

@@ -14,10 +14,11 @@
  *     list.seek(2, size);      // between the second and the third element
  *     list.next();             // the third one is now list.bytes[list.start, list.end)
  */
+import { readLength } from "../../../lib/binary_codec.ts";
 import { copyBytes, equalBytes, NO_BYTES } from "../../../lib/bytes.ts";
 import type { ValueWriter } from "../../../reply_writer.ts";
 import type { Arena } from "../memory/arena.ts";
-import { LONG, readLength, sizeOf, writeElement } from "./packed_element.ts";
+import { LONG, sizeOf, writeElement } from "./packed_element.ts";
 
 export const End = { Left: 0, Right: 1 } as const;
 export type End = typeof End[keyof typeof End];

@@ -2,10 +2,10 @@
  * Makes the changes of a file again, with the methods that made them first. A change of a key that doesn't exist is
  * skipped: its first part was in a segment that is no longer needed, and its full state follows.
  */
-import { BinaryError, type BinaryReader, byteString, integer } from "../../../lib/binary_codec.ts";
-import { decode, NO_BYTES } from "../../../lib/bytes.ts";
+import { BinaryError, BinaryReader, byteString, integer, readFixed } from "../../../lib/binary_codec.ts";
+import { copyBytes, decode, NO_BYTES } from "../../../lib/bytes.ts";
 import type { End } from "../data_types/lists.ts";
-import type { ConsumerGroup } from "../data_types/stream_id.ts";
+import { type ConsumerGroup, idOfBytes, type StreamId } from "../data_types/stream_id.ts";
 import { StringForm } from "../data_types/strings.ts";
 import type { Dataset } from "../dataset.ts";
 import type { Contents } from "./contents.ts";
@@ -13,7 +13,6 @@ import type { StoredLogs } from "./stored_logs.ts";
 import { hashOf } from "../memory/hash.ts";
 import { KeyType } from "../schema.ts";
 import { ChangeKind } from "./change_buffer.ts";
-import { ChangeInput } from "./change_input.ts";
 import { leaveInFile } from "./key_state.ts";
 import { LookAhead } from "./look_ahead.ts";
 
@@ -420,5 +419,39 @@ export function readNodeChange(
       return logs.delete(number());
     default:
       throw new Error(`unknown change ${kind}`);
+  }
+}
+
+const TIME_BYTES = 7;
+const DOUBLE_BYTES = 8;
+const ID_BYTES = 16;
+const double = new DataView(new ArrayBuffer(DOUBLE_BYTES));
+const doubleBytes = new Uint8Array(double.buffer);
+
+/** Reads the fields of changes: see change_buffer.ts. */
+class ChangeInput extends BinaryReader {
+  /** Skips bytes behind their length, up to `offset`. Returns the offset of the first one. */
+  skip(): number {
+    return this.take(integer.read(this));
+  }
+  /** The same bytes, borrowed. */
+  borrow(): Uint8Array {
+    const start = this.skip();
+    return this.bytes.subarray(start, this.offset);
+  }
+  number(): number {
+    return integer.read(this);
+  }
+  time(): number {
+    return readFixed(this.bytes, this.take(TIME_BYTES));
+  }
+  double(): number {
+    const start = this.take(DOUBLE_BYTES);
+    copyBytes(this.bytes, start, this.offset, doubleBytes, 0);
+    return double.getFloat64(0);
+  }
+  streamId(): StreamId {
+    const start = this.take(ID_BYTES);
+    return idOfBytes(this.bytes.subarray(start));
   }
 }

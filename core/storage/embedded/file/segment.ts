@@ -30,13 +30,6 @@ const LENGTH_BYTES = 8;
  */
 export type BatchVisitor = (bytes: Uint8Array, start: number, end: number, offset: number) => void;
 
-/** True if the file is one of these, of whatever version. */
-export function isSegment(path: string): boolean {
-  using file = Deno.openSync(path);
-  const magic = new Uint8Array(MAGIC.length);
-  return file.readSync(magic) === magic.length && equalBytes(magic, 0, magic.length, MAGIC);
-}
-
 interface Window {
   bytes: Uint8Array;
   /** The offset of its first byte in the file. */

@@ -19,8 +19,8 @@ export const SHARED_BYTES_MIN = 24;
 const TRIES = 4;
 /** Limits the comparisons for an entry to this multiple of its length. */
 const EFFORT = 8;
-/** A buffer that has grown beyond this is released. */
-const RETAINED_BYTES_MAX = 64 << 10;
+/** A longer list of values is freed with its batch. */
+const RETAINED_LENGTH_MAX = 1 << 16;
 
 export class SharedValues {
   /** The start and the end of each value in the batch. */
@@ -31,7 +31,7 @@ export class SharedValues {
   /** What `#next` was for the latest entry that had new values. */
   #latest = 0;
   #comparisonsLeft = 0;
-  #out = new ByteWriter();
+  readonly #out = new ByteWriter();
 
   /** The batch has a value at `[start, end)`. */
   add(start: number, end: number): void {
@@ -41,8 +41,8 @@ export class SharedValues {
   /** Another batch begins. */
   clear(): void {
     this.#length = this.#next = this.#latest = 0;
-    if (this.#values.length > RETAINED_BYTES_MAX) this.#values.length = 0;
-    if (this.#out.bytes.length > RETAINED_BYTES_MAX) this.#out = new ByteWriter();
+    if (this.#values.length > RETAINED_LENGTH_MAX) this.#values.length = 0;
+    this.#out.reset();
   }
 
   /**

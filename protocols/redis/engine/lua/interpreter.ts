@@ -153,9 +153,6 @@ export class Lua {
     const end = bytes.indexOf(0);
     return decode(bytes, 0, end < 0 ? bytes.length : end);
   }
-  lengthOf(index: number): number {
-    return this.#wasm.lua_objlen(this.#state, index);
-  }
 
   // ---- Pushing values
   pushNil(): void {

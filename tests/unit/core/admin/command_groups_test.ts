@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { type CommandGroup, countGroup } from "../../../../core/admin/command_groups.ts";
+import { type CommandGroup, countGroup } from "../../../../core/admin/stats_snapshot.ts";
 import { serverFields } from "../../../../core/admin/stats_table.ts";
 import { RedisProtocol } from "../../../../protocols/redis/mod.ts";
 
