@@ -11,7 +11,7 @@ const layouts = [
   { name: "a rack of two nodes", racks: 1, nodes: 2 },
   { name: "three racks of two nodes", racks: 3, nodes: 2 },
 ] as const;
-const loads = [{ clients: 50, depth: 1, requests: 100_000 }, { clients: 50, depth: 16, requests: 600_000 }] as const;
+const loads = [{ clients: 50, depth: 1, requests: 50_000 }, { clients: 50, depth: 16, requests: 300_000 }] as const;
 const options = ["redis_cluster: true", "redis_cluster_port_offset: 700", "hash: redis_slots"];
 
 function startLayout({ racks, nodes }: typeof layouts[number]): Promise<ProcessCluster> {
@@ -57,8 +57,11 @@ export async function benchClusterClients(flags: BenchFlags, stop: AbortSignal):
         // Round 0 warms up.
         for (let round = flags.quick ? 1 : 0; round <= flags.rounds; round++) {
           for (const [i, mode] of modes.entries()) {
-            if (stop.aborted) return `${lines.join("\n")}\n`;
-            const result = await measure(cluster, count, [...args, ...mode]);
+            const result = await measure(cluster, count, [...args, ...mode]).catch((error) => {
+              // The signal may have ended redis-benchmark, too.
+              if (!stop.aborted) throw error;
+            });
+            if (result === undefined || stop.aborted) return `${lines.join("\n")}\n`;
             if (round > 0) results[i]!.push(result);
           }
         }
@@ -67,6 +70,7 @@ export async function benchClusterClients(flags: BenchFlags, stop: AbortSignal):
           return `${rate} | ${median(rounds.map(({ cpuUs }) => cpuUs)).toFixed(2)}`;
         });
         lines.push(`| ${layout.name} | ${clients}x${depth} | ${command} | ${plain} | ${direct} |`);
+        console.error(lines.at(-1));
       }
     }
   }

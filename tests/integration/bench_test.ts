@@ -1,7 +1,7 @@
 /** The benchmarks run and report results. With a few hundred requests each, the results themselves mean nothing. */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { until } from "../support/program.ts";
-import { testWith } from "../support/real_servers.ts";
+import { LOOPBACK_ADDRESSES, testWith } from "../support/real_servers.ts";
 
 const main = new URL("../bench/main.ts", import.meta.url).pathname;
 
@@ -36,6 +36,12 @@ function isAlive(pid: string): boolean {
 }
 
 const programs = ["redis-server", "redis-benchmark"];
+
+testWith([...programs, LOOPBACK_ADDRESSES], "bench cluster_clients prints both kinds of clients in a row", async () => {
+  const { rows } = await bench("cluster_clients", "--contenders", "a rack", "--commands", "GET", "--loads", "50x16");
+  const row = rows.find((row) => row[1] === "a rack of two nodes")!;
+  assertEquals(row.slice(4, 8).map((cell) => /^[\d,.]+$/.test(cell)), [true, true, true, true]);
+});
 
 testWith(programs, "bench single prints a row for every contender and command", async () => {
   const { rows, progress } = await bench("single", "--commands", "PING_BULK,SET", "--contenders", "node");
