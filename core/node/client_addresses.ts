@@ -3,7 +3,7 @@
  * (peers.ts). When a node can't serve clients any more, those of this node are told (`Protocol.lostMessages`).
  */
 import type { DataStore } from "../datastore.ts";
-import type { NodeState } from "../node_state.ts";
+import { Kinds, type NodeState } from "../node_state.ts";
 import type { ClientAddress } from "../client_view.ts";
 import type { NodeView } from "../node_view.ts";
 import type { ReportedClientPorts } from "../node_report.ts";
@@ -118,7 +118,13 @@ export class ClientAddresses {
         .flatMap((node) => this.addressOf(node, end) ?? []);
       if (found.length > 0) return found;
     }
-    return [];
+    const own = this.isLastResort ? this.addressOf(this.#node.topology.local, end) : undefined;
+    return own === undefined ? [] : [own];
+  }
+  /** Clients are sent to this node if none is ready. If all are full, for example, they can still read and delete. */
+  get isLastResort(): boolean {
+    const { serving, clientOutage } = this.#node;
+    return serving && ((clientOutage?.kinds ?? Kinds.None) & Kinds.Reads) === 0;
   }
 
   /** Tells the other nodes if this one has become ready, or no longer is. */

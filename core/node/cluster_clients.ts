@@ -10,7 +10,6 @@
 import { createHash } from "node:crypto";
 import { Consistency } from "../consistency.ts";
 import { ByteWriter } from "../lib/bytes.ts";
-import { Kinds } from "../node_state.ts";
 import type { LogReport, NodeView } from "../node_view.ts";
 import { locationOf } from "../replication/cluster/locations.ts";
 import { Reply, ReplyKind } from "../reply.ts";
@@ -43,7 +42,7 @@ interface CurrentMap extends SlotMap {
 }
 
 /** What it needs of its node. */
-type ClusterNode = Pick<NodeView, "clientOutage" | "levels"> & PeersNode & {
+type ClusterNode = Pick<NodeView, "levels"> & PeersNode & {
   readonly clientAddresses: ClientAddresses;
   readonly coordinator: RequestSink;
   readonly partitioner: Partitioner;
@@ -69,13 +68,11 @@ export class ClusterClients implements ClusterClientsView, RequestSink {
   }
 
   #refresh(usesTls: boolean): CurrentMap {
-    const { topology, clientAddresses, logs, options, clock, clientOutage } = this.#node;
+    const { topology, clientAddresses, logs, options, clock } = this.#node;
     const end = { host: undefined, usesTls };
     const hasPort = topology.nodes.filter((node) => clientAddresses.addressOf(node, end, true) !== undefined);
     const ready = new Set(hasPort.filter((node) => clientAddresses.isReady(node)).map(({ index }) => index));
-    // If no node can write, for example because all are full, clients can still read and delete.
-    const canRead = ((clientOutage?.kinds ?? Kinds.None) & Kinds.Reads) === 0;
-    if (ready.size === 0 && canRead && hasPort.includes(topology.local)) ready.add(SELF);
+    if (ready.size === 0 && clientAddresses.isLastResort && hasPort.includes(topology.local)) ready.add(SELF);
     const primaries = new Map<number, number>();
     for (const { replicaSet, primary } of logs.report()?.replicaSets ?? []) {
       const isLocal = primary !== undefined && topology.nodes[primary]!.datacenter === topology.local.datacenter;

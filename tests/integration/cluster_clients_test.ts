@@ -6,6 +6,7 @@ import { Consistency } from "../../core/consistency.ts";
 import { buildTopology } from "../../core/ring/topology.ts";
 import { CertificateFolder, TestAuthority } from "../support/certificates.ts";
 import { freePort, until } from "../support/program.ts";
+import { startRedis, testWith } from "../support/real_servers.ts";
 import { type Arg, RespClient } from "../support/resp_client.ts";
 import { startCluster, startEmbeddedNode, type TestNode } from "../support/test_node.ts";
 
@@ -211,6 +212,33 @@ Deno.test("with another hash all nodes are masters, no client gets MOVED, and ea
   });
   await checkShares(enabled[1]!, keys);
   for (const node of enabled) assertEquals((await call(clusterPortOf(node), "SET", KEY, 1)).text, "OK");
+});
+
+testWith(["redis-server"], "in front of Redis servers, the masters share the keys, and slots are counted", async () => {
+  await using stack = new AsyncDisposableStack();
+  const own: Partial<Conf>[] = [];
+  for (let i = 0; i < 4; i++) {
+    const { host, port } = stack.use(await startRedis());
+    own.push({ server: { kind: "tcp", host, port, name: "redis" } });
+  }
+  await using nodes = await Nodes.start(2, 2, bySlots, own);
+  await until("there are logs", () => nodes.all.every(({ running }) => running.node.logs.hasLogs));
+  const [master, replica] = await nodes.ownersOfKey() as [TestNode, TestNode];
+  await untilMoved(replica, master, "GET", KEY);
+  assert((await checkShares(replica, await fill(replica, 100))).every((size) => size > 30));
+  await call(replica.port, "MSET", `{${KEY}}a`, 1, `{${KEY}}b`, 2);
+  assertEquals((await call(replica.port, "CLUSTER", "COUNTKEYSINSLOT", 12182)).text, "2");
+});
+
+Deno.test("a node that can only read names itself if no other one is ready", async () => {
+  await using nodes = await Nodes.start(2, 1, { ...bySlots, readConsistency: Consistency.One });
+  await nodes.ownersOfKey();
+  const [left, stopped] = nodes.all as [TestNode, TestNode];
+  await stopped.running.stop();
+  await until("writes fail", () => left.running.node.clientOutage !== undefined);
+  assertEquals(await portsBySlots(left), [[clusterPortOf(left)]]);
+  const address = await call(left.port, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "any");
+  assertEquals(address.items![1]!.text, String(left.port));
 });
 
 Deno.test("after a change of the ring, the former owner of a slot names the new one", async () => {
