@@ -38,7 +38,7 @@ const nodeReplicas = looseObject({
 
 const ringNode = looseObject({
   ...nodeAddress,
-  /** In decimal, from 0 to 2 ** 32 - 1. */
+  /** The tokens in decimal, from 0 to 2 ** 32 - 1. */
   tokens: array(string()),
   /** Its part of its rack's keys. */
   ownership_percent: number(),

@@ -42,7 +42,7 @@ export interface CopyCodec {
   digest(keys: readonly Uint8Array[], cursor: string | undefined): Request;
   /** What a node asks its datastore to answer `digest`. */
   questionFor(digest: Request, nowMs: number): Question;
-  /** By key; undefined for one that the node doesn't have. */
+  /** Returns a digest for each key; undefined for one that the node doesn't have. */
   readDigests(reply: Reply): readonly (CopyDigest | undefined)[];
   addDigests(a: bigint, b: bigint): bigint;
 

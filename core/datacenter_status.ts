@@ -36,7 +36,7 @@ export interface DatacenterLink {
   readonly datacenter: string;
   /** How long the node has heard nothing from it, ms. */
   readonly silentMs: number;
-  /** Of the keys whose primary is this node. Undefined if replicas share no logs. */
+  /** The backlog of the keys whose primary is this node. Undefined if replicas share no logs. */
   readonly backlog?: DatacenterBacklog | undefined;
   /** The most writes that the backlog had since the datacenter was cut off. */
   readonly waited: number;

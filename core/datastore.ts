@@ -14,7 +14,7 @@ export const ChangeKind = {
   Unknown: "unknown",
   /** A client of the sending node writes these keys. */
   Written: "written",
-  /** In place of keys: what clients have changed of the users (node/user_changes.ts). */
+  /** The message has no keys, but what clients have changed of the users (node/user_changes.ts). */
   Users: "users",
   /** The node is to write its ACL file. */
   SaveUsers: "save users",
@@ -34,9 +34,9 @@ export interface DataStore extends Replica {
   scaleTimeout?(factor: number): void;
   /** Number of keys; the embedded engine alone knows it. */
   keyCount?(): number;
-  /** Number of keys that were removed because they had expired, likewise. */
+  /** Number of keys that were removed because they had expired; the embedded engine alone knows it. */
   readonly expiredKeys?: number;
-  /** For replicas that share a log. Undefined if the datastore can't have them. */
+  /** Stores replicas that share a log. Undefined if the datastore can't have them. */
   readonly logDatastore?: LogDatastore | undefined;
   /** The classes of keyspace events that the node itself needs, in Redis' form. */
   readonly neededEvents?: string;

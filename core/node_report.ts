@@ -56,7 +56,7 @@ const link = object({
 });
 
 const report = object({
-  /** With `rack` and one of its tokens, this tells the node from all others in the ring. */
+  /** The datacenter, the rack and one of its tokens tell the node from all others in the ring. */
   datacenter: string(),
   rack: string(),
   token: number(),

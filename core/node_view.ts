@@ -106,17 +106,17 @@ export interface LogReport {
   readonly entryBytes: number;
   /** Names of keys whose entries have left the logs. */
   readonly keyNames: number;
-  /** Of the replicas that follow this node, the one that is furthest behind. */
+  /** The lag of the replica that is furthest behind, among those that follow this node. */
   readonly lagEntries: number;
   readonly lagMs: number;
-  /** Of the writes that another datacenter lacks, the age of the oldest one. */
+  /** The age of the oldest write that another datacenter lacks. */
   readonly datacenterLagMs: number;
   readonly divergentMerged: number;
   readonly divergentDiscarded: number;
   readonly requestsRetried: number;
   readonly keysCopied: number;
   readonly repliesDiffered: number;
-  /** Those of this datacenter and of all others. */
+  /** The replica sets of this datacenter and of all others. */
   readonly replicaSets: readonly ReplicaSetReport[];
 }
 
@@ -148,7 +148,7 @@ export interface NodeView {
   readonly buffers: BufferUsage;
   readonly pubsub: PubSub;
   readonly gate: RequestGate;
-  /** For clients that cache keys. */
+  /** Tells clients that cache keys when these change. */
   readonly tracking: Tracking;
   readonly keyChanges: Pick<KeyChanges, "isPossible" | "receive" | "whenReady">;
   /** The datastore as the state of this node allows it to be used. */
@@ -174,7 +174,9 @@ export interface NodeView {
   readonly users: UserDirectory | undefined;
   readonly sharedUsers: UserSharing;
   readonly clientAddresses: {
-    /** Of the nodes that are ready in the nearest datacenter that has some, the nearest first. `local`: see ClientView. */
+    /**
+     * Addresses of the ready nodes in the nearest datacenter that has some, the nearest first. `local`: see ClientView.
+     */
     find(local: string): readonly ClientAddress[];
   };
   /** Undefined without the option redis_cluster. */

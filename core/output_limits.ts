@@ -2,7 +2,7 @@
 export interface OutputLimit {
   /** A client with more unread bytes is closed; 0 for no limit. */
   readonly hardBytes: number;
-  /** The same for a client that has had more for `softSeconds`. */
+  /** A client is closed if it has had more unread bytes than this for `softSeconds`. */
   readonly softBytes: number;
   readonly softSeconds: number;
 }

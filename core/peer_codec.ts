@@ -14,7 +14,7 @@ export const PeerMessage = {
   Forward: 2,
   Reply: 3,
   /**
-   * Of this program, like the following. They are sent only to nodes that aren't legacy; C Dynomite would skip them.
+   * This kind and the following are sent only to nodes that aren't legacy; C Dynomite would skip them.
    */
   Gossip: 4,
   /** What clients subscribe to (pubsub/announcer.ts). */
@@ -36,7 +36,7 @@ export type Notice =
   | typeof PeerMessage.Report;
 /** The largest one that is accepted. */
 export const NOTICE_BYTES_MAX = 64 * 1024;
-/** The same for `PeerMessage.Log`, which carries the values of keys. */
+/** Limit of a notice with `PeerMessage.Log`, which carries the values of keys. */
 export const LOG_NOTICE_BYTES_MAX: number = 2 ** 31 - 1;
 /** Receives the notices of one connection: `bytes[start, end)`, borrowed for the call. Must not block or throw. */
 export type NoticeHandler = (kind: Notice, bytes: Uint8Array, start: number, end: number) => void;

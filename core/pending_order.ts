@@ -14,7 +14,7 @@
  */
 import type { RingBuffer } from "./lib/ring_buffer.ts";
 
-/** In place of a request's number. */
+/** Stands for no request. */
 const NONE = -1;
 const NO_KEYS = new Int32Array(0);
 /** Above this number of keys, a write waits whatever its key is. */
@@ -62,7 +62,7 @@ export class PendingOrder {
     }
     this.#keys[this.#keyCount++] = keyHash;
   }
-  /** The same for a read of all keys. */
+  /** Takes note of a read of all keys. */
   addReadOfAll(number: number): void {
     this.#read = number;
     this.#keyCount = KEYS_MAX + 1;

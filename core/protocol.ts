@@ -178,7 +178,7 @@ export interface TransactionCodec {
 
 /** The messages that are published in a datastore itself, such as those of scripts. */
 export interface DatastoreMessages {
-  /** Of the connection that gets them. */
+  /** The reply format of the connection that gets the messages. */
   readonly replyFormat: number;
   /** Logs in, and subscribes to all messages. */
   handshake(credentials: Credentials): Handshake;
@@ -233,7 +233,7 @@ export interface Protocol {
    * the option sentinel_masters.
    */
   lostMessages?(lost: ClientAddress, next: ClientAddress, names: readonly string[]): readonly Request[];
-  /** For protocols with users. */
+  /** Defined if the protocol has users. */
   createUsers?(password: string | undefined): UserDirectory;
 
   /**
@@ -273,22 +273,22 @@ export interface Protocol {
     keys: KeyCopies,
   ): void;
 
-  /** For protocols with commands that have Merge.Cursor. */
+  /** Defined if the protocol has commands with Merge.Cursor. */
   readonly scan?: ScanCodec;
-  /** For protocols with cluster clients. */
+  /** Defined if the protocol has cluster clients. */
   readonly slots?: SlotCodec;
-  /** For protocols with transactions. */
+  /** Defined if the protocol has transactions. */
   readonly transactions?: TransactionCodec;
-  /** For protocols with commands that can have an expiry time. */
+  /** Defined if commands can have an expiry time. */
   readonly expiry?: ExpiryCodec;
-  /** For protocols whose writes can be logged. */
+  /** Defined if writes can be logged. */
   readonly effects?: EffectCodec;
-  /** For protocols whose copies can be compared. */
+  /** Defined if copies can be compared. */
   readonly copies?: CopyCodec;
-  /** For protocols with commands that wait. */
+  /** Defined if the protocol has commands that wait. */
   readonly blocking?: BlockingCodec;
   readonly copiesWait?: CopiesWaitCodec;
-  /** For protocols whose clients can pause and monitor others. */
+  /** Defined if clients can pause and monitor others. */
   readonly gate?: GateCodec;
 
   /**
@@ -297,10 +297,10 @@ export interface Protocol {
    * `pattern` is the one that the client subscribes to; undefined if it subscribes to the channel itself.
    */
   writeMessage?(request: Request, pattern: Uint8Array | undefined, replyFormat: number, out: ByteWriter): void;
-  /** For protocols whose datastores publish messages too. */
+  /** Defined if datastores publish messages too. */
   readonly datastoreMessages?: DatastoreMessages;
 
-  /** For protocols whose clients can cache keys: the changes that their datastores tell. */
+  /** The changes that datastores tell. Defined if clients can cache keys. */
   readonly datastoreChanges?: Omit<DatastoreMessages, "eventOf"> & {
     /** Returns a message: its first argument is the kind, the others are keys. */
     build(kind: ChangeKind, keys?: readonly Uint8Array[]): Request;

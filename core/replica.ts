@@ -23,9 +23,9 @@ export const SendFlags = {
  * request sent to a replica that isn't up fails at once.
  */
 export interface Replica {
-  /** For logs and errors: `127.0.0.1:6379`, `embedded`. */
+  /** Its name in logs and errors: `127.0.0.1:6379`, `embedded`. */
   readonly name: string;
-  /** For errors: its rack, with the datacenter if that is another one: `rack2`, `dc2/rack1`. */
+  /** Its rack in errors, with the datacenter if that is another one: `rack2`, `dc2/rack1`. */
   readonly rack?: string;
   readonly up: boolean;
   /** It knows the first reply format only: a C Dynomite node. */
@@ -66,7 +66,7 @@ export interface Replica {
 
 /** Carries the requests of one client alone: WATCH, and the transaction that depends on it. */
 export interface DedicatedLink {
-  /** As `Replica.send`. Fails if the link was lost since it was opened, because the watched keys are lost with it. */
+  /** Like `Replica.send`. Fails if the link was lost since it was opened, because the watched keys are lost with it. */
   send(request: Request, sink: ReplySink, target: number, flags?: number): void;
   /** The client doesn't watch keys any more. It must not use the link afterwards. */
   release(): void;

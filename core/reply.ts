@@ -84,7 +84,7 @@ export class Failure {
     readonly action?: string,
     readonly canRetry: boolean = retryable.has(kind),
   ) {}
-  /** The same failure of a request that has run elsewhere, or may have. */
+  /** Returns this failure for a request that has run elsewhere, or may have. */
   withoutRetry(): Failure {
     const { kind, source, text, action, canRetry } = this;
     return canRetry ? new Failure(kind, source, text, action, false) : this;
@@ -95,7 +95,7 @@ export class Failure {
   }
 }
 
-/** Of an error reply, for logs. */
+/** Logs show this much of an error reply. */
 const ERROR_BYTES_MAX = 200;
 
 /** A datastore's error reply as a failure, for the log of missed writes. */
@@ -122,5 +122,5 @@ export interface ReplySink {
   onSlow?(target: number): ReplySink | undefined;
 }
 
-/** For a request whose reply nothing waits for. */
+/** The sink of a request whose reply nothing waits for. */
 export const noSink: ReplySink = { onReply: () => false, onFailure() {} };

@@ -24,7 +24,7 @@ import { RingBuffer } from "./lib/ring_buffer.ts";
 import type { InboundMeasures } from "./stats/measures.ts";
 import type { RequestTrace } from "./tracer.ts";
 
-/** In place of a retry's number: there is no other replica to try. */
+/** The number of a retry if there is no other replica to try. */
 export const NO_RETRY = -1;
 
 /** Reads in flight that can be sent to another replica, by number. */
@@ -72,7 +72,7 @@ export interface ReplyQueueParts {
   readonly retries: Retries;
 }
 
-/** In place of the time at which a request was submitted: the entry belongs to none. */
+/** The time of submission of an entry that belongs to no request. */
 const NO_REQUEST = -1;
 
 export class ReplyQueue implements RetryingSink {
@@ -152,7 +152,7 @@ export class ReplyQueue implements RetryingSink {
   push(quiet = 0, _text?: Request): number {
     return this.#add(quiet);
   }
-  /** The same for a request that joins a transaction: it is counted when the transaction is executed. */
+  /** Like `push`, for a request that joins a transaction: it is counted when the transaction is executed. */
   pushQueued(): number {
     return this.#add(0);
   }
@@ -250,7 +250,7 @@ export class ReplyQueue implements RetryingSink {
     this.#parts.measures.latencyUs.record(durationUs);
   }
 
-  /** The same if the reply isn't in `out` yet. The request arrived in this tick. */
+  /** Like `answered`, for a reply that isn't in `out` yet. The request arrived in this tick. */
   replyAtOnce(reply: Reply): void {
     this.emit(reply);
     this.out.scheduleFlush();

@@ -32,11 +32,11 @@ export type Routing = typeof Routing[keyof typeof Routing];
 
 /** How far a request that this node receives still has to go. It depends on the sender. */
 export const Scope = {
-  /** From a client: to all replicas that its consistency level needs. */
+  /** A client's request goes to all replicas that its consistency level needs. */
   Ring: 0,
-  /** From a node of another datacenter: to the racks of this datacenter. */
+  /** A request from a node of another datacenter goes to the racks of this datacenter. */
   Datacenter: 1,
-  /** From a node that has planned it: to this node's data store, whichever keys it owns. */
+  /** A request that another node has planned goes to this node's datastore, whichever keys it owns. */
   Node: 2,
 } as const;
 export type Scope = typeof Scope[keyof typeof Scope];
@@ -99,7 +99,7 @@ export type Span = typeof Span[keyof typeof Span];
 
 /** One row of a protocol's command table. */
 export interface Command {
-  /** In lower case; a subcommand as `container|sub`, e.g. `object|encoding`. */
+  /** The name in lower case; that of a subcommand is `container|sub`, e.g. `object|encoding`. */
   readonly name: string;
   /** Index of the row in `Protocol.commands`. */
   readonly id: number;
@@ -125,7 +125,7 @@ export interface Command {
   readonly changesUsers?: boolean;
   /** Routing.Local: the answer may need figures of the datastores (`Protocol.ask`). */
   readonly asksDatastores?: boolean;
-  /** With `asksDatastores`: it waits until enough copies have the client's writes (CopiesWaitCodec). */
+  /** It waits until enough copies have the client's writes (CopiesWaitCodec). Needs `asksDatastores`. */
   readonly awaitsCopies?: boolean;
   /**
    * A datastore executes it during another request, so it must not wait behind that one (SCRIPT KILL, FUNCTION STATS).
@@ -197,7 +197,7 @@ export class Request {
    */
   linkDatabase = 0;
   scope: Scope = Scope.Ring;
-  /** The same for all requests of one connection. A pool chooses the link by it, which keeps their order. */
+  /** A number that all requests of one connection share. A pool chooses the link by it, which keeps their order. */
   affinity = 0;
   /** An earlier write of the same client has no reply yet. Only set while replica sets have logs. */
   followsWrite = false;
@@ -307,7 +307,7 @@ function doubled(array: Int32Array): Int32Array {
 
 const ARGS_MAX = 32;
 const ARG_BYTES_MAX = 128;
-/** In place of a length above `ARG_BYTES_MAX`, which follows in four bytes. */
+/** Stands for a length above `ARG_BYTES_MAX`, which follows in four bytes. */
 const LONG = 255;
 export const TEXT_BYTES_MAX = ARGS_MAX * (1 + 4 + ARG_BYTES_MAX);
 

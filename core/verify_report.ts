@@ -10,7 +10,7 @@ export interface VerifyReport {
   /** Keys whose copies were compared, and those of them whose copies differ. */
   readonly comparedKeys: number;
   readonly differentKeys: number;
-  /** Of the keys that differ, those that are equal now. */
+  /** Number of keys that differed and are equal now. */
   readonly repairedKeys: number;
   /** Keys that were written too often to tell. */
   readonly changingKeys: number;
@@ -22,7 +22,7 @@ export interface VerifyReport {
 
 export interface DifferentKey {
   readonly database: number;
-  /** In latin-1. */
+  /** The name in latin-1. */
   readonly key: string;
   /** Equal copies have the same group, from 0; undefined for a node that lacks the key. */
   readonly copies: readonly { readonly node: number; readonly group: number | undefined }[];

@@ -26,7 +26,7 @@ export interface EndpointState {
   readonly generation: number;
   /** Version of the last heartbeat. */
   readonly heartbeat: number;
-  /** By ApplicationState. */
+  /** The values by ApplicationState. */
   readonly values: ReadonlyMap<number, VersionedValue>;
 }
 

@@ -76,7 +76,7 @@ export function describeMissingData(
   return lines;
 }
 
-/** By rack: all its tokens with their owners, as a string to compare. */
+/** Returns for each rack all its tokens with their owners, as a string to compare. */
 function tokenOwnersByRack(nodes: readonly NodeDescription[]): ReadonlyMap<string, string> {
   const owners = new Map<string, string[]>();
   for (const node of nodes) {

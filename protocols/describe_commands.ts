@@ -84,7 +84,7 @@ function format(protocol: string, names: readonly string[]): string {
   return [...new Set(shown)].sort().map((name) => `\`${name}\``).join(" ");
 }
 
-/** Without the padding that `deno fmt` would add. */
+/** Returns a Markdown table without the padding that `deno fmt` would add. */
 function table(columns: readonly string[], rows: readonly (readonly string[])[]): string {
   const lines = [columns, columns.map(() => "---"), ...rows].map((cells) => `| ${cells.join(" | ")} |`);
   return `<!-- deno-fmt-ignore-start -->\n\n${lines.join("\n")}\n\n<!-- deno-fmt-ignore-end -->\n`;

@@ -22,7 +22,7 @@ export interface RingNode {
   /** Its index in `Topology.nodes`; 0 is this node. */
   readonly index: number;
   readonly name: string;
-  /** Of the peer port. */
+  /** The address of the peer port. */
   readonly host: string;
   readonly port: number;
   readonly rack: string;
@@ -75,7 +75,7 @@ export interface PeerView {
     readonly lastError: string | undefined;
     /** Monotonic ms of the last byte received; -Infinity for never. */
     readonly lastByteAt: number;
-    /** By reply format. */
+    /** The links for each reply format. */
     readonly links: readonly (readonly LinkView[])[];
   };
 }
@@ -144,7 +144,7 @@ export interface AdminNode extends NodeView {
   };
   /** The links to other datacenters. */
   readonly datacenters: {
-    /** Those that are, or were, cut off. */
+    /** The other datacenters that are, or were, cut off. */
     readonly statuses: readonly DatacenterStatus[];
     /** The node at `host:port` is in a datacenter that this one can't reach. */
     isCutOff(address: string): boolean;

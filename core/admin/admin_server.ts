@@ -34,7 +34,7 @@ export interface AdminParts extends AcceptParts {
 export class AdminServer implements InboundPort {
   readonly #parts: AdminParts;
   readonly #routerParts: RouterParts;
-  /** With the real port once it listens. */
+  /** The address, with the real port once it listens. */
   #address: Address & { kind: "tcp" };
   #accepting: AcceptLoop | undefined;
   /** The least recently used one first. */

@@ -142,7 +142,7 @@ function writeRequests(node: AdminNode, out: MetricsText): void {
   }
 }
 
-/** By `Access`. */
+/** The label of each value of `Access`. */
 const classNames = [] as string[];
 classNames[Access.None] = "other";
 classNames[Access.Read] = "read";

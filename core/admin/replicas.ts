@@ -2,7 +2,7 @@
 import type { NodeReplicas } from "../admin_bodies.ts";
 import type { LogReport, ReplicaLag, ReplicaSetReport } from "../node_view.ts";
 
-/** By node index. */
+/** Returns a function that describes the replicas of a node, by its index. */
 export function replicasByNode({ replicaSets }: LogReport): (node: number) => NodeReplicas {
   const byNode = Map.groupBy(
     replicaSets.flatMap(({ primary, replicas }) =>

@@ -15,7 +15,7 @@ interface Derived {
 }
 
 export class DerivedKeys {
-  /** By the name of the source, the oldest first. */
+  /** The derived keys by the name of their source, the oldest first. */
   readonly #derived = new Map<string, Derived>();
   readonly #keysReadBy: (effect: Effect) => readonly KeyName[];
   readonly #now: () => number;

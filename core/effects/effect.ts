@@ -66,7 +66,7 @@ export interface ClientCommand {
    * whether one of them exists. For a transaction: the watched keys, if none of them existed. Otherwise empty.
    */
   readonly awaited: readonly KeyName[];
-  /** For a transaction: it isn't run if one of these keys has changed. */
+  /** A transaction isn't run if one of these keys has changed. */
   readonly watched: WatchedKeys | undefined;
 }
 
@@ -120,7 +120,7 @@ export interface Effect {
   readonly database: number;
   /** Each key that it may change, in latin-1. */
   readonly keys: readonly string[];
-  /** For `Add` and `Remove`, in latin-1, and for snapshots; otherwise empty. */
+  /** The elements of an `Add`, a `Remove` or a snapshot, in latin-1; otherwise empty. */
   readonly elements: readonly string[];
   /** The result also depends on other keys, or on several of its own: RENAME, SUNIONSTORE, EVAL. */
   readonly readsOtherKeys: boolean;

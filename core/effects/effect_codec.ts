@@ -68,7 +68,7 @@ export interface EffectCodec extends Pick<ExpiryCodec, "withAbsoluteTimes"> {
    */
   effectOf(write: Request, nowMs: number, reply: Reply, state?: Reply): Request | undefined;
   /**
-   * The same for other datacenters, whose copies may have changed meanwhile: a pop removes the elements that the reply
+   * Like `effectOf`, for datacenters whose copies may have changed meanwhile: a pop removes the elements that the reply
    * names, and a float is added instead of set. Most effects are the same.
    */
   remoteEffectOf(write: Request, nowMs: number, reply: Reply, state?: Reply): Request | undefined;

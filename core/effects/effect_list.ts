@@ -255,7 +255,7 @@ export function writeEffect(
   writeArgs(request, elements, out);
   flag.write(readsOtherKeys, out);
 }
-/** In latin-1, as `Effect` has them. */
+/** Writes some arguments in latin-1, as `Effect` has them. */
 function writeArgs({ bytes, start, offsets }: Request, { args, count }: KeyList, out: ByteWriter): void {
   integer.write(count, out);
   for (let i = 0; i < count; i++) {

@@ -24,7 +24,7 @@ export interface Entry extends EntryHead {
   readonly operations: readonly Effect[];
   /** The client got its reply before a majority had the entry: it was written at `dc_one`. */
   readonly isRepliedEarly: boolean;
-  /** With `reply`: lets the primary answer a retry without running it again. Undefined if no client can retry it. */
+  /** This and `reply` let the primary answer a retry without running it again. Undefined if no client can retry it. */
   readonly request: RequestId | undefined;
   readonly isRetry: boolean;
   /** Empty if `request` is undefined. */

@@ -165,7 +165,7 @@ export interface ReplicaDatastore {
   readonly keyCount?: number | undefined;
   /** `apply` can refuse effects. Otherwise it applies all of them, unless it fails. */
   readonly canRefuse?: boolean;
-  /** Also on a follower, it deletes expired keys by itself, perhaps before the log says that they go on to exist. */
+  /** The datastore deletes expired keys by itself, also on a follower, perhaps before the log extends their lives. */
   readonly deletesExpired?: boolean;
   /**
    * Only with `deletesExpired`: keys whose values aren't those of the log, because the datastore had deleted them too

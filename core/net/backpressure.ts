@@ -95,7 +95,7 @@ export class Backpressure {
   get usedBytes(): number {
     return this.requests.usedBytes + this.replies.usedBytes + this.peerRequests.usedBytes + this.peerReplies.usedBytes;
   }
-  /** For statistics. */
+  /** The memory in use, for statistics. */
   get usage(): BufferUsage {
     return {
       usedBytes: this.usedBytes,

@@ -41,7 +41,7 @@ const State = {
   Open: 0,
   /** Accepts no more requests, and closes when all replies are sent. */
   Ending: 1,
-  /** The same because the node stops: closes although a read is pending. */
+  /** Like Ending, because the node stops: closes although a read is pending. */
   Draining: 2,
   Closed: 3,
 } as const;
@@ -339,7 +339,7 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
     return true;
   }
 
-  /** Those of peers name their databases. */
+  /** Sets the database of a client's request. Requests of peers name their databases. */
   #setDatabase(request: Request): void {
     request.database = this.session.database;
     if (request.command.access !== Access.None) this.#linkDatabase ??= request.database;

@@ -196,7 +196,7 @@ function textOf(request: Request): RequestText {
 }
 
 const TEXT_BYTES_MIN = 256;
-/** For one client: about 300 short requests. */
+/** Limit of the texts of one client: about 300 short requests. */
 const TEXT_BYTES_MAX = 16 * 1024;
 /** A larger buffer is freed when it holds no text. */
 const TEXT_BYTES_IDLE = 4 * 1024;
@@ -219,7 +219,7 @@ const WIDTH = 4;
  * remembered.
  */
 export class PendingRequests implements RequestText {
-  /** That of the reply queue. Entries that belong to no request are skipped. */
+  /** The ring buffer of the reply queue. Entries that belong to no request are skipped. */
   readonly #ring: RingBuffer;
   readonly #slowLog: SlowLog;
   #entries: Int32Array;

@@ -17,7 +17,7 @@ const IDLE_MS_MAX = 30_000;
 
 export interface DedicatedLinksParts {
   readonly linksMax: number;
-  /** For a client above the limit. */
+  /** The failure that a client above the limit gets. */
   readonly tooMany: Failure;
   /** Makes the datastore forget the watched keys. */
   readonly unwatch: Request;

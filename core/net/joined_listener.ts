@@ -3,7 +3,7 @@ import type { Address, Connection, Listener } from "../system/transport.ts";
 /** Several addresses as one listener. Its address is the first one. One `accept` may wait at a time. */
 export class JoinedListener implements Listener {
   readonly #listeners: readonly Listener[];
-  /** Those that wait for a connection, or have one in `#settled`. */
+  /** The listeners that wait for a connection, or have one in `#settled`. */
   readonly #busy = new Set<Listener>();
   /** Connections and errors that `accept` hasn't returned yet, at most one of each listener. */
   readonly #settled: { readonly listener: Listener; readonly outcome: Promise<Connection> }[] = [];

@@ -60,7 +60,7 @@ export class LogLink implements WriteOwner {
   /** Monotonic ms. */
   openedAt = -Infinity;
   sentBytes = 0;
-  /** At the last flush that found that the connection had taken something, or had nothing to send. */
+  /** The time of the last flush that found that the connection had taken something, or had nothing to send. */
   #movedAt = -Infinity;
   #notedBytes = 0;
   /** Where the payloads of this tick end, but for the last one. */

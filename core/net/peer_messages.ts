@@ -46,7 +46,7 @@ import type { LinkFraming } from "./upstream_options.ts";
  */
 abstract class PeerMessageParser<Payload extends Parser> implements Parser {
   protected readonly payload: Payload;
-  /** Of the last message. */
+  /** The envelope of the last message. */
   protected readonly envelope: Envelope;
   readonly #envelopes: EnvelopeParser;
   readonly #onNotice: NoticeHandler | undefined;
@@ -135,7 +135,7 @@ abstract class PeerMessageParser<Payload extends Parser> implements Parser {
 
 /** Requests of another node. */
 export class PeerRequestParser extends PeerMessageParser<RequestParser> implements RequestParser {
-  /** These describe the last request. */
+  /** This field and the following ones describe the last request. */
   id: number | bigint = 0;
   sameDatacenter = false;
   replyFormat = 0;

@@ -29,7 +29,7 @@ export class PeerReplyQueue extends ReplyQueue {
   #sameDatacenter = new Uint8Array(this.ring.capacity);
   #lengths = new Int32Array(this.ring.capacity);
 
-  /** By the number that the other node gave them. */
+  /** The blocked requests, by the number that the other node gave them. */
   readonly #blocked = new Map<number, BlockedRequest>();
 
   /** Each `push` is for the request that `next` holds then. */

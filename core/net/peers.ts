@@ -22,7 +22,7 @@ export class Peers {
   local: Replica;
   readonly #create: (node: PeerNode) => Peer;
   readonly #byKey = new Map<string, Peer>();
-  /** By `host:port`. */
+  /** The peers by `host:port`. */
   readonly #byAddress = new Map<string, Peer>();
   /** What is known of addresses: down by gossip, disabled by an operator, and states other than NORMAL. */
   readonly #down = new Set<string>();

@@ -41,7 +41,7 @@ export class ReadAhead {
     if (this.#hasEnded && this.#isWanted) this.#onEnd();
   }
 
-  /** As `Connection.read`. Returns first what was read ahead. */
+  /** Like `Connection.read`, but first returns what was read ahead. */
   async read(room: Uint8Array): Promise<number | null> {
     this.#isWanted = false;
     if (this.#start === this.#end) await this.#reading;

@@ -11,7 +11,7 @@ export class RequestBatch {
   readonly out = new ByteWriter(4096);
   /** Replies that are expected. */
   count = 0;
-  /** By reply. */
+  /** The sink of each reply. */
   readonly sinks: ReplySink[] = [];
   targets = new Int32Array(64);
   areWrites = new Uint8Array(64);

@@ -59,7 +59,7 @@ export interface UpstreamOptions {
 
 /** Shared by all links of a pool, which may change it while requests are in flight. */
 export interface LinkSettings {
-  /** For one reply; 0 for no timeout. */
+  /** Time limit for one reply; 0 for none. */
   timeoutMs: number;
   failures: LinkFailures;
 }
@@ -90,7 +90,7 @@ export interface LinkFraming {
   readonly transactions?: TransactionCodec | undefined;
   /** Database of the link, if the other side has several. */
   readonly database?: number;
-  /** For a peer whose protocol has commands that wait. */
+  /** Set for a peer whose protocol has commands that wait. */
   readonly blocking?: BlockingCodec | undefined;
   /**
    * Writes requests that change nothing, to find out if the other side is alive and can serve. Returns how many; the
@@ -104,7 +104,7 @@ export interface LinkFailures {
   readonly notConnected: Failure;
   readonly disconnected: Failure;
   readonly overloaded: Failure;
-  /** For a database that the datastore doesn't have. */
+  /** The failure of a request for a database that the datastore doesn't have. */
   readonly noDatabase: Failure;
   readonly timeout: Failure;
 }
@@ -200,7 +200,7 @@ export interface LinkKind
 export interface UpstreamPoolOptions
   extends Pick<UpstreamOptions, "address" | "retryMsMax" | "pendingMax" | "ratePerSecond" | "slowMsMax"> {
   readonly kind: LinkKind;
-  /** For one reply; 0 for no timeout. */
+  /** Time limit for one reply; 0 for none. */
   readonly timeoutMs: number;
   /** Open the links at the start; else each with its first request. */
   readonly preconnect: boolean;

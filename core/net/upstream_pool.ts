@@ -60,14 +60,14 @@ export class UpstreamPool implements UpstreamObserver {
    * format has the group of the first one.
    */
   readonly #groups: LinkGroup[] = [];
-  /** For clients that watch keys. */
+  /** The links of clients that watch keys. */
   readonly #dedicated: DedicatedLinks | undefined;
   /** Every link once, including those of unsupported formats. */
   #all: UpstreamConnection[] = [];
   readonly #waiting: WaitingRequests;
   /** Since when a database is missing; undefined if none is. */
   #missingSince: number | undefined;
-  /** For log lines: the field that has the address, and how a message names the other side. */
+  /** How log lines name the other side, and the field that has its address. */
   readonly #noun: "datastore" | "peer";
   readonly #subject: string;
   /** All requests fail like this without a link, and while it is ejected. */
@@ -166,14 +166,14 @@ export class UpstreamPool implements UpstreamObserver {
     this.#outages.current = undefined;
     this.avoid = Kinds.None;
   }
-  /** By reply format, those of database 0. */
+  /** The links of database 0, for each reply format. */
   get links(): readonly (readonly UpstreamConnection[])[] {
     return this.#options.kind.replyFormats.map((_, replyFormat) => this.#groups[replyFormat]!.links);
   }
   queues(): QueueGauges {
     return sumQueues(this.#all.map((link) => link.queues()));
   }
-  /** Those with requests in flight. */
+  /** The links with requests in flight. */
   get busyLinks(): readonly UpstreamConnection[] {
     return this.#all.filter((link) => link.pendingRequests > 0);
   }
@@ -242,7 +242,7 @@ export class UpstreamPool implements UpstreamObserver {
     else sink.onFailure(target, link.isMissing ? this.#settings.failures.noDatabase : this.#noLink.failure);
   }
 
-  /** For a client that has selected another database than 0, now or at first. */
+  /** Sends the request of a client that has selected another database than 0, now or at first. */
   #sendToDatabase(request: Request, format: number, sink: ReplySink, target: number, flags: number): void {
     const { command, database, linkDatabase, affinity } = request;
     const { databaseCount: count, unwatch } = this.#options.kind;

@@ -63,7 +63,7 @@ export class UpstreamSession implements WriteOwner {
   readonly #in: ReadBuffer;
   readonly #output: LinkOutput;
   readonly #liveness: Liveness;
-  /** For peers. */
+  /** The requests that wait for a key at a peer. */
   readonly blocked: BlockedAtPeer;
   #state: State = State.Handshake;
   #end: SessionEnd | undefined;

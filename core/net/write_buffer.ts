@@ -71,7 +71,7 @@ export class WriteBuffer extends ByteWriter implements Flushable {
     return this.#chunkBytes + this.length + this.#pendingLength;
   }
 
-  /** The same without the large run that is being sent. */
+  /** Like `pendingBytes`, without the large run that is being sent. */
   get waitingBytes(): number {
     return this.#chunkBytes + this.length + (this.#pendingIsChunk ? 0 : this.#pendingLength);
   }
@@ -169,7 +169,7 @@ export class WriteBuffer extends ByteWriter implements Flushable {
     this.#connection.write(this.#viewOf(memory, length)).then(this.#onWritten, this.#onError);
   }
 
-  /** These two are created once, not per write. */
+  /** The callbacks of a write are created once, not per write. */
   readonly #onWritten = (count: number): void => {
     if (this.#closed) return;
     this.#pendingLength -= count;

@@ -19,7 +19,7 @@ import { addressOf } from "../system/transport.ts";
 const PROBE_MS = 1_000;
 /** How often the others are told, ms. */
 const REPORT_MS = 1_000;
-/** By then, the other nodes have told what they see. The log has the line within 5 s. */
+/** After this time the other nodes have told what they see. The log has the line within 5 s. */
 const LOG_AFTER_MS = SILENCE_MS + REPORT_MS;
 /** The first line about the exchange of writes, and the time until the next one, which doubles with each line, ms. */
 const FIRST_PROGRESS_MS = 2 * REPORT_MS;

@@ -15,9 +15,9 @@ export type NodeEvent =
   | { readonly type: "missed_writes"; readonly count: number };
 
 export interface NodeSnapshot {
-  /** Of the topology. */
+  /** The version of the topology. */
   readonly version: number;
-  /** By address, this node included. */
+  /** The state of each node by its address, this node included. */
   readonly states: ReadonlyMap<string, NodeState>;
   /** Since the start, or since the statistics were reset. */
   readonly missedWrites: number;

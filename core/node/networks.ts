@@ -9,7 +9,7 @@ import { openPeerNetwork, type PeerNetworkParts } from "./peer_network.ts";
 import type { Transport } from "../system/transport.ts";
 
 export interface NodeNetworks {
-  /** For `listen_tls`. */
+  /** The transport of `listen_tls`. */
   readonly tlsClients: Transport | undefined;
   readonly peers: Transport;
   readonly datastore: Transport;

@@ -29,7 +29,7 @@ export interface NodeOptions extends FixedOptions {
   readonly version: string;
   /** Name of the pool in the configuration; also the key of its object in the stats JSON. */
   readonly poolName: string;
-  /** For clients that use TLS. */
+  /** The address for clients that use TLS. */
   readonly listenTls?: Address | undefined;
   /** Undefined: other nodes can't connect. */
   readonly dynListen: Address | undefined;
@@ -59,7 +59,7 @@ export interface NodeOptions extends FixedOptions {
   /** The ring at the start. */
   readonly topology: Topology;
   readonly peers: PeerLinkOptions;
-  /** For replica sets with a log (replication/replication.ts). */
+  /** The options of replica sets with a log (replication/replication.ts). */
   readonly logs?: {
     /** `replication: ordered`. */
     readonly areOffered: boolean;
@@ -100,7 +100,7 @@ export interface NodeParts {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  /** For lines about other nodes. Default: `logger`. */
+  /** Gets the log lines about other nodes. Default: `logger`. */
   readonly remoteOutages?: RemoteOutages;
   readonly tick: Tick;
   readonly backpressure: Backpressure;
@@ -110,7 +110,7 @@ export interface NodeParts {
   readonly dataStore: DataStore;
   readonly processInfo: ProcessInfo;
   readonly tracer: Tracer;
-  /** Of the writes that another datacenter lacks, if they don't fit in memory. */
+  /** Stores the writes that another datacenter lacks, if they don't fit in memory. */
   readonly archive?: LogArchive | undefined;
   /** Undefined: the ring changes only through `changeTopology`. */
   readonly gossip?: GossipPort | undefined;

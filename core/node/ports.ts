@@ -26,7 +26,7 @@ export type ClientPortName = "plain" | "tls" | "cluster" | "clusterTls";
 /** The ports for clients, as one listener. */
 export interface ClientPort {
   readonly listener: Listener;
-  /** With the real port where the options have port 0. */
+  /** The addresses, with the real port where the options have port 0. */
   readonly addresses: Readonly<Partial<Record<ClientPortName, Address>>>;
 }
 

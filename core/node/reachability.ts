@@ -9,7 +9,7 @@ import type { Peer } from "../net/peer.ts";
 
 /** The others tell something every 5 s (peers.ts). */
 const SILENCE_MS = 15_000;
-/** Until it is logged: a node that has just started waits for the others. */
+/** Time until the problem is logged: a node that has just started waits for the others. */
 const LOGGED_AFTER_MS = 5_000;
 
 export interface ReachabilityNode {

@@ -69,7 +69,7 @@ export class RemoteOutages implements Logger {
     lines.waiting.push(warning);
     this.#after(HOLD_MS, () => this.#release(lines, (one) => one === warning));
   }
-  /** Also says that a node is back. */
+  /** Logs a notice, which may say that a node is back. */
   notice(message: string, fields: LogFields = {}): void {
     const lines = this.#linesOf(fields);
     if (lines === undefined) return this.#logger.notice(message, fields);

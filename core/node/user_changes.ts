@@ -14,7 +14,7 @@ import { createHash } from "node:crypto";
 
 interface Change {
   readonly at: number;
-  /** As in an ACL file: `user NAME RULES`. Undefined: it is deleted. */
+  /** The user's line in an ACL file: `user NAME RULES`. Undefined if the user is deleted. */
   readonly line: string | undefined;
 }
 

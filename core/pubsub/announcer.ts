@@ -56,10 +56,10 @@ export class Announcer implements Flushable {
   readonly #tick: Tick;
   readonly #interest = new LocalInterest();
   readonly #watchers = new Map<Watcher, WatcherState>();
-  /** Of the last announcement. */
+  /** The version of the last announcement. */
   #version = 0;
   #isScheduled = false;
-  /** In the order of their versions. */
+  /** What waits for an announcement, in the order of the versions. */
   readonly #waiting: Waiting[] = [];
   /** Called when a connection of another node has ended, so that messages may be missing. */
   onLost: () => void = () => {};

@@ -19,7 +19,7 @@ export class Channel {
   /** A copy. */
   readonly name: Uint8Array;
   readonly hash: number;
-  /** In the order of their subscriptions. Never empty. */
+  /** The subscribers in the order of their subscriptions. Never empty. */
   readonly subscribers = new Set<Subscriber>();
   /** The next one with the same hash. */
   next: Channel | undefined;

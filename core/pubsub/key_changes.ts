@@ -23,7 +23,7 @@ import type { Tracking } from "./tracking.ts";
 /** The datastore reports changes for this time after they were needed, ms: clients often reconnect. */
 const REPORTING_MS = 60_000;
 
-/** In place of a connection's id: the datastore of this node. */
+/** Stands for the datastore of this node, in place of a connection's id. */
 const LOCAL = 0;
 
 /** What it needs of its node. */

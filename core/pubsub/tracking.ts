@@ -82,7 +82,7 @@ interface RecentWrites {
 }
 
 export class Tracking {
-  /** By key in latin-1, whatever its database: as in Redis. */
+  /** The readers of each key, by its name in latin-1. As in Redis, the database doesn't matter. */
   readonly #readers = new Map<string, Set<TrackedClient>>();
   readonly #clients = new Map<ClientView, TrackedClient>();
   readonly #codec: TrackingCodec | undefined;

@@ -19,7 +19,7 @@ export interface CommandCalls {
 
 export class CommandStats {
   readonly #commands: readonly Command[];
-  /** By command id. Created by the first `call`; commands of the same name share one. */
+  /** The latencies by command id. Created by the first `call`; commands of the same name share one. */
   readonly latencyUs: (Histogram | undefined)[];
   readonly #rejected: Float64Array;
   readonly #failed: Float64Array;

@@ -15,7 +15,7 @@ const VALUE_MAX = 0x7fffffff;
 
 /** What a histogram had recorded at some moment. */
 export interface Recorded {
-  /** By bucket. */
+  /** The number of values in each bucket. */
   readonly counts: Float64Array;
   readonly sum: number;
   readonly count: number;
@@ -36,7 +36,7 @@ export class Histogram {
   #sum = 0;
   #count = 0;
   #start: Recorded = { counts: new Float64Array(BUCKETS), sum: 0, count: 0 };
-  /** Of the window. */
+  /** The highest value of the window. */
   max = 0;
   /** The latest value, and how often it came again since it was counted. */
   #latest = -1;
@@ -73,7 +73,7 @@ export class Histogram {
   percentile(share: number): number {
     return Math.min(this.max, this.percentileSince(this.#start, share));
   }
-  /** The same for the values since `mark`. */
+  /** Returns a percentile of the values since `mark`. */
   percentileSince({ counts, count }: Recorded, share: number): number {
     let left = Math.ceil(share * (this.totalCount - count));
     let index = -1;

@@ -10,7 +10,7 @@ const SAMPLES_MAX = 3600_000 / PERIOD_MS;
 
 /** What is read for a sample. */
 export interface Activity {
-  /** These rise until they are reset. */
+  /** Counters rise until they are reset. */
   readonly counters: Readonly<Record<CounterName, number>>;
   readonly gauges: Readonly<Record<GaugeName, number>>;
 }

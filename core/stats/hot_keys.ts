@@ -20,7 +20,7 @@ const KEYS_MAX = 512;
 const LISTED_MAX = 100;
 /** Longer keys are cut, and told apart only by their length. */
 const KEY_BYTES_MAX = 256;
-/** Of requests with more keys, this many are counted, starting at a random one. */
+/** At most this many keys of a request are counted, starting at a random one. */
 const KEYS_PER_REQUEST_MAX = 64;
 /** Countdown while sampling is off; it is restarted each time. */
 const NEVER = 2 ** 30;

@@ -25,7 +25,7 @@ export class BlockedKey<T> {
 
 export class BlockedKeys<T> {
   readonly #byHash = new Map<number, BlockedKey<T>[]>();
-  /** In the order in which they were added. */
+  /** All keys, in the order in which they were added. */
   readonly all = new Set<BlockedKey<T>>();
 
   /** Adds a request to the list of the key in argument `arg`, and returns that list. */

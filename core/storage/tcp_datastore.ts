@@ -68,7 +68,7 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
   readonly logDatastore: ServerReplicas | undefined;
   readonly #scripts: ScriptRecorder | undefined;
   #cancelForget: (() => void) | undefined;
-  /** Without a reply. */
+  /** Number of slow requests without a reply. */
   #slowRequests = 0;
   #isSendingSlow = false;
 

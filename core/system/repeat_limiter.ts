@@ -32,7 +32,7 @@ interface Repeats {
 export class RepeatLimiter implements Logger {
   readonly #logger: Logger;
   readonly #clock: Clock;
-  /** By severity and message, in order of their start. Messages beyond the limit share one key: the severity. */
+  /** The repeats by severity and message, oldest first. Messages beyond the limit share one key: the severity. */
   readonly #repeats = new Map<string, Repeats>();
   #cancelReport: (() => void) | undefined;
   #closed = false;

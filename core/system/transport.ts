@@ -46,7 +46,7 @@ export abstract class WrappedConnection implements Connection {
 }
 
 export interface Listener {
-  /** With the actual port if port 0 was requested. */
+  /** The address, with the actual port if port 0 was requested. */
   readonly address: Address;
   /** Returns the next connection. Throws when the listener is closed. */
   accept(): Promise<Connection>;

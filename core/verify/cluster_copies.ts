@@ -76,7 +76,7 @@ export class ClusterCopies {
   async list(node: number, database: number, cursor: string | undefined, count: number): Promise<KeysPage> {
     return this.codec.readKeys(await this.run(node, database, this.codec.listKeys(cursor, count)));
   }
-  /** Those of the keys, all of one database, that the node doesn't have. */
+  /** Returns the keys that the node doesn't have. All names are of one database. */
   async missing(node: number, names: readonly KeyName[]): Promise<readonly KeyName[]> {
     const count = async (some: readonly KeyName[]) =>
       this.codec.readCount(await this.run(node, some[0]!.database, this.codec.countExisting(some.map(bytesOf))));
@@ -110,7 +110,7 @@ export class ClusterCopies {
     const reply = node === 0 ? await this.#digestHere(database, request) : await this.run(node, database, request);
     return this.codec.readDigests(reply);
   }
-  /** As another node would answer it. */
+  /** Answers a request for digests from this node's datastore, as another node would. */
   #digestHere(database: number, request: Request): Promise<Reply> {
     const question = this.codec.questionFor(request, this.clock.wall());
     const send: SendPart = ({ request: asked }, sink, part) => {

@@ -5,7 +5,7 @@ import type { NodeDescription } from "../../core/ring/topology.ts";
  * validates the list against the ring, and handles failures.
  */
 export interface SeedsProvider {
-  /** For the log: the provider and its source. */
+  /** The provider and its source, as the log names them. */
   readonly name: string;
   /**
    * Fetches the whole list; it may include this node. Throws, with a short reason, if the source doesn't answer or the

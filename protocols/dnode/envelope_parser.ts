@@ -13,7 +13,7 @@ import { INCOMPLETE, INVALID } from "../../core/protocol.ts";
 const LETTER_D = 100;
 /** `$2014$` */
 const MAGIC = Uint8Array.of(36, 50, 48, 49, 52, 36);
-/** From the magic on. The longest data is that of the first message on an encrypted link. */
+/** Limit of an envelope from its magic on. The longest data is that of the first message on an encrypted link. */
 export const LINE_BYTES_MAX = 2048;
 /** From here on a double loses digits. */
 const EXACT_MAX = 2 ** 53;

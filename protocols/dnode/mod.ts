@@ -19,7 +19,7 @@ const LINE_END = encode("\r\n");
 export class DnodeCodec implements PeerCodec {
   /** What stands between the id and the data, by kind and datacenter. */
   readonly #types: readonly Uint8Array[];
-  /** The same and the data, with database 0, by kind, datacenter and reply format. */
+  /** Like `#types` with the data, for database 0, by kind, datacenter and reply format. */
   readonly #middles: readonly Uint8Array[];
 
   constructor() {

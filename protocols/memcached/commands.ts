@@ -113,7 +113,7 @@ const byKey = { merge: Merge.KeyOrder } as const;
 /** Each replica has its own CAS values and access times, so these replies can't be compared. */
 const nondeterministic = { nondeterministic: true } as const;
 
-/** Also replaces a write that is too large (request_parser.ts). */
+/** The row of `delete`, which also replaces a write that is too large (request_parser.ts). */
 export const deleteCommand = row("delete", Syntax.Delete, Write, Owner);
 
 const named: readonly MemcachedCommand[] = [

@@ -22,7 +22,7 @@ const multiPops: ReadonlySet<string> = new Set(["blmpop", "bzmpop"]);
 const SECONDS = /^\+?(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$/i;
 const MILLISECONDS = /^\d{1,15}$/;
 const COUNT = /^[1-9]\d{0,9}$/;
-/** By `Unblock`. */
+/** The word for each value of `Unblock`. */
 const reasons = ["TIMEOUT", "ERROR", "DISCONNECTED"];
 const SIDES = ["left", "right", "min", "max"];
 

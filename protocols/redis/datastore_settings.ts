@@ -23,7 +23,7 @@ const names = `
 
 export const datastoreSettings: ReadonlySet<string> = new Set(names.trim().split(/\s+/));
 
-/** Those that CONFIG GET shows only if they are named, as Redis does. */
+/** The settings that CONFIG GET shows only if they are named, as Redis does. */
 export const hiddenSettings: ReadonlySet<string> = new Set(["key-load-delay"]);
 
 /** Reads the datastore's reply to CONFIG GET. */

@@ -3,7 +3,7 @@ import { decode } from "../../core/lib/bytes.ts";
 import { type Reply, ReplyKind } from "../../core/reply.ts";
 
 export interface DatastoreVersion {
-  /** As HELLO names them: `redis` and `7.0.15`, or `valkey` and `9.1.0`. */
+  /** The server and its version as HELLO names them: `redis` and `7.0.15`, or `valkey` and `9.1.0`. */
   readonly server: string;
   readonly version: string;
   /** What INFO has about them. */

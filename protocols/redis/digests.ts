@@ -99,7 +99,7 @@ function digestOf(type: string, parts: readonly Uint8Array[]): bigint {
 
 type Value = Pick<Reply, "bytes" | "start">;
 
-/** Of a string. */
+/** Returns the bytes of a string. */
 function bytesOf(value: Value): Uint8Array {
   const { bytes, start, end } = new ReplyCursor().beginAt(value.bytes, value.start);
   return bytes.subarray(start, end);
@@ -125,7 +125,7 @@ function withoutCachedCount(value: Uint8Array): Uint8Array {
   return value.slice().fill(0, 8, 16);
 }
 
-/** Of each consumer group what it has read, and how many entries are pending. Later versions report more. */
+/** Lists what each consumer group has read, and how many entries are pending. Later versions report more. */
 function groupsOf(reply: Reply): string {
   const cursor = new ReplyCursor().begin(reply);
   const nextText = () => {

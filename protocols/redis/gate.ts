@@ -70,7 +70,7 @@ export function gateCodec(
   };
 }
 
-/** As Redis' `sdscatrepr`. */
+/** Escapes bytes as Redis' `sdscatrepr` does. */
 function writeEscaped(bytes: Uint8Array, out: ByteWriter): void {
   for (const byte of bytes) {
     if (byte === QUOTE || byte === BACKSLASH) out.byte(BACKSLASH);

@@ -60,7 +60,7 @@ import { type QueuedTransaction, TransactionPool } from "./transaction.ts";
 import { countCommands, FIRST_COMMAND, readCommand, writeDiscarded, writeTransaction } from "./transaction_codec.ts";
 import { finishTransaction, sliceReply } from "./transaction_reply.ts";
 
-/** By reply format. */
+/** The null array in each reply format. */
 const nullReplies = [encode("*-1\r\n"), encode("_\r\n")];
 
 export class RedisProtocol implements Protocol {
@@ -120,7 +120,7 @@ export class RedisProtocol implements Protocol {
   readonly expiry = new RedisExpiry(this.table);
   readonly effects = new RedisEffects(this.table);
   readonly guard = new ScriptGuard(this.table, this.effects.scripts);
-  /** Of connections that no user has logged in on: those of other nodes. */
+  /** The rights of connections that no user has logged in on: those of other nodes. */
   readonly #unrestricted = new Users(this.table, this.guard);
   readonly blocking = blockingCodec(this.table);
   readonly copiesWait: CopiesWaitCodec = {

@@ -101,7 +101,7 @@ export function trackingCodec(table: CommandTable): TrackingCodec {
 
 /** The connection gets the names of all changed keys. PING shows that there was no error. */
 const TRACK = encode("*4\r\n$6\r\nCLIENT\r\n$8\r\nTRACKING\r\n$2\r\nON\r\n$5\r\nBCAST\r\n");
-/** Behind it follows the array of the keys, or null if all keys were deleted. */
+/** The start of a push message. The array of the keys follows, or null if all keys were deleted. */
 const HEAD = encode(">2\r\n$10\r\ninvalidate\r\n");
 const KEYS_MAX = 1024 * 1024 - 2;
 

@@ -23,7 +23,7 @@ export class QueuedTransaction implements Transaction {
   isAborted = false;
   /** MULTI itself was refused, and so is every command. */
   isRefused = false;
-  /** In order. */
+  /** The queued commands in their order. */
   readonly commands: RedisCommand[] = [];
   /** The databases that its commands select, by the index of the command. */
   readonly selected = new Map<number, number>();
@@ -131,7 +131,7 @@ export class TransactionPool {
 const NAME = "EXEC";
 /** Room for `EXEC`, and for `*1048576 CR LF $5 CR LF MULTI CR LF $7 CR LF 1048576 CR LF`. */
 const HEAD_BYTES_MAX = 64;
-/** Of the head without the numbers of arguments and of commands. */
+/** The size of the head without the numbers of arguments and of commands. */
 const HEAD_BYTES = "*\r\n$5\r\nMULTI\r\n$1\r\n\r\n".length;
 /** The slow log shows no more arguments. */
 const TEXT_ARGS_MAX = 32;

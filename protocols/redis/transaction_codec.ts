@@ -123,7 +123,7 @@ function writeSelect(database: number, out: ByteWriter): void {
   out.ascii(`*2\r\n$6\r\nSELECT\r\n$${digits.length}\r\n${digits}\r\n`);
 }
 
-/** As Redis 7 replies to EXEC itself. `error` is `-OOM command not allowed ...`. */
+/** Writes what Redis 7 replies to EXEC itself. `error` is `-OOM command not allowed ...`. */
 export function writeDiscarded({ bytes, start, end }: Reply, out: ByteWriter): void {
   out.ascii("-EXECABORT Transaction discarded because of: ");
   out.copy(bytes, start + 1, end);

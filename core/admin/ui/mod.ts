@@ -40,7 +40,7 @@ const CSS = "text/css; charset=utf-8";
 const JS = "text/javascript; charset=utf-8";
 const SVG = "image/svg+xml; charset=utf-8";
 
-/** By name below `/ui/`. */
+/** The files, by their names below `/ui/`. */
 const files: Readonly<Record<string, readonly [type: string, text: string]>> = {
   "icon.svg": [SVG, icon],
   "colors.css": [CSS, colors],

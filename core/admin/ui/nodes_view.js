@@ -32,7 +32,7 @@ export class NodesView {
   #body = byId("nodes-body");
   #filter = /** @type {HTMLInputElement} */ (byId("nodes-filter"));
   #onlyFailing = /** @type {HTMLInputElement} */ (byId("nodes-failing"));
-  /** Of the columns. A narrow page shows them in each cell. */
+  /** The labels of the columns. A narrow page shows them in each cell. */
   #labels = [...byId("nodes-table").querySelectorAll("thead th")].map((cell) => cell.textContent?.trim() ?? "");
   #select;
   /** @type {TopologyBody | undefined} */

@@ -10,7 +10,7 @@ const KEYS_MAX = 10_000;
 export class ChangedKeys {
   readonly #codec: Protocol["datastoreChanges"];
   readonly #onChanges: (changes: Request) => void;
-  /** By their names in latin-1. */
+  /** The keys by their names in latin-1. */
   #keys = new Map<string, Uint8Array>();
   #hasAll = false;
 

@@ -19,12 +19,12 @@ export const outOfMemory = "OOM command not allowed when used memory > 'maxmemor
 /** Redis refuses writes with this code while its append-only file can't be written. */
 export const diskFailed = "MISCONF Errors writing to the data file: ";
 
-/** For a wrong number of arguments that the command table can't detect, such as a field without its value. */
+/** The error for a wrong number of arguments that the command table can't detect, such as a field without its value. */
 export function wrongArgumentCount(command: string): CommandError {
   return new CommandError(`ERR wrong number of arguments for '${command}' command`);
 }
 
-/** For a subcommand such as XINFO STREAM whose arguments are wrong. */
+/** The error for a subcommand such as XINFO STREAM whose arguments are wrong. */
 export function wrongSubcommand(call: { arg(index: number): Uint8Array }): CommandError {
   const [container, name] = [decodeToZero(call.arg(0)).toUpperCase(), decodeToZero(call.arg(1))];
   return new CommandError(

@@ -28,7 +28,7 @@ export interface DatasetParts {
 
 /** The keys of one database, and the data types stored in it. */
 export class Dataset {
-  /** That a client selects. */
+  /** The number by which clients select it. */
   readonly number: number;
   readonly clock: Clock;
   /** The clock by which keys expire. */
@@ -43,7 +43,7 @@ export class Dataset {
   readonly sortedSets: SortedSets;
   readonly sortedSetAlgebra: SortedSetAlgebra;
   readonly streams: Streams;
-  /** Of the streams. */
+  /** The consumer groups of the streams. */
   readonly groups: ConsumerGroups;
   readonly encodings: Encodings;
 

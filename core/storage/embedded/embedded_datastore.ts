@@ -111,7 +111,7 @@ export class EmbeddedDataStore implements DataStore {
   readonly #parts: EmbeddedParts;
   readonly #sweep: ExpirySweep;
   readonly #reply = new Reply();
-  /** Of `execute`. */
+  /** The reply that `execute` returns. */
   readonly #outcome = new Reply();
   #executed = 0;
   readonly #largeReads: LargeReads;
@@ -126,7 +126,7 @@ export class EmbeddedDataStore implements DataStore {
   /** Requests that failed since the last log line. */
   #failedCount = 0;
   #loggedAt = -Infinity;
-  /** As logged last. */
+  /** The state of the disk that was logged last. */
   #diskState: DiskState = DiskState.Normal;
 
   constructor(parts: EmbeddedParts) {
@@ -168,7 +168,7 @@ export class EmbeddedDataStore implements DataStore {
   get outage(): Outage | undefined {
     return this.#parts.engine.isFull ? { kinds: Kinds.Writes, failure: this.#refusal() } : undefined;
   }
-  /** Of a request that adds data while the disk is full or fails. */
+  /** The failure of a request that adds data while the disk is full or fails. */
   #refusal(): Failure {
     const { executor, engine } = this.#parts;
     return new Failure(FailureKind.Unavailable, "Storage", executor.refusalText(engine.file?.problem));

@@ -57,7 +57,7 @@ export class Engine {
   readonly usage: Usage;
   readonly eviction: Eviction;
   readonly parts: KeyspaceParts;
-  /** Of Memcached, which has one database. */
+  /** The items of Memcached, which has one database. */
   readonly items: Items;
   readonly watches: Watches;
   readonly libraries: Libraries;
@@ -66,7 +66,7 @@ export class Engine {
   cachedScripts = 0;
   /** Number of databases that clients can select. */
   readonly databases: number;
-  /** By number; undefined for one that wasn't used yet. */
+  /** The databases by number; undefined for one that wasn't used yet. */
   readonly #datasets: (Dataset | undefined)[] = [];
 
   /** Reads the file. Throws an error that names it if it can't be used. */

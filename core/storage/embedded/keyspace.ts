@@ -48,14 +48,14 @@ export class Keyspace {
   /** Number of elements, or bytes of a string. */
   count = 0;
 
-  /** Of the key last found. */
+  /** The usage of the key last found. */
   #usage = 0;
 
   /** Every change of a key is told to it. */
   readonly changes: Changes;
   /** What is known about a key besides its expiry. */
   readonly records: KeyRecords;
-  /** By KeyType; undefined for strings and Memcached items. */
+  /** The implementation of each KeyType; undefined for strings and Memcached items. */
   readonly types: (ValueType | undefined)[] = [];
   readonly #database: number;
   readonly #parts: KeyspaceParts;
@@ -83,7 +83,7 @@ export class Keyspace {
   find(key: Uint8Array, type: KeyType | 0 = 0): number {
     return this.findRange(key, 0, key.length, type);
   }
-  /** The same for the key `bytes[start, end)`. */
+  /** Like `find`, for the key `bytes[start, end)`. */
   findRange(bytes: Uint8Array, start: number, end: number, type: KeyType | 0 = 0): number {
     const id = this.#lookUp(bytes, start, end);
     if (id === 0) return 0;
@@ -183,7 +183,7 @@ export class Keyspace {
     });
   }
 
-  /** The same for the ids of the keys, with the expired ones. `visit` may remove the key. */
+  /** Like `scan`, but visits the ids of the keys, also expired ones. `visit` may remove the key. */
   scanIds(cursor: number, count: number, visit: (id: number) => void): number {
     return this.tables.scan(this.table, cursor, count, visit);
   }

@@ -16,7 +16,7 @@ type Freeing = Pick<ValueType, "free">;
 interface Removed {
   readonly type: Freeing;
   readonly value: number;
-  /** Of `ValueType.free`. */
+  /** The cursor that `ValueType.free` has returned. */
   cursor: number;
 }
 

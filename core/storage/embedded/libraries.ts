@@ -9,7 +9,7 @@ export class Libraries {
     this.#changes = changes;
   }
 
-  /** In the order of their names, which is the same on every node. */
+  /** Returns the code of all libraries in the order of their names, which is the same on every node. */
   codes(): Uint8Array[] {
     return [...this.#codes.keys()].sort().map((name) => this.#codes.get(name)!);
   }

@@ -27,11 +27,11 @@ export class EngineSettings {
     "list-max-listpack-size": -2,
     "list-compress-depth": 0,
     "hll-sparse-max-bytes": 3000,
-    /** In bytes; 0 for no limit. What happens then is decided by `policy`. */
+    /** The limit in bytes; 0 for none. What happens then is decided by `policy`. */
     maxmemory: 0,
     "maxmemory-samples": 5,
     "lfu-log-factor": 10,
-    /** In minutes. */
+    /** A time in minutes. */
     "lfu-decay-time": 1,
     /** ms. Other nodes wait longer before they take this one for down. */
     "lua-time-limit": 500,
@@ -43,7 +43,7 @@ export class EngineSettings {
   /** `notify-keyspace-events`, in the form of `parseClasses`. */
   notifiedEvents = "";
 
-  /** For tests: scripts may also call commands that are denied to them. */
+  /** Tests set this, so that scripts may also call commands that are denied to them. */
   allowsDeniedCommands = false;
 
   /** Undefined if there is no such setting. Accepts the names of older versions of Redis. */

@@ -20,9 +20,9 @@ export interface DumpedValue {
    */
   readonly elements: readonly Uint8Array[];
   readonly scores: readonly number[];
-  /** Of a hash: when each field expires, in Unix ms; 0 for never. Undefined if none does. */
+  /** When each field of a hash expires, in Unix ms; 0 for never. Undefined if none does. */
   readonly fieldExpiries?: readonly number[] | undefined;
-  /** Of a stream, which has no `elements`. */
+  /** The content of a stream, which has no `elements`. */
   readonly stream?: DumpedStream;
 }
 export interface DumpedGroup extends ConsumerGroup {

@@ -60,7 +60,7 @@ class BinaryConnection extends WrappedConnection {
   /** Text commands, of which `#textStart` bytes are read. */
   readonly #text = new ByteWriter();
   #textStart = 0;
-  /** In the order of their replies. */
+  /** The requests that wait, in the order of their replies. */
   readonly #pending: Pending[] = [];
   readonly #parser = new MemcachedReplyParser(Infinity);
   /** An incomplete reply. */

@@ -32,7 +32,7 @@ export interface Pending extends Origin {
   readonly kind: Kind;
   /** The client wants no reply to a miss (`value`), or to a success. */
   readonly isQuiet: boolean;
-  /** For the commands that return it. */
+  /** The key, if the command returns it. */
   readonly key: Uint8Array | undefined;
   /** The response, whatever the text command replies. */
   readonly response: Response | undefined;

@@ -31,7 +31,7 @@ const ITEM_BYTES_MAX = 1024 * 1024 - 59;
 export class MemcachedExecutor implements Executor {
   readonly #engine: Engine;
   readonly #writer: ReusableItemWriter;
-  /** By command id; undefined if the engine doesn't support the command. */
+  /** The handlers by command id; undefined if the engine doesn't support the command. */
   readonly #handlers: readonly (ItemHandler | undefined)[];
   readonly #call: RequestItemCall;
 

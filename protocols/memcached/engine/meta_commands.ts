@@ -65,7 +65,7 @@ class Flags {
   }
 }
 
-/** In seconds; -1 for never. */
+/** Returns the remaining time in seconds; -1 for never. */
 function timeToLive({ items, now }: ItemCall): number {
   if (items.expiresAt === 0) return -1;
   return Math.max(0, Math.ceil((items.expiresAt - now) / 1000));

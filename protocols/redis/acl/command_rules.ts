@@ -79,7 +79,7 @@ export class CommandRules {
     return this.#firstArgs.get(name)?.some((arg) => request.isWord(1, arg)) === true;
   }
 
-  /** The same for a command without arguments. */
+  /** True if the rules allow a command without arguments. */
   allowsRow({ id }: RedisCommand): boolean {
     if (this.#generation !== this.#table.generation) this.#evaluate();
     return this.#allowed[id] === 1;

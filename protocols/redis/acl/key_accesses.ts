@@ -12,7 +12,7 @@ import { numberAt } from "../transaction_codec.ts";
 export const READ = 1;
 export const WRITE = 2;
 
-/** In the flags of key specifications. */
+/** The flags of key specifications that mean a write. */
 const writeFlags = ["insert", "update", "delete"];
 
 /** The keys of one request at a time. Reused. */
@@ -29,7 +29,7 @@ export class KeyAccesses {
   pattern: "BY" | "GET" | undefined;
   readonly #found = new KeyList();
   readonly #rows = new Map<RedisCommand, CommandAccess>();
-  /** Those of the last request: the next one often has the same command. */
+  /** The access of the last request's command: the next request often has the same one. */
   #last: { readonly command: RedisCommand; readonly access: CommandAccess } | undefined;
 
   find(request: Request): void {

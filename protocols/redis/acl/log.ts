@@ -2,7 +2,7 @@
 export interface LogEntry {
   readonly reason: "auth" | "command" | "key" | "channel";
   readonly context: "toplevel" | "multi" | "lua";
-  /** In latin-1, as the name. */
+  /** What was refused, in latin-1 like the name. */
   readonly object: string;
   readonly username: string;
   /** A line of CLIENT LIST. */

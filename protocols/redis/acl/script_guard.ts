@@ -32,7 +32,7 @@ interface Guard {
 export class ScriptGuard {
   readonly #table: CommandTable;
   readonly #scripts: Scripts;
-  /** By `User.selectors`. */
+  /** The guards by `User.selectors`. */
   readonly #guards = new WeakMap<readonly Selector[], Guard>();
   /** The SHA-1 of a script by that of its guarded form. */
   readonly #hashes = new Map<string, string>();

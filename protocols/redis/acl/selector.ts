@@ -160,7 +160,7 @@ export class Selector {
   get channelText(): string {
     return this.hasAllChannels ? "&*" : this.channels.map(({ text }) => `&${text}`).join(" ");
   }
-  /** As ACL LIST shows it. */
+  /** Returns the rules as ACL LIST shows them. */
   describe(): string {
     const channels = this.hasAllChannels ? "&*" : `resetchannels ${this.channelText}`.trimEnd();
     return [this.keyText, channels, ...this.commands.rules].filter((part) => part !== "").join(" ");

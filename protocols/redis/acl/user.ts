@@ -37,7 +37,7 @@ export class User {
   isEnabled = false;
   needsNoPassword = false;
   hashes: readonly string[] = [];
-  /** Those in parentheses follow the first one. Replaced by each change. */
+  /** The main selector, then those in parentheses. Replaced by each change. */
   selectors: readonly Selector[];
   /** It may do everything: its requests aren't checked. */
   isUnrestricted = false;

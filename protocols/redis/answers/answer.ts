@@ -28,7 +28,7 @@ import { errorText } from "../failures.ts";
 import { endsDebugger, missingDatabase, modeOf, refuseMode, scriptDebugger } from "../refused_modes.ts";
 import { endTransaction, type RedisSession } from "../session.ts";
 
-/** By command name, for every command with Routing.Local or Routing.Subscribers, except those that publish. */
+/** The handlers by name, for every command with Routing.Local or Routing.Subscribers, except those that publish. */
 export const handlers: Readonly<Record<string, Handler>> = {
   ...docsHandlers,
   ...connectionHandlers,
@@ -151,7 +151,7 @@ function refuse(request: Request, client: ClientView, node: NodeView, table: Com
   return true;
 }
 
-/** In a transaction the datastore executes them; otherwise see Protocol.ask. */
+/** True if a command for tests is allowed. In a transaction the datastore executes it; otherwise see Protocol.ask. */
 function allowsTest(command: Command, { options }: NodeView): boolean {
   return options.allowsDebug === true && (command as RedisCommand).row.isTest === true;
 }

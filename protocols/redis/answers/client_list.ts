@@ -71,9 +71,9 @@ export function textOf({ fields }: ClientLine): string {
   return Object.entries(fields).map(([name, value]) => `${name}=${value}`).join(" ");
 }
 
-/** By filter, the field that has to be equal. */
+/** The filters whose field has to be equal. */
 const equalFields = new Set(["addr", "laddr", "name", "db", "lib-name", "lib-ver"]);
-/** By filter, the field that has to be at least as large. */
+/** For each of these filters, the field that has to be at least as large. */
 const minimumFields = new Map([["maxage", "age"], ["idle", "idle"]]);
 const types = ["normal", "master", "replica", "slave", "pubsub"];
 

@@ -10,7 +10,7 @@ interface Words {
   optIn: boolean;
   optOut: boolean;
   noLoop: boolean;
-  /** In latin-1. */
+  /** The prefixes of keys, in latin-1. */
   readonly prefixes: string[];
 }
 

@@ -62,7 +62,9 @@ const outputLimits: Parameter = {
   },
 };
 
-/** These take precedence over an option of the same name in `configuration`, which has the value of the start. */
+/**
+ * A parameter takes precedence over an option of the same name in `configuration`, which has the value of the start.
+ */
 const parameters: Readonly<Record<string, Parameter>> = {
   maxclients: maxClients,
   client_connections: maxClients,

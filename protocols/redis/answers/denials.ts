@@ -56,7 +56,7 @@ export function deny(request: Request, client: ClientView, node: NodeView, table
   );
 }
 
-/** For SORT with a pattern of keys. `option` is BY or GET. */
+/** The error for SORT with a pattern of keys. `option` is BY or GET. */
 function patternError(option: string): string {
   return `ERR ${option} option of SORT denied due to insufficient ACL permissions.`;
 }

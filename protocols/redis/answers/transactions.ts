@@ -13,7 +13,7 @@ import { endTransaction } from "../session.ts";
 import type { QueuedTransaction } from "../transaction.ts";
 import { FIRST_COMMAND, readCommand, standalone } from "../transaction_codec.ts";
 
-/** In a transaction these are executed at once. */
+/** The commands that are executed at once in a transaction. */
 export const unqueuedCommands: ReadonlySet<string> = new Set(["exec", "discard", "reset", "quit"]);
 
 const noPrimaries =

@@ -24,7 +24,7 @@ export interface CommandDocs {
   readonly summary: string;
 }
 
-/** With Redis' names. `flags` are `optional`, `multiple` and `multiple_token`. */
+/** An argument, with Redis' names. `flags` are `optional`, `multiple` and `multiple_token`. */
 export interface Argument {
   readonly name: string;
   readonly type: string;
@@ -32,7 +32,7 @@ export interface Argument {
   readonly token: string | undefined;
   readonly since: string | undefined;
   readonly flags: readonly string[];
-  /** Of the types `oneof` and `block`. */
+  /** The parts of an argument of the type `oneof` or `block`. */
   readonly arguments: readonly Argument[];
 }
 

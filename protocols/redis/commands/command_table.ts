@@ -28,7 +28,7 @@ export interface RedisCommand extends Command {
   readonly isOfModule: boolean;
   /** How a write is logged; undefined for commands that change no data. */
   readonly effect: EffectRule | undefined;
-  /** For writes whose effect depends on them, except SET, which has a faster function. */
+  /** The options of a write whose effect depends on them, except SET, which has a faster function. */
   readonly options: KnownOptions | undefined;
   /** The row for a call with the option BLOCK (XREAD, XREADGROUP). */
   readonly whenBlocking: RedisCommand | undefined;
@@ -39,7 +39,7 @@ const TEST_REFUSAL = "not allowed; it is for tests, and the option enable_debug_
 const SPARE_ROWS = 500;
 
 export class CommandTable {
-  /** Of the datastore whose commands it has. */
+  /** The version of the datastore whose commands it has. */
   version: DatastoreVersion = embeddedVersion;
   readonly rows: readonly RedisCommand[];
   readonly #rows: RedisCommand[];
@@ -171,7 +171,7 @@ export class CommandTable {
     this.#findCategories();
   }
 
-  /** Those of access control, such as `string` and `dangerous`. */
+  /** The categories of access control, such as `string` and `dangerous`. */
   get categories(): ReadonlySet<string> {
     return this.#categories;
   }
@@ -271,7 +271,7 @@ export class CommandTable {
     request.keyArg = row.firstKey;
   }
 
-  /** The same for a request of another node, whose transactions are single requests. */
+  /** Like `resolve`, for a request of another node, whose transactions are single requests. */
   resolveFromNode(request: Request): void {
     this.resolve(request);
     const { command } = request;
@@ -295,7 +295,7 @@ export class CommandTable {
     return row.subcommands.find(bytes, request.argStart(1), request.argEnd(1));
   }
 
-  /** By lower-case name, `container|subcommand` for a subcommand. */
+  /** Finds a command by its lower-case name, `container|subcommand` for a subcommand. */
   find(name: string): RedisCommand | undefined {
     return this.byName.get(name);
   }

@@ -8,7 +8,7 @@ import type { CommandMetadata, KeySpec } from "./command_metadata.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
 import { INTEGER } from "../wire/type_bytes.ts";
 
-/** These concern the server itself, or connections that clients share. */
+/** Commands with these flags concern the server itself, or connections that clients share. */
 const refusedFlags = ["admin", "blocking", "noscript", "pubsub"];
 
 type Value = string | number | readonly Value[];

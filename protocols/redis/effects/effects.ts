@@ -28,7 +28,7 @@ import { integerAt, ReplyCursor } from "../wire/reply_cursor.ts";
 import { errorName } from "../wire/reply_parser.ts";
 import { FIRST_COMMAND, numberAt, readCommand } from "../transaction_codec.ts";
 
-/** Of a script that isn't expected to take long. */
+/** After this many quick runs, a script isn't expected to take long. */
 const QUICK_RUNS = 20;
 
 const EXPIRE_FIELD = "hpexpireat";
@@ -40,7 +40,7 @@ export class RedisEffects implements EffectCodec {
   logsAbsent = false;
   readonly #table: CommandTable;
   readonly #times: RedisExpiry;
-  /** For effects, so that a request of `withAbsoluteTimes` stays valid. */
+  /** A second codec for effects, so that a request of `withAbsoluteTimes` stays valid. */
   readonly #effectTimes: RedisExpiry;
   readonly scripts: Scripts;
   /** How often each script was quick since it last wasn't, up to `QUICK_RUNS`. */
@@ -411,7 +411,7 @@ export class RedisEffects implements EffectCodec {
     }
   }
 
-  /** Of a simple script (effects/scripts.ts). */
+  /** Writes the effect of a simple script (effects/scripts.ts). */
   #writeScript(write: Request, out: CommandWriter): Outcome {
     const script = this.scriptOf(write);
     if (script?.isSimple === true && !script.writes) return Outcome.Unchanged;

@@ -24,7 +24,7 @@ import { ARRAY } from "../wire/type_bytes.ts";
 
 /** `SET k v KEEPTTL`; with another expiry time it has 5 arguments. */
 const KEEPTTL_ARGS = 4;
-/** Their results have more or fewer digits on some machines. */
+/** The results of these commands have more or fewer digits on some machines. */
 const floats: ReadonlySet<string> = new Set(["incrbyfloat", "hincrbyfloat"]);
 /** Needs an exact result only where fields expire. Until then it is its own effect. */
 const HINCRBY = "hincrby";
@@ -59,7 +59,7 @@ export class LoggedEffects {
   readonly #keys = new KeyList();
   readonly #elements = new KeyList();
   readonly #reply = new ReplyCursor();
-  /** By `Command.id`. */
+  /** The commands that are their own effect, by `Command.id`. */
   readonly #own: (OwnEffect | undefined)[];
   readonly #hincrbyId: number;
 

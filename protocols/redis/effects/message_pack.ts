@@ -13,7 +13,7 @@ export class PackedReader {
   bytes: Uint8Array = new Uint8Array(0);
   end = 0;
   offset = 0;
-  /** Of the last value: a text or the digits of a number are `bytes[textStart, textEnd)` or `digits`. */
+  /** The last text is `bytes[textStart, textEnd)`, and the last number is `digits`. */
   textStart = 0;
   textEnd = 0;
   digits = "";

@@ -11,7 +11,7 @@ export interface KnownOptions {
   readonly from: number;
   /** Index of the number of these keys; 0 if there is none. */
   readonly keyCountArg: number;
-  /** In lower case, with the number of arguments that follow each. */
+  /** The options in lower case, with the number of arguments that follow each. */
   readonly words: readonly (readonly [word: string, values: number])[];
   /** They end at the first argument that isn't one: the ID of XADD. */
   readonly endAtValue: boolean;

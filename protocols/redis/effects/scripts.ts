@@ -38,7 +38,7 @@ export class Scripts {
   readonly #table: CommandTable;
   readonly #byHash = new Map<string, Script>();
   readonly #functions = new Map<string, Script>();
-  /** Those that were looked up by their texts last. Most clients send a few texts often, or hashes. */
+  /** The scripts that were looked up by their texts last. Most clients send a few texts often, or hashes. */
   #recent: Script[] = [];
   #bytes = 0;
 

@@ -46,13 +46,13 @@ export class RedisExecutor implements Executor {
   recorder: WriteRecorder | undefined;
   /** Called with each key that has changed, or without one if any may have. */
   onChange: ((key?: Uint8Array) => void) | undefined;
-  /** By command id; undefined if the engine doesn't support the command. */
+  /** The handlers by command id; undefined if the engine doesn't support the command. */
   readonly #handlers: readonly (Handler | undefined)[];
   readonly #engine: Engine;
   readonly #call: Call;
   /** A command of a script, which runs within another one. */
   readonly #scriptCall: Call;
-  /** Of a recorder, which runs within the others. */
+  /** The call of a recorder's query, which runs within the others. */
   readonly #queryCall: Call;
   readonly #recordedReply: RecordedReply;
   readonly #reply = new Reply();

@@ -12,7 +12,7 @@ export interface TimeUnit {
   readonly relative: boolean;
 }
 
-/** By option name of SET and GETEX. */
+/** The unit of each option of SET and GETEX. */
 export const timeUnits = {
   ex: { seconds: true, relative: true },
   px: { seconds: false, relative: true },

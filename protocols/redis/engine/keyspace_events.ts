@@ -29,7 +29,7 @@ export class KeyspaceEvents {
   readonly #engine: Engine;
   readonly #target: EventTarget;
   readonly #keys = new KeyList();
-  /** By written key: its id, or 0, and its number of elements before the command. */
+  /** For each written key: its id, or 0, and its number of elements before the command. */
   readonly #before: (readonly [id: number, count: number])[] = [];
   #changes = -1;
 

@@ -55,7 +55,7 @@ export class LongDouble {
     return sum.isFinite ? sum : undefined;
   }
 
-  /** At most 17 fraction digits, without trailing zeros or an exponent: 3000 for `3.0e3`. */
+  /** Returns at most 17 fraction digits, without trailing zeros or an exponent: 3000 for `3.0e3`. */
   toString(): string {
     if (!this.isFinite) return this.#mantissa < 0n ? "-inf" : "inf";
     const negative = this.#mantissa < 0n;

@@ -5,7 +5,7 @@ import { ARRAY, BULK, BULK_ERROR, ERROR, MAP, NULL, PUSH, SET, VERBATIM } from "
 
 export class ReplyCursor {
   bytes: Uint8Array = new Uint8Array(0);
-  /** Of a string, a number or an error: `bytes[start, end)`. Empty for others. */
+  /** A string, a number or an error is `bytes[start, end)`. The range is empty for other values. */
   start = 0;
   end = 0;
   /** Elements of an aggregate, which are the next values. Those of a map are its keys and values. -1 for others. */

@@ -49,7 +49,7 @@ export class ConsumerGroups {
     const group = this.#findGroup(id, name);
     return group === 0 ? undefined : this.#groupOf(group);
   }
-  /** In the order of their names. */
+  /** Returns the groups in the order of their names. */
   groups(id: number): ConsumerGroup[] {
     return sorted(this.#groups, this.#tableOf(id)).map((group) => this.#groupOf(group));
   }
@@ -57,7 +57,7 @@ export class ConsumerGroups {
     this.#putGroup(this.#keyspace.valueOf(id), group);
     this.#keyspace.changes.group(id, group);
   }
-  /** With its consumers and pending entries. */
+  /** Deletes a group with its consumers and pending entries. */
   deleteGroup(id: number, name: Uint8Array): void {
     this.#keyspace.changes.removeGroup(id, name);
     const group = this.#findGroup(id, name);
@@ -69,7 +69,7 @@ export class ConsumerGroups {
   hasConsumer(id: number, group: Uint8Array, name: Uint8Array): boolean {
     return this.#findConsumer(this.#findGroup(id, group), name) !== 0;
   }
-  /** In the order of their names. */
+  /** Returns the consumers in the order of their names. */
   consumers(id: number, group: Uint8Array): Consumer[] {
     return this.#consumersOf(this.#findGroup(id, group));
   }
@@ -77,7 +77,7 @@ export class ConsumerGroups {
     this.#putConsumer(this.#findGroup(id, group), consumer);
     this.#keyspace.changes.consumer(id, group, consumer.name, consumer.seenAt);
   }
-  /** With its pending entries. */
+  /** Deletes a consumer with its pending entries. */
   deleteConsumer(id: number, groupName: Uint8Array, name: Uint8Array): void {
     this.#keyspace.changes.removeConsumer(id, groupName, name);
     const arena = this.#arena;

@@ -18,7 +18,7 @@ import { StringForm, type Strings } from "./strings.ts";
 const EMBEDDED_STRING_BYTES_MAX = 44;
 const INTEGER_BYTES_MAX = 20;
 
-/** Of an element in a hash table: its bucket, and what the arena adds to its size on average. */
+/** The overhead of an element in a hash table: its bucket, and what the arena adds to its size on average. */
 const ELEMENT_BYTES = 8;
 
 /** The data types of a database. */

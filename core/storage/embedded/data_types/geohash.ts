@@ -13,7 +13,7 @@ interface Range {
 }
 
 export const LONGITUDES: Range = { min: -180, max: 180 };
-/** Of the Mercator projection (EPSG:3857), which has no poles. */
+/** The latitudes of the Mercator projection (EPSG:3857), which has no poles. */
 export const LATITUDES: Range = { min: -85.05112878, max: 85.05112878 };
 /** Bits for each of both numbers in a score. */
 const BITS = 26;

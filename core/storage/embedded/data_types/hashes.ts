@@ -52,7 +52,7 @@ export class Hashes implements Collection, ValueType {
   set(id: number, field: Uint8Array, value: Uint8Array): boolean {
     return this.setRange(id, field, 0, field.length, value, 0, value.length);
   }
-  /** The same for the field `name[nameStart, nameEnd)` and the value `bytes[start, end)`. */
+  /** Like `set`, for the field `name[nameStart, nameEnd)` and the value `bytes[start, end)`. */
   setRange(
     id: number,
     name: Uint8Array,

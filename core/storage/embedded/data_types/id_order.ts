@@ -77,7 +77,7 @@ export class IdOrder implements Target {
     this.seek(index, id);
     return this.#atPosition();
   }
-  /** The same for the id of a record, which may be in another index. */
+  /** Like `find`, for the id of a record, which may be in another index. */
   findSame(index: number, record: number): number {
     this.#seekSame(index, record);
     return this.#atPosition();

@@ -31,7 +31,7 @@ const RELATIVE_SECONDS_MAX = 30 * 24 * 60 * 60;
  * twice.
  */
 const CAS_BLOCK = 1 << 20;
-/** Of the flags and the CAS value, which are stored in front of the value. */
+/** The size of the flags and the CAS value, which are stored in front of the value. */
 const HEAD_BYTES = 14;
 const CAS_AT = 7;
 /** Beside the marks in the form of a record: the item was fetched since it was stored. */

@@ -113,7 +113,7 @@ export class SortedSetAlgebra {
     }
   }
 
-  /** Without those that don't exist. */
+  /** Sorts the sources by size, and leaves out those that don't exist. */
   #smallestFirst(sources: readonly Source[]): Members[] {
     return sources.filter(({ id }) => id !== 0).sort((a, b) => a.size - b.size).map((source) =>
       this.#membersOf(source)

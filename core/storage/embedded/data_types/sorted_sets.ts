@@ -16,7 +16,7 @@ import type { ValueType } from "../memory/value_type.ts";
 import { KeyType } from "../schema.ts";
 import type { Collection } from "./collection.ts";
 
-/** As ZRANGE BYSCORE has it. */
+/** A range of ZRANGE BYSCORE. */
 export interface ScoreRange {
   readonly min: number;
   readonly max: number;
@@ -32,7 +32,7 @@ export interface NameBound {
   readonly infinite: -1 | 0 | 1;
 }
 
-/** As ZRANGE BYLEX has it. */
+/** A range of ZRANGE BYLEX. */
 export interface NameRange {
   readonly min: NameBound;
   readonly max: NameBound;
@@ -68,7 +68,7 @@ export class SortedSets implements Collection, ValueType {
   tableOf(id: number): number {
     return this.sets.tableOf(this.#keyspace.valueOf(id));
   }
-  /** In the order of the sorted set. */
+  /** Returns all members in the order of the sorted set. */
   records(id: number): number[] {
     const set = this.#keyspace.valueOf(id);
     this.sets.read(set, 0);

@@ -31,7 +31,7 @@ export function parseId(text: string, missing: bigint): StreamId | undefined {
   const sequence = dash < 0 ? missing : parsePart(text.slice(dash + 1));
   return milliseconds === undefined || sequence === undefined ? undefined : streamId(milliseconds, sequence);
 }
-/** As C's strtoull: accepts spaces, a sign and zeros in front. A negative number counts from the end. */
+/** Parses like C's strtoull: accepts spaces, a sign and zeros in front. A negative number counts from the end. */
 function parsePart(text: string): bigint | undefined {
   const match = /^([ \t-\r]*)([+-]?)(\d+)$/.exec(text);
   if (match === null) return undefined;

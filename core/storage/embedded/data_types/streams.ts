@@ -33,7 +33,7 @@ export class Streams implements ValueType {
   readonly #arena: Arena;
   readonly #keyspace: Keyspace;
   readonly #ids: IdOrder;
-  /** Of the entry that is inserted next. */
+  /** The fields of the entry that is inserted next. */
   readonly #fields = new ByteWriter();
   readonly #text = new ByteWriter();
 
@@ -64,7 +64,7 @@ export class Streams implements ValueType {
     return this.#insertFields(id);
   }
   /**
-   * The same with an id that follows from the time, in wall ms. Returns 0 if the stream has had the last possible id.
+   * Inserts an entry whose id follows from the time, in wall ms. Returns 0 if the stream has had the last possible id.
    */
   insertAt(id: number, time: number): number {
     const isPossible = this.#ids.advance(this.#keyspace.valueOf(id), Stream.LastId, time);

@@ -73,7 +73,7 @@ export class Strings {
   set(key: Uint8Array, value: Uint8Array, expiresAt = 0): void {
     this.setRange(key, 0, key.length, value, 0, value.length, expiresAt);
   }
-  /** The same for the key `name[nameStart, nameEnd)` and the value `bytes[start, end)`. */
+  /** Like `set`, for the key `name[nameStart, nameEnd)` and the value `bytes[start, end)`. */
   setRange(
     name: Uint8Array,
     nameStart: number,

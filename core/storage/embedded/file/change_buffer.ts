@@ -74,7 +74,7 @@ export class ChangeBuffer {
   count = 0;
   /** False for an engine in memory. */
   hasFile = false;
-  /** Also false while a file is read. */
+  /** False for an engine in memory, and while a file is read. */
   isRecording = false;
   /** Begins with room for the head of the batch. */
   out = new ByteWriter(INITIAL_BYTES);

@@ -23,7 +23,7 @@ export class ChangeReader {
   readonly #engine: Contents;
   readonly #logs: StoredLogs;
   #input = new ChangeInput(NO_BYTES);
-  /** Of its first byte. */
+  /** The place of the input's first byte in the file. */
   #place = 0;
   #dataset: Dataset;
   /** The name of the selected key is a part of the input. */
@@ -36,7 +36,7 @@ export class ChangeReader {
   readonly #lookAhead = new LookAhead();
   /** How far it has read. */
   #aheadEnd = 0;
-  /** Of the last batch. */
+  /** The offset at which the last batch began. */
   #start = 0;
   /** Where the changes of a new collection begin; 0 for none. */
   #stateStart = 0;
@@ -434,7 +434,7 @@ class ChangeInput extends BinaryReader {
   skip(): number {
     return this.take(integer.read(this));
   }
-  /** The same bytes, borrowed. */
+  /** Returns the bytes that follow their length, borrowed. */
   borrow(): Uint8Array {
     const start = this.skip();
     return this.bytes.subarray(start, this.offset);

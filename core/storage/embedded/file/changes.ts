@@ -234,7 +234,7 @@ export class Changes {
     this.#buffer.out.copy(bytesOfId(lastId));
     this.#buffer.number(readCount === undefined ? 0 : readCount + 1);
   }
-  /** With its consumers and pending entries. */
+  /** A group is removed with its consumers and pending entries. */
   removeGroup(id: number, group: Uint8Array): void {
     if (this.#begin(id, ChangeKind.RemoveGroup)) this.#buffer.bytes(group);
   }
@@ -244,7 +244,7 @@ export class Changes {
     this.#buffer.bytes(name);
     this.#buffer.time(seenAt);
   }
-  /** With its pending entries. */
+  /** A consumer is removed with its pending entries. */
   removeConsumer(id: number, group: Uint8Array, name: Uint8Array): void {
     if (!this.#begin(id, ChangeKind.RemoveConsumer)) return;
     this.#buffer.bytes(group);

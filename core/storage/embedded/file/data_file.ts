@@ -277,7 +277,7 @@ export class DataFile {
     this.#last.keys = this.countKeys();
     this.#last.writeHeader();
   }
-  /** Without writing what waits. */
+  /** Closes the files without writing the changes that wait. */
   close(): void {
     this.#isClosed = true;
     for (const segment of this.#segments) segment.close();

@@ -53,7 +53,7 @@ export class EngineFile {
     this.#data.onSegment = () => this.#recordNode();
     this.#data.countKeys = () => engine.keyCount;
   }
-  /** For values that were only in the file. Changes nothing that clients see. */
+  /** Reads back the elements of a value that was only in the file. Changes nothing that clients see. */
   #addElements(database: number, id: number, state: Uint8Array): void {
     const changes = this.#changes;
     const { count, isRecording } = changes;

@@ -36,7 +36,7 @@ interface StatementModes {
 
 export class OldDatabase implements Disposable {
   readonly #connection: DatabaseSync;
-  /** By their SQL. */
+  /** The prepared statements by their SQL. */
   readonly #statements = new Map<string, StatementSync & StatementModes>();
 
   /** Throws if it is in use, or isn't one of this program. */

@@ -17,7 +17,7 @@ const MAGIC = encode("DynoData");
 export const FORMAT_VERSION = 2;
 const HEADER_BYTES = 37;
 const CHECKSUM_AT = HEADER_BYTES - 4;
-/** In front of the changes of a batch. */
+/** The size of the head in front of a batch's changes. */
 export const BATCH_HEAD_BYTES = 22;
 const READ_BYTES = 4 << 20;
 /** `readBytes` and `readShared` read this much at once. */
@@ -39,7 +39,7 @@ interface Window {
 export class Segment {
   /** Changes when the file is renamed. */
   path: string;
-  /** Of this file in the sequence of all, from 1 on. */
+  /** The number of this file in the sequence of all, from 1 on. */
   readonly number: number;
   /** The number of the first file that is needed. That of the last file counts. */
   first: number;
@@ -54,7 +54,7 @@ export class Segment {
   /** While `read` runs, what it reads is there, too. */
   #unreadBytes = 0;
   readonly #file: Deno.FsFile;
-  /** The same file: one can't be written while it is synced in the background. */
+  /** A second handle of the file: one can't be written to while it is synced in the background. */
   #syncedFile: Deno.FsFile | undefined;
   /** The parts of the file that were read for `readBytes` and for `readShared`. */
   readonly #window: Window = { bytes: NO_BYTES, start: 0 };

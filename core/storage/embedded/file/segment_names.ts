@@ -48,7 +48,7 @@ export function openSegments(path: string): Segment[] {
   return segments;
 }
 
-/** Their numbers in ascending order. */
+/** Returns the numbers of the complete segments in ascending order. */
 function completeSegments(path: string): number[] {
   const slash = path.lastIndexOf("/");
   const folder = slash < 0 ? "." : path.slice(0, slash + 1);

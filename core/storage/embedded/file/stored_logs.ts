@@ -32,7 +32,7 @@ const stateCodec = struct<ReplicaState>({
 });
 
 interface StoredLog {
-  /** In its binary form; empty if it is unknown. */
+  /** The replica's state in its binary form; empty if it is unknown. */
   state: Uint8Array;
   /** The entries follow this position. */
   after: number;
@@ -47,7 +47,7 @@ interface StoredLog {
 const STEP_ENTRIES = 100;
 
 export class StoredLogs {
-  /** By the id of the replica set. */
+  /** The logs by the id of their replica set. */
   readonly #logs = new Map<number, StoredLog>();
   readonly #changes: NodeChanges;
   readonly #file: DataFile;

@@ -154,7 +154,7 @@ export class Arena {
   startOf(block: number): number {
     return block > 0 ? (block & OFFSET_MASK) << 3 : 0;
   }
-  /** The same buffer in words of 4 bytes. */
+  /** Returns the buffer of a block in words of 4 bytes. */
   wordsOf(block: number): Int32Array {
     return block > 0 ? this.#words[block >>> TO_SEGMENT]! : this.#largeWords[~block]!;
   }

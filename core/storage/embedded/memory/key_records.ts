@@ -35,7 +35,7 @@ export const TYPE_MASK = (1 << KIND_BITS) - 1;
 export const NAME_AT = 32;
 /** Longer strings get a block of their own. */
 const SHORT_BYTES_MAX = 64;
-/** Of a cold string, and of a cold collection. */
+/** The size of a cold string's or collection's place in the file. */
 const PLACE_BYTES = 8;
 const STATE_BYTES = 16;
 /** Larger collections stay in the memory, because the next command would have to wait for them. */
@@ -131,7 +131,7 @@ export class KeyRecords implements RecordedKeys {
     return this.arena.get(id, KeyWord.Size);
   }
 
-  /** Also true for a Memcached item. */
+  /** True for a string, and for a Memcached item. */
   isString(id: number): boolean {
     const type = this.typeOf(id);
     return type === KeyType.String || type === KeyType.Item;
@@ -200,7 +200,7 @@ export class KeyRecords implements RecordedKeys {
   isCold(id: number): boolean {
     return this.arena.get(id, KeyWord.Kind) < 0;
   }
-  /** Of strings, only those with a block of their own. */
+  /** True if the value can leave the memory. A string can only if it has a block of its own. */
   canBecomeCold(id: number): boolean {
     const type = this.typeOf(id);
     if (this.isCold(id) || type === KeyType.Item) return false;

@@ -33,7 +33,7 @@ class Place implements Target {
   low = 0;
   /** False for the place before or behind all members with the score. */
   hasName = false;
-  /** Behind the member with the name, not before it. */
+  /** True if the place is behind the member with the name, not before it. */
   isBehind = false;
   readonly #arena: Arena;
   /** The name is `#bytes[#start, #end)`. */
@@ -200,7 +200,7 @@ export class ScoredSets {
     this.#order.seek(this.#arena.get(set, Set.Index), this.#place);
     return this.#order.rank;
   }
-  /** The same for the names of a set whose members all have the same score. */
+  /** Returns the rank of a name in a set whose members all have the same score. */
   rankOfName(set: number, name: Uint8Array, isBehind: boolean): number {
     const first = this.at(set, 0);
     this.#place.high = this.#arena.get(first, Member.ScoreHigh);

@@ -26,7 +26,7 @@ export interface UsageSettings {
 export class Usage {
   /** LFU. */
   countsUses = false;
-  /** For LRU: the seconds now. */
+  /** The current time in seconds, for LRU. */
   seconds = 0;
   /** The current command doesn't count as a use (CLIENT NO-TOUCH). */
   isIgnored = false;
@@ -49,7 +49,7 @@ export class Usage {
     this.#minutes = Math.floor(wallMs / 60_000) & MINUTES_MASK;
   }
 
-  /** Of a new key. */
+  /** Returns the usage of a new key. */
   first(): number {
     return this.countsUses ? this.#minutes << COUNTER_BITS | NEW_COUNTER : this.seconds;
   }

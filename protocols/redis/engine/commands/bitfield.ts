@@ -18,7 +18,7 @@ interface Operation {
   readonly kind: "get" | "set" | "incrby";
   readonly signed: boolean;
   readonly width: number;
-  /** In bits. */
+  /** The offset in bits. */
   readonly offset: number;
   readonly operand: bigint;
   readonly overflow: Overflow;

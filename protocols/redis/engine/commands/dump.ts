@@ -17,7 +17,7 @@ export function dump(call: Call): void {
 interface RestoreOptions {
   readonly replace: boolean;
   readonly isAbsolute: boolean;
-  /** In seconds; -1 if it isn't given. */
+  /** The idle time in seconds; -1 if it isn't given. */
   readonly idleTime: number;
   readonly frequency: number;
 }

@@ -61,7 +61,7 @@ function placeOfMember({ dataset: { sortedSets } }: Call, id: number, member: Ui
   return score === undefined ? undefined : placeOf(score);
 }
 
-/** With 4 digits behind the point. Halves are rounded to the even digit. */
+/** Writes a distance with 4 digits behind the point. Halves are rounded to the even digit. */
 function writeDistance({ out }: Call, distance: number): void {
   const scaled = distance * 1e4;
   const rounded = Math.round(scaled);

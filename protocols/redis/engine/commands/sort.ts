@@ -116,7 +116,7 @@ function run(call: Call, allowStore: boolean): void {
   else write(call, page, options);
 }
 
-/** In list order, or by score. */
+/** Returns the elements in list order, or by score. */
 function elementsOf({ lists, sets, sortedSets }: Dataset, id: number, type: KeyType | 0, count: number): Uint8Array[] {
   switch (type) {
     case KeyType.List:

@@ -67,7 +67,7 @@ export function digestValue(dataset: Dataset, key: Uint8Array, digest: Digest): 
   if (expiresAt !== 0) digest.add("!!expire!!");
 }
 
-/** Of all keys of all databases. */
+/** Returns the digest of all keys of all databases. */
 export function digestAll(datasets: readonly Dataset[]): Digest {
   const digest = new Digest();
   for (const dataset of datasets) {

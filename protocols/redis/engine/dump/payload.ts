@@ -30,11 +30,11 @@ export const Type = {
   /** Before Redis 7.0. */
   PlainStream: 15,
   Stream: 19,
-  /** With the time when a consumer last got something. */
+  /** A stream with the time when a consumer last got something. */
   StreamOfActive: 21,
-  /** With the ids of idempotent producers. */
+  /** A stream with the ids of idempotent producers. */
   StreamOfProducers: 26,
-  /** With pending entries that consumers have given back. */
+  /** A stream with pending entries that consumers have given back. */
   StreamOfReleased: 27,
   /** Hashes with fields that expire. */
   ValkeyHash: 22,
@@ -43,7 +43,7 @@ export const Type = {
   Array: 28,
 } as const;
 
-/** That of Redis 7.0, in which payloads are written. */
+/** The RDB version of Redis 7.0, in which payloads are written. */
 const VERSION = 10;
 /** The first version of Valkey that isn't one of Redis. */
 export const VALKEY_VERSION = 80;

@@ -54,7 +54,7 @@ export class Lua {
   #bufferBytes = 0;
   readonly #length: number;
 
-  /** With the libraries base, table, string, math and debug. */
+  /** Creates an interpreter with the libraries base, table, string, math and debug. */
   constructor() {
     this.#callHost = this.#module.pointerTo(wrap([1, 0x7f, 1, 0x7f], (state) => this.#runHost(state!)));
     this.#hook = this.#module.pointerTo(wrap([2, 0x7f, 0x7f, 0], (state) => this.#interrupt(state!)));
@@ -131,7 +131,7 @@ export class Lua {
   toBoolean(index: number): boolean {
     return this.#wasm.lua_toboolean(this.#state, index) !== 0;
   }
-  /** For light userdata: the pointer. */
+  /** Returns the pointer of light userdata. */
   toPointer(index: number): number {
     return this.#wasm.lua_touserdata(this.#state, index);
   }
@@ -146,7 +146,7 @@ export class Lua {
     const length = new DataView(memory.buffer).getUint32(this.#length, true);
     return memory.subarray(start, start + length);
   }
-  /** As `toBytes`, up to the first zero byte, as C reads it. Empty for other types. */
+  /** Like `toBytes`, up to the first zero byte, as C reads it. Empty for other types. */
   toText(index: number): string {
     const bytes = this.toBytes(index);
     if (bytes === undefined) return "";
@@ -336,7 +336,7 @@ export class Lua {
     if (!this.isNumber(arg)) this.typeError(arg, "number");
     return this.toNumber(arg);
   }
-  /** As `toBytes`. */
+  /** Like `toBytes`, but raises an error for an argument of another type. */
   checkBytes(arg: number): Uint8Array {
     return this.toBytes(arg) ?? this.typeError(arg, "string");
   }

@@ -34,7 +34,7 @@ const words: readonly (readonly [text: string, token: string])[] = [
   ["false", "T_BOOLEAN"],
   ["null", "T_NULL"],
 ];
-/** As C's strtod reads them. */
+/** Numbers as C's strtod reads them. */
 const NUMBER = /^[+-]?(?:0x[\da-f]+(?:\.[\da-f]*)?|inf(?:inity)?|nan|(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?)/i;
 /** A number that strict JSON doesn't have. */
 const INVALID_NUMBER = /^(?:\+|-?(?:0[\dx]|inf|nan))/i;

@@ -23,7 +23,7 @@ const sizes: Readonly<Record<string, number>> = {
 /** Reads a format option by option. */
 class Format {
   option = "";
-  /** Of the current option, bytes. 0 for those without a value, and for `s` and `c0`. */
+  /** The bytes of the current option; 0 for those without a value, and for `s` and `c0`. */
   size = 0;
   isLittleEndian = true;
   #alignment = 1;
@@ -60,7 +60,7 @@ class Format {
   get isSigned(): boolean {
     return /[bhli]/.test(this.option);
   }
-  /** For an option that has no value. */
+  /** Carries out an option that has no value. */
   control(): void {
     if (this.option === ">") this.isLittleEndian = false;
     else if (this.option === "<") this.isLittleEndian = true;

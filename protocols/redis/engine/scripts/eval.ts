@@ -23,7 +23,7 @@ const noScript = "NOSCRIPT No matching script. Please use EVAL.";
 export class Scripts {
   readonly #engine: Engine;
   readonly #runner: ScriptRunner;
-  /** By SHA-1. */
+  /** The scripts by their SHA-1. */
   readonly #scripts = new Map<string, Script>();
   /** The sandbox for which they were compiled. */
   #sandbox: unknown;

@@ -18,7 +18,7 @@ import { ScriptRunner } from "./runner.ts";
 
 interface Library {
   readonly name: string;
-  /** With its first line. */
+  /** The code with its first line. */
   readonly code: Uint8Array;
   readonly functions: ReadonlyMap<string, LibraryFunction>;
 }
@@ -30,7 +30,7 @@ const isName = (text: string) => /^\w+$/.test(text);
 export class Functions {
   readonly #engine: Engine;
   readonly #runner: ScriptRunner;
-  /** By name; undefined until they are read from the database. */
+  /** The libraries by name; undefined until they are read from the database. */
   #libraries: Map<string, Library> | undefined;
   /** What they were compiled for. */
   #sandbox: unknown;

@@ -51,7 +51,7 @@ function sha1hex(lua: Lua): number {
   return 1;
 }
 
-/** For `redis.error_reply("CODE text")`: adds the code ERR to a text of one word, and to one that begins with `-`. */
+/** `redis.error_reply("CODE text")` adds the code ERR to a text of one word, and to one that begins with `-`. */
 function errorReply(lua: Lua): number {
   if (lua.top !== 1 || lua.typeOf(1) !== LuaType.String) {
     pushError(lua, "ERR wrong number or type of arguments");

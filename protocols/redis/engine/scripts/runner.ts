@@ -25,7 +25,7 @@ const COLLECTION_PERIOD = 50;
 const needsMemory = "OOM allow-oom flag is not set on the script, can not run it when used memory > 'maxmemory'";
 
 export interface Execution {
-  /** In errors: the SHA-1 of a script, or the name of a function. */
+  /** The name in errors: the SHA-1 of a script, or the name of a function. */
   readonly name: string;
   /** The arguments of the command: `count` keys from argument `first` on, then values. */
   readonly firstKey: number;
@@ -43,7 +43,7 @@ export class ScriptRunner {
   readonly #request: Request;
   readonly #arguments = new ByteWriter(256);
   readonly #numbers = new Lrand48();
-  /** Of the running script. */
+  /** This field and the following ones describe the running script. */
   #isRunning = false;
   #isReadOnly = false;
   #allowsFullMemory = false;

@@ -177,7 +177,7 @@ export function writeResult(lua: Lua, out: ValueWriter, scriptFormat: number, de
   lua.pop();
 }
 
-/** As C converts a double to a 64-bit integer. */
+/** Converts a double to a 64-bit integer as C does. */
 function toInteger(value: number): number | bigint {
   if (Number.isSafeInteger(Math.trunc(value))) return Math.trunc(value);
   return Math.abs(value) < 2 ** 63 ? BigInt(Math.trunc(value)) : -(2n ** 63n);
