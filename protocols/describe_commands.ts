@@ -33,7 +33,7 @@ function describeDataTypes(commands: readonly RedisCommand[]): string {
       list("redis", members.filter(({ access }) => access !== Access.Read)),
     ];
   });
-  return table(["data type", "reads", "reads from one replica", "writes"], rows);
+  return table(["data type", "reads", "reads that vary", "writes"], rows);
 }
 
 /** The nodes that execute a command. Commands with one key are left out: its owner executes them. */

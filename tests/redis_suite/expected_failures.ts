@@ -1,5 +1,5 @@
 /**
- * Tests of Redis' suite that fail against a node, by reason. `deno task docs` writes them to protocols/README.md.
+ * Tests of Redis' suite that fail against a node, by reason. `deno task docs` writes them to README.md.
  */
 import { OUTSIDE } from "./read_output.ts";
 

@@ -1,5 +1,5 @@
 /**
- * Writes the tests of Redis' suite that fail to protocols/README.md.
+ * Writes the tests of Redis' suite that fail to README.md.
  *
  *     deno run --allow-read --allow-write tests/redis_suite/write_readme.ts
  */
@@ -18,7 +18,7 @@ export function describeFailures(list: readonly ExpectedFailures[]): string {
   return `<!-- deno-fmt-ignore-start -->\n\n${lines.join("\n")}\n\n<!-- deno-fmt-ignore-end -->\n`;
 }
 
-/** Returns the text of protocols/README.md with both tables up to date. */
+/** Returns the text of README.md with both tables up to date. */
 export function describeAll(readme: string): string {
   const always = expectedFailures.filter(({ target }) => target === undefined);
   const embedded = expectedFailures.filter(({ target }) => target === "embedded");
@@ -27,6 +27,6 @@ export function describeAll(readme: string): string {
 }
 
 if (import.meta.main) {
-  const readme = new URL("../../protocols/README.md", import.meta.url);
+  const readme = new URL("./README.md", import.meta.url);
   await Deno.writeTextFile(readme, describeAll(await Deno.readTextFile(readme)));
 }

@@ -12,6 +12,7 @@ import protocol from "../../core/replication/PROTOCOL.md" with { type: "text" };
 import gossip from "../../gossip/README.md" with { type: "text" };
 import protocols from "../../protocols/README.md" with { type: "text" };
 import redis from "../../protocols/redis/README.md" with { type: "text" };
+import redisSuite from "../redis_suite/README.md" with { type: "text" };
 import bench from "../bench/README.md" with { type: "text" };
 
 /** Every document by its path in the repository. */
@@ -30,6 +31,7 @@ export const documents: Readonly<Record<string, string>> = {
   "protocols/README.md": protocols,
   "protocols/redis/README.md": redis,
   "tests/bench/README.md": bench,
+  "tests/redis_suite/README.md": redisSuite,
 };
 
 export interface Block {

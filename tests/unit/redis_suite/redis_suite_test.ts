@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import readme from "../../../protocols/README.md" with { type: "text" };
+import readme from "../../redis_suite/README.md" with { type: "text" };
 import { expectedFailures, listedTests } from "../../redis_suite/expected_failures.ts";
 import { OUTSIDE, readOutput } from "../../redis_suite/read_output.ts";
 import { describeAll } from "../../redis_suite/write_readme.ts";
@@ -34,7 +34,7 @@ Deno.test("readOutput() reports a unit that has ended early", () => {
   assertEquals(failed.map(({ name }) => name), [OUTSIDE]);
 });
 
-Deno.test("expected failures are listed once, and in protocols/README.md (run `deno task docs` to update it)", () => {
+Deno.test("expected failures are listed once, and in their README.md (run `deno task docs` to update it)", () => {
   const units = new Set(expectedFailures.flatMap(({ tests }) => Object.keys(tests)));
   for (const unit of units) {
     const names = listedTests(unit, expectedFailures).map(({ name }) => name);
