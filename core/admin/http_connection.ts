@@ -4,6 +4,7 @@
  *     reading  -- end of the head -->  answering  -- sent -->  waiting  -- first byte -->  reading
  *                                                \-- last response sent -->  ending
  */
+import { concatBytes, decodeLatin1, encode } from "../lib/bytes.ts";
 import type { Clock } from "../system/clock.ts";
 import type { Connection } from "../system/transport.ts";
 import { type BadRequest, findHeadEnd, HEAD_LENGTH_MAX, type HttpRequest, parseHead } from "./http_request.ts";
@@ -117,7 +118,7 @@ export class HttpConnection {
       const count = await this.#connection.read(this.#bytes);
       if (count === null) return undefined;
       if (this.#state === "waiting") this.#enter("reading");
-      this.#input += latin1(this.#bytes.subarray(0, count));
+      this.#input += decodeLatin1(this.#bytes, 0, count);
     }
   }
 
@@ -129,15 +130,8 @@ export class HttpConnection {
     lines.push(`date: ${new Date(this.#parts.clock.wall()).toUTCString()}`);
     if (status !== 304) lines.push(`content-length: ${body.length}`);
     if (!keepAlive) lines.push("connection: close");
-    const head = new TextEncoder().encode(`${lines.join("\r\n")}\r\n\r\n`);
-    const hasBody = !isHead && body.length > 0;
-    const message = new Uint8Array(head.length + (hasBody ? body.length : 0));
-    message.set(head);
-    if (hasBody) message.set(body, head.length);
+    const head = encode(`${lines.join("\r\n")}\r\n\r\n`);
+    const message = isHead ? head : concatBytes(head, body);
     for (let sent = 0; sent < message.length;) sent += await this.#connection.write(message.subarray(sent));
   }
-}
-
-function latin1(bytes: Uint8Array): string {
-  return String.fromCharCode(...bytes);
 }

@@ -35,6 +35,19 @@ export function gauge(name: string, doc: string, get: NumberOf, unit: StatUnit =
 export function timestamp(name: string, doc: string, get: NumberOf, unit: StatUnit = "msec"): StatField {
   return { name, kind: "timestamp", unit, doc, get };
 }
+
+export type NumberKey<T> = { [K in keyof T & string]: T[K] extends number ? K : never }[keyof T & string];
+
+export function unitOf(name: string): StatUnit {
+  return name.endsWith("_bytes") ? "bytes" : "count";
+}
+/** Makes the rows for the numbers of one object. By default a row has the name of its number, behind `prefix`. */
+export function fieldsOf<T>(of: (from: StatsSnapshot) => T | undefined, prefix = "") {
+  const rowOf = (make: typeof counter) => (key: NumberKey<T>, doc: string, name: string = prefix + key) =>
+    make(name, doc, (from) => of(from)?.[key] as number | undefined ?? 0, unitOf(name));
+  return { counter: rowOf(counter), gauge: rowOf(gauge) };
+}
+
 /** Rounded, because C Dynomite has integers. */
 function window(name: string, doc: string, get: NumberOf, unit: StatUnit): StatField {
   return { name, kind: "window", unit, doc, get: (from) => Math.round(get(from)) };

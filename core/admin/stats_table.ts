@@ -4,20 +4,22 @@
  * end of each table, marked `added`.
  */
 import type { AdminNode } from "./admin_node.ts";
-import { logFields } from "./log_fields.ts";
 import {
   added,
   counter,
+  fieldsOf,
   gauge,
   type HistogramOf,
   max,
   mean,
+  type NumberKey,
   percentile,
   queueLength,
   redisRequests,
   type StatField,
   text,
   timestamp,
+  unitOf,
 } from "./stat_field.ts";
 import { type StatsSnapshot, takeSnapshot } from "./stats_snapshot.ts";
 
@@ -27,6 +29,60 @@ function countChannels({ node: { pubsub } }: StatsSnapshot): number {
 
 const latency: HistogramOf = ({ clients }) => clients.latencyUs;
 const payload: HistogramOf = ({ clients }) => clients.writeBytes;
+
+const logs = fieldsOf((s) => s.logs);
+const clients = fieldsOf((s) => s.clients);
+const inboundPeers = fieldsOf((s) => s.inboundPeers, "dnode_");
+const inboundPeerQueues = fieldsOf((s) => s.inboundPeerQueues, "dnode_client_");
+const peers = fieldsOf((s) => s.peers, "peer_");
+const remotePeers = fieldsOf((s) => s.remotePeers, "remote_peer_");
+const peerQueues = fieldsOf((s) => s.peerQueues, "peer_");
+const remotePeerQueues = fieldsOf((s) => s.remotePeerQueues, "remote_peer_");
+const datastore = fieldsOf((s) => s.datastore);
+const datastoreQueues = fieldsOf((s) => s.datastoreQueues);
+
+/** A counter of the peers in this datacenter and in all others together. */
+function allPeers(key: NumberKey<StatsSnapshot["peers"]>, doc: string, name: string): StatField {
+  return counter(name, doc, (s) => s.peers[key] + s.remotePeers[key], unitOf(name));
+}
+
+function queueWait(hop: string, target: string, of: HistogramOf): StatField[] {
+  return [
+    mean(`average_${hop}_queue_wait`, `mean time in usec until a request is sent to ${target}`, of),
+    percentile(99, `99_${hop}_queue_wait`, "99th percentile of that time in usec", of),
+  ];
+}
+
+/** The fields about the logs that replicas share. All are 0 with `replication: leaderless`. */
+const logFields: readonly StatField[] = [
+  logs.gauge("replicaSetsLed", "# replica sets of which this node is the primary", "placements_led"),
+  logs.gauge("replicaSetsDegraded", "# replica sets that it leads without a majority", "placements_degraded"),
+  logs.counter("epochs", "# times that this node became the primary of a replica set", "epochs"),
+  logs.counter("degradedEpochs", "# times that it did so without a majority", "degraded_epochs"),
+  logs.gauge("entryBytes", "bytes of log entries in memory", "log_bytes"),
+  logs.gauge("keyNames", "# names of keys whose entries have left the logs", "log_key_names"),
+  logs.gauge("lagEntries", "# entries that the replica furthest behind this primary lacks", "replica_lag_entries"),
+  gauge("replica_lag", "age in msec of the oldest entry that a replica lacks", (s) => s.logs?.lagMs ?? 0, "msec"),
+  gauge(
+    "datacenter_lag",
+    "age in msec of the oldest write that another datacenter lacks",
+    (s) => s.logs?.datacenterLagMs ?? 0,
+    "msec",
+  ),
+  logs.counter("divergentMerged", "# entries of a former primary that were merged", "divergent_merged"),
+  logs.counter(
+    "divergentDiscarded",
+    "# entries of a former primary that were discarded, because no client was told of them",
+    "divergent_discarded",
+  ),
+  logs.counter("requestsRetried", "# client requests that were sent to this primary again", "requests_retried"),
+  logs.counter("keysCopied", "# keys copied to replicas that lacked them", "keys_copied"),
+  logs.counter(
+    "repliesDiffered",
+    "# keys that this node's datastore had deleted before a write changed them",
+    "replies_differed",
+  ),
+];
 
 /** The top level of the JSON object: the node, and its latencies and queues. */
 export const nodeFields: readonly StatField[] = [
@@ -58,29 +114,9 @@ export const nodeFields: readonly StatField[] = [
   percentile(99, "99_cross_zone_latency", "99th percentile of local dc peers in usec", (m) => m.peers.latencyUs),
   mean("average_server_latency", "mean latency of the datastore in usec", (m) => m.datastore.latencyUs),
   percentile(99, "99_server_latency", "99th percentile of the datastore in usec", (m) => m.datastore.latencyUs),
-  mean(
-    "average_cross_region_queue_wait",
-    "mean time in usec until a request is sent to a remote dc peer",
-    (m) => m.remotePeers.queueWaitUs,
-  ),
-  percentile(
-    99,
-    "99_cross_region_queue_wait",
-    "99th percentile of that time in usec",
-    (m) => m.remotePeers.queueWaitUs,
-  ),
-  mean(
-    "average_cross_zone_queue_wait",
-    "mean time in usec until a request is sent to a local dc peer",
-    (m) => m.peers.queueWaitUs,
-  ),
-  percentile(99, "99_cross_zone_queue_wait", "99th percentile of that time in usec", (m) => m.peers.queueWaitUs),
-  mean(
-    "average_server_queue_wait",
-    "mean time in usec until a request is sent to the datastore",
-    (m) => m.datastore.queueWaitUs,
-  ),
-  percentile(99, "99_server_queue_wait", "99th percentile of that time in usec", (m) => m.datastore.queueWaitUs),
+  ...queueWait("cross_region", "a remote dc peer", (m) => m.remotePeers.queueWaitUs),
+  ...queueWait("cross_zone", "a local dc peer", (m) => m.peers.queueWaitUs),
+  ...queueWait("server", "the datastore", (m) => m.datastore.queueWaitUs),
   queueLength("client_out_queue_99", "unanswered requests of a client", (m) => m.clients.outQueue),
   queueLength("server_in_queue_99", "requests waiting to be sent to the datastore", (m) => m.datastore.inQueue),
   queueLength("server_out_queue_99", "requests sent to the datastore, unanswered", (m) => m.datastore.outQueue),
@@ -112,65 +148,43 @@ export const nodeFields: readonly StatField[] = [
 
 /** The pool's object, under the pool's name: clients, dnode clients (peers that connected to this node), peers. */
 export const poolFields: readonly StatField[] = [
-  counter("client_eof", "# eof on client connections", (s) => s.clients.client_eof),
-  counter("client_err", "# errors on client connections", (s) => s.clients.client_err),
-  gauge("client_connections", "# active client connections", (s) => s.clients.client_connections),
-  counter("client_read_requests", "# client read requests, after splitting", (s) => s.clients.client_read_requests),
-  counter("client_write_requests", "# client write requests, after splitting", (s) => s.clients.client_write_requests),
-  counter("client_dropped_requests", "# client dropped requests", (s) => s.clients.client_dropped_requests),
-  counter(
-    "client_non_quorum_w_responses",
-    "# client non quorum write responses",
-    (s) => s.clients.client_non_quorum_w_responses,
-  ),
-  counter(
-    "client_non_quorum_r_responses",
-    "# client non quorum read responses",
-    (s) => s.clients.client_non_quorum_r_responses,
-  ),
+  clients.counter("client_eof", "# eof on client connections"),
+  clients.counter("client_err", "# errors on client connections"),
+  clients.gauge("client_connections", "# active client connections"),
+  clients.counter("client_read_requests", "# client read requests, after splitting"),
+  clients.counter("client_write_requests", "# client write requests, after splitting"),
+  clients.counter("client_dropped_requests", "# client dropped requests"),
+  clients.counter("client_non_quorum_w_responses", "# client non quorum write responses"),
+  clients.counter("client_non_quorum_r_responses", "# client non quorum read responses"),
   counter(
     "server_ejects",
     "# failures of connections to the datastore",
     ({ datastore }) => datastore.server_eof + datastore.server_err + datastore.server_timedout,
   ),
-  counter("dnode_client_eof", "# eof on dnode client connections", (s) => s.inboundPeers.client_eof),
-  counter("dnode_client_err", "# errors on dnode client connections", (s) => s.inboundPeers.client_err),
-  gauge("dnode_client_connections", "# active dnode client connections", (s) => s.inboundPeers.client_connections),
-  gauge("dnode_client_in_queue", "# dnode client requests in incoming queue", (s) => s.inboundPeerQueues.in_queue),
-  gauge(
-    "dnode_client_in_queue_bytes",
-    "current dnode client request bytes in incoming queue",
-    (s) => s.inboundPeerQueues.in_queue_bytes,
-    "bytes",
-  ),
-  gauge("dnode_client_out_queue", "# dnode client requests in outgoing queue", (s) => s.inboundPeerQueues.out_queue),
-  gauge(
-    "dnode_client_out_queue_bytes",
-    "current dnode client request bytes in outgoing queue",
-    (s) => s.inboundPeerQueues.out_queue_bytes,
-    "bytes",
-  ),
-  counter("peer_dropped_requests", "# local dc peer dropped requests", (s) => s.peers.server_dropped_requests),
-  counter("peer_timedout_requests", "# local dc peer timedout requests", (s) => s.peers.server_timedout_requests),
+  inboundPeers.counter("client_eof", "# eof on dnode client connections"),
+  inboundPeers.counter("client_err", "# errors on dnode client connections"),
+  inboundPeers.gauge("client_connections", "# active dnode client connections"),
+  inboundPeerQueues.gauge("in_queue", "# dnode client requests in incoming queue"),
+  inboundPeerQueues.gauge("in_queue_bytes", "current dnode client request bytes in incoming queue"),
+  inboundPeerQueues.gauge("out_queue", "# dnode client requests in outgoing queue"),
+  inboundPeerQueues.gauge("out_queue_bytes", "current dnode client request bytes in outgoing queue"),
+  peers.counter("server_dropped_requests", "# local dc peer dropped requests", "peer_dropped_requests"),
+  peers.counter("server_timedout_requests", "# local dc peer timedout requests", "peer_timedout_requests"),
   counter(
     "remote_peer_dropped_requests",
     "# remote dc peer dropped requests, including those for which no rack was reachable",
     (s) => s.remotePeers.server_dropped_requests + s.clients.remote_peer_unreachable_requests,
   ),
-  counter(
-    "remote_peer_timedout_requests",
+  remotePeers.counter(
+    "server_timedout_requests",
     "# remote dc peer timedout requests",
-    (s) => s.remotePeers.server_timedout_requests,
+    "remote_peer_timedout_requests",
   ),
-  counter(
-    "remote_peer_failover_requests",
-    "# remote dc peer failover requests",
-    (s) => s.clients.remote_peer_failover_requests,
-  ),
-  counter("peer_eof", "# eof on peer connections", (s) => s.peers.server_eof + s.remotePeers.server_eof),
-  counter("peer_err", "# errors on peer connections", (s) => s.peers.server_err + s.remotePeers.server_err),
-  counter("peer_timedout", "# timeouts on local dc peer connections", (s) => s.peers.server_timedout),
-  counter("remote_peer_timedout", "# timeouts on remote dc peer connections", (s) => s.remotePeers.server_timedout),
+  clients.counter("remote_peer_failover_requests", "# remote dc peer failover requests"),
+  allPeers("server_eof", "# eof on peer connections", "peer_eof"),
+  allPeers("server_err", "# errors on peer connections", "peer_err"),
+  peers.counter("server_timedout", "# timeouts on local dc peer connections", "peer_timedout"),
+  remotePeers.counter("server_timedout", "# timeouts on remote dc peer connections", "remote_peer_timedout"),
   gauge(
     "peer_connections",
     "# active peer connections",
@@ -194,104 +208,49 @@ export const poolFields: readonly StatField[] = [
       s.remotePeers.write_request_bytes,
     "bytes",
   ),
-  counter(
-    "peer_responses",
-    "# peer responses that counted towards a client's reply",
-    (s) => s.peers.used_responses + s.remotePeers.used_responses,
-  ),
-  counter(
-    "peer_response_bytes",
-    "total bytes of these peer responses",
-    (s) => s.peers.used_response_bytes + s.remotePeers.used_response_bytes,
-    "bytes",
-  ),
+  allPeers("used_responses", "# peer responses that counted towards a client's reply", "peer_responses"),
+  allPeers("used_response_bytes", "total bytes of these peer responses", "peer_response_bytes"),
   timestamp(
     "peer_ejected_at",
     "timestamp when a peer connection last failed in msec since epoch",
     (s) => Math.max(s.peers.server_ejected_at, s.remotePeers.server_ejected_at),
   ),
-  counter(
-    "peer_ejects",
-    "# times a peer was ejected (auto_eject_hosts)",
-    (s) => s.peers.server_ejects + s.remotePeers.server_ejects,
-  ),
-  gauge("peer_in_queue", "# local dc peer requests in incoming queue", (s) => s.peerQueues.in_queue),
-  gauge("remote_peer_in_queue", "# remote dc peer requests in incoming queue", (s) => s.remotePeerQueues.in_queue),
-  gauge(
-    "peer_in_queue_bytes",
-    "current peer request bytes in incoming queue",
-    (s) => s.peerQueues.in_queue_bytes,
-    "bytes",
-  ),
-  gauge(
-    "remote_peer_in_queue_bytes",
-    "current peer request bytes in incoming queue to remote DC",
-    (s) => s.remotePeerQueues.in_queue_bytes,
-    "bytes",
-  ),
-  gauge("peer_out_queue", "# local dc peer requests in outgoing queue", (s) => s.peerQueues.out_queue),
-  gauge("remote_peer_out_queue", "# remote dc peer requests in outgoing queue", (s) => s.remotePeerQueues.out_queue),
-  gauge(
-    "peer_out_queue_bytes",
-    "current peer request bytes in outgoing queue",
-    (s) => s.peerQueues.out_queue_bytes,
-    "bytes",
-  ),
-  gauge(
-    "remote_peer_out_queue_bytes",
-    "current peer request bytes in outgoing queue to remote DC",
-    (s) => s.remotePeerQueues.out_queue_bytes,
-    "bytes",
-  ),
-  counter(
-    "peer_mismatch_requests",
-    "# peer responses that arrived out of order",
-    (s) => s.peers.mismatched_responses + s.remotePeers.mismatched_responses,
-  ),
+  allPeers("server_ejects", "# times a peer was ejected (auto_eject_hosts)", "peer_ejects"),
+  peerQueues.gauge("in_queue", "# local dc peer requests in incoming queue"),
+  remotePeerQueues.gauge("in_queue", "# remote dc peer requests in incoming queue"),
+  peerQueues.gauge("in_queue_bytes", "current peer request bytes in incoming queue"),
+  remotePeerQueues.gauge("in_queue_bytes", "current peer request bytes in incoming queue to remote DC"),
+  peerQueues.gauge("out_queue", "# local dc peer requests in outgoing queue"),
+  remotePeerQueues.gauge("out_queue", "# remote dc peer requests in outgoing queue"),
+  peerQueues.gauge("out_queue_bytes", "current peer request bytes in outgoing queue"),
+  remotePeerQueues.gauge("out_queue_bytes", "current peer request bytes in outgoing queue to remote DC"),
+  allPeers("mismatched_responses", "# peer responses that arrived out of order", "peer_mismatch_requests"),
   counter("forward_error", "# error replies of this node to its clients", (s) => s.measures.clients.failureCount),
   counter(
     "fragments",
     "# fragments created from a multi-vector request",
     (s) => s.clients.fragments + s.inboundPeers.fragments,
   ),
-  counter("stats_count", "# stats request", (s) => s.clients.stats_count),
+  clients.counter("stats_count", "# stats request"),
   ...added(
-    counter("client_requests", "# client requests of any kind", (s) => s.clients.client_requests),
-    counter("client_accepted", "# client connections accepted", (s) => s.clients.client_accepted),
-    counter("client_rejected", "# client connections refused at the limit", (s) => s.clients.client_rejected),
-    counter(
-      "client_protocol_errors",
-      "# client connections closed after a malformed request",
-      (s) => s.clients.client_protocol_errors,
-    ),
-    counter(
+    clients.counter("client_requests", "# client requests of any kind"),
+    clients.counter("client_accepted", "# client connections accepted"),
+    clients.counter("client_rejected", "# client connections refused at the limit"),
+    clients.counter("client_protocol_errors", "# client connections closed after a malformed request"),
+    clients.counter(
       "client_output_limit_closed",
       "# clients closed because they did not read their replies or messages",
-      (s) => s.clients.client_output_limit_closed,
     ),
     gauge("pubsub_channels", "# channels with subscribers on this node", countChannels),
     gauge("pubsub_patterns", "# patterns with subscribers on this node", ({ node }) => node.pubsub.patterns.all.size),
-    counter("client_received_bytes", "total bytes received from clients", (s) => s.clients.bytes_in, "bytes"),
-    counter("client_sent_bytes", "total bytes sent to clients", (s) => s.clients.bytes_out, "bytes"),
-    counter(
-      "dnode_client_rejected",
-      "# dnode client connections refused at the limit",
-      (s) => s.inboundPeers.client_rejected,
-    ),
-    counter("dnode_client_requests", "# dnode client requests of any kind", (s) => s.inboundPeers.client_requests),
-    counter(
-      "dnode_client_received_bytes",
-      "total bytes received from dnode clients",
-      (s) => s.inboundPeers.bytes_in,
-      "bytes",
-    ),
-    counter("dnode_client_sent_bytes", "total bytes sent to dnode clients", (s) => s.inboundPeers.bytes_out, "bytes"),
-    counter(
-      "missed_writes",
-      "# writes that a replica missed (replication: leaderless)",
-      (s) => s.clients.missed_writes,
-    ),
-    counter("retried_reads", "# reads retried at another replica", (s) => s.clients.retried_reads),
+    clients.counter("bytes_in", "total bytes received from clients", "client_received_bytes"),
+    clients.counter("bytes_out", "total bytes sent to clients", "client_sent_bytes"),
+    inboundPeers.counter("client_rejected", "# dnode client connections refused at the limit"),
+    inboundPeers.counter("client_requests", "# dnode client requests of any kind"),
+    inboundPeers.counter("bytes_in", "total bytes received from dnode clients", "dnode_client_received_bytes"),
+    inboundPeers.counter("bytes_out", "total bytes sent to dnode clients", "dnode_client_sent_bytes"),
+    clients.counter("missed_writes", "# writes that a replica missed (replication: leaderless)"),
+    clients.counter("retried_reads", "# reads retried at another replica"),
     gauge("held_writes", "# writes deferred until this node resumes", ({ node }) => node.localStore.deferred.count),
     gauge("held_write_bytes", "bytes of these writes", ({ node }) => node.localStore.deferred.bytes, "bytes"),
     ...logFields,
@@ -300,9 +259,9 @@ export const poolFields: readonly StatField[] = [
 
 /** The datastore's object inside the pool's, under the name of the `servers` line. */
 export const serverFields: readonly StatField[] = [
-  counter("server_eof", "# eof on server connections", (s) => s.datastore.server_eof),
-  counter("server_err", "# errors on server connections", (s) => s.datastore.server_err),
-  counter("server_timedout", "# timeouts on server connections", (s) => s.datastore.server_timedout),
+  datastore.counter("server_eof", "# eof on server connections"),
+  datastore.counter("server_err", "# errors on server connections"),
+  datastore.counter("server_timedout", "# timeouts on server connections"),
   timestamp(
     "server_ejected_at",
     "timestamp when a server connection last failed in msec since epoch",
@@ -313,24 +272,19 @@ export const serverFields: readonly StatField[] = [
     "# server dropped requests, including timedout ones",
     ({ datastore }) => datastore.server_dropped_requests + datastore.server_timedout_requests,
   ),
-  counter("server_timedout_requests", "# server timedout requests", (s) => s.datastore.server_timedout_requests),
-  counter("read_requests", "# read requests", (s) => s.datastore.read_requests),
-  counter("read_request_bytes", "total read request bytes", (s) => s.datastore.read_request_bytes, "bytes"),
-  counter("write_requests", "# write requests", (s) => s.datastore.write_requests),
-  counter("write_request_bytes", "total write request bytes", (s) => s.datastore.write_request_bytes, "bytes"),
-  counter("read_responses", "# read responses", (s) => s.datastore.read_responses),
-  counter("read_response_bytes", "total read response bytes", (s) => s.datastore.read_response_bytes, "bytes"),
-  counter("write_responses", "# write responses", (s) => s.datastore.write_responses),
-  counter("write_response_bytes", "total write response bytes", (s) => s.datastore.write_response_bytes, "bytes"),
-  gauge("in_queue", "# requests in incoming queue", (s) => s.datastoreQueues.in_queue),
-  gauge("in_queue_bytes", "current request bytes in incoming queue", (s) => s.datastoreQueues.in_queue_bytes, "bytes"),
-  gauge("out_queue", "# requests in outgoing queue", (s) => s.datastoreQueues.out_queue),
-  gauge(
-    "out_queue_bytes",
-    "current request bytes in outgoing queue",
-    (s) => s.datastoreQueues.out_queue_bytes,
-    "bytes",
-  ),
+  datastore.counter("server_timedout_requests", "# server timedout requests"),
+  datastore.counter("read_requests", "# read requests"),
+  datastore.counter("read_request_bytes", "total read request bytes"),
+  datastore.counter("write_requests", "# write requests"),
+  datastore.counter("write_request_bytes", "total write request bytes"),
+  datastore.counter("read_responses", "# read responses"),
+  datastore.counter("read_response_bytes", "total read response bytes"),
+  datastore.counter("write_responses", "# write responses"),
+  datastore.counter("write_response_bytes", "total write response bytes"),
+  datastoreQueues.gauge("in_queue", "# requests in incoming queue"),
+  datastoreQueues.gauge("in_queue_bytes", "current request bytes in incoming queue"),
+  datastoreQueues.gauge("out_queue", "# requests in outgoing queue"),
+  datastoreQueues.gauge("out_queue_bytes", "current request bytes in outgoing queue"),
   redisRequests("get", "# Redis get"),
   redisRequests("set", "# Redis set, setex, psetex, setnx, setbit, setrange"),
   redisRequests("del", "# Redis del, unlink"),
@@ -348,11 +302,7 @@ export const serverFields: readonly StatField[] = [
   redisRequests("sortedsets", "# Redis commands on sorted sets"),
   redisRequests("other", "# other Redis commands"),
   ...added(
-    counter(
-      "server_auto_ejects",
-      "# times the server was ejected (auto_eject_hosts)",
-      (s) => s.datastore.server_ejects,
-    ),
+    datastore.counter("server_ejects", "# times the server was ejected (auto_eject_hosts)", "server_auto_ejects"),
     counter("expired_keys", "# keys expired by the embedded engine", ({ node }) => node.dataStore.expiredKeys ?? 0),
     gauge(
       "disk_full",

@@ -41,8 +41,3 @@ export function decodeBase64(
   }
   return offset - from;
 }
-
-/** Base64 text of `bytes`, with padding. */
-export function encodeBase64(bytes: Uint8Array): string {
-  return btoa(String.fromCharCode(...bytes));
-}

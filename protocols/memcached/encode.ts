@@ -1,7 +1,6 @@
 /** Writes replies of the text protocol, for the embedded engine. */
 import type { ByteWriter } from "../../core/lib/bytes.ts";
 import type { ItemWriter } from "../../core/reply_writer.ts";
-import { encodeBase64 } from "./base64.ts";
 
 export class TextWriter implements ItemWriter {
   /** Can be replaced between two replies. */
@@ -68,7 +67,7 @@ export class TextWriter implements ItemWriter {
   }
 
   #key(key: Uint8Array, binary: boolean): void {
-    if (binary) this.out.ascii(encodeBase64(key));
+    if (binary) this.out.ascii(key.toBase64());
     else this.out.copy(key);
   }
   /** Ends the line and writes the data block. */

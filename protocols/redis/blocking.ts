@@ -7,11 +7,11 @@ import { groupOf } from "./commands/command_metadata.ts";
 import type { CommandTable, RedisCommand } from "./commands/command_table.ts";
 import { resolvedRequest } from "./wire/build_request.ts";
 import { RespWriter } from "./wire/encode.ts";
-import { elementsOf, findKeys, isNil } from "./commands/multi_key.ts";
+import { findKeys, isNil } from "./commands/multi_key.ts";
+import { elementsOf, ReplyCursor } from "./wire/reply_cursor.ts";
 import { errorName, isError } from "./wire/reply_parser.ts";
 import { QueuedTransaction } from "./transaction.ts";
 import { FIRST_COMMAND, readCommand } from "./transaction_codec.ts";
-import { ARRAY, BULK, MAP, SET } from "./wire/type_bytes.ts";
 
 const STREAM = "stream";
 /** They pop from their first key and push to the second. */
@@ -222,20 +222,12 @@ function undo(table: CommandTable, transaction: Request, reply: Reply): Request 
 }
 
 /** The strings and numbers in a reply, without its structure. */
-function textsOf({ bytes, start, end }: Reply): Uint8Array[] {
+function textsOf(reply: Reply): Uint8Array[] {
   const texts: Uint8Array[] = [];
-  for (let offset = start; offset < end;) {
-    const type = bytes[offset]!;
-    const next = bytes.indexOf(LF, offset) + 1;
-    const line = bytes.subarray(offset + 1, next - 2);
-    offset = next;
-    if (type === BULK) {
-      const length = Number(decode(line));
-      texts.push(bytes.subarray(next, next + length));
-      offset += length + 2;
-    } else if (type !== ARRAY && type !== SET && type !== MAP) texts.push(line);
+  for (const cursor = new ReplyCursor().begin(reply);; cursor.next()) {
+    if (cursor.count < 0 && !cursor.isNull) texts.push(reply.bytes.subarray(cursor.start, cursor.end));
+    if (cursor.offset >= reply.end) return texts;
   }
-  return texts;
 }
 
 function writeUnblocked(reason: Unblock, replyFormat: number, out: ByteWriter): ReplyKind {

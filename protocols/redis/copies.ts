@@ -7,9 +7,8 @@ import { Request } from "../../core/request.ts";
 import type { CommandTable } from "./commands/command_table.ts";
 import { resolvedRequest } from "./wire/build_request.ts";
 import { addDigests, digestPart, FIRST, readsOf } from "./digests.ts";
-import { integerAt, ReplyCursor } from "./wire/reply_cursor.ts";
-import { errorName } from "./wire/reply_parser.ts";
-import { ERROR } from "./wire/type_bytes.ts";
+import { integerOf, ReplyCursor } from "./wire/reply_cursor.ts";
+import { errorName, isError } from "./wire/reply_parser.ts";
 
 /** Replaces a key by itself. The log then has its value, or that it doesn't exist. */
 const REPLACE = `
@@ -36,7 +35,7 @@ export function copyCodec(table: CommandTable, toPortable: (payload: Uint8Array)
     return {
       parts: reads.flatMap((commands, i) => commands.map((command) => toPart(build(command, keys[i]!)))),
       answer(replies, out) {
-        const errors = replies.filter(isError).map(({ bytes, start, end }) => ({
+        const errors = replies.filter(hasFailed).map(({ bytes, start, end }) => ({
           bytes,
           start,
           end,
@@ -49,8 +48,8 @@ export function copyCodec(table: CommandTable, toPortable: (payload: Uint8Array)
         reads.forEach(({ length }, i) => {
           const own = replies.slice(next, next += length);
           const values = own.slice(0, -1);
-          const ttl = length === 0 ? MISSING : readInteger(own.at(-1)!);
-          if (ttl === MISSING || values.some(isError)) return out.ascii("$-1\r\n");
+          const ttl = length === 0 ? MISSING : integerOf(own.at(-1)!);
+          if (ttl === MISSING || values.some(hasFailed)) return out.ascii("$-1\r\n");
           const { value, next: cursor } = digestPart(types[i]!, from, values);
           const expiresAt = ttl < 0 ? 0 : Math.floor(nowMs) + ttl;
           const bytes = values.reduce((sum, reply) => sum + reply.length, 0);
@@ -62,11 +61,11 @@ export function copyCodec(table: CommandTable, toPortable: (payload: Uint8Array)
   };
   return {
     countKeys: () => build("DBSIZE"),
-    readCount: readInteger,
+    readCount: integerOf,
     listKeys: (cursor, count) => build(`SCAN ${cursor ?? 0} COUNT ${count}`),
     readKeys(reply) {
       const cursor = new ReplyCursor().begin(reply).next();
-      const next = textAt(cursor);
+      const next = cursor.text;
       const keys = Array.from({ length: cursor.next().count }, () => {
         cursor.next();
         return cursor.bytes.slice(cursor.start, cursor.end);
@@ -82,14 +81,14 @@ export function copyCodec(table: CommandTable, toPortable: (payload: Uint8Array)
       const keys = Array.from({ length: digest.argCount - 2 }, (_, i) => digest.arg(i + 2).slice());
       return {
         parts: keys.map((key) => toPart(build("TYPE", key))),
-        answer: (types) => askValues(keys, types.map((type) => textAt(new ReplyCursor().begin(type))), from, nowMs),
+        answer: (types) => askValues(keys, types.map((type) => new ReplyCursor().begin(type).text), from, nowMs),
       };
     },
     readDigests(reply) {
       const cursor = new ReplyCursor().begin(reply);
       return Array.from({ length: cursor.count }, (): CopyDigest | undefined => {
         if (cursor.next().isNull) return undefined;
-        const [value, expiresAt, bytes, next] = textAt(cursor).split(" ") as [string, string, string, string?];
+        const [value, expiresAt, bytes, next] = cursor.text.split(" ") as [string, string, string, string?];
         return { value: BigInt(value), expiresAt: Number(expiresAt), bytes: Number(bytes), cursor: next };
       });
     },
@@ -99,7 +98,7 @@ export function copyCodec(table: CommandTable, toPortable: (payload: Uint8Array)
     timeToLive: (key) => build("PTTL %", key),
     restore(key, dump, timeToLive, nowMs) {
       const value = new ReplyCursor().begin(dump);
-      const ttl = readInteger(timeToLive);
+      const ttl = integerOf(timeToLive);
       if (value.isNull) return build("DEL %", key);
       const expiresAt = String(ttl < 0 ? 0 : Math.floor(nowMs) + ttl);
       // The replicas can have servers of different versions.
@@ -110,15 +109,8 @@ export function copyCodec(table: CommandTable, toPortable: (payload: Uint8Array)
   };
 }
 
+const hasFailed = ({ bytes, start }: Reply) => isError(bytes, start);
+
 function toPart(request: Request): QuestionPart {
   return { request, isLocal: true };
-}
-function isError({ bytes, start }: Reply): boolean {
-  return bytes[start] === ERROR;
-}
-function textAt({ bytes, start, end }: ReplyCursor): string {
-  return decode(bytes, start, end);
-}
-function readInteger({ bytes, start }: Reply): number {
-  return integerAt(bytes, start + 1);
 }

@@ -4,7 +4,7 @@
  */
 import { decode } from "../../core/lib/bytes.ts";
 import type { Reply } from "../../core/reply.ts";
-import { elementsOf } from "./commands/multi_key.ts";
+import { elementsOf } from "./wire/reply_cursor.ts";
 
 const names = `
   hash-max-listpack-entries hash-max-listpack-value hash-max-ziplist-entries hash-max-ziplist-value

@@ -8,8 +8,7 @@
 import { createHash } from "node:crypto";
 import { decode, encode } from "../../core/lib/bytes.ts";
 import type { Reply } from "../../core/reply.ts";
-import { elementsOf } from "./commands/multi_key.ts";
-import { ReplyCursor } from "./wire/reply_cursor.ts";
+import { elementsOf, ReplyCursor } from "./wire/reply_cursor.ts";
 
 const PART_BYTES = 256 * 1024;
 const PART_ELEMENTS = 1000;
@@ -128,14 +127,10 @@ function withoutCachedCount(value: Uint8Array): Uint8Array {
 /** Lists what each consumer group has read, and how many entries are pending. Later versions report more. */
 function groupsOf(reply: Reply): string {
   const cursor = new ReplyCursor().begin(reply);
-  const nextText = () => {
-    const { bytes, start, end } = cursor.next();
-    return decode(bytes, start, end);
-  };
   const lines: string[] = [];
   for (let groups = cursor.count; groups > 0; groups--) {
     for (let fields = cursor.next().count / 2; fields > 0; fields--) {
-      const [name, value] = [nextText(), nextText()];
+      const [name, value] = [cursor.next().text, cursor.next().text];
       if (name === "name" || name === "pending" || name === "last-delivered-id") lines.push(`${name} ${value}`);
     }
   }

@@ -1,11 +1,10 @@
 /**
  * The cursor of SCAN: a decimal 64-bit integer, the first argument of the request and the first element of the reply.
  */
-import { type ByteWriter, decode } from "../../core/lib/bytes.ts";
+import { type ByteWriter, CR, decode } from "../../core/lib/bytes.ts";
 import type { ScanCodec } from "../../core/protocol.ts";
 import type { Reply } from "../../core/reply.ts";
 import type { Request } from "../../core/request.ts";
-import { lineEnd } from "./commands/multi_key.ts";
 import { writeRequest } from "./wire/build_request.ts";
 
 const CURSOR_MAX = 2n ** 64n - 1n;
@@ -39,3 +38,9 @@ function writeReply(reply: Reply, replace: (cursor: bigint) => bigint, out: Byte
 }
 
 export const scanCodec: ScanCodec = { readCursor, writeCursor, writeReply };
+
+/** Offset of the CR that ends the line at `offset`. */
+function lineEnd(bytes: Uint8Array, offset: number): number {
+  while (offset < bytes.length && bytes[offset] !== CR) offset++;
+  return offset;
+}

@@ -10,7 +10,7 @@
 import { ByteWriter, encode, NINE, ZERO } from "../../core/lib/bytes.ts";
 import type { Reply } from "../../core/reply.ts";
 import { Request } from "../../core/request.ts";
-import { type CommandResolver, writeLine } from "./wire/build_request.ts";
+import { type CommandResolver, writeLine, writeRequest } from "./wire/build_request.ts";
 import { ARRAY } from "./wire/type_bytes.ts";
 
 const MULTI = encode("*1\r\n$5\r\nMULTI\r\n");
@@ -70,20 +70,8 @@ export function readCommand(table: CommandResolver, transaction: Request, index:
 
 /** A copy of a command, which has no first line in a transaction. */
 export function standalone(request: Request, affinity: number): Request {
-  const out = new ByteWriter(256);
-  out.ascii(`*${request.argCount}\r\n`);
-  const copy = new Request(request.command);
-  copy.argCount = request.argCount;
-  for (let arg = 0; arg < request.argCount; arg++) {
-    copy.setArg(
-      arg,
-      request.argStart(arg) - request.start + out.length,
-      request.argEnd(arg) - request.start + out.length,
-    );
-  }
-  out.copy(request.bytes, request.start, request.end);
-  copy.bytes = out.bytes;
-  copy.end = out.length;
+  const args = Array.from({ length: request.argCount }, (_, arg) => request.arg(arg));
+  const copy = writeRequest(args, new Request(request.command), new ByteWriter(256));
   copy.affinity = affinity;
   return copy;
 }

@@ -9,9 +9,9 @@
  * requests since the first change of the tick fail. Their changes stay, and are written as soon as that is possible:
  * for the client, the result is unknown, as after a lost connection.
  */
-import type { ByteWriter } from "../../lib/bytes.ts";
+import { type ByteWriter, decodeLatin1 } from "../../lib/bytes.ts";
 import type { Clock, Tick } from "../../system/clock.ts";
-import type { DataStore } from "../../datastore.ts";
+import { ChangeKind, type DataStore } from "../../datastore.ts";
 import { type Logger, messageOf } from "../../system/logger.ts";
 import type { Backpressure } from "../../net/backpressure.ts";
 import { Kinds } from "../../node_state.ts";
@@ -22,7 +22,6 @@ import { Failure, FailureKind, Reply, ReplyKind, type ReplySink } from "../../re
 import { Access, type Request } from "../../request.ts";
 import { HopStats } from "../../stats/hop_stats.ts";
 import { DatastoreStats, noQueues, type QueueGauges } from "../../stats/upstream_stats.ts";
-import { ChangedKeys } from "./changed_keys.ts";
 import type { Engine } from "./engine.ts";
 import { ExpiryMode } from "./expiry.ts";
 import { LargeReads } from "./large_reads.ts";
@@ -450,5 +449,48 @@ class ExpirySweep {
     }
     this.#first = (this.#first + 1) % datasets.length;
     this.#engine.commit();
+  }
+}
+
+/** Beyond this number of keys in a tick, any key counts as changed. */
+const KEYS_MAX = 10_000;
+
+/** Collects the keys that change in a tick, for clients that cache them (DataStore.onChanges). */
+class ChangedKeys {
+  readonly #codec: Protocol["datastoreChanges"];
+  readonly #onChanges: (changes: Request) => void;
+  /** The keys by their names in latin-1. */
+  #keys = new Map<string, Uint8Array>();
+  #hasAll = false;
+
+  constructor(codec: Protocol["datastoreChanges"], onChanges: (changes: Request) => void) {
+    this.#codec = codec;
+    this.#onChanges = onChanges;
+  }
+
+  /** Begins or ends to collect. */
+  report(isWanted: boolean, executor: Executor): void {
+    if (isWanted === (executor.onChange !== undefined)) return;
+    executor.onChange = isWanted ? (key) => this.#add(key) : undefined;
+    // It has missed all changes until now.
+    if (isWanted) this.#onChanges(this.#codec!.build(ChangeKind.Unknown));
+  }
+  #add(key: Uint8Array | undefined): void {
+    if (key === undefined || this.#keys.size === KEYS_MAX) this.#hasAll = true;
+    else {
+      const name = decodeLatin1(key);
+      if (!this.#keys.has(name)) this.#keys.set(name, key.slice());
+    }
+  }
+
+  /** To be called after the replies of the tick. */
+  deliver(): void {
+    if (!this.#hasAll && this.#keys.size === 0) return;
+    const changes = this.#hasAll
+      ? this.#codec!.build(ChangeKind.Emptied)
+      : this.#codec!.build(ChangeKind.Changed, [...this.#keys.values()]);
+    this.#keys = new Map();
+    this.#hasAll = false;
+    this.#onChanges(changes);
   }
 }

@@ -9,7 +9,6 @@
  * Keys that a line can't have are sent in base64.
  */
 import { type ByteWriter, decode, decodeLatin1, encode } from "../../../core/lib/bytes.ts";
-import { encodeBase64 } from "../base64.ts";
 import { KEY_BYTES_MAX } from "../command_line.ts";
 import { errorResponse, HEADER_BYTES, type Origin, type Response, Status } from "./packets.ts";
 
@@ -74,7 +73,7 @@ class Packet {
   }
   /** The key, and the flag that says if it is in base64. */
   get name(): string {
-    return this.#isText ? decodeLatin1(this.key) : `${encodeBase64(this.key)} b`;
+    return this.#isText ? decodeLatin1(this.key) : `${this.key.toBase64()} b`;
   }
   /** The expiry time in the extras, as memcached reads it. */
   timeAt(offset: number): number {

@@ -1,5 +1,6 @@
 /** COMMAND: the command table. */
-import { decode } from "../../../core/lib/bytes.ts";
+import { decode, encode } from "../../../core/lib/bytes.ts";
+import { Glob } from "../../../core/lib/glob.ts";
 import { KeyList, Request, Routing } from "../../../core/request.ts";
 import type { CommandMetadata, KeySpec } from "../commands/command_metadata.ts";
 import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
@@ -154,23 +155,10 @@ function list({ args, table, out }: Call): void {
   for (const row of rows) out.bulkText(row.name);
 }
 
-/** Converts a Redis glob pattern with `*`, `?`, `[a-z]` and `\` as the escape character. Case is ignored. */
-export function globPattern(glob: string): RegExp {
-  let source = "";
-  for (let i = 0; i < glob.length; i++) {
-    const char = glob[i]!;
-    const close = char === "[" ? glob.indexOf("]", i + 1) : -1;
-    if (char === "*") source += ".*";
-    else if (char === "?") source += ".";
-    else if (close > 0) {
-      source += `[${glob.slice(i + 1, close).replace(/[\\\]]/g, "\\$&")}]`;
-      i = close;
-    } else {
-      const literal = char === "\\" && i + 1 < glob.length ? glob[++i]! : char;
-      source += literal.replace(/[.*+?^${}()|[\]\\]/g, "\\$&");
-    }
-  }
-  return new RegExp(`^${source}$`, "is");
+/** Matches names of commands and settings against a glob pattern. Case is ignored. */
+export function globPattern(glob: string): { test(name: string): boolean } {
+  const pattern = new Glob(encode(glob.toLowerCase()));
+  return { test: (name) => pattern.matches(encode(name.toLowerCase())) };
 }
 
 export const commandHandlers: Readonly<Record<string, Handler>> = {

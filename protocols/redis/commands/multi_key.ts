@@ -4,16 +4,16 @@
  *
  * Keys are found by Redis' key specifications (https://redis.io/docs/latest/develop/reference/key-specs/).
  */
-import { type ByteWriter, CR, decode, decodeLatin1, equalBytes, MINUS, STAR, ZERO } from "../../../core/lib/bytes.ts";
+import { type ByteWriter, decode, decodeLatin1, equalBytes, MINUS, STAR, ZERO } from "../../../core/lib/bytes.ts";
 import { type Reply, ReplyKind } from "../../../core/reply.ts";
 import { KeyList, Merge, Request, Routing } from "../../../core/request.ts";
 import { writeBulk, writeLine } from "../wire/build_request.ts";
-import { integerAt } from "../wire/reply_cursor.ts";
+import { elementsOf, integerAt, integerOf, ReplyCursor } from "../wire/reply_cursor.ts";
 import type { KeySpec } from "./command_metadata.ts";
 import type { CommandTable, RedisCommand } from "./command_table.ts";
 import { mergeKeyspace } from "../keyspace.ts";
 import { FIRST_COMMAND, readCommand } from "../transaction_codec.ts";
-import { ARRAY, BULK, BULK_ERROR, INTEGER, MAP, NULL, SET, VERBATIM } from "../wire/type_bytes.ts";
+import { ARRAY, INTEGER, MAP, NULL } from "../wire/type_bytes.ts";
 
 /**
  * Adds the argument indexes of all keys to `keys`, in order. Invalid arguments add none, and the datastore replies with
@@ -76,7 +76,10 @@ export function findKeysOf(spec: KeySpec, request: Request, keys: KeyList): void
   const { begin_search: begin, find_keys: find } = spec;
   // Only SORT has unknown specifications: for the patterns of BY and GET, and for STORE, which is flagged OW
   // (overwrite).
-  if (begin.type === "unknown" && spec.flags.includes("OW")) return findSortStore(request, keys);
+  if (begin.type === "unknown" && spec.flags.includes("OW")) {
+    const { store } = sortArguments(request);
+    return store > 0 ? keys.add(store) : undefined;
+  }
   let first = -1;
   if (begin.type === "index") first = begin.spec.index;
   else if (begin.type === "keyword") {
@@ -107,14 +110,7 @@ export function findKeysOf(spec: KeySpec, request: Request, keys: KeyList): void
 function hasKeyPattern(request: Request): boolean {
   const { name } = request.command;
   if (name !== "sort" && name !== "sort_ro") return false;
-  for (let arg = 2; arg + 1 < request.argCount; arg++) {
-    if (request.isWord(arg, "limit")) arg += 2;
-    else if (request.isWord(arg, "store")) arg++;
-    else if (request.isWord(arg, "by") || request.isWord(arg, "get")) {
-      if (request.arg(++arg).includes(STAR)) return true;
-    }
-  }
-  return false;
+  return sortArguments(request).hasPattern;
 }
 
 /**
@@ -129,16 +125,17 @@ function findKeyword(request: Request, keyword: string, from: number): number {
   return -1;
 }
 
-/** Adds the destination of SORT ... STORE. If STORE is repeated, Redis uses the last one. */
-function findSortStore(request: Request, keys: KeyList): void {
-  let store = 0;
+/** `store` is the index of SORT's destination, or 0. If STORE is repeated, Redis uses the last one. */
+function sortArguments(request: Request): { store: number; hasPattern: boolean } {
+  const found = { store: 0, hasPattern: false };
   for (let arg = 2; arg + 1 < request.argCount; arg++) {
     if (request.isWord(arg, "limit")) arg += 2;
+    else if (request.isWord(arg, "store")) found.store = ++arg;
     else if (request.isWord(arg, "by") || request.isWord(arg, "get")) {
-      arg++;
-    } else if (request.isWord(arg, "store")) store = ++arg;
+      found.hasPattern = request.arg(++arg).includes(STAR) || found.hasPattern;
+    }
   }
-  if (store > 0) keys.add(store);
+  return found;
 }
 
 /** Writes the part with the keys whose `partOf` is `part`, each with its other arguments (the values of MSET). */
@@ -227,59 +224,16 @@ function isNotBusy({ bytes, start, end }: Reply): boolean {
 function namesScript(reply: Reply): boolean {
   const { bytes, start } = reply;
   if (bytes[start] !== ARRAY && bytes[start] !== MAP) return false;
-  const value = valueEnd(bytes, firstElement(bytes, start));
-  return bytes[value] !== NULL && bytes[value + 1] !== MINUS;
+  return !new ReplyCursor().begin(reply).next().next().isNull;
 }
 
 function copyReply(reply: Reply, out: ByteWriter): void {
   out.copy(reply.bytes, reply.start, reply.end);
 }
 
-/** The integer on a reply's first line. */
-function integerOf({ bytes, start }: Reply): number {
-  return integerAt(bytes, start + 1);
-}
-
 export function isNil({ bytes, start }: Reply): boolean {
   // `_`, `$-1` or `*-1`
   return bytes[start] === NULL || bytes[start + 1] === MINUS;
-}
-
-/** Offset of the CR that ends the line at `offset`. */
-export function lineEnd(bytes: Uint8Array, offset: number): number {
-  while (offset < bytes.length && bytes[offset] !== CR) offset++;
-  return offset;
-}
-
-/** Offset after the value at `offset`, nested elements included. */
-export function valueEnd(bytes: Uint8Array, offset: number): number {
-  let left = 1;
-  while (left > 0) {
-    const type = bytes[offset]!;
-    const end = lineEnd(bytes, offset);
-    const isBulk = type === BULK || type === BULK_ERROR || type === VERBATIM;
-    const isAggregate = type === ARRAY || type === SET || type === MAP;
-    const count = isBulk || isAggregate ? integerAt(bytes, offset + 1) : 0;
-    offset = end + 2;
-    left--;
-    if (isBulk && count >= 0) offset += count + 2;
-    if (isAggregate && count > 0) left += type === MAP ? count * 2 : count;
-  }
-  return offset;
-}
-
-/** Offset of the first element of the aggregate at `offset`. */
-export function firstElement(bytes: Uint8Array, offset: number): number {
-  return lineEnd(bytes, offset) + 2;
-}
-
-/** Element i of an aggregate reply is at [offsets[i], offsets[i + 1]). */
-export function elementsOf({ bytes, start }: Pick<Reply, "bytes" | "start">): number[] {
-  let count = integerAt(bytes, start + 1);
-  if (bytes[start] === MAP) count *= 2;
-  const offsets = [firstElement(bytes, start)];
-  for (let i = 0; i < count; i++) offsets.push(valueEnd(bytes, offsets[i]!));
-  return offsets;
 }
 
 function mergeInKeyOrder(parts: readonly Reply[], partOf: Int32Array, keyCount: number, out: ByteWriter): void {

@@ -6,6 +6,7 @@
 import { type ByteWriter, copyBytes, CR, isAscii, LF, SPACE, ZERO } from "../../../core/lib/bytes.ts";
 import { formatDouble } from "../../../core/lib/format_double.ts";
 import type { ValueWriter } from "../../../core/reply_writer.ts";
+import { writeLine } from "./build_request.ts";
 import {
   ARRAY,
   BIG_NUMBER,
@@ -100,7 +101,7 @@ export class RespWriter implements ValueWriter {
   bulkText(text: string): void {
     // For numbers and ids, a loop is faster than the encoder.
     if (!isAscii(text)) return this.bulk(encoder.encode(text));
-    this.#head(BULK, text.length);
+    writeLine(BULK, text.length, this.out);
     this.out.ascii(text);
     this.out.byte(CR);
     this.out.byte(LF);
@@ -112,18 +113,18 @@ export class RespWriter implements ValueWriter {
     this.out.ascii(this.replyFormat === ReplyFormat.Resp3 ? "_\r\n" : "*-1\r\n");
   }
   array(count: number): void {
-    this.#head(ARRAY, count);
+    writeLine(ARRAY, count, this.out);
   }
   map(pairs: number): void {
-    if (this.replyFormat === ReplyFormat.Resp3) this.#head(MAP, pairs);
-    else this.#head(ARRAY, pairs * 2);
+    if (this.replyFormat === ReplyFormat.Resp3) writeLine(MAP, pairs, this.out);
+    else writeLine(ARRAY, pairs * 2, this.out);
   }
   /** A message that answers no request. */
   push(count: number): void {
-    this.#head(this.replyFormat === ReplyFormat.Resp3 ? PUSH : ARRAY, count);
+    writeLine(this.replyFormat === ReplyFormat.Resp3 ? PUSH : ARRAY, count, this.out);
   }
   set(count: number): void {
-    this.#head(this.replyFormat === ReplyFormat.Resp3 ? SET : ARRAY, count);
+    writeLine(this.replyFormat === ReplyFormat.Resp3 ? SET : ARRAY, count, this.out);
   }
   bigNumber(text: string): void {
     if (this.replyFormat === ReplyFormat.Resp3) this.#line(BIG_NUMBER, text);
@@ -132,20 +133,13 @@ export class RespWriter implements ValueWriter {
   verbatim(text: string | Uint8Array, format = "txt"): void {
     const bytes = typeof text === "string" ? encoder.encode(text) : text;
     if (this.replyFormat !== ReplyFormat.Resp3) return this.bulk(bytes);
-    this.#head(VERBATIM, bytes.length + 4);
+    writeLine(VERBATIM, bytes.length + 4, this.out);
     this.out.ascii(`${format.padEnd(3).slice(0, 3)}:`);
     this.out.copy(bytes);
     this.out.byte(CR);
     this.out.byte(LF);
   }
 
-  #head(type: number, count: number): void {
-    const { out } = this;
-    out.byte(type);
-    out.decimal(count);
-    out.byte(CR);
-    out.byte(LF);
-  }
   /** A value of one line. Line breaks in `text` become spaces, as in Redis. */
   #line(type: number, text: string): void {
     const { out } = this;

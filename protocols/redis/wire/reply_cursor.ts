@@ -1,5 +1,5 @@
 /** Reads the values of a reply one after the other, without copying them. RESP2 and RESP3 look the same. */
-import { CR, LF, MINUS, ZERO } from "../../../core/lib/bytes.ts";
+import { CR, decode, LF, MINUS, ZERO } from "../../../core/lib/bytes.ts";
 import type { Reply } from "../../../core/reply.ts";
 import { ARRAY, BULK, BULK_ERROR, ERROR, MAP, NULL, PUSH, SET, VERBATIM } from "./type_bytes.ts";
 
@@ -69,6 +69,10 @@ export class ReplyCursor {
     }
   }
 
+  /** The current string, number or error as UTF-8. */
+  get text(): string {
+    return decode(this.bytes, this.start, this.end);
+  }
   /** True for null, and for an aggregate without elements. */
   get isEmpty(): boolean {
     return this.isNull || this.count === 0;
@@ -87,4 +91,20 @@ export function integerAt(bytes: Uint8Array, start: number): number {
     value = value * 10 + bytes[offset]! - ZERO;
   }
   return isNegative ? -value : value;
+}
+
+/** Element i of an aggregate reply is at [offsets[i], offsets[i + 1]). */
+export function elementsOf({ bytes, start }: Pick<Reply, "bytes" | "start">): number[] {
+  const cursor = new ReplyCursor().beginAt(bytes, start);
+  const offsets = [cursor.offset];
+  for (let left = cursor.count; left > 0; left--) {
+    cursor.next().skip();
+    offsets.push(cursor.offset);
+  }
+  return offsets;
+}
+
+/** The integer on a reply's first line. */
+export function integerOf({ bytes, start }: Reply): number {
+  return integerAt(bytes, start + 1);
 }

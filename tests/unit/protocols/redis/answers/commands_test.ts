@@ -87,7 +87,7 @@ Deno.test("globPattern() matches as Redis does", () => {
       ["a.c", "abc", false],
       ["\\*", "*", true],
       ["\\*", "x", false],
-      ["a[b", "a[b", true],
+      ["a[b", "ab", true],
     ] as const
   ) assertEquals(globPattern(glob).test(text), matches, `${glob} and ${text}`);
 });
