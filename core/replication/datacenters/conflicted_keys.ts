@@ -36,6 +36,8 @@ const KEYS_MAX = 100_000;
 const KEYS_AT_ONCE = 16;
 /** Entries that a new primary searches in each heartbeat interval for keys that aren't settled. */
 const SEARCHED_AT_ONCE = 5_000;
+/** In this many last entries, a new primary settles all derived keys: the log doesn't tell which ones may differ. */
+const DERIVED_MAX = 20_000;
 /** In place of the entries that a snapshot includes. */
 const REQUEST = "?";
 const SETTLED = -1;
@@ -99,8 +101,9 @@ export class ConflictedKeys {
             // Another datacenter may not have had the snapshot when it changed the key.
             if (other !== undefined && other !== replicaSet.datacenter) this.add(name);
             changedIn.set(name, SETTLED);
-          } else if (isDivergent) this.settle(name);
-          else if (isOrdered(effect)) {
+          } else if (isDivergent || (effect.readsOtherKeys && !isOwn && log.end - position < DERIVED_MAX)) {
+            this.settle(name);
+          } else if (isOrdered(effect)) {
             if (other !== undefined && other !== datacenter) this.add(name);
             changedIn.set(name, datacenter);
           }

@@ -35,6 +35,8 @@ import { VersionVector } from "./version_vector.ts";
 
 /** Entries after which an index that isn't used is dropped. */
 const UNUSED_MAX = 100_000;
+/** A log with more entries knows far more requests than `DroppedRequests` could add, which would only cost time. */
+const FEW_ENTRIES = 50_000;
 
 export class EntryLog {
   readonly #entries = new EntryStore();
@@ -196,9 +198,11 @@ export class EntryLog {
     const end = Math.min(this.end, this.after + count);
     const newBase = this.baseAt(end, base);
     this.#memory.names -= this.#dropped.count;
+    const keepsRequests = this.end - end < FEW_ENTRIES;
+    if (!keepsRequests) this.#droppedRequests.clear(newBase.timestamp);
     this.#forEach(this.after, end, (bytes, offset, position) => {
       this.#remove(bytes, offset);
-      this.#droppedRequests.add(bytes, offset, position);
+      if (keepsRequests) this.#droppedRequests.add(bytes, offset, position);
       this.#addNames(bytes, offset, position);
     });
     this.#memory.names += this.#dropped.count;
