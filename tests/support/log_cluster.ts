@@ -1,11 +1,11 @@
 /** Replicas that share a log. Their engines, and the links between them, need 1 ms each. */
-import { encode } from "../../core/lib/bytes.ts";
+import { decode, encode } from "../../core/lib/bytes.ts";
 import { Consistency } from "../../core/consistency.ts";
 import { type ClientCommand, CommandKind, EffectKind } from "../../core/effects/effect.ts";
 import { EffectList } from "../../core/effects/effect_list.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import type { ReplicaDatastore } from "../../core/effects/replica_datastore.ts";
-import { Reply } from "../../core/reply.ts";
+import { Reply, ReplyKind } from "../../core/reply.ts";
 import { RunningLogs } from "../../core/replication/running_logs.ts";
 import type { KeyNames } from "../../core/replication/log/key_names.ts";
 import { SimClock } from "./sim_clock.ts";
@@ -18,6 +18,7 @@ export const noKeys: KeyNames = {
   },
 };
 
+const FULL = encode("full");
 const REPLY = Reply.of(encode("+OK\r\n"));
 const HEARTBEAT_MS = 1000;
 const DELAY_MS = 1;
@@ -27,6 +28,9 @@ export class LogCluster implements Disposable {
   readonly clock = new SimClock();
   readonly nodes: readonly RunningLogs[];
   readonly replicaSet;
+  /** How many more writes of clients the datastore of each node takes. */
+  readonly room: number[] = new Array(8).fill(Infinity);
+  readonly replies: string[] = [];
   readonly sent: string[] = [];
 
   constructor(size: number) {
@@ -51,7 +55,11 @@ export class LogCluster implements Disposable {
     ]);
     const engine: ReplicaDatastore = {
       execute: ({ kind }, task) =>
-        later(() => task.executed(REPLY, kind === CommandKind.Write ? effects : new EffectList())),
+        later(() => {
+          if (kind !== CommandKind.Write) return task.executed(REPLY, new EffectList());
+          if (this.room[id]!-- > 0) task.executed(REPLY, effects);
+          else task.executed(new Reply().set(FULL, 0, FULL.length, ReplyKind.Error), new EffectList());
+        }),
       read: (_command, task) => later(() => task.executed(REPLY, new EffectList())),
       apply: (_effects, task) => later(() => task.applied(false)),
       copyKeys: (_keys, task) => later(() => task.copied([], undefined)),
@@ -89,15 +97,15 @@ export class LogCluster implements Disposable {
       sizes: { log: 2 ** 20, keyNames: 1000, portion: 2 ** 16, inFlight: 2 ** 18 },
       keys: noKeys,
       isError: () => false,
-      isFull: () => false,
+      isFull: () => true,
     });
   }
   get primary(): number {
     return this.nodes[0]!.primaryOf(this.replicaSet.id)!;
   }
 
-  /** Returns how long it takes, ms. */
-  call(node: number, kind: CommandKind, level: Consistency): number {
+  /** Sends `count` commands at once. Returns how long they take, ms. */
+  call(node: number, kind: CommandKind, level: Consistency, count = 1): number {
     const bytes = encode("command");
     const command: ClientCommand = {
       kind,
@@ -109,13 +117,14 @@ export class LogCluster implements Disposable {
       awaited: [],
       watched: undefined,
     };
-    let isDone = false;
+    this.replies.length = 0;
+    const replied = (reply: Uint8Array) => void this.replies.push(decode(reply));
     const failed = ({ text }: { text: string }) => {
       throw new Error(text);
     };
-    this.nodes[node]!.submit(this.replicaSet.id, command, level, { replied: () => void (isDone = true), failed });
+    for (let i = 0; i < count; i++) this.nodes[node]!.submit(this.replicaSet.id, command, level, { replied, failed });
     let ms = 0;
-    for (; !isDone; ms++) this.clock.advance(1);
+    for (; this.replies.length < count; ms++) this.clock.advance(1);
     return ms;
   }
   [Symbol.dispose](): void {

@@ -350,10 +350,14 @@ export class Followers {
   hasAnswered(peer: number, round: number): boolean {
     return (this.#find(peer)?.round ?? -1) >= round;
   }
-  /** True if it can replace this primary without a loss, also for requests that are sent again. */
-  canTakeOver(peer: number): boolean {
+  /**
+   * True if it can replace this primary without a loss, also for requests that are sent again. `isUrgent`: its last
+   * entries may still be on their way. They arrive before the messages of an election.
+   */
+  canTakeOver(peer: number, isUrgent = false): boolean {
     const follower = this.#find(peer);
-    if (follower === undefined || !follower.canVote || follower.end !== this.#replica.log.end) return false;
+    if (follower === undefined || !follower.canVote) return false;
+    if (isUrgent ? follower.isBehind : follower.end !== this.#replica.log.end) return false;
     if (!this.#replica.coordinator.statuses.hasRoom(peer)) return false;
     return follower.remembersRequests || !this.#replica.remembersRequests;
   }

@@ -315,7 +315,7 @@ export class Primary {
   /** The datastore has no room for writes. Returns false if that of no other replica has. */
   #startHandOver(): boolean {
     const { peers, election } = this.#replica;
-    if (!peers.some((peer) => this.followers.canTakeOver(peer))) return false;
+    if (!peers.some((peer) => this.followers.canTakeOver(peer, true))) return false;
     election.start();
     return true;
   }

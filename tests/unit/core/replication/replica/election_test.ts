@@ -13,3 +13,11 @@ Deno.test("a primary sends what it has run before it asks for another epoch", ()
   const order = sent.filter((message) => [`${primary} append`, `${primary} prepare`].includes(message));
   assertEquals(order.slice(0, 2), [`${primary} append`, `${primary} prepare`]);
 });
+
+Deno.test("a primary whose datastore is full hands over, also while its followers lack the last entry", () => {
+  using cluster = new LogCluster(3);
+  const { primary } = cluster;
+  cluster.room[primary] = 1;
+  cluster.call(primary, CommandKind.Write, Consistency.Quorum, 2);
+  assertEquals([cluster.replies.includes("full"), cluster.primary === primary], [false, false]);
+});
