@@ -12,7 +12,7 @@ import { answer } from "./answers/answer.ts";
 import type { CommandTable } from "./commands/command_table.ts";
 import { RespWriter } from "./wire/encode.ts";
 import { isNil } from "./commands/multi_key.ts";
-import { elementsOf, ReplyCursor } from "./wire/reply_cursor.ts";
+import { elementsOf, firstElement, valueEnd } from "./wire/reply_cursor.ts";
 import { errorName, isError } from "./wire/reply_parser.ts";
 import type { QueuedTransaction } from "./transaction.ts";
 import { FIRST_COMMAND, readCommand, standalone } from "./transaction_codec.ts";
@@ -101,14 +101,15 @@ function countCalls(
   durationUs: number,
   { commandStats }: NodeView,
 ): void {
-  const cursor = new ReplyCursor().beginAt(bytes, start);
+  let element = firstElement(bytes, start);
   for (let i = 0; i < commands.length; i++) {
     const { id } = commands[i]!;
     commandStats.call(id, durationUs / commands.length);
-    const element = cursor.offset;
-    cursor.next().skip();
-    if (!isError(bytes, element)) continue;
-    commandStats.fail(id);
-    commandStats.error(errorName(bytes, element, cursor.offset));
+    const end = valueEnd(bytes, element);
+    if (isError(bytes, element)) {
+      commandStats.fail(id);
+      commandStats.error(errorName(bytes, element, end));
+    }
+    element = end;
   }
 }

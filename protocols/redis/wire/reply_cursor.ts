@@ -95,13 +95,30 @@ export function integerAt(bytes: Uint8Array, start: number): number {
 
 /** Element i of an aggregate reply is at [offsets[i], offsets[i + 1]). */
 export function elementsOf({ bytes, start }: Pick<Reply, "bytes" | "start">): number[] {
-  const cursor = new ReplyCursor().beginAt(bytes, start);
-  const offsets = [cursor.offset];
-  for (let left = cursor.count; left > 0; left--) {
-    cursor.next().skip();
-    offsets.push(cursor.offset);
-  }
+  const count = integerAt(bytes, start + 1) * (bytes[start] === MAP ? 2 : 1);
+  const offsets = [firstElement(bytes, start)];
+  for (let i = 0; i < count; i++) offsets.push(valueEnd(bytes, offsets[i]!));
   return offsets;
+}
+
+/** Offset of the first element of the aggregate at `offset`: that behind its line. */
+export function firstElement(bytes: Uint8Array, offset: number): number {
+  while (offset < bytes.length && bytes[offset] !== CR) offset++;
+  return offset + 2;
+}
+
+/** Offset behind the value at `offset`, nested elements included. Faster than a cursor, which transactions notice. */
+export function valueEnd(bytes: Uint8Array, offset: number): number {
+  for (let left = 1; left > 0; left--) {
+    const type = bytes[offset]!;
+    const isBulk = type === BULK || type === BULK_ERROR || type === VERBATIM;
+    const isAggregate = type === ARRAY || type === SET || type === MAP;
+    const count = isBulk || isAggregate ? integerAt(bytes, offset + 1) : 0;
+    offset = firstElement(bytes, offset);
+    if (isBulk && count >= 0) offset += count + 2;
+    if (isAggregate && count > 0) left += type === MAP ? count * 2 : count;
+  }
+  return offset;
 }
 
 /** The integer on a reply's first line. */
