@@ -270,7 +270,7 @@ const rows: readonly NodeFlagRow[] = [
 export function describeFlags(): readonly { readonly usage: string; readonly doc: string }[] {
   return describeFlagRows(rows);
 }
-/** The same for those that most people need. */
+/** Like `describeFlags`, for the flags that most people need. */
 export function describeCommonFlags(): readonly { readonly usage: string; readonly doc: string }[] {
   return describeFlagRows(rows.flatMap((row) => row.brief === undefined ? [] : [{ ...row, doc: row.brief }]));
 }

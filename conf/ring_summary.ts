@@ -11,7 +11,7 @@ export interface RingSummary {
   readonly doubts: readonly string[];
 }
 
-/** Of a rack. */
+/** How many nodes of a rack are listed. */
 const NODES_SHOWN = 4;
 
 export function summarizeRing(conf: Conf): RingSummary {

@@ -69,7 +69,7 @@ export const REFUSAL_TEXT = "Dynomite's current state does not allow this reques
 export const DEFERRAL_TEXT = "Dynomite's current state defers this write";
 
 export const stateRefusal: Failure = new Failure(FailureKind.State, "Dynomite", REFUSAL_TEXT);
-/** The same, with the node and its state. */
+/** Like `stateRefusal`, but names the node and its state. */
 export function refusalOf(name: string, state: NodeState): Failure {
   return new Failure(FailureKind.State, "Dynomite", `${REFUSAL_TEXT} (${name} is ${state})`, `is ${state}`);
 }

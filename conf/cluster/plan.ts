@@ -45,7 +45,7 @@ export interface PlannedNode {
   readonly number: number;
   readonly tokens: readonly number[];
   readonly host: string;
-  /** Of `dyn_listen`. */
+  /** The port of `dyn_listen`. */
   readonly peerPort: number;
   /** The other options of its configuration file, by key. */
   readonly values: Readonly<Record<string, string>>;

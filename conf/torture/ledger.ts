@@ -20,7 +20,7 @@ export interface Finding {
    * `unexpected`: a write that was refused, or that no client has sent. `stale`: a read returned an older value.
    */
   readonly kind: "lost" | "repeated" | "unexpected" | "stale";
-  /** Of the writes, elements or reads. */
+  /** The number of wrong writes, elements or reads. */
   readonly count: number;
   /** A sentence with the first example. */
   readonly text: string;

@@ -25,7 +25,7 @@ import { type ClientWorkload, Workload } from "./workload.ts";
 export interface TortureOptions {
   readonly durationMs: number;
   readonly seed: number;
-  /** Of both datacenters. */
+  /** The number of clients in both datacenters together. */
   readonly clients: number;
   readonly level: Consistency;
   /** Gets the configurations, data and logs of the nodes. */

@@ -81,7 +81,7 @@ export class Coordinator implements RequestSink {
   readonly #order: RequestOrder;
   readonly #blockedParts: BlockedClientParts;
   readonly #plan = new Plan();
-  /** Of a part of a split request, while `#plan` is that of the whole. */
+  /** The plan of a part of a split request, while `#plan` is that of the whole. */
   readonly #partPlan = new Plan();
   readonly #part: Request;
   readonly #scratch = new ByteWriter(1024);

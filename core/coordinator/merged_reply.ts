@@ -38,7 +38,7 @@ export interface MergedReplyParts {
 export class MergedReply implements RetryingSink {
   readonly #parts: MergedReplyParts;
   #queue: ReplyQueue | undefined;
-  /** Of the request in `#queue`. */
+  /** The number of the request in `#queue`. */
   #number = 0;
   #rule: Merge = Merge.None;
   #isWrite = false;
@@ -70,13 +70,13 @@ export class MergedReply implements RetryingSink {
     if (this.#parts.protocol.mergesByKey) this.#keys.store(request, keys);
   }
 
-  /** The same for a request without keys that `count` replicas execute. */
+  /** Like `begin`, for a request without keys that `count` replicas execute. */
   beginAll(queue: ReplyQueue, number: number, request: Request, count: number): void {
     this.#begin(queue, number, request, count);
     this.#isOptional = false;
     this.#keyCount = 0;
   }
-  /** The same for a request that `count` nodes answer for their own clients. */
+  /** Like `begin`, for a request that `count` nodes answer for their own clients. */
   beginOptional(queue: ReplyQueue, number: number, request: Request, count: number): void {
     this.beginAll(queue, number, request, count);
     this.#isOptional = true;

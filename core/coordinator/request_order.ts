@@ -81,7 +81,7 @@ export class RequestOrder {
       order.addRead(number, hashKey(bytes, request.argStart(arg), request.argEnd(arg)));
     }
   }
-  /** The same for a read of all keys from the nodes of a rack. */
+  /** Notes that a read of all keys was sent to the nodes of a rack. */
   sentToRack(replies: ReplyQueue, number: number): void {
     if (replies.isUnanswered(number)) replies.order.addReadOfAll(number);
   }

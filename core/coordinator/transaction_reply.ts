@@ -12,7 +12,7 @@ export class TransactionReply implements ReplySink, TransactionObserver {
   readonly #protocol: Protocol;
   readonly #client: Client;
   readonly #node: NodeView;
-  /** Of the request that executes the transaction. */
+  /** The number of the request that executes the transaction. */
   readonly #number: number;
   readonly #relay: Relay;
   readonly #sentAt: number;

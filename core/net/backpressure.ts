@@ -156,7 +156,7 @@ export class Backpressure {
   get hasManyReplies(): boolean {
     return this.replies.exceeded || this.peerReplies.exceeded;
   }
-  /** The same, and no other part is free. */
+  /** Unread replies exceed their share of the memory, and no other part is free. */
   get #isFull(): boolean {
     return this.usedBytes > this.limitBytes && this.hasManyReplies;
   }

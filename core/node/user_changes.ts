@@ -128,7 +128,7 @@ export class UserChanges {
 function digestOf(text: string): string {
   return text === "" ? "" : createHash("sha256").update(text, "latin1").digest("hex").slice(0, 16);
 }
-/** Of two changes at the same time, all nodes choose the same one. */
+/** All nodes choose the same one of two changes at the same time. */
 function isNewer(a: Change, b: Change | undefined): boolean {
   return b === undefined || a.at > b.at || (a.at === b.at && (a.line ?? "") > (b.line ?? ""));
 }

@@ -212,7 +212,7 @@ const State = {
   Waiting: 0,
   /** The datastore runs it. */
   Trying: 1,
-  /** The same, and a key was written to in the meantime. */
+  /** The datastore runs it, and a key was written to in the meantime. */
   TryingAgain: 2,
   Finished: 3,
 } as const;

@@ -87,7 +87,7 @@ export class Tick {
     this.#queueEnd();
   }
 
-  /** The same, but all of these are flushed before the others, and also those that they schedule. */
+  /** Like `schedule`, but all of these are flushed before the others, and also those that they schedule. */
   scheduleFirst(item: Flushable): void {
     this.#first.push(item);
     this.#queueEnd();

@@ -44,7 +44,7 @@ export class DroppedKeys {
   readonly #batchPositions = new Float64Array(BATCH_SIZE);
   #batchCount = 0;
   #source: Uint8Array = NO_BYTES;
-  /** Makes sure that the places are read. */
+  /** Never read: without it, V8 would leave out the reads that fill the cache. */
   #lastRead = 0;
 
   /** Number of names. */

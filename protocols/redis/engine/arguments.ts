@@ -16,7 +16,7 @@ const notPositive = "ERR value is out of range, must be positive";
 export function findKey(call: Call, index: number, type: KeyType | 0 = 0): number {
   return call.dataset.keyspace.findRange(call.bytes, call.startOf(index), call.endOf(index), type);
 }
-/** The same, but creates a missing key. */
+/** Like `findKey`, but creates a missing key. */
 export function findOrCreateKey(call: Call, index: number, type: KeyType): number {
   const id = findKey(call, index, type);
   return id !== 0 ? id : call.dataset.keyspace.create(call.arg(index), type);
