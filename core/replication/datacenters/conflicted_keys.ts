@@ -29,6 +29,8 @@ interface SettlingReplica extends SharedReplica {
 
 /** From a conflict to the snapshot, ms. Other changes may still be on their way. */
 const PAUSE = 500;
+/** A datacenter asks for a snapshot that hasn't come after this time: a new primary of the first may not know of it. */
+const REMINDER = 3000;
 /** Rate at which the values of a key are sent again and again, bytes/ms. */
 const RATE = 1000;
 /** Further ones stay different, until they change again. */
@@ -46,8 +48,6 @@ interface Snapshot {
   readonly value: Effect;
   /** The entries that it includes. */
   readonly version: VersionVector;
-  /** It comes from this one. */
-  readonly datacenter: number;
 }
 
 export class ConflictedKeys {
@@ -118,12 +118,12 @@ export class ConflictedKeys {
     const { replicaSet: { remote } } = this.#replica;
     // Of two datacenters, both notice it. With three, the first one may have got all changes in their order.
     const isNoticed = !this.#settles && remote.every(({ datacenter }) => datacenter === remote[0]!.datacenter);
-    if (!isNoticed) this.settle(name);
+    this.settle(name, isNoticed ? REMINDER : PAUSE);
   }
-  /** Also of a key for which only this datacenter knows that it may differ. */
-  settle(name: string): void {
+  /** Logs a snapshot of the key after `ms`, or asks for one. */
+  settle(name: string, ms = PAUSE): void {
     if (this.#due.has(name) || this.#due.size === KEYS_MAX) return;
-    this.#due.set(name, Math.max(this.#replica.node.now + PAUSE, this.#notBefore.get(name) ?? 0));
+    this.#due.set(name, Math.max(this.#replica.node.now + ms, this.#notBefore.get(name) ?? 0));
   }
 
   get #settles(): boolean {
@@ -134,8 +134,11 @@ export class ConflictedKeys {
   received(value: Effect, datacenter: number): void {
     if (value.elements[0] === REQUEST) return void (this.#settles && this.add(namesOf(value)[0]!));
     if (datacenter === this.#replica.replicaSet.datacenter) return;
-    const snapshot = { value: { ...value, elements: [] }, version: versionOf(value), datacenter };
-    if (this.#received.size < KEYS_MAX) this.#received.set(namesOf(value)[0]!, snapshot);
+    const snapshot = { value: { ...value, elements: [] }, version: versionOf(value) };
+    if (this.#received.size === KEYS_MAX) return;
+    const name = namesOf(value)[0]!;
+    this.#received.set(name, snapshot);
+    this.#due.delete(name);
   }
 
   /** Called every heartbeat interval on the primary. */
@@ -149,10 +152,10 @@ export class ConflictedKeys {
     const { log, isPrimary, datastore, datacenters: { changes } } = this.#replica;
     if (!isPrimary) return;
     const values: Effect[] = [];
-    for (const [name, { value, version, datacenter }] of this.#received) {
+    for (const [name, { value, version }] of this.#received) {
       if (!version.ids.every((id) => log.has(id))) continue;
       this.#received.delete(name);
-      if (changes.hasOthers(name, version, datacenter)) this.#request(name);
+      if (changes.hasOthers(name, version)) this.#request(name);
       else values.push(value);
     }
     if (values.length === 0) return;

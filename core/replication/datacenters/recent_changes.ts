@@ -116,7 +116,10 @@ export class RecentChanges {
     const operations = isRecent ? this.#mergedWithNewer(entry, merged, overwrites) : entry.effects;
     const conflicts = new Set(entry.effects.filter((effect) => this.#conflicts(effect, entry)).flatMap(namesOf));
     for (const name of conflicts) this.#parts.onConflict(name);
-    for (const effect of entry.effects) this.#checkSources(effect, entry);
+    for (const effect of entry.effects) {
+      if (isRecent) this.#checkOvertaken(effect, entry);
+      this.#checkSources(effect, entry);
+    }
     const mayBeLate = isRecent || conflicts.size > 0 ||
       entry.effects.some((effect) =>
         isOrdered(effect) && namesOf(effect).some((name) => this.#hasOtherWriter(name, entry))
@@ -131,6 +134,15 @@ export class RecentChanges {
     // The log has lost what was before.
     if (this.#after > 0 && this.#since > timestamp - SKEW) return true;
     return this.#keys.get(name)?.isOnlyOf(id.epoch, timestamp - SKEW) === false;
+  }
+  /** A degraded epoch sends its own entries before those of earlier epochs, which its data has in their order. */
+  #checkOvertaken(effect: Effect, entry: Entry): void {
+    const { epoch } = entry.id;
+    for (const name of effect.kind === EffectKind.Overwrite ? [] : namesOf(effect)) {
+      const { changed = NEVER, ordered = [] } = this.#keys.get(name) ?? {};
+      const isOvertaken = changed.epoch > epoch && datacenterOf(changed.epoch) === datacenterOf(epoch);
+      if (isOvertaken && (isOrdered(effect) || ordered.length > 0)) this.#settle(name, entry);
+    }
   }
   /** A key that is derived from others (`SUNIONSTORE d s`) can differ if these did at that time. */
   #checkSources(effect: Effect, entry: Entry): void {
@@ -250,13 +262,12 @@ export class RecentChanges {
     return sharedEnd(this.#log, this.#parts.receivedFrom(datacenter));
   }
   /** True if the log may have a change of the key that isn't in `version`, which comes from another datacenter. */
-  hasOthers(name: string, version: VersionVector, datacenter: number): boolean {
+  hasOthers(name: string, version: VersionVector): boolean {
     const log = this.#log;
-    const received = this.#parts.receivedFrom(datacenter);
-    const isLacked = (id: EntryId) => datacenterOf(id.epoch) === this.#replicaSet.datacenter && !received.has(id);
-    // The other datacenter lacks entries that have left this log.
+    const isLacked = (id: EntryId) => datacenterOf(id.epoch) === this.#replicaSet.datacenter && !version.has(id);
+    // It lacks entries that have left this log.
     if (log.archiveBase.version.some(isLacked)) return true;
-    this.#include(Infinity, sharedEnd(log, received));
+    this.#include(Infinity, sharedEnd(log, version));
     const changes = this.#keys.get(name);
     return changes !== undefined &&
       [changes.overwrites, changes.sums, changes.ordered].some((positions) =>

@@ -35,10 +35,13 @@ export class Faults {
     const { isQuorum, settings: { faults, storage, hasShortLogs } } = this.#cluster;
     return this.deliversAll && (isQuorum || faults !== "all" || (storage === "file" && !hasShortLogs));
   }
-  /** Of keys that changed in two datacenters while the logs were shorter than a cut, one value wins. */
-  get keepsAdded(): boolean {
+  /** After a cut that is longer than the logs, datacenters copy keys one by one: of two values, one wins. */
+  get copiesBetweenDatacenters(): boolean {
     const { datacenters, hasShortLogs, hasArchive } = this.#cluster.settings;
-    return this.keepsAcknowledged && (datacenters === 1 || !hasShortLogs || hasArchive);
+    return datacenters > 1 && hasShortLogs && !hasArchive;
+  }
+  get keepsAdded(): boolean {
+    return this.keepsAcknowledged && !this.copiesBetweenDatacenters;
   }
   /**
    * At `dc_one` both sides of a partition go on, so things may be done twice.

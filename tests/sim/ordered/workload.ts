@@ -310,7 +310,9 @@ export class Workload {
     }
     this.#request(client, { name: "mget", ...pair }, (reply) => {
       const [one, other] = (reply ?? [null, null]) as readonly Reply[];
-      if (one !== other) this.#problem(`keys set by one command differ: ${one} and ${other}`);
+      if (one !== other && !this.#faults.copiesBetweenDatacenters) {
+        this.#problem(`keys set by one command differ: ${one} and ${other}`);
+      }
       this.#next(client);
     });
   }
@@ -346,7 +348,9 @@ export class Workload {
   check(data: Data): void {
     const { isQuorum, settings: { faults } } = this.#cluster;
     const isExact = this.#faults.keepsExactlyOnce;
-    if (data.get("pair 1") !== data.get("pair 2")) this.#problem("keys set by one command differ in the end");
+    if (data.get("pair 1") !== data.get("pair 2") && !this.#faults.copiesBetweenDatacenters) {
+      this.#problem("keys set by one command differ in the end");
+    }
     if (!this.#faults.keepsAcknowledged) return;
     this.#checkCount(data, this.#own("tickets"), this.#ticketCount);
     if (this.#faults.keepsAdded) {

@@ -83,7 +83,7 @@ Deno.test("RecentChanges.merge() tells which keys changed at the same time, if t
 Deno.test("RecentChanges.hasOthers() is false for a key whose changes the other datacenter has", () => {
   const log = new StoredLog(new MemoryDatastore(), new LogMemory(1e9, 1e9));
   log.update({ epochs: [{ epoch: 1, start: 0, isDegraded: false }, { epoch: 4097, start: 3, isDegraded: false }] });
-  let received: readonly EntryId[] = [{ epoch: 1, position: 2 }, { epoch: 4097, position: 4 }];
+  const received: readonly EntryId[] = [{ epoch: 1, position: 2 }, { epoch: 4097, position: 4 }];
   const changes = new RecentChanges(log, replicaSet, {
     receivedFrom: () => new VersionVector(received),
     onConflict: () => {},
@@ -100,8 +100,7 @@ Deno.test("RecentChanges.hasOthers() is false for a key whose changes the other 
   log.append(entryAt(4, [overwrite("b")], { id: { epoch: 4097, position: 4 } }));
   log.drop(3);
   const version = new VersionVector([...received, { epoch: 64, position: 1 }]);
-  assertEquals(changes.hasOthers("0:q", version, 1), false);
-  // It lacks an entry that has left the log.
-  received = [{ epoch: 1, position: 1 }];
-  assertEquals(changes.hasOthers("0:q", version, 1), true);
+  assertEquals(changes.hasOthers("0:q", version), false);
+  // The value lacks an entry that has left the log, though its datacenter has got that since.
+  assertEquals(changes.hasOthers("0:q", new VersionVector([{ epoch: 1, position: 1 }])), true);
 });
