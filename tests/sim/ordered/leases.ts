@@ -36,7 +36,7 @@ export class Leases {
     const key = `${name}${number}`;
     const next = () => network.after(random.next() * 50, () => this.#use(name, number + 1));
     const expiresAt = Math.ceil(network.now + random.next() * EXPIRY_MAX);
-    this.#send({ name: "lease", key, lease: { count: 1, expiresAt } }, () => {
+    this.#send({ name: "lease", key, lease: { count: 1, expiresAt } }, (first) => {
       const wait = Math.max(0, expiresAt - network.now + (random.next() - 0.5) * 30);
       const kind = random.below(4);
       const last: Command = kind === 0
@@ -48,7 +48,8 @@ export class Leases {
         : { name: "lease", key, lease: { count: REPLACED, expiresAt: 0 } };
       network.after(wait, () =>
         this.#send(last, (reply) => {
-          if (kind === 3 && reply === "OK") this.#replaced.add(key);
+          // Without a reply, the first write may still be done behind this one.
+          if (kind === 3 && reply === "OK" && first === "OK") this.#replaced.add(key);
           // What was added after the key had expired on some datastores, is kept.
           if (kind === 0) this.#send({ name: "extend", key, expiresAt: NEVER }, next);
           else next();
