@@ -42,8 +42,8 @@ testWith(
       await write(racks);
       const others = engines.filter((_, i) => i !== primary);
       const haveWrites = async () => {
-        const values = await Promise.all(others.map((engine) => engine.call("GET", "key 0")));
-        return values.every(({ text }) => text === "2");
+        const values = await Promise.all(others.map((engine) => engine.pipeline(keys.map((key) => ["GET", key]))));
+        return values.flat().every(({ text }) => text === "2");
       };
       await until("the other servers have the writes", haveWrites);
       for (const engine of others) await engine.call("CONFIG", "SET", "maxmemory", 1);
