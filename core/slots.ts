@@ -6,23 +6,17 @@
 import type { ByteWriter } from "./lib/bytes.ts";
 import type { ClientAddress } from "./client_view.ts";
 import type { Command } from "./request.ts";
+import { crc16Table } from "./ring/hash/crc16.ts";
 
 export const SLOT_COUNT = 16_384;
 
 const OPEN_BRACE = 123;
 const CLOSE_BRACE = 125;
 
-/** CRC16/XMODEM: polynomial 0x1021 from 0. */
-const crcTable = Uint16Array.from({ length: 256 }, (_, byte) => {
-  let crc = byte << 8;
-  for (let bit = 0; bit < 8; bit++) crc = (crc & 0x8000) !== 0 ? (crc << 1) ^ 0x1021 : crc << 1;
-  return crc;
-});
-
 /** Returns the slot of `bytes[start, end)`, without regard to a hash tag. */
 export function hashSlot(bytes: Uint8Array, start: number, end: number): number {
   let crc = 0;
-  for (let i = start; i < end; i++) crc = ((crc << 8) & 0xffff) ^ crcTable[(crc >>> 8) ^ bytes[i]!]!;
+  for (let i = start; i < end; i++) crc = ((crc << 8) & 0xffff) ^ crc16Table[(crc >>> 8) ^ bytes[i]!]!;
   return crc & (SLOT_COUNT - 1);
 }
 
