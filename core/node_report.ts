@@ -79,7 +79,6 @@ const report = object({
 });
 
 export type NodeReport = InferOutput<typeof report>;
-export type PortPair = InferOutput<typeof portPair>;
 export type ReportedClientPorts = InferOutput<typeof clientPorts>;
 
 /** The options by which a node maps keys to tokens, for `NodeReport.hashing`. */

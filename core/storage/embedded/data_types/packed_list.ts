@@ -5,7 +5,7 @@
  *     previous | next | count | start | end |  free  | element | element | element |  free  |
  *                                                    ^ start                       ^ end
  *
- * Elements can be read in both directions (packed_element.ts). A chunk grows up to `CHUNK_BYTES`, then the list gets
+ * Elements can be read in both directions. A chunk grows up to `CHUNK_BYTES`, then the list gets
  * another one. A larger element has a chunk of its own.
  *
  * One object serves all lists: it works on the one that begins with `first`. Its cursor is a position between elements:
