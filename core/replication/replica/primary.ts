@@ -60,6 +60,7 @@ export class Primary {
    * Set after a pause of the process: it serves nothing until its followers have acknowledged this round. 0 for none.
    */
   #roundToConfirm = 0;
+  #begunAt = 0;
   readonly #refused = new RefusedRequests();
   /** Since when each level can't be met, by `Consistency`; Infinity if it can. */
   readonly #unmetSince = new Float64Array(Consistency.EachSafeQuorum + 1).fill(Infinity);
@@ -90,6 +91,7 @@ export class Primary {
     });
     log.partial = undefined;
     replica.role.becomePrimary(epoch);
+    this.#begunAt = node.now;
     node.counters.epochs++;
     if (isDegraded) node.counters.degradedEpochs++;
     known.set(node.self, epoch);
@@ -292,7 +294,9 @@ export class Primary {
     if (reply.kind === ReplyKind.Error && effects.isEmpty && node.isFull(reply)) {
       replica.noteFull();
       // Another replica takes over, and then runs it.
-      if (isServed && this.#startHandOver()) return this.failed(from, request, REFUSED);
+      if (!isServed) return void (isLate || this.#answer(from, request, RETRY));
+      if (this.#startHandOver()) return this.failed(from, request, REFUSED);
+      if (this.#awaitsSuccessor) return this.#refuse(from, request);
     }
     const isRetry = request.isRetry || isAwaited || log.wasRetried(id);
     const isLogged = !effects.isEmpty || node.rules.logsWithoutEffects(isRetry, kind);
@@ -318,6 +322,12 @@ export class Primary {
     if (!peers.some((peer) => this.followers.canTakeOver(peer, true))) return false;
     election.start();
     return true;
+  }
+  /** A replica with room is up, but can't take over yet: after an election, it has to join first. */
+  get #awaitsSuccessor(): boolean {
+    const { peers, node, coordinator: { statuses } } = this.#replica;
+    return node.now - this.#begunAt < node.timings.outageWait &&
+      peers.some((peer) => !node.isDown(peer) && statuses.canVote(peer) && statuses.hasRoom(peer));
   }
   /**
    * A script can delete a million keys. The followers get them in several entries, so that other requests don't wait

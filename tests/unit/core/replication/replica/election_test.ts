@@ -21,3 +21,24 @@ Deno.test("a primary whose datastore is full hands over, also while its follower
   cluster.call(primary, CommandKind.Write, Consistency.Quorum, 2);
   assertEquals([cluster.replies.includes("full"), cluster.primary === primary], [false, false]);
 });
+
+Deno.test("clients get no error while a datastore has room, whenever the others fill up during an election", () => {
+  for (let delay = 0; delay < 12; delay++) {
+    for (const full of [[0], [0, 1], [0, 2]]) {
+      using cluster = new LogCluster(3);
+      const { clock, primary, nodes, replicaSet } = cluster;
+      nodes[primary]!.coordinatorOf(replicaSet.id)!.replica!.election.start();
+      for (let ms = 0; ms < delay; ms++) clock.advance(1);
+      for (const node of full) cluster.room[node] = 0;
+      cluster.call(primary, CommandKind.Write, Consistency.Quorum, 3);
+      assertEquals(cluster.replies, ["+OK\r\n", "+OK\r\n", "+OK\r\n"], `after ${delay} ms, full: ${full}`);
+    }
+  }
+});
+
+Deno.test("clients get the error if no datastore has room", () => {
+  using cluster = new LogCluster(3);
+  cluster.room.fill(0);
+  const ms = cluster.call(cluster.primary, CommandKind.Write, Consistency.Quorum, 2);
+  assertEquals([cluster.replies, ms < 1000], [["full", "full"], true]);
+});
