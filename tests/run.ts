@@ -13,7 +13,7 @@
  */
 import { condaPackages, redisPackages } from "./support/conda_packages.ts";
 import { condaCommand, installCommand, isInstalled, packages } from "./support/real_servers.ts";
-import { readSummary, type Tally } from "./support/test_summary.ts";
+import { readFailures, readSummary, type Tally } from "./support/test_summary.ts";
 
 /** Where comments have examples. */
 const documented = ["mod.ts", "core", "conf", "gossip", "protocols"];
@@ -56,6 +56,9 @@ const suites: readonly Suite[] = [
   { name: "examples in comments", folders: documented, args: ["--doc", "-A", "--permit-no-files"] },
   servers,
 ];
+
+/** Of all programs. They are printed again at the end, where people look. */
+const failures: string[] = [];
 
 /** Runs `deno test` and returns its counts. */
 async function run(name: string, args: readonly string[]): Promise<Tally> {
@@ -100,6 +103,7 @@ async function runProgram(
   console.log(file);
   const { success } = await child.status;
   clearTimeout(timer);
+  failures.push(...readFailures(output));
   return killed.signal.aborted ? undefined : readSummary(output, success);
 }
 
@@ -193,5 +197,6 @@ if (tallies.length === 0) {
 const count = (key: keyof Tally) => tallies.reduce((sum, tally) => sum + tally[key], 0);
 const [passed, failed, skipped] = [count("passed"), count("failed"), count("skipped")];
 if (skipped > 0) console.log(`\nSkipped tests need:\n  ${describeMissing().join("\n  ")}`);
+if (failures.length > 0) console.log(`\nFailed:\n  ${failures.join("\n  ")}`);
 console.log(`\n${passed} passed, ${failed} failed${skipped > 0 ? `, ${skipped} skipped` : ""}`);
 Deno.exit(failed > 0 || passed + skipped === 0 ? 1 : 0);

@@ -15,3 +15,9 @@ export function readSummary(output: string, success: boolean): Tally {
   const tally = { passed: count("passed"), failed: count("failed"), skipped: count("ignored") };
   return success || tally.failed > 0 ? tally : { ...tally, failed: 1 };
 }
+
+/** The tests that `deno test` lists as failed at its end, a line each. */
+export function readFailures(output: string): string[] {
+  const start = output.lastIndexOf("\n FAILURES ");
+  return start < 0 ? [] : output.slice(start).split("\n").filter((line) => /=> \S+:\d+|\(uncaught error\)$/.test(line));
+}

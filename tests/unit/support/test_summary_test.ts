@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { readSummary } from "../../support/test_summary.ts";
+import { readFailures, readSummary } from "../../support/test_summary.ts";
 
 Deno.test("readSummary() reads the last line and ignores similar ones before it", () => {
   const output =
@@ -11,4 +11,11 @@ Deno.test("readSummary() reads the last line and ignores similar ones before it"
 Deno.test("readSummary() counts a failed run without failed tests as one failure", () => {
   assertEquals(readSummary("", false), { passed: 0, failed: 1, skipped: 0 });
   assertEquals(readSummary("ok | 9 passed | 0 failed (1s)\n", false), { passed: 9, failed: 1, skipped: 0 });
+});
+
+Deno.test("readFailures() returns the last list, without the errors before it", () => {
+  const failed = ["a test => ./tests/a_test.ts:7:6", "./tests/b_test.ts (uncaught error)"];
+  const output = `\n ERRORS \n\n${failed[0]}\nerror: wrong\n\n FAILURES \n\n${failed.join("\n")}\n\nFAILED | 0 passed\n`;
+  assertEquals(readFailures(output), failed);
+  assertEquals(readFailures("ok | 9 passed | 0 failed (1s)\n"), []);
 });
