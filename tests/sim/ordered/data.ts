@@ -109,15 +109,11 @@ const kinds: Readonly<Record<Change["type"], EffectKind>> = {
   use: EffectKind.Commutative,
   extend: EffectKind.Expiry,
 };
-/** Saves decoding the same bytes on each replica. */
-const changes = new WeakMap<Uint8Array, Change>();
 
 function toEffect(change: Change): Effect {
-  const bytes = encode(JSON.stringify(change));
-  changes.set(bytes, change);
   return {
     kind: kinds[change.type],
-    bytes,
+    bytes: encode(JSON.stringify(change)),
     database: 0,
     keys: [change.key],
     elements: change.type === "push" || change.type === "remove" ? [change.item] : [],
@@ -125,9 +121,7 @@ function toEffect(change: Change): Effect {
   };
 }
 function changeOf({ bytes }: Effect): Change {
-  let change = changes.get(bytes);
-  if (change === undefined) changes.set(bytes, change = JSON.parse(decode(bytes)) as Change);
-  return change;
+  return JSON.parse(decode(bytes)) as Change;
 }
 
 /** See `Protocol.lateForm`. */

@@ -34,13 +34,18 @@ export const TIMINGS: LogTimings = {
   outageWait: 600,
 };
 
+/** Messages share their memory: to allocate it would take longer than to encode them. */
+const SHARED_BYTES = 2 ** 16;
+let out = new ByteWriter();
+
 /** The message as its receiver gets it. */
 function transferred(message: Message): { readonly message: Message; readonly byteCount: number } {
-  const out = new ByteWriter();
+  if (out.length > SHARED_BYTES / 2) out = new ByteWriter(SHARED_BYTES);
+  const start = out.length;
   writeMessage(1, message, out);
   let received: Message | undefined;
-  readMessages(out.bytes, 0, out.length, { receive: (_, message) => void (received = message), heard() {} });
-  return { message: received!, byteCount: out.length };
+  readMessages(out.bytes, start, out.length, { receive: (_, message) => void (received = message), heard() {} });
+  return { message: received!, byteCount: out.length - start };
 }
 
 export interface NodeOptions {
