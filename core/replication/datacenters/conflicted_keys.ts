@@ -42,7 +42,18 @@ const SEARCHED_AT_ONCE = 5_000;
 const DERIVED_MAX = 20_000;
 /** In place of the entries that a snapshot includes. */
 const REQUEST = "?";
-const SETTLED = -1;
+
+/** The changes of a key that a new primary has found since its last snapshot. Overwrites don't count. */
+interface Found {
+  /** Of the oldest change. */
+  readonly epoch: number;
+  /** They are of several datacenters, or one has overtaken another. */
+  readonly isMixed: boolean;
+  /** The order matters for one of them. */
+  readonly hasOrdered: boolean;
+}
+/** A snapshot follows. */
+const SETTLED: Found = { epoch: -1, isMixed: false, hasOrdered: false };
 
 interface Snapshot {
   readonly value: Effect;
@@ -61,8 +72,8 @@ export class ConflictedKeys {
   readonly #received = new Map<string, Snapshot>();
   /** Earlier primaries may have left something unsettled in the entries up to this position. */
   #unsearched = 0;
-  /** For the keys of the searched entries: the datacenter that changed one, or `SETTLED` if a snapshot follows. */
-  readonly #changedIn = new Map<string, number>();
+  /** For the keys of the searched entries. */
+  readonly #found = new Map<string, Found>();
 
   constructor(replica: SettlingReplica) {
     this.#replica = replica;
@@ -73,45 +84,51 @@ export class ConflictedKeys {
     this.#notBefore.clear();
     this.#received.clear();
     this.#isCopying = false;
-    this.#changedIn.clear();
+    this.#found.clear();
     this.#unsearched = this.#replica.log.end;
     this.#search();
   }
   /** The newest entries come first, so what a snapshot has settled is known. */
   #search(): void {
     const { log, replicaSet } = this.#replica;
-    const changedIn = this.#changedIn;
+    const found = this.#found;
     const end = Math.max(log.oldest, this.#unsearched - SEARCHED_AT_ONCE);
     for (let position = this.#unsearched; position > end; position--) {
       const { id, effects, operations } = log.at(position);
       const datacenter = datacenterOf(id.epoch);
       // The value of a snapshot that was taken.
       const isTaken = effects.length === 0 && !this.#settles;
-      if (isTaken) { for (const name of operations.flatMap(namesOf)) changedIn.set(name, SETTLED); }
+      if (isTaken) { for (const name of operations.flatMap(namesOf)) found.set(name, SETTLED); }
       const isOwn = datacenter === replicaSet.datacenter;
       const isDivergent = isOwn && !log.isFirstAt(id, position);
       for (const effect of effects) {
         for (const name of namesOf(effect)) {
-          const other = changedIn.get(name);
-          if (other === SETTLED) continue;
+          const later = found.get(name);
+          if (later === SETTLED) continue;
           // The snapshot that a third datacenter asks for can have arrived before its request.
           if (effect.elements[0] === REQUEST && isSnapshot(effect) && !this.#settles && !isOwn) continue;
           if (isSnapshot(effect)) {
             this.received(effect, datacenter);
             // Another datacenter may not have had the snapshot when it changed the key.
-            if (other !== undefined && other !== replicaSet.datacenter) this.add(name);
-            changedIn.set(name, SETTLED);
+            if (later?.hasOrdered && (later.isMixed || datacenterOf(later.epoch) !== replicaSet.datacenter)) {
+              this.add(name);
+            }
+            found.set(name, SETTLED);
           } else if (isDivergent || (effect.readsOtherKeys && !isOwn && log.end - position < DERIVED_MAX)) {
             this.settle(name);
-          } else if (isOrdered(effect)) {
-            if (other !== undefined && other !== datacenter) this.add(name);
-            changedIn.set(name, datacenter);
+          } else if (isOrdered(effect) || effect.kind === EffectKind.Commutative) {
+            const isOvertaken = later !== undefined && later.epoch < id.epoch;
+            const isMixed = later !== undefined &&
+              (later.isMixed || isOvertaken || datacenterOf(later.epoch) !== datacenter);
+            const hasOrdered = isOrdered(effect) || later?.hasOrdered === true;
+            if (isMixed && hasOrdered) this.add(name);
+            found.set(name, { epoch: id.epoch, isMixed, hasOrdered });
           }
         }
       }
     }
     this.#unsearched = end;
-    if (end === log.oldest) changedIn.clear();
+    if (end === log.oldest) found.clear();
   }
 
   add(name: string): void {
