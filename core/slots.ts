@@ -4,9 +4,9 @@
  * only how many hops a request takes. ring/slot_map.ts makes it.
  */
 import type { ByteWriter } from "./lib/bytes.ts";
+import { crc16Table } from "./lib/crc16_table.ts";
 import type { ClientAddress } from "./client_view.ts";
 import type { Command } from "./request.ts";
-import { crc16Table } from "./ring/hash/crc16.ts";
 
 export const SLOT_COUNT = 16_384;
 
