@@ -44,8 +44,12 @@ testWith(["redis-server", ...libraries], "a Celery worker goes on when Redis has
   const first = await startRedis();
   await using node = await startEngineNode(first, { serverRetryTimeoutMs: 100 });
   const url = urlOf(node.port);
-  await using app = await startScriptApp("python", "celery_app", [url, url], [workerFor(url, 0)]);
+  // A write that is in flight when Redis ends may have run. Celery doesn't go on after that error, so it sends none.
+  const worker = workerFor(url, 0);
+  const args = [...worker.args, "--without-heartbeat", "--without-gossip", "--without-mingle"];
+  await using app = await startScriptApp("python", "celery_app", [url, url], [{ ...worker, args }]);
   await app.call("set_up");
+  await until("the worker waits for tasks", () => node.running.node.clients().some(({ replies }) => replies.isBlocked));
   await first.stop();
   const { failures } = node.running.node.measures.clients;
   await until("the worker has got an error", () => failures[FailureKind.NotConnected]! > 0);

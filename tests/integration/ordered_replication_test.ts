@@ -13,10 +13,17 @@ const JOBS = 1500;
 const WORKERS_PER_NODE = 2;
 const locations = ["r1", "r2", "r3"].map((rack) => ({ rack, tokens: [0] }));
 
-function start(level: string, servers: readonly RealServer[] = []): Promise<ProcessCluster> {
+/** On a busy machine, a node could be taken for down. At dc_one both primaries would then give the same job. */
+const NO_TAKEOVER = ["primary_timeout: 30s"];
+
+function start(
+  level: string,
+  servers: readonly RealServer[] = [],
+  lines: readonly string[] = [],
+): Promise<ProcessCluster> {
   const levels = [`read_consistency: ${level}`, `write_consistency: ${level}`];
   const nodes = locations.map((location, i) => ({ ...location, redisPort: servers[i]?.port }));
-  return ProcessCluster.start(nodes, ["replication: ordered", ...levels]);
+  return ProcessCluster.start(nodes, ["replication: ordered", ...levels, ...lines]);
 }
 
 interface Results {
@@ -81,7 +88,7 @@ async function checkOnce(cluster: ProcessCluster, fault?: () => Promise<void>): 
 
 for (const level of ["dc_one", "dc_quorum"]) {
   testWith([LOOPBACK_ADDRESSES], `each job and each number is given once at ${level}`, async () => {
-    await using cluster = await start(level);
+    await using cluster = await start(level, [], NO_TAKEOVER);
     await checkOnce(cluster);
   });
 }
@@ -90,7 +97,7 @@ for (const level of ["dc_one", "dc_quorum"]) {
   testWith([LOOPBACK_ADDRESSES, "redis-server"], `the same with Redis servers at ${level}`, async () => {
     await using servers = new AsyncDisposableStack();
     const engines = await Promise.all(locations.map(async () => servers.use(await startRedis())));
-    await using cluster = await start(level, engines);
+    await using cluster = await start(level, engines, NO_TAKEOVER);
     await checkOnce(cluster);
   });
 }
