@@ -6,14 +6,15 @@
  * another one with `TURN=2 deno task test`. `REDIS_SERVER=valkey-server deno task test PATH` uses that version.
  *
  * Files with real servers use fixed ports and measure time. On Linux, as root, a few run at the same time, each group in
- * a network of its own; elsewhere they run one after the other.
+ * a network of its own; elsewhere they run one after the other. Others can make a test miss its times, so a file that
+ * fails beside them runs again alone. That result counts, and the end of the output names both.
  *
  * Tests that need a program this machine lacks are skipped, and the command that installs it is printed. Under CI=true
  * such tests fail.
  */
 import { condaPackages, redisPackages } from "./support/conda_packages.ts";
 import { condaCommand, installCommand, isInstalled, packages } from "./support/real_servers.ts";
-import { readFailures, readSummary, type Tally } from "./support/test_summary.ts";
+import { failedFile, readFailures, readSummary, type Tally } from "./support/test_summary.ts";
 
 /** Where comments have examples. */
 const documented = ["mod.ts", "core", "conf", "gossip", "protocols"];
@@ -37,6 +38,7 @@ if (!Number.isSafeInteger(turn) || turn < 0) {
 }
 /** Under CI=true, the files that haven't begun by then are skipped, so that a slow machine reports the others in time. */
 const TIME_LIMIT_MS = 40 * 60_000;
+const REPEAT_LIMIT_MS = 45 * 60_000;
 const startedAt = Date.now();
 /** A group of files needs 2 min. */
 const GROUP_LIMIT_MS = 10 * 60_000;
@@ -57,11 +59,16 @@ const suites: readonly Suite[] = [
   servers,
 ];
 
-/** Of all programs. They are printed again at the end, where people look. */
-const failures: string[] = [];
+interface Result extends Tally {
+  /** The failed tests, a line each, and their files. */
+  readonly failures?: readonly string[];
+  readonly failedFiles?: readonly string[];
+  /** Tests that have failed beside others, and passed alone. */
+  readonly disturbed?: readonly string[];
+}
 
 /** Runs `deno test` and returns its counts. */
-async function run(name: string, args: readonly string[]): Promise<Tally> {
+async function run(name: string, args: readonly string[]): Promise<Result> {
   console.log(`\n${name}: deno test ${args.join(" ")}`);
   // `deno task check` checks the types of all files at once, which is much faster.
   return (await runProgram([Deno.execPath(), "test", "--no-check", ...args]))!;
@@ -71,7 +78,7 @@ async function runProgram(
   command: readonly string[],
   env: Readonly<Record<string, string>> = {},
   limitMs?: number,
-): Promise<Tally | undefined> {
+): Promise<Result | undefined> {
   const child = new Deno.Command(command[0]!, {
     args: command.slice(1),
     env: { NO_COLOR: "1", ...env },
@@ -87,24 +94,30 @@ async function runProgram(
   }, limitMs);
   let output = "";
   let file = "";
+  const failedFiles: string[] = [];
+  const print = (text: string) => {
+    console.log(text);
+    failedFiles.push(...text.split(/^(?=running )/m).flatMap((part) => failedFile(part) ?? []));
+  };
   // The output of several programs is printed file by file.
   const read = async () => {
     for await (const text of child.stdout.pipeThrough(new TextDecoderStream(), killed)) {
       output = (output + text).slice(-4096);
       file += text;
       const next = file.lastIndexOf("\nrunning ") + 1;
-      if (next > 0) console.log(file.slice(0, next - 1));
+      if (next > 0) print(file.slice(0, next - 1));
       file = file.slice(next);
     }
   };
   await read().catch((error) => {
     if (!killed.signal.aborted) throw error;
   });
-  console.log(file);
+  print(file);
   const { success } = await child.status;
   clearTimeout(timer);
-  failures.push(...readFailures(output));
-  return killed.signal.aborted ? undefined : readSummary(output, success);
+  return killed.signal.aborted
+    ? undefined
+    : { ...readSummary(output, success), failures: readFailures(output), failedFiles };
 }
 
 /** Runs the command behind it in a network of its own. */
@@ -116,7 +129,7 @@ function canIsolate(): boolean {
 }
 
 /** Runs the files of several folders in groups, each with another server of Redis or Valkey. */
-async function runInGroups({ name, folders, args }: Suite, options: readonly string[]): Promise<Tally[]> {
+async function runInGroups({ name, folders, args }: Suite, options: readonly string[]): Promise<Result[]> {
   const chosen = Deno.env.get("REDIS_SERVER");
   const programs = chosen === undefined
     ? ["redis-server", ...Object.keys(redisPackages)].filter(isInstalled)
@@ -130,7 +143,12 @@ async function runInGroups({ name, folders, args }: Suite, options: readonly str
     files: files.filter((_, i) => i % groupCount === group),
   }));
   const prefix = canIsolate() ? isolated : [];
-  const tallies: Tally[] = [];
+  const tallies: Result[] = [];
+  const failing: { readonly program: string; readonly result: Result }[] = [];
+  const runFiles = (program: string, files: readonly string[]) => {
+    const command = [...prefix, Deno.execPath(), "test", "--no-check", ...args, ...options, ...files];
+    return runProgram(command, { REDIS_SERVER: program }, GROUP_LIMIT_MS);
+  };
   const runNext = async () => {
     for (let group = groups.shift(); group !== undefined; group = groups.shift()) {
       if (Deno.env.get("CI") === "true" && Date.now() - startedAt > TIME_LIMIT_MS) {
@@ -139,19 +157,26 @@ async function runInGroups({ name, folders, args }: Suite, options: readonly str
         continue;
       }
       console.log(`\n${name}, ${group.program}: deno test ${args.join(" ")} ${group.files.join(" ")}`);
-      const command = [...prefix, Deno.execPath(), "test", "--no-check", ...args, ...options, ...group.files];
-      const env = { REDIS_SERVER: group.program };
-      let tally = await runProgram(command, env, GROUP_LIMIT_MS);
+      let tally = await runFiles(group.program, group.files);
       if (tally === undefined) {
         console.log(
           `\nno end after ${GROUP_LIMIT_MS / 60_000} min, so these files are repeated: ${group.files.join(" ")}`,
         );
-        tally = await runProgram(command, env, GROUP_LIMIT_MS);
+        tally = await runFiles(group.program, group.files);
       }
-      tallies.push(tally ?? { passed: 0, failed: group.files.length, skipped: 0 });
+      if (prefix.length > 0 && tally?.failedFiles?.length) failing.push({ program: group.program, result: tally });
+      else tallies.push(tally ?? { passed: 0, failed: group.files.length, skipped: 0 });
     }
   };
   await Promise.all(Array.from({ length: prefix.length > 0 ? AT_ONCE : 1 }, runNext));
+  for (const { program, result } of failing) {
+    const { passed, failed, skipped, failures = [], failedFiles = [] } = result;
+    // An uncaught error may belong to any file.
+    const isRepeated = Date.now() - startedAt < REPEAT_LIMIT_MS && !failures.some((line) => line.endsWith("error)"));
+    if (isRepeated) console.log(`\n${name}, ${program}, again and alone: ${failedFiles.join(" ")}`);
+    const alone = isRepeated ? await runFiles(program, failedFiles) : undefined;
+    tallies.push(alone?.failed === 0 ? { passed: passed + failed, failed: 0, skipped, disturbed: failures } : result);
+  }
   return tallies;
 }
 
@@ -172,7 +197,7 @@ const args = Deno.args.filter((arg) => arg !== "--");
 /** Options of `deno test`, such as --filter=TEXT. */
 const options = args.filter((arg) => arg.startsWith("-"));
 const paths = args.filter((arg) => !arg.startsWith("-")).map((path) => path.replace(/^\.\//, ""));
-const tallies: Tally[] = [];
+const tallies: Result[] = [];
 for (const suite of suites) {
   const { name, folders } = suite;
   const selected = paths.length === 0
@@ -197,6 +222,11 @@ if (tallies.length === 0) {
 const count = (key: keyof Tally) => tallies.reduce((sum, tally) => sum + tally[key], 0);
 const [passed, failed, skipped] = [count("passed"), count("failed"), count("skipped")];
 if (skipped > 0) console.log(`\nSkipped tests need:\n  ${describeMissing().join("\n  ")}`);
-if (failures.length > 0) console.log(`\nFailed:\n  ${failures.join("\n  ")}`);
+for (
+  const [key, title] of [["disturbed", "Failed beside other tests, passed alone"], ["failures", "Failed"]] as const
+) {
+  const lines = tallies.flatMap((tally) => tally[key] ?? []);
+  if (lines.length > 0) console.log(`\n${title}:\n  ${lines.join("\n  ")}`);
+}
 console.log(`\n${passed} passed, ${failed} failed${skipped > 0 ? `, ${skipped} skipped` : ""}`);
 Deno.exit(failed > 0 || passed + skipped === 0 ? 1 : 0);
