@@ -13,6 +13,9 @@ export class Libraries {
   codes(): Uint8Array[] {
     return [...this.#codes.keys()].sort().map((name) => this.#codes.get(name)!);
   }
+  entries(): Iterable<readonly [name: string, code: Uint8Array]> {
+    return this.#codes;
+  }
   /** `code` is copied. */
   put(name: string, code: Uint8Array): void {
     this.#codes.set(name, code.slice());

@@ -204,6 +204,9 @@ export class Items {
   record(): void {
     if (this.#casLimit > 0 || this.#flushAt > 0) this.#nodeChanges.itemMetadata(this.#casLimit, this.#flushAt);
   }
+  get metadata(): { readonly casLimit: number; readonly flushAt: number } {
+    return { casLimit: this.#casLimit, flushAt: this.#flushAt };
+  }
   restoreMetadata(casLimit: number, flushAt: number): void {
     this.#casLimit = this.#lastCas = casLimit;
     this.#flushAt = flushAt;
