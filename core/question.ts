@@ -1,5 +1,6 @@
 import type { ByteWriter } from "./lib/bytes.ts";
-import type { Reply } from "./reply.ts";
+import type { Replica } from "./replica.ts";
+import { Reply } from "./reply.ts";
 import type { Request } from "./request.ts";
 
 /** What a node asks datastores before it can answer a request itself (`Command.asksDatastores`). */
@@ -19,4 +20,15 @@ export interface QuestionPart {
   readonly request: Request;
   /** It is for the datastore of this node, whatever the cluster looks like. */
   readonly isLocal: boolean;
+  /** Gets the request in place of a datastore: another worker of this machine. */
+  readonly via?: Pick<Replica, "send">;
+}
+
+/** A part that sends nothing, and has an empty reply when `done` settles. */
+export function waitFor(done: Promise<void>, request: Request): QuestionPart {
+  const send: Replica["send"] = (_, sink, target) => {
+    const reply = () => void sink.onReply(target, new Reply());
+    done.then(reply, reply);
+  };
+  return { request, isLocal: true, via: { send } };
 }

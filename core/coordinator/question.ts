@@ -30,7 +30,9 @@ export class QuestionReply implements ReplySink {
     this.#replies = [];
     this.#missing = question.parts.length;
     if (this.#missing === 0) return this.#answer();
-    question.parts.forEach((part, index) => this.#send(part, this, index));
+    question.parts.forEach((part, index) =>
+      part.via === undefined ? this.#send(part, this, index) : part.via.send(part.request, this, index)
+    );
   }
 
   onReply(part: number, { bytes, start, end, kind }: Reply): boolean {
