@@ -1,0 +1,55 @@
+/**
+ * A machine with several workers is several nodes of the ring. Each range of the machine is cut into equal parts, so
+ * the machine owns the same keys with any number of workers:
+ *
+ *     machines   ---- 100 A -------------------------------- 400 B ----
+ *     workers    ---- 100 A ------ 200 B3 ------ 300 B2 ---- 400 B1 ---
+ *
+ * The first worker has the machine's own tokens and port, and the others the ports that follow. Every node that knows
+ * the machines of a rack derives the same workers.
+ */
+import type { NodeDescription } from "./topology.ts";
+
+export interface Machine extends NodeDescription {
+  /** Default: 1. */
+  readonly workers?: number | undefined;
+}
+
+const RING_SIZE = 2 ** 32;
+
+/**
+ * Returns the workers of `machine`, which is one of `machines`. A range with fewer tokens than workers isn't cut, so a
+ * worker can be without a token.
+ *
+ * ```ts
+ * import { assertEquals } from "@std/assert";
+ *
+ * const machine = { name: "a", host: "a", port: 8201, rack: "r", datacenter: "d", tokens: [0], workers: 2 };
+ * const workers = workersOf(machine, [machine]);
+ * assertEquals(workers.map(({ port, tokens }) => [port, tokens]), [[8201, [0]], [8202, [2147483648]]]);
+ * ```
+ */
+export function workersOf(machine: Machine, machines: readonly Machine[]): NodeDescription[] {
+  const { workers: count = 1, ...node } = machine;
+  if (count === 1) return [node];
+  const all = machines.filter(({ rack, datacenter }) => rack === node.rack && datacenter === node.datacenter)
+    .flatMap(({ tokens }) => tokens).sort((a, b) => a - b);
+  const ranges = node.tokens.map((end) => {
+    const before = all.findLast((token) => token < end) ?? all.at(-1)! - RING_SIZE;
+    return { end, size: end - before };
+  }).filter(({ size }) => size >= count);
+  return Array.from({ length: count }, (_, index) =>
+    index === 0 ? node : {
+      ...node,
+      port: node.port + index,
+      tokens: ranges.map(({ end, size }) => (end - Math.floor(size * index / count) + RING_SIZE) % RING_SIZE),
+    });
+}
+
+/** The machines with several workers, as a text that is equal on all nodes that agree on them. */
+export function describeWorkers(machines: readonly Machine[]): string | undefined {
+  const lines = machines.filter(({ workers = 1 }) => workers > 1).map(({ workers, datacenter, rack, tokens }) =>
+    `${workers} workers at ${rack}:${datacenter}:${Math.min(...tokens)}`
+  );
+  return lines.length === 0 ? undefined : lines.sort().join(", ");
+}
