@@ -16,7 +16,7 @@ import { loadConf, loadDefaultConf } from "./conf/load.ts";
 import { fileOutput, Log, type LogOutput, noOutput, stderrOutput } from "./conf/log.ts";
 import { findOpenPorts } from "./conf/open_ports.ts";
 import type { ParsedConf } from "./conf/parse.ts";
-import { startBanner } from "./conf/process/banner.ts";
+import { type BoundAddresses, startBanner } from "./conf/process/banner.ts";
 import { programCommit } from "./conf/process/commit.ts";
 import { reportReady, startDaemon } from "./conf/process/daemon.ts";
 import { PidFile } from "./conf/process/pid_file.ts";
@@ -24,10 +24,19 @@ import { handleSignals, systemSignals } from "./conf/process/signals.ts";
 import { summarizeRing } from "./conf/ring_summary.ts";
 import type { Values } from "./conf/schema.ts";
 import { describeStats } from "./core/admin/stats_table.ts";
-import { messageOf } from "./core/system/logger.ts";
+import { type Logger, messageOf } from "./core/system/logger.ts";
 import { evenTokens } from "./core/ring/even_tokens.ts";
 import { seedVariables } from "./gossip/seeds/mod.ts";
-import { type RunningNode, startNode, version } from "./mod.ts";
+import { openDataFiles } from "./core/workers/data_files.ts";
+import { Supervisor } from "./core/workers/supervisor.ts";
+import { Worker } from "./core/workers/worker.ts";
+import { type Conf, type RunningNode, startNode, version } from "./mod.ts";
+
+/** A node, or the supervisor of several workers. */
+interface Running extends Pick<RunningNode, "stop" | "finished" | "reloadCertificates"> {
+  readonly addresses: BoundAddresses;
+  readonly keyCount: number | undefined;
+}
 
 interface NamedConf extends ParsedConf {
   /** What it leaves open to everybody. */
@@ -51,6 +60,11 @@ async function main(args: readonly string[]): Promise<number> {
     printError(error.message);
     console.error(`${shortUsage()}\nTry 'dynomite --help'.`);
     return 1;
+  }
+  if (flags.workerChild) {
+    const worker = new Worker();
+    exitOnUnhandledErrors(worker.logger);
+    return await worker.run();
   }
   if (flags.help || flags.version || flags.describeStats) {
     const commit = programCommit();
@@ -99,7 +113,9 @@ async function readConf(flags: Flags): Promise<NamedConf | undefined> {
     return {
       ...values,
       ...(flags.port !== undefined && listen?.kind === "tcp" ? { listen: { ...listen, port: flags.port } } : {}),
-      ...(flags.data === undefined ? {} : { server: { kind: "embedded", path: flags.data, name: "embedded" } }),
+      ...(flags.data === undefined
+        ? {}
+        : { server: { kind: "embedded", path: flags.data, name: "embedded" }, workerServers: undefined }),
       ...(flags.gossip ? { enableGossip: true } : {}),
       ...(statsListen?.kind === "tcp"
         ? {
@@ -144,7 +160,7 @@ async function runNode(flags: Flags, { conf, notices, warnings, source }: NamedC
   }
   const log = new Log(output, flags.verbosity, conf.logFormat);
   let pidFile: PidFile | undefined;
-  let node: RunningNode | undefined;
+  let node: Running | undefined;
   addEventListener("unload", () => pidFile?.remove());
   exitOnUnhandledErrors(log);
   handleSignals(systemSignals, log, {
@@ -154,17 +170,17 @@ async function runNode(flags: Flags, { conf, notices, warnings, source }: NamedC
   });
   try {
     if (flags.pidFile !== undefined) pidFile = PidFile.create(flags.pidFile);
-    // Only starting a daemon and checking a pid file need it.
-    await Deno.permissions.revoke({ name: "run" });
+    // Only starting a daemon or workers, and checking a pid file need it.
+    if (conf.workers === 1) await Deno.permissions.revoke({ name: "run" });
     for (const notice of [...flags.notices, ...notices]) log.notice(notice);
     for (const warning of warnings) log.warn(warning);
-    node = await startNode(conf, { logger: log, logLevel: log });
+    node = await start(conf, log);
     log.notice("ready for clients on {address}: dynomite {version}, pid {pid}", {
       address: node.addresses.listen,
       version,
       pid: Deno.pid,
     });
-    console.log(startBanner(version, source, conf, node.addresses, node.node.dataStore.keyCount?.()).trimEnd());
+    console.log(startBanner(version, source, conf, node.addresses, node.keyCount).trimEnd());
     if (flags.daemonChild) reportReady();
     if (flags.stopWithStdin) void stopAtEndOfInput(node);
     await node.finished;
@@ -185,14 +201,25 @@ async function runNode(flags: Flags, { conf, notices, warnings, source }: NamedC
   }
 }
 
-async function stopAtEndOfInput(node: RunningNode): Promise<void> {
+async function start(conf: Conf, log: Log): Promise<Running> {
+  if (conf.workers > 1) {
+    const supervisor = new Supervisor(conf, log);
+    await supervisor.start();
+    return supervisor;
+  }
+  openDataFiles(conf, log).close();
+  const running = await startNode(conf, { logger: log, logLevel: log });
+  return { ...running, keyCount: running.node.dataStore.keyCount?.() };
+}
+
+async function stopAtEndOfInput(node: Running): Promise<void> {
   const bytes = new Uint8Array(64);
   while (await Deno.stdin.read(bytes) !== null);
   await node.stop();
 }
 
 /** An unhandled error is a bug: the node logs it and exits, because its state may be inconsistent. */
-function exitOnUnhandledErrors(log: Log): void {
+function exitOnUnhandledErrors(log: Logger): void {
   const exit = (error: unknown) => {
     log.error("internal error, exiting: {reason}", {
       reason: error instanceof Error ? error.stack ?? error.message : String(error),

@@ -31,7 +31,8 @@ import { describeConf } from "./conf/describe.ts";
 import type { Conf } from "./conf/schema.ts";
 import { describeSelf, parseSeed } from "./conf/own_node.ts";
 import { AUTO } from "./conf/value_types.ts";
-import { AdminServer } from "./core/admin/admin_server.ts";
+import { machinesOf, workerConf } from "./conf/worker_conf.ts";
+import { AdminServer, responderOf } from "./core/admin/admin_server.ts";
 import { type Clock, SystemClock, Tick } from "./core/system/clock.ts";
 import { ArchiveFile } from "./core/system/archive_file.ts";
 import type { DataStore } from "./core/datastore.ts";
@@ -49,6 +50,9 @@ import { openNetworks } from "./core/node/networks.ts";
 import { databasesOf, DATASTORE_REPLY_BYTES_MAX, openDataStore } from "./core/node/datastore.ts";
 import type { NodeOptions } from "./core/node/options.ts";
 import type { ClientPortName } from "./core/node/ports.ts";
+import type { WorkerRole } from "./core/node/workers.ts";
+import { describeWorkers } from "./core/ring/worker_tokens.ts";
+import { refuseDividedFile } from "./core/workers/file_layout.ts";
 import { stateByPath } from "./core/node_state.ts";
 import type { ProcessInfo } from "./core/system/process_info.ts";
 import { type Random, systemRandom } from "./core/system/random.ts";
@@ -88,6 +92,8 @@ export interface Overrides {
   readonly seeds?: SeedsProvider;
   /** Keeps writes that another datacenter lacks, if they don't fit in memory. Default: a temporary file. */
   readonly archive?: LogArchive;
+  /** Internal: set in the process of a worker. */
+  readonly worker?: WorkerRole;
 }
 
 export type { SeedsProvider };
@@ -136,9 +142,15 @@ export interface RunningNode {
 /**
  * Starts one node. Returns when it accepts clients. Throws, with nothing left open, if an address can't be bound or the
  * file of the embedded engine can't be opened. An unreachable Redis or Memcached server is not an error: connecting is
- * retried.
+ * retried. Only the program can start several `workers`.
  */
-export async function startNode(conf: Conf, overrides: Overrides = {}): Promise<RunningNode> {
+export async function startNode(machine: Conf, overrides: Overrides = {}): Promise<RunningNode> {
+  const { worker } = overrides;
+  if (machine.workers > 1 && worker === undefined) {
+    throw new Error(`workers: expected 1 for a node inside a program, got ${machine.workers}`);
+  }
+  const conf = workerConf(machine, worker?.number ?? 1);
+  if (overrides.dataStore === undefined) refuseDividedFile(conf.server);
   const clock = overrides.clock ?? new SystemClock();
   const random = overrides.random ?? systemRandom();
   const logger = new RepeatLimiter(overrides.logger ?? silentLogger, clock);
@@ -178,9 +190,12 @@ export async function startNode(conf: Conf, overrides: Overrides = {}): Promise<
     : undefined;
   const hasPeers = conf.dynSeeds.length > 0 || conf.enableGossip || seeds !== undefined;
   const processInfo = overrides.processInfo ?? denoProcess();
-  const bufferBudgetBytes = conf.bufferBudgetBytes === AUTO
+  const machineBudgetBytes = conf.bufferBudgetBytes === AUTO
     ? defaultBufferBudget(processInfo.heapLimitBytes, conf.maxRequestBytes)
     : conf.bufferBudgetBytes;
+  const bufferBudgetBytes = worker === undefined
+    ? machineBudgetBytes
+    : Math.max(conf.maxRequestBytes, Math.ceil(machineBudgetBytes / conf.workers));
   const deferredReplyBytes = deferredRepliesBudget(processInfo.heapLimitBytes, bufferBudgetBytes);
   const backpressure = new Backpressure(bufferBudgetBytes, hasPeers, deferredReplyBytes);
   const descriptors = new DescriptorReserve(transport, clock, logger);
@@ -190,11 +205,12 @@ export async function startNode(conf: Conf, overrides: Overrides = {}): Promise<
   const ownArchive = overrides.archive === undefined
     ? openArchive(conf, withFields(logger, { category: "log" }))
     : undefined;
-  const node: Node = new Node(nodeOptions(conf, self), {
+  const node: Node = new Node(nodeOptions(conf, self, machine, worker), {
     ...parts,
+    worker,
     archive: overrides.archive ?? ownArchive,
     remoteOutages,
-    transport: networks.peers,
+    transport: worker?.peerNetwork(networks.peers) ?? networks.peers,
     clientNetworks: { plain: transport, tls: networks.tlsClients },
     protocol,
     peerCodec: new DnodeCodec(),
@@ -205,10 +221,11 @@ export async function startNode(conf: Conf, overrides: Overrides = {}): Promise<
   });
   const { statsListen } = conf;
   const admin = statsListen?.kind === "tcp" && overrides.servesStats !== false
-    ? new AdminServer(statsListen, node, { token: conf.adminToken, logLevel: overrides.logLevel }, {
-      ...parts,
-      transport: networks.stats,
-    })
+    ? new AdminServer(
+      statsListen,
+      responderOf(node, { host: statsListen.host, token: conf.adminToken, logLevel: overrides.logLevel }),
+      { ...parts, transport: networks.stats },
+    )
     : undefined;
   try {
     loadUsers(node, conf.aclFile);
@@ -361,7 +378,8 @@ function openGossip(
   );
 }
 
-function nodeOptions(conf: Conf, self: NodeDescription): NodeOptions {
+/** `conf` is that of the node; it differs from that of its `machine` in a cluster with workers. */
+function nodeOptions(conf: Conf, self: NodeDescription, machine: Conf, worker: WorkerRole | undefined): NodeOptions {
   return {
     version,
     poolName: conf.poolName,
@@ -382,7 +400,7 @@ function nodeOptions(conf: Conf, self: NodeDescription): NodeOptions {
     allowsDebug: conf.enableDebugCommand,
     patienceMs: Math.max(1000, conf.timeoutMs),
     password: conf.requirepass,
-    aclFile: conf.aclFile === undefined ? undefined : aclFile(conf.aclFile),
+    aclFile: conf.aclFile === undefined ? undefined : aclFile(conf.aclFile, worker?.number),
     levels: { read: conf.readConsistency, write: conf.writeConsistency },
     slowLog: { slowerThanUs: conf.slowlogSlowerThanUs, lengthMax: conf.slowlogLengthMax },
     hotKeys: { sampleEvery: conf.hotkeysSampleEvery },
@@ -408,6 +426,7 @@ function nodeOptions(conf: Conf, self: NodeDescription): NodeOptions {
     logs: { areOffered: conf.replication === "ordered", primaryTimeoutMs: conf.primaryTimeoutMs },
     startState: stateByPath[conf.startState]!,
     deferredWrites: { count: conf.maxHeldWrites, bytes: conf.maxHeldBytes },
-    configuration: describeConf(conf),
+    configuration: describeConf(machine),
+    workerLayout: describeWorkers(machinesOf(machine)),
   };
 }

@@ -46,8 +46,13 @@ dyn_o_mite:
   # The datastore of this node. host:port:weight or /path/to.sock:weight is a Redis or Memcached
   # server, with an optional name for the statistics; the weight has no effect and may be omitted.
   # rediss://host:port is a server with TLS. embedded keeps the data in this process,
-  # embedded:/path/to.db also in a file.
+  # embedded:/path/to.db also in a file. With workers, list one server for each.
   servers: embedded
+
+  # Number of processes that serve clients; auto is one for each core. Each has a part of this node's
+  # keys, in an embedded engine or a server of its own. Raise it to use more cores; keys of one
+  # command then need a common hash tag, as in a rack of several nodes. It requires Linux.
+  #workers: 1
 
   # Protocol of the clients and the datastore: 0 or redis, 1 or memcached.
   #data_store: 0
@@ -286,9 +291,9 @@ dyn_o_mite:
 
   # ---- Peers and gossip ----
 
-  # The other nodes, each as host:port:rack:datacenter:tokens with the port of its dyn_listen. The
-  # node ignores its own line, so all nodes can share one list. A host name that can't be resolved is
-  # tried again later.
+  # The other nodes, each as host:port:rack:datacenter:tokens with the port of its dyn_listen. One
+  # with workers has a range of ports, such as 8201-8204 for four. The node ignores its own line, so
+  # all nodes can share one list. A host name that can't be resolved is tried again later.
   #dyn_seeds:
 
   # Where the node finds peers besides dyn_seeds, at startup and while it runs. simple_provider:

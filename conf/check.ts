@@ -3,11 +3,12 @@
  * that one mistake gives one error.
  */
 import { Consistency } from "../core/consistency.ts";
+import { workersOf } from "../core/ring/worker_tokens.ts";
 import { type Address, formatAddress } from "../core/system/transport.ts";
 import { checkTls } from "./check_tls.ts";
 import type { ConfProblem } from "./conf_error.ts";
 import { type ConfField, options, type Values } from "./schema.ts";
-import { AUTO, formatBytes, type SeedAddress } from "./value_types.ts";
+import { AUTO, canSharePorts, formatBytes, type SeedAddress } from "./value_types.ts";
 
 /** The text and line of an option, with one item for a scalar. */
 export interface WrittenValue {
@@ -40,6 +41,8 @@ export function checkConf(values: Values, written: WrittenValues): CheckedConf {
   check.readRepairs();
   check.encryption();
   const dynSeeds = check.seeds();
+  check.workerServers();
+  check.workers(dynSeeds);
   return { problems: check.problems, notices: check.notices, dynSeeds };
 }
 
@@ -237,6 +240,82 @@ class Check {
     });
   }
 
+  workerServers(): void {
+    const { workers, server, workerServers } = this.#values;
+    const servers = workerServers ?? (server && [server]);
+    if (workers === undefined || servers === undefined) return;
+    const isEmbedded = servers.some(({ kind }) => kind === "embedded");
+    if (workers === 1 || isEmbedded) {
+      if (servers.length > 1) this.#problem("server", `expected one entry, got ${servers.length}`, 1);
+    } else if (servers.length !== workers) {
+      this.#problem("server", `expected ${workers} entries, one for each worker, got ${servers.length}`);
+    } else {
+      const { listen, listenTls, dynListen, statsListen } = this.#values;
+      const addresses = servers as readonly Address[];
+      const taken = [listen, listenTls, dynListen, statsListen, addresses[0]].filter((one) => one !== undefined);
+      for (const [index, address] of [...addresses.entries()].slice(1)) {
+        if (taken.some((other) => reaches(address, other))) {
+          this.#problem("server", `expected a server of its own for each worker, got ${formatAddress(address)}`, index);
+        }
+        taken.push(address);
+      }
+      if (new Set(servers.map((one) => one.kind === "tcp" && one.usesTls === true)).size > 1) {
+        this.#problem("server", "expected rediss:// in all entries or in none");
+      }
+    }
+  }
+
+  /** `seeds` are the other machines. */
+  workers(seeds: readonly SeedAddress[]): void {
+    const { workers = 1, listen, enableGossip, hash, redisCluster, redisClusterPortOffset } = this.#values;
+    if (workers === 1 && seeds.every((seed) => seed.workers === undefined)) return;
+    const refuse = (text: string) =>
+      workers > 1 ? this.#problem("workers", text) : this.#problem("dynSeeds", `a node with workers ${text}`);
+    if (enableGossip || this.#usesProvider()) {
+      refuse("requires that dyn_seeds has all nodes: set neither enable_gossip nor dyn_seed_provider");
+    }
+    if (hash === "crc32") refuse("requires a hash that uses the whole ring, but crc32 ends at token 32767");
+    const { rack = "", datacenter = "", tokens = [] } = this.#values;
+    const machines = [{ name: "this node", host: "", port: 0, rack, datacenter, tokens, workers }, ...seeds];
+    for (const machine of tokens.length === 0 ? [] : machines) {
+      if (workersOf(machine, machines).every(({ tokens }) => tokens.length > 0)) continue;
+      refuse(`requires a token for each worker, but ${machine.name} owns fewer than ${machine.workers} in a row`);
+    }
+    if (workers === 1) return;
+    if (!canSharePorts) refuse("requires Linux, which spreads the connections to a port over several processes");
+    if (listen?.kind === "unix") refuse("requires a TCP port for clients, but listen is a unix socket");
+    if (redisCluster && redisClusterPortOffset === 0) {
+      refuse("requires a port for the cluster clients of each worker, but redis_cluster_port_offset is 0");
+    } else this.#workerPorts(workers, seeds.length > 0);
+    if (seeds.length === 0) this.#noEffect("dynListen", "without dyn_seeds, workers need no port for other nodes");
+  }
+
+  /** Each worker has a port for other nodes and one for cluster clients: those that follow the first worker's. */
+  #workerPorts(workers: number, hasSeeds: boolean): void {
+    const { listen, listenTls, dynListen, statsListen, workerServers = [this.#values.server] } = this.#values;
+    const { redisCluster, redisClusterPortOffset: offset = 0 } = this.#values;
+    const ranges = [
+      ["dyn_listen", hasSeeds ? dynListen : undefined, 0],
+      ["redis_cluster_port_offset", redisCluster ? listen : undefined, offset],
+      ["redis_cluster_port_offset", redisCluster ? listenTls : undefined, offset],
+    ] as const;
+    const taken = [listen, listenTls, statsListen].filter((one) => one !== undefined);
+    for (const [key, address, shift] of ranges) {
+      if (address?.kind !== "tcp") continue;
+      const first = address.port + shift;
+      const ports = Array.from({ length: workers }, (_, index) => ({ ...address, port: first + index }));
+      const used = ports.find((one) =>
+        one.port > 65535 || taken.some((other) => overlap(one, other)) ||
+        workerServers.some((other) => other && other.kind !== "embedded" && reaches(other, one))
+      );
+      if (used !== undefined) {
+        const problem = `${used.port} is ${used.port > 65535 ? "no port" : "used by another option"}`;
+        this.#problem("workers", `needs the ports ${first}-${first + workers - 1}, but ${problem}; change ${key}`);
+      }
+      taken.push(...ports);
+    }
+  }
+
   /** The seeds without this node and repeated lines. */
   seeds(): readonly SeedAddress[] {
     const { dynSeeds = [] } = this.#values;
@@ -252,6 +331,11 @@ class Check {
             `expected this node's own rack, datacenter and tokens for ${address}, got ${got}`,
             index,
           );
+        }
+        const { workers } = this.#values;
+        if (workers !== undefined && workers !== (seed.workers ?? 1)) {
+          const ports = workers === 1 ? `port ${seed.port}` : `ports ${seed.port}-${seed.port + workers - 1}`;
+          this.#problem("dynSeeds", `expected ${ports} in this node's own line, because workers is ${workers}`, index);
         }
         continue;
       }
@@ -310,7 +394,8 @@ function addressOf(seed: SeedAddress): string {
 }
 
 function sameLocation(a: SeedAddress, b: SeedAddress): boolean {
-  return a.rack === b.rack && a.datacenter === b.datacenter && sameTokens(a.tokens, b.tokens);
+  return a.rack === b.rack && a.datacenter === b.datacenter && sameTokens(a.tokens, b.tokens) &&
+    a.workers === b.workers;
 }
 
 function sameTokens(a: readonly number[], b: readonly number[]): boolean {

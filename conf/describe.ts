@@ -185,7 +185,8 @@ export function describeConf(conf: Conf): readonly Setting[] {
   const values = conf as unknown as Record<string, unknown>;
   return optionRows.filter(([, option]) => option.notice === undefined && !option.secret).map(([field, option]) => ({
     name: option.key,
-    value: formatField(option, values[field]).join(" "),
+    value: (field === "server" ? conf.workerServers ?? [conf.server] : [values[field]])
+      .flatMap((value) => formatField(option, value)).join(" "),
   }));
 }
 

@@ -43,6 +43,8 @@ export interface Flags {
   readonly redisCluster: boolean;
   /** Internal: set by the parent process of a daemon. */
   readonly daemonChild: boolean;
+  /** Internal: set by the supervisor of a worker. */
+  readonly workerChild: boolean;
   /** Internal: stop when stdin ends, so that the node doesn't outlive the program that started it. */
   readonly stopWithStdin: boolean;
   /** One line for each flag that has no effect. */
@@ -263,6 +265,7 @@ const rows: readonly NodeFlagRow[] = [
     wholeName: true,
   },
   { long: "daemon-child", field: "daemonChild", doc: "", hidden: true },
+  { long: "worker-child", field: "workerChild", doc: "", hidden: true },
   { long: "stop-with-stdin", field: "stopWithStdin", doc: "", hidden: true },
 ];
 
@@ -304,6 +307,7 @@ export function parseFlags(args: readonly string[]): Flags {
     describeStats: flag("describeStats"),
     gossip: flag("gossip"),
     daemonChild: flag("daemonChild"),
+    workerChild: flag("workerChild"),
     stopWithStdin: flag("stopWithStdin"),
     verbosity: values.verbosity as number | undefined ?? VERBOSITY_DEFAULT,
     output: values.output as string | undefined,

@@ -6,6 +6,7 @@ import { configureSync, getLogger, type LogRecord, resetSync } from "@logtape/lo
 import {
   clipField,
   formatMessage,
+  levelOf,
   type LogFields,
   type Logger,
   LogLevel,
@@ -26,19 +27,15 @@ export interface LogOutput {
   close(): void;
 }
 
-/** The minimum verbosity and LogTape's level of each severity. */
-const levels = {
-  error: { level: LogLevel.Alert, logTape: "error" },
-  warn: { level: LogLevel.Warning, logTape: "warning" },
-  notice: { level: LogLevel.Notice, logTape: "info" },
-  info: { level: LogLevel.Info, logTape: "info" },
-  debug: { level: LogLevel.Debug, logTape: "debug" },
-} as const;
+/** LogTape's level of each severity. */
+const logTapeLevels = { error: "error", warn: "warning", notice: "info", info: "info", debug: "debug" } as const;
 
 const category = "dynomite";
 
 /** LogTape has one configuration per process, so only one `Log` can be open at a time. */
 export class Log implements Logger {
+  /** Called when the level was changed. */
+  onLevel: (() => void) | undefined;
   readonly #output: LogOutput;
   readonly #format: (record: Line) => string;
   #level: number;
@@ -67,6 +64,7 @@ export class Log implements Logger {
   }
   set level(level: number) {
     this.#level = Math.min(Math.max(level, LogLevel.Emergency), LogLevel.All);
+    this.onLevel?.();
   }
 
   error(text: string, fields?: LogFields): void {
@@ -97,12 +95,11 @@ export class Log implements Logger {
   }
 
   #log(severity: Severity, text: string, fields: LogFields = {}): void {
-    const { level, logTape } = levels[severity];
-    if (level > this.#level) return;
+    if (levelOf[severity] > this.#level) return;
     const { category: subcategory, ...facts } = fields;
     const logger = getLogger(subcategory === undefined ? category : [category, String(subcategory)]);
     // LogTape would expand braces in a message as placeholders, so the text is a property.
-    logger[logTape]("{text}", { severity, text: formatMessage(text, facts), facts });
+    logger[logTapeLevels[severity]]("{text}", { severity, text: formatMessage(text, facts), facts });
   }
 
   /**

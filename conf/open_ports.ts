@@ -3,7 +3,8 @@ import { formatAddress, isLocal } from "../core/system/transport.ts";
 import type { Conf } from "./schema.ts";
 
 /** Returns a line for each such port. */
-export function findOpenPorts({ dynListen, tlsCaFile, allowLegacyPeers }: Conf): readonly string[] {
+export function findOpenPorts({ dynListen, tlsCaFile, allowLegacyPeers, workers, dynSeeds }: Conf): readonly string[] {
+  if (workers > 1 && dynSeeds.length === 0) return [];
   if (dynListen === undefined || isLocal(dynListen) || (tlsCaFile !== undefined && !allowLegacyPeers)) return [];
   const closing = tlsCaFile === undefined ? "set tls_ca_file" : "set allow_c_peers: false";
   const address = formatAddress(dynListen);

@@ -37,7 +37,7 @@ export interface Option<V> extends Row {
   /** Parses one value; for a `list`, one item. */
   readonly type: ValueType<unknown>;
   /**
-   * `scalar`; `only item` of a list that must have exactly one; `list`; or `comma list`: one text with commas, or a list whose
+   * `scalar`; `only item` of a list that has one, or one for each worker; `list`; or `comma list`: one text with commas, or a list whose
    * items are joined to such a text.
    */
   readonly shape: "scalar" | "only item" | "list" | "comma list";
@@ -62,7 +62,7 @@ export function scalar<T>(
   return { ...row, type, shape: "scalar", required: row.required ?? false, default: row.default, notice: undefined };
 }
 
-/** A list with exactly one item. */
+/** A list with one item, or one for each worker. */
 export function onlyItem<T>(type: ValueType<T>, row: Row): Option<T> {
   return { ...row, type, shape: "only item", required: true, default: undefined, notice: undefined };
 }

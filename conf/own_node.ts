@@ -19,5 +19,6 @@ export function describeSelf(conf: Conf): NodeDescription {
 /** Parses a record of a seeds provider, which has the format of `dyn_seeds`. Returns the problem as text. */
 export function parseSeed(record: string): NodeDescription | string {
   const seed = seedAddress.parse(record);
-  return seed instanceof Problem ? seed.text : seed;
+  if (seed instanceof Problem) return seed.text;
+  return seed.workers === undefined ? seed : `expected one port, got "${record}": only dyn_seeds can have workers`;
 }

@@ -165,7 +165,8 @@ class ConfParser {
       }
       if (option.notice !== undefined) this.#notices.push({ line, key, text: option.notice });
       this.#written.set(field as ConfField, written);
-      values[field] = parsed;
+      values[field] = option.shape === "only item" ? (parsed as unknown[])[0] : parsed;
+      if (option.shape === "only item" && written.items.length > 1) values.workerServers = parsed;
     }
     this.#applyRedis(values, invalid);
     for (const [field, option] of optionRows) {
@@ -215,9 +216,8 @@ class ConfParser {
   /** The value of an option, or undefined after adding a problem. */
   #parseValue(option: Option<unknown>, written: WrittenValue): unknown {
     const { type, key, shape } = option;
-    if (shape === "only item" && written.items.length !== 1) {
-      const line = written.items[1]?.line ?? written.line;
-      this.#add(line, key, `expected one entry, got ${written.items.length}`);
+    if (shape === "only item" && written.items.length === 0) {
+      this.#add(written.line, key, "expected one entry, got 0");
       return undefined;
     }
     const items = shape === "comma list"
@@ -239,7 +239,7 @@ class ConfParser {
       else values.push(value);
     }
     if (values.length < items.length) return undefined;
-    return shape === "list" ? values : values[0];
+    return shape === "list" || shape === "only item" ? values : values[0];
   }
 
   /** `redis` is the name of `data_store` in files of 2014. */

@@ -13,6 +13,7 @@ import {
   boolean,
   byteSize,
   consistency,
+  type DataStoreAddress,
   dataStoreAddress,
   duration,
   hashTag,
@@ -24,6 +25,7 @@ import {
   tcpAddress,
   text,
   tokenList,
+  workerCount,
 } from "./value_types.ts";
 
 /** C Dynomite stores numbers as signed 32-bit integers. */
@@ -113,7 +115,17 @@ export const options = {
     group: "Storage",
     doc: "The datastore of this node. host:port:weight or /path/to.sock:weight is a Redis or Memcached server, with " +
       "an optional name for the statistics; the weight has no effect and may be omitted. rediss://host:port is a " +
-      "server with TLS. embedded keeps the data in this process, embedded:/path/to.db also in a file.",
+      "server with TLS. embedded keeps the data in this process, embedded:/path/to.db also in a file. With " +
+      "workers, list one server for each.",
+  }),
+  workers: scalar(workerCount, {
+    key: "workers",
+    group: "Storage",
+    default: "1",
+    doc:
+      "Number of processes that serve clients; auto is one for each core. Each has a part of this node's keys, in an " +
+      "embedded engine or a server of its own. Raise it to use more cores; keys of one command then need a common " +
+      "hash tag, as in a rack of several nodes. It requires Linux.",
   }),
   dataStore: scalar(oneOf(["redis", "memcached"], { "0": "redis", "1": "memcached" }), {
     key: "data_store",
@@ -511,8 +523,8 @@ export const options = {
   dynSeeds: list(seedAddress, {
     key: "dyn_seeds",
     group: "Peers and gossip",
-    doc: "The other nodes, each as host:port:rack:datacenter:tokens with the port of its dyn_listen. The node " +
-      "ignores its own line, so all nodes can share one list. A host name that can't be resolved is tried again " +
+    doc: "The other nodes, each as host:port:rack:datacenter:tokens with the port of its dyn_listen. One with " +
+      "workers has a range of ports, such as 8201-8204 for four. The node ignores its own line, so all nodes can share one list. A host name that can't be resolved is tried again " +
       "later.",
   }),
   dynSeedProvider: scalar(oneOf(["simple_provider", "florida_provider", "dns_provider", "file_provider"]), {
@@ -678,6 +690,8 @@ export type Conf =
   & {
     /** The name at the top of the file, usually `dyn_o_mite`. The statistics use it as a key. */
     readonly poolName: string;
+    /** All entries of `servers`, if it has several: one for each worker. `server` is the first. */
+    readonly workerServers?: readonly DataStoreAddress[] | undefined;
   };
 
 /** The fields of `Conf` that are options. */

@@ -48,6 +48,8 @@ export interface SeedAddress {
   readonly tokens: readonly number[];
   /** The peer's name in the statistics and in the output of `dynomite describe`. */
   readonly name: string;
+  /** The number of its workers, if it has several. They have `port` and the ports that follow. */
+  readonly workers?: number;
 }
 
 /** Longer texts are cut in errors. */
@@ -147,6 +149,22 @@ export function autoOr(size: ValueType<number>): ValueType<number> {
     format: (value) => value === AUTO ? "auto" : size.format(value),
   };
 }
+
+export const WORKERS_MAX = 128;
+
+/** Only Linux spreads the connections to a port over several processes. */
+export const canSharePorts: boolean = Deno.build.os === "linux";
+
+/** A number of workers. `auto` is one for each core that the process may use. */
+export const workerCount: ValueType<number> = {
+  expected: `auto, or an integer from 1 to ${WORKERS_MAX}`,
+  parse(text) {
+    if (text === "auto") return canSharePorts ? Math.min(navigator.hardwareConcurrency, WORKERS_MAX) : 1;
+    const value = integer(1, WORKERS_MAX).parse(text);
+    return value instanceof Problem ? mismatch(workerCount.expected, text) : value;
+  },
+  format: String,
+};
 
 /** `client-output-buffer-limit` as in a configuration file of Redis, without the name. */
 export const outputLimits: ValueType<OutputLimits> = {
@@ -344,19 +362,24 @@ export const seedAddress: ValueType<SeedAddress> = {
     const [writtenTokens, datacenter, rack, writtenPort] = parts.reverse() as [string, string, string, string];
     const host = parseHost(parts.slice(4).reverse().join(":"));
     if (host === undefined) return invalid("invalid host");
-    const port = parsePort(writtenPort);
-    if (port === undefined) return invalid(invalidPort);
+    const [, firstPort = writtenPort, lastPort = firstPort] = /^(\d+)-(\d+)$/.exec(writtenPort) ?? [];
+    const port = parsePort(firstPort);
+    if (port === undefined || parsePort(lastPort) === undefined) return invalid(invalidPort);
+    const workers = Number(lastPort) - port + 1;
+    if (workers < 1 || workers > WORKERS_MAX) return invalid(`a range has 1 to ${WORKERS_MAX} ports, one per worker`);
     if (locationName.parse(rack) instanceof Problem) return invalid("invalid rack");
     if (locationName.parse(datacenter) instanceof Problem) return invalid("invalid datacenter");
     const tokens = tokenList.parse(writtenTokens);
     if (tokens instanceof Problem) return invalid("invalid tokens");
     // C Dynomite's rule for a peer's name: the given text up to its last colon, by default the host.
     const nameEnd = name?.lastIndexOf(":") ?? -1;
-    return { host, port, rack, datacenter, tokens, name: nameEnd > 0 ? name!.slice(0, nameEnd) : name ?? host };
+    const seed = { host, port, rack, datacenter, tokens, name: nameEnd > 0 ? name!.slice(0, nameEnd) : name ?? host };
+    return workers > 1 ? { ...seed, workers } : seed;
   },
   format(seed) {
     const address = formatAddress({ kind: "tcp", host: seed.host, port: seed.port });
-    return `${address}:${seed.rack}:${seed.datacenter}:${seed.tokens.join(",")}` +
+    const lastPort = (seed.workers ?? 1) === 1 ? "" : `-${seed.port + seed.workers! - 1}`;
+    return `${address}${lastPort}:${seed.rack}:${seed.datacenter}:${seed.tokens.join(",")}` +
       (seed.name === seed.host ? "" : ` ${seed.name}`);
   },
 };

@@ -24,6 +24,8 @@ export interface ClientView {
   unwatch(): void;
   /** Sends `message[0, length)`, borrowed for the call, behind the replies to earlier requests. */
   push(message: Uint8Array, length: number): void;
+  /** Closes it when its replies are sent. */
+  drain?(): void;
   close(): void;
 }
 

@@ -62,6 +62,8 @@ const report = object({
   token: number(),
   /** How it maps keys to tokens. All nodes need the same: `hash: murmur, hash_tag: {}`. */
   hashing: fallback(string(), ""),
+  /** The machines that it knows to have several workers. All nodes need the same. */
+  workers: orUndefined(string()),
   /** True for the first report on a connection. */
   isFirst: fallback(boolean(), false),
   /** How many keys its datastore has; null if it doesn't know. */

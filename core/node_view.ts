@@ -14,6 +14,7 @@ import type { ProcessInfo } from "./system/process_info.ts";
 import type { KeyChanges } from "./pubsub/key_changes.ts";
 import type { PubSub } from "./pubsub/pubsub.ts";
 import type { Tracking } from "./pubsub/tracking.ts";
+import type { Replica } from "./replica.ts";
 import type { Failure } from "./reply.ts";
 import { type Request, Scope } from "./request.ts";
 import type { RequestGate } from "./request_gate.ts";
@@ -134,7 +135,24 @@ export interface BufferUsage {
   readonly evictions: number;
 }
 
+/** The workers of a machine (option workers), as one of them sees them. */
+export interface WorkersView {
+  /** This one's number, from 1. */
+  readonly number: number;
+  readonly count: number;
+  readonly others: readonly Pick<Replica, "send">[];
+  /**
+   * Stores names and values of settings for workers that are started again. With `isForAll`, it settles when all workers
+   * have applied them.
+   */
+  shareSettings(settings: readonly string[], isForAll: boolean): Promise<void>;
+  /** Settles when the others send the requests of their clients to this one's monitors. */
+  startMonitoring(): Promise<void>;
+}
+
 export interface NodeView {
+  /** Undefined unless the node is one of several workers. */
+  readonly workers?: WorkersView | undefined;
   readonly version: string;
   /** What clients connect to, with the real port. */
   readonly listenAddress: Address;

@@ -16,6 +16,7 @@ import type { EffectCodec, ExpiryCodec } from "./effects/effect_codec.ts";
 import type { NodeView } from "./node_view.ts";
 import type { Outage } from "./outage.ts";
 import type { TrackingCodec } from "./pubsub/tracking.ts";
+import type { Replica } from "./replica.ts";
 import type { Question } from "./question.ts";
 import type { Failure, Reply } from "./reply.ts";
 import type { Command, KeyCopies, KeyList, Merge, Request } from "./request.ts";
@@ -244,6 +245,8 @@ export interface Protocol {
   answer(request: Request, client: ClientView, node: NodeView, out: ByteWriter): After;
   /** Returns undefined if `answer` needs to know nothing. */
   ask?(request: Request, client: ClientView, node: NodeView): Question | undefined;
+  /** Applies names and values that a client has set at another worker, or before this one was started again. */
+  applySettings?(settings: readonly string[], node: NodeView, datastore: Pick<Replica, "send">): void;
 
   /**
    * Adds the argument indexes of all keys of a request (Routing.SameOwner and Split), in order. Sets `keys.complete` to

@@ -123,7 +123,7 @@ export interface Command {
   readonly subscribes?: boolean;
   /** It can change users of the cluster: the reply waits in the same way. */
   readonly changesUsers?: boolean;
-  /** Routing.Local: the answer may need figures of the datastores (`Protocol.ask`). */
+  /** Routing.Local: the answer may need figures of the datastores, or of other workers (`Protocol.ask`). */
   readonly asksDatastores?: boolean;
   /** It waits until enough copies have the client's writes (CopiesWaitCodec). Needs `asksDatastores`. */
   readonly awaitsCopies?: boolean;

@@ -34,6 +34,8 @@ interface Pause {
 
 export class RequestGate {
   isActive = false;
+  /** Gets each line for the monitors of other workers, borrowed. Call `update` after a change. */
+  onMonitored: ((line: Uint8Array) => void) | undefined;
   readonly #codec: GateCodec | undefined;
   readonly #tracking: Tracking;
   readonly #clock: Clock;
@@ -64,7 +66,7 @@ export class RequestGate {
       this.#waiting.set(client, wake);
       return false;
     }
-    if (this.#monitors.size > 0) this.#copy(request, client);
+    if (this.hasMonitors || this.onMonitored !== undefined) this.#copy(request, client);
     if (this.#tracking.isActive) this.#tracking.see(request, client);
     return true;
   }
@@ -73,7 +75,16 @@ export class RequestGate {
     const line = this.#line;
     line.clear();
     this.#codec!.writeMonitored(request, client, this.#clock.wall(), line);
-    if (line.length > 0) { for (const monitor of this.#monitors) monitor.push(line.bytes, line.length); }
+    if (line.length === 0) return;
+    this.show(line.bytes, line.length);
+    this.onMonitored?.(line.bytes.subarray(0, line.length));
+  }
+  /** Sends `lines[0, length)` to the monitors. */
+  show(lines: Uint8Array, length: number = lines.length): void {
+    for (const monitor of this.#monitors) monitor.push(lines, length);
+  }
+  get hasMonitors(): boolean {
+    return this.#monitors.size > 0;
   }
 
   /** Lets requests wait for `ms`. A running pause is never shortened, and goes on for all requests if it did. */
@@ -134,6 +145,6 @@ export class RequestGate {
   /** To be called when a client begins or ends to use a feature. */
   update(): void {
     this.isActive = this.#pause !== undefined || this.#monitors.size > 0 || this.#delayed.size > 0 ||
-      this.#tracking.isActive;
+      this.#tracking.isActive || this.onMonitored !== undefined;
   }
 }

@@ -90,6 +90,9 @@ export function planCluster(request: ClusterRequest): readonly PlannedNode[] {
     const host = assigned[index]!;
     const values = optionValues(settings, { ...placeholderValues(position), host }, host);
     const addresses = addressKeys.map((key) => [key, ports.allocate(host, key, values[key]!)] as const);
+    if (Number(values.workers) > PORT_STEP && assigned.indexOf(host) < index) {
+      throw new ClusterError(`--set: workers: expected at most ${PORT_STEP} for nodes on the same host`);
+    }
     const dynListen = addresses[addressKeys.indexOf("dyn_listen")]![1];
     const { datacenter, rack, node, nodes } = position;
     return {
@@ -166,6 +169,10 @@ function optionValues(
     if (parsed instanceof Problem) throw new ClusterError(`--set: ${key}: ${parsed.text}`);
     values[key] = filled as string;
   }
+  if (values.workers === "auto") throw new ClusterError("--set: workers: expected a number, which dyn_seeds needs");
+  // The second worker would have the port of the clients.
+  const needsRange = Number(values.workers) > 1 && !settings.some(({ key }) => key === "dyn_listen");
+  if (needsRange) values.dyn_listen = `${listenHost}:8201`;
   return values;
 }
 

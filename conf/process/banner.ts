@@ -31,6 +31,7 @@ export function startBanner(
     ...(bound.clusterTls === undefined ? [] : [`  cluster  ${bound.clusterTls}, with TLS`]),
     ...(bound.dynListen === undefined ? [] : [`  peers    ${bound.dynListen}`]),
     ...(bound.stats === "" ? [] : [`  stats    ${conf.statsTls ? "https" : "http"}://${statsAddress(bound.stats)}/ui`]),
+    ...(conf.workers > 1 ? [`  workers  ${conf.workers}`] : []),
     `  data     ${describeStore(conf)}${keys === undefined ? "" : keys === 0 ? ", empty" : `, ${keys} keys`}`,
     "",
   ].join("\n");
@@ -41,8 +42,8 @@ function statsAddress(bound: string): string {
   return bound.replace(/^0\.0\.0\.0:/, "127.0.0.1:").replace(/^\[::\]:/, "[::1]:");
 }
 
-function describeStore({ server, dataStore }: Conf): string {
-  if (server.kind !== "embedded") return `${dataStore} at ${server.name}`;
+function describeStore({ server, workerServers = [server], dataStore }: Conf): string {
+  if (server.kind !== "embedded") return `${dataStore} at ${workerServers.map(({ name }) => name).join(", ")}`;
   return server.path === undefined ? "embedded engine, in memory" : `embedded engine, in ${server.path}`;
 }
 

@@ -48,8 +48,11 @@ export async function startDaemon(args: readonly string[], variables: readonly s
   return 1;
 }
 
-/** The arguments with which `deno` runs this program with the same permissions; none for the compiled program. */
-async function runtimeArguments(variables: readonly string[]): Promise<string[]> {
+/**
+ * The arguments with which `deno` runs this program with the same permissions, and with `flags`; none for the compiled
+ * program.
+ */
+export async function runtimeArguments(variables: readonly string[], flags: readonly string[] = []): Promise<string[]> {
   if (Deno.build.standalone) return [];
   const permissions: readonly (readonly [flag: string, permission: Deno.PermissionDescriptor])[] = [
     ...(["net", "read", "write", "run"] as const).map((name) => [`--allow-${name}`, { name }] as const),
@@ -60,7 +63,7 @@ async function runtimeArguments(variables: readonly string[]): Promise<string[]>
   ];
   const states = await Promise.all(permissions.map(([, permission]) => Deno.permissions.query(permission)));
   const granted = permissions.filter((_, index) => states[index]!.state === "granted").map(([flag]) => flag);
-  return ["run", "--no-prompt", ...granted, Deno.mainModule];
+  return ["run", "--no-prompt", ...flags, ...granted, Deno.mainModule];
 }
 
 /** Reads text until READY or the end of the stream. */

@@ -14,17 +14,27 @@ import type { AdminNode } from "./admin_node.ts";
 import { HttpConnection } from "./http_connection.ts";
 import type { HttpRequest } from "./http_request.ts";
 import { text } from "./responses.ts";
-import { respond, type RouterParts } from "./router.ts";
+import { type AdminRequest, respond } from "./router.ts";
 import { routes } from "./routes.ts";
 
 /** Further connections take the place of idle ones. */
 const CONNECTIONS_MAX = 64;
 
+export type Responder = (request: AdminRequest) => Promise<Response>;
+
 export interface AdminOptions {
+  /** The host of `stats_listen`. */
+  readonly host: string;
   /** `admin_token` */
   readonly token: string | undefined;
   /** Undefined if the log belongs to a program that embeds the node. */
   readonly logLevel: LogLevelControl | undefined;
+}
+
+/** Answers requests about one node. */
+export function responderOf(node: AdminNode, { host, token, logLevel }: AdminOptions): Responder {
+  const parts = { table: routes, rules: { token, hostNames: [host, node.processInfo.hostname] }, node, logLevel };
+  return (request) => respond(request, parts);
 }
 
 export interface AdminParts extends AcceptParts {
@@ -33,18 +43,17 @@ export interface AdminParts extends AcceptParts {
 
 export class AdminServer implements InboundPort {
   readonly #parts: AdminParts;
-  readonly #routerParts: RouterParts;
+  readonly #responder: Responder;
   /** The address, with the real port once it listens. */
   #address: Address & { kind: "tcp" };
   #accepting: AcceptLoop | undefined;
   /** The least recently used one first. */
   readonly #connections = new Set<HttpConnection>();
 
-  constructor(address: Address & { kind: "tcp" }, node: AdminNode, options: AdminOptions, parts: AdminParts) {
+  constructor(address: Address & { kind: "tcp" }, responder: Responder, parts: AdminParts) {
     this.#address = address;
     this.#parts = parts;
-    const rules = { token: options.token, hostNames: [address.host, node.processInfo.hostname] };
-    this.#routerParts = { table: routes, rules, node, logLevel: options.logLevel };
+    this.#responder = responder;
   }
 
   /** `host:port` it listens on. */
@@ -100,7 +109,7 @@ export class AdminServer implements InboundPort {
     // Without the port, and without the brackets of IPv6.
     const callerAddress = remote.replace(/:\d+$/, "").replace(/^\[(.*)\]$/, "$1");
     try {
-      return await respond({ method, url, headers, callerAddress }, this.#routerParts);
+      return await this.#responder({ method, url, headers, callerAddress });
     } catch (error) {
       this.#parts.logger.error("stats port: request failed: {reason}", { category: "admin", reason: messageOf(error) });
       return text("internal error\n", 500);

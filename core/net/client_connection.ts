@@ -59,6 +59,7 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
   watchedKeys: WatchedKeys | undefined;
   readonly #connection: Connection;
   readonly #pendingMax: number;
+  readonly #affinity: number;
   readonly #parts: ClientParts;
   readonly #role: InboundRole;
   readonly #requestBudget: Budget;
@@ -87,8 +88,9 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
   #resume: (() => void) | undefined;
   #ahead: ReadAhead | undefined;
 
-  constructor(id: number, connection: Connection, pendingMax: number, parts: ClientParts) {
+  constructor(id: number, connection: Connection, pendingMax: number, parts: ClientParts, affinity: number = id) {
     this.id = id;
+    this.#affinity = affinity;
     this.#connection = connection;
     this.#pendingMax = pendingMax;
     this.#parts = parts;
@@ -327,7 +329,7 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
         measures.writeBytes.record(request.end - request.start);
       }
       request.replyFormat = session.replyFormat;
-      request.affinity = this.id;
+      request.affinity = this.#affinity;
       if (!isPeer) this.#setDatabase(request);
       sink.submit(request, this);
       if (backpressure.busyLink !== undefined) this.#busyLink = backpressure.busyLink;

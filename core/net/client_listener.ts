@@ -21,6 +21,8 @@ export interface ClientListenerOptions {
   readonly kind: InboundRole["kind"];
   /** Maximum number of open connections; 0 for no limit. Called at every accept. */
   connectionsMax(): number;
+  /** Returns the id of the nth connection, which no other worker uses. Default: n. */
+  readonly idOf?: ((n: number) => number) | undefined;
 }
 
 export class ClientListener implements InboundPort {
@@ -34,7 +36,7 @@ export class ClientListener implements InboundPort {
   readonly #parts: ClientParts;
   readonly #acceptParts: AcceptParts;
   readonly #accepting: AcceptLoop;
-  #nextId = 1;
+  #accepted = 0;
   #onEmpty: (() => void) | undefined;
 
   constructor(listener: Listener, options: ClientListenerOptions, parts: ClientParts, acceptParts: AcceptParts) {
@@ -73,7 +75,9 @@ export class ClientListener implements InboundPort {
     if (!this.#makeRoom()) return this.#refuse(connection);
     const { protocol, node } = this.#parts;
     if (this.#options.kind === "client") connection = protocol.adaptConnection?.(connection, node) ?? connection;
-    const client = new ClientConnection(this.#nextId++, connection, this.#options.pendingMax, this.#parts);
+    const { idOf, pendingMax } = this.#options;
+    const n = ++this.#accepted;
+    const client = new ClientConnection(idOf?.(n) ?? n, connection, pendingMax, this.#parts, n);
     this.clients.push(client);
     this.#parts.stats.client_accepted++;
     this.#onCount(client, "connected");

@@ -14,12 +14,18 @@ const EMPTY_FILE = "/dev/null";
 export class DenoTransport implements Transport {
   #mayHold: boolean | undefined;
 
-  listen(address: Address, options: { readonly backlog?: number } = {}): Listener {
+  /** `isShared`: other processes listen on the same port. */
+  listen(address: Address, options: { readonly backlog?: number; readonly isShared?: boolean } = {}): Listener {
     if (address.kind === "unix") {
       removeStaleSocket(address.path);
       return new DenoListener(Deno.listen({ transport: "unix", path: address.path }), address);
     }
-    const listener = Deno.listen({ hostname: address.host, port: address.port, tcpBacklog: options.backlog });
+    const listener = Deno.listen({
+      hostname: address.host,
+      port: address.port,
+      tcpBacklog: options.backlog,
+      ...(options.isShared ? { reusePort: true } : {}),
+    });
     const { port } = listener.addr as Deno.NetAddr;
     return new DenoListener(listener, { kind: "tcp", host: address.host, port });
   }
@@ -77,8 +83,9 @@ class DenoConnection implements Connection {
 
   constructor(conn: Deno.Conn) {
     this.#conn = conn;
-    this.remote = describe(conn.remoteAddr);
     this.local = describe(conn.localAddr);
+    // The end of a unix socket that has connected has no path.
+    this.remote = describe(conn.remoteAddr) ?? this.local;
   }
 
   read(into: Uint8Array): Promise<number | null> {

@@ -9,7 +9,7 @@ import type { NodeView } from "../node_view.ts";
 import type { ReportedClientPorts } from "../node_report.ts";
 import { ChannelKind } from "../request.ts";
 import type { TopologyNode } from "../ring/topology.ts";
-import { type Address, formatAddress, isLocal } from "../system/transport.ts";
+import { type Address, addressOf, formatAddress, isLocal } from "../system/transport.ts";
 import type { PeersNode } from "./peers.ts";
 import type { ClientPort, ClientPortName } from "./ports.ts";
 
@@ -101,9 +101,10 @@ export class ClientAddresses {
     const reported = isSelf ? this.reported : this.#node.peers.find(peerNameOf(other))?.report?.clients;
     const port = (isCluster ? reported?.cluster : reported)?.[end.usesTls ? "tls" : "plain"] ?? null;
     if (port === null) return undefined;
-    const host = (end.usesTls ? reported!.tlsHost : reported!.host) ?? (isSelf ? end.host : undefined) ?? other.host;
+    const isHere = isSelf || this.#node.workers?.has(peerNameOf(other)) === true;
+    const host = (end.usesTls ? reported!.tlsHost : reported!.host) ?? (isHere ? end.host : undefined) ?? other.host;
     // A port for the clients of another machine only.
-    if (!isSelf && isLoopback(host) && !isLoopback(other.host)) return undefined;
+    if (!isHere && isLoopback(host) && !isLoopback(other.host)) return undefined;
     return { host, port };
   }
 
@@ -116,7 +117,8 @@ export class ClientAddresses {
     for (const racks of [localRacks, ...remoteRacks]) {
       const found = racks.flatMap(({ nodes }) => nodes).filter((node) => this.isReady(node))
         .flatMap((node) => this.addressOf(node, end) ?? []);
-      if (found.length > 0) return found;
+      // The workers of a machine have the same address.
+      if (found.length > 0) return [...new Map(found.map((address) => [addressOf(address), address])).values()];
     }
     const own = this.isLastResort ? this.addressOf(this.#node.topology.local, end) : undefined;
     return own === undefined ? [] : [own];
@@ -149,6 +151,8 @@ export class ClientAddresses {
     for (const [name, { address, at }] of this.#seen) {
       if (now - at < LOST_MS) continue;
       this.#seen.delete(name);
+      const isShared = [...this.#seen.values()].some((other) => addressOf(other.address) === addressOf(address));
+      if (isShared && options.workerLayout !== undefined) continue;
       // A message is the same for all subscribers, so it names this node as the latest of them reaches it.
       const subscriber = [...this.#node.clients()].findLast((client) =>
         pubsub.subscriptionsOf(client, ChannelKind.Channel).size > 0

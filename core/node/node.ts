@@ -58,6 +58,7 @@ import { Stats } from "../stats/stats.ts";
 import { BlockingStore } from "../storage/blocking_store.ts";
 import { DeferringDataStore } from "../storage/deferring_datastore.ts";
 import type { UserDirectory } from "../users.ts";
+import { Workers } from "./workers.ts";
 import { Verifier } from "../verify/verifier.ts";
 import { type Address, addressError, formatAddress, type Listener } from "../system/transport.ts";
 
@@ -100,6 +101,7 @@ export class Node implements NodeView {
   readonly datacenters: DatacenterWatches<TopologyNode> = new DatacenterWatches(this);
   readonly reachability: Reachability = new Reachability(this);
   readonly peers: Peers;
+  readonly workers: Workers | undefined;
   readonly pubsub: PubSub;
   readonly gate: RequestGate;
   readonly tracking: Tracking;
@@ -140,7 +142,8 @@ export class Node implements NodeView {
     this.parts = parts;
     this.latestTopology = options.topology;
     this.version = options.version;
-    this.startedAt = clock.wall();
+    this.startedAt = parts.worker?.startedAt ?? clock.wall();
+    this.workers = parts.worker && new Workers(parts.worker, this);
     this.clock = clock;
     this.logger = logger;
     this.processInfo = parts.processInfo;
@@ -228,8 +231,7 @@ export class Node implements NodeView {
     await this.#joinCluster();
     await this.logs.start(LOGS_WAIT_MS);
     warnIfEmpty(this);
-    this.#updateReachability();
-    this.#updateClientOutage();
+    this.refreshOutage();
     this.#clients = serveClients(this, this.clientPort.listener);
     this.clientAddresses.reportChange();
     this.#timers.push(
@@ -253,6 +255,13 @@ export class Node implements NodeView {
     await this.peers.close();
     this.missedWrites.close();
     await this.localStore.close();
+  }
+
+  /** The first step of `stop`, for a worker: it goes on serving other nodes. */
+  async drainClients(): Promise<void> {
+    this.#stopping = true;
+    this.clientAddresses.reportChange();
+    await this.#clients?.close(this.options.patienceMs);
   }
 
   async #joinCluster(): Promise<void> {
@@ -353,9 +362,15 @@ export class Node implements NodeView {
     this.#blockingStore.isStale = this.reachability.problem !== undefined && !this.logs.hasLogs;
   }
 
-  #sweep(): void {
+  /** Finds out what this node can't serve. That also happens a few times per second. */
+  refreshOutage(): void {
     this.#updateReachability();
     this.#updateClientOutage();
+  }
+
+  #sweep(): void {
+    this.refreshOutage();
+    this.workers?.update();
     this.clientAddresses.update();
     this.logs.update();
     this.clusterClients?.update();

@@ -16,6 +16,7 @@ import type { ProcessInfo } from "../system/process_info.ts";
 import type { Protocol } from "../protocol.ts";
 import type { Random } from "../system/random.ts";
 import type { RemoteOutages } from "./remote_outages.ts";
+import type { WorkerRole } from "./workers.ts";
 import type { HashName } from "../ring/hash/mod.ts";
 import type { NodeDescription, Topology } from "../ring/topology.ts";
 import type { HotKeysOptions } from "../stats/hot_keys.ts";
@@ -66,6 +67,8 @@ export interface NodeOptions extends FixedOptions {
     /** Silence after which a replica counts as down. */
     readonly primaryTimeoutMs: number;
   };
+  /** The machines with several workers (`describeWorkers`), on which all nodes have to agree. */
+  readonly workerLayout?: string | undefined;
   /** NORMAL by default. */
   readonly startState?: NodeState;
   readonly deferredWrites: DeferredWriteLimits;
@@ -112,6 +115,8 @@ export interface NodeParts {
   readonly tracer: Tracer;
   /** Stores the writes that another datacenter lacks, if they don't fit in memory. */
   readonly archive?: LogArchive | undefined;
+  /** Undefined unless the node is one of several workers. */
+  readonly worker?: WorkerRole | undefined;
   /** Undefined: the ring changes only through `changeTopology`. */
   readonly gossip?: GossipPort | undefined;
 }

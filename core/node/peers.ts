@@ -9,6 +9,7 @@ import { linkOptionsOf, type NodeOptions, type NodeParts } from "./options.ts";
 import { describeHashing, type NodeReport, readReport, type ReportedClientPorts, writeReport } from "../node_report.ts";
 import { addressOf, type Listener } from "../system/transport.ts";
 import type { SharedUsers } from "./shared_users.ts";
+import type { Workers } from "./workers.ts";
 
 /** What these functions need of their node. */
 export interface PeersNode extends Pick<NodeView, "clock" | "logger" | "measures" | "dataStore"> {
@@ -17,6 +18,7 @@ export interface PeersNode extends Pick<NodeView, "clock" | "logger" | "measures
   readonly topology: Topology;
   readonly latestTopology: Topology;
   readonly peers: Peers;
+  readonly workers: Workers | undefined;
   readonly timeoutFactor: number;
   readonly logs: { readonly hasLogs: boolean };
   readonly keyChanges: { update(): void };
@@ -63,6 +65,7 @@ export function createOwnReport(node: PeersNode, isFirst = false): NodeReport {
     rack,
     token: tokens[0] ?? -1,
     hashing: describeHashing(options),
+    ...(options.workerLayout === undefined ? {} : { workers: options.workerLayout }),
     isFirst,
     keys: dataStore.keyCount?.() ?? null,
     requests,
@@ -81,12 +84,13 @@ export function sendReports(node: PeersNode): void {
 /** Another node has connected, so requests reach it, too. */
 export function receiveReport(node: PeersNode, bytes: Uint8Array, start: number, end: number): void {
   const report = readReport(bytes, start, end);
-  if (report !== undefined) node.reachability.heard();
   const sender = report &&
     node.latestTopology.nodes.find(({ datacenter, rack, tokens }) =>
       datacenter === report.datacenter && rack === report.rack && tokens.includes(report.token)
     );
   const peer = sender && node.peers.find(addressOf(sender));
+  const isOwnWorker = peer !== undefined && node.workers?.has(peer.name) === true;
+  if (report !== undefined && !isOwnWorker) node.reachability.heard();
   if (peer === undefined) return;
   peer.report = report;
   peer.pool.reconnectNow();
@@ -94,17 +98,19 @@ export function receiveReport(node: PeersNode, bytes: Uint8Array, start: number,
   const problem = report!.isFirst ? hashingProblem(node, peer) : undefined;
   if (problem !== undefined) node.logger.error("keys are lost to clients: {problem}", { category: "peers", problem });
   const keys = node.dataStore.keyCount?.() ?? 0;
-  if (!report!.isFirst || report!.keys !== 0 || keys === 0) return;
+  if (isOwnWorker || !report!.isFirst || report!.keys !== 0 || keys === 0) return;
   const next = node.logs.hasLogs ? "it gets a copy" : lackOf(node);
   const fields = { category: "peers", peer: peer.name, rack: peer.rack, next };
   node.logger.warn("peer {peer} ({rack}) has no keys, unlike this node: {next}", fields);
 }
-/** With another hash, each node looks for keys at the wrong nodes. */
+/** With another hash or other workers, each node looks for keys at the wrong nodes. */
 function hashingProblem({ options }: PeersNode, { report, name }: Peer): string | undefined {
+  if (report === undefined) return undefined;
   const own = describeHashing(options);
-  return report === undefined || report.hashing === own
-    ? undefined
-    : `expected ${report.hashing}, as on ${name}, got ${own}`;
+  if (report.hashing !== own) return `expected ${report.hashing}, as on ${name}, got ${own}`;
+  if (report.workers === options.workerLayout) return undefined;
+  const [theirs, ours] = [report.workers, options.workerLayout].map((text) => text ?? "no node with several workers");
+  return `workers and dyn_seeds: expected ${theirs}, as on ${name}, got ${ours}`;
 }
 /** Without a log, a node gets no earlier writes. */
 function lackOf({ parts: { protocol } }: PeersNode): string {
@@ -114,7 +120,7 @@ function lackOf({ parts: { protocol } }: PeersNode): string {
 
 /**
  * Settles when the other nodes that are up have connected to this one, or after `limitMs`: before that, it misses
- * writes. Stops the node and throws if they have another hash.
+ * writes. Stops the node and throws if they have another hash or other workers.
  */
 export async function awaitPeers(node: PeersNode, limitMs: number): Promise<void> {
   const { clock } = node;
@@ -133,7 +139,8 @@ export async function awaitPeers(node: PeersNode, limitMs: number): Promise<void
 /** To be called when the node is ready. */
 export function warnIfEmpty(node: PeersNode): void {
   const { dataStore, peers, logs, logger } = node;
-  const others = Math.max(0, ...peers.list().map(({ report }) => report?.keys ?? 0));
+  const machines = peers.list().filter(({ name }) => node.workers?.has(name) !== true);
+  const others = Math.max(0, ...machines.map(({ report }) => report?.keys ?? 0));
   if (dataStore.keyCount?.() !== 0 || others === 0 || logs.hasLogs) return;
   logger.warn("this node has no keys, and another one has {others}: {next}", { others, next: lackOf(node) });
 }

@@ -66,7 +66,10 @@ export async function bindPeers({ options, parts: { transport } }: PortsNode): P
 export function serveClients(node: PortsNode, listener: Listener): ClientListener {
   const { commandStats, slowLog, hotKeys, stats, measures } = node;
   const { maxRequestBytes, databases, clientPendingMax: pendingMax } = node.options;
-  const limits = { kind: "client", connectionsMax: () => node.clientsMax, pendingMax } as const;
+  const { workers } = node;
+  const connectionsMax = () => Math.ceil(node.clientsMax / (workers?.count ?? 1));
+  const idOf = workers && ((n: number) => (n - 1) * workers.count + workers.number);
+  const limits = { kind: "client", connectionsMax, pendingMax, idOf } as const;
   const requestStats = { protocol: node.parts.protocol, commandStats, slowLog, hotKeys };
   const createRole = () => clientRole(requestStats, node, { maxRequestBytes, databases });
   return serve(node, listener, limits, createRole, stats, measures.clients);

@@ -14,6 +14,7 @@ const LOGGED_AFTER_MS = 5_000;
 
 export interface ReachabilityNode {
   readonly peers: { list(): readonly Peer[] };
+  readonly workers?: { has(address: string): boolean } | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -37,11 +38,11 @@ export class Reachability {
   }
   /** To be called a few times per second, once the others had time to connect. */
   update(): void {
-    const { peers, clock, logger } = this.#node;
+    const { peers, workers, clock, logger } = this.#node;
     const isSilent = clock.now() - this.#heardAt > SILENCE_MS;
-    const problem = isSilent && peers.list().some(({ up, legacy, sameDatacenter }) => up && !legacy && sameDatacenter)
-      ? "the other nodes can't connect to it"
-      : undefined;
+    const shouldConnect = ({ up, legacy, sameDatacenter, name }: Peer) =>
+      up && !legacy && sameDatacenter && workers?.has(name) !== true;
+    const problem = isSilent && peers.list().some(shouldConnect) ? "the other nodes can't connect to it" : undefined;
     this.problem = problem;
     if (problem === undefined) this.#since = Infinity;
     else this.#since = Math.min(this.#since, clock.now());

@@ -32,12 +32,7 @@ const RING_SIZE = 2 ** 32;
 export function workersOf(machine: Machine, machines: readonly Machine[]): NodeDescription[] {
   const { workers: count = 1, ...node } = machine;
   if (count === 1) return [node];
-  const all = machines.filter(({ rack, datacenter }) => rack === node.rack && datacenter === node.datacenter)
-    .flatMap(({ tokens }) => tokens).sort((a, b) => a - b);
-  const ranges = node.tokens.map((end) => {
-    const before = all.findLast((token) => token < end) ?? all.at(-1)! - RING_SIZE;
-    return { end, size: end - before };
-  }).filter(({ size }) => size >= count);
+  const ranges = rangesOf(machine, machines).filter(({ size }) => size >= count);
   return Array.from({ length: count }, (_, index) =>
     index === 0 ? node : {
       ...node,
@@ -48,8 +43,20 @@ export function workersOf(machine: Machine, machines: readonly Machine[]): NodeD
 
 /** The machines with several workers, as a text that is equal on all nodes that agree on them. */
 export function describeWorkers(machines: readonly Machine[]): string | undefined {
-  const lines = machines.filter(({ workers = 1 }) => workers > 1).map(({ workers, datacenter, rack, tokens }) =>
-    `${workers} workers at ${rack}:${datacenter}:${Math.min(...tokens)}`
-  );
+  const lines = machines.filter(({ workers = 1 }) => workers > 1).map((machine) => {
+    const { workers, datacenter, rack, tokens } = machine;
+    const size = rangesOf(machine, machines).reduce((sum, range) => sum + range.size, 0);
+    return `${workers} workers for ${size} tokens at ${rack}:${datacenter}:${Math.min(...tokens)}`;
+  });
   return lines.length === 0 ? undefined : lines.sort().join(", ");
+}
+
+/** The last token of each range that a machine owns, and the number of its tokens. */
+function rangesOf(machine: Machine, machines: readonly Machine[]): { readonly end: number; readonly size: number }[] {
+  const all = machines.filter(({ rack, datacenter }) => rack === machine.rack && datacenter === machine.datacenter)
+    .flatMap(({ tokens }) => tokens).sort((a, b) => a - b);
+  return machine.tokens.map((end) => ({
+    end,
+    size: end - (all.findLast((token) => token < end) ?? all.at(-1)! - RING_SIZE),
+  }));
 }

@@ -34,6 +34,15 @@ export interface LogLevelControl {
 export const severities = ["error", "warn", "notice", "info", "debug"] as const;
 export type Severity = typeof severities[number];
 
+/** The level from which lines of each severity are logged. */
+export const levelOf: Readonly<Record<Severity, number>> = {
+  error: LogLevel.Alert,
+  warn: LogLevel.Warning,
+  notice: LogLevel.Notice,
+  info: LogLevel.Info,
+  debug: LogLevel.Debug,
+};
+
 /** Undefined fields are left out. */
 export type LogFields = Readonly<Record<string, string | number | boolean | undefined>>;
 

@@ -15,7 +15,8 @@ import type {
 import type { Question } from "../../core/question.ts";
 import type { PayloadConverter } from "./payload_converter.ts";
 import { type Failure, type Reply, ReplyKind } from "../../core/reply.ts";
-import { type Command, type KeyList, Merge, type Request } from "../../core/request.ts";
+import { type Command, type KeyList, Merge, type Request, Scope } from "../../core/request.ts";
+import type { Replica } from "../../core/replica.ts";
 import { NO_TOUCH, type Session } from "../../core/session.ts";
 import type { UserDirectory } from "../../core/users.ts";
 import { ScriptGuard } from "./acl/script_guard.ts";
@@ -27,10 +28,11 @@ import { datastoreMessages } from "./server/datastore_messages.ts";
 import { embeddedVersion, readVersion } from "./datastore_version.ts";
 import { askNoTouch } from "./answers/client.ts";
 import { askKeysInSlot, slotCodec } from "./answers/cluster.ts";
-import { askSettings } from "./answers/config.ts";
+import { applySettings, askSettings } from "./answers/config.ts";
 import { askInfo } from "./answers/info.ts";
 import { lostMessages } from "./answers/sentinel.ts";
 import { readWait } from "./answers/server.ts";
+import { askWorkers } from "./answers/workers.ts";
 import { blockingCodec } from "./blocking.ts";
 import { buildRequest, commandOf } from "./wire/build_request.ts";
 import { isLegacy, legacyForm } from "./commands/legacy_commands.ts";
@@ -194,9 +196,18 @@ export class RedisProtocol implements Protocol {
   answer(request: Request, client: ClientView, node: NodeView, out: ByteWriter) {
     return answer(request, client, node, this.table, out);
   }
-  ask(request: Request, { session }: ClientView, node: NodeView): Question | undefined {
+  applySettings(settings: readonly string[], node: NodeView, datastore: Pick<Replica, "send">): void {
+    applySettings(settings, node, datastore, this.table);
+  }
+  ask(request: Request, client: ClientView, node: NodeView): Question | undefined {
+    const { session } = client;
     const { localOnly, replyFormat } = session;
     if (localOnly) return undefined;
+    const { workers } = node;
+    const ofAll = request.scope === Scope.Ring
+      ? workers && askWorkers(request, client, node, workers, this.table)
+      : undefined;
+    if (ofAll !== undefined) return ofAll;
     if (request.command === this.table.digest) return this.copies.questionFor(request, node.clock.wall());
     const { name, row } = request.command as RedisCommand;
     // The embedded engine alone counts its keys, and has nothing to report.
@@ -207,8 +218,8 @@ export class RedisProtocol implements Protocol {
       return node.dataStore.keyCount ? undefined : askNoTouch(args, session as RedisSession, this.table);
     }
     if (name.startsWith("cluster|")) return node.clusterClients && askKeysInSlot(args, replyFormat, this.table);
-    const ask = name === "info" ? askInfo : askSettings;
-    return ask(args, replyFormat, node, this.table);
+    const ask = name === "info" ? askInfo : name.startsWith("config|") ? askSettings : undefined;
+    return ask?.(args, replyFormat, node, this.table);
   }
   findKeys(request: Request, keys: KeyList): void {
     if (request.command === this.table.transaction) this.#transactionKeys.find(request, keys);

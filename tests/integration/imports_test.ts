@@ -26,7 +26,7 @@ const rules: Readonly<Record<string, readonly string[]>> = {
   "conf": [...base, "core/ring"],
 };
 /** They connect the parts, or write documents about them. */
-const exempt = ["core/node/", "conf/write_docs.ts"];
+const exempt = ["core/node/", "core/workers/", "conf/write_docs.ts"];
 /** Where the program meets the machine. Everything else runs in the simulator. */
 const edges = [
   "core/net/deno_transport.ts",
@@ -34,6 +34,7 @@ const edges = [
   "core/system/archive_file.ts",
   "core/storage/embedded/file/",
   "core/admin/",
+  "core/workers/",
   "gossip/seeds/",
   "conf/",
 ];
@@ -75,7 +76,7 @@ function folderOf(path: string): string {
 
 function isAllowed({ from, to, typeOnly }: Import): boolean {
   const [source, target] = [folderOf(from), folderOf(to)];
-  if (exempt.some((path) => from.startsWith(path))) return target !== "core/admin" || from.startsWith("conf/");
+  if (exempt.some((path) => from.startsWith(path))) return target !== "core/admin" || !from.startsWith("core/node/");
   if (source === "protocols" && target === "protocols") {
     const protocolOf = (path: string) => path.split("/").length > 2 ? path.split("/")[1] : undefined;
     return protocolOf(from) === undefined || protocolOf(from) === protocolOf(to) || protocolOf(to) === undefined;

@@ -21,6 +21,7 @@ import { sentinelHandlers } from "./sentinel.ts";
 import { serverHandlers } from "./server.ts";
 import { slowLogHandlers } from "./slow_log.ts";
 import { queue, transactionHandlers, unqueuedCommands } from "./transactions.ts";
+import { needsAllWorkers } from "./workers.ts";
 import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
 import { outOfRange } from "../databases.ts";
 import { RespWriter } from "../wire/encode.ts";
@@ -142,7 +143,9 @@ function refuse(request: Request, client: ClientView, node: NodeView, table: Com
         "in this context",
     );
   } else if (inTransaction && flags.includes("no_multi")) out.error("ERR Command not allowed inside a transaction");
-  else if (command.routing === Routing.Refused && !(inTransaction && allowsTest(command, node))) {
+  else if (inTransaction && node.workers !== undefined && needsAllWorkers(command.name)) {
+    out.error(`ERR ${titleOf(command)}: not allowed inside a transaction, because it concerns all workers`);
+  } else if (command.routing === Routing.Refused && !(inTransaction && allowsTest(command, node))) {
     refuseCommand(request, session, out);
   } else if (command.access !== Access.None && session.refusedModes.size > 0) {
     const [mode] = session.refusedModes;

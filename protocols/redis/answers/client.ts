@@ -95,6 +95,9 @@ export function askNoTouch(args: readonly string[], session: RedisSession, table
   };
 }
 
+/** The last word of a CLIENT UNBLOCK that another worker relays: the id is that of a client, not of a request. */
+export const FOR_CLIENT = "client";
+
 /** From another node the reason can be that the client has disconnected. */
 function reasonOf(mode: string | undefined): Unblock {
   if (mode === "disconnected") return Unblock.Disconnected;
@@ -127,11 +130,12 @@ export const clientHandlers: Readonly<Record<string, Handler>> = {
   },
   "client|unblock": ({ args, request, client, node, out }) => {
     const mode = args[3]?.toLowerCase();
-    if (request.scope === Scope.Node) {
+    const isRelayed = request.scope === Scope.Node && args[4] === FOR_CLIENT;
+    if (request.scope === Scope.Node && !isRelayed) {
       client.replies.unblock(reasonOf(mode), Number(args[2]));
       return out.integer(1);
     }
-    if (args.length > 4 || (mode !== undefined && mode !== "timeout" && mode !== "error")) {
+    if ((args.length > 4 && !isRelayed) || (mode !== undefined && mode !== "timeout" && mode !== "error")) {
       return out.error("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
     }
     if (!isInteger(args[2]!)) return out.error("ERR value is not an integer or out of range");

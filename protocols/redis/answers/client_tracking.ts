@@ -33,6 +33,10 @@ function readOptions({ args, request, node }: Call): Words | string {
     else if (word === "prefix" && arg + 1 < args.length) words.prefixes.push(decodeLatin1(request.arg(++arg)));
     else if (word === "redirect" && arg + 1 < args.length) {
       if (words.redirect !== 0) return "ERR A client can only redirect to a single other client";
+      if (node.workers !== undefined) {
+        return "ERR CLIENT TRACKING: REDIRECT requires workers: 1, because the other client can be at another " +
+          "worker; use RESP3 without REDIRECT";
+      }
       if (!isInteger(args[++arg]!)) return "ERR value is not an integer or out of range";
       words.redirect = Number(args[arg]);
       if (![...node.clients()].some(({ id }) => id === words.redirect)) {

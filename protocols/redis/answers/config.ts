@@ -8,7 +8,8 @@ import type { NodeView } from "../../../core/node_view.ts";
 import { formatOutputLimits, parseOutputLimits } from "../../../core/output_limits.ts";
 import type { Question } from "../../../core/question.ts";
 import type { Command, Request } from "../../../core/request.ts";
-import { ReplyKind } from "../../../core/reply.ts";
+import type { Replica } from "../../../core/replica.ts";
+import { noSink, ReplyKind } from "../../../core/reply.ts";
 import { usersOf } from "../acl/users.ts";
 import { buildRequest } from "../wire/build_request.ts";
 import type { CommandTable } from "../commands/command_table.ts";
@@ -201,6 +202,23 @@ function parametersIn(
   return { own: own!, stored: stored! };
 }
 
+/** The names and values of a CONFIG SET that aren't for the datastore. */
+export function ownSettingsIn(args: readonly string[]): readonly string[] {
+  return parametersIn(args).own;
+}
+
+/** See Protocol.applySettings. */
+export function applySettings(
+  settings: readonly string[],
+  node: NodeView,
+  datastore: Pick<Replica, "send">,
+  table: CommandTable,
+): void {
+  const { own, stored } = parametersIn(["CONFIG", "SET", ...settings]);
+  apply(own, node);
+  if (stored.length > 0) datastore.send(storedSettingsRequest(stored, node, table), noSink, 0);
+}
+
 function set({ args, node, out }: ConfigCall): void {
   if (args.length % 2 !== 0) return out.error("ERR wrong number of arguments for 'config|set' command");
   const { own, stored } = parametersIn(args);
@@ -306,13 +324,36 @@ function askValues(
       isLocal: true,
     }],
     answer([reply], out) {
-      const stored = reply!.kind === ReplyKind.Error ? undefined : readSettings(reply!);
+      const stored = reply!.kind === ReplyKind.Error ? undefined : new Map(readSettings(reply!));
+      const share = stored?.get(MAXMEMORY);
+      if (share !== undefined && node.workers) stored!.set(MAXMEMORY, String(Number(share) * node.workers.count));
       get({ args, node, out: new RespWriter(out, replyFormat) }, stored);
     },
   };
 }
 
 const EVENTS = "notify-keyspace-events";
+const MAXMEMORY = "maxmemory";
+const memoryUnits: Readonly<Record<string, number>> = {
+  ...{ "": 1, b: 1, k: 1e3, m: 1e6, g: 1e9 },
+  ...{ kb: 2 ** 10, mb: 2 ** 20, gb: 2 ** 30 },
+};
+
+/** A worker's part of a size. The datastore refuses an invalid one. */
+function shareOf(size: string, { workers }: NodeView): string {
+  const [, digits, unit = "?"] = /^(\d{1,15})([a-z]{0,2})$/.exec(size.toLowerCase()) ?? [];
+  const bytes = Number(digits) * (memoryUnits[unit] ?? NaN);
+  return workers === undefined || !Number.isSafeInteger(bytes) ? size : String(Math.ceil(bytes / workers.count));
+}
+
+/** The CONFIG SET for this node's datastore. */
+function storedSettingsRequest(stored: readonly string[], node: NodeView, table: CommandTable): Request {
+  const values = stored.map((value, i) => {
+    const name = i % 2 === 1 ? stored[i - 1]!.toLowerCase() : undefined;
+    return name === EVENTS ? withNeededEvents(value, node) : name === MAXMEMORY ? shareOf(value, node) : value;
+  });
+  return buildRequest(table.configSet, "CONFIG", "SET", ...values);
+}
 
 /** Replicas that share a log need some events themselves. */
 function withNeededEvents(classes: string, { dataStore: { neededEvents = "" } }: NodeView): string {
@@ -329,14 +370,13 @@ function askToSet(
   const restore = apply(own, node);
   // The answer is the error.
   if (typeof restore === "string") return undefined;
-  const events = stored.findIndex((name) => name.toLowerCase() === EVENTS);
-  const values = stored.map((value, i) => i === events + 1 && events >= 0 ? withNeededEvents(value, node) : value);
   return {
     // Clients see one database, wherever its keys are.
     relayed: buildRequest(table.find("config|set")!, "CONFIG", "SET", ...stored),
-    parts: [{ request: buildRequest(table.configSet, "CONFIG", "SET", ...values), isLocal: true }],
+    parts: [{ request: storedSettingsRequest(stored, node, table), isLocal: true }],
     answer([reply], out) {
       if (reply!.kind === ReplyKind.Error) restore();
+      else node.workers?.shareSettings(stored, false).catch(() => {});
       out.copy(reply!.bytes);
     },
   };

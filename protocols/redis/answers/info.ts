@@ -154,7 +154,7 @@ function clients(node: NodeView): Entries {
 }
 
 /** As Redis writes it: `943.02K`. */
-function humanBytes(bytes: number): string {
+export function humanBytes(bytes: number): string {
   let unit = 0;
   for (; bytes >= 1024 && unit < 4; unit++) bytes /= 1024;
   return unit === 0 ? `${bytes}B` : `${bytes.toFixed(2)}${"BKMGT"[unit]}`;
@@ -248,7 +248,7 @@ function cpu({ processInfo }: NodeView): Entries {
   ];
 }
 
-function dynomite({ dataStore, options, levels, processInfo }: NodeView): Entries {
+function dynomite({ dataStore, options, levels, processInfo, workers }: NodeView): Entries {
   const keys = dataStore.keyCount?.();
   const { heapBytes, externalBytes, rssBytes } = processInfo.memory();
   return [
@@ -261,6 +261,7 @@ function dynomite({ dataStore, options, levels, processInfo }: NodeView): Entrie
     ["datacenter", options.datacenter],
     ["read_consistency", consistencyNames[levels.read]],
     ["write_consistency", consistencyNames[levels.write]],
+    ...(workers === undefined ? [] : [["workers", workers.count], ["worker", workers.number]] as const),
   ];
 }
 

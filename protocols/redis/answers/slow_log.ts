@@ -2,11 +2,11 @@
 import { isInteger } from "../wire/integers.ts";
 import type { Call, Handler } from "./call.ts";
 
-const COUNT_DEFAULT = 10;
+export const SLOW_ENTRIES_DEFAULT = 10;
 
 function get({ args, node, out }: Call): void {
   if (args.length > 3) return out.error("ERR wrong number of arguments for 'slowlog|get' command");
-  const count = args.length === 3 ? args[2]! : String(COUNT_DEFAULT);
+  const count = args.length === 3 ? args[2]! : String(SLOW_ENTRIES_DEFAULT);
   if (!isInteger(count) || Number(count) < -1) return out.error("ERR count should be greater than or equal to -1");
   const entries = node.slowLog.newest(count === "-1" ? node.slowLog.length : Number(count));
   out.array(entries.length);

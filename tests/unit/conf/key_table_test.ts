@@ -319,6 +319,7 @@ const ours: readonly Row[] = [
     invalid: [...notIntegers, "99", "60001"],
   },
   { key: "enable_debug_command", default: "false", valid: [own("true"), own("false")], invalid: notBooleans },
+  { key: "workers", default: "1", valid: [own("1")], invalid: ["0", "129", "Auto", ...notIntegers] },
   {
     key: "data_store_sync",
     default: "normal",

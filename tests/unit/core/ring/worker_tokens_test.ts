@@ -33,7 +33,10 @@ Deno.test("workersOf() leaves every key on its machine", () => {
 
 Deno.test("describeWorkers() doesn't depend on addresses and order, and is undefined without workers", () => {
   const [a, b] = [machine("a", "r", [9, 5], 2), machine("b", "s", [0], 4)];
-  assertEquals(describeWorkers([b, machine("c", "t", [0]), a]), "2 workers at r:dc:5, 4 workers at s:dc:0");
+  assertEquals(
+    describeWorkers([b, machine("c", "r", [1]), a]),
+    "2 workers for 8 tokens at r:dc:5, 4 workers for 4294967296 tokens at s:dc:0",
+  );
   assertEquals(describeWorkers([{ ...a, host: "other" }, b]), describeWorkers([b, a]));
   assertEquals(describeWorkers([machine("c", "t", [0], 1)]), undefined);
 });

@@ -1,0 +1,42 @@
+/** From the configuration of a machine to that of one node of the ring (option workers). */
+import type { NodeDescription } from "../core/ring/topology.ts";
+import { type Machine, workersOf } from "../core/ring/worker_tokens.ts";
+import { describeSelf } from "./own_node.ts";
+import type { Conf } from "./schema.ts";
+
+/**
+ * This machine, then the others. Without others its workers listen on no port, and are named `localhost:1`,
+ * `localhost:2`, ...
+ */
+export function machinesOf(conf: Conf): readonly [Machine, ...Machine[]] {
+  const { workers, dynSeeds } = conf;
+  const address = workers > 1 && dynSeeds.length === 0 ? { name: "localhost", host: "localhost", port: 1 } : {};
+  return [{ ...describeSelf(conf), ...address, workers }, ...dynSeeds];
+}
+
+/** The workers of this machine, in the order of their numbers. */
+export function ownWorkers(conf: Conf): NodeDescription[] {
+  const machines = machinesOf(conf);
+  return workersOf(machines[0], machines);
+}
+
+/** The configuration of the worker `number`, from 1. Its seeds are the workers of all machines. */
+export function workerConf(conf: Conf, number: number): Conf {
+  const machines = machinesOf(conf);
+  if (!machines.some(({ workers = 1 }) => workers > 1)) return conf;
+  const nodes = machines.flatMap((machine) => workersOf(machine, machines));
+  const index = number - 1;
+  const { host, port, tokens } = nodes[index]!;
+  const share = (total: number) => Math.ceil(total / conf.workers);
+  return {
+    ...conf,
+    dynListen: { kind: "tcp", host, port },
+    tokens,
+    dynSeeds: nodes.toSpliced(index, 1),
+    server: conf.workerServers?.[index] ?? conf.server,
+    redisClusterPortOffset: conf.redisClusterPortOffset + index,
+    maxMemoryBytes: share(conf.maxMemoryBytes),
+    maxHeldWrites: share(conf.maxHeldWrites),
+    maxHeldBytes: share(conf.maxHeldBytes),
+  };
+}

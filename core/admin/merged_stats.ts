@@ -1,0 +1,168 @@
+/**
+ * The statistics of a machine, from those of its workers. Counts and sizes are added. Of times, means and percentiles
+ * the highest one counts; the histograms of `/metrics` are exact.
+ */
+import type { Sample } from "../stats/history.ts";
+import type { HotKey, HotKeysJson } from "../stats/hot_keys.ts";
+import type { SlowEntryJson } from "../stats/slow_log.ts";
+import { tableMetrics } from "./metrics.ts";
+import { MetricsText } from "./metrics_text.ts";
+import type { StatField } from "./stat_field.ts";
+import { nodeFields, poolFields, serverFields } from "./stats_table.ts";
+
+type Combine = (a: number, b: number) => number;
+const add: Combine = (a, b) => a + b;
+
+function takesHighest({ name, kind, unit }: StatField): boolean {
+  if (kind !== "gauge") return kind !== "counter";
+  return unit === "seconds" || unit === "msec" || name === "disk_full" || name === "replica_lag_entries";
+}
+const highestFields = new Set(
+  [...nodeFields, ...poolFields, ...serverFields].filter(takesHighest).map(({ name }) => name),
+);
+
+interface Info {
+  [name: string]: string | number | Info;
+}
+
+/** `/info`. Redis servers keep their own objects, because their names differ. */
+export function mergeInfos(infos: readonly Info[]): Info {
+  const merged: Info = {};
+  for (const info of infos) {
+    for (const [name, value] of Object.entries(info)) {
+      const before = merged[name];
+      if (before === undefined) merged[name] = value;
+      else if (typeof value === "object") merged[name] = mergeInfos([before as Info, value]);
+      else if (typeof value === "number") merged[name] = (highestFields.has(name) ? Math.max : add)(+before, value);
+    }
+  }
+  return merged;
+}
+
+/** Two workers take their samples less than this apart. */
+const SAMPLE_MS = 5_000;
+const latencies = new Set(["mean", "p50", "p95", "p99", "p999", "max"]);
+
+/** `/history`: each sample of the first worker, with the latest one that each other worker had at that time. */
+export function mergeHistories([first = [], ...others]: readonly (readonly Sample[])[]): Sample[] {
+  return first.map((sample) => {
+    const merged: Record<string, number | null> = { ...sample };
+    for (const samples of others) {
+      const other = samples.findLast(({ time }) => time <= sample.time);
+      if (other === undefined || sample.time - other.time > 2 * SAMPLE_MS) continue;
+      for (const [name, value] of Object.entries(other)) {
+        if (name !== "time" && value !== null) {
+          merged[name] = (latencies.has(name) ? Math.max : add)(merged[name] ?? 0, value);
+        }
+      }
+    }
+    return merged as Sample;
+  });
+}
+
+/** `/slowlog` */
+export function mergeSlowLogs(logs: readonly (readonly SlowEntryJson[])[]): SlowEntryJson[] {
+  return logs.flat().sort((a, b) => b.timestamp - a.timestamp || b.id - a.id);
+}
+
+/** `/hotkeys` */
+export function mergeHotKeys(lists: readonly HotKeysJson[]): HotKeysJson {
+  const sampled = lists.reduce((sum, list) => sum + list.sampled_requests, 0);
+  const weighted = lists.flatMap(({ keys, sampled_requests }) =>
+    keys.map((key) => ({ key, share: key.share_percent * sampled_requests / Math.max(sampled, 1) }))
+  );
+  const round = (value: number) => Math.round(value * 10) / 10;
+  const keys = [...Map.groupBy(weighted, ({ key }) => `${key.encoding} ${key.key}`).values()].map((parts): HotKey => {
+    const sum = (of: (part: typeof parts[number]) => number) => parts.reduce((total, part) => total + of(part), 0);
+    const share = sum(({ share }) => share);
+    return {
+      ...parts[0]!.key,
+      share_percent: round(share),
+      per_second: round(sum(({ key }) => key.per_second)),
+      read_percent: round(sum(({ key, share }) => key.read_percent * share) / (share || 1)),
+    };
+  });
+  return {
+    sampled_requests: sampled,
+    window_seconds: Math.max(...lists.map((list) => list.window_seconds)),
+    keys: keys.sort((a, b) => b.share_percent - a.share_percent).slice(
+      0,
+      Math.max(...lists.map(({ keys }) => keys.length)),
+    ),
+  };
+}
+
+/** The metrics whose values aren't added. */
+const combines = new Map<string, Combine>([
+  ...[
+    ...tableMetrics.filter(({ field }) => takesHighest(field)).map(({ name }) => name),
+    ...["node_info", "node_state", "topology_version", "peer_state", "datacenter_waiting_writes"]
+      .concat("ring_nodes", "ring_ownership_ratio").map((name) => `dynomite_${name}`),
+    "process_start_time_seconds",
+  ].map((name) => [name, Math.max] as const),
+  ...["datastore_up", "peer_up", "datacenter_up"].map((name) => [`dynomite_${name}`, Math.min] as const),
+]);
+
+/** The value of each series, by its name with the labels. */
+type Series = Map<string, number>;
+
+/** `/metrics`. Counters don't fall while a worker is missing or after it was started again: it would look like a reset. */
+export class MergedMetrics {
+  /** For each worker: its counters at its last answer, and how often it was started again. */
+  readonly #workers: { counters: Series; restarts: number }[];
+  /** The counters of processes that have ended. */
+  readonly #ended: Series = new Map();
+
+  constructor(count: number) {
+    this.#workers = Array.from({ length: count }, () => ({ counters: new Map(), restarts: 0 }));
+  }
+
+  onRestart(number: number): void {
+    const worker = this.#workers[number - 1]!;
+    for (const [series, value] of worker.counters) this.#ended.set(series, (this.#ended.get(series) ?? 0) + value);
+    worker.counters = new Map();
+    worker.restarts++;
+  }
+
+  /** `answers`: the texts of the workers that have answered. */
+  merge(answers: readonly { readonly number: number; readonly body: string }[]): string {
+    const families = new Map<string, { readonly head: string; readonly series: Series }>();
+    const counted = new Set<string>();
+    for (const { number, body } of answers) {
+      const { counters } = this.#workers[number - 1]!;
+      for (const text of body.split(/^(?=# HELP )/m)) {
+        const [help, typeLine, ...lines] = text.trimEnd().split("\n");
+        const [, , name, type] = typeLine!.split(" ") as [string, string, string, string];
+        if (!families.has(name)) families.set(name, { head: `${help}\n${typeLine}\n`, series: new Map() });
+        const { series } = families.get(name)!;
+        for (const line of lines) {
+          const space = line.lastIndexOf(" ");
+          const [key, value] = [line.slice(0, space), Number(line.slice(space + 1))];
+          series.set(key, series.has(key) ? (combines.get(name) ?? add)(series.get(key)!, value) : value);
+          if (type === "gauge") continue;
+          counters.set(key, value);
+          counted.add(key);
+        }
+      }
+    }
+    const total = (key: string) =>
+      this.#workers.reduce((sum, { counters }) => sum + (counters.get(key) ?? 0), this.#ended.get(key) ?? 0);
+    const texts = [...families.values()].map(({ head, series }) =>
+      head + [...series].map(([key, value]) => `${key} ${counted.has(key) ? total(key) : value}\n`).join("")
+    );
+    return texts.join("") + this.#describeWorkers(new Set(answers.map(({ number }) => number)));
+  }
+
+  #describeWorkers(up: ReadonlySet<number>): string {
+    const out = new MetricsText();
+    const addEach = (valueOf: (number: number, worker: { counters: Series; restarts: number }) => number) =>
+      this.#workers.forEach((worker, index) => out.add(valueOf(index + 1, worker), { worker: String(index + 1) }));
+    out.family("dynomite_worker_up", "gauge", "1 if the worker runs and responds, else 0.");
+    addEach((number) => up.has(number) ? 1 : 0);
+    out.family("dynomite_worker_restarts_total", "counter", "Times that the worker has ended and was started again.");
+    addEach((_, { restarts }) => restarts);
+    out.family("dynomite_worker_cpu_seconds_total", "counter", "CPU time of the worker's process, user and system.");
+    addEach((_, { counters }) => counters.get("process_cpu_seconds_total") ?? 0);
+    return out.toString();
+  }
+}

@@ -1,0 +1,92 @@
+/** A node that is one of the workers of a machine (core/workers/supervisor.ts), and its links to the others. */
+import { decodeLatin1 } from "../lib/bytes.ts";
+import type { Peer } from "../net/peer.ts";
+import type { WorkersView } from "../node_view.ts";
+import type { RequestGate } from "../request_gate.ts";
+import type { Clock } from "../system/clock.ts";
+import type { Transport } from "../system/transport.ts";
+
+/** Lines for the monitors of other workers are collected for this time, or up to this length. */
+const MONITORED_MS = 5;
+const MONITORED_LENGTH_MAX = 64 * 1024;
+
+/** What a worker gets from its process. */
+export interface WorkerRole {
+  /** From 1. */
+  readonly number: number;
+  /** The `host:port` of each worker in the ring, in the order of their numbers. */
+  readonly addresses: readonly string[];
+  /** When the machine started, wall ms. */
+  readonly startedAt: number;
+  /** Returns the network to all nodes. `machines` is the one to other machines. */
+  peerNetwork(machines: Transport): Transport;
+  /** See `SupervisorCalls`. */
+  shareSettings(settings: readonly string[], isForAll: boolean): Promise<void>;
+  setMonitoring(hasMonitors: boolean): Promise<void>;
+  showMonitored(lines: string): void;
+}
+
+interface WorkerNode {
+  readonly peers: { find(address: string): Peer | undefined };
+  readonly gate: RequestGate;
+  readonly clock: Clock;
+}
+
+export class Workers implements WorkersView {
+  readonly number: number;
+  readonly count: number;
+  readonly #role: WorkerRole;
+  readonly #node: WorkerNode;
+  /** The supervisor was told that this worker has monitors. */
+  #isMonitoring = false;
+  #lines = "";
+
+  constructor(role: WorkerRole, node: WorkerNode) {
+    this.number = role.number;
+    this.count = role.addresses.length;
+    this.#role = role;
+    this.#node = node;
+  }
+
+  get others(): readonly Peer[] {
+    return this.#role.addresses.flatMap((address) => this.#node.peers.find(address) ?? []);
+  }
+  /** Whether the node at `host:port` is a worker of this machine. */
+  has(address: string): boolean {
+    return this.#role.addresses.includes(address);
+  }
+  /** This worker has connected to all others, and they to it. */
+  get areLinked(): boolean {
+    return this.others.every(({ up, report }) => up && report !== undefined);
+  }
+
+  shareSettings(settings: readonly string[], isForAll: boolean): Promise<void> {
+    return this.#role.shareSettings(settings, isForAll);
+  }
+
+  startMonitoring(): Promise<void> {
+    this.#isMonitoring = true;
+    return this.#role.setMonitoring(true);
+  }
+  /** To be called a few times per second. */
+  update(): void {
+    if (!this.#isMonitoring || this.#node.gate.hasMonitors) return;
+    this.#isMonitoring = false;
+    this.#role.setMonitoring(false).catch(() => {});
+  }
+  /** Whether other workers need the requests of this one's clients for their monitors. */
+  setMonitored(isMonitored: boolean): void {
+    const { gate } = this.#node;
+    gate.onMonitored = isMonitored ? (line) => this.#collect(line) : undefined;
+    gate.update();
+  }
+  #collect(line: Uint8Array): void {
+    if (this.#lines === "") this.#node.clock.after(MONITORED_MS, () => this.#flush());
+    this.#lines += decodeLatin1(line);
+    if (this.#lines.length > MONITORED_LENGTH_MAX) this.#flush();
+  }
+  #flush(): void {
+    if (this.#lines !== "") this.#role.showMonitored(this.#lines);
+    this.#lines = "";
+  }
+}

@@ -1,0 +1,67 @@
+/** INFO of a machine, from that of its workers: counts and sizes are added, and the rest is the first worker's. */
+import { humanBytes } from "./info.ts";
+
+/** The sections that have figures to add, and the names of those. */
+const addedFigures: Readonly<Record<string, RegExp>> = {
+  Clients: /_clients$/,
+  Memory: /^(?!total_system|.*_(ratio|perc)$)/,
+  Stats: /^(?!.*_(usec|perc|time)$)/,
+  CPU: /./,
+  Dynomite: /^datastore_keys|^process_memory/,
+  Commandstats: /./,
+  Errorstats: /./,
+};
+/** Of these, the highest value counts. */
+const highestFigures = /^latency_|^client_recent_max/;
+
+const isNumber = (text: string) => /^-?\d+(\.\d+)?$/.test(text);
+
+export function mergeInfoTexts(texts: readonly string[]): string {
+  const sections = new Map<string, Map<string, string>>();
+  for (const [index, text] of texts.entries()) {
+    let section = "";
+    for (const line of text.split("\r\n")) {
+      if (line.startsWith("# ")) section = line.slice(2);
+      if (index === 0 && !sections.has(section) && section !== "") sections.set(section, new Map());
+      const [entries, colon] = [sections.get(section), line.indexOf(":")];
+      if (entries === undefined || colon < 0) continue;
+      const [name, value] = [line.slice(0, colon), line.slice(colon + 1)];
+      const before = entries.get(name);
+      const combine = combineOf(section, name);
+      if (combine !== undefined && before !== undefined) entries.set(name, combineValues(before, value, combine));
+      else if (combine !== undefined || index === 0) entries.set(name, value);
+    }
+  }
+  return [...sections].map(([section, entries]) =>
+    `# ${section}\r\n${[...entries.keys()].map((name) => `${name}:${valueOf(name, entries)}\r\n`).join("")}`
+  ).join("\r\n");
+}
+
+type Combine = (a: number, b: number) => number;
+
+function combineOf(section: string, name: string): Combine | undefined {
+  if (highestFigures.test(name)) return Math.max;
+  if (name === "datastore_up") return Math.min;
+  return addedFigures[section]?.test(name) ? (a, b) => a + b : undefined;
+}
+
+/** A value is a number, or has fields: `calls=2,usec=31`. The result has as many decimals as `a`. */
+function combineValues(a: string, b: string, combine: Combine): string {
+  const others = b.split(/[,=]/);
+  let index = 0;
+  return a.replace(/[^,=]+/g, (part) => {
+    const other = others[index++] ?? "";
+    if (!isNumber(part) || !isNumber(other)) return part;
+    return combine(Number(part), Number(other)).toFixed(part.split(".")[1]?.length ?? 0);
+  });
+}
+
+/** Computes anew what follows from other figures. */
+function valueOf(name: string, entries: ReadonlyMap<string, string>): string {
+  const bytes = name.endsWith("_human") ? entries.get(name.slice(0, -"_human".length)) : undefined;
+  if (bytes !== undefined) return humanBytes(Number(bytes));
+  return entries.get(name)!.replace(
+    /^calls=(\d+),usec=(\d+),usec_per_call=[\d.]+/,
+    (_, calls, usec) => `calls=${calls},usec=${usec},usec_per_call=${(usec / (Number(calls) || 1)).toFixed(2)}`,
+  );
+}

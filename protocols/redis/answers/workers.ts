@@ -1,0 +1,126 @@
+/**
+ * The commands about a node and its clients, on a machine with several workers. The worker of the client answers for
+ * itself, sends the command to the other workers, and merges the replies. A worker that is down has nothing to add.
+ */
+import type { ClientView } from "../../../core/client_view.ts";
+import { ByteWriter } from "../../../core/lib/bytes.ts";
+import type { NodeView, WorkersView } from "../../../core/node_view.ts";
+import { After } from "../../../core/protocol.ts";
+import { type Question, waitFor } from "../../../core/question.ts";
+import { Reply, ReplyKind } from "../../../core/reply.ts";
+import type { Request } from "../../../core/request.ts";
+import type { CommandTable } from "../commands/command_table.ts";
+import { buildRequest } from "../wire/build_request.ts";
+import { ReplyFormat, RespWriter } from "../wire/encode.ts";
+import { elementsOf, integerOf, ReplyCursor } from "../wire/reply_cursor.ts";
+import { isError } from "../wire/reply_parser.ts";
+import { Call, type Handler } from "./call.ts";
+import { clientHandlers, FOR_CLIENT } from "./client.ts";
+import { askSettings, configHandlers, ownSettingsIn } from "./config.ts";
+import { askInfo, info } from "./info.ts";
+import { mergeInfoTexts } from "./merged_info.ts";
+import { SLOW_ENTRIES_DEFAULT, slowLogHandlers } from "./slow_log.ts";
+
+/** Writes one reply for those of the workers, of which the first is the own one. `args` are the command's. */
+type Merge = (replies: readonly Reply[], out: RespWriter, args: readonly string[]) => void;
+
+const textOf = (reply: Reply) => new ReplyCursor().begin(reply).text;
+const isGood = ({ kind }: Reply) => kind !== ReplyKind.Error;
+
+/** The first good reply, or else the own error. */
+const anyGood: Merge = (replies, { out }) => {
+  const { bytes, start, end } = replies.find(isGood) ?? replies[0]!;
+  out.copy(bytes, start, end);
+};
+/** An invalid command gets the same error from each worker. */
+const unlessInvalid = (merge: Merge): Merge => (replies, out, args) =>
+  isGood(replies[0]!) ? merge(replies.filter(isGood), out, args) : anyGood([replies[0]!], out, args);
+const sum = unlessInvalid((replies, out) => out.integer(replies.reduce((total, reply) => total + integerOf(reply), 0)));
+
+const newestSlowEntries = unlessInvalid((replies, out, args) => {
+  const entries = replies.flatMap((reply) => {
+    const offsets = elementsOf(reply);
+    return offsets.slice(1).map((end, index) => {
+      const cursor = new ReplyCursor().beginAt(reply.bytes, offsets[index]!);
+      const [id, timestamp] = [Number(cursor.next().text), Number(cursor.next().text)];
+      return { id, timestamp, bytes: reply.bytes.subarray(offsets[index], end) };
+    });
+  }).sort((a, b) => b.timestamp - a.timestamp || b.id - a.id);
+  const count = Number(args[2] ?? SLOW_ENTRIES_DEFAULT);
+  const newest = count < 0 ? entries : entries.slice(0, count);
+  out.array(newest.length);
+  for (const { bytes } of newest) out.out.copy(bytes);
+});
+
+const merges: Readonly<Record<string, Merge>> = {
+  "client|list": unlessInvalid((replies, out) => out.verbatim(replies.map(textOf).join(""))),
+  "client|kill": (replies, out, args) => (args.length === 3 ? anyGood : sum)(replies, out, args),
+  "client|unblock": sum,
+  "client|pause": anyGood,
+  "client|unpause": anyGood,
+  "slowlog|get": newestSlowEntries,
+  "slowlog|len": sum,
+  "slowlog|reset": anyGood,
+  "config|resetstat": anyGood,
+  info: unlessInvalid((replies, out) => out.verbatim(mergeInfoTexts(replies.map(textOf)))),
+};
+
+/** A transaction runs at one worker, and these would miss the others. */
+export function needsAllWorkers(name: string): boolean {
+  return name in merges && name !== "info" || name === "config|set" || name === "monitor";
+}
+
+const handlers: Readonly<Record<string, Handler>> = { ...clientHandlers, ...slowLogHandlers, ...configHandlers, info };
+
+/** See Protocol.ask. Returns undefined if the command concerns this worker alone. */
+export function askWorkers(
+  request: Request,
+  client: ClientView,
+  node: NodeView,
+  workers: WorkersView,
+  table: CommandTable,
+): Question | undefined {
+  const { name } = request.command;
+  const merge = merges[name];
+  if (merge === undefined && name !== "config|set" && name !== "monitor") return undefined;
+  const written = new ByteWriter();
+  const call = new Call(request, client, node, table, new RespWriter(written, ReplyFormat.Resp2));
+  const { args } = call;
+  const ask = name === "info" ? askInfo : name.startsWith("config|") ? askSettings : undefined;
+  const own = ask?.(args, ReplyFormat.Resp2, node, table);
+  const after = own === undefined ? handlers[name]!(call) : undefined;
+  const ownParts = own?.parts ?? [];
+  const ownReply = (replies: readonly Reply[]) => {
+    own?.answer(replies.slice(0, ownParts.length), written);
+    const kind = isError(written.bytes, 0) ? ReplyKind.Error : ReplyKind.Value;
+    return new Reply().set(written.bytes, 0, written.length, kind);
+  };
+  if (merge === undefined) {
+    return {
+      relayed: own?.relayed,
+      parts: ownParts,
+      answer(replies, out) {
+        const reply = ownReply(replies);
+        const answer = (_: unknown, out: ByteWriter) => out.copy(reply.bytes, 0, reply.end);
+        if (!isGood(reply)) return answer(replies, out);
+        const done = name === "monitor" ? workers.startMonitoring() : workers.shareSettings(ownSettingsIn(args), true);
+        return { parts: [waitFor(done, buildRequest(table.unknown))], answer };
+      },
+    };
+  }
+  const words = Array.from({ length: request.argCount }, (_, index) => request.arg(index));
+  const relayed = name === "client|unblock"
+    ? buildRequest(request.command, ...words.slice(0, 3), words[3] ?? "timeout", FOR_CLIENT)
+    : buildRequest(request.command, ...words);
+  // Only the reply to CLIENT KILL with an address can be an error here, and good at another worker.
+  const isInvalid = own === undefined && name !== "client|kill" && isError(written.bytes, 0);
+  const others = isInvalid ? [] : workers.others;
+  return {
+    parts: [...ownParts, ...others.map((via) => ({ request: relayed, isLocal: true, via }))],
+    answer(replies, out) {
+      const all = [ownReply(replies), ...replies.slice(ownParts.length)];
+      merge(all, new RespWriter(out, client.session.replyFormat), args);
+      if (after === After.Close) client.drain?.();
+    },
+  };
+}

@@ -1,0 +1,233 @@
+/** The option workers on one machine: several processes that clients and operators see as one node. */
+import { assert, assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
+import { defaultConf, startNode } from "../../mod.ts";
+import { freePorts, Machine } from "../support/machine.ts";
+import { until } from "../support/program.ts";
+import { parseMetrics, valueOf } from "../support/prometheus_text.ts";
+import { startRedis, testWith } from "../support/real_servers.ts";
+import { type Arg, RespClient } from "../support/resp_client.ts";
+
+const ignore = Deno.build.os !== "linux";
+const keys = Array.from({ length: 200 }, (_, i) => `key${i}`);
+
+async function textOf(client: RespClient, ...args: Arg[]): Promise<string> {
+  return (await client.call(...args)).text;
+}
+async function figureOf(client: RespClient, name: string): Promise<number> {
+  return Number(new RegExp(`^${name}:(\\d+)`, "m").exec(await textOf(client, "INFO", "all"))![1]);
+}
+async function setting(client: RespClient, name: string): Promise<string> {
+  return (await client.call("CONFIG", "GET", name)).items![1]!.text;
+}
+/** Sets each key to its name. */
+async function fill(client: RespClient): Promise<void> {
+  const replies = await client.pipeline(keys.map((key) => ["SET", key, key]));
+  assertEquals(new Set(replies.map(({ text }) => text)), new Set(["OK"]));
+}
+async function assertFilled(client: RespClient): Promise<void> {
+  assertEquals((await client.call("MGET", ...keys)).items?.map(({ text }) => text), keys);
+}
+function isRunning(pid: number): boolean {
+  try {
+    return !/\) Z /.test(Deno.readTextFileSync(`/proc/${pid}/stat`));
+  } catch {
+    return false;
+  }
+}
+
+Deno.test("two workers are one node", { ignore }, async (t) => {
+  await using machine = new Machine();
+  const options = { workers: 2, servers: "embedded:node.db", data_store_maxmemory: "100mb", client_connections: 500 };
+  await machine.start(options);
+  assertStringIncludes(machine.program!.banner, "  workers  2\n");
+  using one = await machine.connect(1);
+  using two = await machine.connect(2, 3);
+  const metrics = async () => parseMetrics((await machine.get("/metrics")).text);
+
+  await t.step("each has a part of the keys, and serves all", async () => {
+    await fill(one);
+    await assertFilled(two);
+    assertEquals(await textOf(two, "DBSIZE"), "200");
+    for (const worker of [1, 2]) {
+      const { write_requests } = JSON.parse((await machine.get(`/info?worker=${worker}`)).text).dyn_o_mite.embedded;
+      assert(write_requests > 60 && write_requests < 140, `worker ${worker} got ${write_requests} writes`);
+    }
+  });
+
+  await t.step("INFO and the stats port add their figures", async () => {
+    assertEquals(await figureOf(two, "process_id"), machine.program!.pid);
+    assertEquals(await figureOf(one, "datastore_keys"), 200);
+    assertEquals(await figureOf(one, "maxmemory"), 100 * 2 ** 20);
+    assertEquals(await figureOf(one, "maxclients"), 500);
+    assertEquals(await figureOf(one, "connected_clients"), 2);
+    assertMatch(await textOf(two, "INFO", "all"), /\ndb0:keys=200,[^]*\ncmdstat_set:calls=200,/);
+    assertEquals(JSON.parse((await machine.get("/info")).text).dyn_o_mite.embedded.write_requests, 200);
+    assertEquals(valueOf(await metrics(), "dynomite_client_connections"), 2);
+    assertEquals((await machine.get("/readyz")).status, 200);
+    assertStringIncludes((await machine.get("/ui")).text, "<html");
+    assertEquals((await machine.get("/nothing")).status, 404);
+    assertEquals((await machine.get("/info?worker=3")).text, 'worker: expected an integer from 1 to 2, got "3"\n');
+  });
+
+  await t.step("CLIENT reaches the clients of both", async () => {
+    const ids = [await textOf(one, "CLIENT", "ID"), await textOf(two, "CLIENT", "ID")];
+    assert(ids[0] !== ids[1]);
+    for (const client of [one, two]) {
+      const listed = [...(await textOf(client, "CLIENT", "LIST")).matchAll(/\bid=(\d+)/g)].map(([, id]) => id);
+      assertEquals(listed.sort(), ids.toSorted());
+    }
+    using victim = await machine.connect(2);
+    const id = await textOf(victim, "CLIENT", "ID");
+    await victim.sendAll([["BLPOP", "nothing", 0]]);
+    await until("it is unblocked", async () => await textOf(one, "CLIENT", "UNBLOCK", id, "ERROR") === "1");
+    assertMatch((await victim.replies(1))[0]!.text, /^UNBLOCKED/);
+    assertEquals(await textOf(one, "CLIENT", "KILL", "ID", id), "1");
+    await assertRejects(() => victim.call("PING"));
+    assertEquals(await textOf(one, "CLIENT", "KILL", "127.0.0.1:1"), "ERR No such client");
+    using own = await machine.connect();
+    assertEquals(await textOf(own, "CLIENT", "KILL", "ID", await textOf(own, "CLIENT", "ID"), "SKIPME", "no"), "1");
+    await assertRejects(() => own.call("PING"));
+  });
+
+  await t.step("MONITOR, SLOWLOG and CONFIG SET concern both", async () => {
+    using monitor = await machine.connect(1);
+    assertEquals(await textOf(monitor, "MONITOR"), "OK");
+    assertEquals(await textOf(one, "CONFIG", "SET", "slowlog-log-slower-than", 0, "maxmemory", "64mb"), "OK");
+    await two.call("SET", "seen", "by all");
+    assertMatch((await monitor.replies(1))[0]!.text, /"SET" "seen" "by all"$/);
+    const entries = (await one.call("SLOWLOG", "GET", -1)).items!;
+    assert(entries.some(({ items }) => items![3]!.items![1]?.text === "seen"));
+    assertStringIncludes((await machine.get("/slowlog")).text, '"by all"');
+    assertEquals(await setting(two, "maxmemory"), String(64 * 2 ** 20));
+    assertEquals(await figureOf(two, "maxmemory"), 64 * 2 ** 20);
+  });
+
+  await t.step("what can't reach both is refused", async () => {
+    const [, queued, done] = await one.pipeline([["MULTI"], ["CLIENT", "PAUSE", 1], ["EXEC"]]);
+    assertEquals(queued!.text, "ERR CLIENT PAUSE: not allowed inside a transaction, because it concerns all workers");
+    assertMatch(done!.text, /^EXECABORT/);
+    assertStringIncludes(await textOf(one, "CLIENT", "TRACKING", "ON", "REDIRECT", 1), "REDIRECT requires workers: 1");
+  });
+
+  await t.step("a killed worker comes back with its keys and all changes; other clients stay", async () => {
+    assertEquals((await machine.get("/set_consistency/read/dc_quorum")).status, 200);
+    const writes = async () => valueOf(await metrics(), "dynomite_server_write_requests_total")!;
+    const before = await writes();
+    await machine.killWorker(2);
+    await assertRejects(() => two.call("PING"));
+    await until("worker 1 reaches worker 2", async () => (await one.call("MGET", ...keys)).type === "*");
+    await assertFilled(one);
+    using again = await machine.connect(2);
+    assertEquals(await setting(again, "slowlog-log-slower-than"), "0");
+    assertEquals(await setting(again, "maxmemory"), String(64 * 2 ** 20));
+    assertEquals(await setting(again, "read_consistency"), "dc_quorum");
+    assertEquals(await writes(), before);
+    assertEquals(valueOf(await metrics(), "dynomite_worker_restarts_total", { worker: "2" }), 1);
+    assertStringIncludes(machine.log, "worker 2 ended with SIGKILL; starting it again");
+  });
+
+  await t.step("another node can't join the port", async () => {
+    await using other = new Machine();
+    const { code, stderr } = await other.run({ workers: 2, listen: `127.0.0.1:${machine.port}` });
+    assertEquals([code, stderr], [
+      1,
+      `dynomite: failed to start: listen 127.0.0.1:${machine.port}: address already in use\n`,
+    ]);
+  });
+
+  await t.step("SIGTERM stops all", async () => {
+    assertEquals((await machine.stop()).code, 0);
+    assertEquals([1, 2].flatMap((worker) => machine.pidsOf(worker)).filter(isRunning), []);
+  });
+});
+
+Deno.test("the data is divided anew for another number of workers", { ignore }, async () => {
+  await using machine = new Machine();
+  const servers = "embedded:node.db";
+  const library =
+    "#!lua name=lib\nredis.register_function('get', function(keys) return redis.call('GET', keys[1]) end)";
+  const expiry = "99999999999999";
+  await machine.start({ servers });
+  {
+    using client = await machine.connect();
+    await fill(client);
+    await client.pipeline([
+      ["FUNCTION", "LOAD", library],
+      ["SELECT", 3],
+      ["RPUSH", "list", "a", "b"],
+      ["PEXPIREAT", "list", expiry],
+      ["XADD", "stream", "5-1", "field", "value"],
+    ]);
+  }
+  for (const workers of [3, 2, 1]) {
+    await machine.stop("SIGKILL");
+    if (workers === 1) {
+      const server = { kind: "embedded", path: `${machine.folder}/node.db`, name: "embedded" } as const;
+      await assertRejects(() => startNode({ ...defaultConf(), server }), Error, "workers have its data");
+    }
+    // What a kill during an earlier attempt leaves.
+    Deno.mkdirSync(`${machine.folder}/node.db-workers/${4 - workers}`, { recursive: true });
+    Deno.writeTextFileSync(`${machine.folder}/node.db-workers/${4 - workers}/1.db`, "incomplete");
+    await machine.start({ servers, workers });
+    assertStringIncludes(machine.program!.banner, ", 202 keys");
+    using client = await machine.connect();
+    await assertFilled(client);
+    const replies = await client.pipeline([
+      ...keys.slice(0, 20).map((key) => ["FCALL", "get", 1, key]),
+      ["SELECT", 3],
+      ["LINDEX", "list", 1],
+      ["PEXPIRETIME", "list"],
+      ["XLEN", "stream"],
+    ]);
+    assertEquals(replies.map(({ text }) => text), [...keys.slice(0, 20), "OK", "b", expiry, "1"]);
+  }
+  assertEquals([...Deno.readDirSync(`${machine.folder}/node.db-workers`)].map(({ name }) => name), ["lock"]);
+});
+
+Deno.test("a daemon with workers has one pid, and each worker a port for cluster clients", { ignore }, async () => {
+  await using machine = new Machine();
+  const port = freePorts(3);
+  const options = {
+    listen: `127.0.0.1:${port}`,
+    redis_cluster: true,
+    redis_cluster_port_offset: 1,
+    hash: "redis_slots",
+  };
+  const { code, stdout } = await machine.run({ ...options, workers: 2 }, "-d", "-p", "pid");
+  assertEquals(code, 0);
+  const pid = Number(Deno.readTextFileSync(`${machine.folder}/pid`));
+  try {
+    assertStringIncludes(stdout, `cluster  127.0.0.1:${port + 1}-${port + 2},`);
+    using client = await RespClient.connect(port);
+    await until("both workers have slots", async () => {
+      const ranges = (await client.call("CLUSTER", "SLOTS")).items ?? [];
+      const described = ranges.map(({ items }) =>
+        `${items![0]!.text}-${items![1]!.text} ${items![2]!.items![1]!.text}`
+      );
+      return described.join() === `0-8191 ${port + 2},8192-16383 ${port + 1}`;
+    });
+  } finally {
+    Deno.kill(pid, "SIGTERM");
+    await until("all have ended", () => ![pid, ...machine.pidsOf(1), ...machine.pidsOf(2)].some(isRunning));
+  }
+});
+
+if (!ignore) {
+  testWith(["redis-server"], "each worker has its own Redis server", async () => {
+    await using first = await startRedis();
+    await using second = await startRedis();
+    await using machine = new Machine();
+    await machine.start({ workers: 2, servers: `[127.0.0.1:${first.port}:1, 127.0.0.1:${second.port}:1]` });
+    using client = await machine.connect();
+    await until("both servers are connected", async () => await textOf(client, "DBSIZE") === "0");
+    await fill(client);
+    await assertFilled(client);
+    using direct = await RespClient.connect(second.port);
+    const count = Number(await textOf(direct, "DBSIZE"));
+    assert(count > 60 && count < 140, `the second server has ${count} keys`);
+  });
+}
+
+Deno.test("startNode() refuses several workers", async () => {
+  await assertRejects(() => startNode({ ...defaultConf(), workers: 2 }), Error, "workers: expected 1");
+});
