@@ -15,7 +15,7 @@ ARG TARGETARCH
 ARG DYNOMITE_COMMIT
 RUN deno task compile /out/dynomite "linux-$(echo "$TARGETARCH" | sed s/amd64/x64/)" && mkdir /out/data
 
-FROM gcr.io/distroless/cc-debian12:nonroot
+FROM gcr.io/distroless/cc-debian13:nonroot
 LABEL org.opencontainers.image.title="dynomite" \
   org.opencontainers.image.description="Replication across racks and datacenters for Redis, Memcached or an embedded engine" \
   org.opencontainers.image.licenses="Apache-2.0"

@@ -8,11 +8,12 @@ import {
   type Transport,
 } from "../system/transport.ts";
 
-/** Always there, on every system but Windows. */
-const EMPTY_FILE = "/dev/null";
+/** A descriptor is held by opening the first of these that exists: a small root file system may have no devices. */
+const HELD_PATHS = ["/dev/null", "/"];
 
 export class DenoTransport implements Transport {
-  #mayHold: boolean | undefined;
+  /** Null if there is none. */
+  #heldPath: string | null | undefined;
 
   /** `isShared`: other processes listen on the same port. */
   listen(address: Address, options: { readonly backlog?: number; readonly isShared?: boolean } = {}): Listener {
@@ -46,10 +47,21 @@ export class DenoTransport implements Transport {
   }
 
   holdDescriptor(): Descriptor | undefined {
-    // Without the permission, Deno would ask the user.
-    this.#mayHold ??= Deno.build.os !== "windows" &&
-      Deno.permissions.querySync({ name: "read", path: EMPTY_FILE }).state === "granted";
-    return this.#mayHold ? Deno.openSync(EMPTY_FILE) : undefined;
+    if (this.#heldPath === undefined) this.#heldPath = HELD_PATHS.find(canOpen) ?? null;
+    return this.#heldPath === null ? undefined : Deno.openSync(this.#heldPath);
+  }
+}
+
+function canOpen(path: string): boolean {
+  // Without the permission, Deno would ask the user.
+  if (Deno.build.os === "windows" || Deno.permissions.querySync({ name: "read", path }).state !== "granted") {
+    return false;
+  }
+  try {
+    Deno.openSync(path).close();
+    return true;
+  } catch {
+    return false;
   }
 }
 

@@ -39,6 +39,8 @@ Deno.test({
       assertEquals(end.code, 0);
       assertStringIncludes(end.stderr, '"level":"notice"');
     }
+    // Some container engines and jails have no devices.
+    await Deno.remove(root.at("/dev"), { recursive: true });
     await using _again = await Program.start(plan.command, "/", [], launch);
     using client = await RespClient.connect(port);
     assertEquals((await client.call("GET", "city")).text, "Lisbon");

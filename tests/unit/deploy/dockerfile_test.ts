@@ -14,7 +14,7 @@ const plan = readDockerfile(dockerfile);
 Deno.test("the Dockerfile is valid, and its base images have a version", () => {
   assertEquals(validate(dockerfile).map(({ message }) => message), []);
   assertEquals(validate("FROM a\nCOPPY b c\n").length, 1);
-  assertEquals(plan.from.at(-1), "gcr.io/distroless/cc-debian12:nonroot");
+  assertEquals(plan.from.at(-1), "gcr.io/distroless/cc-debian13:nonroot");
   for (const image of plan.from) assert(/:[\w.-]+$/.test(image) && !image.endsWith(":latest"), image);
 });
 
