@@ -1,5 +1,6 @@
 /** The files of the embedded engine: what is found after a crash, and how damage is told from an incomplete write. */
 import { assert, assertEquals, assertStringIncludes, assertThrows } from "@std/assert";
+import { crc32 } from "node:zlib";
 import { encode } from "../../core/lib/bytes.ts";
 import { ChangeBuffer } from "../../core/storage/embedded/file/change_buffer.ts";
 import { DataFile, type Synchronous } from "../../core/storage/embedded/file/data_file.ts";
@@ -138,6 +139,10 @@ Deno.test("DataFile refuses files that are damaged, missing, in use, of another 
     header[8] = 9;
     Deno.writeFileSync(path, header);
     assertThrows(() => open(path), Error, "expected version 2 or lower, got 9");
+    header[8] = 1;
+    new DataView(header.buffer).setUint32(26, crc32(header.subarray(0, 26)), true);
+    Deno.writeFileSync(path, header);
+    assertThrows(() => open(path), Error, "it was written by a development build");
     Deno.writeTextFileSync(path, "a text that belongs to another program");
     assertThrows(() => open(path), Error, "it is not a data file of this program");
   });

@@ -47,10 +47,13 @@ export class AllocatedFile {
   }
 
   /**
-   * Returns false if another process has locked the file. The lock ends with the process, or when the file is closed.
+   * Returns false if another process has locked the file; older runtimes, such as Deno 2.6, can only wait for it. The
+   * lock ends with the process, or when the file is closed.
    */
   tryLock(): boolean {
-    return this.#file.tryLockSync(true);
+    if (typeof this.#file.tryLockSync === "function") return this.#file.tryLockSync(true);
+    this.#file.lockSync(true);
+    return true;
   }
   close(): void {
     this.#file.close();

@@ -17,6 +17,10 @@ const MAGIC = encode("DynoData");
 export const FORMAT_VERSION = 2;
 const HEADER_BYTES = 37;
 const CHECKSUM_AT = HEADER_BYTES - 4;
+/** Some development builds wrote a header without `keys`. */
+const UNRELEASED_CHECKSUM_AT = 26;
+const UNRELEASED = "it was written by a development build, in a format that was never released: start that build " +
+  "with it, and copy the data from there";
 /** The size of the head in front of a batch's changes. */
 export const BATCH_HEAD_BYTES = 22;
 const READ_BYTES = 4 << 20;
@@ -109,8 +113,9 @@ export class Segment {
       }
       const version = readLength(header, 8);
       if (version > FORMAT_VERSION) throw new Error(`expected version ${FORMAT_VERSION} or lower, got ${version}`);
-      const checksum = crc32(header.subarray(0, CHECKSUM_AT));
-      if (length < HEADER_BYTES || readLength(header, CHECKSUM_AT) !== checksum) throw damage(path, 0);
+      if (length < HEADER_BYTES || !hasChecksum(header, CHECKSUM_AT)) {
+        throw hasChecksum(header, UNRELEASED_CHECKSUM_AT) ? new Error(UNRELEASED) : damage(path, 0);
+      }
       const segment = new Segment(path, file, readFixed(header, 12), readFixed(header, 19), readFixed(header, 26));
       segment.version = version;
       return segment;
@@ -297,4 +302,8 @@ function readInto(file: Deno.FsFile, bytes: Uint8Array, offset: number): number 
 }
 function writeAll(file: Deno.FsFile, bytes: Uint8Array): void {
   for (let offset = 0; offset < bytes.length;) offset += file.writeSync(offset === 0 ? bytes : bytes.subarray(offset));
+}
+
+function hasChecksum(header: Uint8Array, offset: number): boolean {
+  return readLength(header, offset) === crc32(header.subarray(0, offset));
 }
