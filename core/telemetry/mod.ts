@@ -41,9 +41,11 @@ class OpenTelemetryTrace implements RequestTrace {
   readonly #tracer: OpenTelemetryTracer;
   readonly #span: Span;
   readonly #context: Context;
+  readonly #protocol: string;
 
   constructor(tracer: OpenTelemetryTracer, { command, protocol, bytes, client }: TracedRequest, resource: Attributes) {
     this.#tracer = tracer;
+    this.#protocol = protocol;
     const attributes = {
       "db.system.name": protocol,
       "db.operation.name": command,
@@ -57,6 +59,7 @@ class OpenTelemetryTrace implements RequestTrace {
 
   startHop({ kind, address, rack, datacenter }: Hop): HopTrace {
     const attributes = {
+      "db.system.name": this.#protocol,
       "dynomite.hop": kind,
       "dynomite.rack": rack,
       "dynomite.datacenter": datacenter,

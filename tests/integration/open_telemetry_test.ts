@@ -91,6 +91,7 @@ Deno.test("a traced request is exported as a span, with a child span for each re
     const hops = childrenOf(set).toSorted((a, b) => a.name < b.name ? -1 : 1);
     assertEquals(hops.map(({ name, kind }) => [name, kind]), [["engine", 3], ["peer", 3]]);
     assertEquals(attributesOf(hops[0]!), {
+      "db.system.name": "redis",
       "dynomite.hop": "engine",
       "dynomite.rack": "localrack",
       "dynomite.datacenter": "localdc",
