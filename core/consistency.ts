@@ -12,6 +12,7 @@
  * at least one replica that acknowledged the last quorum write (Gifford, "Weighted voting for replicated data", 1979).
  */
 export const Consistency = { One: 0, Quorum: 1, SafeQuorum: 2, EachSafeQuorum: 3 } as const;
+/** A consistency level. */
 export type Consistency = typeof Consistency[keyof typeof Consistency];
 
 /** The levels of a node. A client's own level overrides them. */

@@ -27,8 +27,11 @@ export interface DataStore extends Replica {
   start(): Promise<void>;
   /** Every request in flight gets its reply or failure before this settles. */
   close(): Promise<void>;
+  /** Counters of its requests and connections. */
   readonly stats: DatastoreStats;
+  /** Histograms of its latency and queues. */
   readonly hop: HopStats;
+  /** The requests that have no reply yet. */
   queues(): QueueGauges;
   /** Multiplies the configured timeout by `factor`. The embedded engine has no timeout. */
   scaleTimeout?(factor: number): void;

@@ -7,7 +7,6 @@ import {
   boolean,
   fallback,
   type GenericSchema,
-  type InferOutput,
   integer,
   nullable,
   number,
@@ -19,13 +18,53 @@ import {
   string,
   transform,
 } from "valibot";
+import type { DatacenterLink } from "./datacenter_status.ts";
 import { decode, encode } from "./lib/bytes.ts";
+
+export interface NodeReport {
+  /** The datacenter, the rack and one of its tokens tell the node from all others in the ring. */
+  readonly datacenter: string;
+  readonly rack: string;
+  readonly token: number;
+  /** How it maps keys to tokens. All nodes need the same: `hash: murmur, hash_tag: {}`. */
+  readonly hashing: string;
+  /** The machines that it knows to have several workers. All nodes need the same. */
+  readonly workers?: string | undefined;
+  /** True for the first report on a connection. */
+  readonly isFirst: boolean;
+  /** How many keys its datastore has; null if it doesn't know. */
+  readonly keys: number | null;
+  /** Requests and errors of its clients per second, and their latency in microseconds. Null in its first seconds. */
+  readonly requests: number | null;
+  readonly errors: number | null;
+  readonly p99: number | null;
+  /** Its links to datacenters that are, or were, cut off. */
+  readonly links: readonly DatacenterLink[];
+  /** A digest that is equal at nodes with the same users (node/shared_users.ts). Undefined: it doesn't share them. */
+  readonly users?: string | undefined;
+  /** Where its clients connect. Without a host, that of its port for nodes. */
+  readonly clients?: ReportedClientPorts | undefined;
+}
+
+/** The ports without and with TLS; null for none. */
+interface PortPair {
+  readonly plain: number | null;
+  readonly tls: number | null;
+}
+
+export interface ReportedClientPorts extends PortPair {
+  readonly host: string | null;
+  readonly tlsHost: string | null;
+  /** The ports for clients of Redis Cluster, on the same hosts. Undefined without the option redis_cluster. */
+  readonly cluster?: PortPair | undefined;
+  /** It serves all requests. A node sends a report when that changes. */
+  readonly isReady: boolean;
+}
 
 // The other node may be of another version, so a field that is missing or invalid has a fallback.
 const orNull = <S extends GenericSchema>(schema: S) => fallback(nullable(schema), () => null);
 const orUndefined = <S extends GenericSchema>(schema: S) => fallback(optional(schema), undefined);
 
-/** The ports without and with TLS; null for none. */
 const portPair = object({ plain: orNull(pipe(number(), integer())), tls: orNull(pipe(number(), integer())) });
 const host = nullable(pipe(string(), regex(/^\S+$/)));
 const clientPorts = pipe(
@@ -33,15 +72,12 @@ const clientPorts = pipe(
     ...portPair.entries,
     host: fallback(host, null),
     tlsHost: fallback(optional(host), (given) => given?.value === undefined ? undefined : null),
-    /** The ports for clients of Redis Cluster, on the same hosts. Undefined without the option redis_cluster. */
     cluster: orUndefined(portPair),
-    /** It serves all requests. A node sends a report when that changes. */
     isReady: fallback(boolean(), true),
   }),
   transform(({ tlsHost, ...ports }) => ({ ...ports, tlsHost: tlsHost === undefined ? ports.host : tlsHost })),
 );
 
-/** A `DatacenterLink`. */
 const link = object({
   datacenter: string(),
   silentMs: number(),
@@ -56,32 +92,20 @@ const link = object({
 });
 
 const report = object({
-  /** The datacenter, the rack and one of its tokens tell the node from all others in the ring. */
   datacenter: string(),
   rack: string(),
   token: number(),
-  /** How it maps keys to tokens. All nodes need the same: `hash: murmur, hash_tag: {}`. */
   hashing: fallback(string(), ""),
-  /** The machines that it knows to have several workers. All nodes need the same. */
   workers: orUndefined(string()),
-  /** True for the first report on a connection. */
   isFirst: fallback(boolean(), false),
-  /** How many keys its datastore has; null if it doesn't know. */
   keys: orNull(number()),
-  /** Requests and errors of its clients per second, and their latency in microseconds. Null in its first seconds. */
   requests: orNull(number()),
   errors: orNull(number()),
   p99: orNull(number()),
-  /** Its links to datacenters that are, or were, cut off. */
   links: fallback(pipe(array(orUndefined(link)), transform((links) => links.filter((one) => one !== undefined))), []),
-  /** A digest that is equal at nodes with the same users (node/shared_users.ts). Undefined: it doesn't share them. */
   users: orUndefined(string()),
-  /** Where its clients connect. Without a host, that of its port for nodes. */
   clients: orUndefined(clientPorts),
 });
-
-export type NodeReport = InferOutput<typeof report>;
-export type ReportedClientPorts = InferOutput<typeof clientPorts>;
 
 /** The options by which a node maps keys to tokens, for `NodeReport.hashing`. */
 export function describeHashing(

@@ -33,7 +33,10 @@ function row(code: number, refuses: Kinds, avoid: Kinds, defersWrites = false): 
   return { code, refuses, avoid, defersWrites };
 }
 
-export const nodeStates = {
+/** The state of a node; core/admin/README.md says what each one allows. */
+export type NodeState = "JOINING" | "NORMAL" | "STANDBY" | "WRITES_ONLY" | "RESUMING" | "DOWN" | "LEAVING";
+
+export const nodeStates: Readonly<Record<NodeState, StateRow>> = {
   /** It is still connecting to the other nodes, so what it forwards may not reach all of them. */
   JOINING: row(7, Kinds.None, Kinds.All),
   NORMAL: row(4, Kinds.None, Kinds.None),
@@ -44,8 +47,7 @@ export const nodeStates = {
   DOWN: row(8, Kinds.All, Kinds.All),
   /** It is no longer in the rings of the other nodes, and serves until it is stopped. */
   LEAVING: row(6, Kinds.None, Kinds.All),
-} as const satisfies Readonly<Record<string, StateRow>>;
-export type NodeState = keyof typeof nodeStates;
+};
 
 /** States that an operator can set, by their names in `/state/<name>`. */
 export const stateByPath: Readonly<Record<string, NodeState>> = {

@@ -4,6 +4,7 @@ export interface OutputLimit {
   readonly hardBytes: number;
   /** A client is closed if it has had more unread bytes than this for `softSeconds`. */
   readonly softBytes: number;
+  /** How long a client may stay above the soft limit. */
   readonly softSeconds: number;
 }
 

@@ -21,6 +21,8 @@ export const SendFlags = {
 /**
  * Runs requests for a token range: a remote peer, or the local data store. The planner reads `up` before it chooses; a
  * request sent to a replica that isn't up fails at once.
+ *
+ * @internal
  */
 export interface Replica {
   /** Its name in logs and errors: `127.0.0.1:6379`, `embedded`. */

@@ -166,6 +166,7 @@ export type StatsGroup =
   | ("get" | "set" | "del" | "incr_decr" | "keys" | "mget" | "scan" | "sort" | "lreqm" | "sunion" | "ping")
   | ("lists" | "sets" | "hashes" | "sortedsets");
 
+/** @internal */
 export class Request {
   command: Command;
   /** Borrowed. The frame is `bytes[start, end)`. */

@@ -2,13 +2,14 @@
  * Traces of single requests, in OpenTelemetry's model: one span for the client's request, and a child span for each
  * attempt at a replica. core/telemetry/ exports them. Only sampled requests are traced, so these calls may allocate.
  */
-import type { FailureKind } from "./reply.ts";
 
+/** A client's request that was sampled. */
 export interface TracedRequest {
   /** `GET`, `CONFIG GET` */
   readonly command: string;
   /** `redis` or `memcached` */
   readonly protocol: string;
+  /** The size of the request. */
   readonly bytes: number;
   /** `host:port` */
   readonly client: string;
@@ -16,21 +17,38 @@ export interface TracedRequest {
 
 /** The replica that an attempt is sent to. */
 export interface Hop {
+  /** This node's datastore, a node of this datacenter, or one of another. */
   readonly kind: "engine" | "peer" | "remote_peer";
   /** `host:port`, or the datastore's name. */
   readonly address: string;
+  /** The rack of the replica. */
   readonly rack: string;
+  /** The datacenter of the replica. */
   readonly datacenter: string;
 }
 
 /** A good reply, an error reply of the datastore, or no reply. */
-export type HopOutcome = "ok" | "error" | keyof typeof FailureKind;
+export type HopOutcome =
+  | "ok"
+  | "error"
+  | "NotConnected"
+  | "Disconnected"
+  | "Timeout"
+  | "Overloaded"
+  | "NoQuorum"
+  | "State"
+  | "Keys"
+  | "Storage"
+  | "Deferred"
+  | "Unavailable";
 
+/** The span of an attempt at a replica. */
 export interface HopTrace {
   /** Called once. `reason` is given unless the outcome is `ok`. */
   end(outcome: HopOutcome, reason?: string): void;
 }
 
+/** The span of a client's request. */
 export interface RequestTrace {
   /** Starts an attempt. Several can run at a time, and some end after the request. */
   startHop(hop: Hop): HopTrace;
@@ -38,8 +56,10 @@ export interface RequestTrace {
   end(error: string | undefined): void;
 }
 
+/** Gets the sampled requests (`trace_sample_every`). */
 export interface Tracer {
   /** False if traces are discarded because no exporter is configured. */
   readonly records: boolean;
+  /** Called when the request is submitted. */
   start(request: TracedRequest): RequestTrace;
 }

@@ -71,12 +71,12 @@ export class Plan {
   /** One and Several: `SendFlags` for every replica. */
   flags = 0;
   /** Several. */
-  readonly several = new ReplicaPlan();
+  readonly several: ReplicaPlan = new ReplicaPlan();
   /** Several: the client gets its reply when all racks of this datacenter have replied. */
   awaitsLocal = false;
   /** Split: the keys, the part that each belongs to, and the replica set of each part. */
-  readonly keys = new KeyList();
-  partOf = new Int32Array(16);
+  readonly keys: KeyList = new KeyList();
+  partOf: Int32Array<ArrayBuffer> = new Int32Array(16);
   readonly replicaSets: ReplicaSet[] = [];
   scan: ScanStep | undefined;
   /** Latest. Scan: the node, if its replica sets have logs. */

@@ -111,7 +111,11 @@ export interface KeyRange {
   owns(key: Uint8Array): boolean;
 }
 
-/** The datastore of a node, as far as replicas share it. */
+/**
+ * The datastore of a node, as far as replicas share it.
+ *
+ * @internal
+ */
 export interface LogDatastore extends DatastoreStatus {
   /** Set by the node. A datastore that answers later calls it before its answers, and when its status has changed. */
   onAnswers?: (() => void) | undefined;

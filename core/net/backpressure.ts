@@ -66,7 +66,7 @@ export class Backpressure {
   readonly peerReplies: Budget;
   /** Not part of `limitBytes`. */
   readonly deferredReplies: ReplyBudget;
-  readonly eviction = new Eviction();
+  readonly eviction: Eviction = new Eviction();
   /** Clients' next requests wait. To be changed with `pauseClients`. */
   hasPausedClients = false;
   /** Set by a busy link that gets a request. To be reset before requests are submitted. */

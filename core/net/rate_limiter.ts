@@ -10,7 +10,7 @@ import type { Budget } from "./budget.ts";
 
 export class RateLimiter {
   /** Requests that wait, in order. After `take` returned false, write the request here and call `delay`. */
-  readonly delayed = new ByteWriter();
+  readonly delayed: ByteWriter = new ByteWriter();
   readonly #ratePerSecond: number;
   readonly #budget: Budget;
   /** Where each request ends in `delayed`. */

@@ -8,13 +8,13 @@ const BUFFER_BYTES_MAX = 1024 * 1024;
 const IDLE_COUNT_MAX = 4096;
 
 export class RequestBatch {
-  readonly out = new ByteWriter(4096);
+  readonly out: ByteWriter = new ByteWriter(4096);
   /** Replies that are expected. */
   count = 0;
   /** The sink of each reply. */
   readonly sinks: ReplySink[] = [];
-  targets = new Int32Array(64);
-  areWrites = new Uint8Array(64);
+  targets: Int32Array<ArrayBuffer> = new Int32Array(64);
+  areWrites: Uint8Array<ArrayBuffer> = new Uint8Array(64);
 
   /** A request was written to `out`. `sink` gets `replyCount` replies, each with `target`. */
   add(isWrite: boolean, sink: ReplySink, target: number, replyCount = 1): void {

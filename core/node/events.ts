@@ -6,6 +6,7 @@ import { type Logger, messageOf } from "../system/logger.ts";
 import type { NodeState } from "../node_state.ts";
 import { addressOf } from "../system/transport.ts";
 
+/** Something that has happened to a node or its cluster. */
 export type NodeEvent =
   /** The ring changed. `nodes` has the addresses (`host:port`) of all its nodes, this one included. */
   | { readonly type: "ring"; readonly version: number; readonly nodes: readonly string[] }

@@ -10,7 +10,11 @@ import type { Transport } from "../system/transport.ts";
 const MONITORED_MS = 5;
 const MONITORED_LENGTH_MAX = 64 * 1024;
 
-/** What a worker gets from its process. */
+/**
+ * What a worker gets from its process.
+ *
+ * @internal
+ */
 export interface WorkerRole {
   /** From 1. */
   readonly number: number;

@@ -20,7 +20,7 @@ export class Channel {
   readonly name: Uint8Array;
   readonly hash: number;
   /** The subscribers in the order of their subscriptions. Never empty. */
-  readonly subscribers = new Set<Subscriber>();
+  readonly subscribers: Set<Subscriber> = new Set();
   /** The next one with the same hash. */
   next: Channel | undefined;
 
@@ -42,7 +42,7 @@ export class Pattern extends Channel {
 
 /** All channels of one kind. */
 export class ChannelTable<C extends Channel = Channel> {
-  readonly all = new Set<C>();
+  readonly all: Set<C> = new Set();
   readonly #create: (name: Uint8Array, hash: number) => C;
   readonly #byHash = new Map<number, C>();
 

@@ -75,7 +75,7 @@ export class RunningLogs implements LogNode, Flushable {
   readonly rules: LogRules;
   readonly random: Random;
   readonly timestamps: HybridClock;
-  readonly copyPace = new CopyPace(COPY_RATE);
+  readonly copyPace: CopyPace = new CopyPace(COPY_RATE);
   readonly keys: KeyNames;
   readonly counters: LogCounters = createCounters();
   readonly origin: number;

@@ -19,10 +19,15 @@ import { Ring } from "./ring.ts";
 
 /** A node as the configuration, a seeds provider or gossip describes it. */
 export interface NodeDescription {
+  /** Its name in statistics. */
   readonly name: string;
+  /** The host of its port for other nodes. */
   readonly host: string;
+  /** Its port for other nodes. */
   readonly port: number;
+  /** The name of its rack. */
   readonly rack: string;
+  /** The name of its datacenter. */
   readonly datacenter: string;
   /** From 0 to 2^32 - 1. */
   readonly tokens: readonly number[];

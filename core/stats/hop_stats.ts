@@ -10,11 +10,12 @@
  */
 import { Histogram } from "./histogram.ts";
 
+/** @internal */
 export class HopStats {
-  readonly latencyUs = new Histogram();
-  readonly queueWaitUs = new Histogram();
-  readonly inQueue = new Histogram();
-  readonly outQueue = new Histogram();
+  readonly latencyUs: Histogram = new Histogram();
+  readonly queueWaitUs: Histogram = new Histogram();
+  readonly inQueue: Histogram = new Histogram();
+  readonly outQueue: Histogram = new Histogram();
 
   get histograms(): readonly Histogram[] {
     return [this.latencyUs, this.queueWaitUs, this.inQueue, this.outQueue];

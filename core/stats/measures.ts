@@ -14,13 +14,13 @@ const LAG_PERIOD_MS = 100;
 /** Requests from clients, or from peers. */
 export class InboundMeasures {
   /** Microseconds from request read to reply written. */
-  readonly latencyUs = new Histogram();
+  readonly latencyUs: Histogram = new Histogram();
   /** Unanswered requests of one connection, sampled after each read. */
-  readonly outQueue = new Histogram();
+  readonly outQueue: Histogram = new Histogram();
   /** Bytes of write requests. */
-  readonly writeBytes = new Histogram();
+  readonly writeBytes: Histogram = new Histogram();
   /** Error replies that come from this node, not from a datastore, by `FailureKind`. */
-  readonly failures = new Float64Array(Object.keys(FailureKind).length);
+  readonly failures: Float64Array<ArrayBuffer> = new Float64Array(Object.keys(FailureKind).length);
 
   get failureCount(): number {
     return this.failures.reduce((sum, count) => sum + count, 0);
@@ -35,13 +35,13 @@ export class Measures {
   readonly inboundPeers = new InboundMeasures();
   /** Requests to the local datastore, to peers of this datacenter, and to peers of others. */
   readonly datastore: HopStats;
-  readonly peers = new HopStats();
-  readonly remotePeers = new HopStats();
+  readonly peers: HopStats = new HopStats();
+  readonly remotePeers: HopStats = new HopStats();
   /**
    * Microseconds by which timers fire late, because the event loop was busy. Every request that arrived then waited as
    * long.
    */
-  readonly loopLagUs = new Histogram();
+  readonly loopLagUs: Histogram = new Histogram();
   readonly history: History = new History(this.clients.latencyUs);
 
   /** `datastore` belongs to the data store. */

@@ -66,6 +66,7 @@ type NumberName = { [K in keyof UpstreamStats]-?: UpstreamStats[K] extends numbe
 
 const counterNames = (Object.keys(new UpstreamStats()) as NumberName[]).filter((name) => name !== "server_ejected_at");
 
+/** @internal */
 export class DatastoreStats extends UpstreamStats {
   override readonly byCommand: Float64Array;
 
@@ -86,7 +87,11 @@ export class DatastoreStats extends UpstreamStats {
   }
 }
 
-/** Queues of one or more links: requests to be sent (in), and requests without a reply (out). */
+/**
+ * Queues of one or more links: requests to be sent (in), and requests without a reply (out).
+ *
+ * @internal
+ */
 export interface QueueGauges {
   in_queue: number;
   in_queue_bytes: number;

@@ -1,20 +1,24 @@
 /** The process, as statistics show it. deno_process.ts reads it; a simulated node has constants. */
 export interface ProcessInfo {
+  /** The id of the process. */
   readonly pid: number;
   /** 40 random hexadecimal digits. */
   readonly runId: string;
   /** `linux x86_64` */
   readonly platform: string;
+  /** The name of the machine. */
   readonly hostname: string;
   /** `deno 2.9.6` */
   readonly runtime: string;
   /** Maximum size of the JavaScript heap. The runtime derives it from the machine's memory unless it is configured. */
   readonly heapLimitBytes: number;
+  /** The memory that the process uses now. */
   memory(): {
     readonly rssBytes: number;
     readonly peakRssBytes: number;
     readonly heapBytes: number;
     readonly externalBytes: number;
   };
+  /** The processor time that it has used. */
   cpu(): { readonly userSeconds: number; readonly systemSeconds: number };
 }

@@ -24,14 +24,14 @@ export class ReplicaPlan {
   level: Consistency = Consistency.One;
   count = 0;
   /** Node (or rack) of each target. */
-  nodes = new Int32Array(8);
+  nodes: Int32Array<ArrayBuffer> = new Int32Array(8);
   /** `SendFlags` of each target. */
-  flags = new Uint8Array(8);
+  flags: Uint8Array<ArrayBuffer> = new Uint8Array(8);
   /** Datacenter in whose quorum each target votes: 0 is the local one. Or NO_VOTE. */
-  votes = new Int32Array(8);
+  votes: Int32Array<ArrayBuffer> = new Int32Array(8);
   /** Datacenters whose quorum is needed, and how many good replies make it. */
   voteCount = 0;
-  required = new Int32Array(4);
+  required: Int32Array<ArrayBuffer> = new Int32Array(4);
   /** Target whose reply is the answer at DC_ONE. */
   preferred = 0;
   /** Datacenters whose preferred rack is down, so that another one forwards the write. */

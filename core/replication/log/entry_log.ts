@@ -58,7 +58,7 @@ export class EntryLog {
 
   newestTimestamp = 0;
   /** The entries that the log has, or had. */
-  readonly version = new VersionVector();
+  readonly version: VersionVector = new VersionVector();
   /**
    * Positions of requests. It exists only while requests are looked up, after a fault: to maintain it costs more than
    * all else that is done with an entry.

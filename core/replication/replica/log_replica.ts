@@ -51,10 +51,10 @@ export class LogReplica implements SharedReplica {
   readonly follower: Follower = new Follower(this);
   readonly election: Election = new Election(this);
   readonly catchUp: CatchUp = new CatchUp(this);
-  readonly reads = new LocalReads(this);
+  readonly reads: LocalReads = new LocalReads(this);
   readonly datacenters: Datacenters;
 
-  readonly role = new Role();
+  readonly role: Role = new Role();
   round = 0;
   /** When its datastore last refused a write because its memory or disk is full. */
   #refusedAt = -Infinity;

@@ -46,7 +46,7 @@ const EXECUTIONS_MAX = 4096;
 export class Primary {
   readonly #replica: PrimaryReplica;
   readonly followers: Followers;
-  readonly blocked = new BlockedRequests();
+  readonly blocked: BlockedRequests = new BlockedRequests();
   readonly #flow: FlowControl;
   #isServingBlocked = false;
   readonly replies: PrimaryReplies;
