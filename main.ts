@@ -19,8 +19,10 @@ import type { ParsedConf } from "./conf/parse.ts";
 import { type BoundAddresses, startBanner } from "./conf/process/banner.ts";
 import { programCommit } from "./conf/process/commit.ts";
 import { reportReady, startDaemon } from "./conf/process/daemon.ts";
+import { choosePorts } from "./conf/process/free_ports.ts";
 import { PidFile } from "./conf/process/pid_file.ts";
-import { handleSignals, systemSignals } from "./conf/process/signals.ts";
+import { handleSignals, refuseDebugger, systemSignals } from "./conf/process/signals.ts";
+import { describeReload } from "./conf/reload.ts";
 import { summarizeRing } from "./conf/ring_summary.ts";
 import type { Values } from "./conf/schema.ts";
 import { describeStats } from "./core/admin/stats_table.ts";
@@ -33,7 +35,7 @@ import { Worker } from "./core/workers/worker.ts";
 import { type Conf, type RunningNode, startNode, version } from "./mod.ts";
 
 /** A node, or the supervisor of several workers. */
-interface Running extends Pick<RunningNode, "stop" | "finished" | "reloadCertificates"> {
+interface Running extends Pick<RunningNode, "stop" | "finished" | "reload" | "reloadCertificates"> {
   readonly addresses: BoundAddresses;
   readonly keyCount: number | undefined;
 }
@@ -43,13 +45,16 @@ interface NamedConf extends ParsedConf {
   readonly warnings: readonly string[];
   /** The file name, or the name of the built-in configuration. */
   readonly source: string;
+  /** Reads it again. Throws a ConfError. */
+  readAgain(): Promise<Conf>;
 }
 
 function printError(text: string): void {
   console.error(`dynomite: ${text}`);
 }
 
-async function main(args: readonly string[]): Promise<number> {
+/** Returns the exit code. */
+export async function main(args: readonly string[]): Promise<number> {
   const [first, ...others] = args;
   if (isCommand(first)) return await runCommand(first, others);
   let flags: Flags;
@@ -128,13 +133,19 @@ async function readConf(flags: Flags): Promise<NamedConf | undefined> {
         : {}),
     };
   };
-  try {
-    const { conf, notices, source } = flags.confFile === undefined
+  const load = async () =>
+    flags.confFile === undefined
       ? await loadDefaultConf(applyFlags)
       : { ...await loadConf(flags.confFile, applyFlags), source: flags.confFile };
+  try {
+    const { conf: written, notices, source } = await load();
+    const isBesideOthers = flags.port !== undefined && flags.confFile === undefined && !flags.testConf;
+    const ports = isBesideOthers ? choosePorts(written, flags.statsPort !== undefined) : undefined;
+    const conf = { ...written, ...ports?.addresses };
+    const readAgain = async () => ({ ...(await load()).conf, ...ports?.addresses });
     const doubts = summarizeRing(conf).doubts.map((text) => `${source}: dyn_seeds: ${text}`);
     const warnings = findOpenPorts(conf).map((text) => `${source}: ${text}`);
-    return { conf, notices: [...notices, ...doubts], warnings, source };
+    return { conf, notices: [...notices, ...doubts, ...ports?.notices ?? []], warnings, source, readAgain };
   } catch (error) {
     if (!(error instanceof ConfError)) throw error;
     console.error(error.message);
@@ -144,7 +155,7 @@ async function readConf(flags: Flags): Promise<NamedConf | undefined> {
 }
 
 /** Runs a node until a signal stops it. */
-async function runNode(flags: Flags, { conf, notices, warnings, source }: NamedConf): Promise<number> {
+async function runNode(flags: Flags, { conf, notices, warnings, source, readAgain }: NamedConf): Promise<number> {
   // The parent of a daemon reads its stdout; its stderr is closed.
   const printFailure = (reason: string) => {
     const text = `failed to start: ${reason}`;
@@ -163,9 +174,14 @@ async function runNode(flags: Flags, { conf, notices, warnings, source }: NamedC
   let node: Running | undefined;
   addEventListener("unload", () => pidFile?.remove());
   exitOnUnhandledErrors(log);
+  const reload = async () => {
+    if (node === undefined) throw new Error("the node is starting");
+    return await reloadNode(node, readAgain, log);
+  };
+  refuseDebugger();
   handleSignals(systemSignals, log, {
     stop: (code) => node === undefined ? Deno.exit(code) : void node.stop(),
-    reload: () => void node?.reloadCertificates(),
+    reload: () => void reload().catch(() => {}),
     exit: (code) => Deno.exit(code),
   });
   try {
@@ -174,7 +190,7 @@ async function runNode(flags: Flags, { conf, notices, warnings, source }: NamedC
     if (conf.workers === 1) await Deno.permissions.revoke({ name: "run" });
     for (const notice of [...flags.notices, ...notices]) log.notice(notice);
     for (const warning of warnings) log.warn(warning);
-    node = await start(conf, log);
+    node = await start(conf, log, reload);
     log.notice("ready for clients on {address}: dynomite {version}, pid {pid}", {
       address: node.addresses.listen,
       version,
@@ -201,14 +217,31 @@ async function runNode(flags: Flags, { conf, notices, warnings, source }: NamedC
   }
 }
 
-async function start(conf: Conf, log: Log): Promise<Running> {
+/** Logs what has changed, and returns it. Logs and throws why the configuration can't be used. */
+async function reloadNode(node: Running, read: () => Promise<Conf>, log: Log): Promise<string> {
+  try {
+    const conf = await read();
+    const reloaded = await node.reload(conf);
+    log.format = conf.logFormat;
+    const changes = describeReload(reloaded);
+    log[reloaded.needsRestart.length > 0 ? "warn" : "notice"]("configuration read again: {changes}", { changes });
+    return changes;
+  } catch (error) {
+    log.error("can't use the new configuration, still using the old one: {reason}", { reason: messageOf(error) });
+    // A certificate is renewed whatever else is wrong.
+    await node.reloadCertificates();
+    throw error;
+  }
+}
+
+async function start(conf: Conf, log: Log, reload: () => Promise<string>): Promise<Running> {
   if (conf.workers > 1) {
-    const supervisor = new Supervisor(conf, log);
+    const supervisor = new Supervisor(conf, log, reload);
     await supervisor.start();
     return supervisor;
   }
   openDataFiles(conf, log).close();
-  const running = await startNode(conf, { logger: log, logLevel: log });
+  const running = await startNode(conf, { logger: log, logLevel: log, reload });
   return { ...running, keyCount: running.node.dataStore.keyCount?.() };
 }
 

@@ -19,7 +19,7 @@
  * assertEquals(new TextDecoder().decode(answer.subarray(0, count!)), "+PONG\r\n");
  *
  * const event = new Promise((resolve) => node.subscribe(resolve));
- * node.node.setState("STANDBY");
+ * node.setState("STANDBY");
  * assertEquals(await event, { type: "state", node: node.addresses.dynListen, state: "STANDBY", before: "NORMAL" });
  * ```
  *
@@ -28,6 +28,8 @@
 import { dirname } from "node:path";
 import { aclFile } from "./conf/acl_file.ts";
 import { describeConf } from "./conf/describe.ts";
+import type { ParsedConf } from "./conf/parse.ts";
+import type { Reloaded } from "./conf/reload.ts";
 import type { Conf } from "./conf/schema.ts";
 import { describeSelf, parseSeed } from "./conf/own_node.ts";
 import { AUTO } from "./conf/value_types.ts";
@@ -38,29 +40,45 @@ import { ArchiveFile } from "./core/system/archive_file.ts";
 import type { DataStore } from "./core/datastore.ts";
 import { DescriptorReserve } from "./core/system/descriptor_reserve.ts";
 import type { LogArchive } from "./core/system/log_archive.ts";
-import { type Logger, type LogLevelControl, silentLogger, withFields } from "./core/system/logger.ts";
+import {
+  formatMessage,
+  type LogFields,
+  type Logger,
+  type LogLevelControl,
+  silentLogger,
+  withFields,
+} from "./core/system/logger.ts";
 import { RemoteOutages } from "./core/node/remote_outages.ts";
 import { RepeatLimiter } from "./core/system/repeat_limiter.ts";
 import { denoProcess } from "./core/system/deno_process.ts";
 import { Backpressure, defaultBufferBudget, deferredRepliesBudget } from "./core/net/backpressure.ts";
 import { DenoTransport } from "./core/net/deno_transport.ts";
 import type { NodeEvent } from "./core/node/events.ts";
+import {
+  currentProcess,
+  currentProvider,
+  currentTracer,
+  type FormerTracer,
+  type SeedsProvider,
+} from "./core/node/former_names.ts";
 import { Node } from "./core/node/node.ts";
 import { openNetworks } from "./core/node/networks.ts";
 import { databasesOf, DATASTORE_REPLY_BYTES_MAX, openDataStore } from "./core/node/datastore.ts";
 import type { NodeOptions } from "./core/node/options.ts";
+import { withPeerPlaces } from "./core/node/peer_places.ts";
+import { Reloader } from "./core/node/reload.ts";
 import type { ClientPortName } from "./core/node/ports.ts";
 import type { WorkerRole } from "./core/node/workers.ts";
 import { describeWorkers } from "./core/ring/worker_tokens.ts";
 import { refuseDividedFile } from "./core/workers/file_layout.ts";
-import { stateByPath } from "./core/node_state.ts";
+import { type NodeState, stateByPath } from "./core/node_state.ts";
 import type { ProcessInfo } from "./core/system/process_info.ts";
 import { type Random, systemRandom } from "./core/system/random.ts";
 import { buildTopology, isContact, type NodeDescription } from "./core/ring/topology.ts";
 import type { Tracer } from "./core/tracer.ts";
 import { addressOf, formatAddress, type Transport } from "./core/system/transport.ts";
 import { Gossip, type GossipParts } from "./gossip/mod.ts";
-import { namesFromEnvironment, openSeeds, readEnvironment, type SeedsProvider } from "./gossip/seeds/mod.ts";
+import { namesFromEnvironment, openSeeds, readEnvironment } from "./gossip/seeds/mod.ts";
 import { DnodeCodec } from "./protocols/dnode/mod.ts";
 import { protocols } from "./protocols/mod.ts";
 import { openTelemetry } from "./core/telemetry/mod.ts";
@@ -78,12 +96,20 @@ export interface Overrides {
   readonly logger?: Logger;
   /** Lets the stats port change the level of `logger`. */
   readonly logLevel?: LogLevelControl;
+  /** What `POST /reload` does: it returns the text of the response, or throws. See `RunningNode.reload`. */
+  readonly reload?: () => Promise<string>;
+  /** Default: the sockets of this machine. */
   readonly transport?: Transport;
+  /** Default: a `SystemClock`. */
   readonly clock?: Clock;
+  /** Default: numbers with a random seed. */
   readonly random?: Random;
+  /** What statistics say about the process. */
   readonly processInfo?: ProcessInfo;
+  /** @deprecated Use `processInfo`. */
+  readonly facts?: Omit<ProcessInfo, "runId">;
   /** Default: OpenTelemetry. */
-  readonly tracer?: Tracer;
+  readonly tracer?: Tracer | FormerTracer;
   /** Set to false for a node without a stats port. */
   readonly servesStats?: boolean;
   /** Used instead of the configured datastore. */
@@ -96,16 +122,38 @@ export interface Overrides {
   readonly worker?: WorkerRole;
 }
 
-export type { SeedsProvider };
-export { defaultConf, loadConf, parseConf, type ParsedConf } from "./conf/mod.ts";
-export type { Conf } from "./conf/schema.ts";
-export { ConfError } from "./conf/conf_error.ts";
-export { type Clock, SystemClock } from "./core/system/clock.ts";
-export type { ArchivedBytes, LogArchive } from "./core/system/log_archive.ts";
-export { formatMessage, type LogFields, type Logger, silentLogger } from "./core/system/logger.ts";
-export type { NodeEvent };
-export type { NodeState } from "./core/node_state.ts";
+export { defaultConf, loadConf, parseConf } from "./conf/mod.ts";
+export { ConfError, type ConfProblem } from "./conf/conf_error.ts";
+export type { Values } from "./conf/schema.ts";
+export type { DataStoreAddress, SeedAddress } from "./conf/value_types.ts";
+export { Consistency } from "./core/consistency.ts";
+export type { OutputLimit, OutputLimits } from "./core/output_limits.ts";
+export { SystemClock } from "./core/system/clock.ts";
+export type { ArchivedBytes } from "./core/system/log_archive.ts";
+export type { Severity } from "./core/system/logger.ts";
+export type { Address, Connection, Descriptor, Listener } from "./core/system/transport.ts";
+export type { Hop, HopOutcome, HopTrace, RequestTrace, TracedRequest } from "./core/tracer.ts";
+export type { Clock, Conf, DataStore, FormerTracer, LogArchive, LogFields, Logger, LogLevelControl };
+export type {
+  NodeDescription,
+  NodeEvent,
+  NodeState,
+  ParsedConf,
+  ProcessInfo,
+  Random,
+  Reloaded,
+  SeedsProvider,
+  Tracer,
+  Transport,
+};
+export { formatMessage, silentLogger };
 
+/** @deprecated Use `formatMessage`. */
+export const fillText: (message: string, fields?: LogFields) => string = formatMessage;
+/** @deprecated Use `ParsedConf`. */
+export type ReadConf = ParsedConf;
+
+/** A node that `startNode` has started. */
 export interface RunningNode {
   /**
    * `host:port` or the path of a unix socket, with the real port if the configuration has port 0. `stats` is "" without
@@ -127,6 +175,15 @@ export interface RunningNode {
    * missed. Returns a function that ends the subscription. An error thrown by a listener is logged.
    */
   subscribe(listener: (event: NodeEvent) => void): () => void;
+  /** Puts the node in a state, as `/state/<name>` does. Throws if an operator can't set it. */
+  setState(state: NodeState): void;
+  /** The configuration that is in force. What clients change with CONFIG SET isn't in it. */
+  readonly conf: Conf;
+  /**
+   * Applies the options of `conf` that have changed, and can while a node runs. Reads the certificates again, and the ACL
+   * file if it has changed. Throws if one of these files can't be used; then nothing changes.
+   */
+  reload(conf: Conf): Promise<Reloaded>;
   /** Reads the files of certificates again. Open connections stay. */
   reloadCertificates(): Promise<void>;
   /** Accepts no new client, sends the replies that are due, then closes everything. Can be called repeatedly. */
@@ -153,7 +210,11 @@ export async function startNode(machine: Conf, overrides: Overrides = {}): Promi
   if (overrides.dataStore === undefined) refuseDividedFile(conf.server);
   const clock = overrides.clock ?? new SystemClock();
   const random = overrides.random ?? systemRandom();
-  const logger = new RepeatLimiter(overrides.logger ?? silentLogger, clock);
+  /** Set when the node is created. */
+  let ring: Pick<Node, "latestTopology"> | undefined = undefined;
+  const locate = (address: string) =>
+    [...ring?.latestTopology.nodes ?? [], ...conf.dynSeeds].find((other) => addressOf(other) === address);
+  const logger = new RepeatLimiter(withPeerPlaces(overrides.logger ?? silentLogger, locate), clock);
   const remoteOutages = new RemoteOutages(logger, clock, conf.datacenter);
   const transport = overrides.transport ?? new DenoTransport();
   const protocol = protocols[conf.dataStore]!;
@@ -161,7 +222,7 @@ export async function startNode(machine: Conf, overrides: Overrides = {}): Promi
     transport,
     protocol,
     logger,
-    locate: (address) => [...node.latestTopology.nodes, ...conf.dynSeeds].find((other) => addressOf(other) === address),
+    locate,
   });
   const tick = new Tick(clock);
   const self = describeSelf(conf);
@@ -177,7 +238,7 @@ export async function startNode(machine: Conf, overrides: Overrides = {}): Promi
       hasGossip: conf.enableGossip,
     },
     { clock, random, logger: withFields(logger, { category: "seeds" }) },
-    overrides.seeds,
+    overrides.seeds && currentProvider(overrides.seeds),
   );
   // The machine's name is meaningless on a simulated network.
   const publicHost = overrides.transport === undefined && conf.enableGossip ? ownPublicHost(conf.env) : undefined;
@@ -189,7 +250,7 @@ export async function startNode(machine: Conf, overrides: Overrides = {}): Promi
     }, () => node)
     : undefined;
   const hasPeers = conf.dynSeeds.length > 0 || conf.enableGossip || seeds !== undefined;
-  const processInfo = overrides.processInfo ?? denoProcess();
+  const processInfo = overrides.processInfo ?? currentProcess(overrides.facts, denoProcess());
   const machineBudgetBytes = conf.bufferBudgetBytes === AUTO
     ? defaultBufferBudget(processInfo.heapLimitBytes, conf.maxRequestBytes)
     : conf.bufferBudgetBytes;
@@ -210,20 +271,34 @@ export async function startNode(machine: Conf, overrides: Overrides = {}): Promi
     worker,
     archive: overrides.archive ?? ownArchive,
     remoteOutages,
+    auditLogger: overrides.logger,
     transport: worker?.peerNetwork(networks.peers) ?? networks.peers,
     clientNetworks: { plain: transport, tls: networks.tlsClients },
     protocol,
     peerCodec: new DnodeCodec(),
     dataStore,
     processInfo,
-    tracer: overrides.tracer ?? openTelemetry({ version, rack: conf.rack, datacenter: conf.datacenter }),
+    tracer: currentTracer(overrides.tracer ?? openTelemetry({ version, rack: conf.rack, datacenter: conf.datacenter })),
     gossip,
   });
+  ring = node;
+  node.watchClients(conf);
+  const useSeeds = (nodes: readonly NodeDescription[]) => {
+    if (gossip !== undefined) return gossip.updateSeeds(nodes);
+    const members = nodes.filter((node) => !isContact(node));
+    node.changeTopology(buildTopology(node.latestTopology.version + 1, self, members));
+  };
+  const reloader = new Reloader(machine, { node, networks, useSeeds: overrides.seeds ? undefined : useSeeds });
   const { statsListen } = conf;
   const admin = statsListen?.kind === "tcp" && overrides.servesStats !== false
     ? new AdminServer(
       statsListen,
-      responderOf(node, { host: statsListen.host, token: conf.adminToken, logLevel: overrides.logLevel }),
+      responderOf(node, {
+        host: statsListen.host,
+        token: () => reloader.conf.adminToken,
+        logLevel: overrides.logLevel,
+        reload: overrides.reload,
+      }),
       { ...parts, transport: networks.stats },
     )
     : undefined;
@@ -246,13 +321,7 @@ export async function startNode(machine: Conf, overrides: Overrides = {}): Promi
     logger.close();
     throw error;
   }
-  seeds?.start((nodes) => {
-    if (gossip !== undefined) gossip.updateSeeds(nodes);
-    else {
-      const members = nodes.filter((node) => !isContact(node));
-      node.changeTopology(buildTopology(node.latestTopology.version + 1, self, members));
-    }
-  });
+  seeds?.start(useSeeds);
   const stopParts = async () => {
     await seeds?.close();
     await node.stop();
@@ -281,6 +350,14 @@ export async function startNode(machine: Conf, overrides: Overrides = {}): Promi
     },
     node,
     subscribe: (listener) => node.subscribe(listener),
+    setState(state) {
+      const problem = node.setState(state);
+      if (problem !== undefined) throw new Error(problem);
+    },
+    get conf() {
+      return reloader.conf;
+    },
+    reload: (next) => reloader.reload(next),
     reloadCertificates: () => networks.reload(),
     stop,
     async leave() {

@@ -1,4 +1,7 @@
+import { equalBytes, NO_BYTES } from "../core/lib/bytes.ts";
+import { toUtf8 } from "../core/lib/text_encoding.ts";
 import type { AclFile } from "../core/users.ts";
+import { storedName } from "./text_file.ts";
 
 /**
  * The file of the option `aclfile`. What clients change of it is in a file beside it. `worker` is the number of a
@@ -7,9 +10,19 @@ import type { AclFile } from "../core/users.ts";
 export function aclFile(path: string, worker?: number): AclFile {
   const suffix = `.new${worker ?? ""}`;
   const changesPath = `${path}.changes`;
+  const read = () => toUtf8(Deno.readFileSync(storedName(path)));
+  /** What was read or written last. */
+  let known: Uint8Array = NO_BYTES;
   return {
-    read: () => Deno.readFileSync(path),
-    write: (content) => replaceFile(path, suffix, content),
+    read: () => known = read(),
+    readIfChanged() {
+      const content = read();
+      return equalBytes(content, 0, content.length, known) ? undefined : content;
+    },
+    write(content) {
+      replaceFile(storedName(path), suffix, content);
+      known = content;
+    },
     readChanges() {
       try {
         return Deno.readFileSync(changesPath);

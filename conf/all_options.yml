@@ -182,6 +182,16 @@ dyn_o_mite:
   # the node runs. 0: never.
   #client_idle_timeout: 0 # ms
 
+  # Requests per second of each client (client_identity) at this node, or at each of its workers.
+  # Further ones wait. Set it so that one application can't take the node from the others. 0: no
+  # limit.
+  #client_rate_limit: 0
+
+  # Which connections are one client for client_rate_limit and for statistics: those with the same
+  # name (CLIENT SETNAME), user, or IP address. Without a name the user counts, and for the default
+  # user the address. Clients choose their names, so use user or address to enforce the limit.
+  #client_identity: name
+
   # Closes clients that don't read their replies (normal) or messages (pubsub), like the option of
   # Redis: for each class the hard limit, the soft limit and its seconds. A client with more unread
   # bytes than the hard limit is closed, and one that has more than the soft limit for that many
@@ -375,3 +385,8 @@ dyn_o_mite:
   # Format of log lines. json is one object per line with time (ISO 8601, UTC), level, category,
   # message, and the facts of the message, such as peer, rack or reason.
   #log_format: text
+
+  # If true, the log has each administrative command that a client sends, such as CONFIG SET, ACL
+  # SETUSER or FLUSHALL, with its user and address, and without passwords. Also those that are then
+  # refused.
+  #log_admin_commands: false

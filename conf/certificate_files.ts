@@ -1,6 +1,6 @@
 /** Reads the files that the options of the group "Encryption" name. */
-import { describeReadError } from "./load.ts";
 import type { Conf } from "./schema.ts";
+import { readTextFile } from "./text_file.ts";
 
 /** Texts in PEM format. Undefined: the option isn't set. */
 export interface CertificateFiles {
@@ -30,7 +30,7 @@ export async function readSharedKey({ pemKeyFile }: Conf): Promise<string> {
 
 async function read(option: string, path: string | undefined): Promise<string | undefined> {
   if (path === undefined) return undefined;
-  return await Deno.readTextFile(path).catch((error) => {
-    throw new Error(`${option} ${path}: ${describeReadError(error)}`);
+  return await readTextFile(path).catch((error) => {
+    throw new Error(`${option} ${path}: ${error.message}`);
   });
 }

@@ -40,6 +40,7 @@ export function checkConf(values: Values, written: WrittenValues): CheckedConf {
   check.replication();
   check.readRepairs();
   check.encryption();
+  check.accents();
   const dynSeeds = check.seeds();
   check.workerServers();
   check.workers(dynSeeds);
@@ -352,6 +353,21 @@ class Check {
       others.push(seed);
     }
     return others;
+  }
+
+  /** Names that look the same would be two racks or datacenters. */
+  accents(): void {
+    const { rack, datacenter, dynSeeds = [] } = this.#values;
+    const forms = new Map([rack, datacenter].map((name) => [name?.normalize(), name]));
+    for (const [index, seed] of dynSeeds.entries()) {
+      for (const name of [seed.rack, seed.datacenter]) {
+        const first = forms.get(name.normalize()) ?? name;
+        forms.set(name.normalize(), first);
+        if (first === name) continue;
+        const text = `${name} counts as two names: in one, an accent is a character of its own; type it again`;
+        this.notices.push(this.#describe("dynSeeds", text, index));
+      }
+    }
   }
 
   /** The nodes of a rack can't share a token. */

@@ -10,9 +10,26 @@ export interface ConfProblem {
 
 /** A configuration that can't be used, with every problem that was found. */
 export class ConfError extends Error {
+  /** The name of the class. */
   override name = "ConfError";
-  constructor(readonly source: string, readonly problems: readonly ConfProblem[]) {
+  /** The name of the file. */
+  readonly source: string;
+  /** In the order of their lines. */
+  readonly problems: readonly ConfProblem[];
+
+  /** The message has a line for each problem. */
+  constructor(source: string, problems: readonly ConfProblem[]) {
     super(problems.map((problem) => describeProblem(source, problem)).join("\n"));
+    this.source = source;
+    this.problems = problems;
+  }
+
+  /** @deprecated Use `problems`. */
+  get faults(): readonly { line: number; key: string; value: string; problem: string }[] {
+    return this.problems.map(({ line, key, text }) => {
+      const quoted = /, got ("(?:[^"\\]|\\.)*")/.exec(text)?.[1];
+      return { line, key, value: quoted === undefined ? "" : JSON.parse(quoted), problem: text };
+    });
   }
 }
 

@@ -3,6 +3,7 @@ import { ConfError } from "./conf_error.ts";
 import builtInText from "./dynomite.yml" with { type: "text" };
 import { parseConf, type ParsedConf } from "./parse.ts";
 import type { Conf, Values } from "./schema.ts";
+import { readTextFile } from "./text_file.ts";
 
 /** Used without `-c`, if it exists. */
 const DEFAULT_PATH = "conf/dynomite.yml";
@@ -33,26 +34,9 @@ export function defaultConf(): Conf {
 }
 
 async function readText(path: string): Promise<string> {
-  const fail = (text: string) => new ConfError(path, [{ line: 0, key: "", text }]);
-  let bytes: Uint8Array;
   try {
-    // The error of reading a directory would be `Is a directory (os error 21)`.
-    if ((await Deno.stat(path)).isDirectory) throw fail("expected a file, got a directory");
-    bytes = await Deno.readFile(path);
+    return await readTextFile(path);
   } catch (error) {
-    throw error instanceof ConfError ? error : fail(describeReadError(error));
+    throw new ConfError(path, [{ line: 0, key: "", text: (error as Error).message }]);
   }
-  try {
-    return new TextDecoder("utf-8", { fatal: true }).decode(bytes);
-  } catch {
-    throw fail("expected YAML in UTF-8, got other bytes");
-  }
-}
-
-/** Why a file can't be read. */
-export function describeReadError(error: unknown): string {
-  if (error instanceof Deno.errors.NotFound) return "file not found";
-  if (error instanceof Deno.errors.PermissionDenied) return "can't read the file: permission denied";
-  if (error instanceof Deno.errors.NotCapable) return "can't read the file: started without --allow-read for it";
-  return `can't read the file: ${error instanceof Error ? error.message : String(error)}`;
 }

@@ -30,6 +30,7 @@ export interface LogOutput {
 /** LogTape's level of each severity. */
 const logTapeLevels = { error: "error", warn: "warning", notice: "info", info: "info", debug: "debug" } as const;
 
+const formats = { text: formatText, json: formatJson } as const;
 const category = "dynomite";
 
 /** LogTape has one configuration per process, so only one `Log` can be open at a time. */
@@ -37,7 +38,7 @@ export class Log implements Logger {
   /** Called when the level was changed. */
   onLevel: (() => void) | undefined;
   readonly #output: LogOutput;
-  readonly #format: (record: Line) => string;
+  #format: (record: Line) => string;
   #level: number;
   /** Lines that couldn't be written since the last successful write. */
   #lostCount = 0;
@@ -46,7 +47,7 @@ export class Log implements Logger {
   constructor(output: LogOutput, level: number, format: LogFormat) {
     this.#output = output;
     this.#level = level;
-    this.#format = format === "json" ? formatJson : formatText;
+    this.#format = formats[format];
     configureSync({
       reset: true,
       sinks: { output: (record: LogRecord) => this.#write(record) },
@@ -58,6 +59,9 @@ export class Log implements Logger {
     });
   }
 
+  set format(format: LogFormat) {
+    this.#format = formats[format];
+  }
   /** 0 to 11. Lines with a higher level are dropped. */
   get level(): number {
     return this.#level;

@@ -16,7 +16,9 @@ import { findTextProblem } from "./text_problems.ts";
 import { Problem } from "./value_types.ts";
 import { type OutlineKey, outlineYaml } from "./yaml_outline.ts";
 
+/** The content of a configuration file. */
 export interface ParsedConf {
+  /** With the defaults of the options that the file leaves out. */
   readonly conf: Conf;
   /** Log lines about options that have no effect: `conf/dynomite.yml:12: mbuf_size: ...`. */
   readonly notices: readonly string[];

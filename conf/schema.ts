@@ -1,10 +1,12 @@
 /**
  * Every configuration option, in one table. The `Conf` type, the parser, `--help`, the tables of conf/README.md, the
- * annotated sample file and CONFIG GET are derived from it, so a new option is added here only.
+ * annotated sample file and CONFIG GET are derived from it. So a new option is added here only, and `deno task docs`
+ * writes the rest.
  *
  * Defaults are written as in a file and parsed by the option's own type.
  */
 import { linkSecurities } from "../core/link_security.ts";
+import type { Conf, Values } from "./conf.ts";
 import { commaList, deprecated, list, onlyItem, type Option, scalar } from "./option.ts";
 import {
   anyAddress,
@@ -13,7 +15,6 @@ import {
   boolean,
   byteSize,
   consistency,
-  type DataStoreAddress,
   dataStoreAddress,
   duration,
   hashTag,
@@ -347,6 +348,21 @@ export const options = {
       "Closes clients that send nothing for this long and wait for no reply, like the option timeout of Redis. Set " +
       "it if clients leave connections open without using them. CONFIG SET changes it while the node runs. 0: never.",
   }),
+  clientRateLimit: scalar(integer(0, INT_MAX), {
+    key: "client_rate_limit",
+    group: "Limits",
+    default: "0",
+    doc: "Requests per second of each client (client_identity) at this node, or at each of its workers. Further " +
+      "ones wait. Set it so that one application can't take the node from the others. 0: no limit.",
+  }),
+  clientIdentity: scalar(oneOf(["name", "user", "address"]), {
+    key: "client_identity",
+    group: "Limits",
+    default: "name",
+    doc: "Which connections are one client for client_rate_limit and for statistics: those with the same name " +
+      "(CLIENT SETNAME), user, or IP address. Without a name the user counts, and for the default user the " +
+      "address. Clients choose their names, so use user or address to enforce the limit.",
+  }),
   clientOutputLimits: scalar(outputLimits, {
     key: "client_output_buffer_limit",
     group: "Limits",
@@ -652,6 +668,13 @@ export const options = {
     doc: "Format of log lines. json is one object per line with time (ISO 8601, UTC), level, category, message, and " +
       "the facts of the message, such as peer, rack or reason.",
   }),
+  logAdminCommands: scalar(boolean, {
+    key: "log_admin_commands",
+    group: "Logging",
+    default: "false",
+    doc: "If true, the log has each administrative command that a client sends, such as CONFIG SET, ACL SETUSER or " +
+      "FLUSHALL, with its user and address, and without passwords. Also those that are then refused.",
+  }),
 
   redis: deprecated(boolean, "redis", "use data_store instead: 0 for true, 1 for false"),
   statsInterval: deprecated(
@@ -680,25 +703,10 @@ export const options = {
   reconIvFile: deprecated(text, "recon_iv_file", "no effect, as in C Dynomite"),
 } as const;
 
-type Options = typeof options;
-type CurrentName = { [N in keyof Options]: Options[N] extends Option<never> ? never : N }[keyof Options];
-type ValueOf<O> = O extends Option<infer V> ? V : never;
-
-/** A complete, valid configuration: one field per option that isn't deprecated. */
-export type Conf =
-  & { readonly [N in CurrentName]: ValueOf<Options[N]> }
-  & {
-    /** The name at the top of the file, usually `dyn_o_mite`. The statistics use it as a key. */
-    readonly poolName: string;
-    /** All entries of `servers`, if it has several: one for each worker. `server` is the first. */
-    readonly workerServers?: readonly DataStoreAddress[] | undefined;
-  };
+export type { Conf, Values };
 
 /** The fields of `Conf` that are options. */
-export type ConfField = CurrentName;
-
-/** The values parsed so far. Fields with an invalid value are missing. */
-export type Values = { [F in keyof Conf]?: Conf[F] };
+export type ConfField = Exclude<keyof Conf, "poolName" | "workerServers">;
 
 /** All options with the names of their fields, in the order of the documentation. */
 export const optionRows: readonly (readonly [field: string, option: Option<unknown>])[] = Object.entries(options);

@@ -21,6 +21,8 @@ export class Problem {
 export interface ValueType<T> {
   /** The valid values, as a noun: `an integer from 1 to 65535`. */
   readonly expected: string;
+  /** `T` as conf.ts writes it. The types of flags have none. */
+  readonly typeName?: string;
   parse(text: string): T | Problem;
   format(value: T): string;
 }
@@ -40,9 +42,13 @@ export type DataStoreAddress =
 
 /** Another node, as a line of `dyn_seeds` or a record of a seeds provider describes it. */
 export interface SeedAddress {
+  /** The host of its `dyn_listen`. */
   readonly host: string;
+  /** The port of its `dyn_listen`. */
   readonly port: number;
+  /** The name of its rack. */
   readonly rack: string;
+  /** The name of its datacenter. */
   readonly datacenter: string;
   /** At least one; unsigned 32-bit integers. */
   readonly tokens: readonly number[];
@@ -74,6 +80,7 @@ export function integer(min: number, max: number, step = 1): ValueType<number> {
   const expected = `${step === 1 ? "an integer" : `a multiple of ${step}`} from ${min} to ${max}`;
   return {
     expected,
+    typeName: "number",
     parse(text) {
       const value = isDigits(min < 0 ? text.replace(/^-/, "") : text) ? Number(text) : NaN;
       return value >= min && value <= max && value % step === 0 ? value : mismatch(expected, text);
@@ -98,6 +105,7 @@ export function duration(min: number, max: number, unit: "ms" | "µs" = "ms"): V
   const expected = `${number.expected}, in ${unit} or with a unit, such as 5s or 2m`;
   return {
     expected,
+    typeName: "number",
     parse(text) {
       const [, digits, name] = /^([0-9]+)\s?([a-zµ]+)$/.exec(text.toLowerCase()) ?? [];
       const converted = Number(digits) * microseconds[name ?? ""]! / microseconds[unit]!;
@@ -123,6 +131,7 @@ export function byteSize(min: number, max: number): ValueType<number> {
   const expected = `a size from ${formatBytes(min)} to ${formatBytes(max)}, in bytes or with the unit kb, mb or gb`;
   return {
     expected,
+    typeName: "number",
     parse(text) {
       const [, digits, unit] = /^([0-9]+)\s?([a-z]*)$/.exec(text.toLowerCase()) ?? [];
       const factor = unit === "" ? 1 : byteUnits.find(([name]) => name === unit)?.[1];
@@ -141,6 +150,7 @@ export function autoOr(size: ValueType<number>): ValueType<number> {
   const expected = `auto, or ${size.expected}`;
   return {
     expected,
+    typeName: "number",
     parse(text) {
       if (text === "auto") return AUTO;
       const value = size.parse(text);
@@ -157,6 +167,7 @@ export const canSharePorts: boolean = Deno.build.os === "linux";
 
 /** A number of workers. `auto` is one for each core that the process may use. */
 export const workerCount: ValueType<number> = {
+  typeName: "number",
   expected: `auto, or an integer from 1 to ${WORKERS_MAX}`,
   parse(text) {
     if (text === "auto") return canSharePorts ? Math.min(navigator.hardwareConcurrency, WORKERS_MAX) : 1;
@@ -168,6 +179,7 @@ export const workerCount: ValueType<number> = {
 
 /** `client-output-buffer-limit` as in a configuration file of Redis, without the name. */
 export const outputLimits: ValueType<OutputLimits> = {
+  typeName: "OutputLimits",
   expected: "normal or pubsub, a hard limit, a soft limit and its seconds, such as normal 64mb 16mb 60",
   parse(text) {
     const limits = parseOutputLimits(text, defaultOutputLimits);
@@ -178,18 +190,21 @@ export const outputLimits: ValueType<OutputLimits> = {
 
 /** `true` or `false`. The other booleans of YAML 1.1 (`yes`, `On`) are refused: YAML 1.2 reads them as text. */
 export const boolean: ValueType<boolean> = {
+  typeName: "boolean",
   expected: "true or false",
   parse: (text) => text === "true" ? true : text === "false" ? false : mismatch(boolean.expected, text),
   format: String,
 };
 
-/** One of `words`, in the same case. `aliases` are other texts for the same words. */
+/** One of `words`, in any case. `aliases` are other texts for the same words. */
 export function oneOf<const W extends string>(words: readonly W[], aliases: Record<string, W> = {}): ValueType<W> {
   const expected = `one of ${[...words, ...Object.keys(aliases)].join(", ")}`;
   return {
     expected,
+    typeName: words.map((word) => `"${word}"`).join(" | "),
     parse(text) {
-      const found = words.find((word) => word === text) ?? (Object.hasOwn(aliases, text) ? aliases[text] : undefined);
+      const found = words.find((word) => word.toLowerCase() === text.toLowerCase()) ??
+        (Object.hasOwn(aliases, text) ? aliases[text] : undefined);
       return found ?? mismatch(expected, text);
     },
     format: (value) => value,
@@ -198,6 +213,7 @@ export function oneOf<const W extends string>(words: readonly W[], aliases: Reco
 
 /** The name of a consistency level, in any case. */
 export const consistency: ValueType<Consistency> = {
+  typeName: "Consistency",
   expected: `one of ${consistencyNames.join(", ")}`,
   parse: (text) => parseConsistency(text) ?? mismatch(consistency.expected, text),
   format: (value) => consistencyNames[value],
@@ -207,25 +223,26 @@ export const consistency: ValueType<Consistency> = {
 function textLike(expected: string, pattern: RegExp): ValueType<string> {
   return {
     expected,
+    typeName: "string",
     parse: (text) => pattern.test(text) ? text : mismatch(expected, text),
     format: (value) => value,
   };
 }
 
-export const text = textLike("a non-empty text", /^[^]+$/);
+export const text: ValueType<string> = textLike("a non-empty text", /^[^]+$/);
 
 /** The characters that an HTTP header can carry (RFC 6750). */
-export const bearerToken = textLike("letters, digits and - . _ ~ + / =", /^[\w.~+\/=-]+$/);
+export const bearerToken: ValueType<string> = textLike("letters, digits and - . _ ~ + / =", /^[\w.~+\/=-]+$/);
 
 /** The name of a rack or datacenter. Seed lines and gossip records use the excluded characters as separators. */
-export const locationName = textLike(
+export const locationName: ValueType<string> = textLike(
   "a name without spaces, control characters or any of : , | $",
   // deno-lint-ignore no-control-regex
   /^[^\s:,|$\u0000-\u001f\u007f]+$/,
 );
 
 /** The two characters that enclose the hashed part of a key. */
-export const hashTag = textLike("two ASCII characters, such as {}", /^[\x21-\x7e]{2}$/);
+export const hashTag: ValueType<string> = textLike("two ASCII characters, such as {}", /^[\x21-\x7e]{2}$/);
 
 function parsePort(written: string): number | undefined {
   const port = isDigits(written) ? Number(written) : 0;
@@ -257,6 +274,7 @@ function parseHostPort(written: string): { host: string; port: number } | string
 
 /** `host:port` to listen on or connect to. */
 export const tcpAddress: ValueType<Address> = {
+  typeName: "Address",
   expected: "host:port, such as 127.0.0.1:8102 or [::1]:8102",
   parse(written) {
     const parts = parseHostPort(written);
@@ -267,6 +285,7 @@ export const tcpAddress: ValueType<Address> = {
 
 /** `host:port`, or the absolute path of a unix socket. */
 export const anyAddress: ValueType<Address> = {
+  typeName: "Address",
   expected: "host:port, such as 127.0.0.1:8102 or [::1]:8102, or the absolute path of a unix socket",
   parse(written) {
     if (written.startsWith("/")) return { kind: "unix", path: written };
@@ -278,6 +297,7 @@ export const anyAddress: ValueType<Address> = {
 
 /** Unsigned 32-bit integers separated by commas, in the order written. */
 export const tokenList: ValueType<readonly number[]> = {
+  typeName: "readonly number[]",
   expected: `integers from 0 to ${TOKEN_MAX}, separated by commas without spaces`,
   parse(written) {
     const tokens: number[] = [];
@@ -314,6 +334,7 @@ const TLS_SCHEME = "rediss://";
 
 /** A line of `servers`. The weight must be a number and has no effect: a node has one datastore. */
 export const dataStoreAddress: ValueType<DataStoreAddress> = {
+  typeName: "DataStoreAddress",
   expected: "host:port:weight [name], rediss://host:port [name], /path/to.sock:weight [name], embedded, or " +
     "embedded:/path/to.db",
   parse(written) {
@@ -353,6 +374,7 @@ export const dataStoreAddress: ValueType<DataStoreAddress> = {
  * A line of `dyn_seeds`, and a record of a seeds provider. Split from the right, because the host may contain colons.
  */
 export const seedAddress: ValueType<SeedAddress> = {
+  typeName: "SeedAddress",
   expected: "host:port:rack:datacenter:tokens [name], such as 10.0.0.2:8101:rack2:dc1:0",
   parse(written) {
     const invalid = (reason: string) => mismatch(seedAddress.expected, written, reason);

@@ -1,5 +1,6 @@
 import type { Blockable } from "./blocked_request.ts";
 import type { Session } from "./session.ts";
+import type { Usage } from "./stats/client_usage.ts";
 
 /** One open client connection. */
 export interface ClientView {
@@ -17,6 +18,8 @@ export interface ClientView {
   /** Requests without a reply, and reply bytes not sent yet. */
   readonly pendingRequests: number;
   readonly outputBytes: number;
+  /** What it has used since it connected. */
+  readonly usage?: Readonly<Usage>;
   /** Memory for the commands that it has queued for a transaction. */
   queuedBytes: number;
   readonly replies: Blockable;

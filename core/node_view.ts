@@ -19,6 +19,7 @@ import type { Failure } from "./reply.ts";
 import { type Request, Scope } from "./request.ts";
 import type { RequestGate } from "./request_gate.ts";
 import type { ClusterClientsView } from "./slots.ts";
+import type { ClientUsage } from "./stats/client_usage.ts";
 import type { CommandStats } from "./stats/command_stats.ts";
 import type { HotKeys } from "./stats/hot_keys.ts";
 import type { Measures } from "./stats/measures.ts";
@@ -58,8 +59,8 @@ export interface FixedOptions {
   readonly sentinelMasters?: readonly string[];
   /** Clients can send commands to the datastore that serve only tests (DEBUG). */
   readonly allowsDebug?: boolean;
-  /** Every option as it was at the start, without passwords. */
-  readonly configuration?: readonly Setting[];
+  /** Every option as it was at the start or the last reload, without passwords. */
+  configuration?: readonly Setting[];
 }
 
 /** A kind of request that fails now. */
@@ -178,6 +179,7 @@ export interface NodeView {
   readonly stats: Stats;
   readonly measures: Measures;
   readonly commandStats: CommandStats;
+  readonly clientUsage?: ClientUsage;
 
   // The following can be changed while the node runs. Changes apply to the next request or connection.
 

@@ -341,6 +341,10 @@ export interface Protocol {
   forUser?(request: Request, session: Session): Request;
   /** Called with each error of a datastore. Returns it as the client gets it: mostly the error itself. */
   explainError?(error: Reply, client: ClientView, node: NodeView): Reply;
+  /** Closes the clients that the users no longer allow, after these were replaced. */
+  closeFormerUsers?(node: NodeView): void;
+  /** The text of a request without passwords, if it is administrative: for the log. Otherwise undefined. */
+  describeAdmin?(request: Request): string | undefined;
   /** The first word of an error, by which statistics count. */
   errorName(bytes: Uint8Array, start: number, end: number): string;
   /** The name of the error for clients that haven't authenticated. */

@@ -83,10 +83,13 @@ export class ReplyQueue implements RetryingSink {
   /** Bytes of the messages in the queue, and of the early replies. */
   messageBytes = 0;
   earlyBytes = 0;
+  /** Error replies and slow requests so far. Only those of clients are counted. */
+  errorCount = 0;
+  slowCount = 0;
   /** Entries that belong to no request. */
   protected unrequested = 0;
-  protected readonly ring = new RingBuffer((capacity) => this.grow(capacity));
-  readonly order = new PendingOrder(this.ring);
+  protected readonly ring: RingBuffer = new RingBuffer((capacity) => this.grow(capacity));
+  readonly order: PendingOrder = new PendingOrder(this.ring);
   readonly #owner: ReplyQueueOwner;
   readonly #parts: ReplyQueueParts;
   /** Null until an early reply has come. */

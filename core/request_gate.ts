@@ -5,6 +5,8 @@
  *     MONITOR           other clients get a copy of them
  *     CLIENT TRACKING   the keys that they read are remembered (pubsub/tracking.ts)
  *
+ * And all of them with the options client_rate_limit and log_admin_commands.
+ *
  * Otherwise `isActive` is false, and requests don't come here.
  */
 import type { ClientView } from "./client_view.ts";
@@ -36,11 +38,15 @@ export class RequestGate {
   isActive = false;
   /** Gets each line for the monitors of other workers, borrowed. Call `update` after a change. */
   onMonitored: ((line: Uint8Array) => void) | undefined;
+  /** Says how long a request has to wait, ms. Call `update` after a change. */
+  limiter: { waitMs(client: ClientView): number } | undefined;
+  /** Gets each request that passes, borrowed. Call `update` after a change. */
+  onAdmitted: ((request: Request, client: ClientView) => void) | undefined;
   readonly #codec: GateCodec | undefined;
   readonly #tracking: Tracking;
   readonly #clock: Clock;
   readonly #monitors = new Set<ClientView>();
-  /** Clients that have failed to log in: their next request waits. With the functions that cancel the end of that. */
+  /** Clients whose next request waits: they have failed to log in, or are above their limit. With the functions that cancel the end of that. */
   readonly #delayed = new Map<ClientView, () => void>();
   #pause: Pause | undefined;
   /** Clients whose next request waits, and what wakes them. */
@@ -57,15 +63,19 @@ export class RequestGate {
   admits(request: Request, client: ClientView, wake: () => void): boolean {
     const codec = this.#codec;
     // An empty line has no request.
-    if (codec === undefined || request.argCount === 0) return true;
-    if (this.#pause !== undefined && codec.waitsForPause(request, client.session, this.#pause.writesOnly)) {
+    if (request.argCount === 0) return true;
+    if (this.#pause !== undefined && codec?.waitsForPause(request, client.session, this.#pause.writesOnly)) {
       this.#waiting.set(client, wake);
       return false;
     }
+    const waitMs = this.limiter === undefined || this.#delayed.has(client) ? 0 : this.limiter.waitMs(client);
+    if (waitMs > 0) this.delay(client, waitMs);
     if (this.#delayed.size > 0 && this.#delayed.has(client)) {
       this.#waiting.set(client, wake);
       return false;
     }
+    this.onAdmitted?.(request, client);
+    if (codec === undefined) return true;
     if (this.hasMonitors || this.onMonitored !== undefined) this.#copy(request, client);
     if (this.#tracking.isActive) this.#tracking.see(request, client);
     return true;
@@ -145,6 +155,6 @@ export class RequestGate {
   /** To be called when a client begins or ends to use a feature. */
   update(): void {
     this.isActive = this.#pause !== undefined || this.#monitors.size > 0 || this.#delayed.size > 0 ||
-      this.#tracking.isActive || this.onMonitored !== undefined;
+      this.#tracking.isActive || (this.onMonitored ?? this.limiter ?? this.onAdmitted) !== undefined;
   }
 }

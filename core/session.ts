@@ -19,6 +19,8 @@ export interface Session {
   database: number;
   /** The name that the client gave itself. */
   readonly name?: string;
+  /** The user that it has logged in as; undefined for the default one. */
+  readonly userName?: string | undefined;
   /** False until the client has given the password, where one is required. */
   authenticated: boolean;
   /** `Protocol.answer` gets all requests, also those for the data store: it refuses them. */

@@ -24,6 +24,8 @@ export interface UserDirectory {
 export interface AclFile {
   /** Throws if it can't be read. */
   read(): Uint8Array;
+  /** Like `read`, but undefined if the file is as `read` or `write` have left it. */
+  readIfChanged?(): Uint8Array | undefined;
   write(content: Uint8Array): void;
   /** What clients have changed since (node/user_changes.ts) is in another file. Undefined if there is none. */
   readChanges(): Uint8Array | undefined;

@@ -1,6 +1,8 @@
 /** Writes the configuration files of a cluster to a folder. */
+import { messageOf } from "../../core/system/logger.ts";
 import { ConfError } from "../conf_error.ts";
 import { findOption } from "../schema.ts";
+import { readTextFile } from "../text_file.ts";
 import { createCertificates, withCertificate } from "./certificates.ts";
 import { clusterFiles, fileNameOf } from "./files.ts";
 import { ClusterError, type ClusterRequest, planCluster, type PlannedNode } from "./plan.ts";
@@ -45,7 +47,7 @@ export async function writeCluster(request: ClusterRequest, folder: string): Pro
       const problems = error.problems.map(({ key, text }) => `${key}: ${text}`);
       throw new ClusterError([...new Set(problems)].join("\n"));
     }
-    throw new ClusterError(`${folder}: ${error instanceof Error ? error.message : String(error)}`);
+    throw new ClusterError(`${folder}: ${messageOf(error)}`);
   }
 }
 
@@ -54,10 +56,10 @@ export async function readHosts(value: string | undefined): Promise<string | und
   if (!value?.startsWith("@")) return value;
   const path = value.slice(1);
   try {
-    const text = await Deno.readTextFile(path);
-    return text.split("\n").map((line) => line.replace(/#.*/, "").trim()).filter((line) => line !== "").join(",");
+    const text = await readTextFile(path);
+    return text.split(/\r\n?|\n/).map((line) => line.replace(/#.*/, "").trim()).filter((line) => line !== "").join(",");
   } catch (error) {
-    throw new ClusterError(`--hosts: file ${path}: ${error instanceof Error ? error.message : String(error)}`);
+    throw new ClusterError(`--hosts: file ${path}: ${messageOf(error)}`);
   }
 }
 

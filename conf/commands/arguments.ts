@@ -1,6 +1,7 @@
 /** The arguments that all commands share: the node to query, by address or by its configuration file, and its token. */
 import { describeFlagRows, FlagError, type FlagRow, readArguments, textArgument } from "../getopt.ts";
-import { describeReadError, loadConf, loadDefaultConf } from "../load.ts";
+import { loadConf, loadDefaultConf } from "../load.ts";
+import { describeReadError } from "../text_file.ts";
 import { integer, Problem, tcpAddress } from "../value_types.ts";
 import { wrap } from "../wrap.ts";
 import { AdminClient, type TcpAddress } from "./admin_client.ts";

@@ -3,10 +3,11 @@
  *
  *     SIGINT, SIGTERM    answer the requests in flight, then exit with 0; another one, at least a second later, exits
  *                        immediately (130, 143)
- *     SIGHUP             reopen the log file, for log rotation, and read the certificates again
+ *     SIGHUP             reopen the log file, for log rotation, and read the configuration again
  *     SIGTTIN, SIGTTOU   raise or lower the log level
- *     SIGUSR1, SIGUSR2   only logged; the runtime may start its inspector on SIGUSR1
+ *     SIGUSR1, SIGUSR2   only logged
  */
+import inspector from "node:inspector";
 import { type Clock, SystemClock } from "../../core/system/clock.ts";
 import { messageOf } from "../../core/system/logger.ts";
 import type { Log } from "../log.ts";
@@ -30,10 +31,27 @@ function ifSupported(act: () => void): void {
   }
 }
 
+const CLOSING_MS = 2_000;
+
+/**
+ * On SIGUSR1, `deno run` opens a port for a debugger, through which any user of the machine could control the process.
+ * It has no switch against that, so the port is closed at once. The runtime may see the signal after this handler, so
+ * that is repeated for a while. The executable opens no such port.
+ */
+export function refuseDebugger(source: SignalSource = systemSignals): void {
+  if (Deno.build.standalone) return;
+  source.add("SIGUSR1", () => {
+    inspector.close();
+    const timer = setInterval(() => inspector.close(), 1);
+    Deno.unrefTimer(timer);
+    Deno.unrefTimer(setTimeout(() => clearInterval(timer), CLOSING_MS));
+  });
+}
+
 export interface SignalActions {
   /** Starts a graceful stop. Called once. `code` is the exit code if the node hasn't started yet. */
   stop(code: number): void;
-  /** Reads the certificates again. */
+  /** Reads the configuration again. */
   reload(): void;
   /** Exits immediately. */
   exit(code: number): void;

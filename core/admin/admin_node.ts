@@ -14,6 +14,7 @@ import type { Protocol } from "../protocol.ts";
 import type { Replica } from "../replica.ts";
 import type { Failure } from "../reply.ts";
 import type { Access } from "../request.ts";
+import type { ClientUsageJson } from "../stats/client_usage.ts";
 import type { Stats } from "../stats/stats.ts";
 import type { QueueGauges, UpstreamStats } from "../stats/upstream_stats.ts";
 import type { VerifyOptions, VerifyReport } from "../verify_report.ts";
@@ -154,6 +155,8 @@ export interface AdminNode extends NodeView {
   /** Undefined while no replicas share a log. */
   readonly logs: { report(): LogReport | undefined };
   readonly missedWrites: { totalOf(replica: string): number };
+  /** What each client has used. */
+  listClients(): readonly ClientUsageJson[];
   /** Counters of requests from peers. */
   readonly peerStats: Stats;
   /** Connections from peers. */

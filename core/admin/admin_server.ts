@@ -14,7 +14,7 @@ import type { AdminNode } from "./admin_node.ts";
 import { HttpConnection } from "./http_connection.ts";
 import type { HttpRequest } from "./http_request.ts";
 import { text } from "./responses.ts";
-import { type AdminRequest, respond } from "./router.ts";
+import { type AdminRequest, type Reload, respond } from "./router.ts";
 import { routes } from "./routes.ts";
 
 /** Further connections take the place of idle ones. */
@@ -25,16 +25,17 @@ export type Responder = (request: AdminRequest) => Promise<Response>;
 export interface AdminOptions {
   /** The host of `stats_listen`. */
   readonly host: string;
-  /** `admin_token` */
-  readonly token: string | undefined;
+  /** Returns the current `admin_token`. */
+  token(): string | undefined;
+  readonly reload?: Reload | undefined;
   /** Undefined if the log belongs to a program that embeds the node. */
   readonly logLevel: LogLevelControl | undefined;
 }
 
 /** Answers requests about one node. */
-export function responderOf(node: AdminNode, { host, token, logLevel }: AdminOptions): Responder {
-  const parts = { table: routes, rules: { token, hostNames: [host, node.processInfo.hostname] }, node, logLevel };
-  return (request) => respond(request, parts);
+export function responderOf(node: AdminNode, { host, token, logLevel, reload }: AdminOptions): Responder {
+  const hostNames = [host, node.processInfo.hostname];
+  return (request) => respond(request, { table: routes, rules: { token: token(), hostNames }, node, logLevel, reload });
 }
 
 export interface AdminParts extends AcceptParts {

@@ -2,10 +2,11 @@
  * The statistics of a machine, from those of its workers. Counts and sizes are added. Of times, means and percentiles
  * the highest one counts; the histograms of `/metrics` are exact.
  */
+import { type ClientUsageJson, usageFields } from "../stats/client_usage.ts";
 import type { Sample } from "../stats/history.ts";
 import type { HotKey, HotKeysJson } from "../stats/hot_keys.ts";
 import type { SlowEntryJson } from "../stats/slow_log.ts";
-import { tableMetrics } from "./metrics.ts";
+import { CLIENT_USAGE, tableMetrics } from "./metrics.ts";
 import { MetricsText } from "./metrics_text.ts";
 import type { StatField } from "./stat_field.ts";
 import { nodeFields, poolFields, serverFields } from "./stats_table.ts";
@@ -92,6 +93,17 @@ export function mergeHotKeys(lists: readonly HotKeysJson[]): HotKeysJson {
   };
 }
 
+/** `/clients` */
+export function mergeClients(lists: readonly (readonly ClientUsageJson[])[]): ClientUsageJson[] {
+  return [...Map.groupBy(lists.flat(), ({ client }) => client).values()].map(([first, ...others]) => {
+    const sum = { ...first! };
+    for (const other of others) {
+      for (const field of ["connections", ...usageFields] as const) sum[field] += other[field];
+    }
+    return sum;
+  }).sort((a, b) => b.requests - a.requests);
+}
+
 /** The metrics whose values aren't added. */
 const combines = new Map<string, Combine>([
   ...[
@@ -139,7 +151,8 @@ export class MergedMetrics {
           const space = line.lastIndexOf(" ");
           const [key, value] = [line.slice(0, space), Number(line.slice(space + 1))];
           series.set(key, series.has(key) ? (combines.get(name) ?? add)(series.get(key)!, value) : value);
-          if (type === "gauge") continue;
+          // Clients come and go, so their series can't be kept.
+          if (type === "gauge" || name.startsWith(CLIENT_USAGE)) continue;
           counters.set(key, value);
           counted.add(key);
         }

@@ -3,10 +3,11 @@
  * histograms by hop, requests by class and outcome, peers, the ring.
  *
  * Windows are left out because Prometheus computes quantiles from the histograms. Label values are names of nodes,
- * states and kinds, never keys or clients, so the number of series depends on the size of the cluster alone.
+ * states and kinds, and of a limited number of clients, so the number of series depends on the size of the cluster.
  */
 import { FailureKind } from "../reply.ts";
 import { Access } from "../request.ts";
+import { usageFields } from "../stats/client_usage.ts";
 import { addressOf } from "../system/transport.ts";
 import type { AdminNode } from "./admin_node.ts";
 import { ringOf } from "./cluster.ts";
@@ -24,11 +25,11 @@ const LAG_SECONDS = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1,
 const SIZE_BYTES = [64, 256, 1024, 4096, 16384, 65536, 262144, 1048576, 4194304, 16777216];
 const MICROS = 1_000_000;
 
-export function metricsResponse(node: AdminNode): Response {
-  return new Response(renderMetrics(node), { headers: { "content-type": METRICS_CONTENT_TYPE } });
+export function metricsResponse(node: AdminNode, showsClients = false): Response {
+  return new Response(renderMetrics(node, showsClients), { headers: { "content-type": METRICS_CONTENT_TYPE } });
 }
 
-export function renderMetrics(node: AdminNode): string {
+export function renderMetrics(node: AdminNode, showsClients = false): string {
   const from = takeSnapshot(node);
   const out = new MetricsText();
   writeProcess(node, from, out);
@@ -39,6 +40,7 @@ export function renderMetrics(node: AdminNode): string {
   writeRequests(node, out);
   writeLatencies(from, out);
   writeCluster(node, out);
+  if (showsClients) writeClients(node, out);
   return out.toString();
 }
 
@@ -139,6 +141,19 @@ function writeRequests(node: AdminNode, out: MetricsText): void {
     for (const [reason, kind] of Object.entries(FailureKind)) {
       out.add(failures[kind]!, { to, reason: snakeCase(reason) });
     }
+  }
+}
+
+/** What the names of the metrics of each client begin with. */
+export const CLIENT_USAGE = "dynomite_client_usage_";
+
+function writeClients(node: AdminNode, out: MetricsText): void {
+  const clients = node.listClients();
+  out.family(`${CLIENT_USAGE}connections`, "gauge", "Open connections of each client (client_identity).");
+  for (const { client, connections } of clients) out.add(connections, { client });
+  for (const field of usageFields) {
+    out.family(`${CLIENT_USAGE}${field}_total`, "counter", `Number of ${field.replace("_", " ")} of each client.`);
+    for (const usage of clients) out.add(usage[field], { client: usage.client });
   }
 }
 

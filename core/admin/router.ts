@@ -6,11 +6,18 @@ import { type Access, type AccessRules, refusalOf } from "./access.ts";
 import type { AdminNode } from "./admin_node.ts";
 import { text } from "./responses.ts";
 
+/** Reads the configuration again. Returns what has changed; throws if it can't be used. */
+export type Reload = () => Promise<string>;
+
 /** A request that a handler gets. */
 export interface AdminCall {
   readonly node: AdminNode;
   /** Undefined if the log belongs to a program that embeds the node. */
   readonly logLevel: LogLevelControl | undefined;
+  /** See `RouterParts`. */
+  readonly reload?: Reload | undefined;
+  /** The caller may use the paths of operators. */
+  readonly isOperator?: boolean;
   /** The decoded arguments of the path, in order. */
   readonly args: readonly string[];
   readonly query: URLSearchParams;
@@ -71,6 +78,8 @@ export interface RouterParts {
   readonly rules: AccessRules;
   readonly node: AdminNode;
   readonly logLevel: LogLevelControl | undefined;
+  /** Undefined if the configuration belongs to a program that embeds the node. */
+  readonly reload?: Reload | undefined;
 }
 
 const commonHeaders = {
@@ -88,7 +97,10 @@ export async function respond(request: AdminRequest, parts: RouterParts): Promis
   return response;
 }
 
-function dispatch(request: AdminRequest, { table, rules, node, logLevel }: RouterParts): Response | Promise<Response> {
+function dispatch(
+  request: AdminRequest,
+  { table, rules, node, logLevel, reload }: RouterParts,
+): Response | Promise<Response> {
   const { method, headers, callerAddress } = request;
   if (!URL.canParse(request.url)) return text("invalid URL\n", 400);
   const url = new URL(request.url);
@@ -115,5 +127,6 @@ function dispatch(request: AdminRequest, { table, rules, node, logLevel }: Route
     const fields = { category: "admin", method, path: url.pathname, client: callerAddress };
     node.logger.notice("stats port: {method} {path} from {client}", fields);
   }
-  return route.handle({ node, logLevel, args, query: url.searchParams, headers });
+  const isOperator = refusalOf({ access: "operator" }, { address: callerAddress, headers }, rules) === undefined;
+  return route.handle({ node, logLevel, reload, isOperator, args, query: url.searchParams, headers });
 }

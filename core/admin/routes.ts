@@ -10,6 +10,7 @@ import { methodsOf, type Route } from "./router.ts";
 import {
   describeReadRepairs,
   moveLogLevel,
+  reloadConf,
   setLevel,
   setLogLevel,
   setTimeoutFactor,
@@ -42,8 +43,8 @@ export const routes: readonly Route[] = [
   {
     path: "/metrics",
     access: "anyone",
-    doc: "Statistics for Prometheus.",
-    handle: ({ node }) => metricsResponse(node),
+    doc: "Statistics for Prometheus. Only operators get those of each client.",
+    handle: ({ node, isOperator }) => metricsResponse(node, isOperator),
   },
   {
     path: "/help",
@@ -134,6 +135,19 @@ export const routes: readonly Route[] = [
     access: "operator",
     doc: "The most requested keys, estimated from a sample of the last minute.",
     handle: ({ node }) => json(node.hotKeys.list()),
+  },
+  {
+    path: "/clients",
+    access: "operator",
+    doc: "Requests, bytes, errors and slow requests of each client (`client_identity`), the busiest first.",
+    handle: ({ node }) => json(node.listClients()),
+  },
+  {
+    path: "/reload",
+    access: "operator",
+    changes: true,
+    doc: "Reads the configuration again, as SIGHUP does, and says what has changed.",
+    handle: ({ reload }) => reloadConf(reload),
   },
   {
     path: "/verify",

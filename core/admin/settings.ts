@@ -1,8 +1,9 @@
 /** What operators can read and change while the node runs: consistency levels, timeouts, log level, read repair. */
 import { consistencyNames, type Levels, parseConsistency } from "../consistency.ts";
-import { LogLevel, type LogLevelControl } from "../system/logger.ts";
+import { LogLevel, type LogLevelControl, messageOf } from "../system/logger.ts";
 import type { AdminNode } from "./admin_node.ts";
 import { badValue, OK, text } from "./responses.ts";
+import type { Reload } from "./router.ts";
 
 /** `/get_consistency` */
 export function showLevels({ read, write }: Levels): Response {
@@ -59,12 +60,22 @@ function changeLogLevel(control: LogLevelControl | undefined, next: (level: numb
   return text(OK);
 }
 
+/** `/reload` */
+export async function reloadConf(reload: Reload | undefined): Promise<Response> {
+  if (reload === undefined) return text("this node has no configuration file: a program embeds it\n", 409);
+  try {
+    return text(`${await reload()}\n`);
+  } catch (error) {
+    return text(`no option has changed: ${messageOf(error)}\n`, 422);
+  }
+}
+
 const READ_REPAIRS =
   "Reads don't repair replicas: replication: ordered keeps them equal, and dynomite verify --repair repairs them.\n";
 
-/** `/read_repairs` */
+/** `/read_repairs`: the first line is C Dynomite's answer. */
 export function describeReadRepairs(): Response {
-  return text(READ_REPAIRS);
+  return text(`Read Repairs: DISABLED\r\n${READ_REPAIRS}`);
 }
 
 /** `/read_repairs/<enable|disable>`, for scripts written for C Dynomite: the first line is its answer. */

@@ -10,7 +10,14 @@
  */
 import type { Clock } from "../system/clock.ts";
 import type { Responder } from "./admin_server.ts";
-import { MergedMetrics, mergeHistories, mergeHotKeys, mergeInfos, mergeSlowLogs } from "./merged_stats.ts";
+import {
+  mergeClients,
+  MergedMetrics,
+  mergeHistories,
+  mergeHotKeys,
+  mergeInfos,
+  mergeSlowLogs,
+} from "./merged_stats.ts";
 import { badValue, OK, text } from "./responses.ts";
 import { type AdminRequest, findRoute, type FoundRoute } from "./router.ts";
 import { routes } from "./routes.ts";
@@ -48,7 +55,7 @@ export interface WorkersPortParts {
 /** A worker that takes longer is left out. */
 const ANSWER_MS = 5_000;
 /** Orders that one worker carries out for the machine. */
-const forOneWorker = /^\/(verify|setloglevel|loglevel)/;
+const forOneWorker = /^\/(verify|reload|setloglevel|loglevel)/;
 
 type Answer = PlainResponse & { readonly number: number };
 
@@ -58,6 +65,7 @@ const jsonMerges: Readonly<Record<string, (bodies: never[]) => unknown>> = {
   "/history": mergeHistories,
   "/slowlog": mergeSlowLogs,
   "/hotkeys": mergeHotKeys,
+  "/clients": mergeClients,
 };
 
 export class WorkersPort {

@@ -15,6 +15,7 @@ import type { ReplyQueue } from "../reply_queue.ts";
 import { Access, type Request } from "../request.ts";
 import type { Client } from "../request_sink.ts";
 import type { Session } from "../session.ts";
+import type { Usage } from "../stats/client_usage.ts";
 import type { Stats } from "../stats/stats.ts";
 import { noQueues, type QueueGauges } from "../stats/upstream_stats.ts";
 import type { Connection } from "../system/transport.ts";
@@ -57,6 +58,7 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
   readonly connectedAt: number;
   lastRequestAt: number;
   watchedKeys: WatchedKeys | undefined;
+  counted: Readonly<Usage> | undefined;
   readonly #connection: Connection;
   readonly #pendingMax: number;
   readonly #affinity: number;
@@ -70,6 +72,7 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
   readonly #postponed = new PostponedRequest();
   readonly #onAdmitted = () => this.#wake();
   #state: State = State.Open;
+  #requestCount = 0;
   #readBytes = 0;
   #lastReadBytes = 0;
   #queuedBytes = 0;
@@ -158,6 +161,15 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
   get transferredBytes(): number {
     return this.#readBytes + this.#out.sentBytes;
   }
+  get usage(): Usage {
+    return {
+      requests: this.#requestCount,
+      received_bytes: this.#readBytes,
+      sent_bytes: this.#out.sentBytes,
+      errors: this.replies.errorCount,
+      slow_requests: this.replies.slowCount,
+    };
+  }
   /** Requests of a peer that wait on this node. */
   queues(): QueueGauges {
     const { bytes, start, end } = this.#in;
@@ -228,6 +240,7 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
     this.unwatch();
     this.queuedBytes = 0;
     this.#parts.stats.client_dropped_requests += this.replies.count;
+    if (this.kind === "client") this.#parts.node.clientUsage?.count(this);
     this.#connection.close();
     this.replies.close();
     this.#in.close();
@@ -323,6 +336,7 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
       input.start = next;
       if (request.argCount === 0) continue;
       stats.client_requests++;
+      this.#requestCount++;
       if (request.command.access === Access.Read) stats.client_read_requests++;
       else if (request.command.access === Access.Write) {
         stats.client_write_requests++;

@@ -158,7 +158,10 @@ export class ClientReplyQueue extends ReplyQueue {
     }
     this.#error = undefined;
     const command = row & ~REJECTABLE;
-    if (error !== undefined) commandStats.error(error);
+    if (error !== undefined) {
+      commandStats.error(error);
+      this.errorCount++;
+    }
     if (command === NO_ROW) return false;
     if (error !== undefined && (row >= REJECTABLE || error === protocol.unauthenticatedError)) {
       commandStats.reject(command);
@@ -179,6 +182,7 @@ export class ClientReplyQueue extends ReplyQueue {
   }
 
   #log(row: number, text: RequestText, durationUs: number): void {
+    this.slowCount++;
     this.#requestStats.slowLog.add(durationUs, row, text, this.#client.remote, this.#session.name ?? "");
   }
 

@@ -14,7 +14,12 @@ export interface NodeNetworks {
   readonly peers: Transport;
   readonly datastore: Transport;
   readonly stats: Transport;
-  /** Reads the files of certificates again, for all handshakes from now on. Open connections stay. Never throws. */
+  /**
+   * Reads the files of certificates that `conf` names, for all handshakes from now on. Open connections stay. Throws if
+   * they can't be used.
+   */
+  use(conf: Conf): Promise<void>;
+  /** Like `use`, for the same files. Never throws. */
   reload(): Promise<void>;
 }
 
@@ -42,18 +47,23 @@ export async function openNetworks(conf: Conf, parts: PeerNetworkParts): Promise
     const reason = await findOwnRefusal(nodeTls, transport);
     if (reason !== undefined) throw new Error(`tls_cert_file: other nodes would refuse this node: ${reason}`);
   }
+  const use = async (next: Conf) => {
+    if (users.length === 0) return;
+    files = await readCertificateFiles(next);
+    for (const { tls, authorities } of users) tls.use(filesFor(files, authorities));
+    conf = next;
+    logger.notice("certificates read again");
+  };
   const usesTlsServer = server.kind === "tcp" && server.usesTls === true;
   return {
     tlsClients,
     peers: await openPeerNetwork(conf, nodeTls, parts),
     datastore: usesTlsServer ? secure("datastore", createTls("datastoreAuthorities")) : transport,
     stats: statsTls ? secure("admin", createTls()) : transport,
+    use,
     async reload() {
-      if (users.length === 0) return;
       try {
-        files = await readCertificateFiles(conf);
-        for (const { tls, authorities } of users) tls.use(filesFor(files, authorities));
-        logger.notice("certificates read again");
+        await use(conf);
       } catch (error) {
         const reason = messageOf(error);
         logger.error("can't use the new certificates, still using the old ones: {reason}", { reason });

@@ -30,7 +30,7 @@ import { readActivity } from "./activity.ts";
 import { type NodeEvent, NodeEvents, takeSnapshot } from "./events.ts";
 import { createReplication } from "./replication.ts";
 import { DatacenterWatches } from "./datacenters.ts";
-import type { NodeOptions, NodeParts, StartSteps } from "./options.ts";
+import type { ClientWatch, NodeOptions, NodeParts, StartSteps } from "./options.ts";
 import { awaitPeers, createOwnReport, createPeer, sendReports, warnIfEmpty } from "./peers.ts";
 import { bindClients, bindPeers, type ClientPort, serveClients, servePeers } from "./ports.ts";
 import type { NodeState } from "../node_state.ts";
@@ -50,6 +50,7 @@ import { hashByName } from "../ring/hash/mod.ts";
 import { Partitioner } from "../ring/replica_set.ts";
 import type { NodeDescription, Topology, TopologyNode } from "../ring/topology.ts";
 import { SharedUsers } from "./shared_users.ts";
+import { ClientUsage, type ClientUsageJson } from "../stats/client_usage.ts";
 import { CommandStats } from "../stats/command_stats.ts";
 import { HotKeys } from "../stats/hot_keys.ts";
 import { Measures } from "../stats/measures.ts";
@@ -69,6 +70,11 @@ const PEERS_WAIT_MS = 1_000;
 const LOGS_WAIT_MS = 5_000;
 const REPAIRED_KEYS_PER_SECOND = 20_000;
 
+/**
+ * The parts of a running node.
+ *
+ * @internal
+ */
 export class Node implements NodeView {
   readonly options: NodeOptions;
   readonly parts: NodeParts;
@@ -86,6 +92,7 @@ export class Node implements NodeView {
   readonly commandStats: CommandStats;
   readonly slowLog: SlowLog;
   readonly hotKeys: HotKeys;
+  readonly clientUsage: ClientUsage;
 
   clientOutage: Outage | undefined;
   readonly coordinator: Coordinator;
@@ -127,6 +134,7 @@ export class Node implements NodeView {
   #announcedState: NodeState = "NORMAL";
   #contacts: readonly NodeDescription[] = [];
   #timeoutFactor = 1;
+  #timeoutScale = 1;
   clientPort: ClientPort | undefined;
   #peerListener: Listener | undefined;
   #clients: ClientListener | undefined;
@@ -159,6 +167,7 @@ export class Node implements NodeView {
     this.commandStats = new CommandStats(protocol.commands);
     this.slowLog = new SlowLog(protocol, clock, tick, options.slowLog);
     this.hotKeys = new HotKeys(protocol, clock, random, options.hotKeys);
+    this.clientUsage = new ClientUsage(clock);
     this.#events = new NodeEvents(logger);
     this.pubsub = new PubSub(protocol, tick, subscriptionsBudget(parts.processInfo.heapLimitBytes));
     this.tracking = new Tracking(protocol.tracking, clock, (id) => this.clients().find((client) => client.id === id));
@@ -186,7 +195,7 @@ export class Node implements NodeView {
       memory,
       tracing: this.tracing,
       logs: this.logs,
-      times: { tick, clock, limitMs: () => options.peers.localTimeoutMs * this.#timeoutFactor },
+      times: { tick, clock, limitMs: () => options.peers.localTimeoutMs * this.timeoutMultiplier },
       onMissedWrite: (replica, failure) => missedWrites.add(replica, failure),
     });
     this.verifier = new Verifier({
@@ -419,6 +428,7 @@ export class Node implements NodeView {
     return this.#clients !== undefined && !this.#stopping;
   }
   readonly clients = (): readonly ClientConnection[] => this.#clients?.clients ?? [];
+  readonly listClients = (): ClientUsageJson[] => this.clientUsage.list(this.clients());
   readonly inboundPeers = (): readonly ClientConnection[] => this.#inboundPeers?.clients ?? [];
   /** Multiplies the timeouts for replies of the datastore and of peers. */
   get timeoutFactor(): number {
@@ -426,8 +436,37 @@ export class Node implements NodeView {
   }
   set timeoutFactor(factor: number) {
     this.#timeoutFactor = factor;
-    this.dataStore.scaleTimeout?.(factor);
-    for (const peer of this.peers.list()) peer.pool.scaleTimeout(factor);
+    this.#scaleTimeouts();
+  }
+  /** The option timeout, as a multiple of its value at the start. */
+  get timeoutScale(): number {
+    return this.#timeoutScale;
+  }
+  set timeoutScale(scale: number) {
+    this.#timeoutScale = scale;
+    this.#scaleTimeouts();
+  }
+  get timeoutMultiplier(): number {
+    return this.#timeoutFactor * this.#timeoutScale;
+  }
+  #scaleTimeouts(): void {
+    this.dataStore.scaleTimeout?.(this.timeoutMultiplier);
+    for (const peer of this.peers.list()) peer.pool.scaleTimeout(this.timeoutMultiplier);
+  }
+
+  /** Sets what is done with each request of a client, besides answering it. */
+  watchClients({ clientRateLimit, clientIdentity, logAdminCommands }: ClientWatch): void {
+    const { clientUsage, gate, parts: { protocol, auditLogger = this.logger } } = this;
+    clientUsage.identity = clientIdentity;
+    clientUsage.rateLimit = clientRateLimit || Infinity;
+    gate.limiter = clientRateLimit > 0 ? clientUsage : undefined;
+    gate.onAdmitted = !logAdminCommands ? undefined : (request, { remote, session }) => {
+      const command = session.authenticated ? protocol.describeAdmin?.(request) : undefined;
+      if (command === undefined) return;
+      const fields = { category: "audit", user: session.userName ?? "default", client: remote, command };
+      auditLogger.notice("user {user} at {client} sent {command}", fields);
+    };
+    gate.update();
   }
 
   get buffers(): BufferUsage {

@@ -19,6 +19,7 @@ import type { RemoteOutages } from "./remote_outages.ts";
 import type { WorkerRole } from "./workers.ts";
 import type { HashName } from "../ring/hash/mod.ts";
 import type { NodeDescription, Topology } from "../ring/topology.ts";
+import type { ClientIdentity } from "../stats/client_usage.ts";
 import type { HotKeysOptions } from "../stats/hot_keys.ts";
 import type { SlowLogOptions } from "../stats/slow_log.ts";
 import type { DeferredWriteLimits } from "../storage/deferred_writes.ts";
@@ -95,6 +96,14 @@ export interface PeerLinkOptions {
   readonly replyBytesMax: number;
 }
 
+/** The options for `Node.watchClients`. */
+export interface ClientWatch {
+  /** 0 for no limit. */
+  readonly clientRateLimit: number;
+  readonly clientIdentity: ClientIdentity;
+  readonly logAdminCommands: boolean;
+}
+
 export interface NodeParts {
   /** Connects this node and others. */
   readonly transport: Transport;
@@ -103,6 +112,8 @@ export interface NodeParts {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
+  /** Gets the lines of log_admin_commands, of which none may be left out. Default: `logger`. */
+  readonly auditLogger?: Logger | undefined;
   /** Gets the log lines about other nodes. Default: `logger`. */
   readonly remoteOutages?: RemoteOutages;
   readonly tick: Tick;

@@ -19,7 +19,7 @@ export interface PeersNode extends Pick<NodeView, "clock" | "logger" | "measures
   readonly latestTopology: Topology;
   readonly peers: Peers;
   readonly workers: Workers | undefined;
-  readonly timeoutFactor: number;
+  readonly timeoutMultiplier: number;
   readonly logs: { readonly hasLogs: boolean };
   readonly keyChanges: { update(): void };
   readonly reachability: { heard(): void };
@@ -52,7 +52,7 @@ export function createPeer(node: PeersNode, { host, port, rack, datacenter }: Pe
     { ...parts, logger: withFields(parts.remoteOutages ?? node.logger, { category: "peers", rack, datacenter }) },
     parts.gossip,
   );
-  peer.pool.scaleTimeout(node.timeoutFactor);
+  peer.pool.scaleTimeout(node.timeoutMultiplier);
   return peer;
 }
 

@@ -30,6 +30,8 @@ export interface ReplicationOwner {
   useTopology(): void;
   closeClients(): void;
   readonly isIdle: boolean;
+  /** The option timeout, as a multiple of its value at the start. */
+  readonly timeoutScale: number;
   readonly stats: Pick<Stats, "missed_writes">;
   /** Makes the copies of all keys equal. Returns false if that has failed. */
   repairCopies(): Promise<boolean>;
@@ -46,7 +48,9 @@ export function createReplication(options: NodeOptions, parts: NodeParts, owner:
     primaryTimeout,
     heartbeatInterval: HEARTBEAT_MS,
     electionTimeout: ELECTION_MS,
-    requestTimeout: options.peers.localTimeoutMs || Infinity,
+    get requestTimeout() {
+      return options.peers.localTimeoutMs * owner.timeoutScale || Infinity;
+    },
     readWait: READ_WAIT_MS,
     outageWait: OUTAGE_TIMEOUTS * primaryTimeout,
   };

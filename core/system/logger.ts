@@ -27,12 +27,13 @@ export const LogLevel = {
 
 /** Changes the level of the log at runtime, 0 to 11. */
 export interface LogLevelControl {
+  /** Lines with a higher level are dropped. */
   level: number;
 }
 
 /** The methods of a logger, most severe first. */
-export const severities = ["error", "warn", "notice", "info", "debug"] as const;
-export type Severity = typeof severities[number];
+export type Severity = "error" | "warn" | "notice" | "info" | "debug";
+export const severities: readonly Severity[] = ["error", "warn", "notice", "info", "debug"];
 
 /** The level from which lines of each severity are logged. */
 export const levelOf: Readonly<Record<Severity, number>> = {
@@ -52,6 +53,7 @@ export type LogFields = Readonly<Record<string, string | number | boolean | unde
  */
 export type Logger = { readonly [S in Severity]: (message: string, fields?: LogFields) => void };
 
+/** Drops every line. */
 export const silentLogger: Logger = {
   error() {},
   warn() {},
@@ -86,7 +88,11 @@ export function formatMessage(message: string, fields: LogFields = {}): string {
   });
 }
 
+/** What the runtime says about a path of the system. The advice doesn't apply: permissions are fixed. */
+const SYSTEM_PATH = /Requires all access to "(.*)", (?:run again with|specify the required permissions).*$/;
+
 /** The message of a thrown value. */
 export function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
+  const message = error instanceof Error ? error.message : String(error);
+  return message.replace(SYSTEM_PATH, "$1 belongs to the system, and can't be used");
 }

@@ -1,13 +1,16 @@
 /** The network, as the core sees it: sockets (net/deno_transport.ts), or memory in the simulator. */
+import { messageOf } from "./logger.ts";
 
 /** A TCP address, or the absolute path of a unix socket. */
 export type Address =
   | { readonly kind: "tcp"; readonly host: string; readonly port: number }
   | { readonly kind: "unix"; readonly path: string };
 
+/** A stream of bytes in both directions. */
 export interface Connection {
-  /** The addresses of the other side and of this one, as text: `127.0.0.1:50312`. */
+  /** The address of the other side, as text: `127.0.0.1:50312`. */
   readonly remote: string;
+  /** The address of this side. */
   readonly local: string;
   /** Its handshake isn't done: reads and writes wait for the other side. Undefined: it has none. */
   readonly isOpening?: boolean;
@@ -45,14 +48,17 @@ export abstract class WrappedConnection implements Connection {
   }
 }
 
+/** An address that accepts connections. */
 export interface Listener {
   /** The address, with the actual port if port 0 was requested. */
   readonly address: Address;
   /** Returns the next connection. Throws when the listener is closed. */
   accept(): Promise<Connection>;
+  /** Accepted connections stay open. */
   close(): void;
 }
 
+/** A network. */
 export interface Transport {
   /** Throws if the address can't be bound. */
   listen(address: Address, options?: { readonly backlog?: number }): Listener | Promise<Listener>;
@@ -65,7 +71,9 @@ export interface Transport {
   holdDescriptor?(): Descriptor | undefined;
 }
 
+/** A file descriptor that is held in reserve. */
 export interface Descriptor {
+  /** Releases it. */
   close(): void;
 }
 
@@ -82,7 +90,7 @@ export function addressOf({ host, port }: { readonly host: string; readonly port
 
 /** The error of an option whose address can't be used: `listen 127.0.0.1:8102: address already in use`. */
 export function addressError(option: string, address: string, cause: unknown): Error {
-  const text = cause instanceof Error ? cause.message : String(cause);
+  const text = messageOf(cause);
   return new Error(`${option} ${address}: ${text.replace(/ \(os error \d+\)$/, "").toLowerCase()}`, { cause });
 }
 

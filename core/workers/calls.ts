@@ -1,4 +1,5 @@
 /** What the supervisor and a worker ask of each other (channel.ts). */
+import type { Reloaded } from "../../conf/reload.ts";
 import type { Conf } from "../../conf/schema.ts";
 import type { PlainRequest, PlainResponse } from "../admin/workers_port.ts";
 import type { LogFields, Severity } from "../system/logger.ts";
@@ -35,6 +36,8 @@ export interface WorkerCalls {
   stop(): void;
   respond(request: PlainRequest): Promise<PlainResponse>;
   reloadCertificates(): void;
+  /** See `RunningNode.reload`. */
+  reload(conf: Conf): Promise<Reloaded>;
   setLogLevel(level: number): void;
   applySettings(settings: readonly string[]): void;
   /** Whether another worker has a client that has sent MONITOR. */
@@ -46,6 +49,8 @@ export interface WorkerCalls {
 export interface SupervisorCalls {
   log(line: { readonly severity: Severity; readonly message: string; readonly fields: LogFields | undefined }): void;
   setLogLevel(level: number): void;
+  /** Has the configuration read again, for all workers. */
+  reload(): Promise<string>;
   /** Stores the settings. With `isForAll`, it returns when the other workers have applied them. */
   shareSettings(shared: { readonly settings: readonly string[]; readonly isForAll: boolean }): Promise<void>;
   /** Returns when the other workers know. */

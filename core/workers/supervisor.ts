@@ -12,9 +12,11 @@
  *     stop    all workers close their clients -> all stop
  */
 import type { BoundAddresses } from "../../conf/process/banner.ts";
+import { planReload, type Reloaded } from "../../conf/reload.ts";
 import type { Conf } from "../../conf/schema.ts";
 import { protocols } from "../../protocols/mod.ts";
 import { AdminServer } from "../admin/admin_server.ts";
+import type { Reload } from "../admin/router.ts";
 import { type AskedWorker, WorkersPort } from "../admin/workers_port.ts";
 import { DenoTransport } from "../net/deno_transport.ts";
 import { type NodeNetworks, openNetworks } from "../node/networks.ts";
@@ -36,6 +38,14 @@ const RESTART_LINKS_WAIT_MS = 1_000;
 /** Added to twice `timeout`, which a worker may wait for its clients and peers. Then it is killed. */
 const STOP_ALLOWANCE_MS = 30_000;
 
+/** The options for which CONFIG SET has Redis' names, too. */
+const optionNames: Readonly<Record<string, string>> = {
+  "maxclients": "client_connections",
+  "timeout": "client_idle_timeout",
+  "maxmemory": "data_store_maxmemory",
+  "maxmemory-policy": "data_store_maxmemory_policy",
+};
+
 export type SupervisorLog = Logger & LogLevelControl & { onLevel: (() => void) | undefined };
 
 export class Supervisor {
@@ -45,6 +55,7 @@ export class Supervisor {
   keyCount: number | undefined;
   #conf: Conf;
   readonly #log: SupervisorLog;
+  readonly #reload: Reload;
   readonly #clock = new SystemClock();
   readonly #identity = { pid: Deno.pid, runId: denoProcess().runId, startedAt: this.#clock.wall() };
   readonly #port: WorkersPort;
@@ -60,8 +71,10 @@ export class Supervisor {
   #folder = "";
   #state: "starting" | "running" | "stopping" = "starting";
 
-  constructor(conf: Conf, log: SupervisorLog) {
+  /** `reload` is what `/reload` does. */
+  constructor(conf: Conf, log: SupervisorLog, reload: Reload) {
     this.#conf = conf;
+    this.#reload = reload;
     this.#log = log;
     ({ promise: this.finished, resolve: this.#finish } = Promise.withResolvers<void>());
     this.#port = new WorkersPort({
@@ -135,6 +148,18 @@ export class Supervisor {
     this.#finish();
   }
 
+  /** See `RunningNode.reload`. */
+  async reload(next: Conf): Promise<Reloaded> {
+    const { conf, applied, needsRestart } = planReload(this.#conf, next);
+    await this.#networks?.use(conf);
+    const results = await Promise.all(this.#running.map(({ channel }) => channel.call("reload", conf)));
+    this.#conf = conf;
+    // A worker that is started again must not get an earlier CONFIG SET in place of the new value.
+    for (const name of this.#settings.keys()) {
+      if (applied.includes(optionNames[name] ?? name.replaceAll("-", "_"))) this.#settings.delete(name);
+    }
+    return { applied: [...new Set([...applied, ...results.flatMap((result) => result.applied)])], needsRestart };
+  }
   async reloadCertificates(): Promise<void> {
     for (const { channel } of this.#workers) channel.tell("reloadCertificates", undefined);
     await this.#networks?.reload();
@@ -216,6 +241,7 @@ export class Supervisor {
       log: ({ severity, message, fields }) =>
         this.#log[severity](`worker {worker}: ${message}`, { ...fields, worker: worker.number }),
       setLogLevel: (level) => void (this.#log.level = level),
+      reload: () => this.#reload(),
       shareSettings: async ({ settings, isForAll }) => {
         for (let i = 0; i < settings.length; i += 2) {
           this.#settings.delete(settings[i]!.toLowerCase());

@@ -1,5 +1,6 @@
 /** The process of a worker: one node, which does what its supervisor asks (supervisor.ts). */
 import { lineWriter } from "../../conf/log.ts";
+import { refuseDebugger } from "../../conf/process/signals.ts";
 import { ownWorkers } from "../../conf/worker_conf.ts";
 import { type RunningNode, startNode } from "../../mod.ts";
 import { type Responder, responderOf } from "../admin/admin_server.ts";
@@ -45,6 +46,7 @@ export class Worker implements WorkerCalls {
   async run(): Promise<number> {
     // A service manager may signal all processes. The supervisor stops them in order.
     for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) Deno.addSignalListener(signal, () => {});
+    refuseDebugger();
     await Deno.permissions.revoke({ name: "run" });
     await this.#supervisor.serve<WorkerCalls>(Deno.stdin.readable, this);
     if (this.#folder !== undefined) await Deno.remove(this.#folder, { recursive: true }).catch(() => {});
@@ -85,7 +87,12 @@ export class Worker implements WorkerCalls {
       set: (level: number) => supervisor.tell("setLogLevel", this.#logLevel = level),
     }) as LogLevelControl;
     const host = conf.statsListen?.kind === "tcp" ? conf.statsListen.host : "";
-    this.#responder = responderOf(this.#node, { host, token: conf.adminToken, logLevel: control });
+    this.#responder = responderOf(this.#node, {
+      host,
+      token: () => this.#running!.conf.adminToken,
+      logLevel: control,
+      reload: () => supervisor.call("reload", undefined),
+    });
     return this.#node.dataStore.keyCount?.();
   }
 
@@ -111,6 +118,7 @@ export class Worker implements WorkerCalls {
   }
 
   readonly respond: WorkerCalls["respond"] = (request) => respondPlainly(request, this.#responder!);
+  readonly reload: WorkerCalls["reload"] = (conf) => this.#running!.reload(conf);
   reloadCertificates(): void {
     void this.#running?.reloadCertificates();
   }

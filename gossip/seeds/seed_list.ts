@@ -3,6 +3,7 @@
  * extension, line breaks separate records too and `#` starts a comment, so a file can have one node per line.
  */
 import { ByteWriter } from "../../core/lib/bytes.ts";
+import { decodeText } from "../../core/lib/text_encoding.ts";
 import type { NodeDescription } from "../../core/ring/topology.ts";
 
 /** Parses one record; returns a string if it is invalid: `expected host:port..., got "..."`. */
@@ -24,12 +25,8 @@ export async function readSeedList(
     if (out.length + chunk.length > LIST_BYTES_MAX) throw new Error(`the list is larger than ${LIST_BYTES_MAX} bytes`);
     out.copy(chunk);
   }
-  let text: string;
-  try {
-    text = new TextDecoder("utf-8", { fatal: true }).decode(out.take());
-  } catch (error) {
-    throw new Error("the list isn't valid UTF-8", { cause: error });
-  }
+  const text = decodeText(out.take());
+  if (text === undefined) throw new Error("the list isn't valid UTF-8 or UTF-16");
   return parseSeedList(text, parse);
 }
 

@@ -73,6 +73,9 @@ export class MemcachedProtocol implements Protocol {
   readonly writePart = writePart;
   readonly mergeReplies = mergeReplies;
   /** Only writes: a `get` from a peer can crash C Dynomite 0.6.21. */
+  describeAdmin({ command: { name } }: Request): string | undefined {
+    return name === "flush_all" || name === "verbosity" ? name : undefined;
+  }
   isLegacy({ command }: Request): boolean {
     return legacyWrites.has(command.name);
   }

@@ -1,4 +1,4 @@
-/** CLIENT PAUSE and MONITOR, as far as they depend on Redis' commands. See core/request_gate.ts. */
+/** CLIENT PAUSE, MONITOR and log_admin_commands, as far as they depend on Redis' commands. See core/request_gate.ts. */
 import { BACKSLASH, ByteWriter, decode, encode, QUOTE } from "../../core/lib/bytes.ts";
 import { Access, Request } from "../../core/request.ts";
 import type { GateCodec } from "../../core/request_gate.ts";
@@ -16,9 +16,12 @@ const READ_ONLY_SCRIPT = /^#!.*\bflags=[^ ]*\bno-writes\b/;
 const escapes = new Map([[7, "\\a"], [8, "\\b"], [9, "\\t"], [10, "\\n"], [13, "\\r"]]);
 const redacted = encode("(redacted)");
 
+/** Returns the indexes of the arguments that are passwords. */
+type SecretArgs = (command: RedisCommand, args: readonly Uint8Array[]) => readonly number[];
+
 export function gateCodec(
   table: CommandTable,
-  secretArgs: (command: RedisCommand, args: readonly Uint8Array[]) => readonly number[],
+  secretArgs: SecretArgs,
 ): GateCodec {
   const exec = table.find("exec")!;
   const command = new Request(exec);
@@ -68,6 +71,24 @@ export function gateCodec(
       out.ascii("\r\n");
     },
   };
+}
+
+/** Redis doesn't flag them as administrative, but they concern all keys or all clients. */
+const SWEEPING = /^(flushall|flushdb|swapdb|script\|(flush|kill)|function\|(load|delete|flush|restore|kill))$/;
+/** They only read, and monitoring tools send them all the time. */
+const READING = /\|(get|len|list|latest|history|histogram|doctor|graph|users|getuser|dryrun)$|^(lastsave|role)$/;
+const LOGGED_ARGS_MAX = 32;
+const LOGGED_BYTES_MAX = 128;
+
+/** See `Protocol.describeAdmin`. */
+export function describeAdmin(request: Request, secretArgs: SecretArgs): string | undefined {
+  const row = request.command as RedisCommand;
+  if (row.isPlaceholder || !(SWEEPING.test(row.name) || row.metadata.flags.includes("admin"))) return undefined;
+  if (READING.test(row.name)) return undefined;
+  const args = Array.from({ length: request.argCount }, (_, index) => request.arg(index));
+  for (const index of secretArgs(row, args)) args[index] = redacted;
+  const texts = args.slice(0, LOGGED_ARGS_MAX).map((arg) => decode(arg.subarray(0, LOGGED_BYTES_MAX)));
+  return texts.map((text) => /^[^\s"]+$/.test(text) ? text : JSON.stringify(text)).join(" ");
 }
 
 /** Escapes bytes as Redis' `sdscatrepr` does. */

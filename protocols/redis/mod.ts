@@ -26,6 +26,7 @@ import { explainScriptError } from "./answers/denials.ts";
 import { writeMessage } from "./answers/pubsub.ts";
 import { datastoreMessages } from "./server/datastore_messages.ts";
 import { embeddedVersion, readVersion } from "./datastore_version.ts";
+import { closeFormerUsers } from "./answers/acl.ts";
 import { askNoTouch } from "./answers/client.ts";
 import { askKeysInSlot, slotCodec } from "./answers/cluster.ts";
 import { applySettings, askSettings } from "./answers/config.ts";
@@ -43,7 +44,7 @@ import { RedisExpiry } from "./effects/expiry.ts";
 import { LateEffects } from "./effects/late.ts";
 import { isResp3, ReplyFormat, RespWriter } from "./wire/encode.ts";
 import { readCommands } from "./commands/datastore_commands.ts";
-import { gateCodec } from "./gate.ts";
+import { describeAdmin, gateCodec } from "./gate.ts";
 import {
   equalUnordered,
   findKeys,
@@ -139,6 +140,8 @@ export class RedisProtocol implements Protocol {
   readonly retryCode = RETRY_CODE;
   readonly readOutage = readOutage;
   readonly secretArgs = secretArgs;
+  readonly closeFormerUsers = closeFormerUsers;
+  readonly describeAdmin = (request: Request): string | undefined => describeAdmin(request, secretArgs);
   readonly isError = isError;
   readonly #late = new LateEffects(this.table);
   readonly lateForm = this.#late.lateForm;

@@ -52,6 +52,9 @@ export class RedisSession implements Session {
     this.authenticated = authenticated;
   }
 
+  get userName(): string | undefined {
+    return this.user.name === "default" ? undefined : this.user.label;
+  }
   get authenticated(): boolean {
     return this.#authenticated;
   }

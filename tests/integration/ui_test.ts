@@ -293,6 +293,16 @@ testWith(
   },
 );
 
+testWith([BROWSER], "/ui shows no hot key of which it has only a few samples", async () => {
+  const made = fixture(racksOf("dc1:1x1"));
+  made.hotkeys = { ...made.hotkeys, sampled_requests: 5 };
+  await using server = new UiServer(made);
+  await using browser = await Browser.start();
+  const { page } = await browser.open(server.address);
+  await untilText(page, "#hot-note", "No key stands out in 5 sampled requests");
+  assertEquals(await page.locator("#hot-body tr").count(), 0);
+});
+
 testWith([BROWSER], "/ui shows hostile names and keys as plain text", async () => {
   const hostile = `<img src=x onerror="document.title='broken in'"><script>document.title='broken in'</script>"'&`;
   const made = fixture(racksOf("dc1:2x1"), {
@@ -301,6 +311,7 @@ testWith([BROWSER], "/ui shows hostile names and keys as plain text", async () =
   });
   made.slowlog = [{ ...made.slowlog[0]!, command: ["SET", hostile], client_name: hostile }];
   made.hotkeys = { ...made.hotkeys, keys: [{ ...made.hotkeys.keys[0]!, key: hostile }] };
+  made.clients = [{ ...made.clients[0]!, client: hostile }];
   made.peers = made.peers.map((peer) => ({ ...peer, last_error: hostile }));
   await using server = new UiServer(made);
   await using browser = await Browser.start();
@@ -308,6 +319,7 @@ testWith([BROWSER], "/ui shows hostile names and keys as plain text", async () =
   const { page } = watched;
   await untilText(page, "#hot-body", hostile);
   await untilText(page, "#slow-body", hostile);
+  await untilText(page, "#usage-body", hostile);
   await untilText(page, "#nodes-body", hostile);
   await untilText(page, "#announcer", "1 node not serving");
   await page.getByLabel("Find a key’s owners").fill(hostile);

@@ -1,5 +1,6 @@
 /** Responses of the stats port for simulated clusters of any size. */
 import type { InfoBody, NodeReplicas, OwnerBody, Peer, TopologyBody } from "../../core/admin_bodies.ts";
+import type { ClientUsageJson } from "../../core/stats/client_usage.ts";
 import type { Sample } from "../../core/stats/history.ts";
 import type { HotKeysJson } from "../../core/stats/hot_keys.ts";
 import type { SlowEntryJson } from "../../core/stats/slow_log.ts";
@@ -9,6 +10,7 @@ export interface UiFixture {
   peers: readonly Peer[];
   slowlog: readonly SlowEntryJson[];
   hotkeys: HotKeysJson;
+  clients: readonly ClientUsageJson[];
   history: readonly Sample[];
   /** The counters rise with time. */
   info(): InfoBody;
@@ -110,6 +112,15 @@ export function fixture(racks: readonly RackSize[], options: FixtureOptions = {}
     })),
     slowlog: slowlog(),
     hotkeys: hotkeys(),
+    clients: [["checkout", 9e6], ["reports", 2e5], ["10.0.7.21", 800]].map(([client, count]) => ({
+      client: String(client),
+      connections: 12,
+      requests: Number(count),
+      received_bytes: 60 * Number(count),
+      sent_bytes: 210 * Number(count),
+      errors: 3,
+      slow_requests: 17,
+    })),
     history: samples(720),
     info: busyInfo(),
     owner: (key) => ({

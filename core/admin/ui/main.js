@@ -7,7 +7,7 @@ import { ConnectionView } from "./connection_view.js";
 import { byId, setText } from "./dom.js";
 import { count, duration, rate } from "./format.js";
 import { History } from "./history.js";
-import { showHotKeys, showSlowLog } from "./lists_view.js";
+import { showClients, showHotKeys, showSlowLog } from "./lists_view.js";
 import { NodesView } from "./nodes_view.js";
 import { OwnerView } from "./owner_view.js";
 import { Poller } from "./poller.js";
@@ -16,6 +16,7 @@ import { changesOf, showHealth, showIdentity, showMeasures } from "./summary_vie
 import { startTheme } from "./theme.js";
 
 /** @import { ApiError } from "./api.js" */
+/** @import { ClientUsageJson } from "../../stats/client_usage.ts" */
 /** @import { HotKeysJson } from "../../stats/hot_keys.ts" */
 /** @import { InfoBody, Peer, TopologyBody } from "../../admin_bodies.ts" */
 /** @import { Sample } from "../../stats/history.ts" */
@@ -204,6 +205,13 @@ const pollers = [
     SLOW_MS,
     onBody("slow", (body) => showSlowLog(/** @type {SlowEntryJson[]} */ (body))),
     onError("slow"),
+  ),
+  new Poller(
+    api,
+    "clients",
+    SLOW_MS,
+    onBody("usage", (body) => showClients(/** @type {ClientUsageJson[]} */ (body))),
+    onError("usage"),
   ),
   new Poller(
     api,

@@ -160,6 +160,9 @@ export class EmbeddedDataStore implements DataStore {
     return !this.#closed;
   }
 
+  get engine(): Engine {
+    return this.#parts.engine;
+  }
   get diskIsFull(): boolean {
     const { file } = this.#parts.engine;
     return file?.isFull === true && file.problem === undefined;

@@ -81,14 +81,20 @@ function closeSubscribers(user: User, node: NodeView): void {
 }
 
 /** Closes the clients whose user doesn't exist any more. The one that has sent the request gets its reply first. */
-function closeDeleted({ client, node }: Pick<Call, "client" | "node">): After {
+function closeDeleted({ client, node }: { readonly client?: ClientView; readonly node: NodeView }): After {
   const users = usersOf(node);
   const isDeleted = ({ session }: ClientView) => {
     const { user } = session as RedisSession;
     return users.find(user.name) !== user;
   };
   for (const other of [...node.clients()]) if (other !== client && isDeleted(other)) other.close();
-  return isDeleted(client) ? After.Close : After.Continue;
+  return client !== undefined && isDeleted(client) ? After.Close : After.Continue;
+}
+
+/** See `Protocol.closeFormerUsers`. */
+export function closeFormerUsers(node: NodeView): void {
+  closeSubscribers(usersOf(node).default, node);
+  closeDeleted({ node });
 }
 
 /** Handles a message of another node about users (core/node/shared_users.ts). */

@@ -28,6 +28,7 @@ export function describeClient(client: ClientView, { client: self, request, node
     (session?.noEvict ? "e" : "") + (session?.noTouch ? "T" : "") +
     (tracked === undefined ? "" : `t${tracked.isBroken ? "R" : ""}${tracked.options.prefixes ? "B" : ""}`);
   const seconds = (since: number) => Math.max(0, Math.floor((now - since) / 1000));
+  const { usage } = client;
   const fields = {
     id: client.id,
     addr: client.remote,
@@ -59,6 +60,11 @@ export function describeClient(client: ClientView, { client: self, request, node
     resp: isResp3(session?.replyFormat ?? 0) ? 3 : 2,
     "lib-name": session?.library ?? "",
     "lib-ver": session?.libraryVersion ?? "",
+    "tot-net-in": usage?.received_bytes ?? 0,
+    "tot-net-out": usage?.sent_bytes ?? 0,
+    "tot-cmds": usage?.requests ?? 0,
+    "tot-errors": usage?.errors ?? 0,
+    "tot-slow": usage?.slow_requests ?? 0,
   };
   return { client, fields };
 }

@@ -79,7 +79,7 @@ const current: readonly Row[] = [
     key: "data_store",
     default: "redis",
     valid: [["0", "redis"], ["1", "memcached"], own("redis"), own("memcached")],
-    invalid: ["2", "5", "-1", "Redis", "''", "[0, 1]"],
+    invalid: ["2", "5", "-1", "Reds", "''", "[0, 1]"],
   },
   {
     key: "datacenter",
@@ -124,7 +124,7 @@ const current: readonly Row[] = [
     key: "dyn_seed_provider",
     default: "simple_provider",
     valid: [own("simple_provider"), own("florida_provider"), own("dns_provider"), own("file_provider")],
-    invalid: ["florida_providerx", "florida", "Simple_Provider", "''"],
+    invalid: ["florida_providerx", "florida", "''"],
     with: ["dyn_listen: 127.0.0.1:8101", "tokens: 1", "dyn_seed_file: /etc/dynomite/seeds.txt"],
   },
   {
@@ -158,7 +158,7 @@ const current: readonly Row[] = [
     key: "secure_server_option",
     default: "none",
     valid: [own("none"), own("rack"), own("datacenter"), own("all")],
-    invalid: ["rackfoo", "None", "''"],
+    invalid: ["rackfoo", "''"],
   },
   { key: "pem_key_file", default: "conf/dynomite.pem", valid: [own("/etc/d.pem")], invalid: ["''", "[a, b]"] },
   { key: "recon_key_file", valid: [["conf/recon_key.pem", ""]], invalid: ["''"], notice: "no effect" },
@@ -193,7 +193,7 @@ const current: readonly Row[] = [
       "jenkins",
       "murmur3",
     ].map(own),
-    invalid: ["Murmur", "murmur2", "md", "''"],
+    invalid: ["murmur2", "md", "''"],
   },
   { key: "hash_tag", valid: [['"{}"', "{}"], ["'$$'", "$$"]], invalid: ['"{"', '"{}}"', "''", "é}"] },
   { key: "hash_tag_prefixes", valid: [["'rq:'", "rq:"], ["['rq:', resque]", "rq: resque"]], invalid: ["''"] },
@@ -310,7 +310,7 @@ const ours: readonly Row[] = [
     key: "replication",
     default: "ordered",
     valid: [own("leaderless"), own("ordered")],
-    invalid: ["Ordered", "0", "''"],
+    invalid: ["0", "''"],
   },
   {
     key: "primary_timeout",
@@ -324,7 +324,7 @@ const ours: readonly Row[] = [
     key: "data_store_sync",
     default: "normal",
     valid: [own("full"), own("normal"), own("off")],
-    invalid: ["Full", "0", "''"],
+    invalid: ["0", "''"],
   },
   {
     key: "data_store_maxmemory",
@@ -336,7 +336,7 @@ const ours: readonly Row[] = [
     key: "data_store_maxmemory_policy",
     default: "noeviction",
     valid: [own("allkeys-lru"), own("volatile-ttl")],
-    invalid: ["lru", "Noeviction", "''"],
+    invalid: ["lru", "''"],
   },
   {
     key: "max_request_bytes",
@@ -366,7 +366,7 @@ const ours: readonly Row[] = [
     key: "start_state",
     default: "normal",
     valid: [own("normal"), own("standby"), own("writes_only")],
-    invalid: ["NORMAL", "resuming", "leaving", "''"],
+    invalid: ["resuming", "leaving", "''"],
   },
   { key: "max_held_writes", default: "1000000", valid: [own("1"), own("16777216")], invalid: [...notIntegers, "0"] },
   { key: "max_held_bytes", default: "256mb", valid: [own("1mb"), own("2gb")], invalid: ["1kb", "0", "2tb", "''"] },
@@ -392,7 +392,10 @@ const ours: readonly Row[] = [
   },
   { key: "trace_sample_every", default: "0", valid: [own("1"), own("1000000")], invalid: [...notIntegers, "1000001"] },
   { key: "slowlog_max_len", default: "128", valid: [own("0"), own("1000000")], invalid: notIntegers },
-  { key: "log_format", default: "text", valid: [own("text"), own("json")], invalid: ["JSON", "xml", "''"] },
+  { key: "client_rate_limit", default: "0", valid: [own("0"), own("5000")], invalid: notIntegers },
+  { key: "client_identity", default: "name", valid: [own("user"), own("address")], invalid: ["ip", "''"] },
+  { key: "log_admin_commands", default: "false", valid: [own("true"), own("false")], invalid: notBooleans },
+  { key: "log_format", default: "text", valid: [own("text"), own("json")], invalid: ["xml", "''"] },
 ];
 
 const table = [...current, ...of2014, ...ours];

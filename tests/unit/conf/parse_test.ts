@@ -337,7 +337,7 @@ dyn_o_mite:
   timeout: -5
   timeout: 99999999999
   preconnect: yes
-  hash: Murmur
+  hash: Murmel
   hash_tag: "{"
   read_consistency: dc_quorumx
   secure_server_option: racks
@@ -366,7 +366,7 @@ other_pool:
       "19 timeout",
       '19 timeout "99999999999"',
       '20 preconnect "yes"',
-      '21 hash "Murmur"',
+      '21 hash "Murmel"',
       '22 hash_tag "{"',
       '23 read_consistency "dc_quorumx"',
       '24 secure_server_option "racks"',

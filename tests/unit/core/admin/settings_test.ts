@@ -75,7 +75,8 @@ Deno.test("setLogLevel() and moveLogLevel() fail if the log belongs to the embed
 
 Deno.test("switchReadRepairs() answers as C Dynomite, and says what keeps replicas equal", async () => {
   const read = async (answer: Response) => [answer.status, ...(await answer.text()).split("\r\n")] as const;
-  const instead = await describeReadRepairs().text();
+  const [, first, instead] = await read(describeReadRepairs());
+  assertEquals(first, "Read Repairs: DISABLED");
   assertStringIncludes(instead!, "replication: ordered");
   assertEquals(await read(switchReadRepairs("enable")), [200, "Read Repairs: ENABLED", instead!]);
   assertEquals(await read(switchReadRepairs("disable")), [200, "Read Repairs: DISABLED", ""]);

@@ -1,0 +1,449 @@
+// deno-fmt-ignore-file
+// `deno task docs` writes this file from the options of schema.ts.
+import type { Consistency } from "../core/consistency.ts";
+import type { OutputLimits } from "../core/output_limits.ts";
+import type { Address } from "../core/system/transport.ts";
+import type { DataStoreAddress, SeedAddress } from "./value_types.ts";
+
+/** A complete, valid configuration: one field per option that isn't deprecated. */
+export type Conf = {
+  /** The name at the top of the file, usually `dyn_o_mite`. The statistics use it as a key. */
+  readonly poolName: string;
+  /** All entries of `servers`, if it has several: one for each worker. `server` is the first. */
+  readonly workerServers?: readonly DataStoreAddress[] | undefined;
+  /**
+   * `listen`: Address for clients. 0.0.0.0 listens on every interface; a path that starts with / is a unix socket.
+   * Required unless listen_tls is set.
+   */
+  readonly listen: Address | undefined;
+  /**
+   * `listen_tls`: Address for clients that use TLS, beside listen or instead of it. It requires tls_cert_file.
+   */
+  readonly listenTls: Address | undefined;
+  /**
+   * `announced_listen`: Address that clients are told, if they can't use that of listen: behind NAT, or if a container
+   * publishes another port. Clients ask for it with SENTINEL and CLUSTER.
+   */
+  readonly announcedListen: Address | undefined;
+  /**
+   * `announced_listen_tls`: Address that clients with TLS are told, in place of listen_tls. Use a name that the
+   * certificate has. Without it, they are told the host of announced_listen, if that is set.
+   */
+  readonly announcedListenTls: Address | undefined;
+  /**
+   * `redis_cluster`: If true, the node answers CLUSTER, so that clients of Redis Cluster learn all nodes, and use
+   * another one when one fails. Plain clients work as before. With hash: redis_slots, cluster clients also save a hop.
+   */
+  readonly redisCluster: boolean;
+  /**
+   * `redis_cluster_port_offset`: With redis_cluster, the node also listens on the ports of listen and listen_tls plus
+   * this number, and sends cluster clients there: that tells them from plain clients. It is added to announced ports,
+   * too. With 0 there are no such ports: no client gets MOVED, and every node answers DBSIZE, KEYS and SCAN for all
+   * keys.
+   */
+  readonly redisClusterPortOffset: number;
+  /**
+   * `sentinel_masters`: Names under which clients look for the cluster with SENTINEL MASTERS, as redis-py does. Without
+   * any, the name is mymaster. Clients that send a name with their question can use any.
+   */
+  readonly sentinelMasters: readonly string[];
+  /**
+   * `dyn_listen`: Address for other nodes; without it the node can't have peers. It gives access to all data: keep it
+   * on a private network, or set tls_ca_file.
+   */
+  readonly dynListen: Address | undefined;
+  /**
+   * `stats_listen`: Address of the HTTP server for statistics, metrics and admin commands. The default listens on every
+   * interface; 127.0.0.1:22222 restricts it to this machine. See also admin_token.
+   */
+  readonly statsListen: Address;
+  /**
+   * `servers`: The datastore of this node. host:port:weight or /path/to.sock:weight is a Redis or Memcached server,
+   * with an optional name for the statistics; the weight has no effect and may be omitted. rediss://host:port is a
+   * server with TLS. embedded keeps the data in this process, embedded:/path/to.db also in a file. With workers, list
+   * one server for each.
+   */
+  readonly server: DataStoreAddress;
+  /**
+   * `workers`: Number of processes that serve clients; auto is one for each core. Each has a part of this node's keys,
+   * in an embedded engine or a server of its own. Raise it to use more cores; keys of one command then need a common
+   * hash tag, as in a rack of several nodes. It requires Linux.
+   */
+  readonly workers: number;
+  /**
+   * `data_store`: Protocol of the clients and the datastore: 0 or redis, 1 or memcached.
+   */
+  readonly dataStore: "redis" | "memcached";
+  /**
+   * `datastore_connections`: Connections to the datastore. Each client uses one of them, which keeps its requests in
+   * order. Raise it for a datastore with several threads. With Redis one is usually fastest, because more requests
+   * share a system call.
+   */
+  readonly datastoreConnections: number;
+  /**
+   * `preconnect`: If true, the node connects to the datastore at startup; if false, at the first request.
+   */
+  readonly preconnect: boolean;
+  /**
+   * `datastore_user`: User name for a Redis server with access control lists.
+   */
+  readonly datastoreUser: string | undefined;
+  /**
+   * `datastore_password`: Password for the Redis server, sent on every new connection.
+   */
+  readonly datastorePassword: string | undefined;
+  /**
+   * `datastore_database`: Database number to select in the Redis server. Clients see it as database 0, and can't select
+   * others.
+   */
+  readonly datastoreDatabase: number;
+  /**
+   * `databases`: Number of databases that Redis clients can select, from 0. All nodes need the same number. A Redis
+   * server needs one more, because its last database is reserved for Dynomite; by default it has 16.
+   */
+  readonly databases: number;
+  /**
+   * `data_store_sync`: When the embedded engine flushes its file to disk. Acknowledged writes always survive a crash of
+   * the process; the values differ for power failures. full flushes before it acknowledges and loses nothing; normal
+   * may lose those of the last second; off may lose more.
+   */
+  readonly dataStoreSync: "full" | "normal" | "off";
+  /**
+   * `data_store_maxmemory`: Memory that the keys of the embedded engine may use; 0 for no limit.
+   * data_store_maxmemory_policy says what happens then. CONFIG SET changes it until the next start.
+   */
+  readonly maxMemoryBytes: number;
+  /**
+   * `data_store_maxmemory_policy`: Which keys the embedded engine removes when it reaches data_store_maxmemory, as in
+   * Redis. With noeviction and a file, values that weren't used for long stay only in the file. When there are no more
+   * of them, commands that add data are refused.
+   */
+  readonly maxMemoryPolicy: "noeviction" | "allkeys-lru" | "allkeys-lfu" | "allkeys-random" | "volatile-lru" | "volatile-lfu" | "volatile-random" | "volatile-ttl";
+  /**
+   * `datacenter`: The datacenter of this node. Each datacenter has all data, one copy per rack.
+   */
+  readonly datacenter: string;
+  /**
+   * `rack`: The rack of this node. Each rack has one copy of the data, divided among its nodes by their tokens. Make
+   * each rack a failure domain, such as an availability zone.
+   */
+  readonly rack: string;
+  /**
+   * `tokens`: The positions of this node on the ring of its rack: an integer, a comma-separated list or a YAML list. A
+   * node owns the keys that hash to its token, or between the previous token and its own. dynomite --generate-tokens N
+   * prints tokens for N equal shares. Required if the node has peers.
+   */
+  readonly tokens: readonly number[];
+  /**
+   * `hash`: Hash function that maps keys to tokens. It must be the same on all nodes; changing it assigns almost every
+   * key to another node. redis_slots places keys by the slots of Redis Cluster, and implies hash_tag: {}; C Dynomite
+   * doesn't have it.
+   */
+  readonly hash: "one_at_a_time" | "md5" | "crc16" | "crc32" | "crc32a" | "fnv1_64" | "fnv1a_64" | "fnv1_32" | "fnv1a_32" | "hsieh" | "murmur" | "jenkins" | "murmur3" | "redis_slots";
+  /**
+   * `hash_tag`: Two characters, such as {}. If a key contains both, only the part between them is hashed, so that
+   * related keys are on the same node. It must be the same on all nodes.
+   */
+  readonly hashTag: string | undefined;
+  /**
+   * `hash_tag_prefixes`: Beginnings of keys, such as rq:. All keys with the same one are on the same node: only the
+   * beginning is hashed. For applications that use keys together but can't add a hash tag to them. It must be the same
+   * on all nodes; C Dynomite doesn't have it.
+   */
+  readonly hashTagPrefixes: readonly string[];
+  /**
+   * `read_consistency`: What a read returns. dc_one: the value of the nearest replica. dc_quorum: the latest value; a
+   * majority of the racks in the local datacenter has to be up. dc_safe_quorum and dc_each_safe_quorum: the same with
+   * replication: ordered; see core/replication/README.md for leaderless. Raise it to read the latest writes; lower it
+   * for shorter latency and to keep reading while racks are down.
+   */
+  readonly readConsistency: Consistency;
+  /**
+   * `write_consistency`: How many replicas have a write before the client gets a reply. dc_one: one. dc_quorum and
+   * dc_safe_quorum: a majority of the racks in the local datacenter. dc_each_safe_quorum: a majority in every
+   * datacenter. The write always goes to every rack of every datacenter. Raise it so that acknowledged writes survive
+   * the loss of nodes; lower it for shorter latency and to keep writing while racks are down.
+   */
+  readonly writeConsistency: Consistency;
+  /**
+   * `replication`: How the replicas of a key get its writes. ordered: one replica, the primary, runs the writes in
+   * order and sends them to the others, so replicas agree. It needs the embedded engine or Redis 7.0 on all nodes;
+   * otherwise, with Memcached, and with nodes of C Dynomite, replication is leaderless. leaderless: the node that a
+   * client is connected to sends each write to every rack in parallel. That saves a round trip, but replicas can differ
+   * afterwards. core/replication/README.md explains how to change it.
+   */
+  readonly replication: "leaderless" | "ordered";
+  /**
+   * `primary_timeout`: With replication: ordered, a replica that is silent for this long is replaced as the primary.
+   * One that refuses connections is replaced at once. Raise it if nodes are replaced under load; after a power failure,
+   * writes then wait longer.
+   */
+  readonly primaryTimeoutMs: number;
+  /**
+   * `read_repairs_enabled`: If true, a read that finds different replies repairs the stale replicas. Not implemented
+   * yet.
+   */
+  readonly readRepairsEnabled: boolean;
+  /**
+   * `timeout`: How long a request waits for the datastore; for another node it waits slightly longer. Lower it to
+   * report a stuck datastore sooner; if it is too low, slow commands fail.
+   */
+  readonly timeoutMs: number;
+  /**
+   * `auto_eject_hosts`: If true, a datastore or peer is ejected after server_failure_limit consecutive failures: until
+   * it responds again, requests go to another replica or fail immediately instead of after the timeout.
+   */
+  readonly autoEjectHosts: boolean;
+  /**
+   * `server_retry_timeout`: Interval between probes of an ejected datastore, and the longest delay between two attempts
+   * to connect to it. Lower it to use a recovered datastore sooner.
+   */
+  readonly serverRetryTimeoutMs: number;
+  /**
+   * `server_failure_limit`: Consecutive failures (timeouts and failed connection attempts) before auto_eject_hosts
+   * ejects a datastore or peer. Raise it to tolerate brief failures; lower it to fail over sooner.
+   */
+  readonly serverFailureLimit: number;
+  /**
+   * `client_connections`: Maximum number of connected clients. Further clients get an error. The node accepts fewer if
+   * its process runs out of file descriptors (ulimit -n). 0: that limit only.
+   */
+  readonly clientConnections: number;
+  /**
+   * `client_idle_timeout`: Closes clients that send nothing for this long and wait for no reply, like the option
+   * timeout of Redis. Set it if clients leave connections open without using them. CONFIG SET changes it while the node
+   * runs. 0: never.
+   */
+  readonly clientIdleTimeoutMs: number;
+  /**
+   * `client_rate_limit`: Requests per second of each client (client_identity) at this node, or at each of its workers.
+   * Further ones wait. Set it so that one application can't take the node from the others. 0: no limit.
+   */
+  readonly clientRateLimit: number;
+  /**
+   * `client_identity`: Which connections are one client for client_rate_limit and for statistics: those with the same
+   * name (CLIENT SETNAME), user, or IP address. Without a name the user counts, and for the default user the address.
+   * Clients choose their names, so use user or address to enforce the limit.
+   */
+  readonly clientIdentity: "name" | "user" | "address";
+  /**
+   * `client_output_buffer_limit`: Closes clients that don't read their replies (normal) or messages (pubsub), like the
+   * option of Redis: for each class the hard limit, the soft limit and its seconds. A client with more unread bytes
+   * than the hard limit is closed, and one that has more than the soft limit for that many seconds. A single reply may
+   * be larger. Raise it for deep pipelines with large replies or bursts of messages; a slow client then uses more
+   * memory. CONFIG SET client-output-buffer-limit changes it while the node runs. 0: no limit.
+   */
+  readonly clientOutputLimits: OutputLimits;
+  /**
+   * `backlog`: Connections that the operating system queues until the node accepts them. Raise it if many clients
+   * connect at the same time.
+   */
+  readonly backlog: number;
+  /**
+   * `max_request_bytes`: Maximum size of a value, and of a request without its command and key. Larger requests get an
+   * error. Raise it for larger values; a single client can then use more memory.
+   */
+  readonly maxRequestBytes: number;
+  /**
+   * `buffer_budget`: Memory for the buffers of all connections, at least max_request_bytes. When it is used up, large
+   * requests and replies wait, and the node closes the clients that have the most unread replies. Raise it for many
+   * clients with large values. auto is half of the JavaScript heap limit, at most 256mb. Replies that wait for other
+   * replies may use in addition a quarter of this budget or an eighth of the heap limit, whichever is larger.
+   */
+  readonly bufferBudgetBytes: number;
+  /**
+   * `max_client_pending`: Maximum number of unanswered requests of one client; then the node stops reading from it
+   * until some are answered. Raise it for deeper pipelines; lower it to share the node more evenly among clients.
+   */
+  readonly maxClientPending: number;
+  /**
+   * `max_link_pending`: Maximum number of unanswered requests on one connection to the datastore or a peer. Further
+   * requests fail immediately as overloaded. Raise it to absorb bursts; lower it to use less memory when the other side
+   * is slow.
+   */
+  readonly maxLinkPending: number;
+  /**
+   * `max_held_writes`: Maximum number of writes that a node in the state WRITES_ONLY defers until it resumes. The node
+   * misses further writes. Raise it if copying the data takes long while clients write.
+   */
+  readonly maxHeldWrites: number;
+  /**
+   * `max_held_bytes`: Memory for the deferred writes of max_held_writes. Each takes its own size and about 400 bytes.
+   */
+  readonly maxHeldBytes: number;
+  /**
+   * `requirepass`: Password that clients must send before any other command: Redis clients with AUTH, Memcached clients
+   * with SASL PLAIN (binary protocol) or a first `set` whose value is `user password`. It is independent of
+   * datastore_password.
+   */
+  readonly requirepass: string | undefined;
+  /**
+   * `aclfile`: File with the users of Redis clients, in the format of Redis' ACL files. It is read at the start and by
+   * ACL LOAD, and written by ACL SAVE. Users that clients change are stored beside it, in FILE.changes. If no node has
+   * a file, these changes are lost when all nodes have ended.
+   */
+  readonly aclFile: string | undefined;
+  /**
+   * `enable_debug_command`: If true, clients can send DEBUG to the datastore of the node that they are connected to,
+   * for tests. It can block or crash it. A Redis server must allow it too, with its option enable-debug-command.
+   */
+  readonly enableDebugCommand: boolean;
+  /**
+   * `admin_token`: Token for the stats port, sent as Authorization: Bearer TOKEN. It is required for paths that change
+   * the node or show details. If it isn't set, only clients on this machine can use these paths. core/admin/README.md
+   * lists them.
+   */
+  readonly adminToken: string | undefined;
+  /**
+   * `tls_cert_file`: Certificate of this node in PEM format, followed by those of intermediate authorities. Clients,
+   * other nodes and the datastore see it. The node reads the files of certificates again on SIGHUP.
+   */
+  readonly tlsCertFile: string | undefined;
+  /**
+   * `tls_key_file`: Private key of tls_cert_file in PEM format, without a passphrase.
+   */
+  readonly tlsKeyFile: string | undefined;
+  /**
+   * `tls_client_ca_file`: Certificates of the authorities for clients. If it is set, clients of listen_tls need a
+   * certificate that one of them has signed.
+   */
+  readonly tlsClientCaFile: string | undefined;
+  /**
+   * `tls_ca_file`: Certificates of the authorities for nodes. If it is set, nodes connect to each other with TLS 1.3,
+   * and only to nodes whose certificate one of them has signed for the host in dyn_seeds. Use an authority that signs
+   * nothing else. It requires secure_server_option: all. dynomite --generate-cluster --tls writes the files.
+   */
+  readonly tlsCaFile: string | undefined;
+  /**
+   * `secure_server_option`: Which connections between nodes are encrypted: none, those between racks, those between
+   * datacenters, or all. It must be the same on all nodes. With all, a node accepts no other connections.
+   */
+  readonly secureServerOption: "none" | "rack" | "datacenter" | "all";
+  /**
+   * `pem_key_file`: Private RSA key that all nodes share. Without tls_ca_file, nodes with the same key recognize each
+   * other by it and use TLS 1.3; connections to C Dynomite use its own encryption, which is weak. C Dynomite needs a
+   * key of 1024 bits.
+   */
+  readonly pemKeyFile: string;
+  /**
+   * `allow_c_peers`: If true, a node with tls_ca_file also accepts connections without TLS, and secure_server_option
+   * may have any value. For the time while nodes of C Dynomite, or nodes without certificates, are replaced.
+   */
+  readonly allowLegacyPeers: boolean;
+  /**
+   * `mbuf_size`: Size of C Dynomite's buffers. It must be that of the C nodes, because they encrypt one buffer at a
+   * time. It has no other effect.
+   */
+  readonly mbufSize: number;
+  /**
+   * `datastore_tls_ca_file`: Certificates of the authorities for a datastore with TLS (rediss:// in servers). Those
+   * that browsers trust are in /etc/ssl/certs/ca-certificates.crt on Debian.
+   */
+  readonly datastoreCaFile: string | undefined;
+  /**
+   * `stats_tls`: If true, the stats port speaks HTTPS. It requires tls_cert_file.
+   */
+  readonly statsTls: boolean;
+  /**
+   * `dyn_seeds`: The other nodes, each as host:port:rack:datacenter:tokens with the port of its dyn_listen. One with
+   * workers has a range of ports, such as 8201-8204 for four. The node ignores its own line, so all nodes can share one
+   * list. A host name that can't be resolved is tried again later.
+   */
+  readonly dynSeeds: readonly SeedAddress[];
+  /**
+   * `dyn_seed_provider`: Where the node finds peers besides dyn_seeds, at startup and while it runs. simple_provider:
+   * nowhere. florida_provider: an HTTP service. dns_provider: TXT, A or AAAA records. file_provider: the file
+   * dyn_seed_file. Environment variables configure the first two services; gossip/README.md lists them.
+   */
+  readonly dynSeedProvider: "simple_provider" | "florida_provider" | "dns_provider" | "file_provider";
+  /**
+   * `dyn_seed_file`: File for file_provider, with lines as in dyn_seeds, or one line with | between the nodes. The node
+   * watches it for changes. Replace it atomically: write a new file and rename it.
+   */
+  readonly dynSeedFile: string | undefined;
+  /**
+   * `start_state`: State of the node after startup, until an operator changes it on the stats port. Use standby for a
+   * node whose datastore is empty or stale, so that no client reads from it before the data is copied.
+   * core/admin/README.md describes the states.
+   */
+  readonly startState: "normal" | "standby" | "writes_only";
+  /**
+   * `local_peer_connections`: Connections to each peer in the same datacenter. Raise it only if one connection can't
+   * carry the traffic.
+   */
+  readonly localPeerConnections: number;
+  /**
+   * `remote_peer_connections`: Connections to each peer in another datacenter. Raise it if the distance limits the
+   * throughput of one connection.
+   */
+  readonly remotePeerConnections: number;
+  /**
+   * `conn_msg_rate`: Maximum message rate on one connection to a peer in another datacenter. Lower it to save
+   * bandwidth; replication then falls behind under load. 0: unlimited.
+   */
+  readonly connMsgRate: number;
+  /**
+   * `enable_gossip`: If true, nodes exchange the list of nodes and their states. dyn_seeds then needs only a few nodes;
+   * nodes can join, move, be replaced and leave while the others run; and requests avoid nodes that are down. C
+   * Dynomite doesn't understand this gossip: keep it false while a C node is in the cluster.
+   */
+  readonly enableGossip: boolean;
+  /**
+   * `gos_interval`: Interval between gossip rounds, and between requests to the seeds provider. Lower it to detect
+   * changes sooner, at the cost of more traffic.
+   */
+  readonly gossipIntervalMs: number;
+  /**
+   * `gos_phi_threshold`: Phi at which the failure detector considers a silent node down. At 8 that takes about 18 times
+   * the usual interval between its heartbeats. Raise it for fewer false alarms on unreliable networks; lower it to
+   * detect failures sooner.
+   */
+  readonly phiThreshold: number;
+  /**
+   * `gos_forget_after`: With gossip, how long a node may be down before it is removed from the ring. The next node of
+   * its rack then owns its range, without having its data. Lower it if failed nodes aren't replaced. 0: never.
+   */
+  readonly forgetAfterMs: number;
+  /**
+   * `env`: Which environment variables have the public name and address of this host. aws: EC2_PUBLIC_HOSTNAME,
+   * EC2_PUBLIC_IPV4 and EC2_LOCAL_IPV4. Any other value: PUBLIC_HOSTNAME, PUBLIC_IPV4 and LOCAL_IPV4. The node uses
+   * them to recognize itself in the list of a seeds provider. With gossip it announces the first one that is set
+   * instead of the host of dyn_listen.
+   */
+  readonly env: string;
+  /**
+   * `slowlog_log_slower_than`: Requests that take longer than this are added to the slow log (SLOWLOG GET, or /slowlog
+   * on the stats port). 0: all requests, -1: none. CONFIG SET slowlog-log-slower-than changes it while the node runs.
+   */
+  readonly slowlogSlowerThanUs: number;
+  /**
+   * `slowlog_max_len`: Maximum length of the slow log. Each entry takes up to 4 KB. CONFIG SET slowlog-max-len changes
+   * it while the node runs.
+   */
+  readonly slowlogLengthMax: number;
+  /**
+   * `hotkeys_sample_every`: One of this many client requests is sampled to find the most requested keys (/hotkeys on
+   * the stats port). Lower it to find them sooner, at the cost of CPU time. 1: every request, 0: none. CONFIG SET
+   * changes it while the node runs.
+   */
+  readonly hotkeysSampleEvery: number;
+  /**
+   * `trace_sample_every`: One of this many client requests is traced with OpenTelemetry, with a span for each node and
+   * datastore involved. Lower it for more traces, at the cost of CPU time. 0: none. Set OTEL_DENO=true in the
+   * environment to export the traces. CONFIG SET changes it while the node runs.
+   */
+  readonly traceSampleEvery: number;
+  /**
+   * `log_format`: Format of log lines. json is one object per line with time (ISO 8601, UTC), level, category, message,
+   * and the facts of the message, such as peer, rack or reason.
+   */
+  readonly logFormat: "text" | "json";
+  /**
+   * `log_admin_commands`: If true, the log has each administrative command that a client sends, such as CONFIG SET, ACL
+   * SETUSER or FLUSHALL, with its user and address, and without passwords. Also those that are then refused.
+   */
+  readonly logAdminCommands: boolean;
+};
+
+/** The values parsed so far. Fields with an invalid value are missing. */
+export type Values = { [F in keyof Conf]?: Conf[F] };

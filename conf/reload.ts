@@ -1,0 +1,85 @@
+/** What a configuration that was read again changes in a running node. core/node/reload.ts applies it. */
+import { formatField } from "./describe.ts";
+import { type Conf, type ConfField, optionRows, options } from "./schema.ts";
+
+type Condition = (current: Conf, next: Conf) => boolean;
+
+const always: Condition = () => true;
+const isEmbedded: Condition = ({ server }) => server.kind === "embedded";
+/** Another file can take the place of one. Whether there is one decides which ports use TLS. */
+const staysSet = (field: ConfField): Condition => (current, next) =>
+  current[field] !== undefined && next[field] !== undefined;
+const hasWorkers = ({ workers, dynSeeds }: Conf) => workers > 1 || dynSeeds.some((seed) => seed.workers !== undefined);
+
+/** The options that can change while a node runs, and when. */
+const conditions = {
+  readConsistency: always,
+  writeConsistency: always,
+  timeoutMs: (current, next) => current.timeoutMs > 0 && next.timeoutMs > 0,
+  clientConnections: always,
+  clientIdleTimeoutMs: always,
+  clientOutputLimits: always,
+  clientRateLimit: always,
+  clientIdentity: always,
+  maxMemoryBytes: isEmbedded,
+  maxMemoryPolicy: isEmbedded,
+  dataStoreSync: isEmbedded,
+  requirepass: always,
+  adminToken: always,
+  tlsCertFile: staysSet("tlsCertFile"),
+  tlsKeyFile: staysSet("tlsKeyFile"),
+  tlsClientCaFile: staysSet("tlsClientCaFile"),
+  tlsCaFile: staysSet("tlsCaFile"),
+  datastoreCaFile: staysSet("datastoreCaFile"),
+  // A node that starts alone sets no memory aside for others.
+  dynSeeds: (current, next) =>
+    current.dynSeedProvider === "simple_provider" && !hasWorkers(current) && !hasWorkers(next) &&
+    (current.dynSeeds.length > 0 || current.enableGossip),
+  slowlogSlowerThanUs: always,
+  slowlogLengthMax: always,
+  hotkeysSampleEvery: always,
+  traceSampleEvery: always,
+  logFormat: always,
+  logAdminCommands: always,
+} satisfies Partial<Record<ConfField, Condition>>;
+
+export type LiveField = keyof typeof conditions;
+
+export const liveKeys: readonly string[] = Object.keys(conditions).map((field) => options[field as LiveField].key);
+
+/** What a reload has done, by the names of the options in files. */
+export interface Reloaded {
+  /** They have their new values. */
+  readonly applied: readonly string[];
+  /** They were changed, too, but keep their values until the next start. */
+  readonly needsRestart: readonly string[];
+}
+
+export interface ReloadPlan extends Reloaded {
+  /** The current configuration, with the new values of `fields`. */
+  readonly conf: Conf;
+  readonly fields: readonly LiveField[];
+}
+
+export function planReload(current: Conf, next: Conf): ReloadPlan {
+  const changed = optionRows.filter(([field, option]) => {
+    const textIn = (conf: Conf) => formatField(option, conf[field as ConfField]).join("\n");
+    return option.notice === undefined && textIn(current) !== textIn(next);
+  }).map(([field]) => field as ConfField);
+  const isLive = (field: ConfField): field is LiveField =>
+    (conditions as Partial<Record<ConfField, Condition>>)[field]?.(current, next) === true;
+  const fields = changed.filter(isLive);
+  const keyOf = (field: ConfField) => options[field].key;
+  return {
+    conf: { ...current, ...Object.fromEntries(fields.map((field) => [field, next[field]])) },
+    fields,
+    applied: fields.map(keyOf),
+    needsRestart: changed.filter((field) => !isLive(field)).map(keyOf),
+  };
+}
+
+/** `changed: timeout; a restart is needed for: listen` */
+export function describeReload({ applied, needsRestart }: Reloaded): string {
+  const changed = applied.length === 0 ? "no option has changed" : `changed: ${applied.join(", ")}`;
+  return needsRestart.length === 0 ? changed : `${changed}; a restart is needed for: ${needsRestart.join(", ")}`;
+}
