@@ -56,6 +56,7 @@ const suites: readonly Suite[] = [
   },
   { name: "simulated clusters", folders: ["tests/sim"], args: ["--config", "tests/deno.json", "-A", "--parallel"] },
   { name: "examples in comments", folders: documented, args: ["--doc", "-A", "--permit-no-files"] },
+  { name: "the npm package", folders: ["tests/package"], args: ["--config", "tests/deno.json", "-A"] },
   servers,
 ];
 

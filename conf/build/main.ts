@@ -4,6 +4,7 @@
  *
  *     deno task compile [FILE [PLATFORM]] build FILE (dist/dynomite) for PLATFORM, such as linux-arm64 (this machine)
  *     deno task compile:all [FOLDER]      build all platforms, SHA256SUMS and the SBOM in FOLDER (dist)
+ *     deno task package                   build the npm package (package.ts)
  *
  * The commit is that of the checkout, with a `+` if tracked files were changed, or the environment variable
  * DYNOMITE_COMMIT without a checkout. The compiler downloads the runtime of each platform; offline, DENORT_BIN names a
@@ -16,6 +17,7 @@ import { commitFile, programCommit, shortCommit } from "../process/commit.ts";
 import { bomName, describeBom } from "./bom.ts";
 import { checksumsName, writeChecksums } from "./checksums.ts";
 import { compileArguments, fileNameFor, targets } from "./compile_command.ts";
+import { buildPackage } from "./package.ts";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
 
@@ -70,23 +72,30 @@ async function compileAll(folder = join(root, "dist")): Promise<void> {
     names.push(name);
   }
   const bom = bomName(denoJson.version);
-  await Deno.writeTextFile(join(folder, bom), await describeComponents());
+  await Deno.writeTextFile(join(folder, bom), await describeComponents(await commit()));
   await writeChecksums(folder, [...names, bom]);
   console.log(join(folder, checksumsName));
 }
 
 /** The SBOM of the checkout. */
-async function describeComponents(): Promise<string> {
+async function describeComponents(commit: string): Promise<string> {
   const args = ["info", "--json", join(root, "main.ts")];
   const { success, stdout } = await new Deno.Command(Deno.execPath(), { args, stderr: "inherit" }).output();
   if (!success) throw new Error("failed to list the modules");
   const { name, version, license } = denoJson;
-  const product = { name, version, license, commit: await commit(), denoVersion: Deno.version.deno };
+  const product = { name, version, license, commit, denoVersion: Deno.version.deno };
   const lock = JSON.parse(await Deno.readTextFile(join(root, "deno.lock")));
   return describeBom(product, JSON.parse(new TextDecoder().decode(stdout)), lock);
 }
 
+/** The bundle contains other packages, which the list of components names. */
+async function writePackage(): Promise<void> {
+  const folder = await buildPackage();
+  await Deno.writeTextFile(join(folder, bomName(denoJson.version)), await describeComponents(programCommit() ?? ""));
+}
+
 async function main([what, ...args]: readonly string[]): Promise<number> {
+  if (what === "package") return await writePackage().then(() => 0);
   const isOne = what === "one";
   if ((!isOne && what !== "all") || args.length > (isOne ? 2 : 1) || args.some((arg) => arg.startsWith("-"))) {
     console.error("usage: deno task compile [FILE [PLATFORM]], deno task compile:all [FOLDER]");

@@ -4,7 +4,8 @@
  */
 import { startEnvironment, startFlags } from "../process/start_task.ts";
 
-const program = new URL("../../main.ts", import.meta.url).href;
+/** The npm package has bundles in place of the sources. */
+const program = import.meta.url.endsWith(".ts") ? new URL("../../main.ts", import.meta.url).href : Deno.mainModule;
 
 /** Freezing takes signals and a shell, which Windows and small containers lack. */
 export async function canFreeze(): Promise<boolean> {
