@@ -31,7 +31,8 @@ const firstVersions: readonly (readonly [type: number, version: number])[] = [
 const VECTOR_SET = Uint8Array.of(7, 0x81, 0xbd, 0xe7, 0x2d, 0xa2, 0xbb, 0x1e);
 const VECTOR_SET_VERSION = 12;
 
-function firstVersionOf(payload: Uint8Array): number {
+/** The oldest version that has the type of the payload; at least that of Redis 7.0. */
+export function firstVersionOf(payload: Uint8Array): number {
   const type = payload[0]!;
   if (type === Type.ValkeyHash) return VALKEY_VERSION;
   if (equalBytes(payload, 0, VECTOR_SET.length, VECTOR_SET)) return VECTOR_SET_VERSION;
@@ -68,8 +69,11 @@ export function convertPayload(payload: Uint8Array, server: number): Uint8Array 
 
 /** See PayloadConverter. */
 export function portablePayload(payload: Uint8Array): Uint8Array {
-  const hasExpiringFields = payload[0]! >= Type.ValkeyHash && payload[0]! <= Type.ExpiringHashListpack;
-  return hasExpiringFields ? payload : convertPayload(payload, OLDEST_VERSION) ?? payload;
+  return hasExpiringFields(payload[0]!) ? payload : convertPayload(payload, OLDEST_VERSION) ?? payload;
+}
+
+export function hasExpiringFields(type: number): boolean {
+  return type >= Type.ValkeyHash && type <= Type.ExpiringHashListpack;
 }
 
 export const payloadConverter: PayloadConverter = { versionOf, convert: convertPayload, portable: portablePayload };

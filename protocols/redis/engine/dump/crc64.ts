@@ -27,8 +27,24 @@ for (let byte = 0; byte < 256; byte++) {
 
 /** Writes the checksum of `bytes[start, end)` to `target` at `offset`: 8 bytes, little-endian. */
 export function writeCrc64(bytes: Uint8Array, start: number, end: number, target: Uint8Array, offset: number): void {
-  let high = 0;
-  let low = 0;
+  calculate(0, 0, bytes, start, end, target, offset);
+}
+
+/** Updates the 8 bytes of `checksum` with bytes that follow those that it covers. That of no bytes is 0. */
+export function extendCrc64(checksum: Uint8Array, bytes: Uint8Array): void {
+  const view = new DataView(checksum.buffer, checksum.byteOffset, 8);
+  calculate(view.getInt32(4, true), view.getInt32(0, true), bytes, 0, bytes.length, checksum, 0);
+}
+
+function calculate(
+  high: number,
+  low: number,
+  bytes: Uint8Array,
+  start: number,
+  end: number,
+  target: Uint8Array,
+  offset: number,
+): void {
   for (let i = start; i < end; i++) {
     const index = (low ^ bytes[i]!) & 255;
     low = ((low >>> 8) | (high << 24)) ^ tableLow[index]!;

@@ -6,6 +6,13 @@ import { decompress } from "./lzf.ts";
 /** Encodings of a string, in place of its length. */
 const Encoding = { Int8: 0, Int16: 1, Int32: 2, Lzf: 3 } as const;
 
+/** The bytes end within a value. */
+export class Truncated extends BadPayload {
+  constructor() {
+    super("it ends too early");
+  }
+}
+
 /** Checks every length against what is left, before it is used. */
 export class PayloadReader {
   offset = 0;
@@ -18,14 +25,16 @@ export class PayloadReader {
   }
 
   byte(): number {
-    return this.take(1)[0]!;
+    this.skip(1);
+    return this.bytes[this.offset - 1]!;
   }
   take(count: number): Uint8Array {
-    const end = this.offset + count;
-    if (!(end <= this.bytes.length)) throw new BadPayload("it ends too early");
-    const taken = this.bytes.subarray(this.offset, end);
-    this.offset = end;
-    return taken;
+    this.skip(count);
+    return this.bytes.subarray(this.offset - count, this.offset);
+  }
+  skip(count: number): void {
+    if (!(this.offset + count <= this.bytes.length)) throw new Truncated();
+    this.offset += count;
   }
 
   /** Unix time in ms; -1 for never. */
@@ -55,7 +64,7 @@ export class PayloadReader {
   /** The number of elements that follow. Each takes at least one byte. */
   count(): number {
     const count = this.length();
-    if (count > this.bytes.length - this.offset) throw new BadPayload("it ends too early");
+    if (count > this.bytes.length - this.offset) throw new Truncated();
     return count;
   }
 
@@ -80,8 +89,18 @@ export class PayloadReader {
     return encode(String(value));
   }
 
+  skipString(): void {
+    const length = this.length();
+    if (!this.#isEncoded) return this.skip(length);
+    if (length <= Encoding.Int32) return this.skip(2 ** length);
+    if (length !== Encoding.Lzf) throw new BadPayload("an unknown encoding");
+    const compressed = this.length();
+    this.length();
+    this.skip(compressed);
+  }
+
   strings(count: number): Uint8Array[] {
-    if (count > this.bytes.length - this.offset) throw new BadPayload("it ends too early");
+    if (count > this.bytes.length - this.offset) throw new Truncated();
     return Array.from({ length: count }, () => this.string());
   }
 }

@@ -6,7 +6,7 @@ import { BadPayload } from "./listpack.ts";
 import { FOOTER_BYTES, hasValidFooter, writeFooter } from "./payload.ts";
 
 /** RDB_OPCODE_FUNCTION2 of `rdb.h`. */
-const FUNCTION = 245;
+export const FUNCTION = 245;
 
 export function writeLibraries(codes: readonly Uint8Array[], out: ByteWriter): void {
   const start = out.length;

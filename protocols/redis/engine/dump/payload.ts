@@ -4,7 +4,7 @@
  *
  *     type | value | RDB version (2 bytes) | CRC-64 of all that (8 bytes)
  *
- * Written are the plain types, which every Redis since 4.0 reads. The compact ones (listpack.ts) are read only.
+ * Written are the plain types, which every Redis since 4.0 reads. The compact ones are read only.
  * The format is defined by `rdb.c` of Redis and of Valkey. Valkey numbers its versions from 80 on.
  */
 import { ByteWriter, equalBytes } from "../../../../core/lib/bytes.ts";
@@ -14,6 +14,7 @@ import { PayloadReader, writeLength, writeString } from "./encoding.ts";
 import { BadPayload, readIntegerSet, readListpack } from "./listpack.ts";
 import type { DumpedValue } from "../../../../core/storage/embedded/values.ts";
 import { readStream, StreamForm, writeStream } from "./stream.ts";
+import { readZiplist, readZipmap } from "./ziplist.ts";
 
 /** Types of values, named as in `rdb.h`. */
 export const Type = {
@@ -27,7 +28,14 @@ export const Type = {
   SortedSetListpack: 17,
   Quicklist: 18,
   SetListpack: 20,
+  Module: 7,
   /** Before Redis 7.0. */
+  SortedSetOfTexts: 3,
+  HashZipmap: 9,
+  ListZiplist: 10,
+  SortedSetZiplist: 12,
+  HashZiplist: 13,
+  QuicklistOfZiplists: 14,
   PlainStream: 15,
   Stream: 19,
   /** A stream with the time when a consumer last got something. */
@@ -43,8 +51,16 @@ export const Type = {
   Array: 28,
 } as const;
 
+export const streamForms: Readonly<Record<number, StreamForm>> = {
+  [Type.PlainStream]: StreamForm.Plain,
+  [Type.Stream]: StreamForm.Counted,
+  [Type.StreamOfActive]: StreamForm.Active,
+  [Type.StreamOfProducers]: StreamForm.Producers,
+  [Type.StreamOfReleased]: StreamForm.Released,
+};
+
 /** The RDB version of Redis 7.0, in which payloads are written. */
-const VERSION = 10;
+export const VERSION = 10;
 /** The first version of Valkey that isn't one of Redis. */
 export const VALKEY_VERSION = 80;
 /** The newest whose types are known: Redis 8.8, Valkey 9.1. */
@@ -54,12 +70,17 @@ export const FOOTER_BYTES = 10;
 /** A node of a quicklist that is one large element instead of a listpack. */
 const PLAIN_NODE = 1;
 
+/** In place of the length of a score that is a text. */
+export const scoresWithoutText: Readonly<Record<number, number>> = { 253: NaN, 254: Infinity, 255: -Infinity };
+
+export function isKnownVersion(version: number): boolean {
+  return version <= (version < VALKEY_VERSION ? VERSION_MAX : VALKEY_VERSION_MAX);
+}
+
 /** Returns false if the payload is damaged or comes from a later version of Redis. */
 export function hasValidFooter(payload: Uint8Array): boolean {
   const footer = payload.length - FOOTER_BYTES;
-  if (footer < 0) return false;
-  const version = versionOf(payload);
-  if (version > (version < VALKEY_VERSION ? VERSION_MAX : VALKEY_VERSION_MAX)) return false;
+  if (footer < 0 || !isKnownVersion(versionOf(payload))) return false;
   const checksum = new Uint8Array(8);
   writeCrc64(payload, 0, footer + 2, checksum, 0);
   return equalBytes(payload, footer + 2, payload.length, checksum);
@@ -131,7 +152,6 @@ export function readPayload(payload: Uint8Array): DumpedValue {
 
 function readValue(reader: PayloadReader, isOfValkey: boolean): DumpedValue {
   const withoutScores = (type: KeyType, elements: readonly Uint8Array[]) => ({ type, elements, scores: [] });
-  const stream = (form: StreamForm) => ({ ...withoutScores(KeyType.Stream, []), stream: readStream(reader, form) });
   const type = reader.byte();
   switch (type) {
     case Type.String:
@@ -143,15 +163,25 @@ function readValue(reader: PayloadReader, isOfValkey: boolean): DumpedValue {
     case Type.Hash:
       return withoutScores(KeyType.Hash, reader.strings(2 * reader.length()));
     case Type.SortedSet:
-      return readSortedSet(reader);
+    case Type.SortedSetOfTexts:
+      return readSortedSet(reader, type === Type.SortedSet ? readBinaryScore : readTextScore);
     case Type.IntegerSet:
       return withoutScores(KeyType.Set, readIntegerSet(reader.string()));
     case Type.SetListpack:
       return withoutScores(KeyType.Set, readListpack(reader.string()));
     case Type.HashListpack:
       return withoutScores(KeyType.Hash, readListpack(reader.string()));
+    case Type.HashZipmap:
+      return withoutScores(KeyType.Hash, readZipmap(reader.string()));
+    case Type.HashZiplist:
+      return withoutScores(KeyType.Hash, readZiplist(reader.string()));
+    case Type.ListZiplist:
+      return withoutScores(KeyType.List, readZiplist(reader.string()));
+    case Type.QuicklistOfZiplists:
+      return withoutScores(KeyType.List, reader.strings(reader.length()).flatMap(readZiplist));
+    case Type.SortedSetZiplist:
     case Type.SortedSetListpack: {
-      const pairs = readListpack(reader.string());
+      const pairs = (type === Type.SortedSetZiplist ? readZiplist : readListpack)(reader.string());
       if (pairs.length % 2 !== 0) throw new BadPayload("a member without a score");
       const scores = pairs.filter((_, i) => i % 2 === 1).map(readScore);
       return { type: KeyType.SortedSet, elements: pairs.filter((_, i) => i % 2 === 0), scores };
@@ -171,28 +201,27 @@ function readValue(reader: PayloadReader, isOfValkey: boolean): DumpedValue {
     case Type.ExpiringHashListpack:
       if ((type === Type.ValkeyHash) !== isOfValkey) throw new BadPayload("an unknown type");
       return readExpiringHash(reader, type);
-    case Type.PlainStream:
-      return stream(StreamForm.Plain);
-    case Type.Stream:
-      return stream(StreamForm.Counted);
-    case Type.StreamOfActive:
-      return stream(StreamForm.Active);
-    case Type.StreamOfProducers:
-      return stream(StreamForm.Producers);
-    case Type.StreamOfReleased:
-      return stream(StreamForm.Released);
     default:
-      throw new BadPayload("an unknown type");
+      if (streamForms[type] === undefined) throw new BadPayload("an unknown type");
+      return { ...withoutScores(KeyType.Stream, []), stream: readStream(reader, streamForms[type]) };
   }
 }
 
-function readSortedSet(reader: PayloadReader): DumpedValue {
+function readBinaryScore(reader: PayloadReader): number {
+  const score = reader.take(8);
+  return new DataView(score.buffer, score.byteOffset).getFloat64(0, true);
+}
+function readTextScore(reader: PayloadReader): number {
+  const length = reader.byte();
+  return scoresWithoutText[length] ?? readScore(reader.take(length));
+}
+
+function readSortedSet(reader: PayloadReader, nextScore: (reader: PayloadReader) => number): DumpedValue {
   const elements: Uint8Array[] = [];
   const scores: number[] = [];
   for (let count = reader.length(); count > 0; count--) {
     elements.push(reader.string());
-    const score = reader.take(8);
-    scores.push(new DataView(score.buffer, score.byteOffset).getFloat64(0, true));
+    scores.push(nextScore(reader));
   }
   if (scores.some(Number.isNaN)) throw new BadPayload("a score that isn't a number");
   return { type: KeyType.SortedSet, elements, scores };

@@ -117,10 +117,18 @@ function writeNode(entries: readonly StreamEntry[]): Uint8Array {
 }
 
 export function readStream(reader: PayloadReader, form: StreamForm): DumpedStream {
-  const hasCounters = form >= StreamForm.Counted;
   const entries: StreamEntry[] = [];
   for (let nodes = reader.length(); nodes > 0; nodes--) readNode(idIn(reader.string()), reader.string(), entries);
   if (reader.length() !== entries.length) throw new BadPayload("a stream with a wrong length");
+  return readAfterEntries(reader, form, entries);
+}
+export function skipStream(reader: PayloadReader, form: StreamForm): void {
+  for (let strings = 2 * reader.length(); strings > 0; strings--) reader.skipString();
+  reader.length();
+  readAfterEntries(reader, form, []);
+}
+function readAfterEntries(reader: PayloadReader, form: StreamForm, entries: StreamEntry[]): DumpedStream {
+  const hasCounters = form >= StreamForm.Counted;
   const lastId = readId(reader);
   let deletedId = 0n;
   let added = entries.length;
