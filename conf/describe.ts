@@ -18,10 +18,8 @@ export function describeBriefly(): string {
     "Commands:",
     ...describeList(commands.map(({ name, doc }) => ({ usage: name, doc: doc.split(/[:,]/)[0]! })), 80),
     "",
-    "Flags:",
+    "Flags (dynomite --help options lists all, and those of configuration files):",
     ...describeList(describeCommonFlags(), 80),
-    "",
-    "dynomite --help options lists all flags and the options of configuration files.",
   ].join("\n");
 }
 
