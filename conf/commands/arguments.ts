@@ -9,6 +9,8 @@ import { type Command, type CommandName, commands, type LocalCommand } from "./c
 
 export interface CommonArguments {
   readonly help?: true;
+  /** See `Command.operands`. */
+  readonly operands?: readonly string[];
   /** The stats port of the node; by default that of the configuration. */
   readonly address: TcpAddress | undefined;
   /** The address begins with https://. */
@@ -55,7 +57,7 @@ const commonFlags: readonly FlagRow[] = [
   },
 ];
 
-type Described = Pick<Command | LocalCommand, "isLocal" | "flags" | "details">;
+type Described = Pick<Command | LocalCommand, "isLocal" | "flags" | "details"> & Pick<Command, "operands">;
 
 function flagsOf({ flags, isLocal }: Described): readonly FlagRow[] {
   return [...flags, ...isLocal ? [helpFlag] : commonFlags];
@@ -69,13 +71,18 @@ function flagsOf({ flags, isLocal }: Described): readonly FlagRow[] {
 export function readCommand(args: readonly string[], command: Described): CommonArguments {
   let address: TcpAddress | undefined;
   let isSecure = false;
+  const names = command.operands ?? [];
+  const operands: string[] = [];
   const { values } = readArguments(flagsOf(command), args, (argument) => {
     if (command.isLocal) throw new FlagError(`unexpected argument "${argument}"; expected only options`);
+    if (operands.length < names.length) return void operands.push(argument);
     if (address !== undefined) throw new FlagError(`unexpected argument "${argument}"; expected one address`);
     address = parseAddress(argument);
     isSecure = argument.startsWith("https://");
   });
-  return { ...values, address, isSecure };
+  const missing = names.find((_, i) => !operands[i]);
+  if (missing !== undefined && !values.help) throw new FlagError(`expected ${missing}`);
+  return { ...values, ...names.length === 0 ? {} : { operands }, address, isSecure };
 }
 
 /** Accepts `host:port` and URLs, as copied from a browser. */

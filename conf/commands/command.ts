@@ -19,6 +19,21 @@ export const commands = [
     doc: "compare all copies of all keys, and print how many differ",
   },
   {
+    name: "import",
+    usage: "SOURCE [host:port] [--once] [--verify] [--max-rate=RATE]",
+    doc: "copy keys from a Redis server or from its files, while clients use the cluster",
+  },
+  {
+    name: "backup",
+    usage: "FILE [host:port] [--max-rate=RATE]",
+    doc: "save all keys of the cluster to an RDB file",
+  },
+  {
+    name: "restore",
+    usage: "FILE [host:port] [--on-conflict=keep|replace] [--verify]",
+    doc: "write the keys of a backup to the cluster",
+  },
+  {
     name: "healthcheck",
     usage: "[host:port] [--live]",
     doc: "exit with 0 if the node is ready for clients, otherwise with 1 and the reason",
@@ -35,6 +50,8 @@ export type CommandName = typeof commands[number]["name"];
 /** Queries a running node. `Flags` has the fields that `flags` fill in. */
 export interface Command<Flags = unknown> {
   readonly isLocal?: false;
+  /** The names of the arguments in front of the address, such as `FILE`. */
+  readonly operands?: readonly string[];
   readonly flags: readonly FlagRow[];
   /** Shown by `--help` below the command's `doc`. */
   readonly details?: string;

@@ -1,7 +1,10 @@
-/** Runs the commands: `dynomite top`, `describe`, `verify`, `healthcheck` and `torture`. */
+/** Runs the commands, such as `dynomite top`. */
 import { ConfError } from "../conf_error.ts";
 import { FlagError } from "../getopt.ts";
 import { torture } from "../torture/command.ts";
+import { backupCommand } from "../transfer/backup_command.ts";
+import { isSystemError, TransferError } from "../transfer/errors.ts";
+import { importCommand, restoreCommand } from "../transfer/import_command.ts";
 import { AdminError } from "./admin_client.ts";
 import { connect, describeCommand, readCommand } from "./arguments.ts";
 import { type Command, type CommandName, commands, type LocalCommand } from "./command.ts";
@@ -14,6 +17,9 @@ const implementations: Readonly<Record<CommandName, Command | LocalCommand>> = {
   top,
   describe,
   verify,
+  import: importCommand,
+  backup: backupCommand,
+  restore: restoreCommand,
   healthcheck,
   torture,
 };
@@ -35,7 +41,7 @@ export async function runCommand(name: CommandName, args: readonly string[]): Pr
     return command.isLocal ? await command.run(given) : await command.run(given, await connect(given));
   } catch (error) {
     if (error instanceof FlagError) fail(`${error.message}\nTry 'dynomite ${name} --help'.`);
-    else if (error instanceof AdminError) fail(error.message);
+    else if (error instanceof AdminError || error instanceof TransferError || isSystemError(error)) fail(error.message);
     else if (error instanceof ConfError) {
       console.error(error.message);
       fail(`can't use configuration file '${error.source}'; pass the node as host:port, or another file with -c`);

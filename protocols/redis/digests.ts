@@ -119,7 +119,7 @@ function withoutForm(score: Uint8Array): Uint8Array {
 }
 
 /** A HyperLogLog begins with `HYLL`, and has the result of the last PFCOUNT in its bytes 8 to 15. */
-function withoutCachedCount(value: Uint8Array): Uint8Array {
+export function withoutCachedCount(value: Uint8Array): Uint8Array {
   if (value.length < 16 || decode(value, 0, 4) !== "HYLL") return value;
   return value.slice().fill(0, 8, 16);
 }

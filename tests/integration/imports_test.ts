@@ -23,7 +23,8 @@ const rules: Readonly<Record<string, readonly string[]>> = {
   "core/admin": [...base, "core/stats"],
   "protocols": [...base, "core/stats", "core/pubsub", "core/net", "core/storage"],
   "gossip": [...base, "core/ring"],
-  "conf": [...base, "core/ring"],
+  "conf/transfer": [...base, "conf", "core/storage", "protocols"],
+  "conf": [...base, "core/ring", "conf/transfer"],
 };
 /** They connect the parts, or write documents about them. */
 const exempt = ["core/node/", "core/workers/", "conf/write_docs.ts"];

@@ -1,5 +1,6 @@
 /** Parses the Kubernetes manifests. */
 import { parse } from "@std/yaml";
+import backupText from "../../../conf/deploy/backup-cronjob.yaml" with { type: "text" };
 import configText from "../../../conf/deploy/kubernetes/config.yaml" with { type: "text" };
 import disruptionText from "../../../conf/deploy/kubernetes/disruption.yaml" with { type: "text" };
 import networkText from "../../../conf/deploy/kubernetes/network.yaml" with { type: "text" };
@@ -15,7 +16,14 @@ export interface Manifest {
   readonly metadata: { readonly name: string };
 }
 
-export const manifests: readonly Manifest[] = [configText, disruptionText, networkText, racksText, servicesText]
+export const manifests: readonly Manifest[] = [
+  configText,
+  disruptionText,
+  networkText,
+  racksText,
+  servicesText,
+  backupText,
+]
   .flatMap((text) => text.split(/^---$/m).map((document) => parse(document) as Manifest));
 
 function ofKind<T>(kind: string): readonly T[] {

@@ -1,9 +1,11 @@
 /** The Kubernetes manifests are valid and agree with the program. */
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import { StatefulSet } from "kubernetes-models/apps/v1/StatefulSet";
+import { CronJob } from "kubernetes-models/batch/v1/CronJob";
 import { NetworkPolicy } from "kubernetes-models/networking.k8s.io/v1/NetworkPolicy";
 import { PodDisruptionBudget } from "kubernetes-models/policy/v1/PodDisruptionBudget";
 import { ConfigMap } from "kubernetes-models/v1/ConfigMap";
+import { PersistentVolumeClaim } from "kubernetes-models/v1/PersistentVolumeClaim";
 import { Service } from "kubernetes-models/v1/Service";
 import { clusterFiles } from "../../../conf/cluster/files.ts";
 import { planCluster } from "../../../conf/cluster/plan.ts";
@@ -21,7 +23,7 @@ import {
 } from "../../support/deploy/manifests.ts";
 import { unreadKeys } from "../../support/deploy/unread_keys.ts";
 
-const kinds = { ConfigMap, NetworkPolicy, PodDisruptionBudget, Service, StatefulSet };
+const kinds = { ConfigMap, CronJob, NetworkPolicy, PersistentVolumeClaim, PodDisruptionBudget, Service, StatefulSet };
 
 /** Returns the unknown fields. Throws if a field is invalid or missing. */
 function check(manifest: Manifest): readonly string[] {

@@ -33,10 +33,17 @@ Deno.test("readCommand() explains invalid arguments in one line", () => {
   refused(["--live"], "unrecognized option '--live'");
 });
 
+Deno.test("readCommand() takes the operands of a command before the address", () => {
+  const command = { flags: [], operands: ["FILE"] };
+  const { operands, address } = readCommand(["b:2", "a:1"], command);
+  assertEquals([operands, address?.host], [["b:2"], "a"]);
+  assertThrows(() => readCommand([], command), FlagError, "expected FILE");
+});
+
 Deno.test("describeCommand() shows the usage, and the command's own and the common flags", () => {
-  for (const { name, doc } of commands.filter(({ name }) => name !== "torture")) {
+  for (const { name, usage, doc } of commands.filter(({ name }) => name !== "torture")) {
     const text = describeCommand(name, { flags: [{ long: "mine", doc: "what it does" }], details: "More." });
-    const parts = [`Usage: dynomite ${name} [host:port]`, doc.slice(1, 20), "More.", "--mine", "--token=S", "--help"];
+    const parts = [`Usage: dynomite ${name} ${usage}`, doc.slice(1, 20), "More.", "--mine", "--token=S", "--help"];
     for (const part of parts) assertStringIncludes(text, part);
   }
 });

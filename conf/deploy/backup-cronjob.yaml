@@ -1,0 +1,76 @@
+# A nightly backup of the cluster in kubernetes/. Each replaces the last one in the volume dynomite-backup; take
+# snapshots of that volume to keep older ones.
+#
+# The nodes need the option admin_token, and the job the same token:
+#
+#     kubectl create secret generic dynomite-admin --from-literal token=...
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  name: dynomite-backup
+spec:
+  schedule: "0 3 * * *"
+  concurrencyPolicy: Forbid
+  jobTemplate:
+    spec:
+      backoffLimit: 3
+      template:
+        metadata:
+          labels: { app.kubernetes.io/name: dynomite-backup }
+        spec:
+          restartPolicy: Never
+          automountServiceAccountToken: false
+          securityContext:
+            runAsNonRoot: true
+            runAsUser: 65532
+            runAsGroup: 65532
+            fsGroup: 65532
+            seccompProfile: { type: RuntimeDefault }
+          containers:
+            - name: backup
+              image: ghcr.io/dynomite/dynomite:0.1.0
+              args: [backup, /backup/dynomite.rdb, "dynomite-nodes:22222"]
+              env:
+                - name: DYNOMITE_ADMIN_TOKEN
+                  valueFrom: { secretKeyRef: { name: dynomite-admin, key: token } }
+              resources:
+                requests: { cpu: 500m, memory: 1Gi }
+                limits: { memory: 1Gi }
+              securityContext:
+                allowPrivilegeEscalation: false
+                readOnlyRootFilesystem: true
+                capabilities: { drop: [ALL] }
+              volumeMounts:
+                - { name: backup, mountPath: /backup }
+                - { name: tmp, mountPath: /tmp }
+          volumes:
+            - name: backup
+              persistentVolumeClaim: { claimName: dynomite-backup }
+            - name: tmp
+              emptyDir: { sizeLimit: 256Mi }
+---
+# Room for two backups: the last one stays until the next one is complete.
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  name: dynomite-backup
+spec:
+  accessModes: [ReadWriteOnce]
+  resources:
+    requests: { storage: 10Gi }
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: dynomite-backup
+spec:
+  podSelector:
+    matchLabels: { app.kubernetes.io/name: dynomite }
+  policyTypes: [Ingress]
+  ingress:
+    - from:
+        - podSelector:
+            matchLabels: { app.kubernetes.io/name: dynomite-backup }
+      ports:
+        - { port: clients }
+        - { port: stats }

@@ -1,0 +1,51 @@
+/** `dynomite backup`. */
+import { topologyBody } from "../../core/admin_bodies.ts";
+import { type AdminClient, AdminError } from "../commands/admin_client.ts";
+import type { Command } from "../commands/command.ts";
+import { amount, nodeName } from "../commands/format.ts";
+import { writeBackup } from "./backup.ts";
+import { localNodesOf } from "./client/cluster.ts";
+import { TransferError, Unavailable } from "./errors.ts";
+import { openSession, type SessionFlags, sessionFlags } from "./session.ts";
+
+/** A replica that is further behind lacks keys that the backup should have. */
+const LAG_MS_MAX = 5000;
+
+export const backupCommand: Command<SessionFlags> = {
+  operands: ["FILE"],
+  flags: sessionFlags,
+  details: "Clients can use the cluster meanwhile. Each key is saved as it is when it is read. FILE is replaced only " +
+    "by a complete backup.",
+  async run(given, admin) {
+    const path = given.operands![0]!;
+    const existing = await Deno.stat(path).catch(() => undefined);
+    if (existing?.isFile === false) throw new TransferError(`${path} exists and isn't a regular file`);
+    using session = await openSession(given, admin);
+    const { client, progress, retries } = session;
+    const keys = await writeBackup(path, {
+      client,
+      progress,
+      whileComplete: (list) =>
+        retries.run(async () => {
+          const ring = await completeRing(admin);
+          await list();
+          if (await completeRing(admin) !== ring) throw new Unavailable("the ring has changed");
+        }),
+    });
+    progress.print(`saved ${amount(keys, "key")} to ${path}`);
+    return 0;
+  },
+};
+
+/** Describes the ring. Throws `Unavailable` while a node that serves lacks keys, which its SCAN would miss. */
+async function completeRing(admin: AdminClient): Promise<string> {
+  const topology = await admin.getObject("/topology", topologyBody).catch((error) => {
+    throw error instanceof AdminError ? new Unavailable(error.message) : error;
+  });
+  const nodes = localNodesOf(topology);
+  const behind = nodes.find(({ state, replicas }) =>
+    state === "NORMAL" && replicas !== null && (replicas.keys_copied !== null || replicas.lag_ms > LAG_MS_MAX)
+  );
+  if (behind !== undefined) throw new Unavailable(`${nodeName(behind)} is catching up`);
+  return nodes.map(({ rack, tokens }) => `${rack} ${tokens}`).sort().join();
+}

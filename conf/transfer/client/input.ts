@@ -1,0 +1,63 @@
+/** A window over the bytes of a file or a socket. Bytes are never overwritten, so parsers can return views of them. */
+import { NO_BYTES } from "../../../core/lib/bytes.ts";
+
+export interface Reader {
+  /** Returns the number of bytes; null at the end. */
+  read(buffer: Uint8Array): Promise<number | null>;
+}
+
+const CHUNK_BYTES = 512 * 1024;
+
+export class Input {
+  /** The unread bytes are `bytes[start, end)`. */
+  bytes: Uint8Array = NO_BYTES;
+  start = 0;
+  end = 0;
+  readonly #reader: Reader;
+  /** The position of `bytes[0]`. */
+  #base: number;
+
+  constructor(reader: Reader, position = 0) {
+    this.#reader = reader;
+    this.#base = position;
+  }
+
+  /** The position of the first unread byte in the whole input. */
+  get position(): number {
+    return this.#base + this.start;
+  }
+  get unread(): Uint8Array {
+    return this.bytes.subarray(this.start, this.end);
+  }
+  /** Returns up to `count` unread bytes, and moves behind them. */
+  take(count: number): Uint8Array {
+    const taken = this.unread.subarray(0, count);
+    this.start += taken.length;
+    return taken;
+  }
+
+  /** Reads more bytes. Returns false at the end of the input. */
+  async fill(): Promise<boolean> {
+    if (this.end === this.bytes.length) {
+      const { unread } = this;
+      this.bytes = new Uint8Array(Math.max(CHUNK_BYTES, 2 * unread.length));
+      this.bytes.set(unread);
+      this.#base += this.start;
+      this.start = 0;
+      this.end = unread.length;
+    }
+    const count = await this.#reader.read(this.bytes.subarray(this.end));
+    this.end += count ?? 0;
+    return count !== null;
+  }
+  /** Reads until `count` bytes are unread. Returns false if the input ends before. */
+  async need(count: number): Promise<boolean> {
+    while (this.end - this.start < count) if (!await this.fill()) return false;
+    return true;
+  }
+}
+
+/** Writes at the current position of the file. */
+export function writeAll(file: Deno.FsFile, bytes: Uint8Array): void {
+  for (let written = 0; written < bytes.length;) written += file.writeSync(bytes.subarray(written));
+}

@@ -1,0 +1,90 @@
+/** `dynomite backup` and `dynomite restore` with real processes. */
+import { assertEquals, assertMatch } from "@std/assert";
+import { decode, encode } from "../../core/lib/bytes.ts";
+import { NameList } from "../../conf/transfer/backup.ts";
+import { ProcessCluster } from "../support/process_cluster.ts";
+import { LOOPBACK_ADDRESSES, REDIS_7_0, startRedis, testWith } from "../support/real_servers.ts";
+import { RespClient } from "../support/resp_client.ts";
+import { startEmbeddedNode } from "../support/test_node.ts";
+import { assertData, dataOf, fill, Folder, LIBRARY, SAMPLE_KEYS, samples, statsOf } from "../support/transfers.ts";
+
+const statsOfFirst = ({ nodes: [node] }: ProcessCluster) => statsOf({ statsUrl: `${node!.host}:${node!.statsPort}` });
+
+testWith(
+  ["redis-server", LOOPBACK_ADDRESSES],
+  "a backup of three racks restores into one node, two racks and Redis",
+  async (test) => {
+    await using folder = new Folder();
+    await using source = await startRedis({ folder: folder.path, args: ["--dbfilename", "source.rdb"] });
+    using sourceClient = await RespClient.connect(source.port);
+    await fill(sourceClient, [...samples, ["FUNCTION", "LOAD", LIBRARY], ["SAVE"]]);
+    const data = await dataOf(sourceClient);
+    await using first = await startRedis();
+    await using cluster = await ProcessCluster.start([
+      { rack: "r1", tokens: [0], redisPort: first.port },
+      { rack: "r2", tokens: [0] },
+      { rack: "r3", tokens: [0] },
+    ]);
+    const stats = statsOfFirst(cluster);
+    await folder.output("import", "source.rdb", ...stats);
+    const saved = `saved ${SAMPLE_KEYS} keys to dump.rdb\n`;
+    assertEquals(await folder.output("backup", "dump.rdb", ...stats), saved);
+
+    await test.step("an interrupted backup leaves the last one, and can't be restored", async () => {
+      const before = await Deno.readFile(`${folder.path}/dump.rdb`);
+      await using backup = folder.start("backup", "dump.rdb", ...stats, "--max-rate=1");
+      await backup.until("it has written keys", () => {
+        return folder.names.includes("dump.rdb.partial") && Deno.statSync(`${folder.path}/dump.rdb.partial`).size > 0;
+      });
+      await backup.stop("SIGKILL");
+      assertEquals(await Deno.readFile(`${folder.path}/dump.rdb`), before);
+      assertMatch(await folder.error("restore", "dump.rdb.partial", ...stats, "--on-conflict=keep"), /is incomplete/);
+    });
+    await test.step("a backup works while a node is down, and removes what an interrupted one has left", async () => {
+      await cluster.crash(2);
+      assertEquals(await folder.output("backup", "dump.rdb", ...stats), saved);
+      assertEquals(folder.names, ["dump.rdb", "source.rdb"]);
+    });
+    await test.step("Redis 7.0 opens it", async () => {
+      await using redis = await startRedis({ ...REDIS_7_0, folder: folder.path });
+      using client = await RespClient.connect(redis.port);
+      await assertData(client, data);
+      assertEquals((await client.call("FCALL", "answer", 0)).text, "42");
+    });
+    await test.step("one node restores it, and then needs --on-conflict", async () => {
+      await using node = await startEmbeddedNode();
+      using client = await RespClient.connect(node.port);
+      const restored = `restored ${SAMPLE_KEYS} keys, 1 library\n`;
+      assertEquals(await folder.output("restore", "dump.rdb", ...statsOf(node)), restored);
+      await assertData(client, data);
+      assertMatch(
+        await folder.error("restore", "dump.rdb", ...statsOf(node)),
+        /the cluster has 18 keys; add --on-conflict/,
+      );
+    });
+    await test.step("two racks restore it, one of which has two nodes", async () => {
+      await using other = await ProcessCluster.start([
+        { rack: "r1", tokens: [2 ** 30] },
+        { rack: "r1", tokens: [3 * 2 ** 30] },
+        { rack: "r2", tokens: [0] },
+      ]);
+      await folder.output("restore", "dump.rdb", ...statsOfFirst(other), "--verify");
+      for (const index of [0, 2]) {
+        using client = await other.connect(index);
+        await assertData(client, data);
+      }
+    });
+  },
+);
+
+Deno.test("NameList yields each name once, however often SCAN has returned it", async () => {
+  await using folder = new Folder();
+  const list = new NameList(`${folder.path}/names`, 1_000_000);
+  const names = Array.from({ length: 100 }, (_, i) => "k".repeat(i));
+  for (const _ of [1, 2]) {
+    list.add(names.map(encode));
+    list.flush();
+  }
+  assertEquals([...list.groups()].flat().map((name) => decode(name)).sort(), names);
+  assertEquals(folder.names.length, 5);
+});

@@ -1,0 +1,214 @@
+/** `dynomite import` of the files that real servers write. */
+import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import { CertificateFolder, TestAuthority } from "../support/certificates.ts";
+import { freePort, until } from "../support/program.ts";
+import { startRedis, testWith } from "../support/real_servers.ts";
+import { type Args, encodeCommand, joined, RespClient } from "../support/resp_client.ts";
+import { startCluster, startEmbeddedNode, startEngineNode } from "../support/test_node.ts";
+import {
+  assertData,
+  dataOf,
+  fill,
+  Folder,
+  LATE,
+  LIBRARY,
+  SAMPLE_KEYS,
+  samples,
+  statsOf,
+} from "../support/transfers.ts";
+
+const resp = (commands: readonly Args[]) => joined(commands.flatMap(encodeCommand));
+
+testWith(["redis-server"], "dynomite import reads an RDB file", async (test) => {
+  await using folder = new Folder();
+  await using redis = await startRedis({ folder: folder.path, args: ["--maxmemory-policy", "allkeys-lfu"] });
+  using source = await RespClient.connect(redis.port);
+  await fill(source, [...samples, ["FUNCTION", "LOAD", LIBRARY], ["SAVE"]]);
+  const data = await dataOf(source);
+  await using node = await startEmbeddedNode();
+  using client = await RespClient.connect(node.port);
+  const stats = statsOf(node);
+
+  await test.step("--dry-run writes nothing", async () => {
+    const output = await folder.output("import", "dump.rdb", ...stats, "--dry-run");
+    assertEquals(output, `would have imported ${SAMPLE_KEYS} keys, 1 library\n`);
+    await assertData(client, {});
+  });
+  await test.step("a damaged or incomplete file is refused before anything is written", async () => {
+    const bytes = await Deno.readFile(`${folder.path}/dump.rdb`);
+    await Deno.writeFile(`${folder.path}/short`, bytes.subarray(0, -20));
+    await Deno.writeFile(`${folder.path}/damaged`, bytes.with(-1, bytes.at(-1)! ^ 1));
+    assertMatch(await folder.error("import", "short", ...stats), /short: the file is incomplete: it ends within/);
+    assertMatch(
+      await folder.error("import", "damaged", ...stats),
+      /damaged: the file is damaged: its checksum is wrong/,
+    );
+    await assertData(client, {});
+  });
+  await test.step("--match and --db select keys", async () => {
+    assertEquals(await folder.output("import", "dump.rdb", ...stats, "--match=te*", "--db=0"), "imported 2 keys\n");
+    assertEquals(Object.keys(await dataOf(client)).sort(), ["0 temporary", "0 text"]);
+  });
+  await test.step("--on-conflict keep leaves keys as they are, and --verify names them", async () => {
+    await fill(client, [["SET", "hash", "mine"], ["PEXPIREAT", "temporary", LATE + 1]]);
+    const { code, stdout } = await folder.run("import", "dump.rdb", ...stats, "--on-conflict=keep", "--verify");
+    assertEquals([code, ...stdout.trimEnd().split("\n").sort()], [
+      1,
+      '  "hash": another value',
+      '  "temporary": another expiry time',
+      `compared ${SAMPLE_KEYS} keys: 2 different`,
+      `imported ${SAMPLE_KEYS - 3} keys, 1 library`,
+      "kept 3 keys of the cluster",
+    ]);
+  });
+  await test.step("by default keys are replaced; a folder stands for its file", async () => {
+    const output = await folder.output("import", ".", ...stats, "--verify");
+    assertEquals(output, `imported ${SAMPLE_KEYS} keys, 1 library\ncompared ${SAMPLE_KEYS} keys: no difference\n`);
+    await assertData(client, data);
+    assertEquals((await client.call("FCALL", "answer", 0)).text, "42");
+    assertEquals(folder.names, ["damaged", "dump.rdb", "short"]);
+  });
+  await test.step("what the cluster can't take is named", async () => {
+    await using small = await startEmbeddedNode({ databases: 2, maxRequestBytes: 100_000 });
+    assertMatch(
+      await folder.error("import", "dump.rdb", ...statsOf(small)),
+      /database 3, and the cluster has 2 databases/,
+    );
+    const { code, stdout } = await folder.run("import", "dump.rdb", ...statsOf(small), "--db=0");
+    assertEquals(code, 1);
+    assertMatch(
+      stdout,
+      /^imported 16 keys\nnot imported: 1\n {2}"compressed": it has 1,200,010 bytes; max_request_bytes/,
+    );
+  });
+  await test.step("it logs in, over TLS", async () => {
+    await using certificates = new CertificateFolder();
+    const files = certificates.write("node", await (await TestAuthority.create()).issue());
+    const listenTls = { kind: "tcp", host: "127.0.0.1", port: freePort() } as const;
+    await using secure = await startEmbeddedNode({ ...files, listenTls, requirepass: "secret" });
+    const args = ["import", "dump.rdb", ...statsOf(secure), "--db=3", "--tls", `--ca-file=${files.authorities}`];
+    assertMatch(await folder.error(...args), /NOAUTH[^]*--password-file/);
+    await Deno.writeTextFile(`${folder.path}/password`, "secret\n");
+    assertEquals(await folder.output(...args, "--password-file=password"), "imported 1 key\n");
+  });
+});
+
+testWith(["redis-server"], "dynomite import resumes a file after it was killed", async () => {
+  await using folder = new Folder();
+  await using redis = await startRedis({ folder: folder.path });
+  using source = await RespClient.connect(redis.port);
+  const keys = 5000;
+  await fill(source, [["MSET", ...Array.from({ length: 2 * keys }, (_, i) => i)], ["SAVE"]]);
+  await using node = await startEmbeddedNode();
+  await using first = folder.start("import", "dump.rdb", ...statsOf(node), "--max-rate=30");
+  await first.until("it has saved its progress", () => /"fileKeys":[1-9]/.test(folder.state));
+  assertMatch(await folder.error("import", "dump.rdb", ...statsOf(node)), /the same import is running/);
+  await first.stop("SIGKILL");
+  const done = JSON.parse(folder.state).fileKeys;
+  const { code, stdout, stderr } = await folder.run("import", "dump.rdb", ...statsOf(node), "--verify");
+  assertEquals(code, 0, stderr);
+  assertStringIncludes(stderr, "resuming after");
+  assertEquals(stdout.replaceAll(",", ""), `imported ${keys - done} keys\ncompared ${keys} keys: no difference\n`);
+});
+
+testWith(["redis-server"], "dynomite import reads append-only files and commands", async (test) => {
+  await using folder = new Folder();
+  await using stack = new AsyncDisposableStack();
+  const nodes = await startCluster(
+    [2 ** 30, 3 * 2 ** 30].map((token) => ({ rack: "r1", tokens: [token], settings: {} })),
+  );
+  for (const node of nodes) stack.use(node);
+  using client = await RespClient.connect(nodes[0]!.port);
+  const stats = statsOf(nodes[0]!);
+
+  await test.step("a folder with a base, and commands that combine the keys of several nodes", async () => {
+    await using redis = await startRedis({ folder: folder.path, args: ["--appendonly", "yes"] });
+    using source = await RespClient.connect(redis.port);
+    await fill(source, [...samples, ["BGREWRITEAOF"]]);
+    await until("the base is written", async () => {
+      return /aof_rewrite_in_progress:0\s+aof_rewrite_scheduled:0/.test(
+        (await source.call("INFO", "persistence")).text,
+      );
+    });
+    await fill(source, [
+      ...Array.from({ length: 8 }, (_, i) => ["RENAME", i === 0 ? "number" : `n${i}`, `n${i + 1}`]),
+      ["INCR", "n8"],
+      ["SUNIONSTORE", "union", "set", "numbers"],
+      ["DEL", "hash"],
+      ["MULTI"],
+      ["RPUSH", "list", "last"],
+      ["XADD", "stream", "*", "d", 4],
+      ["EXEC"],
+      ["SET", "later", "value", "EX", 100_000],
+    ]);
+    const data = await dataOf(source);
+    await redis.stop();
+    const name = [...Deno.readDirSync(`${folder.path}/appendonlydir`)].map(({ name }) => name)
+      .filter((name) => name.endsWith(".incr.aof")).sort().at(-1);
+    const unfinished = resp([["MULTI"], ["DEL", "text"], ["DEL", "set"]]).subarray(0, -3);
+    await Deno.writeFile(`${folder.path}/appendonlydir/${name}`, unfinished, { append: true });
+    const { code, stdout, stderr } = await folder.run("import", "appendonlydir", ...stats, "--verify");
+    assertEquals(code, 0, stdout + stderr);
+    assertMatch(
+      stderr,
+      new RegExp(`ends within the command or transaction at byte \\d+; skipped its ${unfinished.length} bytes`),
+    );
+    await assertData(client, data);
+  });
+  await test.step("a key whose expiry time was extended in time stays", async () => {
+    await fill(client, [["FLUSHALL"]]);
+    const commands = [["SADD", "a", 1], ["PEXPIREAT", "a", 1000], ["SADD", "a", 2], ["PEXPIREAT", "a", LATE]];
+    await Deno.writeFile(`${folder.path}/old.aof`, resp([...commands, ["SET", "b", 1, "PXAT", 1000], ["INCR", "b"]]));
+    assertEquals(await folder.output("import", "old.aof", ...stats), "imported 1 key\nskipped 1 expired key\n");
+    await assertData(client, { "0 a": `set ${LATE} 1,2` });
+  });
+  await test.step("inline commands with relative times", async () => {
+    await Deno.writeTextFile(`${folder.path}/pipe`, 'SET "two words" "\\x00"\r\n\nSETEX short 1000 value\n');
+    assertEquals(await folder.output("import", "pipe", ...stats), "imported 2 keys\n");
+    assertEquals((await client.call("GET", "two words")).text, "\0");
+    const ttl = Number((await client.call("TTL", "short")).text);
+    assert(ttl > 500 && ttl <= 1000, `${ttl}`);
+  });
+  await test.step("a command that fails is named, and nothing is written", async () => {
+    await Deno.writeTextFile(`${folder.path}/bad`, "SET new 1\nLPUSH new 1\n");
+    assertMatch(await folder.error("import", "bad", ...stats), /bad, byte 10: "LPUSH" failed: WRONGTYPE/);
+    assertEquals((await client.call("EXISTS", "new")).text, "0");
+  });
+});
+
+testWith(
+  ["redis-server-8.8", "valkey-server"],
+  "dynomite import takes the types of Redis 8 as far as the datastore has them",
+  async () => {
+    await using folder = new Folder();
+    await using redis = await startRedis({ program: "redis-server-8.8", folder: folder.path });
+    using source = await RespClient.connect(redis.port);
+    await fill(source, [
+      ["HSET", "hash", "a", 1, "b", 2],
+      ["HPEXPIREAT", "hash", LATE, "FIELDS", 1, "a"],
+      ["ARSET", "array", 5, "text", 12, 1.5, "x".repeat(30)],
+      ["VADD", "vectors", "VALUES", 2, 1, 2, "point"],
+      ["SAVE"],
+    ]);
+    const importInto = async (program: string) => {
+      await using server = await startRedis({ program });
+      await using node = await startEngineNode(server);
+      using client = await RespClient.connect(node.port);
+      const timeOfField = async () => (await client.call("HPEXPIRETIME", "hash", "FIELDS", 1, "a")).items?.[0]?.text;
+      await until("the node knows the commands of its server", async () => await timeOfField() === "-2");
+      const { stdout } = await folder.run("import", "dump.rdb", ...statsOf(node));
+      assertEquals(await timeOfField(), String(LATE), stdout);
+      return stdout;
+    };
+    assertEquals(await importInto("redis-server-8.8"), "imported 3 keys\n");
+    const output = await importInto("valkey-server");
+    assertStringIncludes(output, "imported 1 key\nnot imported: 2\n");
+    assertStringIncludes(output, '"array": arrays need Redis 8.8');
+    assertStringIncludes(output, '"vectors": the datastore lacks the module');
+    await using node = await startEmbeddedNode();
+    assertMatch(
+      await folder.output("import", "dump.rdb", ...statsOf(node), "--match=hash"),
+      /fields don't expire .* 1 key/,
+    );
+  },
+);
