@@ -15,6 +15,7 @@ import {
 } from "../../protocols/redis/engine/dump/conversion.ts";
 import { extendCrc64 } from "../../protocols/redis/engine/dump/crc64.ts";
 import { PayloadReader, writeString } from "../../protocols/redis/engine/dump/encoding.ts";
+import { readLibraries } from "../../protocols/redis/engine/dump/libraries.ts";
 import { Type, VALKEY_VERSION, VERSION } from "../../protocols/redis/engine/dump/payload.ts";
 import {
   type Entry,
@@ -30,7 +31,7 @@ import type { Client } from "./client/client.ts";
 import { Input, writeAll } from "./client/input.ts";
 import { describeKey, TransferError } from "./errors.ts";
 
-import { countKeys, KeyReader, librariesOf, scanKeys, sum } from "./keys.ts";
+import { countKeys, KeyReader, scanKeys, sum } from "./keys.ts";
 import type { Progress } from "./progress.ts";
 
 /** Names in one temporary file. */
@@ -67,7 +68,7 @@ export async function writeBackup(path: string, { client, progress, whileComplet
         list.flush();
       }
     });
-    const writer = new RdbWriter(file, await librariesOf(client));
+    const writer = new RdbWriter(file, readLibraries(await client.expect(0, ["FUNCTION", "DUMP"]) as Uint8Array));
     const reader = await KeyReader.of(client);
     progress.begin("reading", progress.total);
     for (const [database, list] of lists) {

@@ -81,17 +81,22 @@ export class KeyWriter {
    */
   async writeAll(chunks: AsyncIterable<readonly Entry[]>, onDone: (keys: number) => void = () => {}): Promise<void> {
     const pending: Promise<number>[] = [];
-    for await (const chunk of chunks) {
-      for (const batch of this.#batchesOf(chunk)) {
-        if (pending.length === BATCHES_MAX) onDone(await pending.shift()!);
-        await this.#options.progress.pace(batch.length, sizeOf(batch));
-        const done = this.#write(batch, "written").then(() => batch.length);
-        // It is awaited in its turn.
-        done.catch(() => {});
-        pending.push(done);
+    try {
+      for await (const chunk of chunks) {
+        for (const batch of this.#batchesOf(chunk)) {
+          if (pending.length === BATCHES_MAX) onDone(await pending.shift()!);
+          await this.#options.progress.pace(batch.length, sizeOf(batch));
+          const done = this.#write(batch, "written").then(() => batch.length);
+          // It is awaited in its turn.
+          done.catch(() => {});
+          pending.push(done);
+        }
       }
+      for (const done of pending) onDone(await done);
+    } finally {
+      // A batch that is still retried must not follow newer values of its keys.
+      await Promise.allSettled(pending);
     }
-    for (const done of pending) onDone(await done);
   }
 
   /** Makes the keys of the cluster like those that were read: a key that doesn't exist is deleted. `counter` counts them. */

@@ -15,6 +15,7 @@ const READ_BYTES = 4 * 1024 * 1024;
 const MISSING = -2;
 /** After a failover in a Redis Cluster, the next connection goes to the new master. */
 const REDIRECTED = /^(MOVED|ASK) /;
+const NO_MASTER = "it is a replica without a link to its master";
 
 /** A key of a database as a text, for sets and maps. */
 export function idOf(database: number, key: Uint8Array): string {
@@ -82,9 +83,24 @@ export interface ReadKey {
 }
 
 /** The offset of replication in a reply to ROLE. */
-export function offsetOf(role: Reply | undefined): number {
+function offsetOf(role: Reply | undefined): number {
   const fields = elementsOf(role);
   return Number(fields[textOf(fields[0]) === "master" ? 1 : 4]);
+}
+
+/** A replica that has lost its master tells the offset -1. */
+function findProblem(replies: readonly Reply[]): string | undefined {
+  for (const reply of replies) {
+    if (isError(reply) && REDIRECTED.test(reply.text)) return reply.text;
+    if (offsetOf(elementsOf(reply).at(-1)) < 0) return NO_MASTER;
+  }
+}
+
+/** The server's offset of replication. */
+export async function currentOffset(client: Client): Promise<number> {
+  const [role] = await client.run(0, [["ROLE"]], ([role]) => offsetOf(role) < 0 ? NO_MASTER : undefined);
+  if (isError(role!)) throw new TransferError(`${client.name} refused ROLE: ${role.text}`);
+  return offsetOf(role);
 }
 
 export class KeyReader {
@@ -106,7 +122,7 @@ export class KeyReader {
         const reads = [["DUMP", key], ...this.isExact ? [["PEXPIRETIME", key]] : [["PTTL", key], ["TIME"]]];
         return withOffsets ? [["MULTI"], ...reads, ["ROLE"], ["EXEC"]] : reads;
       });
-      const replies = await this.client.run(database, commands, REDIRECTED);
+      const replies = await this.client.run(database, commands, findProblem);
       const each = commands.length / part.length;
       const read = part.map((key, i) =>
         this.#parse(database, key, replies.slice(i * each, (i + 1) * each), withOffsets)

@@ -179,6 +179,30 @@ testWith(["redis-server"], "dynomite import as a replica", async (test) => {
   });
 });
 
+testWith(["redis-server"], "dynomite import follows a replica, and waits while that has no master", async () => {
+  await using folder = new Folder();
+  await using master = await startRedis({ args: SOURCE });
+  const replicaOf = ["--replicaof", "127.0.0.1", `${master.port}`];
+  await using redis = await startRedis({ folder: folder.path, args: [...SOURCE, ...replicaOf] });
+  using source = await RespClient.connect(master.port);
+  using replica = await RespClient.connect(redis.port);
+  await until("the replica is connected", async () => await infoField(replica, "master_link_status") === "up");
+  // The master doesn't repeat the SELECT for a replica of its replica.
+  await fill(source, [["SELECT", 3], ["INCR", "counter"]]);
+  await until("the replica has the write", async () => await infoField(replica, "db3") !== undefined);
+  await using node = await startEmbeddedNode();
+  using client = await RespClient.connect(node.port);
+  await using running = folder.start("import", urlOf(redis), ...statsOf(node));
+  await running.prints(CAUGHT_UP);
+  await fill(replica, [["CONFIG", "SET", "masterauth", "wrong"], ["CLIENT", "KILL", "TYPE", "master"]]);
+  await fill(source, [["INCR", "counter"]]);
+  const ended = running.stop("SIGINT");
+  await running.prints("a replica without a link to its master");
+  await fill(replica, [["CONFIG", "SET", "masterauth", ""]]);
+  assertEquals(await ended, 0, running.output);
+  await assertData(client, { "3 counter": "string -1 2" });
+});
+
 testWith(["redis-server"], "dynomite import uses SCAN and notifications if the server refuses PSYNC", async () => {
   await using folder = new Folder();
   await using redis = await startRedis();

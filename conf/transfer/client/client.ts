@@ -8,6 +8,9 @@ const RETRY_INTERVAL_MS = 500;
 /** Errors that all further commands would get too. */
 const FATAL = /^(OOM|MISCONF|NOAUTH|NOPERM|DENIED) /;
 
+/** Says why replies are of no use, if a retry can change that. */
+type ProblemFinder = (replies: readonly Reply[]) => string | undefined;
+
 export function sleep(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
 }
@@ -56,30 +59,28 @@ export class Client {
   }
 
   /** Sends the commands once. If it throws `Unavailable`, any of them may have run. */
-  async send(database: number, commands: readonly Command[], temporary?: RegExp): Promise<Reply[]> {
-    const replies = await this.#send(database, commands, temporary);
+  async send(database: number, commands: readonly Command[], findProblem?: ProblemFinder): Promise<Reply[]> {
+    const replies = await this.#send(database, commands, findProblem);
     const fatal = replies.find((reply) => reply instanceof ErrorReply && FATAL.test(reply.text));
     if (fatal !== undefined) throw new TransferError(`${this.name} replied: ${textOf(fatal)}`);
     return replies;
   }
-  async #send(database: number, commands: readonly Command[], temporary?: RegExp): Promise<Reply[]> {
+  async #send(database: number, commands: readonly Command[], findProblem?: ProblemFinder): Promise<Reply[]> {
     const { generation } = this;
     try {
       const connection = await this.#connectionTo(database);
       const replies = await connection.call(commands);
-      const failed = replies.find((reply) =>
-        reply instanceof ErrorReply && (isTemporary(reply) || temporary?.test(reply.text))
-      );
-      if (failed !== undefined) throw new Unavailable(`${connection.name} replied: ${textOf(failed)}`);
+      const problem = textOf(replies.find(isTemporary)) || findProblem?.(replies);
+      if (problem !== undefined) throw new Unavailable(`${connection.name}: ${problem}`);
       return replies;
     } catch (error) {
       if (generation === this.generation) this.disconnect();
       throw error;
     }
   }
-  /** For commands that can run more than once. `temporary` matches further errors that are retried. */
-  run(database: number, commands: readonly Command[], temporary?: RegExp): Promise<Reply[]> {
-    return this.#retries.run(() => this.send(database, commands, temporary));
+  /** For commands that can run more than once. */
+  run(database: number, commands: readonly Command[], findProblem?: ProblemFinder): Promise<Reply[]> {
+    return this.#retries.run(() => this.send(database, commands, findProblem));
   }
   /** Like `run` for one command. Throws if the reply is an error. */
   async expect(database: number, command: Command): Promise<Reply> {

@@ -16,7 +16,7 @@ import { elementsOf, RespParser } from "../client/resp.ts";
 import { TransferError, Unavailable } from "../errors.ts";
 import { RdbFile } from "../files/rdb_reader.ts";
 import type { Job } from "../job.ts";
-import { KeyReader, offsetOf, sum } from "../keys.ts";
+import { currentOffset, KeyReader, sum } from "../keys.ts";
 import type { ImportState, Position } from "../state.ts";
 import { ChangeWriter, type StreamCommand } from "./change_writer.ts";
 import type { Follower } from "./follower.ts";
@@ -98,7 +98,7 @@ export class ReplicaFollower implements Follower {
       const round = this.#round;
       if (round?.changes === undefined || this.#link === undefined) continue;
       const link = this.#link;
-      const offset = offsetOf(await this.client.expect(0, ["ROLE"]));
+      const offset = await currentOffset(this.client);
       while (link === this.#link && round.position.offset < offset) await sleep(POLL_MS);
       if (link === this.#link && !await this.#hasMoved(link)) return;
     }
@@ -203,7 +203,7 @@ export class ReplicaFollower implements Follower {
     if (position.snapshotKeys !== null) await this.#writeSnapshot(round);
     const source = round.source = this.#createClient(round);
     const changes = new ChangeWriter(this.#job, await KeyReader.of(source), position.database);
-    changes.doubtUntil(offsetOf(await source.expect(0, ["ROLE"])));
+    changes.doubtUntil(await currentOffset(source));
     round.changes = changes;
     const input = new Input(spool.readerFrom(position.offset), position.offset);
     const parser = new RespParser(input);
