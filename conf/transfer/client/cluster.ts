@@ -79,5 +79,7 @@ export async function connectCluster(admin: AdminClient, access: ClusterAccess, 
   });
   const client: Client = new Client("the cluster", () => open(client.generation), retries);
   const places = nodes.map((node) => `${nameOf(node)} ${node.datacenter} ${node.rack} ${node.tokens}`).sort();
-  return { client, identity: nodes.length > 1 ? places.join() : nameOf(addresses[0]!) };
+  // The ring of a single machine can look like that of any other.
+  const isOneMachine = nodes.length === 1 || nodes.every(({ host }) => host === "localhost");
+  return { client, identity: isOneMachine ? nameOf(addresses[0]!) : places.join() };
 }
