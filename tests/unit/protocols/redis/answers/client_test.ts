@@ -15,7 +15,7 @@ Deno.test("CLIENT SETNAME, SETINFO and NO-EVICT show in CLIENT INFO", () => {
   for (const part of ["id=1 addr=10.0.0.1:5001 laddr=10.0.0.9:8102 ", " name=me age=5 ", " flags=e ", " resp=2 "]) {
     assertStringIncludes(info, part);
   }
-  assertStringIncludes(info, " lib-name=ioredis lib-ver=5.1\n");
+  assertStringIncludes(info, " lib-name=ioredis lib-ver=5.1 ");
   assertEquals(client.line("CLIENT SETNAME "), "+OK\r\n");
   assertEquals(client.line("CLIENT GETNAME"), "$-1\r\n");
 });
