@@ -9,7 +9,7 @@ import { decode } from "../../../core/lib/bytes.ts";
 import { hasExpiringFields } from "../../../protocols/redis/engine/dump/conversion.ts";
 import type { Entry } from "../../../protocols/redis/engine/dump/rdb_file.ts";
 import { amount } from "../../commands/format.ts";
-import { describeReadError } from "../../load.ts";
+import { describeReadError } from "../../text_file.ts";
 import { compareKeys, type Comparison } from "../comparison.ts";
 import { describeKey, TransferError } from "../errors.ts";
 import type { Job } from "../job.ts";
