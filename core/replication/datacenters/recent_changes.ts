@@ -53,15 +53,21 @@ export class RecentChanges {
   /** Entries that aren't in the index are older. */
   #since = Infinity;
 
-  /** Set if there are three datacenters or more: the change of a key can then arrive behind an entry that has read it. */
-  readonly #derived: DerivedKeys | undefined;
+  /**
+   * The change of a key can arrive behind an entry that has read it: through a third datacenter, or because a later
+   * epoch has overtaken it.
+   */
+  readonly #derived: DerivedKeys;
+  readonly #hasThird: boolean;
+  /** The latest epoch of an entry that has read other keys. */
+  #derivedEpoch = -1;
 
   constructor(log: StoredLog, replicaSet: LogReplicaSet, parts: RecentChangesParts) {
     this.#log = log;
     this.#replicaSet = replicaSet;
     this.#parts = parts;
-    const hasThird = new Set(replicaSet.remote.map(({ datacenter }) => datacenter)).size > 1;
-    if (hasThird) this.#derived = new DerivedKeys(parts.keysOf, parts.now, SKEW_MS);
+    this.#hasThird = new Set(replicaSet.remote.map(({ datacenter }) => datacenter)).size > 1;
+    this.#derived = new DerivedKeys(parts.keysOf, parts.now, SKEW_MS);
   }
 
   /** To be called when the log may have changed otherwise than by new entries. */
@@ -148,9 +154,11 @@ export class RecentChanges {
   #checkSources(effect: Effect, entry: Entry): void {
     const { database, keys, readsOtherKeys } = effect;
     const settle = (key: KeyName) => this.#settle(nameOf(key.database, key.key), entry);
-    if (this.#derived !== undefined) { for (const key of keys) this.#derived.take({ database, key }).forEach(settle); }
+    const mayBeLate = this.#hasThird || entry.id.epoch < this.#derivedEpoch;
+    if (mayBeLate) { for (const key of keys) this.#derived.take({ database, key }).forEach(settle); }
     if (!readsOtherKeys) return;
-    this.#derived?.add([effect]);
+    this.#derived.add([effect]);
+    this.#derivedEpoch = Math.max(this.#derivedEpoch, entry.id.epoch);
     const isKnown = this.#knownBy(entry);
     const mayDiffer = ({ key }: KeyName) => {
       const changes = this.#keys.get(nameOf(database, key));
