@@ -78,6 +78,7 @@ export class DatacenterCopy {
       const own = datacenters.changedSince(this.#since);
       const changed = this.#hasAllKeys ? log.changedKeys(this.#since) : own;
       for (const name of changed ?? []) this.#names.add(name);
+      if (own === undefined) this.#changed = undefined;
       for (const name of own ?? []) this.#changed?.add(name);
       this.#since = log.end;
       // The log doesn't know which ones changed.

@@ -188,6 +188,8 @@ export class LogStreams {
     stream.sent = position;
     if (part.hasAllKeys) stream.forwarded = position;
     stream.has.addAll(part.version.filter((id) => part.hasAllKeys || this.#isOwn(id)));
+    // While the last part waited, the log may have dropped entries behind it.
+    if (position < log.oldest && this.#needsCopy(stream)) this.#copyKeys(stream, end);
   }
   /**
    * Called every heartbeat interval. Forwards what other datacenters lack although it is old: entries of a third one,
