@@ -33,6 +33,7 @@ export interface WorkerRole {
 interface WorkerNode {
   readonly peers: { find(address: string): Peer | undefined };
   readonly gate: RequestGate;
+  readonly sharedUsers: { readonly digest: string };
   readonly clock: Clock;
 }
 
@@ -59,9 +60,9 @@ export class Workers implements WorkersView {
   has(address: string): boolean {
     return this.#role.addresses.includes(address);
   }
-  /** This worker has connected to all others, and they to it. */
+  /** This worker has connected to all others, and they to it, and it knows their users. */
   get areLinked(): boolean {
-    return this.others.every(({ up, report }) => up && report !== undefined);
+    return this.others.every(({ up, report }) => up && report?.users === this.#node.sharedUsers.digest);
   }
 
   shareSettings(settings: readonly string[], isForAll: boolean): Promise<void> {

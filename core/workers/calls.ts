@@ -26,7 +26,7 @@ export interface Changes {
 }
 
 export interface WorkerCalls {
-  /** Starts the node. It serves other nodes, but no clients at the shared ports yet. Returns the number of its keys. */
+  /** Starts the node. It serves other nodes, but no clients yet. Returns the number of its keys. */
   start(start: WorkerStart): Promise<number | undefined>;
   /** Joins the shared ports, when it has links to all workers or after `waitMs`. */
   open(opening: Changes & { readonly waitMs: number }): Promise<void>;

@@ -3,6 +3,7 @@ import { DenoTransport } from "../net/deno_transport.ts";
 import { JoinedListener } from "../net/joined_listener.ts";
 import {
   type Address,
+  addressError,
   type Connection,
   type Descriptor,
   formatAddress,
@@ -11,25 +12,36 @@ import {
 } from "../system/transport.ts";
 
 /**
- * Binds the shared ports only at `open`. The kernel gives a share of the new connections to every socket on a port, so
- * they would wait for a worker that is still reading its file.
+ * Binds the ports for clients only at `open`. The kernel gives a share of the new connections to every socket on a
+ * port, so they would wait for a worker that is still reading its file. And one that was started again must first get
+ * the password that CONFIG SET has set.
  */
 export class SharedPorts extends DenoTransport {
-  readonly #shared: ReadonlySet<string>;
+  /** The ports for clients, and whether each is shared. */
+  readonly #isShared: ReadonlyMap<string, boolean>;
   readonly #opens: (() => void)[] = [];
 
-  constructor(shared: readonly Address[]) {
+  /** `clusterOffset`: this worker alone has the ports of `shared` plus that number. */
+  constructor(shared: readonly Address[], clusterOffset: number | undefined) {
     super();
-    this.#shared = new Set(shared.map(formatAddress));
+    const own = clusterOffset === undefined
+      ? []
+      : shared.flatMap((address) => address.kind === "tcp" ? { ...address, port: address.port + clusterOffset } : []);
+    this.#isShared = new Map([...shared, ...own].map((address) => [formatAddress(address), shared.includes(address)]));
   }
 
   override listen(address: Address, options?: { readonly backlog?: number }): Listener {
-    if (!this.#shared.has(formatAddress(address))) return super.listen(address, options);
+    const isShared = this.#isShared.get(formatAddress(address));
+    if (isShared === undefined) return super.listen(address, options);
     const opened = Promise.withResolvers<void>();
     let listener: Listener | undefined;
     let isClosed = false;
     this.#opens.push(() => {
-      if (!isClosed) listener = super.listen(address, { ...options, isShared: true });
+      try {
+        if (!isClosed) listener = super.listen(address, { ...options, isShared });
+      } catch (error) {
+        throw addressError(isShared ? "listen" : "redis_cluster_port_offset", formatAddress(address), error);
+      }
       opened.resolve();
     });
     return {

@@ -37,6 +37,7 @@ const LINKS_WAIT_MS = 30_000;
 const RESTART_LINKS_WAIT_MS = 1_000;
 /** Added to twice `timeout`, which a worker may wait for its clients and peers. Then it is killed. */
 const STOP_ALLOWANCE_MS = 30_000;
+const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /** The options for which CONFIG SET has Redis' names, too. */
 const optionNames: Readonly<Record<string, string>> = {
@@ -134,7 +135,7 @@ export class Supervisor {
     if (this.#state === "stopping") return await this.finished;
     this.#state = "stopping";
     for (const worker of this.#workers) if (worker.state === "starting") worker.kill();
-    const cancel = this.#clock.after(2 * this.#conf.timeoutMs + STOP_ALLOWANCE_MS, () => {
+    const cancel = this.#clock.after(Math.min(2 * this.#conf.timeoutMs + STOP_ALLOWANCE_MS, TIMER_MS_MAX), () => {
       for (const worker of this.#running) {
         this.#log.error("worker {worker} didn't stop: killing it", { worker: worker.number });
         worker.kill();

@@ -1,7 +1,7 @@
 /** The process of a worker: one node, which does what its supervisor asks (supervisor.ts). */
 import { lineWriter } from "../../conf/log.ts";
 import { refuseDebugger } from "../../conf/process/signals.ts";
-import { ownWorkers } from "../../conf/worker_conf.ts";
+import { ownWorkers, workerConf } from "../../conf/worker_conf.ts";
 import { type RunningNode, startNode } from "../../mod.ts";
 import { type Responder, responderOf } from "../admin/admin_server.ts";
 import { respondPlainly } from "../admin/workers_port.ts";
@@ -74,7 +74,10 @@ export class Worker implements WorkerCalls {
       setMonitoring: (hasMonitors) => supervisor.call("setMonitoring", hasMonitors),
       showMonitored: (lines) => supervisor.tell("showMonitored", lines),
     };
-    this.#ports = new SharedPorts([conf.listen, conf.listenTls].filter((address) => address !== undefined));
+    this.#ports = new SharedPorts(
+      [conf.listen, conf.listenTls].filter((address) => address !== undefined),
+      conf.redisCluster ? workerConf(conf, number).redisClusterPortOffset : undefined,
+    );
     this.#running = await startNode(conf, {
       logger: this.logger,
       transport: this.#ports,
