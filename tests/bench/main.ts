@@ -9,6 +9,7 @@ import { benchOrdered } from "./ordered.ts";
 import { benchRacks } from "./racks.ts";
 import { benchSingle } from "./single.ts";
 import { benchTransactions } from "./transactions.ts";
+import { benchWorkers } from "./workers.ts";
 
 export interface BenchFlags {
   /** A few hundred requests, once: shows that everything runs, measures nothing. */
@@ -39,6 +40,7 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   ordered: benchOrdered,
   transactions: benchTransactions,
   cluster_clients: benchClusterClients,
+  workers: benchWorkers,
   idle: benchIdleClients,
   gossip: benchGossip,
 };

@@ -43,6 +43,15 @@ testWith([...programs, LOOPBACK_ADDRESSES], "bench cluster_clients prints both k
   assertEquals(row.slice(4, 8).map((cell) => /^[\d,.]+$/.test(cell)), [true, true, true, true]);
 });
 
+if (Deno.build.os === "linux") {
+  testWith(programs, "bench workers prints what it measured, and what it calculates for more cores", async () => {
+    const { rows } = await bench("workers", "--commands", "SET");
+    const found = rows.filter((row) => row[1] === "SET");
+    assertEquals(found.map(({ length }) => length - 2), [7, 7, 7, 8]);
+    assertEquals(found[2]![3], "two workers, cluster clients");
+  });
+}
+
 testWith(programs, "bench single prints a row for every contender and command", async () => {
   const { rows, progress } = await bench("single", "--commands", "PING_BULK,SET", "--contenders", "node");
   assertEquals(progress.length, 3 * 2, "a line for each load and command");
