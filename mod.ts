@@ -225,7 +225,7 @@ export async function startNode(machine: Conf, overrides: Overrides = {}): Promi
     locate,
   });
   const tick = new Tick(clock);
-  const self = describeSelf(conf);
+  const self = worker === undefined ? describeSelf(conf) : { ...describeSelf(conf), worker: worker.number };
   const seeds = openSeeds(
     {
       provider: conf.dynSeedProvider,

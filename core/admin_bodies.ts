@@ -56,6 +56,8 @@ const ringNode = looseObject({
   replicas: nullable(nodeReplicas),
   /** True for the node that responded. */
   self: boolean(),
+  /** Its number among the workers of its machine, from 1, if that has several. Their ports follow each other. */
+  worker: optional(number()),
 });
 const rack = looseObject({ name: string(), nodes: array(ringNode) });
 const datacenter = looseObject({ name: string(), racks: array(rack) });

@@ -73,7 +73,7 @@ const ringColumns: readonly Column<RingNode>[] = [
   { title: "", cell: describeMetadata },
 ];
 
-function describeMetadata({ self, problem, missed_writes: missed, replicas }: RingNode): string {
+function describeMetadata({ self, problem, missed_writes: missed, replicas, worker }: RingNode): string {
   const lag = replicas === null ? "" : describeLag(replicas);
   const metadata = [
     ...replicas?.primaries ? [`primary of ${amount(replicas.primaries, "replica set")}`] : [],
@@ -81,7 +81,11 @@ function describeMetadata({ self, problem, missed_writes: missed, replicas }: Ri
     ...lag === "" ? [] : [lag],
     ...problem === null ? [] : [problem],
   ];
-  return [...self ? [QUERIED] : [], ...metadata.length > 0 ? [metadata.join("; ")] : []].join("  ");
+  return [
+    ...worker ? [`worker ${worker}`] : [],
+    ...self ? [QUERIED] : [],
+    ...metadata.length > 0 ? [metadata.join("; ")] : [],
+  ].join("  ");
 }
 
 function describeTokens(tokens: readonly string[]): string {

@@ -29,6 +29,7 @@ export interface RingNode {
   readonly rack: string;
   readonly datacenter: string;
   readonly tokens: readonly number[];
+  readonly worker?: number | undefined;
 }
 
 export interface RingRack {

@@ -127,6 +127,7 @@ export function describeTopology(view: RingView, hash: string, hashTag: string |
         latency_99th: view.reportOf?.(node)?.p99 ?? null,
         replicas: replicasOf?.(node.index) ?? null,
         self: node === topology.local,
+        ...(node.worker === undefined ? {} : { worker: node.worker }),
       })),
     })),
   }));

@@ -31,6 +31,8 @@ export interface NodeDescription {
   readonly datacenter: string;
   /** From 0 to 2^32 - 1. */
   readonly tokens: readonly number[];
+  /** Its number among the workers of its machine, from 1; undefined if that has only one. */
+  readonly worker?: number | undefined;
 }
 
 /** What tells a node from all others, whatever its address. */

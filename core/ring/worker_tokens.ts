@@ -34,8 +34,9 @@ export function workersOf(machine: Machine, machines: readonly Machine[]): NodeD
   if (count === 1) return [node];
   const ranges = rangesOf(machine, machines).filter(({ size }) => size >= count);
   return Array.from({ length: count }, (_, index) =>
-    index === 0 ? node : {
+    index === 0 ? { ...node, worker: 1 } : {
       ...node,
+      worker: index + 1,
       port: node.port + index,
       tokens: ranges.map(({ end, size }) => (end - Math.floor(size * index / count) + RING_SIZE) % RING_SIZE),
     });

@@ -64,6 +64,7 @@ Deno.test("two workers are one node", { ignore }, async (t) => {
     assertEquals(JSON.parse((await machine.get("/info")).text).dyn_o_mite.embedded.write_requests, 200);
     assertEquals(valueOf(await metrics(), "dynomite_client_connections"), 2);
     assertEquals((await machine.get("/readyz")).status, 200);
+    assertMatch((await machine.get("/topology")).text, /"worker": 1\b[^]*"worker": 2\b/);
     assertStringIncludes((await machine.get("/ui")).text, "<html");
     assertEquals((await machine.get("/nothing")).status, 404);
     assertEquals((await machine.get("/info?worker=3")).text, 'worker: expected an integer from 1 to 2, got "3"\n');

@@ -163,8 +163,19 @@ export class ClusterSampler {
 
 function nodesOf(topology: TopologyBody): LocatedNode[] {
   return topology.datacenters.flatMap(({ name: datacenter, racks }) =>
-    racks.flatMap(({ name: rack, nodes }) => nodes.map((node) => ({ node, datacenter, rack })))
+    racks.flatMap(({ name: rack, nodes }) => machinesOf(nodes).map((node) => ({ node, datacenter, rack })))
   );
+}
+
+/** The workers of a machine have one stats port, so they are shown as one node. */
+function machinesOf(nodes: readonly RingNode[]): RingNode[] {
+  const machines = Map.groupBy(nodes, ({ host, port, worker = 1 }) => `${host}:${port - worker + 1}`);
+  return [...machines.values()].map((workers) => ({
+    ...workers.find(({ worker }) => worker === 1) ?? workers[0]!,
+    state: (workers.find(({ state }) => state !== "NORMAL") ?? workers[0]!).state,
+    problem: workers.find(({ problem }) => problem !== null)?.problem ?? null,
+    self: workers.some(({ self }) => self),
+  }));
 }
 
 /** The queried node, if it doesn't show the topology or isn't part of it. */

@@ -22,7 +22,7 @@ export const Phase = {
 } as const;
 export type Phase = typeof Phase[keyof typeof Phase];
 
-type RingNode = Omit<NodeDescription, "name">;
+type RingNode = Omit<NodeDescription, "name" | "worker">;
 
 export interface Mode {
   /** Counts the changes. 0: there never was a log. */

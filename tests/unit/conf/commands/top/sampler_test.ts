@@ -124,3 +124,15 @@ Deno.test("ClusterSampler.sample() fails if the queried node doesn't respond", a
   bodies.delete("10.0.1.1:22222/info");
   await assertRejects(() => sampler.sample(), AdminError, "10.0.1.1:22222 is down");
 });
+
+Deno.test("ClusterSampler.sample() shows the workers of a machine as one node", async () => {
+  const divided = structuredClone(topology);
+  const { nodes } = divided.datacenters[0]!.racks[1]!;
+  const first = Object.assign(nodes[0]!, { worker: 1 });
+  nodes.push({ ...first, port: first.port + 1, worker: 2, state: "DOWN" });
+  const sample = await setUp({ "10.0.1.1:22222/topology": () => divided }).sampler.sample();
+  const rows = sample.nodes.filter(({ node }) => node.host === first.host);
+  assertEquals(rows.map(({ node, counters }) => [node.port, node.state, counters !== undefined]), [
+    [first.port, "DOWN", true],
+  ]);
+});
