@@ -12,6 +12,7 @@ import type { Conf } from "../../conf/schema.ts";
 import type { DataStoreAddress } from "../../conf/value_types.ts";
 import { ownWorkers } from "../../conf/worker_conf.ts";
 import { describeHashing } from "../node_report.ts";
+import { AllocatedFile } from "../storage/embedded/file/allocated_file.ts";
 import { sizeOf } from "../storage/embedded/file/segment_names.ts";
 import { type Logger, messageOf } from "../system/logger.ts";
 import { divideKeys } from "./divide_keys.ts";
@@ -38,11 +39,11 @@ export function openDataFiles(conf: Conf, logger: Logger): DataFiles {
   const { server, workers } = conf;
   const path = server.kind === "embedded" ? server.path : undefined;
   if (path === undefined || (workers === 1 && !isDivided(path))) return { servers: conf.workerServers, close() {} };
-  let lock: Deno.FsFile | undefined;
+  let lock: AllocatedFile | undefined;
   try {
     if (sizeOf(folderOf(path)) === undefined) Deno.mkdirSync(folderOf(path));
-    lock = Deno.openSync(`${folderOf(path)}/lock`, { write: true, create: true });
-    if (!lock.tryLockSync(true)) throw new Error("it is in use by another process");
+    lock = new AllocatedFile(`${folderOf(path)}/lock`);
+    if (!lock.tryLock()) throw new Error("it is in use by another process");
     const layout = arrange(path, conf, logger);
     const servers = layout && workerPaths(path, layout).map((path) => ({ ...server, path }));
     return { servers, close: () => lock!.close() };
