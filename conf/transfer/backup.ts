@@ -6,6 +6,7 @@
  * The file gets its name when it is complete and on the disk.
  */
 import { crc32 } from "node:zlib";
+import { tryLock } from "../../core/system/file_lock.ts";
 import { ByteWriter, decodeLatin1 } from "../../core/lib/bytes.ts";
 import {
   convertPayload,
@@ -50,7 +51,7 @@ export interface BackupParts {
 export async function writeBackup(path: string, { client, progress, whileComplete }: BackupParts): Promise<number> {
   const partial = `${path}.partial`;
   using file = await Deno.open(partial, { create: true, read: true, write: true, mode: 0o600 });
-  if (!await file.tryLock(true)) throw new TransferError(`another backup is writing ${partial}`);
+  if (!tryLock(file)) throw new TransferError(`another backup is writing ${partial}`);
   const folder = `${partial}-keys`;
   try {
     await file.truncate();

@@ -1,6 +1,7 @@
 /** The folder in which an import notes how far it is, so that the same command resumes it. */
 import { createHash } from "node:crypto";
 import { boolean, type InferOutput, nullable, number, object, record, safeParse, string } from "valibot";
+import { tryLock } from "../../core/system/file_lock.ts";
 import { messageOf } from "../../core/system/logger.ts";
 import { isSystemError, TransferError } from "./errors.ts";
 
@@ -50,7 +51,7 @@ export class ImportState implements Disposable {
     } catch (error) {
       throw new TransferError(`can't save the progress: ${messageOf(error)}; name a writable folder with --state-dir`);
     }
-    if (!this.#lock.tryLockSync(true)) throw new TransferError(`the same import is running: ${folder} is locked`);
+    if (!tryLock(this.#lock)) throw new TransferError(`the same import is running: ${folder} is locked`);
     try {
       const { success, output } = safeParse(content, JSON.parse(Deno.readTextFileSync(`${folder}/state.json`)));
       if (success) this.saved = output;

@@ -33,6 +33,7 @@ const edges = [
   "core/net/deno_transport.ts",
   "core/system/deno_process.ts",
   "core/system/archive_file.ts",
+  "core/system/file_lock.ts",
   "core/storage/embedded/file/",
   "core/admin/",
   "core/workers/",

@@ -1,3 +1,5 @@
+import { tryLock } from "../../../system/file_lock.ts";
+
 /** File systems compress and deduplicate extents of at most this size, so each one gets random bytes. */
 const EXTENT_BYTES = 128 * 1024;
 /** `crypto.getRandomValues` fills no more at once. */
@@ -46,14 +48,9 @@ export class AllocatedFile {
     this.size = size;
   }
 
-  /**
-   * Returns false if another process has locked the file; older runtimes, such as Deno 2.6, can only wait for it. The
-   * lock ends with the process, or when the file is closed.
-   */
+  /** The lock ends with the process, or when the file is closed. */
   tryLock(): boolean {
-    if (typeof this.#file.tryLockSync === "function") return this.#file.tryLockSync(true);
-    this.#file.lockSync(true);
-    return true;
+    return tryLock(this.#file);
   }
   close(): void {
     this.#file.close();
