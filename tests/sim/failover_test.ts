@@ -108,7 +108,7 @@ Deno.test("a DC_ONE write returns the reply of another rack if the local one is 
   );
   await cluster.clock.run(6000);
   assert(
-    cluster.logger.lines.some((line) => line.includes(`10.0.0.2:8101 missed ${missed} writes`)),
+    cluster.logger.lines.some((line) => line.includes(`10.0.0.2:8101 (dc1/rack1) missed ${missed} writes`)),
     "the missed writes are not logged",
   );
   client.close();
@@ -289,7 +289,7 @@ Deno.test("a restarted node misses no write from then on, and says that it has l
   assertEquals([await cluster.engine(1, "GET", "new"), await cluster.engine(1, "GET", "old")], ["v", "nil"]);
   const lines = cluster.logger.lines.filter((line) => line.includes("has no keys"));
   assertEquals(lines.length, 3, lines.join("\n"));
-  assertMatch(lines.join("\n"), /peer 10\.0\.0\.2:8101 \(rack2\) has no keys, unlike this node/);
+  assertMatch(lines.join("\n"), /peer 10\.0\.0\.2:8101 \(dc1\/rack2\) has no keys, unlike this node/);
 });
 
 Deno.test("a node with another hash than its peers doesn't start", async () => {
