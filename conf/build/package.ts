@@ -9,7 +9,7 @@
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import denoJson from "../../deno.json" with { type: "json" };
-import { startEnvironment, startFlags } from "../process/start_task.ts";
+import { startEnvironment, startFlags, unstableFlags } from "../process/start_task.ts";
 
 const root = new URL("../../", import.meta.url);
 const output = fileURLToPath(new URL("dist/package", root));
@@ -30,7 +30,7 @@ export async function buildPackage(): Promise<string> {
   } finally {
     await Deno.remove(work, { recursive: true });
   }
-  const flags = [...denoJson.unstable.map((feature) => `--unstable-${feature}`), ...startFlags];
+  const flags = [...unstableFlags, ...startFlags];
   await Deno.writeTextFile(join(output, "start.json"), JSON.stringify({ flags, environment: startEnvironment }));
   await Deno.writeFile(join(output, "bin.js"), await Deno.readFile(new URL("bin.js", import.meta.url)), {
     mode: 0o755,

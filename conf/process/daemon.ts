@@ -12,6 +12,7 @@
  * time, and a broken pipe would end the process. (node:child_process could redirect it to a log file, but changes the
  * arguments of a compiled program.)
  */
+import { unstableFlags } from "./start_task.ts";
 
 /** A byte that no text contains. */
 const READY = 0;
@@ -63,7 +64,7 @@ export async function runtimeArguments(variables: readonly string[], flags: read
   ];
   const states = await Promise.all(permissions.map(([, permission]) => Deno.permissions.query(permission)));
   const granted = permissions.filter((_, index) => states[index]!.state === "granted").map(([flag]) => flag);
-  return ["run", "--no-prompt", ...flags, ...granted, Deno.mainModule];
+  return ["run", "--no-prompt", ...unstableFlags, ...flags, ...granted, Deno.mainModule];
 }
 
 /** Reads text until READY or the end of the stream. */

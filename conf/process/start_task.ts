@@ -24,3 +24,6 @@ export function parseStartTask(command: string): StartTask {
 }
 
 export const { environment: startEnvironment, flags: startFlags } = parseStartTask(denoJson.tasks.start.command);
+
+/** What `unstable` of deno.json turns on. A process of the npm package has no deno.json, and needs these flags. */
+export const unstableFlags: readonly string[] = denoJson.unstable.map((feature) => `--unstable-${feature}`);

@@ -2,7 +2,7 @@
  * One node of the cluster that is tortured: a process of this program, which is killed, frozen and started again. Its
  * stdin is a pipe, so it stops when this process ends, even by `kill -9`.
  */
-import { startEnvironment, startFlags } from "../process/start_task.ts";
+import { startEnvironment, startFlags, unstableFlags } from "../process/start_task.ts";
 
 /** The npm package has bundles in place of the sources. */
 const program = import.meta.url.endsWith(".ts") ? new URL("../../main.ts", import.meta.url).href : Deno.mainModule;
@@ -43,7 +43,7 @@ export class NodeProcess {
   }
 
   start(): void {
-    const runtime = Deno.build.standalone ? [] : ["run", "--no-prompt", ...startFlags, program];
+    const runtime = Deno.build.standalone ? [] : ["run", "--no-prompt", ...unstableFlags, ...startFlags, program];
     const child = new Deno.Command(Deno.execPath(), {
       args: [...runtime, "-c", this.files.conf, "--stop-with-stdin"],
       env: startEnvironment,

@@ -19,10 +19,10 @@ async function run(cwd: string, program: string, ...args: string[]): Promise<str
 }
 
 /** Starts a node, uses its engine, its interpreter and its dashboard, and stops it with a signal. */
-async function checkNode(cwd: string, program: readonly string[]): Promise<void> {
+async function checkWorkers(cwd: string, program: readonly string[], workers: number): Promise<void> {
   const [port, statsPort] = [freePort(), freePort()];
   const options = `listen: 127.0.0.1:${port}, stats_listen: 127.0.0.1:${statsPort}, servers: [embedded]`;
-  await Deno.writeTextFile(`${cwd}/node.yml`, `dyn_o_mite: { ${options} }\n`);
+  await Deno.writeTextFile(`${cwd}/node.yml`, `dyn_o_mite: { ${options}, workers: ${workers} }\n`);
   await using node = await Program.start(["-c", "node.yml"], cwd, [], { program });
   using client = await RespClient.connect(port);
   assertEquals((await client.call("SET", "city", "Lisbon")).text, "OK");
@@ -30,6 +30,12 @@ async function checkNode(cwd: string, program: readonly string[]): Promise<void>
   assertStringIncludes(await (await fetch(`http://127.0.0.1:${statsPort}/ui`)).text(), "<title>Dynomite</title>");
   node.kill("SIGTERM");
   assertEquals((await node.ended()).code, 0);
+}
+
+/** Workers are child processes, which have to start without the checkout's deno.json. */
+async function checkNode(cwd: string, program: readonly string[]): Promise<void> {
+  await checkWorkers(cwd, program, 1);
+  if (Deno.build.os === "linux") await checkWorkers(cwd, program, 2);
 }
 
 /** A registry that has only this package. */
