@@ -5,9 +5,8 @@
  *     MONITOR           other clients get a copy of them
  *     CLIENT TRACKING   the keys that they read are remembered (pubsub/tracking.ts)
  *
- * And all of them with the options client_rate_limit and log_admin_commands.
- *
- * Otherwise `isActive` is false, and requests don't come here.
+ * Requests also pass it if client_rate_limit or log_admin_commands is set. Otherwise `isActive` is false, and they
+ * don't come here.
  */
 import type { ClientView } from "./client_view.ts";
 import { ByteWriter } from "./lib/bytes.ts";
@@ -46,7 +45,7 @@ export class RequestGate {
   readonly #tracking: Tracking;
   readonly #clock: Clock;
   readonly #monitors = new Set<ClientView>();
-  /** Clients whose next request waits: they have failed to log in, or are above their limit. With the functions that cancel the end of that. */
+  /** Clients that are delayed after a failed login or above their rate limit, and what cancels the timer of each. */
   readonly #delayed = new Map<ClientView, () => void>();
   #pause: Pause | undefined;
   /** Clients whose next request waits, and what wakes them. */

@@ -56,7 +56,7 @@ export class ImportState implements Disposable {
       const { success, output } = safeParse(content, JSON.parse(Deno.readTextFileSync(`${folder}/state.json`)));
       if (success) this.saved = output;
     } catch {
-      // Without a readable file the import begins anew.
+      // Without a readable file the import starts over.
     }
     this.#timer = setInterval(() => this.#saveIfPossible(), SAVE_INTERVAL_MS);
   }

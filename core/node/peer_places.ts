@@ -8,7 +8,7 @@ export function withPeerPlaces(logger: Logger, locate: (address: string) => Node
     const isUnplaced = typeof fields?.peer === "string" && !message.includes("{datacenter}");
     const node = isUnplaced && message.includes("{peer}") ? locate(fields.peer as string) : undefined;
     if (node === undefined) return logger[severity](message, fields);
-    const placed = message.replace(/\{peer\}( \(\{rack\}\))?/, "{peer} ({datacenter}/{rack})");
+    const placed = message.replace("{peer}", "{peer} ({datacenter}/{rack})");
     logger[severity](placed, { ...fields, datacenter: node.datacenter, rack: node.rack });
   }])) as Logger;
 }

@@ -100,8 +100,8 @@ export function receiveReport(node: PeersNode, bytes: Uint8Array, start: number,
   const keys = node.dataStore.keyCount?.() ?? 0;
   if (isOwnWorker || !report!.isFirst || report!.keys !== 0 || keys === 0) return;
   const next = node.logs.hasLogs ? "it gets a copy" : lackOf(node);
-  const fields = { category: "peers", peer: peer.name, rack: peer.rack, next };
-  node.logger.warn("peer {peer} ({rack}) has no keys, unlike this node: {next}", fields);
+  const fields = { category: "peers", peer: peer.name, next };
+  node.logger.warn("peer {peer} has no keys, unlike this node: {next}", fields);
 }
 /** With another hash or other workers, each node looks for keys at the wrong nodes. */
 function hashingProblem({ options }: PeersNode, { report, name }: Peer): string | undefined {

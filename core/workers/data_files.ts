@@ -1,6 +1,6 @@
 /**
  * Gives each worker its data file (file_layout.ts). If the number of workers, their tokens or the hash have changed, the
- * keys are divided anew before the workers start:
+ * keys are redistributed before the workers start:
  *
  *     copy the keys to the next generation -> flush it -> replace layout.json -> delete the old files
  *
@@ -73,7 +73,7 @@ function arrange(path: string, conf: Conf, logger: Logger): Layout | undefined {
   if (sources.length > 0 && sharesLogs(conf)) {
     const was = sources.length === conf.workers ? "other tokens or another hash" : `workers: ${sources.length}`;
     throw new Error(
-      `it was written with ${was}, and can't be divided anew while it shares logs with other racks. Start as ` +
+      `it was written with ${was}, and its keys can't be redistributed while it shares logs with other racks. Start as ` +
         "before, or stop all nodes and start them once with replication: leaderless",
     );
   }

@@ -85,7 +85,7 @@ export function divideKeys(
   }
   const seconds = ((clock.now() - startedAt) / 1000).toFixed(1);
   const fields = { count, before: sources.length, workers: targets.length, seconds };
-  logger.notice("divided {count} keys anew, from {before} to {workers} workers, in {seconds} s", fields);
+  logger.notice("redistributed {count} keys, from {before} to {workers} workers, in {seconds} s", fields);
 }
 
 class NewFile {

@@ -74,7 +74,7 @@ Deno.test("killed workers lose no write that was acknowledged at dc_quorum", { i
     ...shared,
   });
   assertEquals(code, 1);
-  assertStringIncludes(stderr, "it was written with workers: 2, and can't be divided anew while it shares logs");
+  assertStringIncludes(stderr, "it was written with workers: 2, and its keys can't be redistributed while");
 });
 
 Deno.test("a machine doesn't start if another node expects other workers", { ignore }, async () => {

@@ -142,7 +142,7 @@ Deno.test("two workers are one node", { ignore }, async (t) => {
   });
 });
 
-Deno.test("the data is divided anew for another number of workers", { ignore }, async () => {
+Deno.test("the keys are redistributed for another number of workers", { ignore }, async () => {
   await using machine = new Machine();
   const servers = "embedded:node.db";
   const library =

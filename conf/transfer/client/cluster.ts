@@ -1,6 +1,7 @@
 /** Finds the client ports of a cluster through the stats port of one node. */
 import { array, looseObject, string } from "valibot";
 import { type RingNode, type TopologyBody, topologyBody } from "../../../core/admin_bodies.ts";
+import { isLocal } from "../../../core/system/transport.ts";
 import type { AdminClient } from "../../commands/admin_client.ts";
 import { TransferError } from "../errors.ts";
 import { Client, type Retries } from "./client.ts";
@@ -45,7 +46,8 @@ export function localNodesOf({ datacenters }: TopologyBody): LocalNode[] {
   return nodes.filter(({ datacenter }) => datacenter === nodes[0]!.datacenter);
 }
 
-const isOwnMachine = (host: string) => /^(localhost$|127\.|::1?$|0\.0\.0\.0$)/.test(host);
+const isWildcard = (host: string) => host === "0.0.0.0" || host === "::";
+const isOwnMachine = (host: string) => isWildcard(host) || isLocal({ kind: "tcp", host, port: 0 });
 
 async function findAddresses(admin: AdminClient, nodes: readonly LocalNode[], usesTls: boolean) {
   const map = await admin.getObject("/REST/v1/admin/cluster_describe", tokenMapBody);
@@ -55,8 +57,7 @@ async function findAddresses(admin: AdminClient, nodes: readonly LocalNode[], us
     const port = Number((usesTls ? entry?.secure_port : entry?.port) ?? 0);
     if (entry === undefined || port === 0) return [];
     // A loopback address of another machine would lead to whatever listens there on this one.
-    const isUsable = !isOwnMachine(entry.hostname) ||
-      (isOwnMachine(queried) && !/^(::|0\.0\.0\.0)$/.test(entry.hostname));
+    const isUsable = !isOwnMachine(entry.hostname) || (isOwnMachine(queried) && !isWildcard(entry.hostname));
     return isUsable ? [{ host: entry.hostname, port }] : self ? [{ host: queried, port }] : [];
   });
 }

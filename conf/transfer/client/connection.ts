@@ -6,7 +6,7 @@ import { Input } from "./input.ts";
 import { BadResp, type Command, encodeCommands, ErrorReply, type Reply, RespParser } from "./resp.ts";
 
 const CONNECT_MS_MAX = 10_000;
-/** A server that owes bytes for so long is lost. It is Redis' default of `repl-timeout`. */
+/** How long a read waits before the connection counts as lost. It is Redis' default of `repl-timeout`. */
 const SILENCE_MS_MAX = 60_000;
 /** Errors of Redis and of nodes whose cause is usually temporary. */
 const TEMPORARY =

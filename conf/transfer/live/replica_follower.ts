@@ -28,7 +28,7 @@ const BATCH_COMMANDS = 5000;
 const POLL_MS = 20;
 /** Interval at which it asks whether another server has taken over. */
 const LOCATE_MS = 2000;
-/** Changes that have waited for so long may be for keys that have expired in the cluster meanwhile. */
+/** If a change is older than this, its key may have expired in the cluster while the change waited. */
 const LATE_MS = 10_000;
 /** Each snapshot is a burden for the server. */
 const SNAPSHOTS_MAX = 5;

@@ -56,7 +56,7 @@ function combineValues(a: string, b: string, combine: Combine): string {
   });
 }
 
-/** Computes anew what follows from other figures. */
+/** Recomputes the figures that are derived from others. */
 function valueOf(name: string, entries: ReadonlyMap<string, string>): string {
   const bytes = name.endsWith("_human") ? entries.get(name.slice(0, -"_human".length)) : undefined;
   if (bytes !== undefined) return humanBytes(Number(bytes));

@@ -9,9 +9,9 @@ Deno.test("withPeerPlaces() names the datacenter and rack of a known node once",
     { ...silentLogger, warn: (message, fields) => void lines.push(formatMessage(message, fields)) },
     (address) => address === "a:1" ? node : undefined,
   );
-  for (const message of ["{peer} x", "{peer} ({rack}) x", "{peer} ({datacenter}/{rack}) x"]) {
+  for (const message of ["{peer} x", "{peer} ({datacenter}/{rack}) x"]) {
     logger.warn(message, { peer: "a:1", rack: "r1", datacenter: "dc2" });
   }
   logger.warn("{peer} x", { peer: "b:1" });
-  assertEquals(lines, [...Array(3).fill("a:1 (dc2/r1) x"), "b:1 x"]);
+  assertEquals(lines, [...Array(2).fill("a:1 (dc2/r1) x"), "b:1 x"]);
 });

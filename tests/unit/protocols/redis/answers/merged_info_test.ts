@@ -3,7 +3,7 @@ import { mergeInfoTexts } from "../../../../../protocols/redis/answers/merged_in
 
 const textOf = (lines: string) => lines.replaceAll(" | ", "\r\n") + "\r\n";
 
-Deno.test("mergeInfoTexts() adds counts, computes derived figures anew, and takes the rest from the first", () => {
+Deno.test("mergeInfoTexts() adds counts, recomputes derived figures, and takes the rest from the first", () => {
   const info = (n: number, commands: string) =>
     textOf(
       `# Server | tcp_port:${n} |  | # Memory | used_memory:${1024 * n} | used_memory_human:x | ` +
