@@ -135,8 +135,8 @@ export class Segment {
     this.#unreadBytes = fileBytes;
     let bytes = new Uint8Array(READ_BYTES);
     let start = 0;
-    this.#file.seekSync(this.size, Deno.SeekMode.Start);
-    for (let length = readInto(this.#file, bytes, 0); length > start;) {
+    let length = 0;
+    while (this.size < fileBytes) {
       const end = batchEnd(bytes, start, length, this.size);
       if (end > 0 && end <= length) {
         visit(bytes, start + BATCH_HEAD_BYTES, end, this.size - start);
@@ -144,7 +144,7 @@ export class Segment {
         start = end;
         continue;
       }
-      // The buffer has only the beginning of the batch, or the batch is invalid.
+      // The buffer ends before the batch does, or the batch is invalid.
       const batchBytes = Math.max(end - start, BATCH_HEAD_BYTES);
       if (length - start >= batchBytes || this.size + batchBytes > fileBytes) break;
       const rest = bytes.subarray(start, length);
@@ -154,6 +154,7 @@ export class Segment {
       this.#file.seekSync(this.size + rest.length, Deno.SeekMode.Start);
       length = readInto(this.#file, bytes, rest.length);
       start = 0;
+      if (length < batchBytes) throw damage(this.path, this.size);
     }
     this.#unreadBytes = 0;
     const rest = fileBytes - this.size;
@@ -281,7 +282,8 @@ export class Segment {
 function batchEnd(bytes: Uint8Array, start: number, length: number, offset: number): number {
   if (length - start < BATCH_HEAD_BYTES || readFixed(bytes, start + 8) !== offset) return 0;
   const end = start + readLength(bytes, start);
-  if (end < start + BATCH_HEAD_BYTES || end > length) return end;
+  if (end < start + BATCH_HEAD_BYTES) return 0;
+  if (end > length) return end;
   return readLength(bytes, start + 4) === crc32(bytes.subarray(start + 8, end)) ? end : 0;
 }
 
