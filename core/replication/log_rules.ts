@@ -15,6 +15,8 @@ import type { LogSummary } from "./messages/messages.ts";
 export const REPLICAS_MAX = 4096;
 /** Replicas in a datacenter, and datacenters. */
 export const RACKS_MAX = 64;
+/** The number of the datacenter that settles conflicts. */
+export const FIRST_DATACENTER = 0;
 
 /** The number of the datacenter that an epoch belongs to. */
 export function datacenterOf(epoch: number): number {
@@ -25,7 +27,7 @@ export class LogRules {
   // ---- Other datacenters
   /** One datacenter decides, so that all end up with the same value. */
   settlesConflicts(datacenter: number): boolean {
-    return datacenter === 0;
+    return datacenter === FIRST_DATACENTER;
   }
 
   // ---- Elections

@@ -18,13 +18,16 @@ import { toKeyName } from "../log/entry_log.ts";
 import type { SharedReplica } from "../replica/shared.ts";
 import type { Primary } from "../replica/primary.ts";
 import type { RecentChanges } from "./recent_changes.ts";
-import { datacenterOf } from "../log_rules.ts";
+import { datacenterOf, FIRST_DATACENTER } from "../log_rules.ts";
 import { isOrdered, isSnapshot, namesOf } from "../log/merge.ts";
 import { VersionVector } from "../log/version_vector.ts";
 
 interface SettlingReplica extends SharedReplica {
   readonly primary: Pick<Primary, "append">;
-  readonly datacenters: { readonly changes: Pick<RecentChanges, "hasOthers"> };
+  readonly datacenters: {
+    readonly changes: Pick<RecentChanges, "hasOthers">;
+    readonly streams: { receivedFrom(datacenter: number): VersionVector };
+  };
 }
 
 /** From a conflict to the snapshot, ms. Other changes may still be on their way. */
@@ -65,6 +68,8 @@ export class ConflictedKeys {
   readonly #replica: SettlingReplica;
   /** When their snapshots are due. */
   readonly #due = new Map<string, number>();
+  /** The requests for snapshots that haven't come, oldest first. */
+  readonly #requested = new Map<string, { readonly id: EntryId; readonly time: number }>();
   /** When the next snapshot of a large value may follow. */
   readonly #notBefore = new Map<string, number>();
   #isCopying = false;
@@ -78,9 +83,13 @@ export class ConflictedKeys {
   constructor(replica: SettlingReplica) {
     this.#replica = replica;
   }
-  /** This replica has become the primary. Its predecessor may have left something unsettled. */
+  /**
+   * This replica has become the primary. Its predecessor may have left something unsettled. What it had noted itself in
+   * an earlier epoch stays due.
+   */
   begin(): void {
-    this.#due.clear();
+    for (const name of this.#requested.keys()) this.settle(name, REMINDER);
+    this.#requested.clear();
     this.#notBefore.clear();
     this.#received.clear();
     this.#isCopying = false;
@@ -106,7 +115,10 @@ export class ConflictedKeys {
           const later = found.get(name);
           if (later === SETTLED) continue;
           // The snapshot that a third datacenter asks for can have arrived before its request.
-          if (effect.elements[0] === REQUEST && isSnapshot(effect) && !this.#settles && !isOwn) continue;
+          if (effect.elements[0] === REQUEST && isSnapshot(effect) && !this.#settles) {
+            if (isOwn) this.settle(name, REMINDER);
+            continue;
+          }
           if (isSnapshot(effect)) {
             this.received(effect, datacenter);
             // Another datacenter may not have had the snapshot when it changed the key.
@@ -156,6 +168,7 @@ export class ConflictedKeys {
     const name = namesOf(value)[0]!;
     this.#received.set(name, snapshot);
     this.#due.delete(name);
+    this.#requested.delete(name);
   }
 
   /** Called every heartbeat interval on the primary. */
@@ -163,7 +176,17 @@ export class ConflictedKeys {
     // Then the log has all changes of the data.
     if (this.#unsearched > this.#replica.log.oldest) this.#search();
     if (this.#received.size > 0) this.#replica.datastore.whenAnswered(() => this.#takeValues());
+    this.#remind();
     this.#settle();
+  }
+  /** The first datacenter can lose a request with its primary. While it lacks one, another would only fill the log. */
+  #remind(): void {
+    const { datacenters: { streams }, node: { now } } = this.#replica;
+    for (const [name, { id, time }] of this.#requested) {
+      if (now - time < REMINDER || !streams.receivedFrom(FIRST_DATACENTER).has(id)) break;
+      this.#requested.delete(name);
+      this.settle(name, 0);
+    }
   }
   #takeValues(): void {
     const { log, isPrimary, datastore, datacenters: { changes } } = this.#replica;
@@ -188,7 +211,10 @@ export class ConflictedKeys {
   /** Asks for another snapshot. */
   #request(name: string): void {
     const { database, key } = toKeyName(name);
-    const { bytes, start, end } = this.#replica.node.keys.existsCommand({ database, key });
+    const { log, node } = this.#replica;
+    const { bytes, start, end } = node.keys.existsCommand({ database, key });
+    this.#requested.delete(name);
+    if (this.#requested.size < KEYS_MAX) this.#requested.set(name, { id: log.nextId(), time: node.now });
     const request = {
       bytes: bytes.slice(start, end),
       database,

@@ -28,6 +28,7 @@ import { LogStreams } from "./log_streams.ts";
 import { changesAllKeys, namesOf } from "../log/merge.ts";
 import type { Message, PrimaryStatus } from "../messages/messages.ts";
 import { RecentChanges } from "./recent_changes.ts";
+import { withoutRepeated } from "./repeated_requests.ts";
 
 interface ExchangingReplica extends SharedReplica {
   readonly primary: Pick<Primary, "append" | "followers" | "replies" | "sendReadyReplies">;
@@ -281,7 +282,8 @@ export class Datacenters {
     const own = rules.takesBack(log.epoch.isDegraded) ? catchUp.merge(lost) : [];
     const others = missing.filter((entry) => !this.#isOwn(entry));
     const merged = rules.keepsNewerChanges() ? this.changes.merge(others) : others;
-    return [...own, ...merged.map((entry) => this.#copied.without(entry))];
+    const once = withoutRepeated(log, merged, (names) => this.settle(names));
+    return [...own, ...once.map((entry) => this.#copied.without(entry))];
   }
   #isOwn({ id }: Entry): boolean {
     return datacenterOf(id.epoch) === this.#replica.replicaSet.datacenter;

@@ -111,31 +111,33 @@ export class CatchUp {
   }
   /** Hands over the divergent entries, one message in each event: a script can have changed a million keys. */
   #join(primary: number, epoch: number, epochs: PrimaryStatus["epochs"]): void {
-    const { log, node } = this.#replica;
+    const { log, node, replicaSet } = this.#replica;
     const number = this.#joinCount;
     const shared = this.#shared(epochs);
     const keys = this.#ownDivergentKeys = new Set<string>();
     // The primary must know which keys they have changed.
     let areKeysKnown = shared >= log.after;
+    const incomplete = replicaSet.remote.length > 0 ? incompleteEpochs(log, epochs, shared) : [];
     const sendAfter = (after: number) => {
       if (number !== this.#joinCount || !this.#joins(primary, epoch)) return;
       // Another log of this node has needed the memory.
-      if (after < log.after) return this.cancel();
+      if (after < log.oldest) return this.cancel();
       const firstLate = log.end - log.lateEntries;
-      const divergent = portionAfter(this.#replica, after).map((entry, i) => {
+      const entries = portionAfter(this.#replica, after).map((entry, i) => {
         const isRepliedEarly = node.rules.lateIsRepliedEarly(entry.isRepliedEarly);
         return after + i < firstLate ? entry : { ...entry, isRepliedEarly };
       });
-      for (const effect of divergent.flatMap(({ operations }) => operations)) {
+      for (const effect of entries.flatMap(({ operations }) => operations)) {
         areKeysKnown &&= !changesAllKeys(effect);
         for (const name of namesOf(effect)) keys.add(name);
       }
-      const isLast = after + divergent.length === log.end;
+      const divergent = entries.filter(({ id }) => !incomplete.includes(id.epoch));
+      const isLast = after + entries.length === log.end;
       const needs = this.#needs(epochs, shared, areKeysKnown, isLast);
       this.#replica.send(primary, { type: "join", number, epoch, shared, divergent, isLast, ...needs });
-      if (!isLast) node.after(0, () => sendAfter(after + divergent.length));
+      if (!isLast) node.after(0, () => sendAfter(after + entries.length));
     };
-    sendAfter(Math.max(shared, log.after));
+    sendAfter(Math.max(shared, log.oldest));
   }
   /** What a `join` says that this replica needs. Only that of the last part counts. */
   #needs(epochs: PrimaryStatus["epochs"], shared: number, areKeysKnown: boolean, isLast: boolean) {
@@ -406,6 +408,15 @@ export class CatchUp {
     };
     replica.datastore.apply(EffectList.of(copies), new Applying(applied));
   }
+}
+
+/**
+ * The epochs of which a log has dropped divergent entries. With their later entries, the primary would seem to have the
+ * dropped ones, and wouldn't get them from other datacenters. Of epochs before its first one, that isn't known.
+ */
+function incompleteEpochs(log: StoredLog, epochs: PrimaryStatus["epochs"], shared: number): readonly number[] {
+  if (shared >= log.oldest) return [];
+  return log.archiveBase.version.map(({ epoch }) => epoch).filter((epoch) => epoch >= epochs[0]!.epoch);
 }
 
 interface CatchupPlan {

@@ -21,9 +21,11 @@ for (let first = 1; first <= SEEDS; first += PER_TEST) {
 /**
  * Rare faults: an election while a replica with the entries of another datacenter gets copies of keys; an archive that
  * was emptied too soon; keys that a former primary was about to settle; a snapshot that lacks a dropped entry; an
- * election behind an overtaken entry; a key derived from one; entries that were dropped behind a copy.
+ * election behind an overtaken entry; a key derived from one; entries that were dropped behind a copy; a request that
+ * both sides of a partition have run; divergent entries behind a gap; a request for a snapshot that was lost.
  */
-for (const seed of [5757, 210409, 273, 10085, 10881, 20885, 21249, 100029, 112293, 113469]) {
+const FAILED_BEFORE = [5757, 210409, 273, 10085, 10881, 20885, 21249, 100029, 112293, 113469, 126145, 135797, 147529];
+for (const seed of [...FAILED_BEFORE, 130185, 136053]) {
   Deno.test(`seed ${seed}, which has failed before, fails no check`, () => assertEquals(simulate(seed).problems, []));
 }
 
