@@ -173,9 +173,13 @@ export class Coordinator implements RequestSink {
   }
 
   /** Lets the local datastore execute a brief request, which then isn't queued. Returns false if it can't. */
-  #runAtOnce(request: Request, { action, replicas, candidates }: Plan, replies: ReplyQueue): boolean {
-    if (action !== Action.One || candidates.length > 1 || request.quiet !== 0 || replies.framed) return false;
-    const outcome = replicas[candidates[0]!]!.execute?.(request);
+  #runAtOnce(request: Request, plan: Plan, replies: ReplyQueue): boolean {
+    if (request.quiet !== 0 || replies.framed) return false;
+    const { action, replicas, candidates } = plan;
+    let replica: Replica | undefined;
+    if (action === Action.Log) replica = this.#logReads!.localReader(request, plan);
+    else if (action === Action.One && candidates.length === 1) replica = replicas[candidates[0]!];
+    const outcome = replica?.execute?.(request);
     if (outcome === undefined) return false;
     if (outcome instanceof Failure) replies.onFailure(replies.push(), outcome);
     else replies.replyAtOnce(outcome);

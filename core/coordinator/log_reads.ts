@@ -42,19 +42,27 @@ export class LogReads {
     const requests = this.requests;
     if (!isOutOfOrder(request, level)) return requests.send(log, request, level, sink, target);
     const local = replicas[0]!;
-    let reads = this.#last;
-    if (reads?.log !== log || reads.candidates[0] !== local) reads = this.#last = this.#readsOf(log, local);
-    // Once per tick: what clients are told in this tick, they know in the next one.
-    if (reads.checkedAt !== this.#tick.now) {
-      reads.checkedAt = this.#tick.now;
-      reads.isPossible = requests.readsHere(log);
-    }
+    const reads = this.#check(log, local);
     // Another replica answers, or this one as soon as it has the latest write.
     if (!reads.isPossible) {
       return void requests.submit(log, commandOf(request), level, new LogReply(requests, sink, target));
     }
     sink.setRetry(target, this.#retries.add(request, LOCAL_FIRST, 0, reads.candidates));
     local.send(request, sink, target);
+  }
+  /** Returns this node's datastore if it may answer the request. */
+  localReader(request: Request, { log, level, replicas }: Plan): Replica | undefined {
+    return isOutOfOrder(request, level) && this.#check(log, replicas[0]!).isPossible ? replicas[0] : undefined;
+  }
+  #check(log: number, local: Replica): LocalReads {
+    let reads = this.#last;
+    if (reads?.log !== log || reads.candidates[0] !== local) reads = this.#last = this.#readsOf(log, local);
+    // Once per tick: what clients are told in this tick, they know in the next one.
+    if (reads.checkedAt !== this.#tick.now) {
+      reads.checkedAt = this.#tick.now;
+      reads.isPossible = this.requests.readsHere(log);
+    }
+    return reads;
   }
   #readsOf(log: number, local: Replica): LocalReads {
     let reads = this.#byLog.get(log);
