@@ -36,6 +36,8 @@ export const EntryFlags = {
   Operations: 8,
 } as const;
 const FLAGS_END = 16;
+/** The last byte of a fixed integer has its bits 48 to 52. */
+const LAST_BYTE_MAX = 31;
 
 const LENGTH_BYTES = 4;
 const FLAGS = LENGTH_BYTES;
@@ -172,7 +174,7 @@ function checkEntry(bytes: Uint8Array, offset: number, end: number): number {
     throw new BinaryError("a malformed log entry");
   }
   for (let field = EPOCH; field < EFFECTS_LENGTH; field += FIXED_BYTES) {
-    if (readFixed(bytes, offset + field) > Number.MAX_SAFE_INTEGER) throw new BinaryError("a number above 2 ** 53 - 1");
+    if (bytes[offset + field + FIXED_BYTES - 1]! > LAST_BYTE_MAX) throw new BinaryError("a number above 2 ** 53 - 1");
   }
   const rest = checkEffects(bytes, offset + EFFECTS_LENGTH, next);
   if (hasFlag(bytes, offset, EntryFlags.Operations)) checkEffects(bytes, rest, next);

@@ -59,18 +59,21 @@ export class BinaryReader {
   }
 }
 
+const INTEGER_BYTES_MAX = 8;
 /** An integer from 0 to 2 ** 53 - 1: 7 bits per byte, the lowest first. The last byte has no high bit. */
 export const integer: Codec<number> = {
   write(value, out) {
     // Most are small.
     if ((value & 127) === value) return out.byte(value);
     assert(value >= 0 && Number.isSafeInteger(value), "an encoded number is an integer from 0 to 2 ** 53 - 1");
-    while (value > 0x7fffffff) {
-      out.byte((value % 128) | 128);
-      value = Math.floor(value / 128);
-    }
-    for (; value > 127; value >>>= 7) out.byte((value & 127) | 128);
-    out.byte(value);
+    out.reserve(INTEGER_BYTES_MAX);
+    const { bytes } = out;
+    let { length } = out;
+    for (; value > 0x7fffffff; value = Math.floor(value / 128)) bytes[length++] = (value % 128) | 128;
+    let rest = value | 0;
+    for (; rest > 127; rest >>= 7) bytes[length++] = rest | 128;
+    bytes[length] = rest;
+    out.length = length + 1;
   },
   read(input) {
     let byte = input.byte();

@@ -71,7 +71,19 @@ export function copyBytes(source: Uint8Array, start: number, end: number, target
     target.set(source.subarray(start, end), offset);
     return offset + length;
   }
-  for (let i = start; i < end; i++) target[offset++] = source[i]!;
+  // V8 doesn't unroll this loop, and its tests take a third of the time.
+  let i = start;
+  for (const last = end - 8; i <= last; i += 8, offset += 8) {
+    target[offset] = source[i]!;
+    target[offset + 1] = source[i + 1]!;
+    target[offset + 2] = source[i + 2]!;
+    target[offset + 3] = source[i + 3]!;
+    target[offset + 4] = source[i + 4]!;
+    target[offset + 5] = source[i + 5]!;
+    target[offset + 6] = source[i + 6]!;
+    target[offset + 7] = source[i + 7]!;
+  }
+  for (; i < end; i++) target[offset++] = source[i]!;
   return offset;
 }
 

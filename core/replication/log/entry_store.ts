@@ -132,13 +132,14 @@ export class EntryStore {
     if (count === 0) return;
     for (const segment of this.#segments.splice(0, count)) {
       if (segment.archived !== undefined) this.#delete(segment.archived);
-      else this.#reuse(segment.out);
+      else this.#reuse(segment.out, segment.offsets);
     }
   }
-  #reuse(out: ByteWriter): void {
+  #reuse(out: ByteWriter, offsets?: Uint32Array<ArrayBuffer>): void {
     if (this.#spare.length >= this.#segments.length * SPARE_PART || out.bytes.length !== SEGMENT_BYTES) return;
     const segment = new EntrySegment(0);
     segment.out = out;
+    if (offsets !== undefined) segment.offsets = offsets;
     this.#spare.push(segment);
   }
   /** Where the first segment ends. */

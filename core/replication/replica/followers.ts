@@ -147,6 +147,10 @@ export class Followers {
     this.#areAcksDue ||= isAwaited;
     this.#replica.scheduleFlush();
   }
+  /** A round for a reply to `node`. A follower adds its own vote, so it may need the acknowledgements of no others. */
+  requestRoundFor(node: number): void {
+    if (!this.#areAcksDue) this.requestRound(!this.hasMajority(Infinity, Infinity, node));
+  }
   flush(): void {
     const { log } = this.#replica;
     if (this.#roundIsDue || this.#followers.some(({ sent }) => sent < log.end)) this.sendRound();
@@ -316,10 +320,6 @@ export class Followers {
   /** The replica can add its own vote to a reply. */
   canVote(peer: number): boolean {
     return this.#find(peer)?.canVote === true;
-  }
-  /** True if this node and `voter` are a majority by themselves. */
-  isMajorityWith(voter: number): boolean {
-    return this.hasMajority(Infinity, Infinity, voter);
   }
   /** How many followers have the log up to this position. */
   countCopies(position: number): number {

@@ -61,6 +61,8 @@ export class Primary {
    */
   #roundToConfirm = 0;
   #begunAt = 0;
+  /** When a majority was last found to be up: the requests of one event needn't ask again. */
+  #majorityUpAt = -Infinity;
   readonly #refused = new RefusedRequests();
   /** Since when each level can't be met, by `Consistency`; Infinity if it can. */
   readonly #unmetSince = new Float64Array(Consistency.EachSafeQuorum + 1).fill(Infinity);
@@ -189,8 +191,9 @@ export class Primary {
     node.after(this.#canMeet(level) ? 2 : 20, () => this.failed(from, kept, REFUSED));
   }
   #mustRefuse({ id, level }: LogRequest): boolean {
-    const { now, timings } = this.#replica.node;
-    return !this.#serves(level) || this.#refused.mustWait(id, level, now - timings.requestTimeout / 5);
+    if (!this.#serves(level)) return true;
+    const { node } = this.#replica;
+    return !this.#refused.isEmpty && this.#refused.mustWait(id, level, node.now - node.timings.requestTimeout / 5);
   }
   /** Called every heartbeat interval. */
   tick(): void {
@@ -207,9 +210,10 @@ export class Primary {
   }
   #canMeet(level: Consistency): boolean {
     if (level === Consistency.One) return true;
-    const { log, datacenters: { streams } } = this.#replica;
-    return !log.epoch.isDegraded && this.followers.isMajorityUp &&
-      (level !== Consistency.EachSafeQuorum || streams.haveMajorities);
+    const { log, node: { now } } = this.#replica;
+    if (log.epoch.isDegraded || (this.#majorityUpAt !== now && !this.followers.isMajorityUp)) return false;
+    this.#majorityUpAt = now;
+    return level !== Consistency.EachSafeQuorum || this.#replica.datacenters.streams.haveMajorities;
   }
   get #mustWait(): boolean {
     const { election, log: { epoch, promised }, node: { rules } } = this.#replica;

@@ -53,8 +53,7 @@ export class PrimaryReplies {
       if (!rules.repliesAfterAppend()) this.sendAtOnce();
       return;
     }
-    // A follower that has sent the request adds its own vote: nothing waits for those of others.
-    this.#followers.requestRound(!this.#followers.isMajorityWith(from));
+    this.#followers.requestRoundFor(from);
     const round = this.#replica.round + 1;
     if (level === Consistency.EachSafeQuorum && replicaSet.remote.length > 0) {
       repliesTo(from, this.#everywhere).push(request, position, round, reply, isLogged, log.version.ids);

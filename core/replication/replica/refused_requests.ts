@@ -9,11 +9,18 @@ import type { RequestId } from "../../effects/log_entry.ts";
 export class RefusedRequests {
   /** By level, then by node. */
   readonly #groups = Array.from({ length: Consistency.EachSafeQuorum + 1 }, () => new Map<number, Group>());
+  #groupCount = 0;
 
+  get isEmpty(): boolean {
+    return this.#groupCount === 0;
+  }
   add({ origin, number }: RequestId, level: Consistency, now: number): void {
     const groups = this.#groups[level]!;
     let group = groups.get(origin);
-    if (group === undefined) groups.set(origin, group = new Group());
+    if (group === undefined) {
+      groups.set(origin, group = new Group());
+      this.#groupCount++;
+    }
     group.add(number, now);
   }
   /**
@@ -22,15 +29,16 @@ export class RefusedRequests {
    */
   mustWait({ origin, number }: RequestId, level: Consistency, since: number): boolean {
     const groups = this.#groups[level]!;
-    const group = groups.size === 0 ? undefined : groups.get(origin);
+    const group = groups.get(origin);
     if (group === undefined) return false;
     if (number > group.first && group.refusedAt >= since) return true;
     if (number >= group.first) group.removeTo(number);
-    if (group.isEmpty) groups.delete(origin);
+    if (group.isEmpty && groups.delete(origin)) this.#groupCount--;
     return false;
   }
   clear(): void {
     for (const groups of this.#groups) groups.clear();
+    this.#groupCount = 0;
   }
 }
 
