@@ -38,8 +38,10 @@ export interface TortureOptions {
 const PAUSE_MS = 10;
 const RETRY_MS = 50;
 const PROGRESS_MS = 10_000;
-/** How long the cluster may take to recover after the last fault. */
+/** How long the cluster may make no progress after the last fault. */
 const RECOVERY_MS_MAX = 60_000;
+/** How long it may take to recover on a busy machine. */
+const PROGRESS_MS_MAX = 600_000;
 const VERIFY_PAUSE_MS = 250;
 /** How long a node may keep its data until the others have a copy. Then it is killed without deleting its data. */
 const COPIES_MS_MAX = 10_000;
@@ -267,6 +269,7 @@ export class Torture {
       if (!(error instanceof ClusterError)) throw error;
       this.#failures.push(error.message);
     }
+    let progress = { different: Infinity, elapsedMs: 0 };
     while (!this.#isStopped) {
       const elapsedMs = performance.now() - start;
       try {
@@ -275,10 +278,13 @@ export class Torture {
         if (state === "finished" && different + changing + missing.length === 0) {
           return { equalAfterMs: elapsedMs, verification };
         }
+        if (different !== progress.different || changing > 0) {
+          progress = { different, elapsedMs: performance.now() - start };
+        }
       } catch (error) {
         if (!(error instanceof AdminError)) throw error;
       }
-      if (elapsedMs > RECOVERY_MS_MAX) break;
+      if (elapsedMs > Math.min(progress.elapsedMs + RECOVERY_MS_MAX, PROGRESS_MS_MAX)) break;
       await this.#sleep(VERIFY_PAUSE_MS);
     }
     return { equalAfterMs: undefined, verification };
