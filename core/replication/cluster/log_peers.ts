@@ -43,7 +43,7 @@ export interface LogPeersParts {
  * version.
  */
 const SILENCE_MS_MAX = 3_000;
-/** The limit for a node that took part, and wasn't seen to end. It is more likely overloaded than replaced. */
+/** The limit for a node that took part. It is more likely overloaded, frozen or cut off than replaced. */
 const MEMBER_SILENCE_MS_MAX = 60_000;
 /** A node that says that it will be silent counts as up for this long. */
 const PAUSE_MS_MAX = 10_000;
@@ -56,8 +56,9 @@ export class LogPeers {
   readonly #refusing = new Set<number>();
   /** Nodes that are up and have announced nothing, and since when. */
   readonly #silentSince = new Map<number, number>();
-  /** Nodes that have sent a handshake, and have refused no connection since. */
+  /** Nodes that have sent a handshake, or that were in the ring when this process got its first logs. */
   readonly #members = new Set<number>();
+  #hadLogs = false;
   readonly #datacenter: string;
   #nodes: readonly TopologyNode[] = [];
   /** Nodes that aren't in the ring, but use it: they have just started, or are leaving. */
@@ -131,8 +132,11 @@ export class LogPeers {
   }
   #findSilent(): void {
     const now = this.#parts.now();
+    const isFirst = !this.#hadLogs && this.#parts.runningLogs() !== undefined;
+    this.#hadLogs ||= isFirst;
     for (const node of this.#nodes) {
       const number = this.numberOf(node);
+      if (isFirst) this.#members.add(number);
       const isSilent = this.#parts.isUp(node) && this.#parts.links.handshakeOf(number) === undefined;
       if (!isSilent) this.#silentSince.delete(number);
       else if (!this.#silentSince.has(number)) this.#silentSince.set(number, now);
@@ -157,7 +161,6 @@ export class LogPeers {
       },
       refused: () => {
         this.#refusing.add(peer);
-        this.#members.delete(peer);
         reports.forget(peer);
         runningLogs()?.closed(peer);
       },
