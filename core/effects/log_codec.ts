@@ -40,8 +40,22 @@ export const requestId: Codec<RequestId> = {
   read: (input) => ({ origin: integer.read(input), number: integer.read(input) }),
 };
 
-export const epochStart: Codec<EpochStart> = struct<EpochStart>({ epoch: integer, start: integer, isDegraded: flag });
-export const logBase: Codec<LogBase> = struct<LogBase>({ version: list(entryId), timestamp: integer });
+export const epochStart: Codec<EpochStart> = {
+  write({ epoch, start, isDegraded }, out) {
+    integer.write(epoch, out);
+    integer.write(start, out);
+    flag.write(isDegraded, out);
+  },
+  read: (input) => ({ epoch: integer.read(input), start: integer.read(input), isDegraded: flag.read(input) }),
+};
+const entryIds = list(entryId);
+export const logBase: Codec<LogBase> = {
+  write({ version, timestamp }, out) {
+    entryIds.write(version, out);
+    integer.write(timestamp, out);
+  },
+  read: (input) => ({ version: entryIds.read(input), timestamp: integer.read(input) }),
+};
 
 const commandKind = choice<CommandKind>(CommandKind.CountCopies);
 export const keyName: Codec<KeyName> = struct<KeyName>({ database: integer, key: latin1 });

@@ -69,7 +69,7 @@ export const integer: Codec<number> = {
     out.reserve(INTEGER_BYTES_MAX);
     const { bytes } = out;
     let { length } = out;
-    for (; value > 0x7fffffff; value = Math.floor(value / 128)) bytes[length++] = (value % 128) | 128;
+    for (; value > 0x7fffffff; value = Math.floor(value / 128)) bytes[length++] = value | 128;
     let rest = value | 0;
     for (; rest > 127; rest >>= 7) bytes[length++] = rest | 128;
     bytes[length] = rest;
@@ -238,8 +238,10 @@ export function struct<T extends object>(fields: Fields<T>): Codec<T> {
 }
 
 type Typed = { readonly type: string };
-/** The fields of each variant of a union, by its `type`. */
-export type Variants<T extends Typed> = { readonly [K in T["type"]]: Fields<Omit<Extract<T, { type: K }>, "type">> };
+/** For each variant of a union its fields, or a function that returns a codec which is written out for speed. */
+export type Variants<T extends Typed> = {
+  readonly [K in T["type"]]: Fields<Omit<Extract<T, { type: K }>, "type">> | (() => Codec<Extract<T, { type: K }>>);
+};
 
 export interface UnionCodec<T> extends Codec<T> {
   /** False for the first byte of an object whose type was added by a later version. */
@@ -252,8 +254,10 @@ export function union<T extends Typed>(variants: Variants<T>): UnionCodec<T> {
   const numbers = new Map(types.map((type, number) => [type, number]));
   // `type` is the first field, so that all objects of a variant have the same shape.
   const codecs = types.map((type) => {
+    const variant = variants[type];
+    if (typeof variant === "function") return variant() as unknown as Codec<T>;
     const constant: Codec<string> = { write() {}, read: () => type };
-    return struct<Typed>({ type: constant, ...variants[type] }) as unknown as Codec<T>;
+    return struct<Typed>({ type: constant, ...variant }) as unknown as Codec<T>;
   });
   return {
     knows: (firstByte) => firstByte < codecs.length,

@@ -38,6 +38,8 @@ const UNUSED_MAX = 100_000;
 /** A log with more entries knows far more requests than `DroppedRequests` could add, which would only cost time. */
 const FEW_ENTRIES = 50_000;
 
+type EntryVisitor = (bytes: Uint8Array, offset: number, position: number) => void;
+
 export class EntryLog {
   readonly #entries = new EntryStore();
   readonly #memory: LogMemory;
@@ -196,15 +198,15 @@ export class EntryLog {
   protected removeOldest(count: number, base: LogBase): LogBase {
     this.onDrop?.();
     const end = Math.min(this.end, this.after + count);
-    const newBase = this.baseAt(end, base);
     this.#memory.names -= this.#dropped.count;
     const keepsRequests = this.end - end < FEW_ENTRIES;
-    if (!keepsRequests) this.#droppedRequests.clear(newBase.timestamp);
-    this.#forEach(this.after, end, (bytes, offset, position) => {
+    // These entries have long left the processor's cache, so they are read once.
+    const newBase = this.baseAt(end, base, this.after, (bytes, offset, position) => {
       this.#remove(bytes, offset);
       if (keepsRequests) this.#droppedRequests.add(bytes, offset, position);
       this.#addNames(bytes, offset, position);
     });
+    if (!keepsRequests) this.#droppedRequests.clear(newBase.timestamp);
     this.#memory.names += this.#dropped.count;
     this.#drop(end, base);
     return newBase;
@@ -235,11 +237,12 @@ export class EntryLog {
   close(): void {
     this.#entries.release(this.after);
   }
-  /** The base of the entries behind `end`. `base`: that of the entries behind `after`. */
-  baseAt(end: number, base: LogBase, after: number = this.after): LogBase {
+  /** The base of the entries behind `end`. `base`: that of those behind `after`. `visit` sees the entries between. */
+  baseAt(end: number, base: LogBase, after: number = this.after, visit?: EntryVisitor): LogBase {
     const version = new VersionVector(base.version);
     let { timestamp } = base;
-    this.#forEach(after, end, (bytes, offset) => {
+    this.#forEach(after, end, (bytes, offset, position) => {
+      visit?.(bytes, offset, position);
       timestamp = Math.max(timestamp, timestampOf(bytes, offset));
       version.addEntry(epochOf(bytes, offset), positionOf(bytes, offset));
     });
@@ -261,7 +264,7 @@ export class EntryLog {
     });
   }
   /** Calls `visit` for the entries behind `after`, up to `end`. */
-  #forEach(after: number, end: number, visit: (bytes: Uint8Array, offset: number, position: number) => void): void {
+  #forEach(after: number, end: number, visit: EntryVisitor): void {
     for (let position = after + 1; position <= end;) {
       const segment = this.#entries.segmentOf(position);
       const { out: { bytes }, offsets, after: first } = segment;

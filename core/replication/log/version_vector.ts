@@ -76,7 +76,12 @@ export class VersionVector {
   }
   /** The last entry of each epoch. */
   get ids(): readonly EntryId[] {
-    return [...this.complete, ...[...this.#all].map(([epoch, position]) => ({ epoch, position }))];
+    // A replica in front of a Redis server asks twice in every tick.
+    const ids: EntryId[] = this.#complete.size === 0 ? [] : [...this.complete];
+    this.#last.forEach((position, epoch) =>
+      ids.push({ epoch, position: epoch === this.#epoch ? this.#position : position })
+    );
+    return ids;
   }
 
   /** What it has besides the epochs that it remembers. */

@@ -12,7 +12,6 @@ import {
   added,
   BinaryError,
   BinaryReader,
-  byteRange,
   byteString,
   choice,
   type Codec,
@@ -26,9 +25,10 @@ import {
 } from "../../lib/binary_codec.ts";
 import type { ByteWriter } from "../../lib/bytes.ts";
 import { Consistency } from "../../consistency.ts";
-import { entry, entryRange } from "../../effects/entry_codec.ts";
+import { entry } from "../../effects/entry_codec.ts";
 import { clientCommand, effect, entryId, epochStart, keyName, logBase, requestId } from "../../effects/log_codec.ts";
 import { announcement } from "../cluster/log_mode.ts";
+import * as frequent from "./frequent_messages.ts";
 import type {
   FollowerLag,
   LogSummary,
@@ -95,8 +95,8 @@ const message: UnionCodec<Message> = union<Message>({
   },
   read: { id: requestId, attempt: integer, after: optional(entryId), command: clientCommand },
   reply: { id: requestId, attempt: integer, outcome, primary: optional(integer) },
-  append: { epoch: integer, after: integer, entries: entryRange, round: integer, isAwaited: flag },
-  ack: { epoch: integer, end: integer, round: integer, canVote: flag, remembersRequests: flag },
+  append: () => frequent.append,
+  ack: () => frequent.ack,
   prepare: { epoch: integer, fullEpoch: integer },
   promise: {
     epoch: integer,
@@ -141,8 +141,8 @@ const message: UnionCodec<Message> = union<Message>({
   copy: { number: integer, epoch: integer, after: integer, copies: list(effect), isLast: flag, round: integer },
   pull: { epoch: integer, number: integer, version: list(entryId), isCommitted: flag },
   pulled: { epoch: integer, number: integer, entries: list(entry) },
-  requests: { origin: integer, first: integer, requests: byteRange },
-  replies: { origin: integer, entry: optional(entryId), missingVote: optional(entryId), replies: byteRange },
+  requests: () => frequent.requests,
+  replies: () => frequent.replies,
   copied: {
     epoch: integer,
     number: integer,
@@ -200,7 +200,7 @@ export function readMessages(bytes: Uint8Array, start: number, end: number, rece
 /** An integer of a fixed size, the highest byte first. */
 function writeBytes(value: number, size: number, target: Uint8Array, offset: number): void {
   for (let i = offset + size - 1; i >= offset; i--) {
-    target[i] = value % 256;
+    target[i] = value;
     value = Math.floor(value / 256);
   }
 }

@@ -169,7 +169,7 @@ export class ReplicaJournal {
     const wrongKeys = this.#wrongKeys();
     const uncertain = uncertainKeys.length + wrongKeys.length > UNCERTAIN_KEYS_MAX
       ? [{ database: ALL_KEYS, key: "" }]
-      : [...uncertainKeys, ...wrongKeys];
+      : uncertainKeys.concat(wrongKeys);
     position.write({ end, epochs, base: baseAtEnd, uncertainKeys: uncertain }, out);
     // See ByteQueue.indexOf.
     const count = (this.#answeredEnd - this.#removed) | 0;
