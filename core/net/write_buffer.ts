@@ -45,6 +45,8 @@ export class WriteBuffer extends ByteWriter implements Flushable {
   /** The second small buffer, used while the first is written. */
   #spare = NO_BYTES;
   #view: Uint8Array = NO_BYTES;
+  /** The buffer that `#view` is a part of. To ask the view is a call into the runtime. */
+  #viewed: Uint8Array = NO_BYTES;
   /** The pending write: its memory, the offset and length of what isn't sent yet, and whether it is a chunk. */
   #pending: Uint8Array<ArrayBuffer> = NO_BYTES;
   #pendingOffset = 0;
@@ -138,7 +140,7 @@ export class WriteBuffer extends ByteWriter implements Flushable {
     this.bytes = NO_BYTES;
     this.#spare = NO_BYTES;
     this.#pending = NO_BYTES;
-    this.#view = NO_BYTES;
+    this.#view = this.#viewed = NO_BYTES;
     this.#charge(-this.chargedBytes);
   }
 
@@ -189,7 +191,7 @@ export class WriteBuffer extends ByteWriter implements Flushable {
     this.#charge(-(this.#pendingIsChunk ? memory.length : this.#chargeOf(memory)));
     if (!this.#pendingIsChunk && memory.length <= this.#idleBytes) this.#reuse(memory);
     else {
-      this.#view = NO_BYTES;
+      this.#view = this.#viewed = NO_BYTES;
       this.#budget.memory.release(memory);
     }
     this.#writeNext();
@@ -215,7 +217,10 @@ export class WriteBuffer extends ByteWriter implements Flushable {
   /** `bytes[0, length)`. Replies often have the length of the last one: then its view serves again. */
   #viewOf(bytes: Uint8Array, length: number): Uint8Array {
     if (length === bytes.length) return bytes;
-    if (this.#view.length !== length || this.#view.buffer !== bytes.buffer) this.#view = bytes.subarray(0, length);
+    if (this.#view.length !== length || this.#viewed !== bytes) {
+      this.#view = bytes.subarray(0, length);
+      this.#viewed = bytes;
+    }
     return this.#view;
   }
 
@@ -224,7 +229,7 @@ export class WriteBuffer extends ByteWriter implements Flushable {
     if (this.length === 0) return;
     const { bytes, length } = this;
     this.bytes = NO_BYTES;
-    this.#view = NO_BYTES;
+    this.#view = this.#viewed = NO_BYTES;
     this.length = 0;
     this.#addChunk(bytes, length, this.#chargeOf(bytes));
   }
