@@ -14,12 +14,12 @@
  * (generation, version, is down) only grows, and all nodes converge whatever the order of the messages.
  *
  * A node that is down keeps its tokens; one that left loses them at once. A forgotten node leaves a tombstone, so that
- * an old copy of its state doesn't bring it back.
+ * an old copy of its state doesn't bring it back. The nodes that it had replaced are forgotten with it.
  */
 import type { Clock } from "../core/system/clock.ts";
 import type { Logger } from "../core/system/logger.ts";
 import { type NodeState, readState } from "../core/node_state.ts";
-import type { NodeDescription } from "../core/ring/topology.ts";
+import { isContact, type NodeDescription } from "../core/ring/topology.ts";
 import { addressOf } from "../core/system/transport.ts";
 import type { Digest } from "./digest.ts";
 import { ApplicationState, type EndpointState, maxVersion, Status, valueOf } from "./endpoint_state.ts";
@@ -350,19 +350,38 @@ export class Membership {
     this.#setLiveness(member, Liveness.Left, now);
     this.#parts.logger.notice(`${subjectOf(member)} left the cluster`, { peer: member.address, ...rackOf(member) });
     if (wasDown) this.#parts.observer.onDown(member.address, false);
+    this.#forgetReplaced(member, now);
   }
 
-  #forget({ address, state, liveness, downVersion }: Member, now: number): void {
-    const { detector, observer } = this.#parts;
+  /** They would own their tokens again. One that still runs comes back with its next heartbeat. */
+  #forgetReplaced({ node: successor, state: { generation } }: Member, now: number): void {
+    if (successor === undefined) return;
+    const isReplaced = (node: NodeDescription | undefined) =>
+      node?.datacenter === successor.datacenter && node.rack === successor.rack && !isContact(node) &&
+      node.tokens.every((token) => successor.tokens.includes(token));
+    for (const [address, seed] of this.#unconfirmedSeeds) {
+      if (!isReplaced(seed)) continue;
+      this.#unconfirmedSeeds.delete(address);
+      this.#bury(address, 0, 0, now);
+    }
+    for (const other of this.#members.values()) {
+      if (other.state.generation < generation && isReplaced(other.node)) this.#forget(other, now);
+    }
+  }
+  #bury(address: string, generation: number, version: number, now: number): void {
     const { keepLeftMs, forgetAfterMs } = this.#options;
+    if (this.#tombstones.size >= TOMBSTONES_MAX) this.#tombstones.delete(this.#tombstones.keys().next().value!);
+    this.#tombstones.set(address, { generation, version, expiresAt: now + Math.max(keepLeftMs, forgetAfterMs) });
+  }
+
+  #forget(member: Member, now: number): void {
+    const { address, state, liveness, downVersion } = member;
+    const { detector, observer } = this.#parts;
     this.#members.delete(address);
     this.#down.delete(address);
-    if (this.#tombstones.size >= TOMBSTONES_MAX) this.#tombstones.delete(this.#tombstones.keys().next().value!);
-    this.#tombstones.set(address, {
-      generation: state.generation,
-      version: liveness === Liveness.Down ? Math.max(maxVersion(state), downVersion) : maxVersion(state),
-      expiresAt: now + Math.max(keepLeftMs, forgetAfterMs),
-    });
+    const version = liveness === Liveness.Down ? Math.max(maxVersion(state), downVersion) : maxVersion(state);
+    this.#bury(address, state.generation, version, now);
+    this.#forgetReplaced(member, now);
     detector.remove(address);
     observer.onForgotten(address);
     if (liveness === Liveness.Down) observer.onDown(address, false);
