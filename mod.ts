@@ -188,7 +188,10 @@ export interface RunningNode {
   reloadCertificates(): Promise<void>;
   /** Accepts no new client, sends the replies that are due, then closes everything. Can be called repeatedly. */
   stop(): Promise<void>;
-  /** With gossip, removes the node from the ring for good; then stops it. Its data is not moved. */
+  /**
+   * Removes the node from the ring for good; then stops it. With `replication: ordered`, other nodes get its keys
+   * first. Otherwise they aren't moved, and it leaves the ring only with gossip.
+   */
   leave(): Promise<void>;
   /** Settles when the node has stopped. */
   readonly finished: Promise<void>;
@@ -363,6 +366,7 @@ export async function startNode(machine: Conf, overrides: Overrides = {}): Promi
     async leave() {
       // Until the others know, they still send requests.
       if (node.setState("LEAVING") === undefined) await new Promise<void>((resolve) => clock.after(LEAVE_MS, resolve));
+      await node.logs.handOver(Infinity);
       await stop();
     },
     finished,
@@ -442,7 +446,7 @@ function openGossip(
       node: {
         send: (address, payload) => nodeOf().peers.find(address)?.sendGossip(payload) ?? false,
         lastReceivedAt: (address) => nodeOf().peers.find(address)?.pool.upLinkByteAt ?? -Infinity,
-        movesData: () => nodeOf().logs.hasLogs,
+        movesData: () => nodeOf().logs.hasLogs || nodeOf().logs.canHandOver,
         setDown: (address, down) => nodeOf().peers.setDown(address, down),
         reconnect: (address) => nodeOf().peers.find(address)?.pool.reconnectNow(),
         setState: (address, state) => nodeOf().peers.setState(address, state),

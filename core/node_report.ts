@@ -30,6 +30,8 @@ export interface NodeReport {
   readonly hashing: string;
   /** The machines that it knows to have several workers. All nodes need the same. */
   readonly workers?: string | undefined;
+  /** It takes part when keys move to their next owners (replication/cluster/handover.ts). */
+  readonly handsOver?: boolean | undefined;
   /** True for the first report on a connection. */
   readonly isFirst: boolean;
   /** How many keys its datastore has; null if it doesn't know. */
@@ -97,6 +99,7 @@ const report = object({
   token: number(),
   hashing: fallback(string(), ""),
   workers: orUndefined(string()),
+  handsOver: orUndefined(boolean()),
   isFirst: fallback(boolean(), false),
   keys: orNull(number()),
   requests: orNull(number()),

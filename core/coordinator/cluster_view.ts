@@ -18,7 +18,7 @@ export interface ClusterView {
   readonly racks: readonly Replica[];
   /** Nodes of each of `racks`, in the order of their lowest tokens. */
   readonly rackNodes: readonly (readonly number[])[];
-  /** A rack has several nodes, each with a part of the keys. */
+  /** Keys have different owners, or will have: a rack has several nodes, each with a part of the keys. */
   readonly partitioned: boolean;
   /** Every key has a primary. */
   readonly hasPrimaries: boolean;
@@ -40,9 +40,12 @@ export function createClusterView(
   logs: readonly number[] = [],
 ): ClusterView {
   const racks: Rack[] = [];
-  const add = (some: readonly Rack[]) => some.map((rack) => racks.push(rack) - 1);
+  // A node without a token has no keys, or those of others.
+  const add = (some: readonly Rack[]) =>
+    some.filter(({ ring }) => ring.size > 0)
+      .map((rack) => racks.push({ ...rack, nodes: rack.nodes.filter(({ tokens }) => tokens.length > 0) }) - 1);
   const local = add(topology.localRacks);
-  const remote = topology.remoteRacks.map(add);
+  const remote = topology.remoteRacks.map(add).filter(({ length }) => length > 0);
   return {
     topology,
     replicas,
@@ -52,7 +55,7 @@ export function createClusterView(
     rackNodes: racks.map(({ nodes }) =>
       [...nodes].sort((a, b) => Math.min(...a.tokens) - Math.min(...b.tokens)).map((node) => node.index)
     ),
-    partitioned: racks.some(({ nodes }) => nodes.length > 1),
+    partitioned: topology.replicaSets.sole === undefined,
     hasPrimaries: hasPrimaries(topology),
     logs,
     everywhere: { id: 0, local, remote, nearest: [...local, ...remote.flat()] },

@@ -28,20 +28,20 @@ export interface MessageNode {
 
 export function deliverMessage(message: Request, node: MessageNode): void {
   const { pubsub, partitioner, logs, options: { databases }, coordinator: { cluster }, parts: { protocol } } = node;
-  const { rackNodes, replicas, topology } = cluster;
+  const { replicas, topology } = cluster;
   const event = protocol.datastoreMessages!.eventOf(message);
-  let targets = rackNodes[0]!;
+  let targets = topology.localRacks[0]!.nodes;
   if (event !== undefined) {
     // Of the node's own data.
     if (event.database >= databases) return;
     if (cluster.logs.length > 0) {
       const { id } = topology.replicaSetOf(partitioner.tokenOf(event.key, 0, event.key.length));
       if (!logs.leads(cluster.logs[id]!)) return;
-      targets = topology.localRacks.flatMap(({ nodes }) => nodes.map(({ index }) => index));
+      targets = topology.localRacks.flatMap(({ nodes }) => nodes);
     }
   }
   pubsub.publish(message);
-  for (const target of targets) {
+  for (const { index: target } of targets) {
     const replica = replicas[target]!;
     if (replica.concerns?.(message)) replica.send(message, noSink, 0, SendFlags.Subscribers);
   }

@@ -100,6 +100,11 @@ export interface KeyPage {
   readonly cursor: string | undefined;
 }
 
+export interface DatastoreContent {
+  readonly hasKeys: boolean;
+  readonly hasLog: boolean;
+}
+
 /** The keys that belong to a replica set. */
 export interface KeyRange {
   /** Its id, 48 bits. */
@@ -128,6 +133,11 @@ export interface LogDatastore extends DatastoreStatus {
    * To be called before all else. A node without logs needs no connection for them. Settles after the first attempt.
    */
   start?(): Promise<void>;
+  /**
+   * Finds out whether it has keys, and whether it has stored the log of this replica set. It needs no `start`, and
+   * changes nothing. Undefined if the datastore doesn't answer.
+   */
+  inspect(replicaSet: number): Promise<DatastoreContent | undefined>;
   /** An operator may have replaced the data. To be called before the replicas are used again. */
   recheck?(): void;
   /** Set by the node. Called when `findExpired` has new keys whose deletion should be logged soon. */

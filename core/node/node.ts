@@ -68,6 +68,8 @@ const REPORT_MS = 5_000;
 /** The client port opens when each peer was tried and logs have started, or after these times. */
 const PEERS_WAIT_MS = 1_000;
 const LOGS_WAIT_MS = 5_000;
+/** A node that is stopped while it is leaving waits so long for others to take its keys. */
+const HANDOVER_WAIT_MS = 60_000;
 const REPAIRED_KEYS_PER_SECOND = 20_000;
 
 /**
@@ -252,6 +254,7 @@ export class Node implements NodeView {
   /** Accepts no new client, sends the replies that are due, then closes everything. */
   async stop(): Promise<void> {
     const { patienceMs } = this.options;
+    if (this.state === "LEAVING") await this.logs.handOver(HANDOVER_WAIT_MS);
     this.#stopping = true;
     this.clientAddresses.reportChange();
     this.verifier.stop();
@@ -283,8 +286,8 @@ export class Node implements NodeView {
 
   /**
    * Replaces the ring: the next request uses the new one, requests in flight finish with the one they began with. Nodes
-   * that stay keep their links. If replicas share logs, all nodes begin to use the new ring together, and new owners
-   * get the data of their ranges; otherwise data isn't moved. `contacts` are nodes outside the ring that are kept
+   * that stay keep their links. With `replication: ordered`, all nodes begin to use the new ring together, and new
+   * owners get the data of their ranges; otherwise data isn't moved. `contacts` are nodes outside the ring that are kept
    * connected.
    */
   changeTopology(topology: Topology, contacts: readonly NodeDescription[] = []): void {
@@ -331,13 +334,13 @@ export class Node implements NodeView {
 
   /**
    * Puts this node in a state (core/node_state.ts). It becomes NORMAL when the deferred writes are done. LEAVING removes
-   * it from the rings of all others; it continues to serve until it is stopped. Returns why that isn't possible, or
+   * it from the ring, when others have its keys; it continues to serve until it is stopped. Returns why that isn't possible, or
    * undefined.
    */
   setState(state: NodeState): string | undefined {
     if (state === "JOINING" || state === "DOWN") return `the state ${state} can't be set by an operator`;
-    if (state === "LEAVING" && this.parts.gossip === undefined) {
-      return "the state LEAVING needs gossip, which tells the other nodes: enable_gossip is false";
+    if (state === "LEAVING" && this.parts.gossip === undefined && !this.logs.canHandOver) {
+      return "the state LEAVING needs gossip, or replication: ordered on all nodes; enable_gossip is false";
     }
     this.localStore.enter(state);
     return undefined;

@@ -20,7 +20,7 @@ export interface PeersNode extends Pick<NodeView, "clock" | "logger" | "measures
   readonly peers: Peers;
   readonly workers: Workers | undefined;
   readonly timeoutMultiplier: number;
-  readonly logs: { readonly hasLogs: boolean };
+  readonly logs: { readonly hasLogs: boolean; readonly handsOver: boolean };
   readonly keyChanges: { update(): void };
   readonly reachability: { heard(): void };
   readonly sharedUsers: SharedUsers;
@@ -58,14 +58,15 @@ export function createPeer(node: PeersNode, { host, port, rack, datacenter }: Pe
 
 export function createOwnReport(node: PeersNode, isFirst = false): NodeReport {
   const { topology, options, dataStore, measures, datacenters, sharedUsers, clientAddresses } = node;
-  const { datacenter, rack, tokens } = topology.local;
+  const { datacenter, rack, tokens, claimed = tokens } = topology.local;
   const { requests = null, errors = null, p99 = null } = measures.history.latest ?? {};
   return {
     datacenter,
     rack,
-    token: tokens[0] ?? -1,
+    token: claimed[0] ?? -1,
     hashing: describeHashing(options),
     ...(options.workerLayout === undefined ? {} : { workers: options.workerLayout }),
+    handsOver: node.logs.handsOver,
     isFirst,
     keys: dataStore.keyCount?.() ?? null,
     requests,

@@ -56,7 +56,9 @@ export function createReplication(options: NodeOptions, parts: NodeParts, owner:
   };
   const sizes = logSizes(Math.min(LOG_BYTES_MAX, processInfo.heapLimitBytes * HEAP_SHARE));
   const requestBytesMax = Math.min(REQUEST_BYTES_MAX, backpressure.requests.limitBytes / 2);
-  return new Replication({ offersLog: options.logs?.areOffered ?? false, timings, sizes, requestBytesMax }, {
+  const offersLog = options.logs?.areOffered ?? false;
+  const ring = { canChange: options.workerLayout === undefined, hasGossip: parts.gossip !== undefined };
+  return new Replication({ offersLog, ...ring, timings, sizes, requestBytesMax }, {
     ...parts,
     logger,
     datastore,
@@ -64,6 +66,10 @@ export function createReplication(options: NodeOptions, parts: NodeParts, owner:
     isReady(node) {
       const peer = peerOf(node);
       return peer !== undefined && peer.up && !peer.legacy;
+    },
+    lacksHandover(node) {
+      const report = peerOf(node)?.report;
+      return report !== undefined && report.handsOver !== true;
     },
     connect: ({ host, port }, link) => new LogLink({ kind: "tcp", host, port }, peerCodec, { ...parts, logger }, link),
     onHandshake: (address) => peerOf(address)?.pool.reconnectNow(),

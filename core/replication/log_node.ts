@@ -19,11 +19,21 @@ export interface LogReplicaSet {
    * one is preferred.
    */
   readonly replicas: readonly number[];
+  /**
+   * Peers of this datacenter that follow the log because its keys move to them (cluster/handover.ts). They have no vote,
+   * and never become the primary.
+   */
+  readonly learners?: readonly number[];
   /** The number of this datacenter: its index among all that have replicas, by name. */
   readonly datacenter: number;
   /** The peers that have those of the other datacenters. */
   readonly remote: readonly RemoteReplica[];
 }
+/** The peers that have a replica in this datacenter: those with a vote, then the learners. */
+export function membersOf({ replicas, learners }: LogReplicaSet): readonly number[] {
+  return learners === undefined ? replicas : [...replicas, ...learners];
+}
+
 export interface RemoteReplica {
   readonly peer: number;
   readonly datacenter: number;

@@ -6,7 +6,8 @@
  *       '------------- no node offers them any more, or one can't use them --------'
  *
  * All nodes change together (cluster/log_mode.ts). A node that restarts takes part at once, so the logs end when the
- * last node has restarted without the option. After a change of the ring, new owners get a copy of their keys.
+ * last node has restarted without the option. After a change of the ring, new owners get a copy of their keys; before
+ * it, if too few replicas would have them. A single rack has logs only for that (cluster/handover.ts).
  */
 import { encodeLatin1 } from "../lib/bytes.ts";
 import type { Consistency } from "../consistency.ts";
@@ -23,24 +24,27 @@ import { RunningLogs } from "./running_logs.ts";
 import { CopyReports } from "./cluster/copy_reports.ts";
 import { mergeKeys } from "./cluster/key_merge.ts";
 import { type LogInput, LogLinks } from "./messages/log_links.ts";
-import { describeRing, type Mode, Phase, ringId, topologyOf } from "./cluster/log_mode.ts";
-import type { InitialKeys, LogReplicaSet } from "./log_node.ts";
+import { describeRing, type Mode, Phase, ringId } from "./cluster/log_mode.ts";
+import { type InitialKeys, type LogReplicaSet, membersOf } from "./log_node.ts";
 import { LogPeers } from "./cluster/log_peers.ts";
 import { findInitialKeys, NO_KEYS } from "./cluster/initial_keys.ts";
 import { awaitLatestWrites } from "./requests/latest_writes.ts";
 import { locationOf } from "./cluster/locations.ts";
 import { canShareLogs, logReplicaSetOf, startOf } from "./cluster/log_replica_sets.ts";
 import type { ReplicationOptions, ReplicationParts } from "./replication_parts.ts";
-import { ModeChanges } from "./cluster/mode_changes.ts";
+import { ModeChanges, type Transition } from "./cluster/mode_changes.ts";
+import { markAsJoining } from "./cluster/own_keys.ts";
 import { logRemovedKeys } from "./log/removed_keys.ts";
 import { MovedRequests } from "./cluster/moved_requests.ts";
-import { StrayKeys } from "./cluster/stray_keys.ts";
-import { LogReports, reportDiscarded } from "./cluster/log_reports.ts";
+import { haveAllKeys, StrayKeys } from "./cluster/stray_keys.ts";
+import { LogReports, reportDiscarded, reportMode } from "./cluster/log_reports.ts";
 import type { LogRequestSink } from "./requests/pending_request.ts";
 import { noLog } from "./requests/request_failures.ts";
 
 /** Interval of updates while the node starts. */
 const UPDATE_MS = 50;
+/** Longest wait at the start for what the other nodes of a single rack know. */
+const MEET_MS_MAX = 2_000;
 
 async function hasKeys(datastore: LogDatastore): Promise<boolean> {
   let page: KeyPage | undefined;
@@ -66,6 +70,11 @@ export class Replication {
   readonly #startedAt: number;
   #announced = "";
   #isInService = true;
+  #isLeaving = false;
+  #hasStarted = false;
+  #isClosed = false;
+  /** See HandoverState. */
+  #entered = 0;
   /** No logs start while an operator copies data to this node. */
   #isFilled = true;
   #startingDatastore: Promise<void> | undefined;
@@ -81,7 +90,7 @@ export class Replication {
     this.#options = options;
     this.#parts = parts;
     this.topology = topology;
-    const { clock, tick, datastore, isIdle } = parts;
+    const { clock, tick, datastore } = parts;
     this.#location = locationOf(topology.local);
     this.#moved = new MovedRequests(
       (key) => this.#logOf(key),
@@ -122,14 +131,20 @@ export class Replication {
       isPossible: () => this.#isPossible,
       // After a restart of the whole cluster, what a datastore has stored decides how the logs go on.
       offersLog: () => options.offersLog && datastore?.storedLogs !== undefined && (this.hasLogs || this.#isFilled),
-      hasMerged: () => this.#isMerged,
+      handsOver: options.offersLog && options.canChange && datastore !== undefined,
+      hasGossip: options.hasGossip,
+      isLeaving: () => this.#isLeaving,
+      isComplete: () =>
+        this.#runningLogs?.areComplete ?? (this.#isDatastoreStarted && this.#isFilled && datastore!.isServing),
+      entered: () => this.#entered,
+      hasMerged: () => (this.hasLogs || this.#isPossible) && this.#isMerged,
       isFresh: () => this.#wasEmpty && parts.missedWrites() === 0,
       startedAt: this.#startedAt,
       storedMode: () => this.#storedMode,
-      isSettled: () => isIdle() && this.#runningLogs?.isSettled !== false,
+      isSettled: () => this.#runningLogs?.isSettled !== false,
       hasPrimaries: () => this.#runningLogs?.hasPrimaries !== false,
       update: () => this.update(),
-      enter: (mode, last, isPrepared) => this.#enter(mode, last, isPrepared),
+      enter: (transition) => this.#enter(transition),
     }, topology);
     if (datastore === undefined) return;
     datastore.onAnswers = () => this.#runningLogs?.wake();
@@ -139,6 +154,20 @@ export class Replication {
 
   get hasLogs(): boolean {
     return this.#changes.mode.phase !== Phase.None;
+  }
+  /** This node takes part in handovers; all nodes do. */
+  get handsOver(): boolean {
+    return this.#changes.handsOver;
+  }
+  get canHandOver(): boolean {
+    return this.#changes.canHandOver;
+  }
+  /** The ring that requests should use, if they don't yet, and why the change doesn't go on. */
+  get change(): { readonly ring: Topology; readonly obstacle: string | undefined } | undefined {
+    const { known: ring, handover: { obstacle }, mode } = this.#changes;
+    const isPending = mode.next !== undefined ||
+      (mode.ring.length > 0 && ringId(this.topology.nodes) !== ringId(ring.nodes));
+    return isPending ? { ring, obstacle } : undefined;
   }
   get #isPossible(): boolean {
     return this.#parts.datastore !== undefined && canShareLogs(this.#changes.known);
@@ -188,6 +217,10 @@ export class Replication {
 
   /** Connects to the other nodes. Settles when it is known if this node takes part in logs, or after `limitMs`. */
   async start(limitMs: number): Promise<void> {
+    this.#hasStarted = true;
+    this.update();
+    if (!this.#isPossible) await this.#meetOthers();
+    this.#changes.handover.hasMetOthers = true;
     this.update();
     if (!this.#options.offersLog || !this.#isPossible || this.#isDecided) return;
     const { clock } = this.#parts;
@@ -198,16 +231,43 @@ export class Replication {
       const areAllReady = live.length === known.nodes.length - 1 && live.every((node) => node?.offersLog === true) &&
         this.#peers.areAllUp;
       if (clock.now() - startedAt > limitMs * (areAllReady ? 5 : 1)) break;
-      await new Promise<void>((resolve) => void clock.after(UPDATE_MS, resolve));
+      await this.#pause(UPDATE_MS);
     }
     // From now on, clients' writes bypass them.
     if (!this.hasLogs && this.#isDatastoreStarted) this.#parts.datastore!.deleteLogs();
   }
+  /** In a single rack, this node's ranges may still be at other nodes. */
+  async #meetOthers(): Promise<void> {
+    const { clock } = this.#parts;
+    const isKnown = () => {
+      const { listed, mode, handover: { ownKeys } } = this.#changes;
+      const isCurrent = this.#peers.present.every((node) => node.mode.number <= mode.number);
+      return listed.nodes.length === 1 ||
+        (this.#peers.haveAllSpoken && isCurrent && (ownKeys.wasAsked || mode.ring.length > 0));
+    };
+    for (const end = clock.now() + MEET_MS_MAX; this.canHandOver && !isKnown() && clock.now() < end; this.update()) {
+      await this.#pause(UPDATE_MS / 10);
+    }
+  }
+  #pause(ms: number): Promise<void> {
+    return new Promise((resolve) => void this.#parts.clock.after(ms, resolve));
+  }
   get #isDecided(): boolean {
-    const { mode: { phase, ring }, known } = this.#changes;
-    return phase === Phase.Running && ringId(ring) === ringId(known.nodes);
+    const { mode: { phase, ring, next }, known } = this.#changes;
+    if (phase === Phase.None) return ring.length > 0;
+    return phase === Phase.Running && ringId(next ?? ring) === ringId(known.nodes);
+  }
+  /** Settles when a node that is leaving owns no keys any more, if other nodes are there to take them. */
+  async handOver(limitMs: number): Promise<void> {
+    const { clock } = this.#parts;
+    const isDue = () =>
+      this.#isLeaving && this.change?.ring.local.tokens.length === 0 && this.topology.local.tokens.length > 0 &&
+      this.#peers.present.length > 0;
+    if (isDue()) this.#parts.logger.notice("waiting until other nodes have the keys of this one", {});
+    for (const end = clock.now() + limitMs; isDue() && clock.now() < end;) await this.#pause(UPDATE_MS);
   }
   async close(): Promise<void> {
+    this.#isClosed = true;
     this.#changes.close();
     this.#runningLogs?.stop();
     this.#runningLogs = undefined;
@@ -241,6 +301,9 @@ export class Replication {
   /** In STANDBY, its replicas take no part in their logs. */
   set nodeState(state: NodeState) {
     const wasInService = this.#isInService;
+    const wasLeaving = this.#isLeaving;
+    this.#isLeaving = state === "LEAVING";
+    if (this.#isLeaving !== wasLeaving) this.update();
     this.#isInService = state !== "STANDBY";
     this.#isFilled = this.#isInService && state !== "WRITES_ONLY" && state !== "RESUMING";
     if (this.#isInService === wasInService) return;
@@ -250,19 +313,44 @@ export class Replication {
 
   // ---- Changes
   useTopology(topology: Topology): void {
-    this.#changes.known = topology;
-    if (!this.hasLogs) this.topology = topology;
+    this.#changes.list(topology);
+    if (!this.#hasStarted) this.#changes.handover.held.presume(describeRing(topology));
     this.update();
   }
 
   /** Connects to the nodes that have come up, and starts or ends the logs. To be called often. */
   update(): void {
+    if (this.#isClosed) return;
+    const changes = this.#changes;
     const isWanted = this.hasLogs || (this.#isPossible && this.#isOffered);
-    this.#peers.update([this.#changes.known, this.topology], isWanted);
+    this.#peers.update([changes.listed, this.topology], isWanted || changes.handsOver);
     this.#runningLogs?.usePeers(this.#peers.numbersIn(this.topology.local.datacenter));
-    if (!isWanted || this.#startDatastore()) this.#changes.decide();
+    changes.updateRings();
+    if (changes.topology !== this.topology) {
+      this.topology = changes.topology;
+      this.#parts.onChange();
+    }
+    this.#takeOverCopies();
+    if (!(isWanted || this.#expectsHandover) || this.#startDatastore()) changes.decide();
     this.#announce();
-    if (this.#runningLogs !== undefined) this.#removeKeys(this.#runningLogs);
+    if (this.#runningLogs !== undefined) this.#reportAndExpire(this.#runningLogs);
+    this.#removeStrays();
+  }
+  /** Until then, a single rack needs nothing of its datastore that logs need. */
+  get #expectsHandover(): boolean {
+    const { mode, known, handover, handsOver } = this.#changes;
+    if (!handsOver) return false;
+    const isChanging = (ring: number) => mode.ring.length > 0 && ring !== ringId(this.topology.nodes);
+    return handover.ownKeys.areCopies || isChanging(ringId(known.nodes)) ||
+      this.#peers.present.some((node) => node.mode.number > 0 || isChanging(node.ring));
+  }
+  /** No other node has the keys any more of which this one has copies. */
+  #takeOverCopies(): void {
+    const { handover: { ownKeys }, mode } = this.#changes;
+    if (!ownKeys.areCopies || this.hasLogs || !this.#isDatastoreStarted) return;
+    if (!mode.ring.some((node) => isSamePlace(node, this.topology.local))) return;
+    ownKeys.areCopies = false;
+    this.#parts.datastore!.deleteLogs();
   }
   /** Returns true when it has been started. */
   #startDatastore(): boolean {
@@ -307,33 +395,43 @@ export class Replication {
     );
   }
 
-  /** `isPrepared`: no request is in flight, and the replicas that are up have the same data. */
-  #enter(mode: Mode, last: Phase, isPrepared: boolean): void {
-    const { phase, ring } = mode;
-    const { known } = this.#changes;
-    const before = this.topology;
-    this.topology = phase === Phase.None || ringId(ring) === ringId(known.nodes) ? known : topologyOf(ring, known);
-    const isStart = isPrepared && last === Phase.None && phase === Phase.Running;
-    const source = isStart ? this.#changes.findSource() : undefined;
+  #enter({ last, before, isPrepared, source }: Transition): void {
+    const { mode, topology, handover: { ownKeys } } = this.#changes;
+    const { clock, datastore, tokenOf } = this.#parts;
+    const former = { phase: last.phase, topology: before, ids: this.ids };
     const initialKeys = source !== undefined
-      ? () => isSamePlace(source, known.local) ? { type: "only", changed: undefined } as const : NO_KEYS
+      ? () => isSamePlace(source, topology.local) ? { type: "only", changed: undefined } as const : NO_KEYS
       : isPrepared
-      ? findInitialKeys(
-        this.topology,
-        { phase: last, topology: before, ids: this.ids },
-        this.#runningLogs,
-        this.#parts.tokenOf,
-      )
+      ? findInitialKeys(topology, former, this.#runningLogs, tokenOf)
       : () => undefined;
+    this.topology = topology;
     const waiting = this.#runningLogs?.takeWaiting() ?? [];
     this.#runningLogs?.stop();
     this.#runningLogs = undefined;
     this.#announce();
-    if (last === Phase.Running) this.#strays.ringChanged(this.#parts.clock.now());
-    if (phase === Phase.None) this.#end();
+    const isOwner = topology.local.tokens.length > 0;
+    const isJoining = !isOwner && mode.next?.some((node) => isSamePlace(node, topology.local)) === true;
+    // A node that was dropped while it was away may have the only copy of its keys.
+    const hasHandedOver = isPrepared && before.local.tokens.length > 0;
+    ownKeys.areCopies = !isOwner && (ownKeys.areCopies || isJoining || hasHandedOver);
+    const isHeld = mode.phase === Phase.None && mode.ring.length > 0;
+    if (mode.phase === Phase.None) this.#strays.reset(isHeld && (isOwner || ownKeys.areCopies) ? 0 : Infinity);
+    else if (last.phase === Phase.Running) this.#strays.ringChanged(clock.now());
+    // Logs of a handover that a restart has ended can have the same ids.
+    if (last.next !== undefined || (mode.next !== undefined && isPrepared)) datastore!.deleteLogs();
+    if (mode.phase === Phase.None) this.#end();
     else this.#startLogs(mode, initialKeys);
+    if (isJoining) markAsJoining(datastore!);
+    reportMode(mode, last, before, topology, this.#parts.logger);
+    this.#noteEntered(mode.number, isHeld);
     this.#parts.onChange();
     this.#moved.move(waiting);
+  }
+  /** A server may still be running writes of the logs. Requests without logs use other connections. */
+  async #noteEntered(number: number, mustWait: boolean): Promise<void> {
+    if (mustWait) await this.#parts.datastore!.scanKeys(undefined, 1);
+    this.#entered = Math.max(this.#entered, number);
+    if (mustWait) this.update();
   }
   #startLogs(mode: Mode, initialKeys: (replicaSet: ReplicaSet) => InitialKeys | undefined): void {
     const isMerging = mode.phase === Phase.Merging;
@@ -341,23 +439,19 @@ export class Replication {
     this.ids = logs.map(({ id }) => id);
     this.#parts.datastore!.deleteLogs(new Set(this.ids));
     const peers = this.#peers.numbersIn(this.topology.local.datacenter);
-    const replicas = logs.flatMap((log) => log.replicas);
-    const runningLogs = this.#runningLogs = this.#createRunningLogs(
-      !isMerging && new Set(replicas).size === replicas.length,
-    );
+    const replicas = logs.flatMap(membersOf);
+    const isWhole = mode.next === undefined ? new Set(replicas).size === replicas.length : logs.length === 1;
+    const runningLogs = this.#runningLogs = this.#createRunningLogs(!isMerging && isWhole);
     const { replicaSets } = this.topology.replicaSets;
     const keys = new Map(replicaSets.map((replicaSet, i) => [this.ids[i]!, initialKeys(replicaSet)]));
     runningLogs.start(this.#self, peers, logs, keys);
     for (const peer of this.#peers.refusing) runningLogs.closed(peer);
     if (isMerging) this.#merge(runningLogs, new Map(logs.map(({ id, replicas }) => [id, replicas[0]!])));
-    const next = isMerging ? "merging the keys of this node first" : "writes go through the primary of their key";
-    this.#parts.logger.notice("replicas share a log: {next}", { next });
   }
   #end(): void {
     this.#hasMerged = false;
     this.ids = [];
     this.#parts.datastore?.deleteLogs();
-    this.#parts.logger.notice("replicas share no log any more: each of them gets every write", {});
   }
   #createRunningLogs(isWhole: boolean): RunningLogs {
     const { clock, random, datastore, protocol } = this.#parts;
@@ -432,12 +526,19 @@ export class Replication {
     });
   }
 
-  #removeKeys(runningLogs: RunningLogs): void {
-    const { clock, datastore } = this.#parts;
+  #reportAndExpire(runningLogs: RunningLogs): void {
     this.#reports.share(runningLogs, this.ids, this.#peers.numbers);
     this.#logRemovedKeys(runningLogs);
-    const hasKey = (key: Uint8Array) => runningLogs.coordinatorOf(this.#logOf(key))?.replica !== undefined;
-    this.#strays.update(clock.now(), () => this.report()!, datastore!, hasKey);
+  }
+  #removeStrays(): void {
+    const { clock, datastore, tokenOf } = this.#parts;
+    if (!this.#strays.areDue(clock.now())) return;
+    if (this.hasLogs ? !haveAllKeys(this.report()!) : !this.#changes.haveAllEntered) return;
+    this.#strays.remove(datastore!, (key) => {
+      const { nearest, learners } = this.topology.replicaSetOf(tokenOf(key));
+      return nearest.includes(0) || learners?.includes(0) === true;
+    });
+    if (!this.hasLogs) datastore!.deleteLogs();
   }
   #logRemovedKeys(runningLogs: RunningLogs): void {
     const logOf = ({ key }: KeyName) => this.#logOf(encodeLatin1(key));

@@ -13,6 +13,9 @@ import type { ModeParts } from "./cluster/mode_changes.ts";
 export interface ReplicationOptions {
   /** `replication: ordered`. */
   readonly offersLog: boolean;
+  /** Nodes can join and leave. The workers of a machine can't. */
+  readonly canChange: boolean;
+  readonly hasGossip: boolean;
   readonly timings: LogTimings;
   readonly sizes: LogSizes;
   /** Memory for clients' requests that wait for their primary, bytes. */
@@ -21,7 +24,7 @@ export interface ReplicationOptions {
 
 export interface ReplicationParts
   extends
-    Pick<LogPeersParts, "isUp" | "isReady" | "connect" | "onHandshake">,
+    Pick<LogPeersParts, "isUp" | "isReady" | "lacksHandover" | "connect" | "onHandshake">,
     Pick<ModeParts, "pauseClients" | "repair"> {
   readonly clock: Clock;
   readonly tick: Tick;

@@ -26,6 +26,7 @@ import {
   type LogNode,
   type LogReplicaSet,
   type LogTimings,
+  membersOf,
 } from "./log_node.ts";
 import { LogReplica } from "./replica/log_replica.ts";
 import { LogRules } from "./log_rules.ts";
@@ -145,7 +146,7 @@ export class RunningLogs implements LogNode, Flushable {
     for (const replicaSet of replicaSets) {
       const coordinator = new LogCoordinator(this, replicaSet);
       this.#replicaSets.set(replicaSet.id, coordinator);
-      if (!replicaSet.replicas.includes(self)) continue;
+      if (!membersOf(replicaSet).includes(self)) continue;
       const datastore = this.#options.datastoreOf(replicaSet);
       coordinator.replica = new LogReplica(this, replicaSet, datastore, this.#memory, coordinator);
       this.#replicas.push(coordinator.replica);
@@ -163,7 +164,7 @@ export class RunningLogs implements LogNode, Flushable {
   get isSettled(): boolean {
     return this.isDatastoreDown || this.#replicas.every((replica) => {
       const { isPrimary, role: { joinedEpoch }, primary, replicaSet, datacenters, log } = replica;
-      if (!isPrimary) return joinedEpoch >= 0;
+      if (!isPrimary) return joinedEpoch >= 0 || replica.isLearner;
       const isKnown = replicaSet.remote.length === 0 || datacenters.streams.haveAll(log.version.ids);
       return primary.followers.replicated === log.end && isKnown;
     });
@@ -176,6 +177,12 @@ export class RunningLogs implements LogNode, Flushable {
     const replica = this.#replicaSets.get(replicaSet)?.replica;
     return replica !== undefined && !this.isDatastoreDown && !replica.log.isCopying &&
       (replica.isPrimary || (replica.role.joinedEpoch >= 0 && replica.log.canVote));
+  }
+  /** All replicas of this node are complete, and so are the learners that follow it. */
+  get areComplete(): boolean {
+    return this.#replicas.every(({ replicaSet: { id, learners = [] }, isPrimary, primary: { followers } }) =>
+      this.isComplete(id) && (!isPrimary || learners.every((peer) => followers.isComplete(peer) && !this.isDown(peer)))
+    );
   }
   /** The names of the keys that changed since the log of the replica set began; undefined if they aren't known. */
   changedKeys(replicaSet: number): ReadonlySet<string> | undefined {

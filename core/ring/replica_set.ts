@@ -80,6 +80,8 @@ export interface ReplicaSet {
   readonly remote: readonly (readonly number[])[];
   /** All of them, nearest first. */
   readonly nearest: readonly number[];
+  /** Only while keys move: the nodes that get a copy of them, and will own them in the next ring. */
+  readonly learners?: readonly number[];
 }
 
 /** What the table needs of a rack of the topology. */
@@ -96,9 +98,12 @@ export class ReplicaSetTable {
   readonly #ends: Uint32Array;
   readonly #replicaSetOf: Int32Array;
 
-  /** Racks are in order of nearness. Those without a token own nothing, and are left out. */
-  constructor(localRacks: readonly Rack[], remoteRacks: readonly (readonly Rack[])[]) {
-    const racks = [...localRacks, ...remoteRacks.flat()];
+  /**
+   * Racks are in order of nearness. Those without a token own nothing, and are left out. `nextRacks`: those of the ring
+   * to which keys move. They cut the ranges further.
+   */
+  constructor(localRacks: readonly Rack[], remoteRacks: readonly (readonly Rack[])[], nextRacks: readonly Rack[] = []) {
+    const racks = [...localRacks, ...remoteRacks.flat(), ...nextRacks];
     const ends = [...new Set(racks.flatMap((rack) => [...rack.ring.tokens]))].sort((a, b) => a - b);
     const ids = new Map<string, number>();
     const replicaSets: ReplicaSet[] = [];
@@ -109,11 +114,13 @@ export class ReplicaSetTable {
     this.#replicaSetOf = Int32Array.from(ends.length > 0 ? ends : [0], (end) => {
       const local = ownersAt(localRacks, end);
       const remote = remoteRacks.map((some) => ownersAt(some, end)).filter((owners) => owners.length > 0);
-      const name = [local, ...remote].join("/");
+      const nearest = [...local, ...remote.flat()];
+      const learners = ownersAt(nextRacks, end).filter((node) => !nearest.includes(node));
+      const name = [local, ...remote, learners].join("/");
       const known = ids.get(name);
       if (known !== undefined) return known;
       const id = replicaSets.length;
-      replicaSets.push({ id, local, remote, nearest: [...local, ...remote.flat()] });
+      replicaSets.push({ id, local, remote, nearest, ...learners.length > 0 ? { learners } : {} });
       ids.set(name, id);
       return id;
     });

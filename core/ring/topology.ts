@@ -31,12 +31,14 @@ export interface NodeDescription {
   readonly datacenter: string;
   /** From 0 to 2^32 - 1. */
   readonly tokens: readonly number[];
+  /** The tokens of its configuration, while it owns other ones or none: it is joining, or has left. */
+  readonly claimed?: readonly number[] | undefined;
   /** Its number among the workers of its machine, from 1; undefined if that has only one. */
   readonly worker?: number | undefined;
 }
 
 /** What tells a node from all others, whatever its address. */
-export type Place = Pick<NodeDescription, "datacenter" | "rack" | "tokens">;
+export type Place = Pick<NodeDescription, "datacenter" | "rack" | "tokens" | "claimed">;
 
 export interface TopologyNode extends NodeDescription {
   readonly index: number;
@@ -67,7 +69,13 @@ export class Topology {
   readonly remoteRacks: readonly (readonly Rack[])[];
   readonly replicaSets: ReplicaSetTable;
 
-  constructor(version: number, nodes: readonly TopologyNode[], datacenters: readonly Datacenter[]) {
+  /** `nextRacks`: those of the ring to which keys move. */
+  constructor(
+    version: number,
+    nodes: readonly TopologyNode[],
+    datacenters: readonly Datacenter[],
+    nextRacks: readonly Pick<Rack, "ring">[] = [],
+  ) {
     this.version = version;
     this.nodes = nodes;
     this.local = nodes[0]!;
@@ -76,7 +84,7 @@ export class Topology {
     const own = here!.racks.findIndex(({ name }) => name === this.local.rack);
     this.localRacks = startingAt(here!.racks, own);
     this.remoteRacks = others.map(({ racks }) => startingAt(racks, own % racks.length));
-    this.replicaSets = new ReplicaSetTable(this.localRacks, this.remoteRacks);
+    this.replicaSets = new ReplicaSetTable(this.localRacks, this.remoteRacks, nextRacks);
   }
 
   /** Returns the owners of keys with this token. */
@@ -87,7 +95,7 @@ export class Topology {
 
 /**
  * Builds a topology. `seeds` can contain this node, and duplicates: nodes with the same datacenter, rack and tokens are
- * one node.
+ * one node. `next`: the nodes of the ring to which keys move; each is `self` or one of `seeds`.
  *
  * ```ts
  * import { assertEquals } from "@std/assert";
@@ -105,7 +113,12 @@ export class Topology {
  * assertEquals(topology.nodes.map(({ host }) => host), ["10.0.0.1", "10.0.0.2"]);
  * ```
  */
-export function buildTopology(version: number, self: NodeDescription, seeds: readonly NodeDescription[]): Topology {
+export function buildTopology(
+  version: number,
+  self: NodeDescription,
+  seeds: readonly NodeDescription[],
+  next: readonly Place[] = [],
+): Topology {
   const nodes: TopologyNode[] = [{ ...self, index: 0 }];
   for (const seed of seeds) {
     if (!nodes.some((node) => isSamePlace(node, seed))) nodes.push({ ...seed, index: nodes.length });
@@ -117,7 +130,10 @@ export function buildTopology(version: number, self: NodeDescription, seeds: rea
     const racks = [...new Set(members.map((node) => node.rack))].sort();
     return { name, racks: racks.map((rack) => buildRack(name, rack, members.filter((node) => node.rack === rack))) };
   });
-  return new Topology(version, nodes, datacenters);
+  const owners = next.map((place) => ({ ...nodes.find((node) => isSamePlace(node, place))!, tokens: place.tokens }));
+  const nextRacks = [...Map.groupBy(owners, ({ datacenter, rack }) => `${datacenter}/${rack}`).values()]
+    .map((members) => buildRack(members[0]!.datacenter, members[0]!.rack, members));
+  return new Topology(version, nodes, datacenters, nextRacks);
 }
 
 /** The circle of racks, from this index on. */
@@ -138,5 +154,11 @@ export function isContact({ tokens }: NodeDescription): boolean {
 /** Returns whether both are the same node, whatever their addresses: datacenter, rack and tokens are equal. */
 export function isSamePlace(a: Place, b: Place): boolean {
   if (a.datacenter !== b.datacenter || a.rack !== b.rack) return false;
-  return a.tokens.length === b.tokens.length && a.tokens.every((token) => b.tokens.includes(token));
+  const [ofA, ofB] = [a.claimed ?? a.tokens, b.claimed ?? b.tokens];
+  return ofA.length === ofB.length && ofA.every((token) => ofB.includes(token));
+}
+
+/** Returns whether both have a token of the same rack: they are the same node, perhaps restarted with further tokens. */
+export function sharesToken(a: Place, b: Place): boolean {
+  return a.datacenter === b.datacenter && a.rack === b.rack && a.tokens.some((token) => b.tokens.includes(token));
 }

@@ -13,7 +13,7 @@ import {
 } from "../net/upstream_options.ts";
 import { UpstreamPool } from "../net/upstream_pool.ts";
 import type { Credentials, DatastoreQuery, Protocol } from "../protocol.ts";
-import { Failure, type Reply, type ReplySink } from "../reply.ts";
+import { Failure, Reply, type ReplySink } from "../reply.ts";
 import type { Request } from "../request.ts";
 import { HopStats } from "../stats/hop_stats.ts";
 import { DatastoreStats } from "../stats/upstream_stats.ts";
@@ -29,6 +29,8 @@ export interface ServerHost extends UpstreamPoolOptions {
   heardAt(): number;
   /** The server works on a command of another connection that can take long. */
   worksElsewhere(): boolean;
+  /** Sends a request over a connection for clients. Returns the reply, copied; undefined after a failure. */
+  ask(request: Request): Promise<Reply | undefined>;
 }
 export interface ServerReplicas extends LogDatastore {
   readonly isStarted: boolean;
@@ -126,7 +128,18 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
     const { stats, hop } = this;
     this.#scripts = replication?.scripts;
     const others = { heardAt: () => this.lastByteAt, worksElsewhere: () => this.#slowRequests > 0 };
-    this.logDatastore = replication?.open({ ...options, ...others, stats, hop });
+    this.logDatastore = replication?.open({ ...options, ...others, stats, hop, ask: (request) => this.#ask(request) });
+  }
+  #ask(request: Request): Promise<Reply | undefined> {
+    return new Promise((resolve) =>
+      this.send(request, {
+        onReply(_, { bytes, start, end, kind }) {
+          resolve(new Reply().set(bytes.slice(start, end), 0, end - start, kind));
+          return true;
+        },
+        onFailure: () => resolve(undefined),
+      }, 0)
+    );
   }
 
   get neededEvents(): string {

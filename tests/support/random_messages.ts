@@ -61,9 +61,18 @@ export class RandomMessages {
       hasRepaired: this.flag(),
       hasOutsider: this.flag(),
       ring: this.integer(),
-      mode: { number: this.integer(), phase: Phase.Running, ring },
+      mode: { number: this.integer(), phase: Phase.Running, ring, ...this.flag() ? { next: ring } : {} },
       ready: this.integer(),
       isFresh: this.optional(() => this.flag()),
+      handover: this.optional(() => ({
+        isLeaving: this.flag(),
+        hasOwnKeys: this.optional(() => this.flag()),
+        isComplete: this.flag(),
+        isInterrupted: this.flag(),
+        proposed: this.integer(),
+        idle: this.integer(),
+        entered: this.integer(),
+      })),
     };
   }
   nodeMessage(): NodeMessage {

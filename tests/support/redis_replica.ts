@@ -53,6 +53,7 @@ export class TestRedisReplica implements AsyncDisposable {
       stats: new DatastoreStats(protocol.commands.length),
       hop: new HopStats(),
       heardAt: () => -Infinity,
+      ask: () => Promise.resolve(undefined),
       worksElsewhere: () => false,
     }, {
       transport: new DenoTransport(),

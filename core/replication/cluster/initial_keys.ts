@@ -22,8 +22,8 @@ export function findInitialKeys(
   runningLogs: RunningLogs | undefined,
   tokenOf: (key: Uint8Array) => number,
 ): (replicaSet: ReplicaSet) => InitialKeys | undefined {
-  const isComplete = ({ id, local }: ReplicaSet) =>
-    local.includes(topology.local.index) && runningLogs?.isComplete(ids[id]!) !== false;
+  const isComplete = ({ id, local, learners = [] }: ReplicaSet) =>
+    [...local, ...learners].includes(topology.local.index) && runningLogs?.isComplete(ids[id]!) !== false;
   const { all: kept, some } = keptReplicaSets(now, topology, isComplete);
   if (phase !== Phase.Merging) {
     const former = new Set(topology.replicaSets.replicaSets.filter(isComplete));

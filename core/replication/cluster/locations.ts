@@ -8,11 +8,20 @@ export function locationOf({ datacenter, rack, tokens }: Place): string {
   return String.fromCharCode(...encode(`${datacenter}/${rack}/`)) + ordered.join(",");
 }
 
+/** The location by which a node names itself, whatever it owns at the moment. */
+export function identityOf(place: Place): string {
+  return locationOf({ ...place, tokens: place.claimed ?? place.tokens });
+}
+
 /** 48 bits of FNV-1a, never 0. */
 export function hash48(text: string): number {
-  let hash = 0xcbf29ce484222325n;
+  // The 64 bits in two halves: rings are hashed several times per second. The prime is 2 ** 40 + 0x1b3.
+  let [high, low] = [0xcbf29ce4, 0x84222325];
   for (let i = 0; i < text.length; i++) {
-    hash = ((hash ^ BigInt(text.charCodeAt(i))) * 0x100000001b3n) & 0xffffffffffffffffn;
+    low = (low ^ text.charCodeAt(i)) >>> 0;
+    const product = low * 0x1b3;
+    high = (Math.imul(high, 0x1b3) + (low << 8) + Math.floor(product / 2 ** 32)) >>> 0;
+    low = product >>> 0;
   }
-  return Number(hash >> 16n) || 1;
+  return high * 2 ** 16 + (low >>> 16) || 1;
 }

@@ -8,8 +8,27 @@
  *
  * Each change has a number. A node that was away follows the others: the highest number counts.
  */
-import { added, choice, type Codec, flag, integer, list, struct, text } from "../../lib/binary_codec.ts";
-import { buildTopology, isSamePlace, type NodeDescription, type Place, type Topology } from "../../ring/topology.ts";
+import {
+  added,
+  choice,
+  type Codec,
+  converted,
+  flag,
+  integer,
+  list,
+  optional,
+  struct,
+  text,
+} from "../../lib/binary_codec.ts";
+import {
+  buildTopology,
+  isSamePlace,
+  type NodeDescription,
+  type Place,
+  sharesToken,
+  type Topology,
+  type TopologyNode,
+} from "../../ring/topology.ts";
 import { hash48, locationOf } from "./locations.ts";
 
 export const Phase = {
@@ -22,14 +41,35 @@ export const Phase = {
 } as const;
 export type Phase = typeof Phase[keyof typeof Phase];
 
-type RingNode = Omit<NodeDescription, "name" | "worker">;
+export type RingNode = Omit<NodeDescription, "name" | "worker" | "claimed">;
 
 export interface Mode {
   /** Counts the changes. 0: there never was a log. */
   readonly number: number;
   readonly phase: Phase;
-  /** The ring that the logs use. Nodes that know another one use it, too. Empty without logs. */
+  /**
+   * The ring that requests use. Nodes that know another one use it, too. Without logs it is empty, unless it is a single
+   * rack (held_ring.ts).
+   */
   readonly ring: readonly RingNode[];
+  /** The ring to which keys are moving (handover.ts). */
+  readonly next?: readonly RingNode[];
+}
+
+/** What a node says that takes part in handovers. */
+export interface HandoverState {
+  readonly isLeaving: boolean;
+  /** See own_keys.ts. Undefined if that is unknown, or of no interest. */
+  readonly hasOwnKeys: boolean | undefined;
+  /** Its datastore serves, and has all keys of its replicas. So have the learners that follow it. */
+  readonly isComplete: boolean;
+  /** It has the only copy of keys that are moving, and was away: its clients' writes may have bypassed the log. */
+  readonly isInterrupted: boolean;
+  /** `changeId` of what it wants, and of that for which its clients have paused; 0 for nothing. */
+  readonly proposed: number;
+  readonly idle: number;
+  /** The number of the last mode in which its datastore has done all writes of the one before. */
+  readonly entered: number;
 }
 
 /** What each node tells all others, on each new connection and when it changes. */
@@ -52,22 +92,45 @@ export interface Announcement {
    * known, and in earlier versions.
    */
   readonly isFresh: boolean | undefined;
+  /** Undefined if it takes no part in handovers, as in earlier versions. */
+  readonly handover: HandoverState | undefined;
 }
 
-export const announcement: Codec<Announcement> = struct<Announcement>({
+const ringCodec = list(
+  struct<RingNode>({ host: text, port: integer, rack: text, datacenter: text, tokens: list(integer) }),
+);
+
+/** `Mode.next` is behind the fields of earlier versions. */
+interface WrittenAnnouncement extends Omit<Announcement, "mode"> {
+  readonly mode: Omit<Mode, "next">;
+  readonly next: Mode["next"];
+}
+const written = struct<WrittenAnnouncement>({
   offersLog: flag,
   hasMerged: flag,
   hasRepaired: flag,
   hasOutsider: flag,
   ring: integer,
-  mode: struct<Mode>({
-    number: integer,
-    phase: choice<Phase>(Phase.Running),
-    ring: list(struct<RingNode>({ host: text, port: integer, rack: text, datacenter: text, tokens: list(integer) })),
-  }),
+  mode: struct<Omit<Mode, "next">>({ number: integer, phase: choice<Phase>(Phase.Running), ring: ringCodec }),
   ready: integer,
   isFresh: added(flag),
+  next: added(ringCodec),
+  handover: added(struct<HandoverState>({
+    isLeaving: flag,
+    hasOwnKeys: optional(flag),
+    isComplete: flag,
+    isInterrupted: flag,
+    proposed: integer,
+    idle: integer,
+    entered: integer,
+  })),
 });
+
+export const announcement: Codec<Announcement> = converted<Announcement, WrittenAnnouncement>(
+  written,
+  (value) => ({ ...value, next: value.mode.next }),
+  ({ next, ...value }) => next === undefined ? value : { ...value, mode: { ...value.mode, next } },
+);
 
 /**
  * An id that is equal on all nodes that know the same ring. Addresses don't count: a node that has moved keeps its
@@ -77,8 +140,8 @@ export function ringId(nodes: readonly Place[]): number {
   return hash48(nodes.filter(({ tokens }) => tokens.length > 0).map(locationOf).sort().join(";"));
 }
 /** The id of the change to this mode. */
-export function changeId({ number, phase, ring }: Mode): number {
-  return hash48(`${number} ${phase} ${ringId(ring)}`);
+export function changeId({ number, phase, ring, next }: Mode): number {
+  return hash48(`${number} ${phase} ${ringId(ring)}${next === undefined ? "" : ` ${ringId(next)}`}`);
 }
 
 /**
@@ -129,12 +192,35 @@ function isBefore(a: KeySource, b: KeySource): boolean {
 export function describeRing({ nodes }: Topology): readonly RingNode[] {
   return nodes.filter(({ tokens }) => tokens.length > 0);
 }
-/** The ring of other nodes as this node sees it. Without a place in it, this node owns no token. */
-export function topologyOf(ring: readonly RingNode[], known: Topology): Topology {
-  const { version, local } = known;
-  const isMember = ring.some((node) => isSamePlace(node, local));
+/**
+ * The ring of a mode as this node sees it. Without a place in it, this node owns no token, and so do those that will
+ * get one. `known`: the ring of the seeds. `self`: this node, with the tokens of its configuration.
+ */
+export function topologyOf(
+  { phase, ring, next }: Omit<Mode, "number">,
+  known: Topology,
+  self: NodeDescription,
+): Topology {
+  const coming = next ?? (phase === Phase.None ? describeRing(known) : []);
+  const owners = ring.map((node) => {
+    const restarted = coming.find((other) => sharesToken(node, other) && !isSamePlace(node, other));
+    const isRestarted = restarted !== undefined && !ring.some((other) => isSamePlace(other, restarted));
+    return isRestarted ? { ...restarted, tokens: node.tokens, claimed: restarted.tokens } : node;
+  });
+  const joining = [...coming, self].map((node) => ({ ...node, tokens: [], claimed: node.tokens }));
   // This node may know other addresses for the same places.
-  const others = ring.filter((node) => !isSamePlace(node, local))
-    .map((node) => known.nodes.find((other) => isSamePlace(other, node)) ?? { ...node, name: node.host });
-  return buildTopology(version, isMember ? local : { ...local, tokens: [] }, others);
+  const nodes = [...owners, ...joining].map((node: RingNode & Place) => {
+    const { tokens, claimed } = node;
+    const described = [self, ...known.nodes].find((other) => isSamePlace(other, node)) ?? { ...node, name: node.host };
+    return { ...described, tokens, claimed };
+  });
+  return buildTopology(known.version, nodes.find((node) => isSamePlace(node, self))!, nodes, next);
+}
+
+/** The ring without the nodes that leave. If all do, it stays as it is. */
+export function withoutLeaving(listed: Topology, isLeaving: (node: TopologyNode) => boolean): Topology {
+  const staying = listed.nodes.filter((node) => !isLeaving(node));
+  if (staying.length === listed.nodes.length || staying.every(({ tokens }) => tokens.length === 0)) return listed;
+  const { version, local } = listed;
+  return buildTopology(version, isLeaving(local) ? { ...local, tokens: [], claimed: local.tokens } : local, staying);
 }

@@ -1,11 +1,11 @@
 /** The connections of the logs to all other nodes, and what each of these has announced. */
 import type { Replica } from "../../replica.ts";
-import { isSamePlace, type Topology, type TopologyNode } from "../../ring/topology.ts";
+import { isSamePlace, type Place, type Topology, type TopologyNode } from "../../ring/topology.ts";
 import { formatAddress } from "../../system/transport.ts";
 import type { RunningLogs } from "../running_logs.ts";
 import type { LogHandshake, LogLinks, PeerLink, PeerObserver } from "../messages/log_links.ts";
 import type { Announcement } from "./log_mode.ts";
-import { locationOf } from "./locations.ts";
+import { identityOf, locationOf } from "./locations.ts";
 import type { LogReports } from "./log_reports.ts";
 
 /** A connection to another node (net/log_link.ts). */
@@ -29,6 +29,8 @@ export interface LogPeersParts {
   isUp(node: TopologyNode): boolean;
   /** It is up, and not one of C Dynomite. */
   isReady(node: TopologyNode): boolean;
+  /** Its reports show that it takes no part in handovers. */
+  lacksHandover(node: TopologyNode): boolean;
   connect(address: LogHandshake["address"], owner: LinkOwner): StartedLink;
   /** The node has connected to this one, so requests should reach it, too. */
   onHandshake(address: LogHandshake["address"]): void;
@@ -70,7 +72,7 @@ export class LogPeers {
     this.#parts = parts;
   }
 
-  readonly numberOf = (node: Parameters<typeof locationOf>[0]): number => this.#parts.links.numberOf(locationOf(node));
+  readonly numberOf = (node: Place): number => this.#parts.links.numberOf(identityOf(node));
 
   /** Names a peer in errors. */
   readonly describe = (peer: number): Pick<Replica, "name" | "rack"> => {
@@ -88,6 +90,10 @@ export class LogPeers {
       nodes.push(
         ...others.filter((node) => !nodes.some((other) => isSamePlace(node, other)) && !isSamePlace(node, self!)),
       );
+    }
+    // One that has just left still has to hear of it.
+    for (const node of this.#nodes) {
+      if (!nodes.some((other) => isSamePlace(node, other))) this.#guests.set(this.numberOf(node), node);
     }
     this.#nodes = nodes;
     const numbers = new Set(isWanted ? nodes.map(this.numberOf) : []);
@@ -201,6 +207,36 @@ export class LogPeers {
   /** What the node said last, also if it is down now. */
   announcementOf(node: TopologyNode): Announcement | undefined {
     return this.#announcements.get(this.numberOf(node));
+  }
+  /** What the node has said, if it is up and connected. */
+  presentAnnouncementOf(place: Place): Announcement | undefined {
+    const node = this.#nodes.find((node) => isSamePlace(node, place));
+    const isPresent = node !== undefined && this.#parts.isUp(node) && this.startOf(node) !== undefined;
+    return isPresent ? this.announcementOf(node) : undefined;
+  }
+  /** What all nodes have said that are up and connected, also those outside the ring. */
+  get present(): readonly Announcement[] {
+    const guests = [...this.#guests.keys()].map((number) => this.#announcements.get(number));
+    return [...this.#nodes.map((node) => this.presentAnnouncementOf(node)), ...guests].filter((node) => !!node);
+  }
+  get hasGuests(): boolean {
+    return this.#guests.size > 0;
+  }
+  /** No node is known to take no part in handovers. */
+  get allHandOver(): boolean {
+    const { isUp, isReady, lacksHandover } = this.#parts;
+    return this.#nodes.every((node) => {
+      if (this.startOf(node) !== undefined) return this.announcementOf(node)?.handover !== undefined;
+      // A node counts as one of C Dynomite until it has answered.
+      return !lacksHandover(node) && !(isUp(node) && !isReady(node) && this.#isOutsider(node));
+    });
+  }
+  /** The nodes that are up have said which ring they use, or whether they have keys. */
+  get haveAllSpoken(): boolean {
+    return this.#nodes.filter((node) => this.#parts.isReady(node)).every((node) => {
+      const said = this.presentAnnouncementOf(node);
+      return said !== undefined && (said.mode.ring.length > 0 || said.handover?.hasOwnKeys !== undefined);
+    });
   }
   /** When the process of the node started, wall ms; undefined if it isn't connected. */
   startOf(node: TopologyNode): number | undefined {

@@ -3,7 +3,7 @@ import type { ReplicaSet } from "../../ring/replica_set.ts";
 import type { Topology, TopologyNode } from "../../ring/topology.ts";
 import type { LogReplicaSet } from "../log_node.ts";
 import { RACKS_MAX } from "../log_rules.ts";
-import { hash48, locationOf } from "./locations.ts";
+import { hash48, identityOf, locationOf } from "./locations.ts";
 
 /** Every key has several copies, and one of them in each datacenter. */
 export function canShareLogs({ datacenters }: Topology): boolean {
@@ -20,15 +20,16 @@ const START_COUNT = 2 ** 16;
  * `onlyPreferred`: each datacenter has only its preferred replica.
  */
 export function logReplicaSetOf(
-  { nearest }: ReplicaSet,
+  { nearest, learners: next = [] }: ReplicaSet,
   { nodes, local }: Topology,
   numberOf: (node: TopologyNode) => number,
   start: number,
   onlyPreferred = false,
 ): LogReplicaSet {
-  const owners = nearest.map((node) => nodes[node]!)
-    .sort((a, b) => compare(a.datacenter, b.datacenter) || compare(a.rack, b.rack));
-  const hash = Math.floor(hash48(owners.map(locationOf).join(";")) / START_COUNT);
+  const [owners, learners] = [nearest, next].map((some) =>
+    some.map((node) => nodes[node]!).sort((a, b) => compare(a.datacenter, b.datacenter) || compare(a.rack, b.rack))
+  ) as [TopologyNode[], TopologyNode[]];
+  const hash = Math.floor(hash48([...owners.map(locationOf), ...learners.map(identityOf)].join(";")) / START_COUNT);
   const datacenters = [...new Set(owners.map(({ datacenter }) => datacenter))].map((name) => {
     const replicas = owners.filter(({ datacenter }) => datacenter === name);
     // The first replica is the preferred primary: another one for each replica set.
@@ -40,7 +41,9 @@ export function logReplicaSetOf(
   const remote = datacenters.flatMap(({ peers }, index) => peers.map((peer) => ({ peer, datacenter: index })))
     .filter((replica) => replica.datacenter !== datacenter);
   const id = hash * START_COUNT + start % START_COUNT;
-  return { id, replicas: datacenters[datacenter]!.peers, datacenter, remote };
+  const here = learners.filter(({ datacenter }) => datacenter === local.datacenter).map(numberOf);
+  const replicas = datacenters[datacenter]?.peers ?? [];
+  return { id, replicas, datacenter, remote, ...here.length > 0 ? { learners: here } : {} };
 }
 
 /** The number of the mode that a log began with. */

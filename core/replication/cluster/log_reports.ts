@@ -2,7 +2,10 @@
 import type { EntryId } from "../../effects/effect.ts";
 import type { Logger } from "../../system/logger.ts";
 import type { LogReport, ReplicaSetReport } from "../../node_view.ts";
-import type { Topology, TopologyNode } from "../../ring/topology.ts";
+import { isSamePlace, type Topology, type TopologyNode } from "../../ring/topology.ts";
+import { addressOf } from "../../system/transport.ts";
+import { type Mode, Phase, ringId } from "./log_mode.ts";
+import { membersOf } from "../log_node.ts";
 import type { RunningLogs } from "../running_logs.ts";
 import type { CopyReports } from "./copy_reports.ts";
 import type { Progress, ReplicaSetProgress } from "../messages/messages.ts";
@@ -44,7 +47,7 @@ export class LogReports {
     if (runningLogs.now - this.#sentAt < INTERVAL) return;
     this.#sentAt = runningLogs.now;
     const replicaSets = this.#led(runningLogs, ids);
-    this.copies.update(replicaSets, (id) => runningLogs.coordinatorOf(id)!.replicaSet.replicas, runningLogs.now);
+    this.copies.update(replicaSets, (id) => membersOf(runningLogs.coordinatorOf(id)!.replicaSet), runningLogs.now);
     const led = ids.filter((id) => runningLogs.coordinatorOf(id)?.replica?.isPrimary);
     const isKnown = led.join() === this.#sentLed;
     // After the last of them, an empty list says that there are none.
@@ -85,8 +88,8 @@ export class LogReports {
         ...replicas.map(({ isPrimary, datacenters }) => isPrimary ? datacenters.streams.lagMs : 0),
       ),
       replicaSets: ids.flatMap((id, replicaSet) => {
-        const { replicas, remote } = runningLogs.coordinatorOf(id)!.replicaSet;
-        const datacenters = Map.groupBy(remote, ({ datacenter }) => datacenter);
+        const log = runningLogs.coordinatorOf(id)!.replicaSet;
+        const datacenters = Map.groupBy(log.remote, ({ datacenter }) => datacenter);
         const report = (peers: readonly number[], primary: number | undefined): ReplicaSetReport => {
           const known = primary === runningLogs.self ? own : this.#received.get(primary ?? -1)?.replicaSets;
           const progress = known?.find((progress) => progress.replicaSet === id);
@@ -102,11 +105,41 @@ export class LogReports {
         };
         const others = [...datacenters.values()].map((replicas) => replicas.map(({ peer }) => peer));
         return [
-          report(replicas, runningLogs.primaryOf(id)),
+          report(membersOf(log), runningLogs.primaryOf(id)),
           ...others.map((peers) => report(peers, peers.find((peer) => this.#received.get(peer)?.led.has(id)))),
         ];
       }),
     };
+  }
+}
+
+/** Logs what a change of the mode means. `before`, `now`: the rings of both modes. */
+export function reportMode(mode: Mode, last: Mode, before: Topology, now: Topology, logger: Logger): void {
+  if (mode.next !== undefined) {
+    const learners = new Set(now.replicaSets.replicaSets.flatMap(({ learners = [] }) => learners));
+    const nodes = [...learners].map((node) => addressOf(now.nodes[node]!)).sort().join(", ") || "their replicas";
+    return logger.notice("moving keys to {nodes}; their current owners serve them meanwhile", { nodes });
+  }
+  const hasMoved = last.next !== undefined && ringId(last.next) === ringId(mode.ring);
+  const isHeld = mode.phase === Phase.None && mode.ring.length > 0;
+  const lost = before.nodes.filter((node) =>
+    node.tokens.length > 0 && !now.nodes.some((other) => isSamePlace(node, other))
+  );
+  const hadOneCopy = before.replicaSets.replicaSets.every(({ nearest }) => nearest.length === 1);
+  if (hasMoved) logger.notice("the keys have moved; requests use the new ring", {});
+  else if (isHeld && hadOneCopy && lost.length > 0 && mode.number === last.number + 1 && last.ring.length > 0) {
+    logger.error("the keys of {nodes} are lost: it was down when it left the ring", {
+      nodes: lost.map(addressOf).join(", "),
+    });
+  } else if (last.next !== undefined) {
+    logger.notice("the move of keys was interrupted; they stay with their owners", {});
+  } else if (isHeld) logger.notice("the cluster is a single rack: each key has one copy", {});
+  else if (mode.phase === Phase.None) {
+    logger.notice("replicas share no log any more: each of them gets every write", {});
+  } else {
+    const isMerging = mode.phase === Phase.Merging;
+    const next = isMerging ? "merging the keys of this node first" : "writes go through the primary of their key";
+    logger.notice("replicas share a log: {next}", { next });
   }
 }
 

@@ -4,7 +4,8 @@
  */
 import type { Clock } from "../../system/clock.ts";
 import type { Logger } from "../../system/logger.ts";
-import type { Place, Topology } from "../../ring/topology.ts";
+import { isSamePlace, type NodeDescription, type Place, sharesToken, type Topology } from "../../ring/topology.ts";
+import { DIRECT, Handover, type HandoverParts } from "./handover.ts";
 import {
   type Announcement,
   changeId,
@@ -14,8 +15,12 @@ import {
   type Mode,
   Phase,
   ringId,
+  type RingNode,
+  topologyOf,
+  withoutLeaving,
 } from "./log_mode.ts";
 import type { LogPeers } from "./log_peers.ts";
+import { isOneRack } from "./ring_moves.ts";
 
 /** Interval at which requests in flight are checked while a change is prepared, and when it is given up. */
 const CHECK_MS = 5;
@@ -24,19 +29,28 @@ const PREPARE_MS_MAX = 1_000;
 const PAUSE_MS = 5_000;
 const PAUSE_MS_MIN = 2_000;
 
+/** Longest wait for a node that only forwards its clients' requests. */
+const OUTSIDE_MS_MAX = 500;
+
 /** Longest wait until all nodes know if they had keys when they started. Earlier versions never say it. */
 const FRESH_MS_MAX = 3_000;
 
 /** Clients wait so long for the first primaries. */
 const RESUME_MS_MAX = 500;
 
-export interface ModeParts {
+export interface ModeParts extends HandoverParts {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly peers: LogPeers;
   /** This node can use logs in the latest ring. */
   isPossible(): boolean;
   offersLog(): boolean;
+  /** Its options and its datastore allow handovers. */
+  readonly handsOver: boolean;
+  isLeaving(): boolean;
+  /** See HandoverState. */
+  isComplete(): boolean;
+  entered(): number;
   hasMerged(): boolean;
   /** See Announcement. */
   isFresh(): boolean | undefined;
@@ -48,28 +62,62 @@ export interface ModeParts {
   storedMode(): Mode | undefined;
   /** Lets clients' next requests wait, or go on. */
   pauseClients(isPaused: boolean): void;
-  /** No request of this node's clients is in flight, and its replicas have what the others have. */
+  /** No request of this node's clients is in flight. */
+  isIdle(): boolean;
+  /** Its replicas have what the others have. */
   isSettled(): boolean;
   /** Each key has a primary, or there are no logs. */
   hasPrimaries(): boolean;
   /** Calls `decide`, and announces what has changed. */
   update(): void;
-  /** The mode has changed. `isPrepared`: no request is in flight, and the replicas that are up have the same data. */
-  enter(mode: Mode, last: Phase, isPrepared: boolean): void;
+  /** The mode and the topology have changed. */
+  enter(transition: Transition): void;
+}
+
+export interface Transition {
+  /** The former mode, and its ring. */
+  readonly last: Mode;
+  readonly before: Topology;
+  /** No request is in flight, and the replicas that are up have the same data. */
+  readonly isPrepared: boolean;
+  /** The node whose keys the others copy, if logs start with one. */
+  readonly source: Place | undefined;
 }
 
 /** A change that this node prepares. */
 interface Change {
   readonly id: number;
   readonly since: number;
+  /** False if other nodes want it, and this one only lets its clients wait: it leaves, or knows another ring. */
+  isOwn: boolean;
+  isIdle: boolean;
   isReady: boolean;
+}
+
+/** The announcements of the nodes that a change waits for; undefined for one that has said nothing. */
+interface Participants {
+  readonly needed: readonly (Announcement | undefined)[];
+  /** They have no keys that it concerns. */
+  readonly outside: readonly Announcement[];
 }
 
 export class ModeChanges {
   mode: Mode = { number: 0, phase: Phase.None, ring: [] };
-  /** The latest ring. */
+  /** The latest ring of the seeds, and that without the nodes that leave. */
+  listed: Topology;
   known: Topology;
+  /** The ring that requests use. */
+  topology: Topology;
+  readonly handover: Handover;
   readonly #parts: ModeParts;
+  /** This node as its configuration describes it. */
+  readonly #self: NodeDescription;
+  /** Without logs, requests use these nodes. Empty: all of `listed`. */
+  #held: readonly RingNode[] = [];
+  /** What `topology` was made of. */
+  #source: readonly unknown[] = [];
+  #leaving = "";
+  #isInterrupted = false;
   #change: Change | undefined;
   #notBefore = -Infinity;
   #isClosed = false;
@@ -82,7 +130,10 @@ export class ModeChanges {
 
   constructor(parts: ModeParts, known: Topology) {
     this.#parts = parts;
-    this.known = known;
+    this.listed = this.known = this.topology = known;
+    this.#self = known.local;
+    this.handover = new Handover(parts);
+    this.handover.held.presume(describeRing(known));
   }
   close(): void {
     this.#isClosed = true;
@@ -101,7 +152,68 @@ export class ModeChanges {
       mode: this.mode,
       ready: this.#change?.isReady ? this.#change.id : 0,
       isFresh: this.#parts.isFresh(),
+      handover: !this.handsOver ? undefined : {
+        isLeaving: this.#parts.isLeaving(),
+        hasOwnKeys: this.handover.ownKeys.exist,
+        isComplete: this.#parts.isComplete(),
+        isInterrupted: this.#isInterrupted,
+        proposed: this.#change?.isOwn ? this.#change.id : 0,
+        idle: this.#change?.isIdle ? this.#change.id : 0,
+        entered: this.#parts.entered(),
+      },
     };
+  }
+  /** This node takes part in handovers. It can't if another one has taken its place. */
+  get handsOver(): boolean {
+    return this.#parts.handsOver && !this.#isDisplaced;
+  }
+  get #isDisplaced(): boolean {
+    const { local, nodes } = this.listed;
+    if (isSamePlace(local, this.#self)) return false;
+    return local.tokens.length > 0 || nodes.some((node) => sharesToken(node, this.#self));
+  }
+  /** All nodes do. */
+  get canHandOver(): boolean {
+    return this.handsOver && this.#parts.peers.allHandOver;
+  }
+
+  /** The seeds have changed. */
+  list(listed: Topology): void {
+    this.listed = this.known = listed;
+    this.#leaving = "";
+  }
+  /** Finds the rings that requests use, and should use. To be called before `decide`. */
+  updateRings(): void {
+    const { peers, isLeaving } = this.#parts;
+    const { listed, handover, canHandOver } = this;
+    const leaving = listed.nodes.filter((node) =>
+      canHandOver && (node.index === 0 ? isLeaving() : peers.announcementOf(node)?.handover?.isLeaving)
+    );
+    const indexes = leaving.map(({ index }) => index).join();
+    if (indexes !== this.#leaving) this.known = withoutLeaving(listed, (node) => leaving.includes(node));
+    this.#leaving = indexes;
+    if (this.mode.phase === Phase.None) {
+      this.#held = handover.findHeld(this.#state, listed, canHandOver);
+      const ring = handover.held.nodes;
+      if (ring !== this.mode.ring && ring.length + this.mode.ring.length > 0) this.mode = { ...this.mode, ring };
+    }
+    // The logs of a displaced node know the other one by this one's number.
+    if (this.mode.phase === Phase.None || !this.#isDisplaced) this.#updateTopology();
+  }
+  get #state() {
+    return { own: this.announcement, topology: this.topology, known: this.known };
+  }
+  #updateTopology(): void {
+    const { listed, known, mode: { phase, next } } = this;
+    const ring = phase === Phase.None ? this.#held : this.mode.ring;
+    const source = [listed, known, phase, ringId(ring), next];
+    if (source.every((part, i) => part === this.#source[i])) return;
+    this.#source = source;
+    const wasOwner = this.topology.local.tokens.length > 0;
+    if (ring.length === 0) this.topology = listed;
+    else if (next === undefined && ringId(ring) === ringId(known.nodes)) this.topology = known;
+    else this.topology = topologyOf({ ...this.mode, ring }, known, this.#isDisplaced ? listed.local : this.#self);
+    if (wasOwner && this.topology.local.tokens.length === 0) this.handover.ownKeys.forget();
   }
 
   /** To be called when something has changed, and a few times per second. */
@@ -117,15 +229,39 @@ export class ModeChanges {
     if (latest !== own.mode) return this.#enter(latest, own.ready === changeId(latest));
     const stored = own.mode.number === 0 ? storedMode() : undefined;
     if (stored !== undefined) return this.#enter(stored, false);
-    const next = this.#nextMode(own, live);
+    const step = this.handover.nextMode(this.#state, this.canHandOver);
+    const isOutside = this.canHandOver && this.known.local.tokens.length === 0;
+    const next = isOutside ? undefined : step === DIRECT ? this.#nextMode(own, live) : step;
     // All nodes must come to the same result. A datacenter that is cut off has writes that the others lack.
     const isPossible = live.every((node) => node?.ring === own.ring) && peers.hasAllDatacenters;
-    if (next === undefined || !isPossible) return this.#prepare(0);
-    const id = changeId(next);
-    const isAnyReady = live.some((node) => node!.ready === id);
-    if (clock.now() < this.#notBefore - (isAnyReady ? PAUSE_MS - PAUSE_MS_MIN : 0)) return this.#prepare(0);
-    this.#prepare(id);
-    if (this.#change?.isReady === true && live.every((node) => node!.ready === id)) this.#enter(next, true);
+    const isOwn = next !== undefined && isPossible;
+    const present = peers.present.filter(({ mode, handover }) => handover && mode.number === own.mode.number);
+    const proposer = present.find(({ ring, handover }) => handover!.proposed !== 0 && (isOutside || ring !== own.ring));
+    const id = isOwn ? changeId(next) : this.handsOver ? proposer?.handover?.proposed ?? 0 : 0;
+    const isWanted = [...live, ...present].some((node) => node?.ready === id || node?.handover?.proposed === id);
+    if (id === 0 || clock.now() < this.#notBefore - (isWanted ? PAUSE_MS - PAUSE_MS_MIN : 0)) return this.#prepare(0);
+    const members = isOwn && step === DIRECT ? [] : this.topology.nodes.filter(({ tokens }) => tokens.length > 0);
+    const needed = [...isOwn ? live : [], ...members.flatMap((node) => peers.presentAnnouncementOf(node) ?? [])];
+    const participants = { needed, outside: present.filter((node) => !needed.includes(node)) };
+    this.#prepare(id, isOwn);
+    this.#advance(participants);
+    if (isOwn && this.#change?.isReady && this.#haveAll(participants, ({ ready }) => ready === id)) {
+      this.#enter(next, true);
+    }
+  }
+  /** Its replicas have all writes only when the clients of all nodes have paused. */
+  #advance(participants: Participants): void {
+    const change = this.#change;
+    if (change === undefined || change.isReady) return;
+    const { isIdle, isSettled } = this.#parts;
+    change.isIdle ||= isIdle();
+    const areIdle = !this.handsOver ||
+      this.#haveAll(participants, ({ handover }) => handover === undefined || handover.idle === change.id);
+    change.isReady = change.isIdle && areIdle && isIdle() && isSettled();
+  }
+  #haveAll({ needed, outside }: Participants, has: (node: Announcement) => boolean): boolean {
+    const isPatient = this.handsOver && this.#parts.clock.now() - this.#change!.since < OUTSIDE_MS_MAX;
+    return needed.every((node) => node !== undefined && has(node)) && (!isPatient || outside.every(has));
   }
   /** Undefined if the current mode fits. */
   #nextMode(own: Announcement, live: readonly (Announcement | undefined)[]): Mode | undefined {
@@ -134,7 +270,7 @@ export class ModeChanges {
     const others = this.known.nodes.slice(1).map((node) => this.#parts.peers.announcementOf(node));
     const all = [own, ...others];
     const areOffered = all.every((node) => node?.offersLog === true);
-    const hasSource = phase === Phase.None && areOffered && this.findSource() !== undefined;
+    const hasSource = phase === Phase.None && areOffered && this.#findSource() !== undefined;
     const mustMerge = phase === Phase.None && areOffered && all.some((node) => node?.hasMerged === false);
     if (!mustMerge) this.#mergeSince = Infinity;
     else this.#mergeSince = Math.min(this.#mergeSince, this.#parts.clock.now());
@@ -143,10 +279,12 @@ export class ModeChanges {
     if (mustMerge && !hasSource && (areKnown || hasWaited)) this.#repair();
     const fitting = this.#parts.isPossible() && !hasOutsider ? fittingPhase(phase, all, hasSource) : Phase.None;
     if (fitting === phase && (phase === Phase.None || ringId(ring) === own.ring)) return undefined;
-    return { number: number + 1, phase: fitting, ring: fitting === Phase.None ? [] : describeRing(this.known) };
+    const next = describeRing(this.known);
+    const hasRing = fitting !== Phase.None || (phase === Phase.Running && this.canHandOver && isOneRack(next));
+    return { number: number + 1, phase: fitting, ring: hasRing ? next : [] };
   }
   /** The node whose keys the others copy when logs start now. */
-  findSource(): Place | undefined {
+  #findSource(): Place | undefined {
     const { peers, startedAt } = this.#parts;
     const [self, ...others] = this.known.nodes;
     return findSource([
@@ -172,42 +310,60 @@ export class ModeChanges {
     });
   }
   #enter(mode: Mode, isPrepared: boolean): void {
-    const last = this.mode.phase;
+    const last = this.mode;
+    const before = this.topology;
+    const source = isPrepared && last.phase === Phase.None && last.ring.length === 0 && mode.phase === Phase.Running
+      ? this.#findSource()
+      : undefined;
     this.mode = mode;
+    this.#held = mode.phase === Phase.None && this.handsOver ? mode.ring : [];
+    this.handover.held.set(this.#held);
+    this.#updateTopology();
+    this.#isInterrupted = !isPrepared && mode.next !== undefined &&
+      this.topology.replicaSets.replicaSets.some(({ local }) => local.length === 1 && local[0] === 0);
     this.#change = undefined;
     this.#hasRepaired = false;
-    this.#parts.enter(mode, last, isPrepared);
+    this.#parts.enter({ last, before, isPrepared, source });
     this.#resume(this.#parts.clock.now() + RESUME_MS_MAX);
+  }
+  /** All owners have changed to this mode. Until then, one that still has logs refuses writes without them. */
+  get haveAllEntered(): boolean {
+    const { peers, entered } = this.#parts;
+    const { number } = this.mode;
+    return entered() === number && this.topology.nodes.every((node) => {
+      const handover = node.tokens.length === 0 ? undefined : peers.presentAnnouncementOf(node)?.handover;
+      return handover === undefined || handover.entered >= number;
+    });
   }
   /** Clients go on when their keys have primaries: requests that are sent again could overtake each other. */
   #resume(deadline: number): void {
     const { clock, hasPrimaries, pauseClients } = this.#parts;
     if (this.#isClosed || this.#change !== undefined) return;
-    if (hasPrimaries() || clock.now() >= deadline) return pauseClients(false);
+    const canServe = this.#held.length > 0 ? this.haveAllEntered : hasPrimaries();
+    if (canServe || clock.now() >= deadline) return pauseClients(false);
     pauseClients(true);
     this.#cancelResume();
     this.#cancelResume = clock.after(CHECK_MS, () => this.#resume(deadline));
   }
 
-  /**
-   * Lets clients wait until the change with this id, and notes when nothing is in flight any more. 0: there is none.
-   */
-  #prepare(id: number): void {
-    const { clock, pauseClients, isSettled, logger } = this.#parts;
+  /** Lets clients wait until the change with this id. 0: there is none. */
+  #prepare(id: number, isOwn = false): void {
+    const { clock, pauseClients, logger } = this.#parts;
     const now = clock.now();
-    if ((this.#change?.id ?? 0) !== id) {
-      this.#change = id === 0 ? undefined : { id, since: now, isReady: false };
+    if (this.#change?.id === id) this.#change.isOwn = isOwn;
+    else if (this.#change !== undefined || id !== 0) {
+      this.#change = id === 0 ? undefined : { id, since: now, isOwn, isIdle: false, isReady: false };
       pauseClients(id !== 0);
       if (this.#change !== undefined) this.#check(this.#change);
     }
     const change = this.#change;
     if (change === undefined) return;
-    if (now - change.since > PREPARE_MS_MAX) {
+    // A node that isn't ready gives up first: it must not find the others ready when their clients go on.
+    if (now - change.since > PREPARE_MS_MAX * (change.isReady && this.canHandOver ? 2 : 1)) {
       logger.warn("another node isn't ready for a change of the logs; trying again in {ms} ms", { ms: PAUSE_MS });
       this.#notBefore = now + PAUSE_MS;
-      return this.#prepare(0);
+      this.#prepare(0);
     }
-    change.isReady ||= isSettled();
   }
   #check(change: Change): void {
     if (this.#isClosed) return;

@@ -5,16 +5,17 @@
  */
 import type { ReplicaLag } from "../../node_view.ts";
 import type { ReplicaSetProgress } from "../messages/messages.ts";
+import { membersOf } from "../log_node.ts";
 import type { LogReplica } from "../replica/log_replica.ts";
 
 /** What the primary of a replica set knows; undefined if all replicas have its whole log. */
 export function progressOf(primary: LogReplica): ReplicaSetProgress | undefined {
-  const { replicaSet: { id, replicas }, log: { epoch: { isDegraded } }, node: { self } } = primary;
-  const followers = replicas.flatMap((peer, replica) => {
+  const { replicaSet, log: { epoch: { isDegraded } }, node: { self } } = primary;
+  const followers = membersOf(replicaSet).flatMap((peer, replica) => {
     const lag = peer === self ? undefined : lagOf(primary, peer);
     return lag === undefined ? [] : [{ replica, ...lag }];
   });
-  return isDegraded || followers.length > 0 ? { replicaSet: id, isDegraded, followers } : undefined;
+  return isDegraded || followers.length > 0 ? { replicaSet: replicaSet.id, isDegraded, followers } : undefined;
 }
 
 function lagOf({ log, primary, node: { timestamps } }: LogReplica, peer: number): ReplicaLag | undefined {

@@ -85,7 +85,7 @@ export class CatchUp {
       const hasOther = known.live !== undefined && known.live !== from && role.kind === RoleKind.Follower;
       if (hasOther && (isDegraded || (!own.isDegraded && epoch < role.joinedEpoch))) return;
     }
-    const mayJoin = !isDegraded ||
+    const mayJoin = !isDegraded || replica.isLearner ||
       node.rules.mayJoinDegraded(this.#hasAllEntries(primary), primary.isConsistent, log.canVote);
     if (!mayJoin) return election.start();
     if (!isDegraded && epoch < log.promised) {

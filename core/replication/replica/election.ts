@@ -35,7 +35,7 @@ export class Election {
 
   /** Entries that have arrived count, so it waits until the datastore has answered. */
   start(): void {
-    if (this.#isStarting) return;
+    if (this.#isStarting || this.#replica.isLearner) return;
     this.#isStarting = true;
     const { datastore } = this.#replica;
     datastore.whenAnswered(() => {

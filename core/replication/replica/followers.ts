@@ -39,6 +39,8 @@ class FollowerProgress {
   end = 0;
   round = -1;
   canVote = false;
+  /** It has all keys. Only a learner then has no vote. */
+  isComplete = false;
   remembersRequests = false;
   /** Keys that it still needs. */
   readonly copy: KeyCopy | undefined;
@@ -118,6 +120,9 @@ export class Followers {
   has(peer: number): boolean {
     return this.#find(peer) !== undefined;
   }
+  isComplete(peer: number): boolean {
+    return this.#find(peer)?.isComplete === true;
+  }
   /** True if it was sent the whole log. */
   isCurrent(peer: number): boolean {
     return this.#find(peer)?.sent === this.#replica.log.end;
@@ -132,7 +137,7 @@ export class Followers {
     const follower = this.#find(peer);
     const end = follower?.end || (this.#lastEnds.get(peer) ?? start);
     // With all its keys, a replica can vote, except in a degraded epoch.
-    const isComplete = follower?.canVote === true || (isDegraded && follower?.copy?.isDone === true);
+    const isComplete = follower?.isComplete === true || (isDegraded && follower?.copy?.isDone === true);
     const copy = follower === undefined ? this.#lastCopies.get(peer) : isComplete ? undefined : follower.copy;
     return { end: Math.min(end, logEnd), copy };
   }
@@ -252,12 +257,13 @@ export class Followers {
 
   /** Returns false if the acknowledgement is outdated. */
   onAck(from: number, { epoch, end, round, canVote, remembersRequests }: Message & { type: "ack" }): boolean {
-    const { log, isPrimary } = this.#replica;
+    const { log, isPrimary, replicaSet: { learners } } = this.#replica;
     const follower = this.#find(from);
     if (!isPrimary || follower === undefined || epoch !== log.epoch.epoch) return false;
     follower.end = end;
     follower.round = round;
-    follower.canVote = canVote;
+    follower.isComplete = canVote;
+    follower.canVote = canVote && learners?.includes(from) !== true;
     follower.remembersRequests = remembersRequests;
     if (end === follower.sent) follower.inFlight = 0;
     if (follower.sent < log.end) this.requestRound();

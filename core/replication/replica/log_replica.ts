@@ -27,7 +27,7 @@ import { Follower } from "./follower.ts";
 import type { KnownPrimary } from "./known_primary.ts";
 import { LocalReads } from "./local_reads.ts";
 import type { LogMemory } from "../log/log_memory.ts";
-import type { LogNode, LogReplicaSet } from "../log_node.ts";
+import { type LogNode, type LogReplicaSet, membersOf } from "../log_node.ts";
 import type { Message } from "../messages/messages.ts";
 import { StoredLog } from "../log/stored_log.ts";
 import { Primary } from "./primary.ts";
@@ -42,6 +42,7 @@ export class LogReplica implements SharedReplica {
   readonly replicaSet: LogReplicaSet;
   readonly peers: readonly number[];
   readonly majority: number;
+  readonly isLearner: boolean;
   readonly log: StoredLog;
   readonly datastore: DatastoreLink;
   readonly known: KnownPrimary;
@@ -75,6 +76,7 @@ export class LogReplica implements SharedReplica {
     this.replicaSet = replicaSet;
     this.peers = replicaSet.replicas.filter((peer) => peer !== node.self);
     this.majority = majority(replicaSet.replicas.length);
+    this.isLearner = replicaSet.learners?.includes(node.self) === true;
     this.log = new StoredLog(datastore, memory);
     this.datastore = new DatastoreLink(datastore, () => node.now);
     this.coordinator = coordinator;
@@ -179,7 +181,7 @@ export class LogReplica implements SharedReplica {
   opened(peer: number): void {
     this.sendStatus(peer);
     this.primary.lost(peer);
-    if (!this.replicaSet.replicas.includes(peer)) return;
+    if (!membersOf(this.replicaSet).includes(peer)) return;
     this.primary.followers.remove(peer);
     if (this.known.peer === peer && !this.isPrimary) this.leaveEpoch();
   }

@@ -13,6 +13,8 @@ export interface SharedReplica {
   /** The other replicas. */
   readonly peers: readonly number[];
   readonly majority: number;
+  /** See `LogReplicaSet.learners`. */
+  readonly isLearner: boolean;
   readonly log: StoredLog;
   readonly datastore: DatastoreLink;
   readonly known: KnownPrimary;

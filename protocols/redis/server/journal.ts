@@ -42,6 +42,9 @@ export interface JournalCodec {
   readonly readCommand: Uint8Array;
   readFields(reply: Reply): Map<string, Uint8Array>;
   readonly deleteRequest: Request;
+  /** Like `readCommand`, and a request for the number of keys, for any connection. */
+  readonly readRequest: Request;
+  readonly sizeRequest: Request;
   readonly memoryQuery: Uint8Array;
   /** False if the server never refuses writes for lack of memory. Then records can be written in a faster way. */
   hasMemoryLimit(reply: Reply): boolean;

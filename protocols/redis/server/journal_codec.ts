@@ -40,6 +40,8 @@ export class RedisJournalCodec {
   readonly readCommand: Uint8Array;
   /** Deletes all records. */
   readonly deleteRequest: Request;
+  readonly readRequest: Request;
+  readonly sizeRequest: Request;
   readonly #protocol: RedisProtocol;
   readonly #key: string;
   readonly #database: string;
@@ -62,6 +64,8 @@ export class RedisJournalCodec {
     const keys = ["2", key, String(database)];
     this.readCommand = commandOf("EVAL", READ, ...keys);
     this.deleteRequest = buildRequest(protocol.table.find("eval")!, "EVAL", DELETE, ...keys);
+    this.readRequest = buildRequest(protocol.table.find("eval")!, "EVAL", READ, ...keys);
+    this.sizeRequest = buildRequest(protocol.table.find("info")!, "INFO", "keyspace");
     this.#scriptHead = argumentsOf("EVAL", WRITE, ...keys);
     this.#transaction = {
       start: concatBytes(commandOf("MULTI"), commandOf("SELECT", String(database))),

@@ -11,7 +11,13 @@ import { decode } from "../../../core/lib/bytes.ts";
 import type { ClientCommand, KeyName } from "../../../core/effects/effect.ts";
 import type { SessionEnd, UpstreamParts } from "../../../core/net/upstream_options.ts";
 import type { Credentials } from "../../../core/protocol.ts";
-import type { KeyPage, KeyRange, LogDatastore, ReplicaDatastore } from "../../../core/effects/replica_datastore.ts";
+import type {
+  DatastoreContent,
+  KeyPage,
+  KeyRange,
+  LogDatastore,
+  ReplicaDatastore,
+} from "../../../core/effects/replica_datastore.ts";
 import { type Reply, ReplyKind } from "../../../core/reply.ts";
 import type { Request } from "../../../core/request.ts";
 import { formatAddress } from "../../../core/system/transport.ts";
@@ -36,7 +42,7 @@ const HEARD_MS = 3_000;
 export interface RedisLogDatastoreOptions
   extends
     Omit<WriteLinkOptions, "handshake" | "replyFormat" | "createReplyParser">,
-    Pick<ServerHost, "heardAt" | "worksElsewhere">,
+    Pick<ServerHost, "heardAt" | "worksElsewhere" | "ask">,
     Pick<RedisReplicaParts, "protocol" | "codec" | "effects" | "scripts" | "databases"> {
   readonly credentials: Credentials;
   /** Longest wait for a reply; 0 for no timeout. */
@@ -121,6 +127,19 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
     await Promise.all([this.#link.close(), this.#events.close()]);
   }
 
+  async inspect(replicaSet: number): Promise<DatastoreContent | undefined> {
+    const { ask, codec, journalCodec, databases } = this.#options;
+    const size = await ask(journalCodec.sizeRequest);
+    if (size?.kind !== ReplyKind.Value) return undefined;
+    if (codec.readSize(size, databases) === 0) return { hasKeys: false, hasLog: false };
+    const fields = await ask(journalCodec.readRequest);
+    if (fields === undefined) return undefined;
+    // A server that can't store a journal has none.
+    if (fields.kind === ReplyKind.Value) {
+      return { hasKeys: true, hasLog: journalCodec.readFields(fields).has(String(replicaSet)) };
+    }
+    return this.#options.protocol.readOutage(fields) === undefined ? { hasKeys: true, hasLog: false } : undefined;
+  }
   recheck(): void {
     this.#link.reset();
   }

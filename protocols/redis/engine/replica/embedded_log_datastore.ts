@@ -7,7 +7,12 @@
  */
 import { encode, encodeLatin1 } from "../../../../core/lib/bytes.ts";
 import { type ClientCommand, CommandKind, type KeyName } from "../../../../core/effects/effect.ts";
-import type { KeyPage, KeyRange, ReplicaDatastore } from "../../../../core/effects/replica_datastore.ts";
+import type {
+  DatastoreContent,
+  KeyPage,
+  KeyRange,
+  ReplicaDatastore,
+} from "../../../../core/effects/replica_datastore.ts";
 import type { EmbeddedReplicas, ReplicaHost } from "../../../../core/storage/embedded/embedded_datastore.ts";
 import { ExpiryMode } from "../../../../core/storage/embedded/expiry.ts";
 import { asciiText } from "../../../../core/storage/embedded/numbers.ts";
@@ -41,6 +46,10 @@ export class EmbeddedLogDatastore implements EmbeddedReplicas {
 
   get isEmpty(): boolean {
     return this.#parts.engine.keyCount === 0;
+  }
+
+  inspect(replicaSet: number): Promise<DatastoreContent> {
+    return Promise.resolve({ hasKeys: !this.isEmpty, hasLog: this.storedLogs.includes(replicaSet) });
   }
 
   openReplica(range: KeyRange): ReplicaDatastore {

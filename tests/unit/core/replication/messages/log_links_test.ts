@@ -36,6 +36,7 @@ const announcement = {
   mode: { number: 3, phase: Phase.None, ring: [] },
   ready: 0,
   isFresh: true,
+  handover: undefined,
 };
 
 function createNode(location: string, startedAt = 1, datacenter = "dc") {
