@@ -120,7 +120,7 @@ function runWatched(replica: ScriptReplica, write: Request, task: ExecuteTask): 
   const copies: Reply[] = [];
   let keys: readonly KeyName[] = [];
   let changes: EffectList | undefined;
-  const run = async () => {
+  const watch = async () => {
     [, reply] = await Promise.all([link.ask(scripts.watchCommand), link.run(write)]);
     // The server names the keys before this reply.
     await link.ask(scripts.unwatchCommand);
@@ -128,6 +128,11 @@ function runWatched(replica: ScriptReplica, write: Request, task: ExecuteTask): 
     changes = replica.takeUnlogged();
     // The server names those that other replicas have changed meanwhile, too.
     keys = scripts.takeWatched(write, databases, changes).filter((key) => replica.owns(key));
+  };
+  const run = async () => {
+    // The replicas of a node share the link. With two scripts at once, the first would take the keys of both.
+    const watched = link.watchedScript = link.watchedScript?.then(watch, watch) ?? watch();
+    await watched.finally(() => link.watchedScript === watched && (link.watchedScript = undefined));
     for (let i = 0; i < keys.length; i += KEYS_MAX) {
       copies.push(await link.run(codec.copyRequest(keys.slice(i, i + KEYS_MAX), undefined, 0)));
     }

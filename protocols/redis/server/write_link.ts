@@ -91,6 +91,8 @@ export class WriteLink implements UpstreamObserver, Flushable {
   #stopSweep: (() => void) | undefined;
   /** Calls without an answer that can take long. */
   slowCalls = 0;
+  /** Settles when the server has named the keys of the last script that is watched (script_calls.ts). */
+  watchedScript: Promise<void> | undefined;
 
   constructor(options: WriteLinkOptions, parts: UpstreamParts, owner: WriteLinkOwner) {
     const { protocol, handshake, replyFormat, replyBytesMax, address, retryMsMax, stats, hop } = options;
