@@ -504,7 +504,11 @@ function nodeOptions(conf: Conf, self: NodeDescription, machine: Conf, worker: W
     },
     datacenter: conf.datacenter,
     rack: conf.rack,
-    logs: { areOffered: conf.replication === "ordered", primaryTimeoutMs: conf.primaryTimeoutMs },
+    logs: {
+      areOffered: conf.replication === "ordered",
+      primaryTimeoutMs: conf.primaryTimeoutMs,
+      copyRate: conf.copyRate,
+    },
     startState: stateByPath[conf.startState]!,
     deferredWrites: { count: conf.maxHeldWrites, bytes: conf.maxHeldBytes },
     configuration: describeConf(machine),

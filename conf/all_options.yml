@@ -232,6 +232,11 @@ dyn_o_mite:
   # Memory for the deferred writes of max_held_writes. Each takes its own size and about 400 bytes.
   #max_held_bytes: 256mb
 
+  # Bytes per second that this node, or each of its workers, sends when it copies keys to other nodes.
+  # While the latency of clients is twice as high as before, it sends less, down to an eighth. Raise
+  # it to move keys sooner; it has to be well above the rate at which they are written.
+  #copy_rate: 32mb
+
   # ---- Access ----
 
   # Password that clients must send before any other command: Redis clients with AUTH, Memcached

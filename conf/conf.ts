@@ -272,6 +272,12 @@ export type Conf = {
    */
   readonly maxHeldBytes: number;
   /**
+   * `copy_rate`: Bytes per second that this node, or each of its workers, sends when it copies keys to other nodes.
+   * While the latency of clients is twice as high as before, it sends less, down to an eighth. Raise it to move keys
+   * sooner; it has to be well above the rate at which they are written.
+   */
+  readonly copyRate: number;
+  /**
    * `requirepass`: Password that clients must send before any other command: Redis clients with AUTH, Memcached clients
    * with SASL PLAIN (binary protocol) or a first `set` whose value is `user password`. It is independent of
    * datastore_password.

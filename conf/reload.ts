@@ -2,7 +2,8 @@
 import { formatField } from "./describe.ts";
 import { type Conf, type ConfField, optionRows, options } from "./schema.ts";
 
-type Condition = (current: Conf, next: Conf) => boolean;
+/** `first`: the configuration at the start. */
+type Condition = (current: Conf, next: Conf, first: Conf) => boolean;
 
 const always: Condition = () => true;
 const isEmbedded: Condition = ({ server }) => server.kind === "embedded";
@@ -24,6 +25,7 @@ const conditions = {
   maxMemoryBytes: isEmbedded,
   maxMemoryPolicy: isEmbedded,
   dataStoreSync: isEmbedded,
+  copyRate: always,
   requirepass: always,
   adminToken: always,
   tlsCertFile: staysSet("tlsCertFile"),
@@ -32,9 +34,9 @@ const conditions = {
   tlsCaFile: staysSet("tlsCaFile"),
   datastoreCaFile: staysSet("datastoreCaFile"),
   // A node that starts alone sets no memory aside for others.
-  dynSeeds: (current, next) =>
+  dynSeeds: (current, next, first) =>
     current.dynSeedProvider === "simple_provider" && !hasWorkers(current) && !hasWorkers(next) &&
-    (current.dynSeeds.length > 0 || current.enableGossip),
+    (first.dynSeeds.length > 0 || current.enableGossip),
   slowlogSlowerThanUs: always,
   slowlogLengthMax: always,
   hotkeysSampleEvery: always,
@@ -61,13 +63,13 @@ export interface ReloadPlan extends Reloaded {
   readonly fields: readonly LiveField[];
 }
 
-export function planReload(current: Conf, next: Conf): ReloadPlan {
+export function planReload(current: Conf, next: Conf, first: Conf = current): ReloadPlan {
   const changed = optionRows.filter(([field, option]) => {
     const textIn = (conf: Conf) => formatField(option, conf[field as ConfField]).join("\n");
     return option.notice === undefined && textIn(current) !== textIn(next);
   }).map(([field]) => field as ConfField);
   const isLive = (field: ConfField): field is LiveField =>
-    (conditions as Partial<Record<ConfField, Condition>>)[field]?.(current, next) === true;
+    (conditions as Partial<Record<ConfField, Condition>>)[field]?.(current, next, first) === true;
   const fields = changed.filter(isLive);
   const keyOf = (field: ConfField) => options[field].key;
   return {

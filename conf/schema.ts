@@ -430,6 +430,15 @@ export const options = {
     default: "256mb",
     doc: "Memory for the deferred writes of max_held_writes. Each takes its own size and about 400 bytes.",
   }),
+  copyRate: scalar(byteSize(1024, 1024 ** 4), {
+    key: "copy_rate",
+    group: "Limits",
+    unit: "bytes",
+    default: "32mb",
+    doc: "Bytes per second that this node, or each of its workers, sends when it copies keys to other nodes. While " +
+      "the latency of clients is twice as high as before, it sends less, down to an eighth. Raise it to move keys " +
+      "sooner; it has to be well above the rate at which they are written.",
+  }),
   requirepass: scalar(text, {
     key: "requirepass",
     group: "Access",

@@ -32,6 +32,9 @@ const nodeReplicas = looseObject({
   /** While keys are copied to it: how many it got, and how many are left. */
   keys_copied: nullable(number()),
   keys_left: nullable(number()),
+  /** How fast it gets them, if that is known. */
+  keys_per_second: optional(number()),
+  bytes_per_second: optional(number()),
   /** False if no primary is known that could tell what a replica lacks. The lag is 0 then. */
   lag_known: optional(boolean(), true),
 });
@@ -62,7 +65,7 @@ const ringNode = looseObject({
 const rack = looseObject({ name: string(), nodes: array(ringNode) });
 const datacenter = looseObject({ name: string(), racks: array(rack) });
 
-/** What operators should know now: another datacenter is cut off, or a datastore can't serve. */
+/** What operators should know now: another datacenter is cut off, a datastore can't serve, or the ring changes. */
 const notice = looseObject({
   about: string(),
   /** A datacenter, or the `host:port` of the node with the datastore. Null for several nodes. */
@@ -87,6 +90,19 @@ export const topologyBody = looseObject({
   placements: nullable(
     array(looseObject({ primary: nullable(string()), degraded: boolean(), cut_off: optional(boolean(), false) })),
   ),
+});
+
+/** The body of `/ring`. */
+export const ringBody = looseObject({
+  /** The `host:port` of the node that responded. */
+  self: string(),
+  gossip: boolean(),
+  seed_provider: string(),
+  seed_file: nullable(string()),
+  /** Why keys can't move; null if they can. */
+  problem: nullable(string()),
+  /** An estimate for one copy of all keys; null if no rack can tell. */
+  size: nullable(looseObject({ keys: number(), bytes: number() })),
 });
 
 const owner = looseObject({
@@ -164,6 +180,7 @@ export type RingNode = InferOutput<typeof ringNode>;
 export type RingRack = InferOutput<typeof rack>;
 export type RingDatacenter = InferOutput<typeof datacenter>;
 export type Notice = InferOutput<typeof notice>;
+export type RingBody = InferOutput<typeof ringBody>;
 export type TopologyBody = InferOutput<typeof topologyBody>;
 export type Owner = InferOutput<typeof owner>;
 export type OwnerBody = InferOutput<typeof ownerBody>;

@@ -56,4 +56,9 @@ export interface CopyCodec {
   restore(key: Uint8Array, dump: Reply, timeToLive: Reply, nowMs: number): Request;
   /** A write that changes nothing, but whose effect is the key's current value (effect_codec.ts). */
   logAgain(key: Uint8Array): Request;
+
+  /** The libraries of functions that a datastore has. */
+  dumpLibraries(): Request;
+  /** Loads those of a reply to `dumpLibraries`, in place of others with their names. Undefined if it has none. */
+  restoreLibraries(dump: Reply): Request | undefined;
 }

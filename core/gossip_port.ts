@@ -28,5 +28,7 @@ export interface GossipPort extends GossipReceiver {
   describe(address: string): GossipDescription | undefined;
   /** Announces this node's state to the others. After LEAVING they remove it from their rings. */
   announceState(state: NodeState): void;
+  /** Announces that a node that is down has left. Returns false if gossip doesn't know it. */
+  announceLeft(address: string): boolean;
   stop(): void;
 }

@@ -80,6 +80,12 @@ export interface ReplicaLag {
   /** While keys are copied to it: how many it got, and how many are left if that is known. */
   readonly copied: number | undefined;
   readonly left: number | undefined;
+  /** What it got per second lately. Undefined at first, and from earlier versions. */
+  readonly rate?: CopyRate;
+}
+export interface CopyRate {
+  readonly keys: number;
+  readonly bytes: number;
 }
 
 /** The replicas of a key range in one datacenter, which share a log. Nodes are indexes of the topology. */

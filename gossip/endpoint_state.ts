@@ -2,7 +2,7 @@
  * Endpoint state: what gossip carries about one node. The form is Cassandra's: a generation, a heartbeat and
  * application states.
  *
- * Only the node itself writes its state; all others copy it. The generation is the node's start time, so the state of a
+ * Only the node itself writes its state, unless an operator removes a dead one; all others copy it. The generation is the node's start time, so the state of a
  * restarted node replaces the old one as a whole. Within a generation one counter numbers heartbeats and changes, so
  * the newer of two copies is always known. merge() is therefore commutative, associative and idempotent: all nodes
  * converge to the same state in whatever order copies arrive.

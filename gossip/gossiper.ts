@@ -25,6 +25,7 @@ import {
   type EndpointState,
   type EndpointStates,
   maxVersion,
+  Status,
   type VersionedValue,
 } from "./endpoint_state.ts";
 import type { Membership } from "./membership.ts";
@@ -62,6 +63,8 @@ const UNREQUESTED_MAX = 16;
 /** Shares of a syn's digests: for suspects, and for suspects and recent changes together. */
 const SUSPECTS_SHARE = 0.25;
 const PRIORITY_SHARE = 0.5;
+/** Other nodes may know so many more heartbeats of a node that is down. */
+const UNHEARD_VERSIONS = 100;
 
 export class Gossiper {
   readonly #options: GossiperOptions;
@@ -126,6 +129,24 @@ export class Gossiper {
     this.#states.set(address, state);
     const message = this.#makeMessage(GossipKind.Ack2, { deltas: [{ address, since: 0, state }] });
     for (const peer of membership.peerLists().live) links.send(peer, message);
+  }
+
+  /**
+   * Announces LEAVING for another node, which is down and can't. If it is restarted, it joins again. Returns false if it
+   * is unknown.
+   */
+  announceLeft(address: string): boolean {
+    const { membership, links } = this.#parts;
+    const known = this.#states.get(address);
+    if (known === undefined) return false;
+    const version = Math.max(maxVersion(known), membership.downDigest(address)?.version ?? 0) + UNHEARD_VERSIONS;
+    const values = new Map(known.values).set(ApplicationState.Status, { version, value: Status.Leaving });
+    const delta = { address, since: 0, state: { ...known, values } };
+    this.#applyDelta(delta);
+    membership.publishRing();
+    const message = this.#makeMessage(GossipKind.Ack2, { deltas: [delta] });
+    for (const peer of membership.peerLists().live) links.send(peer, message);
+    return true;
   }
 
   /** Handles a message from a peer. `answer` sends back to it. */

@@ -171,6 +171,10 @@ export class Gossip implements GossipPort {
     this.gossiper.announceState(state);
   }
 
+  announceLeft(address: string): boolean {
+    return this.gossiper.announceLeft(address);
+  }
+
   receive(bytes: Uint8Array, start: number, end: number, answer: (payload: Uint8Array) => void): void {
     if (this.#isStopped) return;
     let message: GossipMessage;

@@ -34,6 +34,11 @@ export const commands = [
     doc: "write the keys of a backup to the cluster",
   },
   {
+    name: "ring",
+    usage: "plan add|replace|remove|rebalance [host:port] [--apply]",
+    doc: "change the nodes of a rack: choose tokens, print which keys move, and move them",
+  },
+  {
     name: "healthcheck",
     usage: "[host:port] [--live]",
     doc: "exit with 0 if the node is ready for clients, otherwise with 1 and the reason",

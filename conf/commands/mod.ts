@@ -1,6 +1,7 @@
 /** Runs the commands, such as `dynomite top`. */
 import { ConfError } from "../conf_error.ts";
 import { FlagError } from "../getopt.ts";
+import { ring } from "../ring/command.ts";
 import { torture } from "../torture/command.ts";
 import { backupCommand } from "../transfer/backup_command.ts";
 import { isSystemError, TransferError } from "../transfer/errors.ts";
@@ -20,6 +21,7 @@ const implementations: Readonly<Record<CommandName, Command | LocalCommand>> = {
   import: importCommand,
   backup: backupCommand,
   restore: restoreCommand,
+  ring,
   healthcheck,
   torture,
 };

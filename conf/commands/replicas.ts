@@ -1,6 +1,6 @@
 /** The replicas of a node that share logs with others (`replication: ordered`), as text. */
 import type { RingNode, TopologyBody } from "../../core/admin_bodies.ts";
-import { amount, count, duration } from "./format.ts";
+import { amount, bytes, count, duration } from "./format.ts";
 
 type Replicas = NonNullable<RingNode["replicas"]>;
 
@@ -8,12 +8,17 @@ type Replicas = NonNullable<RingNode["replicas"]>;
 const NORMAL_LAG_MS = 100;
 
 /**
- * `1,234 entries behind (12 s)`, `copying keys: 5,000 done, 12,000 left`; empty if the replicas are up to date, or if
+ * `1,234 entries behind (12 s)`, `copying keys: 12,300 of 50,000, 40.0 MB/s, 3 m 5 s left`; empty if the replicas are up to date, or if
  * nothing is known of them.
  */
-export function describeLag({ lag_entries, lag_ms, keys_copied, keys_left }: Replicas): string {
+export function describeLag(replicas: Replicas): string {
+  const { lag_entries, lag_ms, keys_copied, keys_left, keys_per_second, bytes_per_second } = replicas;
   if (keys_copied !== null) {
-    return `copying keys: ${count(keys_copied)} done${keys_left === null ? "" : `, ${count(keys_left)} left`}`;
+    return [
+      `copying keys: ${count(keys_copied)} ${keys_left === null ? "done" : `of ${count(keys_copied + keys_left)}`}`,
+      ...bytes_per_second === undefined ? [] : [`${bytes(bytes_per_second)}/s`],
+      ...keys_left && keys_per_second ? [`${duration(1000 * keys_left / keys_per_second)} left`] : [],
+    ].join(", ");
   }
   return lag_ms < NORMAL_LAG_MS ? "" : `${count(lag_entries)} entries behind (${duration(lag_ms)})`;
 }

@@ -82,6 +82,11 @@ export interface PeerView {
   };
 }
 
+export interface RingNotice {
+  readonly text: string;
+  readonly isStuck: boolean;
+}
+
 export interface KeyPlan {
   /** The nodes whose replies count, as indexes of the topology, in order; and how many of them have to reply. */
   readonly nodes: readonly number[];
@@ -102,6 +107,8 @@ export interface AdminNode extends NodeView {
   readonly serving: boolean;
 
   readonly topology: Topology;
+  /** The ring of the seeds. Requests may still use the one before. */
+  readonly latestTopology: Topology;
   /** The state of a node by the `host:port` of its peer port. */
   stateOf(address: string): NodeState;
   readonly peers: {
@@ -135,6 +142,16 @@ export interface AdminNode extends NodeView {
     stop(): void;
     /** Undefined before the first one. */
     readonly report: VerifyReport | undefined;
+    /** Of one copy of all keys; undefined if no rack can tell. */
+    estimateSize(): Promise<{ readonly keys: number; readonly bytes: number } | undefined>;
+  };
+  readonly ringChanges: {
+    /** Why keys can't move in this cluster; undefined if they can. */
+    readonly problem: string | undefined;
+    /** What operators should know of a change that isn't done. */
+    readonly notice: RingNotice | undefined;
+    /** Takes the node at `host:port` out of the ring. Returns why that isn't possible, or undefined. */
+    remove(address: string): string | undefined;
   };
   readonly insight: {
     /** What happens to a read or write of this key now. */

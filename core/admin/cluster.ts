@@ -7,7 +7,7 @@ import type { NodeReport } from "../node_report.ts";
 import type { ClientProblem, LogReport } from "../node_view.ts";
 import { describeOutage, type Outage } from "../outage.ts";
 import { addressOf } from "../system/transport.ts";
-import type { AdminNode, RingNode, Topology } from "./admin_node.ts";
+import type { AdminNode, RingNode, RingNotice, Topology } from "./admin_node.ts";
 import { describeReplicaSet, replicasByNode } from "./replicas.ts";
 import { text } from "./responses.ts";
 
@@ -36,6 +36,7 @@ export interface RingView {
   readonly clientProblems?: readonly ClientProblem[];
   /** The other datacenters that are, or were, cut off. */
   readonly datacenters?: readonly DatacenterStatus[];
+  readonly change?: RingNotice | undefined;
 }
 
 type RingSource = Pick<
@@ -50,6 +51,7 @@ type RingSource = Pick<
   | "logs"
   | "datacenters"
   | "reachability"
+  | "ringChanges"
 >;
 
 export function ringOf(node: RingSource): RingView {
@@ -58,6 +60,7 @@ export function ringOf(node: RingSource): RingView {
   return {
     topology,
     logs: node.logs.report(),
+    change: node.ringChanges.notice,
     reportOf: (one) => node.insight.reportOf(addressOf(one)),
     get clientProblems() {
       return node.insight.findClientProblems();
@@ -89,7 +92,7 @@ export function describeCluster({ topology, stateOf }: RingView): unknown {
     name,
     racks: racks.map((rack) => ({
       name: rack.name,
-      servers: rack.nodes.map((node) => ({
+      servers: rack.nodes.filter((node) => node.tokens.length > 0 || node === topology.local).map((node) => ({
         name: node.name,
         host: node.host,
         port: node.port,
@@ -141,7 +144,7 @@ export function describeTopology(view: RingView, hash: string, hashTag: string |
       all_keys: isForAllKeys,
       reason,
     })),
-    notices: findNotices(view),
+    notices: [...findNotices(view), ...view.change === undefined ? [] : [describeChange(view.change)]],
     datacenters,
     placements: logs?.replicaSets.map((replicaSet) => ({
       ...describeReplicaSet(replicaSet, nameOf),
@@ -250,6 +253,10 @@ export function findNotices({ topology, datacenters = [], stateOf, problemOf }: 
   const what = state === "READ_ONLY" ? "writes" : "all requests";
   const text = `the datastores of ${failing.length} nodes can't serve ${what}: ${names}${more}`;
   return [...links, { ...datastore, name: null, state, text }];
+}
+
+function describeChange({ text, isStuck }: RingNotice): Notice {
+  return { about: "ring", name: null, state: isStuck ? "waiting" : "moving", problem: isStuck, text };
 }
 
 function placeOf(node: RingNode): string {

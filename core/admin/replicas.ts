@@ -13,6 +13,7 @@ export function replicasByNode({ replicaSets }: LogReport): (node: number) => No
   return (node) => {
     const replicas = byNode.get(node) ?? [];
     const lags = replicas.map(({ lag }) => lag).filter((lag) => lag !== undefined);
+    const rates = lags.flatMap(({ rate }) => rate ?? []);
     return {
       placements: replicas.length,
       primaries: replicas.filter(({ isPrimary }) => isPrimary).length,
@@ -20,6 +21,10 @@ export function replicasByNode({ replicaSets }: LogReport): (node: number) => No
       lag_ms: Math.max(0, ...lags.map(({ ms }) => ms)),
       keys_copied: sumOf(lags, ({ copied }) => copied),
       keys_left: sumOf(lags, ({ left }) => left),
+      ...rates.length > 0 && {
+        keys_per_second: rates.reduce((sum, { keys }) => sum + keys, 0),
+        bytes_per_second: rates.reduce((sum, { bytes }) => sum + bytes, 0),
+      },
       lag_known: replicas.every(({ isKnown }) => isKnown),
     };
   };

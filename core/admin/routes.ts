@@ -6,6 +6,7 @@ import { metricsResponse } from "./metrics.ts";
 import { showOwners } from "./owner.ts";
 import { describePeers, orderPeer } from "./peers.ts";
 import { json, OK, text } from "./responses.ts";
+import { removeNode, showRing } from "./ring.ts";
 import { methodsOf, type Route } from "./router.ts";
 import {
   describeReadRepairs,
@@ -93,15 +94,29 @@ export const routes: readonly Route[] = [
     path: "/REST/v1/admin/get_seeds",
     access: "anyone",
     doc: "The nodes in the format of `florida_provider`, so that other nodes can get their seeds here.",
-    handle: ({ node }) => showSeeds(node.topology),
+    handle: ({ node }) => showSeeds(node.latestTopology),
   },
   {
     path: "/topology",
     access: "operator",
     doc:
       "The ring: racks, tokens, states, the percentage of its rack's keys that each node owns, and `notices` of datacenters " +
-      "that are cut off and datastores that can't serve.",
+      "that are cut off, datastores that can't serve, and changes of the ring.",
     handle: ({ node }) => json(describeTopology(ringOf(node), node.options.hash, node.options.hashTag)),
+  },
+  {
+    path: "/ring",
+    access: "operator",
+    doc: "For `dynomite ring plan`: how nodes find each other, and an estimate of the number and size of all keys.",
+    handle: ({ node }) => showRing(node),
+  },
+  {
+    path: "/ring/remove/<host:port>",
+    access: "operator",
+    changes: true,
+    doc:
+      "Lets the node with this `dyn_listen` leave the ring, as its `/state/leaving` does. With gossip, it may be down.",
+    handle: ({ node, args: [address] }) => removeNode(node, address!),
   },
   {
     path: "/owner",
@@ -220,7 +235,8 @@ export const routes: readonly Route[] = [
     path: "/state/<standby|writes_only|resuming|normal|leaving>",
     access: "operator",
     changes: true,
-    doc: "Sets the state of this node and announces it by gossip. `leaving` removes the node from the ring for good.",
+    doc:
+      "Sets the state of this node and announces it by gossip. `leaving` takes the node out of the ring, when others have its keys.",
     handle: ({ node, args: [name] }) => setState(node, name!),
   },
   {

@@ -111,6 +111,8 @@ export interface KeyRange {
   readonly replicaSet: number;
   /** No node has other keys besides those of one replica set. */
   readonly isWhole: boolean;
+  /** About this part of the node's keys belongs to it, from 0 to 1. */
+  readonly share?: number | undefined;
   /** Other datacenters have these keys, too. */
   readonly isShared?: boolean;
   owns(key: Uint8Array): boolean;
@@ -175,7 +177,7 @@ export interface LogDatastore extends DatastoreStatus {
 
 /** The datastore of one replica set on one node: of all keys, it sees only those of the replica set. */
 export interface ReplicaDatastore {
-  /** Number of its keys, if the datastore knows it without counting. */
+  /** Number of its keys, if the datastore knows it without counting. An estimate if the node has others, too. */
   readonly keyCount?: number | undefined;
   /** `apply` can refuse effects. Otherwise it applies all of them, unless it fails. */
   readonly canRefuse?: boolean;

@@ -49,6 +49,7 @@ import { MissedWrites } from "../coordinator/quorum/missed_writes.ts";
 import { hashByName } from "../ring/hash/mod.ts";
 import { Partitioner } from "../ring/replica_set.ts";
 import type { NodeDescription, Topology, TopologyNode } from "../ring/topology.ts";
+import { RingChanges } from "./ring_changes.ts";
 import { SharedUsers } from "./shared_users.ts";
 import { ClientUsage, type ClientUsageJson } from "../stats/client_usage.ts";
 import { CommandStats } from "../stats/command_stats.ts";
@@ -109,6 +110,7 @@ export class Node implements NodeView {
   };
   readonly datacenters: DatacenterWatches<TopologyNode> = new DatacenterWatches(this);
   readonly reachability: Reachability = new Reachability(this);
+  readonly ringChanges: RingChanges = new RingChanges(this);
   readonly peers: Peers;
   readonly workers: Workers | undefined;
   readonly pubsub: PubSub;
@@ -248,6 +250,7 @@ export class Node implements NodeView {
     this.#timers.push(
       clock.every(SWEEP_MS, () => this.#sweep()),
       this.measures.start(clock, () => readActivity(this)),
+      clock.every(REPORT_MS, () => this.ringChanges.adaptCopyRate()),
     );
   }
 
@@ -310,6 +313,7 @@ export class Node implements NodeView {
     for (const { replies } of blocked) replies.unblock(Unblock.Moved);
     const present = [...topology.nodes, ...this.latestTopology.nodes, ...this.#contacts];
     this.peers.retire(present, this.clock.now() + this.options.patienceMs);
+    this.ringChanges.update();
   }
 
   repairCopies(): Promise<boolean> {
@@ -339,8 +343,9 @@ export class Node implements NodeView {
    */
   setState(state: NodeState): string | undefined {
     if (state === "JOINING" || state === "DOWN") return `the state ${state} can't be set by an operator`;
-    if (state === "LEAVING" && this.parts.gossip === undefined && !this.logs.canHandOver) {
-      return "the state LEAVING needs gossip, or replication: ordered on all nodes; enable_gossip is false";
+    const canHandOver = this.logs.canHandOver && this.latestTopology.nodes.length > 1;
+    if (state === "LEAVING" && this.parts.gossip === undefined && !canHandOver) {
+      return "the state LEAVING needs gossip, or other nodes, all with replication: ordered; enable_gossip is false";
     }
     this.localStore.enter(state);
     return undefined;

@@ -67,6 +67,7 @@ export interface NodeOptions extends FixedOptions {
     readonly areOffered: boolean;
     /** Silence after which a replica counts as down. */
     readonly primaryTimeoutMs: number;
+    readonly copyRate?: number;
   };
   /** The machines with several workers (`describeWorkers`), on which all nodes have to agree. */
   readonly workerLayout?: string | undefined;

@@ -20,13 +20,13 @@ export class Reloader {
   /** The configuration of the machine that is in force. */
   conf: Conf;
   readonly #parts: ReloadedParts;
-  readonly #startTimeoutMs: number;
+  readonly #first: Conf;
   #last: Promise<unknown> = Promise.resolve();
 
   constructor(conf: Conf, parts: ReloadedParts) {
     this.conf = conf;
     this.#parts = parts;
-    this.#startTimeoutMs = conf.timeoutMs;
+    this.#first = conf;
   }
 
   /** Throws if the ACL file or a certificate can't be used. Then nothing has changed. */
@@ -37,7 +37,8 @@ export class Reloader {
   }
   async #reload(next: Conf): Promise<Reloaded> {
     const { node, networks, useSeeds } = this.#parts;
-    const plan = planReload(this.conf, useSeeds === undefined ? { ...next, dynSeeds: this.conf.dynSeeds } : next);
+    const wanted = useSeeds === undefined ? { ...next, dynSeeds: this.conf.dynSeeds } : next;
+    const plan = planReload(this.conf, wanted, this.#first);
     const hasNewUsers = this.#checkUsers();
     await networks.use(plan.conf);
     this.conf = plan.conf;
@@ -57,7 +58,7 @@ export class Reloader {
       case "writeConsistency":
         return node.levels.write = conf.writeConsistency;
       case "timeoutMs":
-        return node.timeoutScale = conf.timeoutMs / this.#startTimeoutMs;
+        return node.timeoutScale = conf.timeoutMs / this.#first.timeoutMs;
       case "clientConnections":
         return node.clientsMax = conf.clientConnections;
       case "clientIdleTimeoutMs":
@@ -74,6 +75,8 @@ export class Reloader {
         return engine?.setEvictionPolicy(conf.maxMemoryPolicy);
       case "dataStoreSync":
         return engine?.file && (engine.file.synchronous = conf.dataStoreSync);
+      case "copyRate":
+        return node.logs.copyPace.rateMax = conf.copyRate;
       case "requirepass":
         node.password = conf.requirepass;
         return node.users?.setPassword(conf.requirepass);

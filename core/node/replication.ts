@@ -29,6 +29,7 @@ export interface ReplicationOwner {
   /** Replica sets have got logs, or have them no longer. */
   useTopology(): void;
   closeClients(): void;
+  setState(state: "LEAVING"): unknown;
   readonly isIdle: boolean;
   /** The option timeout, as a multiple of its value at the start. */
   readonly timeoutScale: number;
@@ -58,7 +59,7 @@ export function createReplication(options: NodeOptions, parts: NodeParts, owner:
   const requestBytesMax = Math.min(REQUEST_BYTES_MAX, backpressure.requests.limitBytes / 2);
   const offersLog = options.logs?.areOffered ?? false;
   const ring = { canChange: options.workerLayout === undefined, hasGossip: parts.gossip !== undefined };
-  return new Replication({ offersLog, ...ring, timings, sizes, requestBytesMax }, {
+  return new Replication({ offersLog, ...ring, copyRate: options.logs?.copyRate, timings, sizes, requestBytesMax }, {
     ...parts,
     logger,
     datastore,
@@ -73,6 +74,7 @@ export function createReplication(options: NodeOptions, parts: NodeParts, owner:
     },
     connect: ({ host, port }, link) => new LogLink({ kind: "tcp", host, port }, peerCodec, { ...parts, logger }, link),
     onHandshake: (address) => peerOf(address)?.pool.reconnectNow(),
+    onAskedToLeave: () => void owner.setState("LEAVING"),
     tokenOf: (key) => partitioner.tokenOf(key, 0, key.length),
     onBusy: (busy) => void (backpressure.busyLink = busy),
     pauseClients: (isPaused) => backpressure.pauseClients(isPaused),

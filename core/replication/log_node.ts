@@ -1,4 +1,5 @@
 import type { Flushable } from "../system/clock.ts";
+import type { CopyPace } from "./copy_pace.ts";
 import type { Effect, EntryId, KeyName } from "../effects/effect.ts";
 import type { HybridClock } from "./log/hybrid_clock.ts";
 import type { RequestId } from "../effects/log_entry.ts";
@@ -94,21 +95,6 @@ export function createCounters(): LogCounters {
     keysCopied: 0,
     repliesDiffered: 0,
   };
-}
-
-/** Limits the rate at which a node copies keys to others, because clients' requests go first. */
-export class CopyPace {
-  #freeAt = 0;
-  readonly #bytesPerMs: number;
-
-  constructor(bytesPerSecond: number) {
-    this.#bytesPerMs = bytesPerSecond / 1000;
-  }
-  /** Time to wait before bytes are sent after these, in ms. */
-  delayAfter(bytes: number, now: number): number {
-    this.#freeAt = Math.max(this.#freeAt, now) + bytes / this.#bytesPerMs;
-    return this.#freeAt - now;
-  }
 }
 
 /** What the logs of all replica sets of a node share. */

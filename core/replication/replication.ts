@@ -22,6 +22,7 @@ import type { ReplicaSet } from "../ring/replica_set.ts";
 import { isSamePlace, type Topology, type TopologyNode } from "../ring/topology.ts";
 import { RunningLogs } from "./running_logs.ts";
 import { CopyReports } from "./cluster/copy_reports.ts";
+import { CopyPace } from "./copy_pace.ts";
 import { mergeKeys } from "./cluster/key_merge.ts";
 import { type LogInput, LogLinks } from "./messages/log_links.ts";
 import { describeRing, type Mode, Phase, ringId } from "./cluster/log_mode.ts";
@@ -30,7 +31,7 @@ import { LogPeers } from "./cluster/log_peers.ts";
 import { findInitialKeys, NO_KEYS } from "./cluster/initial_keys.ts";
 import { awaitLatestWrites } from "./requests/latest_writes.ts";
 import { locationOf } from "./cluster/locations.ts";
-import { canShareLogs, logReplicaSetOf, startOf } from "./cluster/log_replica_sets.ts";
+import { canShareLogs, logReplicaSetOf, ownShares, startOf } from "./cluster/log_replica_sets.ts";
 import type { ReplicationOptions, ReplicationParts } from "./replication_parts.ts";
 import { ModeChanges, type Transition } from "./cluster/mode_changes.ts";
 import { markAsJoining } from "./cluster/own_keys.ts";
@@ -60,6 +61,7 @@ export class Replication {
   ids: readonly number[] = [];
   /** The ring that requests use. With logs, all nodes begin to use a new one together. */
   topology: Topology;
+  readonly copyPace: CopyPace;
   readonly #options: ReplicationOptions;
   readonly #parts: ReplicationParts;
   readonly #links: LogLinks;
@@ -90,6 +92,7 @@ export class Replication {
     this.#options = options;
     this.#parts = parts;
     this.topology = topology;
+    this.copyPace = new CopyPace(options.copyRate);
     const { clock, tick, datastore } = parts;
     this.#location = locationOf(topology.local);
     this.#moved = new MovedRequests(
@@ -256,6 +259,11 @@ export class Replication {
     const { mode: { phase, ring, next }, known } = this.#changes;
     if (phase === Phase.None) return ring.length > 0;
     return phase === Phase.Running && ringId(next ?? ring) === ringId(known.nodes);
+  }
+  /** Tells another node to leave the ring. Returns false if it can't be told. */
+  askToLeave(node: TopologyNode): boolean {
+    const canLeave = this.canHandOver && this.#peers.presentAnnouncementOf(node) !== undefined;
+    return canLeave && this.#links.askToLeave(this.#peers.numberOf(node));
   }
   /** Settles when a node that is leaving owns no keys any more, if other nodes are there to take them. */
   async handOver(limitMs: number): Promise<void> {
@@ -456,6 +464,7 @@ export class Replication {
   #createRunningLogs(isWhole: boolean): RunningLogs {
     const { clock, random, datastore, protocol } = this.#parts;
     const { timings, sizes } = this.#options;
+    const shares = new Map([...ownShares(this.topology)].map(([replicaSet, share]) => [this.ids[replicaSet]!, share]));
     const isInService = () => this.#isInService;
     const status = {
       get isServing() {
@@ -478,11 +487,13 @@ export class Replication {
         datastore!.openReplica({
           replicaSet: id,
           isWhole,
+          share: shares.get(id),
           isShared: remote.length > 0,
           owns: (key) => isWhole || this.#logOf(key) === id,
         }),
       timings,
       sizes,
+      copyPace: this.copyPace,
       archive: this.#parts.archive,
       keys: {
         scan: async (replicaSet, cursor, count) => {

@@ -16,6 +16,8 @@ export interface ReplicationOptions {
   /** Nodes can join and leave. The workers of a machine can't. */
   readonly canChange: boolean;
   readonly hasGossip: boolean;
+  /** Limit for copies of keys to all peers, bytes per second. */
+  readonly copyRate: number | undefined;
   readonly timings: LogTimings;
   readonly sizes: LogSizes;
   /** Memory for clients' requests that wait for their primary, bytes. */
@@ -24,7 +26,7 @@ export interface ReplicationOptions {
 
 export interface ReplicationParts
   extends
-    Pick<LogPeersParts, "isUp" | "isReady" | "lacksHandover" | "connect" | "onHandshake">,
+    Pick<LogPeersParts, "isUp" | "isReady" | "lacksHandover" | "onAskedToLeave" | "connect" | "onHandshake">,
     Pick<ModeParts, "pauseClients" | "repair"> {
   readonly clock: Clock;
   readonly tick: Tick;

@@ -17,9 +17,9 @@ import type { Reply, ReplySink } from "../reply.ts";
 import type { RunningLogsLinks } from "./running_logs_links.ts";
 import type { KeyNames } from "./log/key_names.ts";
 import { LogCoordinator } from "./requests/log_coordinator.ts";
+import { CopyPace } from "./copy_pace.ts";
 import { LogMemory } from "./log/log_memory.ts";
 import {
-  CopyPace,
   createCounters,
   type InitialKeys,
   type LogCounters,
@@ -48,6 +48,7 @@ export interface RunningLogsOptions {
   readonly sizes: LogSizes;
   /** Undefined: other datacenters get the values of keys whose entries have left the logs. */
   readonly archive?: LogArchive | undefined;
+  readonly copyPace?: CopyPace;
   readonly keys: KeyNames;
   /** True if the reply `bytes[start, end)` is an error. */
   isError(bytes: Uint8Array, start: number, end: number): boolean;
@@ -67,8 +68,6 @@ export interface RunningLogsOptions {
 const PAUSE_WAIT_MS = 100;
 /** Time that a node may take for the reply to a long command, in units of `primaryTimeout`. */
 const LONG_REPLY_TIMEOUTS = 7;
-/** Bytes per second, to all peers. */
-const COPY_RATE = 32 * 2 ** 20;
 
 export class RunningLogs implements LogNode, Flushable {
   readonly timings: LogTimings;
@@ -76,7 +75,7 @@ export class RunningLogs implements LogNode, Flushable {
   readonly rules: LogRules;
   readonly random: Random;
   readonly timestamps: HybridClock;
-  readonly copyPace: CopyPace = new CopyPace(COPY_RATE);
+  readonly copyPace: CopyPace;
   readonly keys: KeyNames;
   readonly counters: LogCounters = createCounters();
   readonly origin: number;
@@ -115,6 +114,7 @@ export class RunningLogs implements LogNode, Flushable {
     this.timings = timings;
     this.sizes = checkSizes(sizes);
     this.keys = options.keys;
+    this.copyPace = options.copyPace ?? new CopyPace();
     this.#states = new PeerStates(timings.primaryTimeout);
     this.#transfers = new Transfers(options.links);
     this.rules = rules ?? new LogRules();

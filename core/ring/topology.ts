@@ -68,6 +68,7 @@ export class Topology {
   /** Racks of each other datacenter, the preferred one first. */
   readonly remoteRacks: readonly (readonly Rack[])[];
   readonly replicaSets: ReplicaSetTable;
+  readonly #nextRacks: readonly Pick<Rack, "ring">[];
 
   /** `nextRacks`: those of the ring to which keys move. */
   constructor(
@@ -78,6 +79,7 @@ export class Topology {
   ) {
     this.version = version;
     this.nodes = nodes;
+    this.#nextRacks = nextRacks;
     this.local = nodes[0]!;
     this.datacenters = datacenters;
     const [here, ...others] = datacenters;
@@ -87,6 +89,10 @@ export class Topology {
     this.replicaSets = new ReplicaSetTable(this.localRacks, this.remoteRacks, nextRacks);
   }
 
+  /** Returns the same ring with this version. */
+  withVersion(version: number): Topology {
+    return version === this.version ? this : new Topology(version, this.nodes, this.datacenters, this.#nextRacks);
+  }
   /** Returns the owners of keys with this token. */
   replicaSetOf(token: number): ReplicaSet {
     return this.replicaSets.at(token);

@@ -4,11 +4,12 @@ import type { Clock } from "../system/clock.ts";
 import type { ClusterView } from "../coordinator/cluster_view.ts";
 import { LogRequests, type LogRouter } from "../coordinator/log_requests.ts";
 import type { KeyName } from "../effects/effect.ts";
-import type { Logger } from "../system/logger.ts";
+import { type Logger, messageOf } from "../system/logger.ts";
 import type { Protocol } from "../protocol.ts";
 import type { Partitioner, ReplicaSet } from "../ring/replica_set.ts";
 import type { VerifyOptions, VerifyReport } from "../verify_report.ts";
 import { ClusterCopies } from "./cluster_copies.ts";
+import { type DataSize, estimateSize } from "./data_size.ts";
 import { Repair } from "./repair.ts";
 import { Verification } from "./verification.ts";
 
@@ -21,6 +22,9 @@ export interface VerifierParts {
   readonly logs: LogRouter;
   cluster(): ClusterView;
 }
+
+/** Nodes that are asked for their libraries. The nearest one may be new, too. */
+const ASKED_MAX = 3;
 
 export class Verifier {
   readonly #parts: VerifierParts;
@@ -67,6 +71,41 @@ export class Verifier {
     this.start({ repairs: true, keepsKeys: true, keysPerSecond });
     await this.#current?.finished;
     return this.report?.state !== "stopped";
+  }
+  /** Of one copy of all keys; undefined if no rack can tell. */
+  async estimateSize(): Promise<DataSize | undefined> {
+    const { protocol, clock, databases, cluster } = this.#parts;
+    if (protocol.copies === undefined) return undefined;
+    return await estimateSize(
+      new ClusterCopies(protocol.copies, protocol, clock, cluster),
+      cluster().rackNodes,
+      databases,
+    );
+  }
+  /**
+   * Gives this node's datastore the libraries of functions that the nearest other owner of keys has. Without `replaces`,
+   * only if it has none.
+   */
+  async copyLibraries(replaces: boolean): Promise<void> {
+    const { protocol, clock, logger, cluster } = this.#parts;
+    if (protocol.copies === undefined) return;
+    const view = cluster();
+    const copies = new ClusterCopies(protocol.copies, protocol, clock, () => view);
+    const { codec } = copies;
+    // A datastore may be too old for functions.
+    const read = (node: number) => copies.run(node, 0, codec.dumpLibraries()).then(codec.restoreLibraries, () => {});
+    if (!replaces && await read(0)) return;
+    for (
+      const node of view.rackNodes.flat().filter((node) => node !== 0 && view.replicas[node]!.up).slice(0, ASKED_MAX)
+    ) {
+      const restore = await read(node);
+      if (!restore) continue;
+      return void await copies.run(0, 0, restore).catch((error) =>
+        logger.warn("failed to copy the libraries of functions to this node: {reason}; load them again", {
+          reason: messageOf(error),
+        })
+      );
+    }
   }
   #replicaSetOf({ key }: KeyName): ReplicaSet {
     const bytes = encodeLatin1(key);

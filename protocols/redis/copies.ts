@@ -19,6 +19,8 @@ redis.call('SET',key,'')
 return redis.call('DEL',key)`;
 /** The reply to PTTL if there is no such key. */
 const MISSING = -2;
+/** The version and the checksum of a payload. */
+const FOOTER_BYTES = 10;
 
 export function copyCodec(table: CommandTable, toPortable: (payload: Uint8Array) => Uint8Array): CopyCodec {
   /** `%` stands for the first key. Without it, all keys are at the end. */
@@ -106,6 +108,13 @@ export function copyCodec(table: CommandTable, toPortable: (payload: Uint8Array)
       return resolvedRequest(table, ["RESTORE", key, expiresAt, payload, "REPLACE", "ABSTTL"]);
     },
     logAgain: (key) => resolvedRequest(table, ["EVAL", REPLACE, "1", key]),
+
+    dumpLibraries: () => build("FUNCTION DUMP"),
+    restoreLibraries(dump) {
+      const { bytes, start, end } = new ReplyCursor().begin(dump);
+      if (end - start <= FOOTER_BYTES) return undefined;
+      return resolvedRequest(table, ["FUNCTION", "RESTORE", bytes.slice(start, end), "REPLACE"]);
+    },
   };
 }
 

@@ -61,7 +61,7 @@ Deno.test("each command prints its help", async () => {
   for (const { name } of commands) {
     const { code, stdout, stderr } = await runProgram([name, "--help"], ".");
     assertEquals([code, stderr], [0, ""]);
-    assertMatch(stdout, new RegExp(`^Usage: dynomite ${name} ([A-Z]+ )?\\[`));
+    assertMatch(stdout, new RegExp(`^Usage: dynomite ${name} (\\S+ )*\\[`));
     const bad = await runProgram([name, "--nonsense"], ".");
     assertEquals([bad.code, bad.stdout], [1, ""]);
     assertStringIncludes(

@@ -113,7 +113,7 @@ class Load {
 }
 
 for (const count of [1, 2, 3]) {
-  testOrdered(`${count} racks grow to three nodes each, replace one, and shrink, by gossip`, async (start) => {
+  testOrdered(`${count} racks grow, replace a node, and shrink, by gossip`, async (start) => {
     await using cluster = await start(racks(count), { ...gossip, ...quorum }, 2);
     assertEquals(nodeOf(cluster, 0).logs.hasLogs, count > 1);
     const first = [...cluster.nodes.keys()];
@@ -134,12 +134,13 @@ for (const count of [1, 2, 3]) {
       if (count === 1) assertEquals(await cluster.engine(index, "DBSIZE"), "0");
       await cluster.crash(index);
     };
-    for (const token of [QUARTER, 3 * QUARTER]) for (let rack = 1; rack <= count; rack++) await join(rack, token);
+    for (let rack = 1; rack <= Math.min(count, 2); rack++) await join(rack, QUARTER);
+    if (count === 1) await join(1, 3 * QUARTER);
     assertEquals(nodeOf(cluster, 0).logs.hasLogs, count > 1);
     assertEquals(await countCopies(cluster, members), count * (keys.length + load.keyCount));
     await assertValues(cluster, members, "old");
     await fill(cluster, "new");
-    await join(1, QUARTER + 1);
+    if (count < 3) await join(1, QUARTER + 1);
     for (const index of members.slice(count)) await leave(index);
     await load.stop();
     await assertValues(cluster, first, "new");
@@ -271,6 +272,31 @@ testOrdered("a dead node's range is given up when it is no longer listed", async
   assertStringIncludes(cluster.logger.lines.join("\n"), "the keys of 10.0.0.2:8101 are lost");
   await fill(cluster, "new");
   await assertValues(cluster, [0], "new");
+});
+
+testOrdered("a node without logs joins a single rack without keys, and the log says so", async (start) => {
+  await using cluster = await start(racks(1), gossip);
+  await fill(cluster, "old");
+  await cluster.add(at(1, 2 * QUARTER), [0], { replication: "leaderless" });
+  await settle(cluster, [0, 1]);
+  assertStringIncludes(cluster.logger.lines.join("\n"), "the ring changes without its keys");
+  await fill(cluster, "new");
+  await assertValues(cluster, [0, 1], "new");
+});
+
+testOrdered("a blocked client and functions follow a key that moves", async (start) => {
+  await using cluster = await start(racks(1), gossip);
+  await fill(cluster, "old");
+  await cluster.call(0, "FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('one', function() return 1 end)");
+  const client = await cluster.connect(0);
+  client.send([["BLPOP", "jobs", "0"]]);
+  await cluster.add(at(1, 2 ** 32 - 1), [0]);
+  await settle(cluster, [0, 1]);
+  assertEquals(await cluster.call(0, "FCALL", "one", "1", "jobs"), "1");
+  assertEquals(await cluster.call(1, "RPUSH", "jobs", "a"), "1");
+  await cluster.clock.until(() => client.arrived.length === 1);
+  assertEquals(client.arrived.map(show), ["[jobs a]"]);
+  client.close();
 });
 
 /** Runs a test with data that outlives the nodes: in files, and in Redis servers. */

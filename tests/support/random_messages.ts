@@ -76,6 +76,7 @@ export class RandomMessages {
     };
   }
   nodeMessage(): NodeMessage {
+    if (this.flag() && this.flag()) return { type: "leave" };
     if (this.flag()) return { type: "pause", ms: this.integer() };
     if (this.flag()) return { type: "heartbeat", isDatastoreDown: this.flag() };
     if (this.flag()) return { type: "announcement", value: this.#announcement() };
@@ -88,6 +89,7 @@ export class RandomMessages {
         ms: this.integer(),
         copied: this.optional(() => this.integer()),
         left: this.optional(() => this.integer()),
+        ...this.flag() && { rate: { keys: this.integer(), bytes: this.integer() } },
       })),
     }));
     return { type: "progress", led: this.optional(() => this.list(() => this.integer())), replicaSets };

@@ -92,7 +92,8 @@ export class Handover {
       if (isCovered) return this.#release(ring);
     } else if (hasNewKeys && held.nodes.length === 0) held.add(describeRing(topology));
     else if (this.hasMetOthers) held.infer(nodes);
-    if (!isHeld(listed.local) && (listed.nodes.length > 1 || peers.hasGuests)) ownKeys.check();
+    if (isHeld(listed.local)) ownKeys.forget();
+    else if (listed.nodes.length > 1 || peers.hasGuests) ownKeys.check();
     return held.nodes.length === 0 && ownKeys.exist === undefined ? held.presumed : held.used;
   }
   #release(ring: readonly RingNode[]): readonly RingNode[] {

@@ -34,6 +34,8 @@ export interface LogPeersParts {
   connect(address: LogHandshake["address"], owner: LinkOwner): StartedLink;
   /** The node has connected to this one, so requests should reach it, too. */
   onHandshake(address: LogHandshake["address"]): void;
+  /** An operator has told another node that this one should leave. */
+  onAskedToLeave(): void;
   /** A node has announced something. */
   onAnnouncement(): void;
   /** Undefined while there are no logs. */
@@ -184,6 +186,7 @@ export class LogPeers {
           this.#parts.links.expectSilence(peer, ms);
           runningLogs()?.onPause(peer, ms);
         } else if (message.type === "progress") reports.receive(peer, message);
+        else if (message.type === "leave") this.#parts.onAskedToLeave();
         else announced(message.value);
       },
       receive: (replicaSet, message) => runningLogs()?.receive(peer, replicaSet, message),

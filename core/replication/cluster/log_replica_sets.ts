@@ -46,6 +46,18 @@ export function logReplicaSetOf(
   return { id, replicas, datacenter, remote, ...here.length > 0 ? { learners: here } : {} };
 }
 
+/** For each replica set that this node owns, by its id: the share of the node's keys that it has. */
+export function ownShares({ replicaSets }: Topology): ReadonlyMap<number, number> {
+  const ends = [...replicaSets.ends];
+  const sizes = new Map<number, number>();
+  for (const [i, end] of ends.entries()) {
+    const { id, local } = replicaSets.at(end);
+    if (local.includes(0)) sizes.set(id, (sizes.get(id) ?? 0) + end - (ends[i - 1] ?? ends.at(-1)! - 2 ** 32));
+  }
+  const total = sizes.values().reduce((sum, size) => sum + size, 0);
+  return new Map([...sizes].map(([id, size]) => [id, size / total]));
+}
+
 /** The number of the mode that a log began with. */
 export function startOf(id: number): number {
   return id % START_COUNT;

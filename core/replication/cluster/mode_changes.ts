@@ -209,10 +209,13 @@ export class ModeChanges {
     const source = [listed, known, phase, ringId(ring), next];
     if (source.every((part, i) => part === this.#source[i])) return;
     this.#source = source;
+    const isKnown = next === undefined && ringId(ring) === ringId(known.nodes);
+    const self = this.#isDisplaced ? listed.local : this.#self;
+    const topology = ring.length === 0 ? listed : isKnown ? known : topologyOf({ ...this.mode, ring }, known, self);
+    if (topology.nodes === this.topology.nodes) return;
     const wasOwner = this.topology.local.tokens.length > 0;
-    if (ring.length === 0) this.topology = listed;
-    else if (next === undefined && ringId(ring) === ringId(known.nodes)) this.topology = known;
-    else this.topology = topologyOf({ ...this.mode, ring }, known, this.#isDisplaced ? listed.local : this.#self);
+    // One change of the seeds can have several steps.
+    this.topology = topology.withVersion(Math.max(topology.version, this.topology.version + 1));
     if (wasOwner && this.topology.local.tokens.length === 0) this.handover.ownKeys.forget();
   }
 
@@ -230,7 +233,7 @@ export class ModeChanges {
     const stored = own.mode.number === 0 ? storedMode() : undefined;
     if (stored !== undefined) return this.#enter(stored, false);
     const step = this.handover.nextMode(this.#state, this.canHandOver);
-    const isOutside = this.canHandOver && this.known.local.tokens.length === 0;
+    const isOutside = this.canHandOver && (this.known.local.tokens.length === 0 || this.#parts.isLeaving());
     const next = isOutside ? undefined : step === DIRECT ? this.#nextMode(own, live) : step;
     // All nodes must come to the same result. A datacenter that is cut off has writes that the others lack.
     const isPossible = live.every((node) => node?.ring === own.ring) && peers.hasAllDatacenters;

@@ -22,10 +22,12 @@ function lagOf({ log, primary, node: { timestamps } }: LogReplica, peer: number)
   const { end, copy } = primary.followers.progressOf(peer);
   if (end >= log.end && copy === undefined) return undefined;
   const timestamp = end >= log.end ? undefined : end < log.after ? log.base.timestamp : log.headAt(end + 1).timestamp;
+  const rate = copy?.rate;
   return {
     entries: log.end - end,
     ms: timestamp === undefined ? 0 : Math.max(0, Math.round(timestamps.ageOf(timestamp))),
     copied: copy?.sentKeys,
     left: copy?.left,
+    ...rate && { rate },
   };
 }

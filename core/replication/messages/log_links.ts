@@ -192,6 +192,14 @@ export class LogLinks implements RunningLogsLinks, Flushable {
     writeNodeMessage({ type: "pause", ms }, link.payload);
     this.scheduleFlush();
   }
+  /** Returns false if there is no connection. */
+  askToLeave(peer: number): boolean {
+    const { link } = this.#peers[peer]!;
+    if (link === undefined || !link.isOpen) return false;
+    writeNodeMessage({ type: "leave" }, link.payload);
+    this.scheduleFlush();
+    return true;
+  }
   /** The node has said that it may be silent for `ms`; 0 when that has ended. */
   expectSilence(peer: number, ms: number): void {
     this.#peers[peer]!.heardAt = this.#parts.clock.now() + ms;

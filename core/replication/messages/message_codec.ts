@@ -27,6 +27,7 @@ import type { ByteWriter } from "../../lib/bytes.ts";
 import { Consistency } from "../../consistency.ts";
 import { entry } from "../../effects/entry_codec.ts";
 import { clientCommand, effect, entryId, epochStart, keyName, logBase, requestId } from "../../effects/log_codec.ts";
+import type { CopyRate } from "../../node_view.ts";
 import { announcement } from "../cluster/log_mode.ts";
 import * as frequent from "./frequent_messages.ts";
 import type {
@@ -37,6 +38,7 @@ import type {
   Outcome,
   PartialCopy,
   PrimaryStatus,
+  Progress,
   ReplicaSetProgress,
 } from "./messages.ts";
 
@@ -54,15 +56,19 @@ const outcome = union<Outcome>({
   refused: {},
 });
 
+/** The rates of all followers are behind the fields of earlier versions. */
+type WrittenProgress = Progress & { readonly rates: readonly (CopyRate | undefined)[] | undefined };
+type WrittenNodeMessage = Exclude<NodeMessage, Progress> | WrittenProgress;
+
 /** Messages about a node. Append only. */
-const nodeMessage: UnionCodec<NodeMessage> = union<NodeMessage>({
+const nodeMessage: UnionCodec<WrittenNodeMessage> = union<WrittenNodeMessage>({
   heartbeat: { isDatastoreDown: flag },
   progress: {
     led: optional(list(integer)),
     replicaSets: list(struct<ReplicaSetProgress>({
       replicaSet: integer,
       isDegraded: flag,
-      followers: list(struct<FollowerLag>({
+      followers: list(struct<Omit<FollowerLag, "rate">>({
         replica: integer,
         entries: integer,
         ms: integer,
@@ -70,10 +76,28 @@ const nodeMessage: UnionCodec<NodeMessage> = union<NodeMessage>({
         left: optional(integer),
       })),
     })),
+    rates: added(list(optional(struct<CopyRate>({ keys: integer, bytes: integer })))),
   },
   announcement: { value: announcement },
   pause: { ms: integer },
+  leave: {},
 });
+
+function toWritten(value: NodeMessage): WrittenNodeMessage {
+  if (value.type !== "progress") return value;
+  return { ...value, rates: value.replicaSets.flatMap(({ followers }) => followers.map(({ rate }) => rate)) };
+}
+function fromWritten(value: WrittenNodeMessage): NodeMessage {
+  if (value.type !== "progress") return value;
+  const { rates, ...progress } = value;
+  let next = 0;
+  const withRate = (lag: FollowerLag) => {
+    const rate = rates?.[next++];
+    return rate === undefined ? lag : { ...lag, rate };
+  };
+  const replicaSets = progress.replicaSets.map((one) => ({ ...one, followers: one.followers.map(withRate) }));
+  return { ...progress, replicaSets };
+}
 
 /** Append only: a message's type on the wire is its place here. */
 const message: UnionCodec<Message> = union<Message>({
@@ -163,7 +187,7 @@ export function writeMessage(replicaSet: number, value: Message, out: ByteWriter
   write(replicaSet, message, value, out);
 }
 export function writeNodeMessage(value: NodeMessage, out: ByteWriter): void {
-  write(NO_REPLICA_SET, nodeMessage, value, out);
+  write(NO_REPLICA_SET, nodeMessage, toWritten(value), out);
 }
 
 function write<T>(replicaSet: number, codec: Codec<T>, value: T, out: ByteWriter): void {
@@ -191,7 +215,7 @@ export function readMessages(bytes: Uint8Array, start: number, end: number, rece
     const replicaSet = readBytes(bytes, offset + LENGTH_BYTES, REPLICA_SET_BYTES);
     const input = new BinaryReader(bytes, fields, next);
     if (replicaSet === NO_REPLICA_SET) {
-      if (nodeMessage.knows(bytes[fields]!)) receiver.heard(nodeMessage.read(input));
+      if (nodeMessage.knows(bytes[fields]!)) receiver.heard(fromWritten(nodeMessage.read(input)));
     } else if (message.knows(bytes[fields]!)) receiver.receive(replicaSet, message.read(input));
     offset = next;
   }

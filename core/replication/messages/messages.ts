@@ -55,7 +55,7 @@ export interface Heartbeat {
 
 /** A replica that lacks entries or keys. */
 export interface FollowerLag extends ReplicaLag {
-  /** Its number: its index in `LogReplicaSet.replicas`. */
+  /** Its number: its index in `LogReplicaSet.replicas`, which the learners follow. */
   readonly replica: number;
 }
 
@@ -82,7 +82,9 @@ export type NodeMessage =
   /** The sender may be silent for `ms` from now on, because a script keeps it busy. 0 when that has ended. */
   | { readonly type: "pause"; readonly ms: number }
   /** When something has changed that it says. Each connection begins with one, too. */
-  | { readonly type: "announcement"; readonly value: Announcement };
+  | { readonly type: "announcement"; readonly value: Announcement }
+  /** An operator wants the receiver to leave the ring. */
+  | { readonly type: "leave" };
 
 /** Messages about one replica set. All nodes send and receive those of the first part, only replicas the others. */
 export type Message =

@@ -11,6 +11,7 @@
  */
 import type { Effect, KeyName } from "../../effects/effect.ts";
 import type { KeyPage } from "../../effects/replica_datastore.ts";
+import type { CopyRate } from "../../node_view.ts";
 import { Copying } from "./datastore_link.ts";
 import { isDerived, nameOf, toKeyName } from "../log/entry_log.ts";
 import { effectBytes } from "../log/log_memory.ts";
@@ -21,6 +22,7 @@ const KEYS_MAX = 1024;
 const FIRST_KEYS = 16;
 /** Names that a follower gets at once. */
 const NAMES_MAX = 1024;
+const RATE_MS = 5_000;
 
 /** How many keys to copy at once, so that their values have about one portion, as far as the last ones tell. */
 export class CopySize {
@@ -82,8 +84,11 @@ export class KeyCopy {
   isStarved = false;
   /** Keys sent so far, each time that they were. */
   sentKeys = 0;
+  sentBytes = 0;
   /** Keys of the scan that the follower had. */
   #existingKeys = 0;
+  /** What was sent at earlier times. */
+  #marks: readonly (CopyRate & { readonly at: number })[];
 
   constructor(
     replica: SharedReplica,
@@ -101,6 +106,7 @@ export class KeyCopy {
     this.#names = scan === undefined ? [...names] : [];
     this.#later = scan === undefined ? new Set() : names;
     this.#since = since;
+    this.#marks = [{ at: replica.node.now, keys: 0, bytes: 0 }];
   }
 
   /** Keys still to be sent, as far as it is known. */
@@ -108,6 +114,17 @@ export class KeyCopy {
     if (this.#scan === undefined) return this.#names.length;
     const { keyCount } = this.#replica.datastore;
     return keyCount === undefined ? undefined : Math.max(0, keyCount - this.sentKeys - this.#existingKeys);
+  }
+
+  /** Per second, during the last 5 to 10 seconds in which this was asked. Undefined in the first one. */
+  get rate(): CopyRate | undefined {
+    const { sentKeys: keys, sentBytes: bytes } = this;
+    const at = this.#replica.node.now;
+    if (at - this.#marks.at(-1)!.at >= RATE_MS) this.#marks = [this.#marks.at(-1)!, { at, keys, bytes }];
+    const since = this.#marks[0]!;
+    const seconds = (at - since.at) / 1000;
+    if (seconds < 1) return undefined;
+    return { keys: Math.round((keys - since.keys) / seconds), bytes: Math.round((bytes - since.bytes) / seconds) };
   }
 
   get #isActive(): boolean {
@@ -194,6 +211,7 @@ export class KeyCopy {
     this.#round = round;
     this.isDone = isLast;
     this.sentKeys += copies.length;
+    this.sentBytes += bytes;
     const part = { number: this.#number, epoch: log.epoch.epoch, after: log.end, copies, isLast, round };
     this.#replica.send(this.#peer, { type: "copy", ...part });
     node.counters.keysCopied += copies.length;

@@ -97,7 +97,8 @@ export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica,
     return this.#batched.oldest?.mayTakeLong === true;
   }
   get keyCount(): number | undefined {
-    return this.#range.isWhole ? this.#parts.keyCount() : undefined;
+    const share = this.#range.isWhole ? 1 : this.#range.share;
+    return share && Math.round(share * this.#parts.keyCount());
   }
   get canRefuse(): boolean {
     return this.#parts.journal.hasMemoryLimit;

@@ -43,6 +43,8 @@ const cannotSwap = "ERR SWAPDB needs racks whose nodes have equal tokens (option
 /** `copyNext` reads this many keys at a time, and stops after this many bytes. */
 const SCANNED_KEYS = 16;
 const COPIED_BYTES_MAX = 1 << 20;
+/** And after this many pages: a small range has few of the keys. */
+const PAGES_MAX = 512;
 /** Scripts are stopped after 5 s. */
 const PAUSE_MS = 6_000;
 /** A script that took less than this so often is expected to do so again, ms. */
@@ -98,7 +100,8 @@ export class EmbeddedReplica implements ReplicaDatastore {
   }
 
   get keyCount(): number | undefined {
-    return this.#range.isWhole ? this.#parts.engine.keyCount : undefined;
+    const share = this.#range.isWhole ? 1 : this.#range.share;
+    return share && Math.round(share * this.#parts.engine.keyCount);
   }
 
   // ---- Commands
@@ -359,7 +362,7 @@ export class EmbeddedReplica implements ReplicaDatastore {
     this.#copy(task, () => {
       const { engine } = this.#parts;
       const values: Effect[] = [];
-      let bytes = 0;
+      let [bytes, pages] = [0, 0];
       do {
         const page = scanKeys(engine, cursor, SCANNED_KEYS);
         for (const { dataset, key } of page.keys) {
@@ -369,7 +372,7 @@ export class EmbeddedReplica implements ReplicaDatastore {
           values.push(value);
         }
         cursor = page.cursor;
-      } while (cursor !== undefined && values.length < count && bytes < COPIED_BYTES_MAX);
+      } while (cursor !== undefined && values.length < count && bytes < COPIED_BYTES_MAX && ++pages < PAGES_MAX);
       return [values, cursor];
     });
   }

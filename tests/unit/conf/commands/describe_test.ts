@@ -30,7 +30,7 @@ Deno.test("describeRing() shows primaries, and replicas that are behind, with or
     "    10.0.1.1:8101  NORMAL   owns  50.00%  token 0                       <- queried node  primary of 2 replica sets",
     "    10.0.1.2:8101  DOWN     owns  50.00%  token 2147483648              1,234 entries behind (12 s); connection refused",
     "  rack2",
-    "    10.0.2.1:8101  NORMAL   owns 100.00%  tokens 1, 2, 3, 4 and 2 more  copying keys: 5,000 done, 12,000 left",
+    "    10.0.2.1:8101  NORMAL   owns 100.00%  tokens 1, 2, 3, 4 and 2 more  copying keys: 5,000 of 17,000",
     "",
     "dc2",
     "  rack1",

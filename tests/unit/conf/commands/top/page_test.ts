@@ -59,7 +59,7 @@ Deno.test("renderPage() shows replicas that are behind in place of missed writes
     "NODE            STATE      REQ/S   ERRORS      P99  REPLICAS",
     "*10.0.1.1:8101  NORMAL    12,345    0.00%  1.83 ms  up to date",
     " 10.0.1.2:8101  DOWN           -        -        -  1,234 entries behind (12 s)",
-    " 10.0.2.1:8101  NORMAL     1,000    0.20%  1.83 ms  copying keys: 5,000 done, 12,000 left",
+    " 10.0.2.1:8101  NORMAL     1,000    0.20%  1.83 ms  copying keys: 5,000 of 17,000",
     " 10.1.1.1:8101  STANDBY        -        -        -  up to date",
   ]);
   assertEquals(page.slice(4, 8).map(({ style }) => style), ["plain", "alert", "alert", "alert"]);
@@ -70,11 +70,11 @@ Deno.test("renderPage() says which datacenter can't be reached, and claims nothi
   const page = renderPage(await takeSample(cutTopology), frame, { columns: 120, rows: 40 });
   assertEquals(page[2], { text: "dc2 can't be reached; 1,200 writes wait (1 m 10 s)", style: "alert" });
   assertEquals(page.slice(4, 9).map(({ text }) => text), [
-    "NODE            STATE   REASON                  REQ/S   ERRORS      P99  REPLICAS",
-    "*10.0.1.1:8101  NORMAL                         12,345    0.00%  1.83 ms  up to date",
-    " 10.0.1.2:8101  DOWN    connection refused          -        -        -  1,234 entries behind (12 s)",
-    " 10.0.2.1:8101  NORMAL                          1,000    0.20%  1.83 ms  copying keys: 5,000 done, 12,000 left",
-    " 10.1.1.1:8101  DOWN    dc2 can't be reached        -        -        -  unknown",
+    "NODE            STATE   REASON                  REQ/S   ERRORS      P99  STORE QUEUE  REPLICAS",
+    "*10.0.1.1:8101  NORMAL                         12,345    0.00%  1.83 ms           24  up to date",
+    " 10.0.1.2:8101  DOWN    connection refused          -        -        -            -  1,234 entries behind (12 s)",
+    " 10.0.2.1:8101  NORMAL                          1,000    0.20%  1.83 ms           24  copying keys: 5,000 of 17,000",
+    " 10.1.1.1:8101  DOWN    dc2 can't be reached        -        -        -            -  unknown",
   ]);
 });
 

@@ -1,0 +1,74 @@
+/** Chooses the tokens of a rack, and finds the key ranges that get another owner. */
+
+/** The number of tokens. */
+export const RING_SIZE = 2 ** 32;
+/** A node whose share is this close to an even one stays as it is. */
+const TOLERANCE = RING_SIZE / 1000;
+
+/** The tokens of each node of a rack, by its address. */
+export type RackTokens = ReadonlyMap<string, readonly number[]>;
+
+/** The tokens from `first` to `last`, which can wrap around. */
+export interface Range {
+  readonly first: number;
+  readonly last: number;
+  readonly size: number;
+  readonly owner: string;
+}
+export interface Move extends Omit<Range, "owner"> {
+  readonly from: string;
+  readonly to: string;
+}
+
+/** A node owns the tokens after the previous token of its rack, up to its own. */
+export function rangesOf(rack: RackTokens): Range[] {
+  const ends = [...rack].flatMap(([owner, tokens]) => tokens.map((last) => ({ owner, last })))
+    .sort((a, b) => a.last - b.last);
+  return ends.map(({ owner, last }, i) => {
+    const previous = ends.at(i - 1)!.last;
+    return {
+      owner,
+      last,
+      first: (previous + 1) % RING_SIZE,
+      size: (last - previous + RING_SIZE) % RING_SIZE || RING_SIZE,
+    };
+  });
+}
+
+/** The number of tokens that a node owns. */
+export function sizeOf(rack: RackTokens, node: string): number {
+  return rangesOf(rack).reduce((sum, { owner, size }) => owner === node ? sum + size : sum, 0);
+}
+
+/**
+ * Gives `receivers` further tokens until they have an even share. Each new token cuts off the start of a range whose
+ * owner has too much, so the other nodes keep their tokens and no key moves without need.
+ */
+export function balance(rack: RackTokens, receivers: readonly string[] = [...rack.keys()]): RackTokens {
+  const result = new Map(rack);
+  const even = Math.floor(RING_SIZE / rack.size);
+  for (const receiver of receivers) {
+    for (let missing; (missing = even - sizeOf(result, receiver)) > TOLERANCE;) {
+      const excess = new Map([...result.keys()].map((node) => [node, sizeOf(result, node) - even]));
+      const cuts = rangesOf(result).map(({ first, size, owner }) => ({
+        first,
+        size: Math.min(size - 1, excess.get(owner)!, missing),
+      }));
+      const { first, size } = cuts.reduce((largest, cut) => cut.size > largest.size ? cut : largest);
+      if (size <= 0) break;
+      result.set(receiver, [...result.get(receiver)!, (first + size - 1) % RING_SIZE].sort((a, b) => a - b));
+    }
+  }
+  return result;
+}
+
+/** Both racks have tokens. */
+export function movesOf(before: RackTokens, after: RackTokens): Move[] {
+  const [old, now] = [rangesOf(before), rangesOf(after)];
+  const ownerIn = (ranges: readonly Range[], token: number) =>
+    (ranges.find(({ last }) => last >= token) ?? ranges[0]!).owner;
+  const ends = new Set([...old, ...now].map(({ last }) => last));
+  return rangesOf(new Map([["", [...ends]]]))
+    .map(({ first, last, size }) => ({ first, last, size, from: ownerIn(old, last), to: ownerIn(now, last) }))
+    .filter(({ from, to }) => from !== to);
+}

@@ -1,0 +1,88 @@
+/** What a node does for changes of the ring, besides moving keys (replication/cluster/handover.ts). */
+import type { GossipPort } from "../gossip_port.ts";
+import type { NodeState } from "../node_state.ts";
+import type { Peers } from "../net/peers.ts";
+import type { Replication } from "../replication/replication.ts";
+import type { Topology } from "../ring/topology.ts";
+import type { Measures } from "../stats/measures.ts";
+import type { Clock } from "../system/clock.ts";
+import { addressOf } from "../system/transport.ts";
+import type { Verifier } from "../verify/verifier.ts";
+import type { NodeOptions } from "./options.ts";
+
+interface ChangingNode {
+  readonly options: NodeOptions;
+  readonly parts: { readonly gossip?: GossipPort | undefined };
+  readonly clock: Clock;
+  readonly topology: Topology;
+  readonly peers: Peers;
+  readonly logs: Replication;
+  readonly measures: Measures;
+  readonly verifier: Verifier;
+  setState(state: NodeState): string | undefined;
+}
+
+export class RingChanges {
+  readonly #node: ChangingNode;
+  /** What this node was at the last update. Undefined as long as it has only owned keys without logs. */
+  #role: "owner" | "learner" | "none" | undefined;
+
+  constructor(node: ChangingNode) {
+    this.#node = node;
+  }
+
+  /** Why keys can't move in this cluster; undefined if they can. */
+  get problem(): string | undefined {
+    const { options, logs } = this.#node;
+    if (options.workerLayout !== undefined) return "a machine has several workers";
+    if (!logs.handsOver) return "that needs replication: ordered, and Redis or the embedded engine for Redis";
+    return logs.canHandOver ? undefined : "a node has an earlier version, or replication: leaderless";
+  }
+  /** What operators should know of a change that isn't done. */
+  get notice(): { readonly text: string; readonly isStuck: boolean } | undefined {
+    const { change } = this.#node.logs;
+    if (change === undefined) return undefined;
+    if (change.obstacle !== undefined) {
+      return { text: `the ring doesn't change yet: ${change.obstacle}`, isStuck: true };
+    }
+    return { text: "the ring is changing; the current owners serve their keys until these have moved", isStuck: false };
+  }
+
+  /** Takes the node at `host:port` out of the ring. Returns why that isn't possible, or undefined. */
+  remove(address: string): string | undefined {
+    const { topology, logs, peers, parts: { gossip } } = this.#node;
+    const node = [...topology.nodes, ...logs.change?.ring.nodes ?? []].find((node) => addressOf(node) === address);
+    if (node === undefined) return `expected the dyn_listen of a node of the ring, got ${JSON.stringify(address)}`;
+    if (node.index === 0) return this.#node.setState("LEAVING");
+    if (peers.find(address)?.up === true) {
+      return logs.askToLeave(node) ? undefined : `${address} takes no orders from this node; use its /state/leaving`;
+    }
+    if (gossip?.announceLeft(address)) return undefined;
+    return `${address} is down; take it out of the seeds of all nodes`;
+  }
+
+  /** To be called every few seconds. */
+  adaptCopyRate(): void {
+    const { measures, peers, logs, clock } = this.#node;
+    const others = peers.list().filter(({ up, sameDatacenter }) => up && sameDatacenter).map(({ report }) =>
+      report?.p99
+    );
+    const known = [measures.history.latest?.p99, ...others].filter((latency) => typeof latency === "number");
+    logs.copyPace.adapt(known.length === 0 ? undefined : Math.max(...known), clock.now());
+  }
+
+  /**
+   * To be called when the ring has changed. Libraries of functions aren't keys, so logs don't have them. A node gets
+   * them when it begins to copy keys, and again when it owns some: it has missed those that were loaded meanwhile.
+   */
+  update(): void {
+    const { topology, logs, verifier } = this.#node;
+    const isOwner = topology.local.tokens.length > 0;
+    const isLearner = topology.replicaSets.replicaSets.some(({ learners }) => learners?.includes(0));
+    const role = isOwner ? "owner" : isLearner ? "learner" : "none";
+    if (role === this.#role || !logs.handsOver || (this.#role === undefined && isOwner && !logs.hasLogs)) return;
+    // An owner that has just started may have an empty disk.
+    if (this.#role !== "owner") void verifier.copyLibraries(this.#role !== undefined);
+    this.#role = role;
+  }
+}

@@ -1,0 +1,53 @@
+/** Limits the rate at which a node copies keys to others, because clients' requests go first. */
+
+/** The default of `copy_rate`, bytes per second. */
+const RATE = 32 * 2 ** 20;
+/** However slow clients are served, a copy has to end. */
+const SHARE_MIN = 1 / 8;
+/** Clients are slowed down if their latency is twice the usual one, and this much more, microseconds. */
+const TOLERANCE_US = 5_000;
+/** A latency says something about this much of the past. */
+const WINDOW_MS = 15_000;
+
+export class CopyPace {
+  /** The configured limit, bytes per second. */
+  rateMax: number;
+  /** The part of it that is used now. */
+  #share = 1;
+  #freeAt = 0;
+  #sentAt = -Infinity;
+  /** The latency of clients while no keys were copied. */
+  #usualUs = 0;
+  /** Bytes since the last call of `adapt`, and its time. */
+  #bytes = 0;
+  #adaptedAt = 0;
+
+  constructor(rateMax = RATE) {
+    this.rateMax = rateMax;
+  }
+
+  /** Bytes per second. */
+  get rate(): number {
+    return this.rateMax * this.#share;
+  }
+  /** Time to wait before bytes are sent after these, in ms. */
+  delayAfter(bytes: number, now: number): number {
+    this.#sentAt = now;
+    this.#bytes += bytes;
+    this.#freeAt = Math.max(this.#freeAt, now) + 1000 * bytes / this.rate;
+    return this.#freeAt - now;
+  }
+  /** To be called every few seconds with the latency of clients; undefined if there are none. */
+  adapt(latencyUs: number | undefined, now: number): void {
+    // Small keys may not reach the limit.
+    const reached = 1000 * this.#bytes / Math.max(1, now - this.#adaptedAt) / this.rateMax;
+    this.#bytes = 0;
+    this.#adaptedAt = now;
+    if (now - this.#sentAt > WINDOW_MS) {
+      this.#usualUs = latencyUs ?? this.#usualUs;
+      this.#share = 1;
+    } else if (latencyUs !== undefined && latencyUs > 2 * this.#usualUs + TOLERANCE_US) {
+      this.#share = Math.max(SHARE_MIN, Math.min(this.#share, reached) / 2);
+    } else this.#share = Math.min(1, 2 * this.#share);
+  }
+}

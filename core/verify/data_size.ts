@@ -1,0 +1,51 @@
+/** Estimates how much data a cluster has, from a sample of its keys. */
+import { decodeLatin1 } from "../lib/bytes.ts";
+import { type ClusterCopies, CopyError } from "./cluster_copies.ts";
+
+/** Of one copy of all keys. `bytes`: their names and values, without what a datastore needs besides. */
+export interface DataSize {
+  readonly keys: number;
+  readonly bytes: number;
+}
+
+/** Keys that are read of each database of a node. */
+const SAMPLE_KEYS = 64;
+/** Their sample ends after so many bytes of large values. */
+const SAMPLE_BYTES_MAX = 4 * 2 ** 20;
+
+class SampleIsFull extends Error {}
+
+/** `racks`: the nodes of each rack. The first one counts whose nodes all answer; undefined if there is none. */
+export async function estimateSize(
+  copies: ClusterCopies,
+  racks: readonly (readonly number[])[],
+  databases: number,
+): Promise<DataSize | undefined> {
+  for (const nodes of racks) {
+    try {
+      const sizes = await Promise.all(
+        nodes.flatMap((node) => Array.from({ length: databases }, (_, database) => sizeOf(copies, node, database))),
+      );
+      return sizes.reduce((a, b) => ({ keys: a.keys + b.keys, bytes: a.bytes + b.bytes }));
+    } catch (error) {
+      if (!(error instanceof CopyError)) throw error;
+    }
+  }
+  return undefined;
+}
+
+async function sizeOf(copies: ClusterCopies, node: number, database: number): Promise<DataSize> {
+  const keys = await copies.countKeys(node, database);
+  const sample = keys === 0 ? [] : (await copies.list(node, database, undefined, SAMPLE_KEYS)).keys;
+  if (sample.length === 0) return { keys, bytes: 0 };
+  let bytes = sample.reduce((sum, { length }) => sum + length, 0);
+  const pay = (part: number) =>
+    (bytes += part) > SAMPLE_BYTES_MAX ? Promise.reject(new SampleIsFull()) : Promise.resolve();
+  try {
+    const read = await copies.read(node, sample.map((key) => ({ database, key: decodeLatin1(key) })), pay);
+    for (const { digest } of read) bytes += digest?.bytes ?? 0;
+  } catch (error) {
+    if (!(error instanceof SampleIsFull)) throw error;
+  }
+  return { keys, bytes: Math.round(bytes * keys / sample.length) };
+}
