@@ -39,12 +39,12 @@ import { logRemovedKeys } from "./log/removed_keys.ts";
 import { MovedRequests } from "./cluster/moved_requests.ts";
 import { haveAllKeys, StrayKeys } from "./cluster/stray_keys.ts";
 import { LogReports, reportDiscarded, reportMode } from "./cluster/log_reports.ts";
-import type { LogRequestSink } from "./requests/pending_request.ts";
+import type { LogRequestSink, WaitingCommand } from "./requests/pending_request.ts";
 import { noLog } from "./requests/request_failures.ts";
 
 /** Interval of updates while the node starts. */
 const UPDATE_MS = 50;
-/** Longest wait at the start for what the other nodes of a single rack know. */
+/** Longest wait for what the other nodes of a single rack say: at the start, and after a handover. */
 const MEET_MS_MAX = 2_000;
 
 async function hasKeys(datastore: LogDatastore): Promise<boolean> {
@@ -86,6 +86,8 @@ export class Replication {
   #wasEmpty: boolean | undefined;
   #runningLogs: RunningLogs | undefined;
   readonly #moved: MovedRequests;
+  /** Requests that waited for a key in the former logs, and when they are moved at the latest. */
+  #waiting: { readonly requests: readonly WaitingCommand[]; readonly until: number } | undefined;
   readonly #strays = new StrayKeys();
 
   constructor(options: ReplicationOptions, parts: ReplicationParts, topology: Topology) {
@@ -342,6 +344,7 @@ export class Replication {
     if (!(isWanted || this.#expectsHandover) || this.#startDatastore()) changes.decide();
     this.#announce();
     if (this.#runningLogs !== undefined) this.#reportAndExpire(this.#runningLogs);
+    this.#moveWaiting();
     this.#removeStrays();
   }
   /** Until then, a single rack needs nothing of its datastore that logs need. */
@@ -429,11 +432,29 @@ export class Replication {
     if (last.next !== undefined || (mode.next !== undefined && isPrepared)) datastore!.deleteLogs();
     if (mode.phase === Phase.None) this.#end();
     else this.#startLogs(mode, initialKeys);
-    if (isJoining) markAsJoining(datastore!);
+    if (isJoining) this.#markAsJoining(mode);
     reportMode(mode, last, before, topology, this.#parts.logger);
     this.#noteEntered(mode.number, isHeld);
     this.#parts.onChange();
-    this.#moved.move(waiting);
+    this.#waiting = {
+      requests: [...this.#waiting?.requests ?? [], ...waiting],
+      until: isHeld ? clock.now() + MEET_MS_MAX : 0,
+    };
+    this.#moveWaiting();
+  }
+  /** A new owner that still has logs would refuse them. */
+  #moveWaiting(): void {
+    const waiting = this.#waiting;
+    if (waiting === undefined || (this.#parts.clock.now() < waiting.until && !this.#changes.haveAllEntered)) return;
+    this.#waiting = undefined;
+    this.#moved.move(waiting.requests);
+  }
+  async #markAsJoining(mode: Mode): Promise<void> {
+    const datastore = this.#parts.datastore!;
+    markAsJoining(datastore);
+    // A server gets records in front of the commands of their tick, one of which deletes those of the former logs.
+    await datastore.scanKeys(undefined, 1);
+    if (this.#changes.mode === mode && !this.#isClosed) markAsJoining(datastore);
   }
   /** A server may still be running writes of the logs. Requests without logs use other connections. */
   async #noteEntered(number: number, mustWait: boolean): Promise<void> {
