@@ -2,15 +2,18 @@
 import type { Protocol } from "../core/protocol.ts";
 import { Access, type Command, Routing } from "../core/request.ts";
 import { MemcachedProtocol } from "./memcached/mod.ts";
-import { groupOf } from "./redis/commands/command_metadata.ts";
-import type { RedisCommand } from "./redis/commands/command_table.ts";
+import { groupOf, laterMetadata } from "./redis/commands/command_metadata.ts";
+import { CommandTable, type RedisCommand } from "./redis/commands/command_table.ts";
 import { RedisProtocol } from "./redis/mod.ts";
 
 /** The tables as Markdown, by the names of their markers in the document. */
 export function describeCommands(): Readonly<Record<string, string>> {
   const [redis, memcached] = [new RedisProtocol(), new MemcachedProtocol()];
+  const embedded = new CommandTable();
+  embedded.learn(laterMetadata);
   return {
     "redis-commands": describeDataTypes(redis.commands),
+    "redis-later": describeDataTypes(embedded.rows.filter(({ isLearned }) => isLearned)),
     "redis-routing": describeRouting(redis),
     "redis-refused": describeRefusals(redis),
     "memcached-routing": describeRouting(memcached),

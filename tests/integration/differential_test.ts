@@ -7,9 +7,12 @@
  */
 import { assertEquals, fail } from "@std/assert";
 import { SeededRandom } from "../../core/system/random.ts";
+import { laterMetadata } from "../../protocols/redis/commands/command_metadata.ts";
 import { report, run, runFromEmpty, type Servers } from "../support/differential.ts";
-import { examples } from "../support/examples/mod.ts";
+import { laterExamples } from "../support/examples/later.ts";
+import { examples, parse } from "../support/examples/mod.ts";
 import { Choose, withMistake } from "../support/generators/choose.ts";
+import { laterGenerators } from "../support/generators/later.ts";
 import { type Generator, generators } from "../support/generators/mod.ts";
 import { until } from "../support/program.ts";
 import { isComparable } from "../support/random_replies.ts";
@@ -30,10 +33,10 @@ const MISTAKE_ONCE_IN = 25;
 type Body = (servers: Servers) => Promise<void>;
 
 /** Compares a node with the embedded engine. */
-function testEmbedded(title: string, body: Body): void {
+function testEmbedded(title: string, body: Body, program = "redis-server"): void {
   for (const protocol of [2, 3] as const) {
-    testWith(["redis-server"], `embedded engine ${title}, RESP${protocol}`, async () => {
-      await using server = await startRedis(withoutSlowLog);
+    testWith([program], `embedded engine ${title}, RESP${protocol}`, async () => {
+      await using server = await startRedis({ ...withoutSlowLog, program });
       await using node = await startEmbeddedNode(settings);
       await withClients(node.port, server.port, protocol, body);
     });
@@ -63,14 +66,19 @@ async function assertSameReplies(servers: Servers, commands: readonly Args[], na
   if (difference !== undefined) fail(`${name}: ${await report(servers, commands, difference)}`);
 }
 
-async function assertSameRandomReplies(servers: Servers, generator: Generator): Promise<void> {
+/** `getsMistakes`: false for a command that is always sent as it was generated. */
+async function assertSameRandomReplies(
+  servers: Servers,
+  generator: Generator,
+  getsMistakes: (command: Args) => boolean = () => true,
+): Promise<void> {
   const choose = new Choose(new SeededRandom(seed));
   console.log(`seed ${seed}, ${sequences} sequences of ${COMMANDS_PER_SEQUENCE} commands`);
   for (let i = 0; i < sequences; i++) {
-    const commands = Array.from(
-      { length: COMMANDS_PER_SEQUENCE },
-      () => withMistake(choose, generator(choose), MISTAKE_ONCE_IN),
-    ).filter(isComparable);
+    const commands = Array.from({ length: COMMANDS_PER_SEQUENCE }, () => {
+      const command = generator(choose);
+      return getsMistakes(command) ? withMistake(choose, command, MISTAKE_ONCE_IN) : command;
+    }).filter(isComparable);
     await assertSameReplies(servers, commands, `seed ${seed}, sequence ${i}`);
   }
 }
@@ -90,6 +98,31 @@ for (const [name, generator] of Object.entries(generators)) {
 }
 testEmbedded("replies to random commands like Redis", (servers) => assertSameRandomReplies(servers, anyCommand));
 testInFront("replies to random commands like Redis", (servers) => assertSameRandomReplies(servers, anyCommand));
+
+const REDIS_8 = "redis-server-8.8";
+
+for (const [program, text] of Object.entries(laterExamples)) {
+  const body: Body = (servers) => assertSameReplies(servers, parse(text), program);
+  testEmbedded(`replies to the examples of later commands like ${program}`, body, program);
+}
+for (const [name, generator] of Object.entries(laterGenerators)) {
+  // The errors of older commands are those of Redis 7.0.
+  const isLater = ([name]: Args) => laterMetadata.has(String(name).toLowerCase());
+  const body: Body = (servers) => assertSameRandomReplies(servers, generator, isLater);
+  testEmbedded(`replies to random commands (${name}) like Redis 8`, body, REDIS_8);
+}
+testEmbedded("describes later commands like Redis 8", (servers) => {
+  // Only Valkey has it.
+  const names = [...laterMetadata.keys()].filter((name) => name !== "delifeq");
+  return assertSameReplies(servers, names.map((name) => ["COMMAND", "INFO", name]), "COMMAND INFO");
+}, REDIS_8);
+testEmbedded("has the digests of Redis 8 for values of any length", (servers) => {
+  const random = new SeededRandom(seed);
+  const lengths = [...Array.from({ length: 330 }, (_, i) => i), 1023, 1024, 1025, 1088, 1089, 2048, 2049, 300_001];
+  const values = lengths.map((length) => Uint8Array.from({ length }, () => random.below(256)));
+  values.push(new Uint8Array(5000).fill(255));
+  return assertSameReplies(servers, values.flatMap((value) => [["SET", "k", value], ["DIGEST", "k"]]), "DIGEST");
+}, REDIS_8);
 
 testEmbedded("expires keys like Redis", async (servers) => {
   const steps: readonly Args[] = [

@@ -8,7 +8,9 @@ import { withRedisRacks } from "../support/redis_racks.ts";
 import { type Args, RespClient } from "../support/resp_client.ts";
 import { startEmbeddedNode } from "../support/test_node.ts";
 
-const commands = `
+const parse = (text: string) => text.trim().split(/\||\n/).map((command) => command.trim().split(" "));
+
+const commands = parse(`
   SET s 1 | SET s 2 | SET s 3 EX 100 | SET s 4 KEEPTTL | GETEX s PERSIST | GETEX s EX 100 | GETEX s | GETDEL s
   SETEX s 100 1 | SETNX s 2 | GETSET s 3 | MSET s 1 t 2 | MSETNX s 1 u 2 | MSETNX u 1 v 2 | APPEND s x | SETRANGE s 1 y
   DEL s nothing | INCR s | DECR s | INCRBY s 5 | DECRBY s 5 | INCRBYFLOAT s 0.5 | DEL s t u v | SETBIT b 1 1
@@ -25,7 +27,14 @@ const commands = `
   GEOADD g 1 1 a | GEOSEARCHSTORE p g FROMMEMBER a BYRADIUS 1 km | GEORADIUS g 1 1 1 km STORE q
   XADD x1 1-1 a 1 | XADD x1 2-1 a 1 | XGROUP CREATE x1 g 0 | XGROUP CREATECONSUMER x1 g c | XGROUP DELCONSUMER x1 g c
   EVAL return(redis.call("incr",KEYS[1])) 1 s | XGROUP SETID x1 g 0 | XGROUP DESTROY x1 g | XDEL x1 1-1 | XDEL x1 1-1 | XTRIM x1 MAXLEN 0 | XSETID x1 5-1
-`.trim().split(/\||\n/).map((command) => command.trim().split(" "));
+`);
+
+const laterCommands = parse(`
+  SET s 1 | SET s 2 IFEQ 1 EX 100 | SET s 3 IFEQ 1 | DELEX s IFEQ 1 | DELEX s IFEQ 2 | MSETEX 2 s 1 t 2 EX 100 | MSETEX 1 s 1 NX
+  INCREX n | INCREX n BYFLOAT 1 EX 100 | INCREX n EX 200 ENX | INCREX n PERSIST | INCREX n UBOUND 0 | INCREX n EXAT 1
+  XADD x 1-1 a 1 | XADD x 2-1 a 1 | XGROUP CREATE x g 0 | XGROUP CREATECONSUMER x g c | XREADGROUP GROUP g c STREAMS x >
+  XDELEX x ACKED IDS 1 1-1 | XDELEX x IDS 1 1-1 | XACKDEL x g IDS 1 1-1 | XACKDEL x g IDS 1 2-1
+`);
 
 /** The messages about all commands, by channel. The last command publishes "end". */
 async function eventsOf(port: number, classes: string, commands: readonly Args[]): Promise<string[]> {
@@ -54,6 +63,16 @@ testWith(["redis-server"], "the embedded engine sends the keyspace notifications
     assertEquals(actual, expected);
   }
 });
+
+testWith(
+  ["redis-server-8.8"],
+  "the embedded engine sends the notifications of Redis 8 for later commands",
+  async () => {
+    await using server = await startRedis({ program: "redis-server-8.8" });
+    await using node = await startEmbeddedNode();
+    assertEquals(await eventsOf(node.port, "EAn", laterCommands), await eventsOf(server.port, "EAn", laterCommands));
+  },
+);
 
 Deno.test("the embedded engine sends a notification when a key expires", async () => {
   await using node = await startEmbeddedNode();

@@ -3,6 +3,7 @@ import { assertEquals, assertGreater } from "@std/assert";
 import { SeededRandom } from "../../core/system/random.ts";
 import { EmbeddedRedis } from "../support/embedded_redis.ts";
 import { Choose } from "../support/generators/choose.ts";
+import { laterGenerators } from "../support/generators/later.ts";
 import { generators } from "../support/generators/mod.ts";
 import { isComparable } from "../support/random_replies.ts";
 import { seed } from "../support/seed.ts";
@@ -26,7 +27,7 @@ function sizeOf(path: string): number {
   return names.reduce((sum, name) => sum + Deno.statSync(`${folder}/${name}`).size, 0);
 }
 
-for (const [name, generator] of Object.entries(generators)) {
+for (const [name, generator] of Object.entries({ ...generators, ...laterGenerators })) {
   Deno.test(`the file has the same data as the memory after random commands (${name})`, async () => {
     console.log(`seed ${seed}`);
     const choose = new Choose(new SeededRandom(seed));

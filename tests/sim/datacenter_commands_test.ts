@@ -14,6 +14,13 @@ const types: Readonly<Record<string, { readonly start: string; readonly commands
       ...["EXPIRE % 1000", "EXPIRE % 2000", "SETEX % 3000 4", "PERSIST %", "SET % 1 KEEPTTL", "SETNX % 9"],
     ],
   },
+  "number, with commands of Redis 8,": {
+    start: "SET % 10",
+    commands: [
+      ...["INCREX %", "INCREX % BYINT 5 UBOUND 12 SATURATE", "INCREX % EX 1000 ENX", "INCREX % PERSIST", "INCR %"],
+      ...["INCREX % EXAT 1", "SET % 5 IFEQ 10", "SET % 6 IFNE 10 GET", "DELEX % IFEQ 10", "MSETEX 2 % 7 %2 8 EX 2000"],
+    ],
+  },
   "decimal number": { start: "SET % 1.5", commands: ["INCRBYFLOAT % 0.5", "INCRBYFLOAT % -1.2", "SET % 2.5", "DEL %"] },
   string: {
     start: "SET % abcdef",
@@ -67,7 +74,7 @@ const types: Readonly<Record<string, { readonly start: string; readonly commands
     start: "XADD % 1-1 n 1",
     commands: [
       ...["XADD % * n 2", "XADD % * n 3", "XADD % MAXLEN 2 * n 4", "XDEL % 1-1", "XTRIM % MAXLEN 0"],
-      ...["XGROUP CREATE % g 0", "XGROUP CREATE % g $", "DEL %"],
+      ...["XGROUP CREATE % g 0", "XGROUP CREATE % g $", "XDELEX % IDS 1 1-1", "XTRIM % MAXLEN 0 ACKED", "DEL %"],
     ],
   },
   "string, and one that is derived from it,": {
@@ -154,3 +161,28 @@ for (const [type, { start, commands }] of Object.entries(types)) {
     assertEquals(here!.filter((value, i) => value !== there![i]), there!.filter((value, i) => value !== here![i]));
   });
 }
+
+Deno.test("INCREX counts in all racks of both datacenters, and a refused MSETEX replaces nothing", async () => {
+  await using cluster = await SimCluster.start([...racks(3), ...racks(1, 1, "dc2")], {
+    seed: 1,
+    delayMs: 1,
+    conf: { replication: "ordered" },
+  });
+  await cluster.clock.until(() => cluster.nodes.every(({ running }) => running.node.logs.hasLogs), 10_000);
+  await cluster.call(0, "SET", "k", "old");
+  await cluster.clock.run(1000);
+  for (const node of [0, 1, 2]) cluster.cut(node, 3);
+  await cluster.call(3, "SET", "k", "new");
+  for (const node of [0, 3, 1, 3]) {
+    await cluster.call(node, "INCREX", "n", "BYINT", 2, "EX", 1000, "ENX");
+    await cluster.call(node, "INCREX", "f", "BYFLOAT", 0.25);
+  }
+  assertEquals(await cluster.call(0, "MSETEX", 1, "k", "other", "NX"), "0");
+  for (const node of [0, 1, 2]) cluster.heal(node, 3);
+  await cluster.clock.run(20_000);
+  for (const [key, value] of [["n", "8"], ["f", "1"], ["k", "new"]] as const) {
+    assertEquals(await cluster.engines("GET", key), [value, value, value, value], key);
+  }
+  const times = await cluster.engines("PEXPIRETIME", "n");
+  assertEquals([new Set(times).size, Number(times[0]) > 0], [1, true]);
+});

@@ -1,9 +1,11 @@
 import { ByteWriter, encode } from "../../core/lib/bytes.ts";
 import type { Request } from "../../core/request.ts";
+import { laterMetadata } from "../../protocols/redis/commands/command_metadata.ts";
 import { ReplyFormat } from "../../protocols/redis/wire/encode.ts";
 import { RedisProtocol } from "../../protocols/redis/mod.ts";
 
 const protocol = new RedisProtocol();
+protocol.table.learn(laterMetadata);
 
 /** Creates a parsed RESP2 request: `redisRequest("SET", "key", bytes)`. */
 export function redisRequest(...args: (string | Uint8Array)[]): Request {

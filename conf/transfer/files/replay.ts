@@ -33,7 +33,7 @@ const ignored = new Set(["ping", "echo", "publish", "spublish"]);
 /** True if the command has a time that is relative to now. Redis writes none of these to its own files. */
 function needsClock({ name, args }: FileCommand): boolean {
   const has = (from: number, word: RegExp) => args.slice(from).some((arg) => arg.length < 8 && word.test(decode(arg)));
-  if (name === "set" || name === "getex") return has(name === "set" ? 3 : 2, /^[ep]x$/i);
+  if (/^(set|getex|msetex|increx)$/.test(name)) return has(name === "set" ? 3 : 2, /^[ep]x$/i);
   if (name === "restore") return decode(args[2] ?? args[0]!) !== "0" && !has(4, /^absttl$/i);
   if (name === "xadd") return has(2, /^\*$/);
   return /^(p?expire|p?setex|eval|evalsha|fcall|xreadgroup|xautoclaim)$/.test(name);
@@ -123,7 +123,7 @@ export class Replay {
     const { row } = request.command as RedisCommand;
     if (request.command === this.#protocol.table.wrongArity) return "wrong number of arguments";
     if (row.run === undefined && !/^(eval|fcall|script\||function\|)/.test(request.command.name)) {
-      return "only the commands of Redis 7.0 for data can be read from a file";
+      return "only the embedded engine's commands for data can be read from a file";
     }
     request.database = database;
     const reply = this.#reply;

@@ -77,8 +77,8 @@ function writeSet(name: string, words: readonly string[], out: RespWriter): void
 
 function summaryOf(row: RedisCommand): string {
   if (row.routing === Routing.Refused) return `Not supported: ${row.refusal}.`;
-  if (row.isLearned) return "A command of the datastore.";
-  return docsOf(row.name)?.summary ?? "Not supported: this node isn't part of a Redis Cluster.";
+  return docsOf(row.name)?.summary ??
+    (row.isLearned ? "A command of the datastore." : "Not supported: this node isn't part of a Redis Cluster.");
 }
 
 function help({ args, table, out }: Call): void {

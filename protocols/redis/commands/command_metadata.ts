@@ -1,5 +1,6 @@
 /** All commands of Redis 7.0 as its COMMAND reply describes them (commands.json). */
 import commandData from "./commands.json" with { type: "json" };
+import laterData from "./later_commands.json" with { type: "json" };
 
 /**
  * Key specifications: https://redis.io/docs/latest/develop/reference/key-specs/. `begin_search` finds the first key,
@@ -41,6 +42,14 @@ export interface CommandMetadata {
 }
 
 export const commandMetadata = commandData as unknown as Readonly<Record<string, CommandMetadata>>;
+
+/**
+ * The commands of the embedded engine that Redis 7.0 lacks, or has with another arity, as Redis 8.8 or Valkey 9.1
+ * describes them. The table learns them like those of a server, so a node in front of an older server doesn't have them.
+ */
+export const laterMetadata: ReadonlyMap<string, CommandMetadata> = new Map(
+  Object.entries(laterData as unknown as Readonly<Record<string, CommandMetadata>>),
+);
 
 export const noKeys: CommandMetadata = { arity: -1, flags: [], keys: { first: 0, last: 0, step: 0 }, categories: [] };
 

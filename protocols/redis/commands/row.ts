@@ -1,8 +1,9 @@
 /** The fields of a row in rows.ts. */
 import type { EffectKind } from "../../../core/effects/effect.ts";
-import type { Command, Merge } from "../../../core/request.ts";
+import type { Command, Merge, Request } from "../../../core/request.ts";
 import type { KnownOptions } from "../effects/options.ts";
 import type { Handler } from "../engine/call.ts";
+import type { ReplyCursor } from "../wire/reply_cursor.ts";
 import type { CommandMetadata } from "./command_metadata.ts";
 
 /** The fields that `Command` explains. `ignoresDatabase` of a container applies to its subcommands. */
@@ -56,7 +57,9 @@ export interface Row extends Partial<CommandFields> {
   /** How a write is logged (core/effects/effect_codec.ts). Every write needs it. */
   readonly log?: EffectRule;
   /** How it is logged for other datacenters, if that differs (effects/remote.ts). */
-  readonly remote?: "pop" | "pop of several" | "as is";
+  readonly remote?: "pop" | "pop of several" | "increment" | "as is";
+  /** For the rules `values` and `fields`: true if the reply says that nothing has changed. */
+  readonly isUnchanged?: (reply: ReplyCursor, write: Request) => boolean;
   /** What kind of change it is when logs are merged. Default: `EffectKind.Other`. */
   readonly kind?: EffectKind;
   /** It removes what its arguments name, so it may be logged although it found nothing (`logsAbsent`). */
@@ -113,6 +116,7 @@ export type EffectRule = AsIsRule | WrittenRule | "script" | "transaction" | "va
 /**
  * - `null array`: its null is `*-1`.
  * - `counted pop`: its null is `*-1` if it has an argument behind the key.
+ * - `rank`: its null is `*-1` with WITHSCORE.
  * - `null elements`: the nulls in its array are `*-1`.
  * - `pairs`: each pair is an array of its own in RESP3 only.
  * - `streams`: its map is an array of pairs, and its null is `*-1`. With `group streams`, all nulls are.
@@ -121,6 +125,7 @@ export type EffectRule = AsIsRule | WrittenRule | "script" | "transaction" | "va
 type Resp2Form =
   | "null array"
   | "counted pop"
+  | "rank"
   | "null elements"
   | "pairs"
   | "streams"

@@ -8,6 +8,7 @@
 import { EffectKind } from "../../../core/effects/effect.ts";
 import { ChannelKind, Merge, Span } from "../../../core/request.ts";
 import { options, REST } from "../effects/options.ts";
+import { isZero } from "../effects/outcome.ts";
 import * as bitfield from "../engine/commands/bitfield.ts";
 import * as bits from "../engine/commands/bits.ts";
 import * as config from "../engine/commands/config.ts";
@@ -20,6 +21,7 @@ import * as expiry from "../engine/commands/expiry.ts";
 import * as geo from "../engine/commands/geo.ts";
 import * as hashes from "../engine/commands/hashes.ts";
 import * as hyperLogLog from "../engine/commands/hyperloglog.ts";
+import * as increx from "../engine/commands/increx.ts";
 import * as info from "../engine/commands/info.ts";
 import * as keys from "../engine/commands/keys.ts";
 import * as lcs from "../engine/commands/lcs.ts";
@@ -32,6 +34,7 @@ import * as zsetAlgebra from "../engine/commands/sorted_set_algebra.ts";
 import * as zsetPops from "../engine/commands/sorted_set_pops.ts";
 import * as zsetRanges from "../engine/commands/sorted_set_ranges.ts";
 import * as zsets from "../engine/commands/sorted_sets.ts";
+import * as streamDeletions from "../engine/commands/stream_deletions.ts";
 import * as streamInfo from "../engine/commands/stream_info.ts";
 import * as streamReads from "../engine/commands/stream_reads.ts";
 import * as streams from "../engine/commands/streams.ts";
@@ -245,7 +248,7 @@ export const rows: Readonly<Record<string, Row>> = {
   zrangebylex: { run: zsetRanges.zrangebylex },
   zrangebyscore: { run: zsetRanges.zrangebyscore, resp2: "pairs" },
   zrangestore: { run: zsetRanges.zrangestore, log: "as is", event: "z zrangestore" },
-  zrank: { run: zsets.zrank },
+  zrank: { run: zsets.zrank, resp2: "rank" },
   zrem: { run: zsets.zrem, log: "as is, unless 0", kind: Remove, removes: true, event: "z zrem" },
   zremrangebylex: { run: zsetRanges.zremrangebylex, log: "as is, unless 0", event: "z zremrangebylex" },
   zremrangebyrank: { run: zsetRanges.zremrangebyrank, log: "as is, unless 0", event: "z zremrangebyrank" },
@@ -253,7 +256,7 @@ export const rows: Readonly<Record<string, Row>> = {
   zrevrange: { run: zsetRanges.zrevrange, resp2: "pairs" },
   zrevrangebylex: { run: zsetRanges.zrevrangebylex },
   zrevrangebyscore: { run: zsetRanges.zrevrangebyscore, resp2: "pairs" },
-  zrevrank: { run: zsets.zrevrank },
+  zrevrank: { run: zsets.zrevrank, resp2: "rank" },
   zscan: { run: zsets.zscan },
   zscore: { run: zsets.zscore },
   zunion: { run: zsetAlgebra.zunion, resp2: "pairs" },
@@ -281,7 +284,7 @@ export const rows: Readonly<Record<string, Row>> = {
   xautoclaim: { run: groups.xautoclaim, log: "xautoclaim", options: options(6, "count:1 justid") },
   xclaim: { run: groups.xclaim, log: "xclaim",
     options: options(5, "idle:1 time:1 retrycount:1 force justid lastid:1") },
-  xdel: { run: streams.xdel, log: "as is, unless 0", event: "t xdel" },
+  xdel: { run: streamDeletions.xdel, log: "as is, unless 0", event: "t xdel" },
   "xgroup|create": { run: groups.create, log: "as is", event: "t xgroup-create" },
   "xgroup|createconsumer": { run: groups.createconsumer, log: "as is, unless 0", event: "t xgroup-createconsumer" },
   "xgroup|delconsumer": { run: groups.delconsumer, log: "as is", event: "t xgroup-delconsumer" },
@@ -439,8 +442,9 @@ export const rows: Readonly<Record<string, Row>> = {
   time: { run: connection.time, local: true },
 
   // ---- Later versions of Redis and Valkey: these rows apply if the datastore has the command
-  delex: { log: "conditional deletion" },
-  delifeq: { log: "conditional deletion" },
+  delex: { run: strings.delex, log: "conditional deletion", event: "g del" },
+  delifeq: { run: strings.delifeq, log: "conditional deletion", event: "g del" },
+  digest: { run: strings.digest },
   hexpire: { log: "fields" },
   hexpireat: { log: "fields" },
   hgetdel: { log: "fields" },
@@ -449,9 +453,13 @@ export const rows: Readonly<Record<string, Row>> = {
   hpexpire: { log: "fields" },
   hpexpireat: { log: "fields" },
   hsetex: { log: "fields" },
+  increx: { run: increx.increx, log: "values", remote: "increment", event: "$ incrby" },
+  msetex: { run: strings.msetex, log: "values", isUnchanged: isZero, event: "$ set" },
   vsim: { resp2: "similar" },
-  xackdel: { log: "deletion of messages", options: options(3, `keepref acked ids:${REST}`) },
-  xdelex: { log: "deletion of messages", options: options(2, `keepref acked ids:${REST}`) },
+  xackdel: { run: streamDeletions.xackdel, log: "deletion of messages", options: options(3, "keepref acked ids:1"),
+    event: "t xdel" },
+  xdelex: { run: streamDeletions.xdelex, log: "deletion of messages", options: options(2, "keepref acked ids:1"),
+    event: "t xdel" },
 };
 
 const noRow: Row = {};

@@ -19,7 +19,7 @@ import { RedisExpiry } from "./expiry.ts";
 import { fieldIncrements, writeFields, writeFieldsQuery } from "./fields.ts";
 import { hasUnknownOption } from "./options.ts";
 import { Outcome } from "./outcome.ts";
-import { remoteWriters } from "./remote.ts";
+import { remoteWriters, writeIncrement } from "./remote.ts";
 import { type Script, Scripts } from "./scripts.ts";
 import { hasUndefinedOrder, State, writeQuery, writeState, writtenKeys } from "./state.ts";
 import { trimsApproximately, writeCappedXadd } from "./streams.ts";
@@ -310,6 +310,12 @@ export class RedisEffects implements EffectCodec {
       if (isRemote) return fixed;
       writeFields(write, this.#state, out);
       return out.finish(write);
+    }
+    const { row } = write.command as RedisCommand;
+    if (row.isUnchanged?.(cursor, write)) return undefined;
+    if (isRemote && row.remote === "increment") {
+      writeIncrement(write, cursor, this.#state, out);
+      return out.count === 0 ? undefined : out.finish(write);
     }
     const needed = this.#stateOf(write);
     if (needed === State.Fields) {

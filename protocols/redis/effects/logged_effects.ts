@@ -139,8 +139,17 @@ export class LoggedEffects {
       } else if (!severalEffects.has(name)) this.#describe(effect, effect.database, out);
       else if (moves.has(name)) this.#addMove(effect, reply, out);
       else this.#add(effect, effect.database, out);
-      return;
-    }
+    } else this.#addParts(effect, out);
+    if (state === undefined) return;
+    const exact = command.row.remote === "increment"
+      ? this.#codec.effectOf(write, nowMs, reply, state)
+      : effect.command === this.#table.transaction
+      ? this.#codec.fieldsOf(write, state)
+      : undefined;
+    if (exact !== undefined) this.#addExact(exact, out);
+  }
+
+  #addParts(effect: Request, out: EffectList): void {
     let { database } = effect;
     for (let arg = FIRST_COMMAND; arg < effect.argCount;) {
       const part = this.#part;
@@ -148,8 +157,6 @@ export class LoggedEffects {
       if (part.command.name === "select") database = Number(textOf(part, 1));
       else this.#add(part, database, out);
     }
-    const fields = state && this.#codec.fieldsOf(write, state);
-    if (fields !== undefined) this.#addExact(fields, out);
   }
 
   #addExact(effect: Request, effects: EffectList): void {

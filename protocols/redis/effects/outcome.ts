@@ -1,7 +1,7 @@
 /** The contract of the functions that turn a write and its reply into an effect. */
 import type { Request } from "../../../core/request.ts";
 import type { CommandWriter } from "../wire/command_writer.ts";
-import type { ReplyCursor } from "../wire/reply_cursor.ts";
+import { integerAt, type ReplyCursor } from "../wire/reply_cursor.ts";
 
 export const Outcome = {
   /** The write changed nothing. */
@@ -15,3 +15,7 @@ export type Outcome = typeof Outcome[keyof typeof Outcome];
 
 /** `reply` is at its first value, which is no error. Relative expiry times are absolute already. */
 export type EffectWriter = (write: Request, reply: ReplyCursor, nowMs: number, out: CommandWriter) => Outcome;
+
+export function isZero({ bytes, start }: ReplyCursor): boolean {
+  return integerAt(bytes, start) === 0;
+}

@@ -4,7 +4,7 @@
  */
 import type { Request } from "../../../core/request.ts";
 import type { CommandWriter } from "../wire/command_writer.ts";
-import type { ReplyCursor } from "../wire/reply_cursor.ts";
+import { integerAt, type ReplyCursor } from "../wire/reply_cursor.ts";
 import { type EffectWriter, Outcome } from "./outcome.ts";
 import { popOf } from "./writers.ts";
 
@@ -61,5 +61,35 @@ function removeElements(write: Request, key: number, reply: ReplyCursor, out: Co
   }
 }
 
-/** The writers by `Row.remote`. */
-export const remoteWriters = { pop, "pop of several": popOfSeveral, "as is": (): Outcome => Outcome.AsIs };
+/**
+ * INCREX adds what its reply says, so that the increments of all datacenters count. `state` is before the replies to DUMP
+ * and PEXPIRETIME (state.ts).
+ */
+export function writeIncrement(write: Request, reply: ReplyCursor, state: ReplyCursor, out: CommandWriter): void {
+  const has = (word: string) => {
+    for (let arg = 2; arg < write.argCount; arg++) if (write.isWord(arg, word)) return true;
+    return false;
+  };
+  const begin = (name: string) => {
+    out.begin(name);
+    out.copyArg(write, 1);
+  };
+  const setsTime = ["ex", "px", "exat", "pxat"].some(has);
+  const isMissing = state.next().isNull;
+  const expiresAt = integerAt(state.bytes, state.next().start);
+  // It was refused, or its time is past.
+  if (isMissing) return setsTime ? begin("DEL") : undefined;
+  const { bytes, start, end } = reply.next().next();
+  begin(has("byfloat") ? "INCRBYFLOAT" : "INCRBY");
+  out.bytes(bytes, start, end);
+  if (expiresAt < 0 && has("persist")) begin("PERSIST");
+  else if (expiresAt > 0 && setsTime) {
+    begin("PEXPIREAT");
+    out.number(expiresAt);
+  }
+}
+
+const asIs: EffectWriter = () => Outcome.AsIs;
+
+/** The writers by `Row.remote`, for effects that need no state. */
+export const remoteWriters = { pop, "pop of several": popOfSeveral, increment: asIs, "as is": asIs };

@@ -278,7 +278,8 @@ export const xclaim: EffectWriter = (write, reply, nowMs, out) => {
 export const deletedMessages: EffectWriter = (write, reply, _nowMs, out) => {
   const { bytes, offset, count } = reply;
   const isAcknowledged = write.command.name === "xackdel";
-  const firstId = write.argCount - count;
+  // Options can follow the ids.
+  const firstId = lastIdsArg(write) + 2;
   const copyIds = (name: string, argCount: number, isIncluded: (result: number) => boolean) => {
     reply.goTo(offset);
     let found = 0;
@@ -295,6 +296,12 @@ export const deletedMessages: EffectWriter = (write, reply, _nowMs, out) => {
   copyIds("XDEL", 2, (result) => result === 1);
   return out.count === 0 ? Outcome.Unchanged : Outcome.Written;
 };
+
+function lastIdsArg(write: Request): number {
+  let arg = write.argCount - 1;
+  while (!write.isWord(arg, "ids")) arg--;
+  return arg;
+}
 
 /** True for digits and `-`: all options begin with a letter. */
 function isId({ bytes, start, offsets }: Request, arg: number): boolean {

@@ -6,7 +6,7 @@ import type { CommandWriter } from "../wire/command_writer.ts";
 import { findWrittenKeys } from "../commands/multi_key.ts";
 import { integerAt, type ReplyCursor } from "../wire/reply_cursor.ts";
 import { optionsOf, SetOption, timeArgOf, timeAt } from "./expiry.ts";
-import { type EffectWriter, Outcome } from "./outcome.ts";
+import { type EffectWriter, isZero, Outcome } from "./outcome.ts";
 import { deletedMessages, xadd, xautoclaim, xclaim, xreadgroup, xtrim } from "./streams.ts";
 
 /** Options of SET with which the reply tells whether it has set the key. */
@@ -52,7 +52,6 @@ function renamed(name: string, isUnchanged: (reply: ReplyCursor) => boolean): Ef
     return Outcome.Written;
   };
 }
-const isZero = ({ bytes, start }: ReplyCursor) => integerAt(bytes, start) === 0;
 const isNull = ({ isNull }: ReplyCursor) => isNull;
 
 /** DELEX key [IFEQ value ...], DELIFEQ key value */

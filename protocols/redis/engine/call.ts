@@ -18,6 +18,8 @@ export class Call {
   out: ReusableValueWriter;
   /** Includes the command's name at index 0, and a subcommand's name at index 1. */
   argCount = 0;
+  /** A handler sets the keyspace events of its keys, such as `h hset`, if they aren't those of `Row.event`. */
+  events: readonly string[] | undefined;
   #request!: Request;
 
   constructor(engine: Engine, out: ReusableValueWriter) {

@@ -16,7 +16,8 @@ import {
 import type { Executor, WriteRecorder } from "../../../core/storage/embedded/embedded_datastore.ts";
 import type { Engine } from "../../../core/storage/embedded/engine.ts";
 import type { Watch } from "../../../core/storage/embedded/watches.ts";
-import type { RedisCommand } from "../commands/command_table.ts";
+import { laterMetadata } from "../commands/command_metadata.ts";
+import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
 import { Call, type Handler } from "./call.ts";
 import { KeyspaceEvents } from "./keyspace_events.ts";
 import { Scripts } from "./scripts/eval.ts";
@@ -29,7 +30,7 @@ const changesAll = new Set(["flushall", "flushdb", "swapdb"]);
 /** What the executor needs of the Redis protocol. */
 export interface RedisCommands {
   /** Finds the commands of scripts. */
-  readonly table: ScriptHost["table"];
+  readonly table: ScriptHost["table"] & Pick<CommandTable, "learn">;
   readonly commands: readonly RedisCommand[];
   readonly transactions: TransactionCodec;
   isError(bytes: Uint8Array, start: number, end: number): boolean;
@@ -61,9 +62,13 @@ export class RedisExecutor implements Executor {
   /** One command of a transaction. */
   readonly #part: Request;
 
-  /** `writer` encodes replies in the wire format of `protocol`. `logger` gets what scripts log. */
+  /**
+   * Adds the engine's commands of later versions to the table of `protocol`. `writer` encodes replies in its wire
+   * format. `logger` gets what scripts log.
+   */
   constructor(engine: Engine, protocol: RedisCommands, writer: ReusableValueWriter, logger?: Logger) {
     const { commands, table } = protocol;
+    table.learn(laterMetadata);
     this.#protocol = protocol;
     this.#part = new Request(commands[0]!);
     this.#engine = engine;
@@ -215,9 +220,12 @@ export class RedisExecutor implements Executor {
       const handler = this.#handlers[request.command.id];
       if (handler === undefined) throw notSupported(request.command);
       const isObserved = this.onChange !== undefined || this.#engine.settings.notifiedEvents !== "";
-      if (isObserved) this.#events.begin(request);
+      if (isObserved) {
+        call.events = undefined;
+        this.#events.begin(request);
+      }
       handler(call);
-      if (isObserved) this.#events.end(request);
+      if (isObserved) this.#events.end(request, call.events);
       if (this.onChange !== undefined && changesAll.has(request.command.name)) this.onChange();
     } catch (error) {
       if (!(error instanceof CommandError)) throw error;

@@ -20,6 +20,11 @@ export const timeUnits = {
   pxat: { seconds: false, relative: false },
 } as const satisfies Readonly<Record<string, TimeUnit>>;
 
+/** The unit of an option in lower case; undefined if it names no time. */
+export function timeUnitOf(word: string): TimeUnit | undefined {
+  return Object.hasOwn(timeUnits, word) ? timeUnits[word as keyof typeof timeUnits] : undefined;
+}
+
 /** Reads a time that must be positive and returns it in wall ms. `command` is named in the error. */
 export function readExpireTime(call: Call, index: number, unit: TimeUnit, command: string): number {
   const value = call.integer(index);

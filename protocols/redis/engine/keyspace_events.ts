@@ -50,8 +50,8 @@ export class KeyspaceEvents {
     this.#changes = this.#engine.changeCount;
   }
 
-  /** To be called after it. */
-  end(request: Request): void {
+  /** To be called after it. `events`: see `Call.events`. */
+  end(request: Request, events: readonly string[] | undefined): void {
     const changes = this.#changes;
     // A script ends after its commands.
     this.#changes = -1;
@@ -74,6 +74,12 @@ export class KeyspaceEvents {
       const key = request.arg(args[i]!);
       const publish = (kind: string, event: string) => this.#publish(kind, event, database, key);
       if (id === 0) publish("n", "new");
+      if (events !== undefined) {
+        this.#target.onChange(key);
+        for (const event of events) publish(event[0]!, event.slice(2));
+        if (newId === 0 && !events.includes("g del")) publish("g", "del");
+        continue;
+      }
       const event = nameOf(request, names[Math.min(i, names.length - 1)]!, args[count - 1]! + 1 + i);
       if (newId === 0 && (event === "expire" || storing.test(name))) publish("g", "del");
       else if (name === "getex" && expiresAt === 0) publish("g", "persist");

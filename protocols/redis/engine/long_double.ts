@@ -16,6 +16,10 @@ const TEXT_MAX = 5119;
 const DECIMAL_RANGE = 11000;
 
 export class LongDouble {
+  static readonly ZERO: LongDouble = new LongDouble(0n, 0);
+  /** The largest finite value. */
+  static readonly MAX: LongDouble = new LongDouble((1n << BigInt(MANTISSA_BITS)) - 1n, EXPONENT_MAX);
+
   /** Signed, at most 64 bits. The sign of an infinity. */
   readonly #mantissa: bigint;
   readonly #exponent: number;
@@ -43,6 +47,17 @@ export class LongDouble {
 
   get isFinite(): boolean {
     return this.#exponent !== Infinity;
+  }
+
+  negated(): LongDouble {
+    return new LongDouble(-this.#mantissa, this.#exponent);
+  }
+  isLess(other: LongDouble): boolean {
+    if (!this.isFinite || !other.isFinite) {
+      return (this.isFinite ? 0n : this.#mantissa) < (other.isFinite ? 0n : other.#mantissa);
+    }
+    const shift = BigInt(this.#exponent - other.#exponent);
+    return shift > 0n ? this.#mantissa << shift < other.#mantissa : this.#mantissa < other.#mantissa << -shift;
   }
 
   /** Returns undefined if the sum is NaN or infinite. */

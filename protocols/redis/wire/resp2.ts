@@ -86,7 +86,7 @@ export class Resp2Replies {
     if (type === NULL) {
       this.#line();
       const isArray = form === "null array" || isStreams || command.byPrimary === "transaction" ||
-        (argCount > 2 && form === "counted pop");
+        (argCount > 2 && form === "counted pop") || (argCount > 3 && form === "rank");
       return this.#out.ascii(isArray ? NULL_ARRAY : NULL_BULK);
     }
     this.#nullElement = form === "null elements" || form === "group streams" ? NULL_ARRAY : NULL_BULK;

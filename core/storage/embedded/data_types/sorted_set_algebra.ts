@@ -19,11 +19,12 @@ export interface Source {
   weight: number;
 }
 
-/** How the scores of a member are combined. */
-export type Aggregate = "sum" | "min" | "max";
+/** How the scores of a member are combined. `count` is the sum if all scores were 1. */
+export type Aggregate = "sum" | "min" | "max" | "count";
 
 const aggregates: Readonly<Record<Aggregate, (score: number, other: number) => number>> = {
   sum: (score, other) => numberOr0(score + other),
+  count: (score, other) => numberOr0(score + other),
   min: (score, other) => other < score ? other : score,
   max: (score, other) => other > score ? other : score,
 };
@@ -54,7 +55,7 @@ export class SortedSetAlgebra {
     for (const members of this.#smallestFirst(sources)) {
       const { tables, table } = members;
       for (let member = tables.first(table); member !== 0; member = tables.next(table, member)) {
-        const score = numberOr0(this.#scoreOf(members, member));
+        const score = numberOr0(this.#scoreOf(members, member, aggregate));
         const known = results.tables.findSame(results.table, tables, member);
         if (known === 0) this.#add(result, members, member, score);
         else {
@@ -103,11 +104,11 @@ export class SortedSetAlgebra {
     const [first, ...others] = this.#smallestFirst(sources);
     const { tables, table } = first!;
     next: for (let member = tables.first(table); member !== 0; member = tables.next(table, member)) {
-      let score = numberOr0(this.#scoreOf(first!, member));
+      let score = numberOr0(this.#scoreOf(first!, member, aggregate));
       for (const other of others) {
         const same = other.tables.findSame(other.table, tables, member);
         if (same === 0) continue next;
-        score = aggregates[aggregate](score, this.#scoreOf(other, same));
+        score = aggregates[aggregate](score, this.#scoreOf(other, same, aggregate));
       }
       if (!visit(first!, member, score)) return;
     }
@@ -123,8 +124,8 @@ export class SortedSetAlgebra {
     const collection = source.type === KeyType.Set ? this.#sets : this.#sortedSets;
     return { source, tables: collection.table, table: collection.tableOf(source.id) };
   }
-  #scoreOf({ source }: Members, member: number): number {
-    return source.weight * (source.type === KeyType.Set ? 1 : this.#scored.scoreOf(member));
+  #scoreOf({ source }: Members, member: number, aggregate?: Aggregate): number {
+    return source.weight * (source.type === KeyType.Set || aggregate === "count" ? 1 : this.#scored.scoreOf(member));
   }
   #add(result: number, { tables }: Members, member: number, score: number): void {
     const bytes = tables.bytesOf(member);

@@ -97,12 +97,43 @@ export function bitpos(call: Call): void {
   else out.integer(found);
 }
 
-type Combine = (a: number, b: number) => number;
-const operations: Readonly<Record<string, Combine | undefined>> = {
-  and: (a, b) => a & b,
-  or: (a, b) => a | b,
-  xor: (a, b) => a ^ b,
-  not: (a) => ~a,
+/** Combines strings into the first one, which is as long as the longest. */
+type Operation = (first: Uint8Array, others: readonly Uint8Array[]) => Uint8Array;
+
+function folding(combine: (a: number, b: number) => number): Operation {
+  return (first, others) => {
+    for (const other of others) {
+      for (let i = 0; i < first.length; i++) first[i] = combine(first[i]!, other[i] ?? 0);
+    }
+    return first;
+  };
+}
+const or = folding((a, b) => a | b);
+const andNot = folding((a, b) => a & ~b);
+/** Combines the first string with the union of the others. */
+function withUnion(operation: Operation): Operation {
+  return (first, others) => operation(first, [or(new Uint8Array(first.length), others)]);
+}
+
+const operations: Readonly<Record<string, Operation | undefined>> = {
+  and: folding((a, b) => a & b),
+  or,
+  xor: folding((a, b) => a ^ b),
+  not: (first) => first.map((byte) => ~byte),
+  diff: andNot,
+  diff1: withUnion(folding((a, b) => ~a & b)),
+  andor: withUnion(folding((a, b) => a & b)),
+  // The bits that exactly one string has.
+  one(first, others) {
+    const repeated = new Uint8Array(first.length);
+    for (const other of others) {
+      for (let i = 0; i < other.length; i++) {
+        repeated[i]! |= first[i]! & other[i]!;
+        first[i]! |= other[i]!;
+      }
+    }
+    return andNot(first, [repeated]);
+  },
 };
 
 export function bitop(call: Call): void {
@@ -113,6 +144,9 @@ export function bitop(call: Call): void {
   if (name === "not" && call.argCount !== 4) {
     throw new CommandError("ERR BITOP NOT must be called with a single source key.");
   }
+  if ((name === "diff" || name === "diff1" || name === "andor") && call.argCount < 5) {
+    throw new CommandError(`ERR BITOP ${name.toUpperCase()} must be called with at least two source keys.`);
+  }
   const sources: Uint8Array[] = [];
   let length = 0;
   for (let i = 3; i < call.argCount; i++) {
@@ -121,18 +155,10 @@ export function bitop(call: Call): void {
     length = Math.max(length, source.length);
   }
   keyspace.delete(call.arg(2));
-  if (length > 0) strings.create(call.arg(2), combine(sources, operation, length), StringForm.Changed);
-  call.out.integer(length);
-}
-
-function combine(sources: readonly Uint8Array[], operation: Combine, length: number): Uint8Array {
-  const [first = NO_BYTES, ...others] = sources;
-  const result = padded(first, length);
-  if (operation === operations.not) return result.map((byte) => ~byte);
-  for (const other of others) {
-    for (let i = 0; i < length; i++) result[i] = operation(result[i]!, other[i] ?? 0);
+  if (length > 0) {
+    strings.create(call.arg(2), operation(padded(sources[0]!, length), sources.slice(1)), StringForm.Changed);
   }
-  return result;
+  call.out.integer(length);
 }
 
 /** The number of set bits in a 32-bit integer, summed in parallel: pairs, nibbles, bytes. */

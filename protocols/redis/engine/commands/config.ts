@@ -15,12 +15,12 @@ import type { Call, Handler } from "../call.ts";
 const classes = "g$lshzxetdnKEm";
 export const allClasses = classes.slice(0, 10);
 
-/** Returns the classes as CONFIG GET shows them. Undefined if one is unknown. */
+/** Returns the classes in that order. Undefined if one is unknown. */
 export function parseClasses(text: string): string | undefined {
   const wanted = new Set(text.replaceAll("A", allClasses));
   const found = [...classes].filter((one) => wanted.delete(one)).join("");
   if (wanted.size > 0) return undefined;
-  return found.startsWith(allClasses) ? found.replace(allClasses, "A").replace("n", "") : found;
+  return found.startsWith(allClasses) ? found.replace(allClasses, "A") : found;
 }
 
 const EVENTS = "notify-keyspace-events";
@@ -56,7 +56,9 @@ export function get(call: Call): void {
   const { engine } = call;
   const { settings } = engine;
   const sync = syncNames[engine.file?.synchronous ?? "normal"];
-  const own = { ...settings.values, [EVENTS]: settings.notifiedEvents, [POLICY]: settings.policy, [SYNC]: sync };
+  // Beside `A`, Redis 7.0 doesn't show `n`, although it applies.
+  const events = settings.notifiedEvents.replace("An", "A");
+  const own = { ...settings.values, [EVENTS]: events, [POLICY]: settings.policy, [SYNC]: sync };
   const found = Object.entries({ ...fixedSettings(engine), ...own })
     .filter(([name]) => wanted === "*" || wanted === name);
   const name = settings.find(wanted);

@@ -8,7 +8,7 @@
 import { CommandError, syntaxError } from "../../../../core/storage/embedded/command_error.ts";
 import type { Collection } from "../../../../core/storage/embedded/data_types/collection.ts";
 import { asciiText } from "../../../../core/storage/embedded/numbers.ts";
-import { type KeyType, typeNames } from "../../../../core/storage/embedded/schema.ts";
+import { KeyType, typeNames } from "../../../../core/storage/embedded/schema.ts";
 import type { Call } from "../call.ts";
 import { Glob } from "../../../../core/lib/glob.ts";
 
@@ -19,6 +19,8 @@ interface ScanOptions {
   readonly count: number;
   /** Only keys of this type, named as in the reply to TYPE. */
   readonly type: string | undefined;
+  /** NOVALUES of HSCAN, NOSCORES of ZSCAN. */
+  readonly isNamesOnly: boolean;
 }
 
 const UINT64_MAX = 18446744073709551615n;
@@ -35,24 +37,29 @@ function readCursor(call: Call, index: number): number {
   return value > BigInt(Number.MAX_SAFE_INTEGER) ? Number.MAX_SAFE_INTEGER : Number(value);
 }
 
-/** Reads the options from argument `first` on. Only SCAN has the option TYPE. */
-function readOptions(call: Call, first: number, allowType: boolean): ScanOptions {
+/** Reads the options from argument `first` on. `scanned`: the type of the key; undefined for SCAN. */
+function readOptions(call: Call, first: number, scanned?: KeyType): ScanOptions {
   let glob: Glob | undefined;
   let count = 10;
   let type: string | undefined;
-  for (let i = first; i < call.argCount; i += 2) {
+  let isNamesOnly = false;
+  for (let i = first; i < call.argCount; i++) {
     const word = call.word(i);
-    if (i + 1 >= call.argCount) throw new CommandError(syntaxError);
-    if (word === "count") {
-      count = call.count(i + 1);
+    if (word === "novalues") {
+      if (scanned !== KeyType.Hash) throw new CommandError("ERR NOVALUES option can only be used in HSCAN");
+      isNamesOnly = true;
+    } else if (word === "noscores" && scanned === KeyType.SortedSet) isNamesOnly = true;
+    else if (i + 1 >= call.argCount) throw new CommandError(syntaxError);
+    else if (word === "count") {
+      count = call.count(++i);
       if (count < 1) throw new CommandError(syntaxError);
     } else if (word === "match") {
-      glob = new Glob(call.arg(i + 1));
+      glob = new Glob(call.arg(++i));
       if (glob.matchesAll) glob = undefined;
-    } else if (word === "type" && allowType) type = call.word(i + 1);
+    } else if (word === "type" && scanned === undefined) type = call.word(++i);
     else throw new CommandError(syntaxError);
   }
-  return { glob, count, type };
+  return { glob, count, type, isNamesOnly };
 }
 
 export function keys(call: Call): void {
@@ -74,7 +81,7 @@ export function keys(call: Call): void {
 export function scan(call: Call): void {
   const { keyspace } = call.dataset;
   const cursor = readCursor(call, 1);
-  const { glob, count, type } = readOptions(call, 2, true);
+  const { glob, count, type } = readOptions(call, 2);
   const found: Uint8Array[] = [];
   const next = keyspace.scan(cursor, count, (key, keyType) => {
     if (type !== undefined && typeNames[keyType] !== type) return;
@@ -114,13 +121,16 @@ export function scanElements(
     out.bulkText("0");
     return out.array(0);
   }
-  const { glob, count } = readOptions(call, 3, false);
+  const { glob, count, isNamesOnly } = readOptions(call, 3, type);
   let found: number[] = [];
   let next = 0;
   if (keyspace.count <= SMALL_MAX) found = source.records(id);
   else next = source.table.scan(source.tableOf(id), cursor, count, (record) => void found.push(record));
   if (glob !== undefined) found = found.filter((record) => glob.matches(source.table.nameOf(record)));
   out.bulkText(String(next));
-  out.array(found.length * width);
-  for (const record of found) write(record);
+  out.array(isNamesOnly ? found.length : found.length * width);
+  for (const record of found) {
+    if (isNamesOnly) out.bulk(source.table.nameOf(record));
+    else write(record);
+  }
 }

@@ -77,7 +77,7 @@ function readWeight(call: Call, index: number): number {
 
 function readAggregate(call: Call, index: number): Aggregate {
   const word = call.word(index);
-  if (word !== "sum" && word !== "min" && word !== "max") throw new CommandError(syntaxError);
+  if (word !== "sum" && word !== "min" && word !== "max" && word !== "count") throw new CommandError(syntaxError);
   return word;
 }
 

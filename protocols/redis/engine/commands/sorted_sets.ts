@@ -1,6 +1,6 @@
 /** Commands on single members of a sorted set. */
 import { formatDouble } from "../../../../core/lib/format_double.ts";
-import { CommandError, syntaxError } from "../../../../core/storage/embedded/command_error.ts";
+import { CommandError, syntaxError, wrongArgumentCount } from "../../../../core/storage/embedded/command_error.ts";
 import { pickRecords } from "../../../../core/storage/embedded/data_types/random_picks.ts";
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
 import { findKey, readRandomOptions } from "../arguments.ts";
@@ -157,14 +157,19 @@ export function zcard(call: Call): void {
   call.out.integer(call.dataset.keyspace.count);
 }
 
-function rank(fromEnd: boolean): Handler {
+function rank(command: string, fromEnd: boolean): Handler {
   return (call) => {
     const { sortedSets, keyspace } = call.dataset;
+    if (call.argCount > 4) throw wrongArgumentCount(command);
+    const withScore = call.argCount === 4;
+    if (withScore && call.word(3) !== "withscore") throw new CommandError(syntaxError);
     const id = findKey(call, 1, KeyType.SortedSet);
     const member = findMember(call, id, 2);
-    if (member === 0) return call.out.nil();
+    if (member === 0) return withScore ? call.out.nilArray() : call.out.nil();
     const before = sortedSets.rank(id, member);
+    if (withScore) call.out.array(2);
     call.out.integer(fromEnd ? keyspace.count - 1 - before : before);
+    if (withScore) call.out.double(sortedSets.sets.scoreOf(member));
   };
 }
 
@@ -206,5 +211,5 @@ function formatScanned({ dataset: { encodings, keyspace } }: Call, score: number
   return isListpack ? BigInt(score).toString() : formatDouble(score);
 }
 
-export const zrank = rank(false);
-export const zrevrank = rank(true);
+export const zrank = rank("zrank", false);
+export const zrevrank = rank("zrevrank", true);

@@ -88,8 +88,11 @@ export function xread(call: Call): void {
         "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.",
       );
     }
-    const after = word !== "$" ? readId(id) : stream === 0 ? 0n : streams.metadata(stream).lastId;
-    return { key: call.arg(firstKey + i), stream, after };
+    const key = call.arg(firstKey + i);
+    if (word !== "$" && word !== "+") return { key, stream, after: readId(id) };
+    if (stream === 0) return { key, stream, after: 0n };
+    // `+` is the last entry.
+    return { key, stream, after: word === "+" ? streams.topId(stream) - 1n : streams.metadata(stream).lastId };
   });
   const found: [Uint8Array, () => void][] = [];
   for (const { key, stream, after } of reads) {

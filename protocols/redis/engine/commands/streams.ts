@@ -1,4 +1,4 @@
-/** Streams without consumer groups: XADD, XTRIM, XDEL, XRANGE and others. XREAD is in stream_reads.ts. */
+/** Streams without consumer groups: XADD, XTRIM, XRANGE and others. XREAD is in stream_reads.ts. */
 import { decode } from "../../../../core/lib/bytes.ts";
 import { CommandError, syntaxError, wrongArgumentCount } from "../../../../core/storage/embedded/command_error.ts";
 import {
@@ -11,6 +11,7 @@ import { KeyType } from "../../../../core/storage/embedded/schema.ts";
 import { findKey } from "../arguments.ts";
 import type { Call, Handler } from "../call.ts";
 import { readFirst, readId, readInteger, readLast, writeEntries } from "../stream_arguments.ts";
+import { isPolicy, type Policy, References } from "./stream_deletions.ts";
 
 /** With `~`, Redis looks at this many nodes. */
 const TRIMMED_NODES_MAX = 100;
@@ -22,6 +23,7 @@ interface Trimming {
   readonly isApproximate: boolean;
   /** Entries that may be removed. */
   readonly limit: number;
+  readonly policy: Policy;
 }
 
 interface AddOptions {
@@ -44,6 +46,7 @@ function readOptions(call: Call, isAdd: boolean): AddOptions {
   let idMin: StreamId | undefined;
   let isApproximate = false;
   let limit: number | undefined;
+  let policy: Policy | undefined;
   let createsStream = true;
   let isAutomatic = false;
   let i = 2;
@@ -67,7 +70,8 @@ function readOptions(call: Call, isAdd: boolean): AddOptions {
     } else if (word === "limit" && hasValue) {
       limit = readInteger(call, ++i);
       if (limit < 0) throw new CommandError("ERR The LIMIT argument must be >= 0.");
-    } else if (isAdd && word === "nomkstream") createsStream = false;
+    } else if (isPolicy(word) && policy === undefined) policy = word;
+    else if (isAdd && word === "nomkstream") createsStream = false;
     else if (isAdd) break;
     else throw new CommandError(syntaxError);
   }
@@ -81,9 +85,8 @@ function readOptions(call: Call, isAdd: boolean): AddOptions {
   if (limit !== undefined && !isApproximate) {
     throw new CommandError("ERR syntax error, LIMIT cannot be used without the special ~ option");
   }
-  const trimming = hasStrategy
-    ? { lengthMax, idMin, isApproximate, limit: limit ?? TRIMMED_NODES_MAX * nodeEntries(call) }
-    : undefined;
+  limit ??= TRIMMED_NODES_MAX * nodeEntries(call);
+  const trimming = hasStrategy ? { lengthMax, idMin, isApproximate, limit, policy: policy ?? "keepref" } : undefined;
   return { trimming, createsStream, id: i, isAutomatic };
 }
 
@@ -99,9 +102,28 @@ function trim(call: Call, stream: number, trimming: Trimming): number {
     const before = Math.max(0, streams.metadata(stream).added - length);
     if (surplus < length) surplus = Math.max(0, surplus - (before + surplus) % nodeEntries(call));
   }
-  streams.removeFirst(stream, surplus);
-  if (surplus > 0) keyspace.setLength(stream, length - surplus);
+  if (surplus === 0) return 0;
+  if (trimming.policy === "keepref") streams.removeFirst(stream, surplus);
+  else surplus = removeReleased(call, stream, surplus, trimming);
+  keyspace.setLength(stream, length - surplus);
   return surplus;
+}
+
+/** Removes up to `count` of the oldest entries that the policy allows. Returns how many. */
+function removeReleased({ dataset }: Call, stream: number, count: number, trimming: Trimming): number {
+  const { streams } = dataset;
+  const references = new References(dataset, stream, trimming.policy);
+  // Only an exact MAXLEN removes later entries in place of those that have to stay.
+  const goesOn = trimming.idMin === undefined && !trimming.isApproximate;
+  let removed = 0;
+  let first = 0n;
+  do {
+    const ids = streams.range(stream, first, references.lastId, count - removed).map((entry) => streams.idOf(entry));
+    if (ids.length === 0) break;
+    for (const id of ids) if (references.release(id) && streams.remove(stream, id)) removed++;
+    first = ids.at(-1)! + 1n;
+  } while (goesOn && removed < count && first <= references.lastId);
+  return removed;
 }
 
 const exhausted = "ERR The stream has exhausted the last possible ID, unable to add more items";
@@ -154,21 +176,6 @@ export function xtrim(call: Call): void {
   const { trimming } = readOptions(call, false);
   const stream = findKey(call, 1, KeyType.Stream);
   call.out.integer(stream === 0 ? 0 : trim(call, stream, trimming!));
-}
-
-export function xdel(call: Call): void {
-  const { dataset: { streams, keyspace }, out } = call;
-  const stream = findKey(call, 1, KeyType.Stream);
-  if (stream === 0) return out.integer(0);
-  const ids = Array.from({ length: call.argCount - 2 }, (_, i) => readId(call.arg(i + 2)));
-  const removed = ids.filter((id) => streams.remove(stream, id));
-  if (removed.length > 0) {
-    const metadata = streams.metadata(stream);
-    const deletedId = removed.reduce((highest, id) => id > highest ? id : highest, metadata.deletedId);
-    streams.setMetadata(stream, { ...metadata, deletedId });
-    keyspace.setLength(stream, keyspace.count - removed.length);
-  }
-  out.integer(removed.length);
 }
 
 export function xlen(call: Call): void {

@@ -1,5 +1,5 @@
 /** String commands. */
-import { encode, NO_BYTES } from "../../../../core/lib/bytes.ts";
+import { compareBytes, encode, NO_BYTES } from "../../../../core/lib/bytes.ts";
 import {
   CommandError,
   notFloat,
@@ -12,8 +12,9 @@ import { STRING_BYTES_MAX, StringForm } from "../../../../core/storage/embedded/
 import { INT64_MAX, INT64_MIN, parseInteger } from "../../../../core/storage/embedded/numbers.ts";
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
 import type { Call, Handler } from "../call.ts";
-import { readExpireTime, type TimeUnit, timeUnits } from "../expire_time.ts";
+import { readExpireTime, type TimeUnit, timeUnitOf, timeUnits } from "../expire_time.ts";
 import { LongDouble } from "../long_double.ts";
+import { xxh3 } from "../xxh3.ts";
 
 function checkLength(length: number): void {
   if (length > STRING_BYTES_MAX) {
@@ -50,9 +51,29 @@ function setArgs(call: Call, arg: number): void {
   );
 }
 
+/** The value of a key, or its digest, equals an argument or doesn't. */
+type Comparison = "ifeq" | "ifne" | "ifdeq" | "ifdne";
+const DIGEST_LENGTH = 16;
+
+function isComparison(word: string): word is Comparison {
+  return word === "ifeq" || word === "ifne" || word === "ifdeq" || word === "ifdne";
+}
+/** Compares `value` with argument `arg`. */
+function holds(call: Call, comparison: Comparison, arg: number, value: Uint8Array): boolean {
+  const other = call.arg(arg);
+  if (comparison === "ifeq" || comparison === "ifne") {
+    return (compareBytes(value, other) === 0) === (comparison === "ifeq");
+  }
+  if (other.length !== DIGEST_LENGTH) {
+    throw new CommandError(`ERR must be exactly ${DIGEST_LENGTH} hexadecimal characters`);
+  }
+  return (xxh3(value) === call.word(arg)) === (comparison === "ifdeq");
+}
+
 interface SetOptions {
-  onlyNew: boolean;
-  onlyExisting: boolean;
+  condition: "nx" | "xx" | Comparison | undefined;
+  /** The argument that a comparison is made with. */
+  comparedArg: number;
   get: boolean;
   keepExpiry: boolean;
   persist: boolean;
@@ -63,13 +84,13 @@ interface SetOptions {
 }
 
 /**
- * Reads the options of SET or GETEX from argument `first` on. Throws the syntax error for options that exclude each
+ * Reads the options of a command from argument `first` on. Throws the syntax error for options that exclude each
  * other.
  */
-function readOptions(call: Call, first: number, isSet: boolean): SetOptions {
+function readOptions(call: Call, first: number, command: "set" | "getex" | "msetex"): SetOptions {
   const options: SetOptions = {
-    onlyNew: false,
-    onlyExisting: false,
+    condition: undefined,
+    comparedArg: 0,
     get: false,
     keepExpiry: false,
     persist: false,
@@ -77,13 +98,17 @@ function readOptions(call: Call, first: number, isSet: boolean): SetOptions {
     timeUnit: undefined,
     timeArg: 0,
   };
+  const isSet = command !== "getex";
   for (let i = first; i < call.argCount; i++) {
     const word = call.word(i);
-    const timeUnit = Object.hasOwn(timeUnits, word) ? timeUnits[word as keyof typeof timeUnits] : undefined;
+    const timeUnit = timeUnitOf(word);
     const timed = options.timeUnit !== undefined;
-    if (isSet && word === "nx" && !options.onlyExisting) options.onlyNew = true;
-    else if (isSet && word === "xx" && !options.onlyNew) options.onlyExisting = true;
-    else if (isSet && word === "get") options.get = true;
+    const allowsCondition = isSet && (options.condition ?? word) === word;
+    if (allowsCondition && (word === "nx" || word === "xx")) options.condition = word;
+    else if (allowsCondition && command === "set" && isComparison(word) && i + 1 < call.argCount) {
+      options.condition = word;
+      options.comparedArg = ++i;
+    } else if (command === "set" && word === "get") options.get = true;
     else if (isSet && word === "keepttl" && !timed) options.keepExpiry = true;
     else if (!isSet && word === "persist" && !timed) options.persist = true;
     else if (
@@ -99,13 +124,12 @@ function readOptions(call: Call, first: number, isSet: boolean): SetOptions {
 }
 
 function setWithOptions(call: Call): void {
-  const { strings, keyspace } = call.dataset;
+  const { strings } = call.dataset;
   const key = call.arg(1);
-  const options = readOptions(call, 3, true);
+  const options = readOptions(call, 3, "set");
   const expiresAt = options.timeUnit === undefined ? 0 : readExpireTime(call, options.timeArg, options.timeUnit, "set");
   const old = options.get ? strings.get(key) : undefined;
-  let skipped = false;
-  if (options.onlyNew || options.onlyExisting) skipped = (keyspace.find(key) !== 0) === options.onlyNew;
+  const skipped = !maySet(call, key, options);
   if (!skipped) {
     if (options.keepExpiry) strings.setKeepingExpiry(key, call.arg(2));
     else strings.set(key, call.arg(2), expiresAt);
@@ -113,6 +137,62 @@ function setWithOptions(call: Call): void {
   if (options.get ? old === undefined : skipped) call.out.nil();
   else if (options.get) call.out.bulk(old!);
   else call.out.status("OK");
+}
+
+function maySet(call: Call, key: Uint8Array, { condition, comparedArg }: SetOptions): boolean {
+  const { strings, keyspace } = call.dataset;
+  if (condition === undefined) return true;
+  if (condition === "nx" || condition === "xx") return (keyspace.find(key) !== 0) === (condition === "xx");
+  const value = strings.view(key);
+  if (value === undefined) return condition === "ifne" || condition === "ifdne";
+  return holds(call, condition, comparedArg, value);
+}
+
+/** `MSETEX count key value [key value ...] [NX | XX] [EX s | ... | KEEPTTL]` sets all keys or none. */
+export function msetex(call: Call): void {
+  const { strings } = call.dataset;
+  const count = parseInteger(call.arg(1)) ?? 0;
+  if (count < 1 || count > 2 ** 31 - 1) throw new CommandError("ERR invalid numkeys value");
+  const end = 2 + 2 * Number(count);
+  if (end > call.argCount) throw new CommandError("ERR wrong number of key-value pairs");
+  const options = readOptions(call, end, "msetex");
+  const { timeUnit, timeArg } = options;
+  const expiresAt = timeUnit === undefined ? 0 : readExpireTime(call, timeArg, timeUnit, "msetex");
+  for (let i = 2; i < end; i += 2) if (!maySet(call, call.arg(i), options)) return call.out.integer(0);
+  for (let i = 2; i < end; i += 2) {
+    if (options.keepExpiry) strings.setKeepingExpiry(call.arg(i), call.arg(i + 1));
+    else strings.set(call.arg(i), call.arg(i + 1), expiresAt);
+  }
+  if (expiresAt !== 0) call.events = ["g expire", "$ set"];
+  call.out.integer(1);
+}
+
+export function digest(call: Call): void {
+  const value = call.dataset.strings.view(call.arg(1));
+  if (value === undefined) call.out.nil();
+  else call.out.bulkText(xxh3(value));
+}
+
+/** `DELEX key [IFEQ value | IFNE value | IFDEQ digest | IFDNE digest]` */
+export function delex(call: Call): void {
+  const { keyspace } = call.dataset;
+  if (call.argCount === 2) return call.out.integer(keyspace.delete(call.arg(1)) ? 1 : 0);
+  if (call.argCount !== 4) throw wrongArgumentCount("delex");
+  if (keyspace.find(call.arg(1)) === 0) return call.out.integer(0);
+  if (keyspace.type !== KeyType.String) {
+    throw new CommandError("ERR Key should be of string type if conditions are specified");
+  }
+  const comparison = call.word(2);
+  if (!isComparison(comparison)) throw new CommandError("ERR Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE");
+  deleteIf(call, comparison, 3);
+}
+
+function deleteIf(call: Call, comparison: Comparison, arg: number): void {
+  const { strings, keyspace } = call.dataset;
+  const value = strings.view(call.arg(1));
+  const isDeleted = value !== undefined && holds(call, comparison, arg, value);
+  if (isDeleted) keyspace.remove(keyspace.id);
+  call.out.integer(isDeleted ? 1 : 0);
 }
 
 function setWithExpiry(unit: TimeUnit, command: string): Handler {
@@ -131,7 +211,7 @@ export function setnx(call: Call): void {
 
 export function getex(call: Call): void {
   const { strings, keyspace, expiry } = call.dataset;
-  const options = readOptions(call, 2, false);
+  const options = readOptions(call, 2, "getex");
   const id = strings.load(call.arg(1));
   if (id === 0) return call.out.nil();
   const { value, expiresAt: before } = strings;
@@ -285,3 +365,4 @@ export const psetex = setWithExpiry(timeUnits.px, "psetex");
 export const incr: Handler = (call) => add(call, 1);
 export const decr: Handler = (call) => add(call, -1);
 export const incrby: Handler = (call) => add(call, readIncrement(call));
+export const delifeq: Handler = (call) => deleteIf(call, "ifeq", 2);

@@ -341,6 +341,7 @@ Deno.test("deletions of later versions are logged in the form of older ones", ()
     ["XACKDEL s g ACKED IDS 3 1-0 2-0 3-0", "*[:1 :2 :-1]", "XACK s g 1-0 2-0; XDEL s 1-0"],
     ["XACKDEL s g IDS 1 1-0", "*[:-1]", NONE],
     ["XDELEX s IDS 2 1-0 2-0", "*[:2 :1]", "XDEL s 2-0"],
+    ["XDELEX s IDS 2 1-0 2-0 ACKED", "*[:2 :1]", "XDEL s 2-0"],
   ];
   for (const [line, text, effect] of cases) {
     const write = request(line);
@@ -349,7 +350,7 @@ Deno.test("deletions of later versions are logged in the form of older ones", ()
     assertEquals(show(effects.effectOf(write, NOW, reply(text))), effect, line);
   }
   // This also removes messages from other groups.
-  const write = request("XACKDEL s g DELREF IDS 1 1-0");
+  const write = request("XACKDEL s g IDS 1 1-0 DELREF");
   own.resolve(write);
   assertEquals(effects.needsOf(write), Needs.State);
 });

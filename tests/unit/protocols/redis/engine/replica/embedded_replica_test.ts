@@ -6,6 +6,7 @@ import { Type, writeFooter } from "../../../../../../protocols/redis/engine/dump
 import { RedisProtocol } from "../../../../../../protocols/redis/mod.ts";
 import { commandOf } from "../../../../../../protocols/redis/wire/build_request.ts";
 import { Choose } from "../../../../../support/generators/choose.ts";
+import { laterGenerators } from "../../../../../support/generators/later.ts";
 import { generators } from "../../../../../support/generators/mod.ts";
 import { clientCommand, TestReplica } from "../../../../../support/replica.ts";
 import { SimClock } from "../../../../../support/sim_clock.ts";
@@ -22,7 +23,7 @@ const transaction = (...commands: readonly (readonly (string | number)[])[]) => 
 ];
 
 Deno.test("execute() returns the effects that give another replica the same data", () => {
-  for (const [name, generator] of Object.entries(generators)) {
+  for (const [name, generator] of Object.entries({ ...generators, ...laterGenerators })) {
     const random = new SeededRandom(7);
     const choose = new Choose(random);
     const clock = new SimClock();

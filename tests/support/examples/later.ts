@@ -1,0 +1,110 @@
+/** Commands and options that came after Redis 7.0, by the server that they are compared with. */
+
+const common = String.raw`
+SET a 1 IFEQ 1
+SET a 1
+SET a 2 IFEQ 1 EX 100
+SET a 3 IFEQ 1 GET
+SET a "" ifeq 2 GET KEEPTTL
+TTL a
+SET a 4 IFEQ ""
+SET a 5 IFEQ
+SET a 5 XX IFEQ 4
+HSET h a 1 b 2
+SET h 1 IFEQ 1
+HSCAN h 0 NOVALUES
+HSCAN h 0 MATCH a novalues COUNT 5
+ZADD z 1.5 a 2 b
+ZRANK z b WITHSCORE
+ZREVRANK z a withscore
+ZRANK z none WITHSCORE
+ZRANK none a WITHSCORE
+ZRANK z a WITHSCORES
+ZRANK z a WITHSCORE more
+ZRANK h a WITHSCORE
+MSETEX 2 m 1 n 2 EX 100
+MSETEX 2 m 3 o 4 NX
+MSETEX 2 m 3 o 4 XX
+MSETEX 1 m 5 KEEPTTL XX
+MGET m n o
+TTL m
+MSETEX 1 m 1 EX 0
+MSETEX 1 m 1 GET
+XADD x 1-1 f v
+XADD x 2-1 f w
+XREAD COUNT 5 STREAMS x none + +
+`;
+
+const redis = String.raw`
+DIGEST a
+DIGEST none
+DIGEST h
+SET a 1 IFDEQ short
+SET a 1 IFDNE 0123456789abcdefg
+SET none 1 IFDEQ short
+SET new 1 IFNE 1
+DELEX a IFDEQ short
+DELEX a IFEQ
+DELEX a WHEN 1
+DELEX none WHEN 1
+DELEX h IFEQ 1
+SSCAN none 0 NOVALUES
+ZSCAN z 0 NOVALUES
+SCAN 0 NOVALUES
+MSETEX 0 a 1
+MSETEX 2 a 1 b
+MSETEX 2147483648 a 1
+MSETEX 1 a 1 IFEQ 1
+INCREX i UBOUND 0
+EXISTS i
+INCREX i BYINT 9223372036854775807
+INCREX i
+INCREX i SATURATE
+INCREX i UBOUND -5 SATURATE
+INCREX i BYFLOAT 1e4932
+INCREX f BYFLOAT 0.1
+INCREX f BYFLOAT 0.2 EX 100 ENX
+INCREX f BYFLOAT 1 LBOUND inf SATURATE
+INCREX f BYFLOAT 1 LBOUND -inf UBOUND inf
+OBJECT ENCODING f
+INCREX f
+INCREX f EX 0
+INCREX f ENX
+INCREX f PERSIST ENX
+SET f inf
+INCREX f BYFLOAT 1
+INCREX h
+BITOP DIFF d a
+BITOP diff1 d a
+BITOP ONE d a
+XDELEX x IDS 0 1-1
+XDELEX x IDS 2 1-1
+XDELEX x IDS 1 wrong
+XDELEX none IDS 1 wrong
+XDELEX x ACKED DELREF IDS 1 1-1
+XDELEX x ACKED ACKED ACKED
+XDELEX h IDS 1 1-1
+XACKDEL x none IDS 1 1-1
+XTRIM x MAXLEN 0 ACKED KEEPREF
+XDELEX x IDS 1 2-1
+XREAD STREAMS x +
+XDELEX x IDS 1 1-1 ACKED
+XREAD STREAMS x +
+EVAL "return redis.call('INCREX', KEYS[1], 'BYFLOAT', '1.5')" 1 e
+`;
+
+const valkey = String.raw`
+# Redis accepts NX behind the comparison, but not before it.
+SET a 5 IFEQ 4 NX
+DELIFEQ a 1
+DELIFEQ a 4
+DELIFEQ a 4
+DELIFEQ h 1
+DELIFEQ a
+ZSCAN z 0 NOSCORES
+`;
+
+export const laterExamples: Readonly<Record<string, string>> = {
+  "redis-server-8.8": common + redis,
+  "valkey-server": common + valkey,
+};

@@ -1,0 +1,116 @@
+/**
+ * Commands and options that came after Redis 7.0, mixed with older ones to which Redis 8.8 still gives the same replies.
+ */
+import type { Arg, Args } from "../resp_client.ts";
+import type { Choose } from "./choose.ts";
+import type { Generator } from "./mod.ts";
+
+function anyOf(...commands: readonly Generator[]): Generator {
+  return (choose) => choose.of(commands)(choose);
+}
+
+/** Few, so that comparisons often hold. */
+const value = (choose: Choose): Arg => choose.onceIn(4) ? choose.value() : choose.of(["", "1", "7"]);
+/** Those of "" and "1", and one that no value has. */
+const digests = ["2d06800538d394c2", "2D06800538D394C2", "65cd25028f98f158", "0123456789abcdef"];
+
+function comparison(choose: Choose): Args {
+  return choose.onceIn(2)
+    ? [choose.of(["IFEQ", "IFNE"]), value(choose)]
+    : [choose.of(["IFDEQ", "IFDNE"]), choose.of(digests)];
+}
+
+function time(choose: Choose): Args {
+  return choose.of([
+    ["EX", choose.secondsFromNow()],
+    ["PX", choose.millisecondsFromNow()],
+    ["EXAT", choose.futureSeconds()],
+    ["PXAT", choose.futureMilliseconds()],
+  ]);
+}
+
+function increx(choose: Choose): Args {
+  const isFloat = choose.onceIn(3);
+  const number = () => isFloat ? choose.float() : choose.number();
+  const options = choose.options(
+    3,
+    ["LBOUND", number()],
+    ["UBOUND", number()],
+    ["SATURATE"],
+    choose.onceIn(8) ? ["EXAT", choose.pastSeconds()] : choose.onceIn(5) ? ["PERSIST"] : time(choose),
+  );
+  const increment = isFloat ? ["BYFLOAT", number()] : choose.maybe(2, "BYINT", number());
+  return ["INCREX", choose.key("string"), ...increment, ...options, ...choose.maybe(6, "ENX")];
+}
+
+const strings = anyOf(
+  (choose) => ["SET", choose.key("string"), value(choose)],
+  (choose) => [
+    "SET",
+    choose.key("string"),
+    value(choose),
+    ...comparison(choose),
+    ...choose.options(6, ["GET"], ["KEEPTTL"], time(choose), comparison(choose)),
+  ],
+  (choose) => [choose.of(["GET", "DIGEST", "PEXPIRETIME"]), choose.key("string")],
+  (choose) => ["DELEX", choose.key("string"), ...(choose.onceIn(5) ? [] : comparison(choose))],
+  (choose) => {
+    const pairs = choose.some(1, 3, () => [choose.key("string"), value(choose)]);
+    return ["MSETEX", pairs.length, ...pairs.flat(), ...choose.options(4, ["NX"], ["XX"], ["KEEPTTL"], time(choose))];
+  },
+  increx,
+  increx,
+  (choose) => [
+    "BITOP",
+    choose.word(choose.of(["DIFF", "DIFF1", "ANDOR", "ONE"])),
+    ...choose.some(2, 5, () => choose.key("string")),
+  ],
+  (choose) => ["SADD", choose.anyKey(), "a"],
+);
+
+const sortedSets = anyOf(
+  (choose) => ["ZADD", choose.key("zset"), choose.below(9), choose.member()],
+  (choose) => ["SADD", choose.key("set"), choose.member()],
+  (choose) => [choose.of(["ZRANK", "ZREVRANK"]), choose.key("zset"), choose.member(), choose.word("WITHSCORE")],
+  (choose) => [
+    ...choose.of([["ZUNION"], ["ZINTER"], ["ZUNIONSTORE", "z2"], ["ZINTERSTORE", "z2"]]),
+    ...[2, choose.key("zset"), choose.key(choose.of(["zset", "set"]))],
+    ...choose.maybe(2, "WEIGHTS", 1 + choose.below(5), choose.below(5)),
+    ...["AGGREGATE", choose.word("COUNT")],
+  ],
+  (choose) => ["ZRANGE", choose.key("zset"), 0, -1, "WITHSCORES"],
+);
+
+const stream = (choose: Choose): Arg => choose.onceIn(30) ? "none" : "x";
+const group = (choose: Choose): Arg => choose.of(["g", "g1"]);
+const id = (choose: Choose): Arg => `0-${1 + choose.below(25)}`;
+const policy = (choose: Choose): Arg => choose.word(choose.of(["KEEPREF", "DELREF", "ACKED", "ACKED"]));
+
+function deletion(choose: Choose): Args {
+  const ids = choose.some(1, 4, () => id(choose));
+  return choose.options(1, ["IDS", ids.length, ...ids], ...choose.some(0, 1, () => [policy(choose)]));
+}
+function trimming(choose: Choose): Args {
+  const limit = choose.onceIn(2) ? ["MAXLEN", choose.below(15)] : ["MINID", id(choose)];
+  return choose.options(1, limit, [policy(choose)]);
+}
+
+const add: Generator = (choose) => ["XADD", "x", ...(choose.onceIn(5) ? trimming(choose) : []), "0-*", "f", "v"];
+const streams = anyOf(
+  add,
+  add,
+  add,
+  (choose) => choose.onceIn(6) ? ["DEL", "x"] : ["XGROUP", "CREATE", "x", group(choose), 0, "MKSTREAM"],
+  (choose) => ["XREADGROUP", "GROUP", group(choose), "c", "COUNT", 1 + choose.below(5), "STREAMS", "x", ">"],
+  (choose) => ["XACK", "x", group(choose), ...choose.some(3, 9, () => id(choose))],
+  (choose) => ["XDELEX", stream(choose), ...deletion(choose)],
+  (choose) => ["XACKDEL", stream(choose), group(choose), ...deletion(choose)],
+  (choose) => choose.onceIn(2) ? ["XTRIM", stream(choose), ...trimming(choose)] : ["XRANGE", "x", "-", "+"],
+  (choose) => choose.onceIn(2) ? ["XPENDING", "x", group(choose)] : ["XREAD", "STREAMS", stream(choose), "+"],
+);
+
+export const laterGenerators: Readonly<Record<string, Generator>> = {
+  "later strings": strings,
+  "later sorted sets": sortedSets,
+  "later streams": streams,
+};
