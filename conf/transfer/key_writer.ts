@@ -5,7 +5,7 @@ import { ByteWriter } from "../../core/lib/bytes.ts";
 import { convertPayload, hasExpiringFields, portablePayload } from "../../protocols/redis/engine/dump/conversion.ts";
 import { PayloadReader } from "../../protocols/redis/engine/dump/encoding.ts";
 import { BadPayload } from "../../protocols/redis/engine/dump/listpack.ts";
-import { Type, VALKEY_VERSION, writePayload } from "../../protocols/redis/engine/dump/payload.ts";
+import { FIELD_EXPIRY_VERSION, Type, VALKEY_VERSION, writePayload } from "../../protocols/redis/engine/dump/payload.ts";
 import { type Entry, payloadOf } from "../../protocols/redis/engine/dump/rdb_file.ts";
 import { byteSize, formatBytes, Problem } from "../value_types.ts";
 import type { Client } from "./client/client.ts";
@@ -23,8 +23,6 @@ const BATCHES_MAX = 4;
 const FAILURES_MAX = 1000;
 /** A request may exceed `max_request_bytes` by 64 KB. This leaves room for the rest of the command. */
 const KEY_ROOM = 63 * 1024;
-/** The RDB version of Redis 7.4. */
-const FIELD_EXPIRY_VERSION = 12;
 
 export interface WriterOptions {
   /** Keys that the cluster has stay as they are. */
@@ -209,7 +207,7 @@ export class KeyWriter {
     if (this.#hasFieldExpiry) return payloadOf(entry);
     if (value.fieldExpiries!.some((time) => time !== 0)) this.counts.withoutFieldExpiry++;
     const out = new ByteWriter();
-    writePayload(value, out);
+    writePayload({ ...value, fieldExpiries: undefined }, out);
     return out.take();
   }
   #restore({ key, expiresAt }: Entry, payload: Uint8Array): Command {

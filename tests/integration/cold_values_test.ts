@@ -145,3 +145,30 @@ Deno.test("with noeviction and a file, collections that weren't used for long ar
     await Deno.remove(folder, { recursive: true });
   }
 });
+
+Deno.test("hashes whose fields expire stay in the memory, also after a start", async () => {
+  const folder = await Deno.makeTempDir();
+  try {
+    const path = `${folder}/data`;
+    const hashes = Array.from({ length: 300 }, (_, i) => `hash:${i}`);
+    {
+      using redis = new EmbeddedRedis(path);
+      for (const key of hashes) redis.args("HSET", key, "a", "x".repeat(1000), "b", "1");
+      redis.run(`CONFIG SET maxmemory ${redis.engine.arena.usedBytes >> 1}`);
+      for (const key of hashes.slice(0, 50)) redis.check([[`HEXPIRE ${key} 100 FIELDS 1 a`, "[1]"]]);
+      assert(redis.engine.parts.records.coldBytes > 0);
+      redis.engine.file!.compact();
+      for (let i = 0; i < 100; i++) redis.engine.maintain();
+    }
+    const clock = new SimClock();
+    const engine = new Engine({ path, maxMemoryBytes: 1, clock, random: new SeededRandom(1) });
+    const { keyspace } = engine.dataset(0);
+    clock.advance(100_001);
+    assertEquals(keyspace.removeExpired(1000), 50);
+    const sizes = hashes.map((key) => keyspace.find(encode(key)) && keyspace.count);
+    assertEquals(sizes, hashes.map((_, i) => i < 50 ? 1 : 2));
+    engine.close();
+  } finally {
+    await Deno.remove(folder, { recursive: true });
+  }
+});

@@ -164,3 +164,26 @@ for (const [from, fromVersion] of Object.entries(servers)) {
     });
   }
 }
+
+for (const program of ["redis-server-7.4", "redis-server-8.8"]) {
+  testWith([program], `DUMP and RESTORE copy the expiry times of fields to and from ${program}`, async () => {
+    await using server = await startRedis({ program, args: ["--enable-debug-command", "yes"] });
+    await using embedded = await startEmbeddedNode({ enableDebugCommand: true });
+    using redis = await RespClient.connect(server.port);
+    using node = await RespClient.connect(embedded.port);
+    const digestAt = async (client: RespClient) => (await client.call("DEBUG", "DIGEST")).text;
+    for (const [from, to] of [[redis, node], [node, redis]] as const) {
+      for (const others of [[], numbers]) {
+        await from.call("DEL", "h");
+        await from.call("HSET", "h", "a", 1, "b", 2, "c", 3, ...others);
+        await from.call("HPEXPIREAT", "h", LATER, "FIELDS", 1, "c");
+        await from.call("HPEXPIREAT", "h", LATER + 2 ** 40, "FIELDS", 1, "a");
+        const payload = fromLatin1((await from.call("DUMP", "h")).text);
+        assertEquals((await to.call("RESTORE", "h", 0, payload, "REPLACE")).text, "OK");
+        const times = (await to.call("HPEXPIRETIME", "h", "FIELDS", 3, "a", "b", "c")).items!;
+        assertEquals(times.map(({ text }) => Number(text)), [LATER + 2 ** 40, -1, LATER]);
+        assertEquals(await digestAt(to), await digestAt(from));
+      }
+    }
+  });
+}

@@ -205,10 +205,30 @@ testWith(
     assertStringIncludes(output, "imported 1 key\nnot imported: 2\n");
     assertStringIncludes(output, '"array": arrays need Redis 8.8');
     assertStringIncludes(output, '"vectors": the datastore lacks the module');
-    await using node = await startEmbeddedNode();
+    await using oldServer = await startRedis({ program: "redis-server" });
+    await using oldNode = await startEngineNode(oldServer);
     assertMatch(
-      await folder.output("import", "dump.rdb", ...statsOf(node), "--match=hash"),
+      await folder.output("import", "dump.rdb", ...statsOf(oldNode), "--match=hash"),
       /fields don't expire .* 1 key/,
     );
+
+    // The embedded engine gets the times from an RDB file, from its own backup, and from commands.
+    await using node = await startEmbeddedNode();
+    using client = await RespClient.connect(node.port);
+    const times = async () =>
+      (await client.call("HPEXPIRETIME", "hash", "FIELDS", 2, "a", "b")).items!.map(({ text }) => +text);
+    await folder.output("import", "dump.rdb", ...statsOf(node), "--match=hash");
+    assertEquals(await times(), [LATE, -1]);
+    await folder.output("backup", "own.rdb", ...statsOf(node));
+    await client.call("FLUSHALL");
+    await folder.output("import", "own.rdb", ...statsOf(node));
+    assertEquals(await times(), [LATE, -1]);
+    await Deno.writeTextFile(
+      `${folder.path}/commands`,
+      `HSETEX hash PXAT ${LATE} FIELDS 2 a 1 b 2\nHEXPIRE hash 100 FIELDS 1 b\n`,
+    );
+    await folder.output("import", "commands", ...statsOf(node));
+    const [first, second] = await times();
+    assertEquals([first, Math.abs(second! - Date.now() - 100_000) < 60_000], [LATE, true]);
   },
 );

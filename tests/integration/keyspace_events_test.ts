@@ -34,6 +34,10 @@ const laterCommands = parse(`
   INCREX n | INCREX n BYFLOAT 1 EX 100 | INCREX n EX 200 ENX | INCREX n PERSIST | INCREX n UBOUND 0 | INCREX n EXAT 1
   XADD x 1-1 a 1 | XADD x 2-1 a 1 | XGROUP CREATE x g 0 | XGROUP CREATECONSUMER x g c | XREADGROUP GROUP g c STREAMS x >
   XDELEX x ACKED IDS 1 1-1 | XDELEX x IDS 1 1-1 | XACKDEL x g IDS 1 1-1 | XACKDEL x g IDS 1 2-1
+  HSETEX h FIELDS 4 a 1 b 2 c 3 d 4 | HSETEX h EX 100 FIELDS 1 a 1 | HSETEX h FNX FIELDS 1 a 1 | HSETEX h PXAT 1 FIELDS 1 d 1
+  HEXPIRE h 100 FIELDS 2 b none | HEXPIRE h 100 NX FIELDS 1 b | HPERSIST h FIELDS 1 b | HPERSIST h FIELDS 1 b
+  HGETEX h FIELDS 1 a | HGETEX h PERSIST FIELDS 1 a | HGETEX h EX 100 FIELDS 1 a | HGETDEL h FIELDS 1 a | HGETEX h EXAT 1 FIELDS 1 b
+  HEXPIRE h 0 FIELDS 1 c
 `);
 
 /** The messages about all commands, by channel. The last command publishes "end". */
@@ -85,6 +89,17 @@ Deno.test("the embedded engine sends a notification when a key expires", async (
     "__keyevent@0__:expired",
     "k",
   ]);
+});
+
+Deno.test("the embedded engine sends notifications when fields expire, and with them their key", async () => {
+  await using node = await startEmbeddedNode();
+  using subscriber = await RespClient.connect(node.port);
+  using client = await RespClient.connect(node.port);
+  await client.call("CONFIG", "SET", "notify-keyspace-events", "Khg");
+  await subscriber.call("PSUBSCRIBE", "*");
+  await client.call("HSETEX", "h", "PX", 20, "FIELDS", 2, "a", 1, "b", 2);
+  const events = (await subscriber.replies(4)).map(({ items }) => items![3]!.text);
+  assertEquals(events, ["hset", "hexpire", "hexpired", "del"]);
 });
 
 /** Two ways to connect to the cluster. */

@@ -3,7 +3,7 @@ import { assertEquals, assertGreater } from "@std/assert";
 import { SeededRandom } from "../../core/system/random.ts";
 import { EmbeddedRedis } from "../support/embedded_redis.ts";
 import { Choose } from "../support/generators/choose.ts";
-import { laterGenerators } from "../support/generators/later.ts";
+import { expiringFields, laterGenerators } from "../support/generators/later.ts";
 import { generators } from "../support/generators/mod.ts";
 import { isComparable } from "../support/random_replies.ts";
 import { seed } from "../support/seed.ts";
@@ -27,7 +27,9 @@ function sizeOf(path: string): number {
   return names.reduce((sum, name) => sum + Deno.statSync(`${folder}/${name}`).size, 0);
 }
 
-for (const [name, generator] of Object.entries({ ...generators, ...laterGenerators })) {
+const shortFields = expiringFields((choose) => ["PX", 1 + choose.below(500)]);
+
+for (const [name, generator] of Object.entries({ ...generators, ...laterGenerators, "fields expire": shortFields })) {
   Deno.test(`the file has the same data as the memory after random commands (${name})`, async () => {
     console.log(`seed ${seed}`);
     const choose = new Choose(new SeededRandom(seed));
@@ -42,6 +44,7 @@ for (const [name, generator] of Object.entries({ ...generators, ...laterGenerato
             if (!isComparable(command)) continue;
             redis.database = choose.onceIn(10) ? 1 : 0;
             redis.args(...command.map((arg) => typeof arg === "number" ? String(arg) : arg));
+            if (generator === shortFields) redis.clock.advance(5);
             // The old segments are replaced while commands change the keys.
             if (choose.onceIn(50)) redis.engine.file!.compact();
             if (choose.onceIn(5)) redis.engine.maintain();
@@ -72,5 +75,27 @@ Deno.test("the file of an engine doesn't grow without end", async () => {
     using redis = new EmbeddedRedis(path);
     assertEquals(redis.run("DBSIZE"), "100");
     for (let i = 0; i < 100; i++) assertEquals(redis.run(`GET k${i}`), value + (19_900 + i));
+  });
+});
+
+Deno.test("a file that commit 60d97d21 wrote opens whole, and its hashes can get expiry times", async () => {
+  await inFolder(async (path) => {
+    const fixture = await Deno.open(new URL("../fixtures/version2_node.db.gz", import.meta.url));
+    await Deno.writeFile(path, fixture.readable.pipeThrough(new DecompressionStream("gzip")));
+    // The file has these writes.
+    using expected = new EmbeddedRedis();
+    const writes = `SET s 1 PXAT 4000000000000 | HSET h a 1 b 2 c 3 | HDEL h b | HINCRBY h a 5 | RPUSH l a b | SADD t a
+      | ZADD z 1.5 a | XADD x 1-1 f v | XGROUP CREATE x g 0 | COPY h h2 DB 1`;
+    for (const write of writes.split("|")) expected.run(write.trim());
+    {
+      using redis = new EmbeddedRedis(path);
+      assertEquals(contentsOf(redis.engine), contentsOf(expected.engine));
+      for (const one of [redis, expected]) one.check([["HEXPIRE h 100 FIELDS 1 a", "[1]"]]);
+    }
+    using redis = new EmbeddedRedis(path);
+    assertEquals(contentsOf(redis.engine), contentsOf(expected.engine));
+    redis.clock.advance(100_001);
+    assertEquals(redis.engine.dataset(0).keyspace.removeExpired(10), 1);
+    redis.check([["HGETALL h", "[c 3]"]]);
   });
 });

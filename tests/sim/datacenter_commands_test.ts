@@ -52,6 +52,13 @@ const types: Readonly<Record<string, { readonly start: string; readonly commands
       ...["HSETNX % d 9", "HMSET % c 4", "DEL %"],
     ],
   },
+  "hash whose fields expire": {
+    start: "HSETEX % EX 5000 FIELDS 2 a 1 b 2",
+    commands: [
+      ...["HSET % a 5", "HINCRBY % a 2", "HDEL % a", "HEXPIRE % 1000 FIELDS 1 a", "HPEXPIRE % 50 FIELDS 1 a"],
+      ...["HPERSIST % FIELDS 1 a", "HSETEX % PX 50 FIELDS 2 a 6 c 7", "HGETDEL % FIELDS 2 a b", "DEL %"],
+    ],
+  },
   list: {
     start: "RPUSH % a b c d",
     commands: [

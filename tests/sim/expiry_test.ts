@@ -68,3 +68,22 @@ Deno.test("Memcached: copies that get a write at different times expire together
   assertEquals(left[0], left[1]);
   for (const client of clients) client.connection.close();
 });
+
+Deno.test("fields that no command reads are deleted in all racks and datacenters", async () => {
+  await using cluster = await SimCluster.start(locations, { delayMs: 1, conf: { replication: "ordered" } });
+  await cluster.clock.until(() => cluster.nodes.every(({ running }) => running.node.logs.hasLogs), 10_000);
+  await cluster.call(0, "HSET", "h", "a", 1, "b", 2);
+  await cluster.call(0, "HEXPIRE", "h", 5, "FIELDS", 1, "a");
+  await cluster.call(3, "HSETEX", "gone", "EX", 5, "FIELDS", 1, "a", 1);
+  await cluster.clock.run(1000);
+  const all = (reply: string) => locations.map(() => reply);
+  assertEquals(await cluster.engines("HLEN", "h"), all("2"));
+  assertEquals(new Set(await cluster.engines("HPEXPIRETIME", "h", "FIELDS", "1", "a")).size, 1);
+  assertEquals(await cluster.engines("DBSIZE"), all("2"));
+  await cluster.clock.run(10_000);
+  assertEquals(await cluster.engines("DBSIZE"), all("1"));
+  // On a replica that only hid the field, this would make it 2.
+  await cluster.call(1, "HINCRBY", "h", "a", 1);
+  await cluster.clock.run(1000);
+  assertEquals(await cluster.engines("HGET", "h", "a"), all("1"));
+});

@@ -59,6 +59,10 @@ const comparisons: Readonly<Record<string, Comparison>> = {
   pttl: "milliseconds",
   expiretime: "seconds",
   pexpiretime: "milliseconds",
+  httl: "seconds",
+  hpttl: "milliseconds",
+  hexpiretime: "seconds",
+  hpexpiretime: "milliseconds",
   "memory usage": "positive",
   "object encoding": "encoding",
   "object refcount": "positive",
@@ -157,6 +161,10 @@ const FAR_SECONDS = 9e12;
 
 /** `unit`: 1 for seconds, 1000 for milliseconds. */
 function isClose(actual: RespValue, expected: RespValue, unit: number): boolean {
+  if (actual.items !== undefined) {
+    return actual.text === expected.text &&
+      actual.items.every((item, i) => sameValue(item, expected.items![i]!) || isClose(item, expected.items![i]!, unit));
+  }
   const [a, b] = [Number(actual.text) / unit, Number(expected.text) / unit];
   if (a >= FAR_SECONDS && b >= FAR_SECONDS) return true;
   return a > 0 && b > 0 && Math.abs(a - b) <= CLOSE_SECONDS;

@@ -6,7 +6,6 @@
  *                                                 '------- resulting keys ---'
  */
 import { decode } from "../../../core/lib/bytes.ts";
-import { hasExpiringFields } from "../../../protocols/redis/engine/dump/conversion.ts";
 import type { Entry } from "../../../protocols/redis/engine/dump/rdb_file.ts";
 import { amount } from "../../commands/format.ts";
 import { describeReadError } from "../../text_file.ts";
@@ -169,7 +168,7 @@ async function findUsedKeys(parts: readonly Part[], replay: Replay): Promise<(en
 }
 
 function load(entry: Entry, replay: Replay, path: string): void {
-  const error = hasExpiringFields(entry.type) ? "its fields expire" : replay.add(entry);
+  const error = replay.add(entry);
   if (error === undefined) return;
   const key = describeKey(entry.database, entry.key);
   throw new TransferError(`${path}: can't run later commands with ${key}: ${error}; ${LIVE_HINT}`);

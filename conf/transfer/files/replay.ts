@@ -33,10 +33,10 @@ const ignored = new Set(["ping", "echo", "publish", "spublish"]);
 /** True if the command has a time that is relative to now. Redis writes none of these to its own files. */
 function needsClock({ name, args }: FileCommand): boolean {
   const has = (from: number, word: RegExp) => args.slice(from).some((arg) => arg.length < 8 && word.test(decode(arg)));
-  if (/^(set|getex|msetex|increx)$/.test(name)) return has(name === "set" ? 3 : 2, /^[ep]x$/i);
+  if (/^(set|h?getex|hsetex|msetex|increx)$/.test(name)) return has(name === "set" ? 3 : 2, /^[ep]x$/i);
   if (name === "restore") return decode(args[2] ?? args[0]!) !== "0" && !has(4, /^absttl$/i);
   if (name === "xadd") return has(2, /^\*$/);
-  return /^(p?expire|p?setex|eval|evalsha|fcall|xreadgroup|xautoclaim)$/.test(name);
+  return /^(h?p?expire|p?setex|eval|evalsha|fcall|xreadgroup|xautoclaim)$/.test(name);
 }
 
 export class Replay {

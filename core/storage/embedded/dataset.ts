@@ -59,7 +59,7 @@ export class Dataset {
     this.lists = new Lists(arena, this.keyspace);
     this.sets = new Sets(arena, this.keyspace);
     this.setAlgebra = new SetAlgebra(this.sets);
-    this.keyspace.types[KeyType.Hash] = this.hashes;
+    this.keyspace.types[KeyType.Hash] = this.keyspace.fields = this.hashes;
     this.keyspace.types[KeyType.List] = this.lists;
     this.keyspace.types[KeyType.Set] = this.sets;
     this.sortedSets = new SortedSets(arena, this.keyspace);

@@ -1,5 +1,5 @@
 /**
- * What happens to a key whose time has come. Where replicas share a log (core/replication), only the primary decides
+ * What happens to a key, or a field of a hash, whose time has come. Where replicas share a log (core/replication), only the primary decides
  * that, and logs the deletion: clocks differ, so each replica would remove the key at another point of the log.
  *
  *     Remove    the first lookup that finds it removes it, and tells `onRemoved`
@@ -22,6 +22,10 @@ export class Expiry implements Clock {
   onRemoved: ((database: number, key: Uint8Array) => void) | undefined;
   /** Gets every expired key when it is removed. `key` is borrowed. */
   onExpired: ((database: number, key: Uint8Array) => void) | undefined;
+  /** Gets the fields of a hash that a lookup has removed, some at a time. `key` is borrowed. */
+  onFieldsRemoved: ((database: number, key: Uint8Array, fields: readonly Uint8Array[]) => void) | undefined;
+  /** Gets every hash whose expired fields were removed. `isEmpty`: the key went with them. `key` is borrowed. */
+  onFieldsExpired: ((database: number, key: Uint8Array, isEmpty: boolean) => void) | undefined;
   readonly #clock: Clock;
   /** While time stands still. */
   #stoppedAt: number | undefined;
@@ -34,13 +38,18 @@ export class Expiry implements Clock {
   wall(): number {
     return this.mode === ExpiryMode.Ignore ? 0 : this.#stoppedAt ?? this.#clock.wall();
   }
+  /** Lets the time stand still, or with undefined go on. */
+  stopAt(wallMs: number | undefined): void {
+    this.#stoppedAt = wallMs;
+  }
   /** No key expires while `run` runs. */
   stopDuring<T>(run: () => T): T {
-    this.#stoppedAt = this.#clock.wall();
+    const before = this.#stoppedAt;
+    this.#stoppedAt ??= this.#clock.wall();
     try {
       return run();
     } finally {
-      this.#stoppedAt = undefined;
+      this.#stoppedAt = before;
     }
   }
   /** `run` finds expired keys, too. */

@@ -4,9 +4,11 @@
  *     HashTable     finds the record of a key by its name (memory/hash_table.ts)
  *     KeyRecords    the fields of the record (memory/key_records.ts)
  *     ExpiryQueue   the keys that expire, the next one first
+ *     TimedNames    the hashes with fields that expire, the next one first
  *
  * An expired key is removed by the first lookup that finds it, or by the expiry sweep (`ExpirySweep`). Commands
- * therefore never see an expired key. Replicas that share a log do it another way (expiry.ts).
+ * therefore never see an expired key. The same goes for the fields of a hash, and a hash whose fields have all expired
+ * doesn't exist. Replicas that share a log do it another way (expiry.ts).
  *
  * `find` stores its result in fields instead of returning an object, because nearly every command begins with it.
  */
@@ -21,13 +23,27 @@ import type { LazyRemoval } from "./lazy_removal.ts";
 import { ExpiryQueue } from "./memory/expiry_queue.ts";
 import { hashOf } from "./memory/hash.ts";
 import { HashTable, POSITIONS } from "./memory/hash_table.ts";
-import { type KeyRecords, KeyWord, NAME_AT, TYPE_MASK } from "./memory/key_records.ts";
+import { EXPIRING_FIELDS, EXPIRING_HASH, type KeyRecords, KeyWord, NAME_AT, TYPE_MASK } from "./memory/key_records.ts";
+import { TimedNames } from "./memory/timed_names.ts";
 import { type Usage, USAGE_MASK } from "./memory/usage.ts";
 import type { ValueType } from "./memory/value_type.ts";
 import { KeyType } from "./schema.ts";
 
 /** A random key is given up after this many expired ones that stay: there may be no others. Redis does the same. */
 const HIDDEN_KEYS_MAX = 100;
+/** Expired fields are removed and reported this many at a time. */
+const FIELDS_AT_ONCE = 1000;
+
+/** What a lookup needs of the hash `id`, which has fields that expire. `now`: wall ms. */
+export interface ExpiringFields {
+  /** When its next field expires. */
+  nextExpiry(id: number): number;
+  countExpired(id: number, now: number): number;
+  /** Removes up to `limit` fields and returns their names. The caller updates the key's count. */
+  removeExpired(id: number, now: number, limit: number): Uint8Array[];
+  /** Until the next call, reads don't see its fields that expire before `now`. An `id` of 0 hides none. */
+  hide(id: number, now: number): void;
+}
 
 /** What the databases of an engine share. */
 export interface KeyspaceParts {
@@ -57,12 +73,17 @@ export class Keyspace {
   readonly records: KeyRecords;
   /** The implementation of each KeyType; undefined for strings and Memcached items. */
   readonly types: (ValueType | undefined)[] = [];
+  /** Set with the type of hashes. */
+  fields!: ExpiringFields;
   readonly #database: number;
   readonly #parts: KeyspaceParts;
   readonly tables: HashTable;
   /** The handle of this database's table. */
   table: number;
   #queue: ExpiryQueue;
+  readonly #timedNames: TimedNames;
+  /** A set of `#timedNames`: the hashes with fields that expire, each with the time of its next one. */
+  #expiringHashes = 0;
 
   /** `database`: its number. */
   constructor(database: number, parts: KeyspaceParts) {
@@ -72,6 +93,7 @@ export class Keyspace {
     this.tables = new HashTable(parts.records.arena, NAME_AT);
     this.table = this.tables.create();
     this.#queue = new ExpiryQueue(parts.records.arena);
+    this.#timedNames = new TimedNames(parts.records.arena);
     this.changes = new Changes(parts.buffer, database, parts.records);
   }
 
@@ -115,11 +137,32 @@ export class Keyspace {
       return this.#clearResult();
     }
     this.id = id;
-    this.type = (words[first + KeyWord.Kind]! & TYPE_MASK) as KeyType;
+    const kind = words[first + KeyWord.Kind]!;
+    this.type = (kind & TYPE_MASK) as KeyType;
     this.expiresAt = expiresAt;
     this.count = words[first + KeyWord.Size]!;
     this.#usage = words[first + KeyWord.Usage]! & USAGE_MASK;
-    return id;
+    return kind === EXPIRING_HASH ? this.#expireFields(id) : id;
+  }
+
+  /** Removes or hides the expired fields of the hash that a lookup has found. Returns 0 if no other field is left. */
+  #expireFields(id: number): number {
+    const { expiry } = this.#parts;
+    const now = expiry.wall();
+    const expired = this.fields.nextExpiry(id) < now ? this.fields.countExpired(id, now) : 0;
+    const isHidden = expired > 0 && expiry.mode === ExpiryMode.Hide;
+    this.fields.hide(isHidden ? id : 0, now);
+    if (expired === 0) return id;
+    const left = this.count -= expired;
+    if (isHidden) return left === 0 ? this.#clearResult() : id;
+    const key = this.records.nameOf(id);
+    for (let removed = 0; removed < expired; removed += FIELDS_AT_ONCE) {
+      const names = this.fields.removeExpired(id, now, FIELDS_AT_ONCE);
+      expiry.onFieldsRemoved?.(this.#database, key, names);
+    }
+    this.setCount(id, left);
+    expiry.onFieldsExpired?.(this.#database, key, left === 0);
+    return left === 0 ? 0 : id;
   }
 
   /** A lookup has found that the key has expired. `key`: its name. */
@@ -190,7 +233,10 @@ export class Keyspace {
 
   #hasExpired(id: number): boolean {
     const expiresAt = this.expiryOf(id);
-    return expiresAt !== 0 && this.#parts.expiry.wall() > expiresAt;
+    const { expiry } = this.#parts;
+    if (expiresAt !== 0 && expiry.wall() > expiresAt) return true;
+    return this.records.hasExpiringFields(id) &&
+      this.fields.countExpired(id, expiry.wall()) === this.records.sizeOf(id);
   }
   /** When the key expires: wall ms, 0 for never. */
   expiryOf(id: number): number {
@@ -258,6 +304,18 @@ export class Keyspace {
     this.changes.expire(id, expiresAt);
   }
 
+  /** Notes when the next field of a hash expires: wall ms, 0 for never. */
+  setFieldExpiry(id: number, expiresAt: number): void {
+    this.records.setForm(id, expiresAt === 0 ? 0 : EXPIRING_FIELDS);
+    this.#expiringHashes = this.#timedNames.set(this.#expiringHashes, this.records.nameOf(id), expiresAt);
+  }
+  /** To be called when a key gets its name in this database, and before it loses it. */
+  #setListed(id: number, isListed: boolean): void {
+    if (!this.records.hasExpiringFields(id)) return;
+    const expiresAt = isListed ? this.fields.nextExpiry(id) : 0;
+    this.#expiringHashes = this.#timedNames.set(this.#expiringHashes, this.records.nameOf(id), expiresAt);
+  }
+
   /** Replaces `key` by a collection of `count` elements with this value. Without elements, the key is only removed. */
   replace(key: Uint8Array, type: KeyType, value: number, count: number): void {
     this.delete(key);
@@ -273,6 +331,7 @@ export class Keyspace {
     this.changes.remove(id);
     this.tables.remove(this.table, id);
     this.#queue.set(id, 0);
+    this.#setListed(id, false);
     this.#free(id);
     if (this.id === id) this.#clearResult();
   }
@@ -295,6 +354,7 @@ export class Keyspace {
   clear(): void {
     this.changes.clear();
     this.#parts.lazyRemoval.remove(this, this.table);
+    this.#parts.lazyRemoval.remove(this.#timedNames, this.#expiringHashes);
     this.forget();
   }
   /** Frees the keys of a table that no database has any more, as `ValueType.free` does. */
@@ -308,14 +368,20 @@ export class Keyspace {
     for (const type of this.types) type?.clear?.();
     this.table = this.tables.create();
     this.#queue.clear();
+    this.#expiringHashes = 0;
     this.#clearResult();
   }
 
-  /** Up to `limit` expired keys, the next ones first. */
+  /** Up to `limit` expired keys, the next ones first, and as many hashes with expired fields. */
   expiredKeys(limit: number): Uint8Array[] {
-    return this.#queue.before(this.#parts.expiry.wall(), limit).map((id) => this.records.nameOf(id));
+    const now = this.#parts.expiry.wall();
+    const keys = this.#queue.before(now, limit).map((id) => this.records.nameOf(id));
+    return [...keys, ...this.#timedNames.before(this.#expiringHashes, now, limit)];
   }
-  /** Removes up to `limit` expired keys, the next ones first. Returns how many. */
+  /**
+   * Removes up to `limit` expired keys, the next ones first, and the expired fields of as many hashes. Returns the
+   * higher of the two numbers.
+   */
   removeExpired(limit: number): number {
     const now = this.#parts.expiry.wall();
     const { onExpired } = this.#parts.expiry;
@@ -327,7 +393,11 @@ export class Keyspace {
       this.#parts.expiry.expired++;
       if (key !== undefined) onExpired!(this.#database, key);
     }
-    return removed;
+    const hashes = this.#timedNames.before(this.#expiringHashes, now, limit);
+    // These lookups aren't hits of a read.
+    this.#parts.usage.isReading = false;
+    for (const key of hashes) this.peek(key);
+    return Math.max(removed, hashes.length);
   }
 
   // ---- Names and databases
@@ -339,6 +409,7 @@ export class Keyspace {
     const value = this.records.isString(id) ? 0 : this.valueOf(id);
     this.changes.rename(id, newName);
     this.tables.remove(this.table, id);
+    this.#setListed(id, false);
     const renamed = this.records.copy(id, hashOf(newName), newName);
     this.tables.add(this.table, renamed);
     const { arena } = this.records;
@@ -347,18 +418,20 @@ export class Keyspace {
     this.#queue.replace(renamed);
     if (this.records.isString(id)) this.records.freeString(id);
     else this.setValue(renamed, value);
+    this.#setListed(renamed, true);
     arena.free(id);
     this.#clearResult();
   }
 
   /** Copies the key `id` of `source` with its expiry. The name must not exist in this database. */
   copy(source: Keyspace, id: number, name: Uint8Array): void {
-    const value = this.types[this.records.typeOf(id)]?.copy(this.valueOf(id));
+    const value = this.types[this.records.typeOf(id)]?.copy(source.valueOf(id));
     const copy = this.records.copy(id, hashOf(name), name);
     this.tables.add(this.table, copy);
     if (value !== undefined) this.setValue(copy, value);
     this.records.setUsage(copy, this.#parts.usage.first());
     this.#queue.set(copy, source.expiryOf(id));
+    this.#setListed(copy, true);
     recordKey(this, copy);
     this.#clearResult();
   }
@@ -369,9 +442,11 @@ export class Keyspace {
     const expiresAt = source.expiryOf(id);
     source.tables.remove(source.table, id);
     source.#queue.set(id, 0);
+    source.#setListed(id, false);
     source.#clearResult();
     this.tables.add(this.table, id);
     this.#queue.set(id, expiresAt);
+    this.#setListed(id, true);
   }
 
   /** Swaps all keys with another database. */
@@ -379,6 +454,7 @@ export class Keyspace {
     this.changes.swap(other.changes);
     [this.table, other.table] = [other.table, this.table];
     [this.#queue, other.#queue] = [other.#queue, this.#queue];
+    [this.#expiringHashes, other.#expiringHashes] = [other.#expiringHashes, this.#expiringHashes];
     this.#clearResult();
     other.#clearResult();
   }

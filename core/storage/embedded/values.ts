@@ -45,7 +45,7 @@ export function readValue(dataset: Dataset, key: Uint8Array): DumpedValue {
     case KeyType.Set:
       return { type, elements: sets.all(id), scores: [] };
     case KeyType.Hash:
-      return { type, elements: hashes.all(id), scores: [] };
+      return { type, elements: hashes.all(id), scores: [], fieldExpiries: hashes.expiries(id) };
     case KeyType.SortedSet: {
       const members = sortedSets.records(id);
       return {
@@ -107,5 +107,6 @@ export function writeValue(dataset: Dataset, key: Uint8Array, value: DumpedValue
     else sortedSets.add(id, scores[i]!, element);
     if (isNew) count++;
   }
+  value.fieldExpiries?.forEach((time, i) => hashes.setExpiry(id, elements[2 * i]!, time));
   keyspace.setCount(id, count);
 }

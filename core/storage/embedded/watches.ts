@@ -50,10 +50,19 @@ export class Watches {
 
   /** True if a key of `watch` has changed. */
   hasChanged(watch: Watch): boolean {
-    for (const { database, key, existed, isChanged } of watch.values()) {
-      if (isChanged || this.#exists(database, key) !== existed) return true;
+    for (const watched of watch.values()) {
+      // The lookup comes first, because it may remove expired fields.
+      if (this.#exists(watched.database, watched.key) !== watched.existed || watched.isChanged) return true;
     }
     return false;
+  }
+
+  /** A key has changed without a command that writes it. */
+  onChange(database: number, key: Uint8Array): void {
+    for (const watch of this.#watches) {
+      const watched = watch.get(nameOf(database, key));
+      if (watched !== undefined) watched.isChanged = true;
+    }
   }
 
   /** SWAPDB: each key of two databases is replaced by the one with the same name, if one of them exists. */

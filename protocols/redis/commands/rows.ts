@@ -7,6 +7,7 @@
  */
 import { EffectKind } from "../../../core/effects/effect.ts";
 import { ChannelKind, Merge, Span } from "../../../core/request.ts";
+import { changesNoField, hasOnlyFields } from "../effects/fields.ts";
 import { options, REST } from "../effects/options.ts";
 import { isZero } from "../effects/outcome.ts";
 import * as bitfield from "../engine/commands/bitfield.ts";
@@ -19,6 +20,7 @@ import * as debug from "../engine/commands/debug.ts";
 import * as dump from "../engine/commands/dump.ts";
 import * as expiry from "../engine/commands/expiry.ts";
 import * as geo from "../engine/commands/geo.ts";
+import * as hashExpiry from "../engine/commands/hash_expiry.ts";
 import * as hashes from "../engine/commands/hashes.ts";
 import * as hyperLogLog from "../engine/commands/hyperloglog.ts";
 import * as increx from "../engine/commands/increx.ts";
@@ -445,14 +447,18 @@ export const rows: Readonly<Record<string, Row>> = {
   delex: { run: strings.delex, log: "conditional deletion", event: "g del" },
   delifeq: { run: strings.delifeq, log: "conditional deletion", event: "g del" },
   digest: { run: strings.digest },
-  hexpire: { log: "fields" },
-  hexpireat: { log: "fields" },
-  hgetdel: { log: "fields" },
-  hgetex: { log: "fields" },
-  hpersist: { log: "fields" },
-  hpexpire: { log: "fields" },
-  hpexpireat: { log: "fields" },
-  hsetex: { log: "fields" },
+  hexpire: { run: hashExpiry.hexpire, log: "fields", isUnchanged: changesNoField, event: "h hexpire" },
+  hexpireat: { run: hashExpiry.hexpireat, log: "fields", isUnchanged: changesNoField, event: "h hexpire" },
+  hexpiretime: { run: hashExpiry.hexpiretime },
+  hgetdel: { run: hashExpiry.hgetdel, log: "fields", event: "h hdel" },
+  hgetex: { run: hashExpiry.hgetex, log: "fields", isUnchanged: hasOnlyFields, event: "h hexpire" },
+  hpersist: { run: hashExpiry.hpersist, log: "fields", isUnchanged: changesNoField, event: "h hpersist" },
+  hpexpire: { run: hashExpiry.hpexpire, log: "fields", isUnchanged: changesNoField, event: "h hexpire" },
+  hpexpireat: { run: hashExpiry.hpexpireat, log: "fields", isUnchanged: changesNoField, event: "h hexpire" },
+  hpexpiretime: { run: hashExpiry.hpexpiretime },
+  hpttl: { run: hashExpiry.hpttl },
+  hsetex: { run: hashExpiry.hsetex, log: "fields", isUnchanged: isZero, event: "h hset" },
+  httl: { run: hashExpiry.httl },
   increx: { run: increx.increx, log: "values", remote: "increment", event: "$ incrby" },
   msetex: { run: strings.msetex, log: "values", isUnchanged: isZero, event: "$ set" },
   vsim: { resp2: "similar" },

@@ -15,6 +15,7 @@ import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
 import type { WrittenRule } from "../commands/row.ts";
 import { CommandWriter } from "../wire/command_writer.ts";
 import { otherDatabaseOf } from "../databases.ts";
+import { hasExpiringFields } from "../engine/dump/conversion.ts";
 import { RedisExpiry } from "./expiry.ts";
 import { fieldIncrements, writeFields, writeFieldsQuery } from "./fields.ts";
 import { hasUnknownOption } from "./options.ts";
@@ -183,6 +184,11 @@ export class RedisEffects implements EffectCodec {
       case "fields":
         this.#hasExpiringFields = true;
         return State.Fields;
+      case "restore":
+        // Some of the fields may have expired, which each replica would decide by its own clock.
+        if (!hasExpiringFields(write.bytes[write.argStart(3)]!)) return State.None;
+        this.#hasExpiringFields = true;
+        return State.Values;
       case "values":
         return writtenKeys(write).count === 0 ? State.None : State.Values;
       case "script": {

@@ -9,7 +9,7 @@
  */
 import { KeyList, type Request } from "../../../core/request.ts";
 import type { CommandWriter } from "../wire/command_writer.ts";
-import { integerAt, type ReplyCursor } from "../wire/reply_cursor.ts";
+import { integerAt, ReplyCursor } from "../wire/reply_cursor.ts";
 import { integerArg } from "./expiry.ts";
 
 /** They keep the expiry time of the field, and need these effects only where fields expire. */
@@ -33,6 +33,19 @@ function fieldsOf(write: Request): KeyList {
   const end = arg + 1 < argCount ? Math.min(argCount, arg + 2 + step * integerArg(write, arg + 1)) : 0;
   for (arg += 2; arg < end; arg += step) fields.add(arg);
   return fields;
+}
+
+/** `Row.isUnchanged` of HEXPIRE and HPERSIST, whose reply has a positive number for each field that has changed. */
+export function changesNoField({ bytes, offset, count }: ReplyCursor): boolean {
+  const cursor = new ReplyCursor();
+  cursor.bytes = bytes;
+  cursor.goTo(offset);
+  for (let left = count; left > 0; left--) if (integerAt(bytes, cursor.next().start) > 0) return false;
+  return true;
+}
+/** `Row.isUnchanged` of HGETEX, which only reads if it has no option. */
+export function hasOnlyFields(_reply: ReplyCursor, write: Request): boolean {
+  return write.isWord(2, "fields") && fieldsOf(write).count === write.argCount - 4;
 }
 
 export function writeFieldsQuery(write: Request, out: CommandWriter): void {

@@ -46,6 +46,6 @@ export function toWallTime(value: bigint, call: Call, unit: TimeUnit, command: s
   return milliseconds < -max ? Number.MIN_SAFE_INTEGER : Number(milliseconds);
 }
 
-function invalidExpireTime(command: string): CommandError {
+export function invalidExpireTime(command: string): CommandError {
   return new CommandError(`ERR invalid expire time in '${command}' command`);
 }

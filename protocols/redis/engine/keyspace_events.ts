@@ -37,6 +37,11 @@ export class KeyspaceEvents {
     this.#engine = engine;
     this.#target = target;
     engine.expiry.onExpired = (database, key) => this.#publish("x", "expired", database, key);
+    engine.expiry.onFieldsExpired = (database, key, isEmpty) => {
+      engine.watches.onChange(database, key);
+      this.#publish("h", "hexpired", database, key);
+      if (isEmpty) this.#publish("g", "del", database, key);
+    };
     engine.eviction.onEvicted = (database, key) => this.#publish("e", "evicted", database, key);
   }
 

@@ -109,8 +109,60 @@ const streams = anyOf(
   (choose) => choose.onceIn(2) ? ["XPENDING", "x", group(choose)] : ["XREAD", "STREAMS", stream(choose), "+"],
 );
 
+function fields(choose: Choose, withValues = false): Args {
+  const all = choose.some(1, 4, () => withValues ? [choose.member(), value(choose)] : [choose.member()]);
+  return ["FIELDS", all.length, ...all.flat()];
+}
+
+/** Commands for fields that expire. `fieldTime` returns an option such as `EX 100`. */
+export function expiringFields(fieldTime: (choose: Choose) => Args): Generator {
+  const key = (choose: Choose) => choose.key("hash");
+  const names: Readonly<Record<string, string>> = {
+    EX: "HEXPIRE",
+    PX: "HPEXPIRE",
+    EXAT: "HEXPIREAT",
+    PXAT: "HPEXPIREAT",
+  };
+  const expire: Generator = (choose) => {
+    const [unit, time] = fieldTime(choose);
+    const conditions = choose.some(0, 1, () => [choose.of(["NX", "XX", "GT", "LT"])]);
+    return [names[String(unit)]!, key(choose), time!, ...choose.options(1, fields(choose), ...conditions)];
+  };
+  const set: Generator = (choose) => {
+    const options = [[choose.of(["FNX", "FXX"])], ["KEEPTTL"], fieldTime(choose), fieldTime(choose)];
+    return [
+      "HSETEX",
+      key(choose),
+      ...choose.options(1, fields(choose, true), ...options.filter(() => choose.onceIn(4))),
+    ];
+  };
+  return anyOf(
+    expire,
+    expire,
+    set,
+    set,
+    (choose) => ["HGETEX", key(choose), ...choose.options(3, ["PERSIST"], fieldTime(choose)), ...fields(choose)],
+    (choose) => [choose.of(["HGETDEL", "HPERSIST"]), key(choose), ...fields(choose)],
+    (choose) => [choose.of(["HTTL", "HPTTL", "HEXPIRETIME", "HPEXPIRETIME"]), key(choose), ...fields(choose)],
+    (
+      choose,
+    ) => [choose.of(["HSET", "HSETNX", "HINCRBY", "HINCRBYFLOAT"]), key(choose), choose.member(), choose.below(9)],
+    (choose) => [choose.of(["HGET", "HDEL", "HEXISTS", "HSTRLEN"]), key(choose), choose.member()],
+    (choose) => [choose.of(["HGETALL", "HLEN", "EXISTS", "HRANDFIELD"]), key(choose)],
+    (choose) =>
+      choose.of([
+        ["RENAME", key(choose), key(choose)],
+        ["COPY", key(choose), key(choose), "REPLACE"],
+        ["MOVE", key(choose), choose.below(2)],
+        ["SET", choose.anyKey(), "text"],
+        ["DEL", choose.anyKey(), choose.anyKey()],
+      ]),
+  );
+}
+
 export const laterGenerators: Readonly<Record<string, Generator>> = {
   "later strings": strings,
   "later sorted sets": sortedSets,
   "later streams": streams,
+  "later hashes": expiringFields((choose) => choose.onceIn(10) ? ["EXAT", choose.pastSeconds()] : time(choose)),
 };

@@ -20,6 +20,8 @@ const INTEGER_BYTES_MAX = 20;
 
 /** The overhead of an element in a hash table: its bucket, and what the arena adds to its size on average. */
 const ELEMENT_BYTES = 8;
+/** The expiry time of a field with a short name. */
+const TIME_BYTES = 48;
 
 /** The data types of a database. */
 interface Types {
@@ -54,7 +56,8 @@ export class Encodings {
       case KeyType.SortedSet:
         return this.#fitsListpack("zset", count, () => this.#types.sortedSets.longestOf(id)) ? "listpack" : "skiplist";
       case KeyType.Hash:
-        return this.#fitsListpack("hash", count, () => this.#types.hashes.longestOf(id)) ? "listpack" : "hashtable";
+        if (!this.#fitsListpack("hash", count, () => this.#types.hashes.longestOf(id))) return "hashtable";
+        return this.#records.hasExpiringFields(id) ? "listpackex" : "listpack";
       case KeyType.Item:
         return "raw";
       case KeyType.Stream:
@@ -78,7 +81,7 @@ export class Encodings {
     if (type === KeyType.List) return bytes + lists.bytesOf(id);
     if (type === KeyType.Set) return bytes + estimate(sets, id, samples);
     if (type === KeyType.SortedSet) return bytes + estimate(sortedSets, id, samples);
-    if (type === KeyType.Hash) return bytes + estimate(hashes, id, samples);
+    if (type === KeyType.Hash) return bytes + estimate(hashes, id, samples) + hashes.countExpiring(id) * TIME_BYTES;
     return type === KeyType.Stream ? bytes + streams.bytesOf(id, samples) : bytes;
   }
 

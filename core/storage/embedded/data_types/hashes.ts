@@ -4,37 +4,46 @@
  *
  *     next in the table | hash | name length | value length | earlier field | later field | name | value
  *
- * Replies have the fields in the order they were added.
+ * Replies have the fields in the order they were added. Fields that expire are also in a set with their times, so that
+ * the others need no room for one.
  */
 import type { ValueWriter } from "../../../reply_writer.ts";
-import type { Keyspace } from "../keyspace.ts";
+import type { ExpiringFields, Keyspace } from "../keyspace.ts";
 import type { Arena } from "../memory/arena.ts";
 import { hashOf } from "../memory/hash.ts";
 import { HashTable, Link } from "../memory/hash_table.ts";
+import { TimedNames } from "../memory/timed_names.ts";
 import type { ValueType } from "../memory/value_type.ts";
 import type { Collection } from "./collection.ts";
 
 /** The words of a value. */
-const Value = { Table: 0, First: 1, Last: 2 } as const;
-const VALUE_BYTES = 12;
+const Value = { Table: 0, First: 1, Last: 2, Times: 3 } as const;
+const VALUE_BYTES = 16;
 /** The words of a record behind `Link`. */
 const Field = { ValueLength: 3, Earlier: 4, Later: 5 } as const;
 const NAME_AT = 24;
 
-export class Hashes implements Collection, ValueType {
+export class Hashes implements Collection, ValueType, ExpiringFields {
   readonly table: HashTable;
   readonly #arena: Arena;
   readonly #keyspace: Keyspace;
+  readonly #times: TimedNames;
+  /** The fields of this key that expire before `#hiddenBefore` are hidden. */
+  #hidingKey = 0;
+  #hiddenBefore = 0;
 
   constructor(arena: Arena, keyspace: Keyspace) {
     this.#arena = arena;
     this.#keyspace = keyspace;
     this.table = new HashTable(arena, NAME_AT);
+    this.#times = new TimedNames(arena);
   }
 
   /** Returns the record of the field `bytes[start, end)`; 0 if it doesn't exist or `id` is 0. */
   find(id: number, bytes: Uint8Array, start = 0, end: number = bytes.length): number {
-    return id === 0 ? 0 : this.table.find(this.tableOf(id), hashOf(bytes, start, end), bytes, start, end);
+    if (id === 0) return 0;
+    const record = this.table.find(this.tableOf(id), hashOf(bytes, start, end), bytes, start, end);
+    return id === this.#hidingKey && record !== 0 && this.isHidden(id, record) ? 0 : record;
   }
 
   /** Returns a copy of a field's value; undefined if the field doesn't exist or `id` is 0. */
@@ -48,7 +57,7 @@ export class Hashes implements Collection, ValueType {
     return this.find(id, field) === 0 && this.set(id, field, value);
   }
 
-  /** Sets a field. Returns true if it is new; the caller then updates the key's count. */
+  /** Sets a field, which keeps its expiry time. Returns true if it is new; the caller then updates the key's count. */
   set(id: number, field: Uint8Array, value: Uint8Array): boolean {
     return this.setRange(id, field, 0, field.length, value, 0, value.length);
   }
@@ -71,6 +80,11 @@ export class Hashes implements Collection, ValueType {
   delete(id: number, field: Uint8Array): boolean {
     const record = this.find(id, field);
     if (record === 0) return false;
+    this.#remove(id, record, field);
+    if (this.#keyspace.records.hasExpiringFields(id)) this.#setTime(id, field, 0);
+    return true;
+  }
+  #remove(id: number, record: number, field: Uint8Array): void {
     this.#keyspace.changes.removeElement(id, field);
     const arena = this.#arena;
     const hash = this.#keyspace.valueOf(id);
@@ -80,10 +94,67 @@ export class Hashes implements Collection, ValueType {
     this.#setLater(hash, earlier, later);
     this.#setEarlier(hash, later, earlier);
     arena.free(record);
-    return true;
   }
 
-  /** The first field of a key. */
+  // ---- Expiry times, in wall ms. 0 is never.
+  expiryOf(id: number, field: Uint8Array): number {
+    return this.#times.timeOf(this.#timesOf(id), field);
+  }
+  /** The field must exist. Returns false if it has this time already. */
+  setExpiry(id: number, field: Uint8Array, expiresAt: number): boolean {
+    if (this.expiryOf(id, field) === expiresAt) return false;
+    this.#setTime(id, field, expiresAt);
+    this.#keyspace.changes.fieldExpiry(id, field, expiresAt);
+    return true;
+  }
+  /** The times of the fields in the order of `all`; undefined if none expires. */
+  expiries(id: number): number[] | undefined {
+    if (this.#timesOf(id) === 0) return undefined;
+    return this.records(id).map((record) => this.expiryOf(id, this.table.nameOf(record)));
+  }
+  nextExpiry(id: number): number {
+    return this.#times.firstTime(this.#timesOf(id));
+  }
+  countExpiring(id: number): number {
+    return this.#times.size(this.#timesOf(id));
+  }
+  countExpired(id: number, now: number): number {
+    return this.#times.countBefore(this.#timesOf(id), now);
+  }
+  removeExpired(id: number, now: number, limit: number): Uint8Array[] {
+    const times = this.#timesOf(id);
+    const before = this.nextExpiry(id);
+    const fields = this.#times.before(times, now, limit);
+    for (const field of fields) this.#remove(id, this.find(id, field), field);
+    this.#setTimes(id, this.#times.removeFirst(times, fields.length), before);
+    return fields;
+  }
+  hide(id: number, now: number): void {
+    this.#hidingKey = id;
+    this.#hiddenBefore = now;
+  }
+  /** True if the field has expired, and stays until the primary logs its deletion. */
+  isHidden(id: number, record: number): boolean {
+    const expiresAt = id === this.#hidingKey ? this.expiryOf(id, this.table.nameOf(record)) : 0;
+    return expiresAt !== 0 && expiresAt < this.#hiddenBefore;
+  }
+  #timesOf(id: number): number {
+    return this.#arena.get(this.#keyspace.valueOf(id), Value.Times);
+  }
+  #setTime(id: number, field: Uint8Array, expiresAt: number): void {
+    const before = this.nextExpiry(id);
+    this.#setTimes(id, this.#times.set(this.#timesOf(id), field, expiresAt), before);
+  }
+  /** `before`: when the next field expired before the change. */
+  #setTimes(id: number, times: number, before: number): void {
+    // A write sees all fields, and the id may have been that of another key.
+    this.#hidingKey = 0;
+    this.#arena.set(this.#keyspace.valueOf(id), Value.Times, times);
+    const next = this.#times.firstTime(times);
+    if (next !== before) this.#keyspace.setFieldExpiry(id, next);
+  }
+
+  /** The first field of a key, which may be hidden. */
   first(id: number): number {
     return this.#arena.get(this.#keyspace.valueOf(id), Value.First);
   }
@@ -114,7 +185,7 @@ export class Hashes implements Collection, ValueType {
   records(id: number): number[] {
     const records: number[] = [];
     for (let record = this.first(id); record !== 0; record = this.next(record)) records.push(record);
-    return records;
+    return id === this.#hidingKey ? records.filter((record) => !this.isHidden(id, record)) : records;
   }
 
   /** Copies of all fields and values in turn. */
@@ -135,11 +206,14 @@ export class Hashes implements Collection, ValueType {
   }
 
   record(id: number): void {
+    const times = this.#timesOf(id);
     for (let record = this.first(id); record !== 0; record = this.next(record)) {
       const bytes = this.#arena.bytesOf(record);
       const nameEnd = this.table.nameEnd(record);
       const end = nameEnd + this.lengthOf(record);
       this.#keyspace.changes.field(id, bytes, this.table.nameStart(record), nameEnd, bytes, nameEnd, end);
+      const expiresAt = times === 0 ? 0 : this.#times.timeOf(times, this.table.nameOf(record));
+      if (expiresAt !== 0) this.#keyspace.changes.fieldExpiry(id, this.table.nameOf(record), expiresAt);
     }
   }
   create(): number {
@@ -148,6 +222,7 @@ export class Hashes implements Collection, ValueType {
     arena.set(hash, Value.Table, this.table.create());
     arena.set(hash, Value.First, 0);
     arena.set(hash, Value.Last, 0);
+    arena.set(hash, Value.Times, 0);
     return hash;
   }
   copy(value: number): number {
@@ -158,16 +233,21 @@ export class Hashes implements Collection, ValueType {
       const end = nameEnd + this.lengthOf(record);
       this.#put(copy, bytes, this.table.nameStart(record), nameEnd, bytes, nameEnd, end);
     }
+    this.#arena.set(copy, Value.Times, this.#times.copy(this.#arena.get(value, Value.Times)));
     return copy;
   }
   free(value: number, cursor = 0, count = Infinity): number {
     const arena = this.#arena;
     const table = arena.get(value, Value.Table);
-    const next = this.table.scan(table, cursor, count, (record) => arena.free(record));
-    if (next !== 0) return next;
-    this.table.free(table);
-    arena.free(value);
-    return 0;
+    if (table !== 0) {
+      const next = this.table.scan(table, cursor, count, (record) => arena.free(record));
+      if (next !== 0) return next;
+      this.table.free(table);
+      arena.set(value, Value.Table, 0);
+    }
+    const left = this.#times.free(arena.get(value, Value.Times), 0, count);
+    if (left === 0) arena.free(value);
+    return left;
   }
 
   /** Returns true if the field is new. */

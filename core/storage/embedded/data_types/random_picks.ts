@@ -18,13 +18,16 @@ export function pickRecords(source: Collection, id: number, count: number, rando
   const size = source.table.size(table);
   if (count >= size) return source.records(id);
   if (count < 0) return Array.from({ length: -count }, () => source.table.random(table, random));
-  if (count * ELEMENTS_PER_PICK > size) {
-    const all = source.records(id);
-    return pickIndexes(size, count, random).map((index) => all[index]!);
-  }
+  if (count * ELEMENTS_PER_PICK > size) return pickFrom(source.records(id), count, random);
   const picked = new Set<number>();
   while (picked.size < count) picked.add(source.table.random(table, random));
   return [...picked];
+}
+
+/** Like `pickRecords`, from a list that isn't empty. */
+export function pickFrom(records: number[], count: number, random: Random): number[] {
+  if (count < -REPEATED_PICKS_MAX) throw new CommandError(outOfRange);
+  return count >= records.length ? records : pickIndexes(records.length, count, random).map((index) => records[index]!);
 }
 
 /**

@@ -59,6 +59,8 @@ export const ChangeKind = {
   RemoveLog: 38,
   /** Since version 2 of the format: see shared_values.ts. */
   SharedLogEntry: 39,
+  /** Only files with fields that expire have it, so releases without it still read all others. */
+  FieldExpiry: 40,
 } as const;
 export type ChangeKind = typeof ChangeKind[keyof typeof ChangeKind];
 

@@ -64,7 +64,7 @@ export class ChangeReader {
       else if (kind === ChangeKind.String) this.#setString();
       else if (kind === ChangeKind.Database) this.#dataset = this.#engine.dataset(integer.read(input));
       else if (kind <= ChangeKind.Item) this.#changeKey(kind);
-      else if (kind <= ChangeKind.Trim) this.#changeElements(kind);
+      else if (kind <= ChangeKind.Trim || kind === ChangeKind.FieldExpiry) this.#changeElements(kind);
       else if (kind <= ChangeKind.RemovePending) this.#changeStream(kind);
       else readNodeChange(kind, input, this.#engine, this.#logs, place);
     }
@@ -91,7 +91,7 @@ export class ChangeReader {
       const kind = input.byte();
       if (kind === ChangeKind.Create) input.byte();
       else if (kind === ChangeKind.Expire) this.#input.time();
-      else if (kind <= ChangeKind.Trim) this.#changeElements(kind);
+      else if (kind <= ChangeKind.Trim || kind === ChangeKind.FieldExpiry) this.#changeElements(kind);
       else this.#changeStream(kind);
     }
   }
@@ -214,6 +214,12 @@ export class ChangeReader {
         const nameEnd = input.offset;
         const value = this.#input.skip();
         if (exists && hashes.setRange(id, bytes, name, nameEnd, bytes, value, input.offset)) count++;
+        break;
+      }
+      case ChangeKind.FieldExpiry: {
+        const expiresAt = this.#input.time();
+        const name = this.#input.borrow();
+        if (exists) hashes.setExpiry(id, name, expiresAt);
         break;
       }
       case ChangeKind.Member: {

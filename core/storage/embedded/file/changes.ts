@@ -158,6 +158,12 @@ export class Changes {
     this.#buffer.bytes(name, nameStart, nameEnd);
     this.#buffer.bytes(value, start, end);
   }
+  /** When a field expires; 0 for never. `field` doesn't change that. */
+  fieldExpiry(id: number, name: Uint8Array, expiresAt: number): void {
+    if (!this.#begin(id, ChangeKind.FieldExpiry)) return;
+    this.#buffer.time(expiresAt);
+    this.#buffer.bytes(name);
+  }
   /** A new member of a set. */
   member(id: number, bytes: Uint8Array, start = 0, end: number = bytes.length): void {
     if (this.#begin(id, ChangeKind.Member)) this.#buffer.bytes(bytes, start, end);

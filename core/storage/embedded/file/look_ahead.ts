@@ -32,6 +32,7 @@ const forms: { readonly [kind: number]: readonly [bytes: number, integers: numbe
   [ChangeKind.Remove]: [0, 0, 0],
   [ChangeKind.Item]: [0, 3, 1],
   [ChangeKind.Field]: [0, 0, 2],
+  [ChangeKind.FieldExpiry]: [7, 0, 1],
   [ChangeKind.Member]: [0, 0, 1],
   [ChangeKind.Score]: [8, 0, 1],
   [ChangeKind.RemoveElement]: [0, 0, 1],

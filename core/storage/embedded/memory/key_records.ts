@@ -31,6 +31,10 @@ export const KeyWord = {
 
 export const KIND_BITS = 4;
 export const TYPE_MASK = (1 << KIND_BITS) - 1;
+/** The form of a hash that has fields with an expiry time. */
+export const EXPIRING_FIELDS = 1;
+/** `KeyWord.Kind` of such a hash, which is never cold. */
+export const EXPIRING_HASH = KeyType.Hash | EXPIRING_FIELDS << KIND_BITS;
 /** Byte offset of the name. */
 export const NAME_AT = 32;
 /** Longer strings get a block of their own. */
@@ -131,6 +135,10 @@ export class KeyRecords implements RecordedKeys {
     return this.arena.get(id, KeyWord.Size);
   }
 
+  hasExpiringFields(id: number): boolean {
+    return this.arena.get(id, KeyWord.Kind) === EXPIRING_HASH;
+  }
+
   /** True for a string, and for a Memcached item. */
   isString(id: number): boolean {
     const type = this.typeOf(id);
@@ -200,10 +208,13 @@ export class KeyRecords implements RecordedKeys {
   isCold(id: number): boolean {
     return this.arena.get(id, KeyWord.Kind) < 0;
   }
-  /** True if the value can leave the memory. A string can only if it has a block of its own. */
+  /**
+   * True if the value can leave the memory. A string can only if it has a block of its own. Each lookup of a hash
+   * whose fields expire needs their times.
+   */
   canBecomeCold(id: number): boolean {
     const type = this.typeOf(id);
-    if (this.isCold(id) || type === KeyType.Item) return false;
+    if (this.isCold(id) || type === KeyType.Item || this.hasExpiringFields(id)) return false;
     if (type === KeyType.String) return this.arena.get(id, KeyWord.Value) !== 0;
     const size = this.sizeOf(id);
     return size > 0 && size <= COLD_ELEMENTS_MAX;

@@ -64,7 +64,7 @@ export function restore(call: Call): void {
     const { usage } = call.engine;
     if (usage.countsUses ? frequency >= 0 : idleTime >= 0) {
       keyspace.records.setUsage(
-        keyspace.peek(key),
+        keyspace.id,
         usage.countsUses ? usage.ofFrequency(frequency) : usage.ofIdleSeconds(idleTime),
       );
     }

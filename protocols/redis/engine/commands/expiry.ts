@@ -45,7 +45,7 @@ function expireBy(command: string, unit: TimeUnit): Handler {
 }
 
 /** For GT and LT, a key without an expiry counts as expiring infinitely late. */
-function allows({ nx, xx, gt, lt }: Conditions, current: number, next: number): boolean {
+export function allows({ nx, xx, gt, lt }: Conditions, current: number, next: number): boolean {
   if (nx && current !== 0) return false;
   if (xx && current === 0) return false;
   if (gt && (current === 0 || next <= current)) return false;

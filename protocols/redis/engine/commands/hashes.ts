@@ -6,7 +6,7 @@ import {
   wouldOverflow,
   wrongArgumentCount,
 } from "../../../../core/storage/embedded/command_error.ts";
-import { pickRecords } from "../../../../core/storage/embedded/data_types/random_picks.ts";
+import { pickFrom, pickRecords } from "../../../../core/storage/embedded/data_types/random_picks.ts";
 import { INT64_MAX, INT64_MIN, parseInteger } from "../../../../core/storage/embedded/numbers.ts";
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
 import { findKey, findOrCreateKey, readRandomOptions } from "../arguments.ts";
@@ -14,12 +14,15 @@ import type { Call, Handler } from "../call.ts";
 import { LongDouble } from "../long_double.ts";
 import { scanElements } from "./scan.ts";
 
-/** Sets the field-value pairs from argument 2 on. Returns the number of new fields. */
+/** Sets the field-value pairs from argument 2 on, without expiry times. Returns the number of new fields. */
 function setPairs(call: Call): number {
-  const { keyspace } = call.dataset;
+  const { hashes, keyspace } = call.dataset;
   const id = findOrCreateKey(call, 1, KeyType.Hash);
   let added = 0;
   for (let i = 2; i < call.argCount; i += 2) if (setPair(call, id, i)) added++;
+  if (keyspace.records.hasExpiringFields(id)) {
+    for (let i = 2; i < call.argCount; i += 2) hashes.setExpiry(id, call.arg(i), 0);
+  }
   if (added > 0) keyspace.setCount(id, keyspace.count + added);
   return added;
 }
@@ -87,6 +90,7 @@ function writeAll(names: boolean, values: boolean): Handler {
     if (names && values) out.map(keyspace.count);
     else out.array(keyspace.count);
     for (let record = id === 0 ? 0 : hashes.first(id); record !== 0; record = hashes.next(record)) {
+      if (hashes.isHidden(id, record)) continue;
       if (names) hashes.writeName(record, out);
       if (values) hashes.writeValue(record, out);
     }
@@ -118,10 +122,13 @@ export function hlen(call: Call): void {
   call.out.integer(findKey(call, 1, KeyType.Hash) === 0 ? 0 : keyspace.count);
 }
 
-/** Stores the result of HINCRBY or HINCRBYFLOAT. */
+/**
+ * Stores the result of HINCRBY or HINCRBYFLOAT in the key that was looked up last. A second lookup could find that the
+ * field has expired since.
+ */
 function store(call: Call, value: Uint8Array): void {
   const { hashes, keyspace } = call.dataset;
-  const id = findOrCreateKey(call, 1, KeyType.Hash);
+  const id = keyspace.id || keyspace.create(call.arg(1), KeyType.Hash);
   if (hashes.set(id, call.arg(2), value)) keyspace.setCount(id, keyspace.count + 1);
 }
 
@@ -154,19 +161,25 @@ export function hincrbyfloat(call: Call): void {
 
 const ZERO = encode("0");
 
+/** Picks from the hash that was found last. Its table can have more fields than are visible. */
+function pickFields({ dataset: { hashes, keyspace, random } }: Call, id: number, count: number): number[] {
+  const hidesFields = keyspace.count < keyspace.records.sizeOf(id);
+  return hidesFields ? pickFrom(hashes.records(id), count, random) : pickRecords(hashes, id, count, random);
+}
+
 export function hrandfield(call: Call): void {
-  const { hashes, random } = call.dataset;
+  const { hashes } = call.dataset;
   const { out } = call;
   if (call.argCount === 2) {
     const id = findKey(call, 1, KeyType.Hash);
     if (id === 0) out.nil();
-    else hashes.writeName(hashes.table.random(hashes.tableOf(id), random), out);
+    else hashes.writeName(pickFields(call, id, -1)[0]!, out);
     return;
   }
   const { count, paired: withValues } = readRandomOptions(call, "withvalues");
   const id = findKey(call, 1, KeyType.Hash);
   if (id === 0 || count === 0) return out.array(0);
-  const records = pickRecords(hashes, id, count, random);
+  const records = pickFields(call, id, count);
   const nested = withValues && out.replyFormat === 1;
   out.array(withValues && !nested ? records.length * 2 : records.length);
   for (const record of records) {

@@ -126,6 +126,7 @@ export function scanElements(
   let next = 0;
   if (keyspace.count <= SMALL_MAX) found = source.records(id);
   else next = source.table.scan(source.tableOf(id), cursor, count, (record) => void found.push(record));
+  if (type === KeyType.Hash) found = found.filter((record) => !call.dataset.hashes.isHidden(id, record));
   if (glob !== undefined) found = found.filter((record) => glob.matches(source.table.nameOf(record)));
   out.bulkText(String(next));
   out.array(isNamesOnly ? found.length : found.length * width);

@@ -9,9 +9,16 @@ import { ByteWriter, equalBytes } from "../../../../core/lib/bytes.ts";
 import type { PayloadConverter } from "../../payload_converter.ts";
 import { replaceEnd } from "./crc64.ts";
 import type { DumpedValue } from "../../../../core/storage/embedded/values.ts";
-import { writeLength, writeString, writeTime } from "./encoding.ts";
 import { BadPayload } from "./listpack.ts";
-import { FOOTER_BYTES, readPayload, Type, VALKEY_VERSION, versionOf, writeFooter, writePayload } from "./payload.ts";
+import {
+  FIELD_EXPIRY_VERSION,
+  FOOTER_BYTES,
+  readPayload,
+  Type,
+  VALKEY_VERSION,
+  versionOf,
+  writePayload,
+} from "./payload.ts";
 
 /** Redis 7.0. */
 const OLDEST_VERSION = 10;
@@ -22,7 +29,7 @@ const firstVersions: readonly (readonly [type: number, version: number])[] = [
   [Type.Array + 1, Infinity],
   [Type.StreamOfReleased, 14],
   [Type.StreamOfProducers, 13],
-  [Type.ExpiringHash, 12],
+  [Type.ExpiringHash, FIELD_EXPIRY_VERSION],
   [Type.SetListpack, COMMON_VERSION],
   [0, OLDEST_VERSION],
 ];
@@ -79,19 +86,7 @@ export function hasExpiringFields(type: number): boolean {
 export const payloadConverter: PayloadConverter = { versionOf, convert: convertPayload, portable: portablePayload };
 
 function writeFor(server: number, value: DumpedValue, out: ByteWriter): void {
-  const { elements, fieldExpiries = [] } = value;
   const isForValkey = server >= VALKEY_VERSION;
-  const version = isForValkey ? VALKEY_VERSION : 12;
-  const first = fieldExpiries.reduce((min, time) => time > 0 ? Math.min(min, time) : min, Infinity);
-  if (first === Infinity || !reads(server, version)) return writePayload(value, out);
-  out.byte(isForValkey ? Type.ValkeyHash : Type.ExpiringHash);
-  if (!isForValkey) writeTime(first, out);
-  writeLength(fieldExpiries.length, out);
-  for (const [i, time] of fieldExpiries.entries()) {
-    if (!isForValkey) writeLength(time === 0 ? 0 : time - first + 1, out);
-    writeString(elements[2 * i]!, out);
-    writeString(elements[2 * i + 1]!, out);
-    if (isForValkey) writeTime(time === 0 ? -1 : time, out);
-  }
-  writeFooter(0, out, version);
+  const hasFieldExpiry = isForValkey || server >= FIELD_EXPIRY_VERSION;
+  writePayload(hasFieldExpiry ? value : { ...value, fieldExpiries: undefined }, out, isForValkey);
 }

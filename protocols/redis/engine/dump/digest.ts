@@ -51,14 +51,17 @@ export function digestValue(dataset: Dataset, key: Uint8Array, digest: Digest): 
   const { keyspace } = dataset;
   if (keyspace.find(key) === 0) return;
   const { expiresAt } = keyspace;
-  const { type, elements, scores, stream } = readValue(dataset, key);
+  const { type, elements, scores, fieldExpiries, stream } = readValue(dataset, key);
   digest.append(bigEndian(typeNumbers[type] ?? type));
   for (const [i, element] of elements.entries()) {
     if (type === KeyType.Set) digest.add(element);
     else if (type === KeyType.SortedSet) {
       digest.add(new Digest().append(element).append(formatDouble(scores[i]!)));
     } else if (type !== KeyType.Hash) digest.append(element);
-    else if (i % 2 === 0) digest.add(new Digest().append(element).append(elements[i + 1]!));
+    else if (i % 2 === 0) {
+      const field = new Digest().append(element).append(elements[i + 1]!);
+      digest.add(fieldExpiries?.[i / 2] ? field.add("!!hexpire!!") : field);
+    }
   }
   for (const { id, fields } of stream?.entries ?? []) {
     digest.append(`${millisecondsOf(id)}.${sequenceOf(id)}`);

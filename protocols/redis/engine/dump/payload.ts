@@ -4,13 +4,14 @@
  *
  *     type | value | RDB version (2 bytes) | CRC-64 of all that (8 bytes)
  *
- * Written are the plain types, which every Redis since 4.0 reads. The compact ones are read only.
+ * Written are the plain types, which every Redis since 4.0 reads, and for hashes whose fields expire that of Redis
+ * 7.4. The compact ones are read only.
  * The format is defined by `rdb.c` of Redis and of Valkey. Valkey numbers its versions from 80 on.
  */
 import { ByteWriter, equalBytes } from "../../../../core/lib/bytes.ts";
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
 import { writeCrc64 } from "./crc64.ts";
-import { PayloadReader, writeLength, writeString } from "./encoding.ts";
+import { PayloadReader, writeLength, writeString, writeTime } from "./encoding.ts";
 import { BadPayload, readIntegerSet, readListpack } from "./listpack.ts";
 import type { DumpedValue } from "../../../../core/storage/embedded/values.ts";
 import { readStream, StreamForm, writeStream } from "./stream.ts";
@@ -61,6 +62,8 @@ export const streamForms: Readonly<Record<number, StreamForm>> = {
 
 /** The RDB version of Redis 7.0, in which payloads are written. */
 export const VERSION = 10;
+/** That of Redis 7.4, the first with fields that expire. */
+export const FIELD_EXPIRY_VERSION = 12;
 /** The first version of Valkey that isn't one of Redis. */
 export const VALKEY_VERSION = 80;
 /** The newest whose types are known: Redis 8.8, Valkey 9.1. */
@@ -92,8 +95,10 @@ export function versionOf(payload: Uint8Array): number {
   return footer < 0 ? 0 : payload[footer]! + 256 * payload[footer + 1]!;
 }
 
-/** Appends the payload of a value to `out`. Fields of a hash don't expire there. */
-export function writePayload({ type, elements, scores, stream }: DumpedValue, out: ByteWriter): void {
+/** Appends the payload of a value to `out`. Valkey has a type of its own for hashes whose fields expire. */
+export function writePayload(value: DumpedValue, out: ByteWriter, isForValkey = false): void {
+  const { type, elements, scores, fieldExpiries, stream } = value;
+  if (fieldExpiries?.some((time) => time > 0)) return writeExpiringHash(elements, fieldExpiries, isForValkey, out);
   const start = out.length;
   switch (type) {
     case KeyType.String:
@@ -129,6 +134,26 @@ export function writePayload({ type, elements, scores, stream }: DumpedValue, ou
       throw new BadPayload("a Memcached item has no payload");
   }
   writeFooter(start, out);
+}
+
+function writeExpiringHash(
+  elements: readonly Uint8Array[],
+  times: readonly number[],
+  isForValkey: boolean,
+  out: ByteWriter,
+): void {
+  const start = out.length;
+  const first = times.reduce((min, time) => time > 0 ? Math.min(min, time) : min, Infinity);
+  out.byte(isForValkey ? Type.ValkeyHash : Type.ExpiringHash);
+  if (!isForValkey) writeTime(first, out);
+  writeLength(times.length, out);
+  for (const [i, time] of times.entries()) {
+    if (!isForValkey) writeLength(time === 0 ? 0 : time - first + 1, out);
+    writeString(elements[2 * i]!, out);
+    writeString(elements[2 * i + 1]!, out);
+    if (isForValkey) writeTime(time === 0 ? -1 : time, out);
+  }
+  writeFooter(start, out, isForValkey ? VALKEY_VERSION : FIELD_EXPIRY_VERSION);
 }
 
 /** Ends the payload that begins at `start`. */
@@ -252,7 +277,12 @@ function readExpiringHash(reader: PayloadReader, type: number): DumpedValue {
       fieldExpiries.push(distance === 0 ? 0 : first + distance - 1);
     }
   }
-  return { type: KeyType.Hash, elements, scores: [], fieldExpiries };
+  if (!fieldExpiries.every((time) => Number.isInteger(time) && time >= 0)) {
+    throw new BadPayload("an invalid expiry time");
+  }
+  // Valkey allows later times than the engine stores (expire_time.ts).
+  const clamped = fieldExpiries.map((time) => Math.min(time, Number.MAX_SAFE_INTEGER));
+  return { type: KeyType.Hash, elements, scores: [], fieldExpiries: clamped };
 }
 
 function readScore(text: Uint8Array): number {

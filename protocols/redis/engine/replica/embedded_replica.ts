@@ -145,6 +145,7 @@ export class EmbeddedReplica implements ReplicaDatastore {
     const { expiry, eviction } = this.#parts.engine;
     expiry.mode = ExpiryMode.Remove;
     expiry.onRemoved = this.#onExpired;
+    expiry.onFieldsRemoved = this.#onFieldsExpired;
     eviction.owns = this.#owns;
     this.#effects.clear();
     try {
@@ -153,7 +154,8 @@ export class EmbeddedReplica implements ReplicaDatastore {
       this.#recover(command, error);
     } finally {
       expiry.mode = ExpiryMode.Hide;
-      expiry.onRemoved = undefined;
+      expiry.stopAt(undefined);
+      expiry.onRemoved = expiry.onFieldsRemoved = undefined;
       eviction.owns = undefined;
       this.#parts.executor.recorder = this.#running = undefined;
     }
@@ -167,6 +169,9 @@ export class EmbeddedReplica implements ReplicaDatastore {
   readonly #owns = (key: Uint8Array): boolean => this.#range.owns(key);
   readonly #onExpired = (database: number, key: Uint8Array): void => {
     this.#effects.add(this.#copies.deletionOf(database, key));
+  };
+  readonly #onFieldsExpired = (database: number, key: Uint8Array, fields: readonly Uint8Array[]): void => {
+    this.#effects.add(this.#copies.deletionOfFields(database, key, fields));
   };
 
   /** Adds the effects of the writes inside a script or a transaction. */
@@ -226,6 +231,9 @@ export class EmbeddedReplica implements ReplicaDatastore {
       effects.writeOwnEffect(request, this.#effects.out);
       return this.#effects.added();
     }
+    // What expires is logged before the effects of the command. So nothing may expire after the command has changed it.
+    const now = engine.clock.wall();
+    engine.expiry.stopAt(now);
     if (effects.runsScript(request)) {
       this.#isPostponed = !this.#isAnnounced && effects.mayTakeLong(request);
       if (this.#isPostponed) return;
@@ -235,9 +243,13 @@ export class EmbeddedReplica implements ReplicaDatastore {
       this.#run(request);
       return effects.ran(request, engine.clock.now() - begunAt < QUICK_MS);
     }
-    const now = engine.clock.wall();
     const write = effects.withAbsoluteTimes(request, now);
     const needs = effects.needsOf(write);
+    if (needs === Needs.State && write.command.byPrimary === "transaction") {
+      // After its last command, only the whole values of its keys would tell what it did.
+      this.#parts.executor.recorder = this.#recorder;
+      return this.#run(request);
+    }
     if (write.command.byPrimary !== "block") this.#run(write);
     else if (!this.#runOnce(write, command.kind === CommandKind.BlockAgain) && isBlocking(command.kind)) {
       this.#reply.set(NO_BYTES, 0, 0, ReplyKind.Value);

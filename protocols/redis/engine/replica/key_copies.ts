@@ -12,6 +12,8 @@ const [SET, PXAT, DEL, RESTORE, REPLACE, ABSTTL] = ["SET", "PXAT", "DEL", "RESTO
   encode(word)
 ) as [Uint8Array, Uint8Array, Uint8Array, Uint8Array, Uint8Array, Uint8Array];
 
+const HDEL = encode("HDEL");
+
 export class KeyCopies {
   readonly #writer: ReusableValueWriter;
 
@@ -44,6 +46,9 @@ export class KeyCopies {
   }
   deletionOf(database: number, key: Uint8Array): Effect {
     return this.#overwrite(database, key, DEL, key);
+  }
+  deletionOfFields(database: number, key: Uint8Array, fields: readonly Uint8Array[]): Effect {
+    return { ...this.#overwrite(database, key, HDEL, key, ...fields), kind: EffectKind.Other };
   }
 
   #overwrite(database: number, key: Uint8Array, ...args: readonly Uint8Array[]): Effect {
