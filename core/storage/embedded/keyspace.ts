@@ -33,6 +33,8 @@ import { KeyType } from "./schema.ts";
 const HIDDEN_KEYS_MAX = 100;
 /** Expired fields are removed and reported this many at a time. */
 const FIELDS_AT_ONCE = 1000;
+/** A read removes at most this many, and hides the others. */
+const FIELDS_PER_READ = 3000;
 
 /** What a lookup needs of the hash `id`, which has fields that expire. `now`: wall ms. */
 export interface ExpiringFields {
@@ -145,24 +147,37 @@ export class Keyspace {
     return kind === EXPIRING_HASH ? this.#expireFields(id) : id;
   }
 
-  /** Removes or hides the expired fields of the hash that a lookup has found. Returns 0 if no other field is left. */
+  /**
+   * Removes or hides the expired fields of the hash that a lookup has found. Returns 0 if no other field is left. A write
+   * removes all of them, because the replicas that repeat it don't know the time.
+   */
   #expireFields(id: number): number {
-    const { expiry } = this.#parts;
+    const { expiry, usage } = this.#parts;
     const now = expiry.wall();
-    const expired = this.fields.nextExpiry(id) < now ? this.fields.countExpired(id, now) : 0;
-    const isHidden = expired > 0 && expiry.mode === ExpiryMode.Hide;
-    this.fields.hide(isHidden ? id : 0, now);
-    if (expired === 0) return id;
-    const left = this.count -= expired;
-    if (isHidden) return left === 0 ? this.#clearResult() : id;
-    const key = this.records.nameOf(id);
-    for (let removed = 0; removed < expired; removed += FIELDS_AT_ONCE) {
-      const names = this.fields.removeExpired(id, now, FIELDS_AT_ONCE);
-      expiry.onFieldsRemoved?.(this.#database, key, names);
+    this.fields.hide(0, now);
+    if (this.fields.nextExpiry(id) >= now) return id;
+    const expired = this.fields.countExpired(id, now);
+    const left = this.count - expired;
+    let removed = 0;
+    if (expiry.mode !== ExpiryMode.Hide) {
+      const key = this.records.nameOf(id);
+      if (left === 0 && expired > FIELDS_PER_READ) {
+        this.remove(id);
+        expiry.onRemoved?.(this.#database, key);
+      } else {
+        while (removed < (usage.isReading ? Math.min(expired, FIELDS_PER_READ) : expired)) {
+          const names = this.fields.removeExpired(id, now, FIELDS_AT_ONCE);
+          expiry.onFieldsRemoved?.(this.#database, key, names);
+          removed += names.length;
+        }
+        this.setCount(id, left + expired - removed);
+      }
+      expiry.onFieldsExpired?.(this.#database, key, left === 0);
     }
-    this.setCount(id, left);
-    expiry.onFieldsExpired?.(this.#database, key, left === 0);
-    return left === 0 ? 0 : id;
+    if (left === 0) return this.#clearResult();
+    if (removed < expired) this.fields.hide(id, now);
+    this.count = left;
+    return id;
   }
 
   /** A lookup has found that the key has expired. `key`: its name. */
@@ -379,7 +394,7 @@ export class Keyspace {
     return [...keys, ...this.#timedNames.before(this.#expiringHashes, now, limit)];
   }
   /**
-   * Removes up to `limit` expired keys, the next ones first, and the expired fields of as many hashes. Returns the
+   * Removes up to `limit` expired keys, the next ones first, and expired fields of as many hashes. Returns the
    * higher of the two numbers.
    */
   removeExpired(limit: number): number {
@@ -394,9 +409,12 @@ export class Keyspace {
       if (key !== undefined) onExpired!(this.#database, key);
     }
     const hashes = this.#timedNames.before(this.#expiringHashes, now, limit);
-    // These lookups aren't hits of a read.
-    this.#parts.usage.isReading = false;
+    const { usage } = this.#parts;
+    const { hits, misses } = usage;
+    // As a read does it, but without counting as one.
+    usage.isReading = true;
     for (const key of hashes) this.peek(key);
+    Object.assign(usage, { hits, misses, isReading: false });
     return Math.max(removed, hashes.length);
   }
 

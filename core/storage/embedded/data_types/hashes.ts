@@ -133,7 +133,7 @@ export class Hashes implements Collection, ValueType, ExpiringFields {
     this.#hidingKey = id;
     this.#hiddenBefore = now;
   }
-  /** True if the field has expired, and stays until the primary logs its deletion. */
+  /** True if the field has expired, but isn't removed yet. */
   isHidden(id: number, record: number): boolean {
     const expiresAt = id === this.#hidingKey ? this.expiryOf(id, this.table.nameOf(record)) : 0;
     return expiresAt !== 0 && expiresAt < this.#hiddenBefore;

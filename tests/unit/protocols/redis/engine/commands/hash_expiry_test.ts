@@ -88,6 +88,25 @@ Deno.test("a replica hides expired fields until the primary has logged their del
   assertEquals(replica.engine.dataset(0).keyspace.expiredKeys(10), [encode("gone")]);
 });
 
+Deno.test("a read deletes only some of many expired fields, and a write the others", () => {
+  const clock = new SimClock();
+  using primary = new TestReplica(clock);
+  using follower = new TestReplica(clock);
+  const run = (...args: Args) => {
+    const { reply, effects } = primary.execute(args);
+    follower.apply(effects);
+    assertEquals(follower.contents(), primary.contents());
+    return [reply, effects.length];
+  };
+  for (const key of ["h", "gone"]) run("HSETEX", key, "PX", 100, ...pairsOf(namesOf(8000)));
+  run("HSET", "h", "stays", 1);
+  clock.advance(101);
+  assertEquals(run("HKEYS", "h"), ["*1\r\n$5\r\nstays\r\n", 3]);
+  assertEquals(run("HSETNX", "h", "f999", 1), [":1\r\n", 6]);
+  assertEquals(run("HLEN", "h"), [":2\r\n", 0]);
+  assertEquals(run("HLEN", "gone"), [":0\r\n", 1]);
+});
+
 Deno.test("a transaction logs the fields that it names, not the whole hash", () => {
   using replica = new TestReplica();
   replica.execute(["HSETEX", "h", ...pairsOf(namesOf(1000))]);
