@@ -310,7 +310,7 @@ export interface Protocol {
   };
   readonly tracking?: TrackingCodec;
 
-  /** Compares two replies of equal length to `command` as sets (SMEMBERS, HGETALL). */
+  /** Compares two replies with different bytes to a command that is `unordered`, as sets for SMEMBERS. */
   equalUnordered(command: Command, a: Reply, b: Reply): boolean;
 
   /** Sent to each new datastore. Commands that it has besides the known ones are added to `commands`. */

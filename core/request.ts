@@ -106,7 +106,10 @@ export interface Command {
   readonly access: Access;
   readonly routing: Routing;
   readonly merge: Merge;
-  /** The elements of its reply have no defined order (SMEMBERS, KEYS), so replicas are compared as sets. */
+  /**
+   * Replicas that agree can reply with different bytes: elements in another order (SMEMBERS, KEYS), or their own CAS
+   * value. `Protocol.equalUnordered` compares them.
+   */
   readonly unordered: boolean;
   /** Equal replicas can reply differently (random picks, times, cursors), so only one gets the request. */
   readonly nondeterministic?: boolean;

@@ -22,7 +22,7 @@ import {
 } from "./commands.ts";
 import { decodeBase64 } from "./base64.ts";
 import { MetaFlags } from "./meta_flags.ts";
-import { isSigned32, isUnsigned32, isUnsigned64, parseDataLength } from "./numbers.ts";
+import { acceptTime, isUnsigned32, isUnsigned64, parseDataLength } from "./numbers.ts";
 
 export const KEY_BYTES_MAX = 250;
 /** The request has no data block. */
@@ -81,9 +81,9 @@ export class CommandLine {
       case Syntax.Delete:
         return checkDelete(request);
       case Syntax.Arithmetic:
-        return checkKeyAndNumber(request, isUnsigned64, fixedReplies.badDelta);
+        return checkKeyAndNumber(request, isDelta, fixedReplies.badDelta);
       case Syntax.Touch:
-        return checkKeyAndNumber(request, isSigned32, fixedReplies.badExptime);
+        return checkKeyAndNumber(request, acceptTime, fixedReplies.badExptime);
       case Syntax.FlushAll:
         return checkFlushAll(request);
       case Syntax.Verbosity:
@@ -106,7 +106,7 @@ export class CommandLine {
   #checkRetrieval(request: Request, firstKey: number): MemcachedCommand | undefined {
     if (request.argCount < 2) return fixedReplies.unknown;
     if (firstKey === 2) {
-      if (!isSigned32(request.bytes, request.argStart(1), request.argEnd(1))) return fixedReplies.badExptime;
+      if (!acceptTime(request, 1)) return fixedReplies.badExptime;
       if (request.argCount === 2) return fixedReplies.nothing;
     }
     for (let arg = firstKey; arg < request.argCount; arg++) if (isTooLong(request, arg)) return fixedReplies.badFormat;
@@ -123,7 +123,7 @@ export class CommandLine {
     const length = parseDataLength(bytes, request.argStart(4), request.argEnd(4));
     if (
       length < 0 || !isUnsigned32(bytes, request.argStart(2), request.argEnd(2)) ||
-      !isSigned32(bytes, request.argStart(3), request.argEnd(3)) ||
+      !acceptTime(request, 3) ||
       (wordCount === 6 && !isUnsigned64(bytes, request.argStart(5), request.argEnd(5)))
     ) return fixedReplies.badFormat;
     this.dataBytes = length;
@@ -272,15 +272,19 @@ function checkDelete(request: Request): MemcachedCommand | undefined {
   return undefined;
 }
 
+function isDelta(request: Request, arg: number): boolean {
+  return isUnsigned64(request.bytes, request.argStart(arg), request.argEnd(arg));
+}
+
 function checkKeyAndNumber(
   request: Request,
-  isNumber: (bytes: Uint8Array, start: number, end: number) => boolean,
+  isNumber: (request: Request, arg: number) => boolean,
   problem: MemcachedCommand,
 ): MemcachedCommand | undefined {
   if (request.argCount !== 3 && request.argCount !== 4) return fixedReplies.unknown;
   readNoreply(request);
   if (isTooLong(request, 1)) return fixedReplies.badFormat;
-  if (!isNumber(request.bytes, request.argStart(2), request.argEnd(2))) return problem;
+  if (!isNumber(request, 2)) return problem;
   request.keyArg = 1;
   omitFrom(request, 3);
   return undefined;
@@ -290,7 +294,7 @@ function checkFlushAll(request: Request): MemcachedCommand | undefined {
   if (request.argCount > 3) return fixedReplies.unknown;
   const quiet = request.argCount > 1 && readNoreply(request);
   const words = quiet && request.argCount === 2 ? 1 : Math.min(request.argCount, 2);
-  if (words === 2 && !isSigned32(request.bytes, request.argStart(1), request.argEnd(1))) return fixedReplies.badExptime;
+  if (words === 2 && !acceptTime(request, 1)) return fixedReplies.badExptime;
   omitFrom(request, words);
   return undefined;
 }

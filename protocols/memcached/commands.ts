@@ -112,6 +112,8 @@ const { Owner, Split, AllNodes, Local } = Routing;
 const byKey = { merge: Merge.KeyOrder } as const;
 /** Each replica has its own CAS values and access times, so these replies can't be compared. */
 const nondeterministic = { nondeterministic: true } as const;
+/** The replies to a write are compared without the CAS value (`Protocol.equalUnordered`). */
+const mayReturnCas = { unordered: true } as const;
 
 /** The row of `delete`, which also replaces a write that is too large (request_parser.ts). */
 export const deleteCommand = row("delete", Syntax.Delete, Write, Owner);
@@ -135,9 +137,9 @@ const named: readonly MemcachedCommand[] = [
   row("decr", Syntax.Arithmetic, Write, Owner),
   row("touch", Syntax.Touch, Write, Owner),
   row("mg", Syntax.MetaGet, Read, Owner),
-  row("ms", Syntax.MetaSet, Write, Owner),
+  row("ms", Syntax.MetaSet, Write, Owner, mayReturnCas),
   row("md", Syntax.MetaDelete, Write, Owner),
-  row("ma", Syntax.MetaArithmetic, Write, Owner),
+  row("ma", Syntax.MetaArithmetic, Write, Owner, mayReturnCas),
   row("me", Syntax.MetaDebug, Read, Owner, nondeterministic),
   // A barrier for quiet commands. Replies have the order of the requests, so answering it here is enough.
   row("mn", Syntax.Any, None, Local, { fixedReply: "MN" }),
@@ -155,7 +157,7 @@ const named: readonly MemcachedCommand[] = [
 /** `mg` with a flag that returns something of the replica itself: its CAS value (c), or when it was read (h, l, t). */
 export const metaGetOfReplica = row("mg", Syntax.MetaGet, Read, Owner, nondeterministic);
 /** `mg` with a flag that changes the item (T, N, R) is a write. */
-export const metaGetWrite = row("mg", Syntax.MetaGet, Write, Owner);
+export const metaGetWrite = row("mg", Syntax.MetaGet, Write, Owner, mayReturnCas);
 /** A browser was tricked into sending HTTP to this port: the connection is closed without a reply, as in memcached. */
 export const httpRequest = row("http", Syntax.Any, None, Local, { isPlaceholder: true });
 

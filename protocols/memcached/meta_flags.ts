@@ -4,12 +4,16 @@
  */
 import type { Request } from "../../core/request.ts";
 import { fixedReplies, type MemcachedCommand } from "./commands.ts";
-import { isSigned32, isUnsigned32, isUnsigned64 } from "./numbers.ts";
+import { acceptTime, isUnsigned32, isUnsigned64 } from "./numbers.ts";
 
 const OPAQUE_BYTES_MAX = 32;
 const LETTERS_END = 127;
 
-type Check = (bytes: Uint8Array, start: number, end: number) => boolean;
+type Check = (request: Request, arg: number) => boolean;
+
+function token(isValid: (bytes: Uint8Array, start: number, end: number) => boolean): Check {
+  return (request, arg) => isValid(request.bytes, request.argStart(arg) + 1, request.argEnd(arg));
+}
 
 interface FlagRule {
   /** Validates the token after the letter. */
@@ -19,8 +23,8 @@ interface FlagRule {
 }
 
 const anyToken: FlagRule = { check: () => true, error: undefined };
-const seconds: FlagRule = { check: isSigned32, error: fixedReplies.badToken };
-const casValue: FlagRule = { check: isUnsigned64, error: fixedReplies.badToken };
+const seconds: FlagRule = { check: (request, arg) => acceptTime(request, arg, 1), error: fixedReplies.badToken };
+const casValue: FlagRule = { check: token(isUnsigned64), error: fixedReplies.badToken };
 
 const rules: Readonly<Record<string, FlagRule>> = {
   ...Object.fromEntries([..."bchfklOPLqstuvIx"].map((letter) => [letter, anyToken])),
@@ -29,10 +33,10 @@ const rules: Readonly<Record<string, FlagRule>> = {
   R: seconds,
   C: casValue,
   E: casValue,
-  F: { check: isUnsigned32, error: undefined },
-  J: { check: isUnsigned64, error: fixedReplies.badInitial },
-  D: { check: isUnsigned64, error: fixedReplies.badMetaDelta },
-  M: { check: (_, start, end) => end - start === 1, error: fixedReplies.badModeLength },
+  F: { check: token(isUnsigned32), error: undefined },
+  J: { check: token(isUnsigned64), error: fixedReplies.badInitial },
+  D: { check: token(isUnsigned64), error: fixedReplies.badMetaDelta },
+  M: { check: token((_, start, end) => end - start === 1), error: fixedReplies.badModeLength },
 };
 
 const byLetter: readonly (FlagRule | undefined)[] = Array.from(
@@ -65,7 +69,7 @@ export class MetaFlags {
       this.#args[letter] = arg;
       const rule = byLetter[letter];
       if (rule === undefined) return fixedReplies.invalidFlag;
-      if (!rule.check(bytes, start + 1, request.argEnd(arg))) error = rule.error ?? error ?? fixedReplies.badFormat;
+      if (!rule.check(request, arg)) error = rule.error ?? error ?? fixedReplies.badFormat;
     }
     return error;
   }

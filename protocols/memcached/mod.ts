@@ -4,7 +4,7 @@
  * see command_line.ts.
  */
 import type { ClientView } from "../../core/client_view.ts";
-import { type ByteWriter, CR, decode, encode, SPACE } from "../../core/lib/bytes.ts";
+import { type ByteWriter, CR, decode, decodeLatin1, encode, equalBytes, SPACE } from "../../core/lib/bytes.ts";
 import type { NodeView } from "../../core/node_view.ts";
 import type { Handshake, ParserLimits, Protocol } from "../../core/protocol.ts";
 import type { Failure, Reply } from "../../core/reply.ts";
@@ -79,9 +79,12 @@ export class MemcachedProtocol implements Protocol {
   isLegacy({ command }: Request): boolean {
     return legacyWrites.has(command.name);
   }
-  /** All replies are ordered: values have the order of the keys. */
-  equalUnordered(): boolean {
-    return false;
+  /** All replies are ordered. But those to meta commands can have a CAS value, and each replica has its own. */
+  equalUnordered(_command: Command, a: Reply, b: Reply): boolean {
+    const [endOfA, endOfB] = [a.bytes.indexOf(CR, a.start), b.bytes.indexOf(CR, b.start)];
+    const withoutCas = ({ bytes, start }: Reply, end: number) => decodeLatin1(bytes, start, end).replace(/ c\d+/, "");
+    return withoutCas(a, endOfA) === withoutCas(b, endOfB) &&
+      equalBytes(a.bytes, endOfA, a.end, b.bytes, endOfB, b.end);
   }
   isSuppressed(quiet: number, { bytes, start, end }: Reply): boolean {
     switch (quiet) {

@@ -3,9 +3,10 @@
  * the rest (a plus sign, overflow). If the server rejected a line that is valid here, it would parse the data block
  * after it as commands.
  */
-import { MINUS, NINE, ZERO } from "../../core/lib/bytes.ts";
+import { decode, encode, MINUS, NINE, SPACE, ZERO } from "../../core/lib/bytes.ts";
+import type { Request } from "../../core/request.ts";
 
-const INT32_MAX = 2147483647;
+export const INT32_MAX = 2147483647;
 const UINT32_MAX = 4294967295;
 const UINT64_MAX = "18446744073709551615";
 
@@ -27,10 +28,23 @@ export function isUnsigned32(bytes: Uint8Array, start: number, end: number): boo
   return value >= 0 && value <= UINT32_MAX;
 }
 
-/** Expiration times: -2^31 + 1 to 2^31 - 1. */
-export function isSigned32(bytes: Uint8Array, start: number, end: number): boolean {
+/**
+ * Validates the expiration time in an argument, behind `skip` letters. Of a time with up to 64 bits, memcached 1.6.18 uses
+ * the lower 32. Such a time is replaced in the request by these and spaces, so that all servers and nodes read the same.
+ */
+export function acceptTime(request: Request, arg: number, skip = 0): boolean {
+  const { bytes } = request;
+  const start = request.argStart(arg) + skip;
+  const end = request.argEnd(arg);
   const value = parseDigits(bytes, bytes[start] === MINUS && start < end ? start + 1 : start, end);
-  return value >= 0 && value <= INT32_MAX;
+  if (value >= 0 && value <= INT32_MAX) return true;
+  const text = decode(bytes, start, end);
+  if (!/^-?\d{10,19}$/.test(text) || BigInt.asIntN(64, BigInt(text)) !== BigInt(text)) return false;
+  // All negative times are in the past.
+  const time = encode(String(Math.max(-1, Number(BigInt.asIntN(32, BigInt(text))))));
+  bytes.fill(SPACE, start, end).set(time, start);
+  request.setArg(arg, start - skip - request.start, start + time.length - request.start);
+  return true;
 }
 
 /** Deltas and CAS values: 0 to 2^64 - 1. */

@@ -241,7 +241,7 @@ export class RedisProtocol implements Protocol {
     mergeReplies(merge, ordered, partOf, keyCount, out);
   }
   equalUnordered(command: Command, a: Reply, b: Reply): boolean {
-    return equalUnordered(a, b, command.name === "hgetall");
+    return a.length === b.length && equalUnordered(a, b, command.name === "hgetall");
   }
   /** After CLIENT REPLY OFF or SKIP the client wants no reply, not even an error. */
   isSuppressed(): boolean {

@@ -32,6 +32,7 @@ const requests: readonly (readonly BinaryRequest[])[] = [
   [{ opcode: 0x1d, key: "k", extras: "00000064" }, { opcode: 0x1e, key: "none", extras: "00000064" }],
   [{ opcode: 0x01, key: "a b\r\n\x00\xff", value: "odd", extras: FACTS }, { opcode: 0x0c, key: "a b\r\n\x00\xff" }],
   [{ opcode: 0x01, key: "empty", value: "", extras: FACTS }, { opcode: 0x00, key: "empty" }],
+  [{ opcode: 0x01, key: "late", value: "x", extras: "00000007fffffff0" }, { opcode: 0x00, key: "late" }],
   [{ opcode: 0x08 }, { opcode: 0x00, key: "k" }, { opcode: 0x18 }, { opcode: 0x7f }, { opcode: 0x0a }],
 ];
 
@@ -39,8 +40,8 @@ async function responsesOf(port: number): Promise<string[]> {
   using client = await BinaryClient.connect(port);
   const lines: string[] = [];
   for (const [i, line] of requests.entries()) {
-    for (const { opcode, status, opaque, extras, key, value } of await client.call(...line)) {
-      lines.push(JSON.stringify([i, opaque, opcode, status, extras, key, value]));
+    for (const { opcode, status, opaque, extras, key, value, cas } of await client.call(...line)) {
+      lines.push(JSON.stringify([i, opaque, opcode, status, extras, key, value, cas !== 0n]));
     }
   }
   return lines;
@@ -86,8 +87,9 @@ for (const [mode, run] of Object.entries(modes)) {
     () =>
       run(async (port) => {
         using client = await BinaryClient.connect(port);
-        await client.call({ opcode: 0x01, key: "k", value: "1", extras: FACTS });
+        const [written] = await client.call({ opcode: 0x01, key: "k", value: "1", extras: FACTS });
         const [read] = await client.call({ opcode: 0x00, key: "k" });
+        assertEquals(written!.cas, read!.cas);
         const write = { opcode: 0x01, key: "k", value: "2", extras: FACTS, cas: read!.cas };
         assertEquals((await client.call(write, write)).map(({ status }) => status), [0, 2]);
       }),

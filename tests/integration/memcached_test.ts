@@ -11,7 +11,7 @@ import { CasClient, compare, invalidRequests, RequestGenerator } from "../suppor
 import { until } from "../support/program.ts";
 import { startMemcached, testWith } from "../support/real_servers.ts";
 import { seed } from "../support/seed.ts";
-import { startEmbeddedNode, startEngineNode } from "../support/test_node.ts";
+import { startCluster, startEmbeddedNode, startEngineNode, startRacks } from "../support/test_node.ts";
 
 const sequences = Number(Deno.env.get("DIFFERENTIAL_SEQUENCES") ?? 10);
 const STEPS = 300;
@@ -89,19 +89,57 @@ for (const mode of modes) {
   );
 
   testWith(
-    ["memcached", "memccapable"],
-    `a node ${mode.name} passes memccapable`,
+    ["memcached"],
+    `a node ${mode.name} reads expiry times above 32 bits like memcached`,
     () =>
       mode.with(async (port) => {
-        const { stdout } = await new Deno.Command("memccapable", {
-          args: ["-a", "-h", "127.0.0.1", "-p", String(port)],
-        }).output();
-        const lines = new TextDecoder().decode(stdout).trim().split("\n");
-        const passed = lines.filter((line) => line.includes("[pass]"));
-        assertEquals(passed.length, 27, lines.join("\n"));
+        await using server = await startDeterministicMemcached();
+        using node = await MemcachedClient.connect(port);
+        using reference = await MemcachedClient.connect(server.port);
+        const commands = ["set k 0 % 1\r\ny", "touch k % noreply", "gat % k", "ms k 1 T% q F3\r\ny", "mg k T% v"];
+        const times = [2n ** 31n, -(2n ** 31n), 2n ** 32n, 2n ** 32n + 5000n, -(2n ** 32n) + 5000n, 2n ** 63n - 1n];
+        for (const request of commands.flatMap((command) => times.map((time) => command.replace("%", String(time))))) {
+          const replyOf = async (client: MemcachedClient) =>
+            (await client.call(`set k 0 0 1\r\nx\r\n${request}\r\nmg k t f v\r\n`)).join("").replace(
+              /t(49|50)\d\d/,
+              "t5000",
+            );
+          assertEquals(await replyOf(node), await replyOf(reference), request);
+        }
+        assertEquals(await node.call(`touch k ${2n ** 63n}\r\n`), ["CLIENT_ERROR invalid exptime argument\r\n"]);
       }),
   );
+
+  testWith(
+    ["memcached", "memccapable"],
+    `a node ${mode.name} passes memccapable, in the text and the binary protocol`,
+    () => mode.with(assertCapable),
+  );
 }
+
+async function assertCapable(port: number): Promise<void> {
+  const { stdout } = await new Deno.Command("memccapable", { args: ["-h", "127.0.0.1", "-p", String(port)] }).output();
+  const lines = new TextDecoder().decode(stdout).trim().split("\n");
+  assertEquals(lines.filter((line) => line.includes("[pass]")).length, 2 * 27, lines.join("\n"));
+}
+
+// The servers count their CAS values alike here, because all get the same writes from the start.
+testWith(["memcached", "memccapable"], "three racks of memcached pass memccapable", async () => {
+  await using stack = new AsyncDisposableStack();
+  const servers = await Promise.all([0, 1, 2].map(async () => stack.use(await startDeterministicMemcached())));
+  const nodes = await startRacks(servers.map((server) => [server]), memcached);
+  for (const node of nodes) stack.use(node);
+  await assertCapable(nodes[0]!.port);
+});
+
+testWith(["memccapable"], "three racks with the embedded engine pass memccapable", async () => {
+  await using stack = new AsyncDisposableStack();
+  const nodes = await startCluster(
+    [0, 1, 2].map((rack) => ({ rack: `rack${rack}`, tokens: [0], settings: memcached })),
+  );
+  for (const node of nodes) stack.use(node);
+  await assertCapable(nodes[0]!.port);
+});
 
 testWith(["memcached"], "a node connects to memcached over a unix socket, and reconnects after a restart", async () => {
   const folder = await Deno.makeTempDir();

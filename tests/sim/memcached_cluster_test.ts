@@ -124,3 +124,18 @@ Deno.test("Memcached: DC_QUORUM tolerates one failed rack of three, and fails on
   assert(answers.includes("END") && answers.some((line) => line.startsWith("SERVER_ERROR")));
   client.connection.close();
 });
+
+Deno.test("Memcached: replicas agree on a write whose reply has their different CAS values", async () => {
+  const conf = { readConsistency: Consistency.SafeQuorum, writeConsistency: Consistency.SafeQuorum };
+  await using memcached = await Memcached.start(racks(2), { conf });
+  // The second replica forgets how many writes it had.
+  await memcached.call(0, "set other 0 0 1\r\nx\r\n".repeat(20));
+  await memcached.cluster.crash(1);
+  await memcached.cluster.restart(1);
+  await memcached.cluster.clock.run(30_000);
+  await memcached.call(1, "set k 0 0 1\r\n1\r\n");
+  const [first, second] = [await memcached.call(0, "mg k c\r\n"), await memcached.call(1, "mg k c\r\n")];
+  assert(first[0]!.length !== second[0]!.length, `${first} ${second}`);
+  const replies = await memcached.call(0, "ms k 1 c\r\n5\r\nma k v c\r\nmg k T100 c v\r\n");
+  assertMatch(replies.join(" "), /^HD c\d+ VA 1 c\d+ 6 VA 1 c\d+ 6$/);
+});

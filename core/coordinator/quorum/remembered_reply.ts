@@ -42,7 +42,7 @@ export class RememberedReply extends ReplyBuffer {
     if (this.kind !== reply.kind) return false;
     if (this.#digest !== "") return this.#digestedBytes === reply.length && this.#digest === digestOf(reply);
     if (equalBytes(this.bytes, this.start, this.end, reply.bytes, reply.start, reply.end)) return true;
-    return command.unordered && this.length === reply.length && protocol.equalUnordered(command, this, reply);
+    return command.unordered && protocol.equalUnordered(command, this, reply);
   }
 }
 

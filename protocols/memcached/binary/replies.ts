@@ -35,6 +35,7 @@ export function translateReply(pending: Pending, reply: Reply, out: ByteWriter):
 
 function responseTo({ kind, key }: Pending, words: readonly string[], text: string, value: Uint8Array): Response {
   const flag = (letter: string) => words.find((word, index) => index > 0 && word.startsWith(letter))?.slice(1);
+  const cas = () => BigInt(flag("c") ?? 0);
   switch (words[0]) {
     case "EN":
       return key === undefined ? errorResponse(Status.NotFound) : { status: Status.NotFound, key };
@@ -45,12 +46,12 @@ function responseTo({ kind, key }: Pending, words: readonly string[], text: stri
     case "NS":
       return errorResponse(notStored[kind] ?? Status.NotStored);
     case "VA": {
-      if (kind === "number") return { value: uint64(BigInt(decode(value))) };
-      const found = { extras: uint32(Number(flag("f") ?? 0)), cas: BigInt(flag("c") ?? 0), value };
+      if (kind === "number") return { cas: cas(), value: uint64(BigInt(decode(value))) };
+      const found = { extras: uint32(Number(flag("f") ?? 0)), cas: cas(), value };
       return key === undefined ? found : { ...found, key };
     }
     case "HD":
-      return kind === "touch" ? { extras: uint32(Number(flag("f") ?? 0)) } : {};
+      return kind === "touch" ? { extras: uint32(Number(flag("f") ?? 0)), cas: cas() } : { cas: cas() };
     case "MN":
     case "OK":
       return {};

@@ -2,14 +2,15 @@
  * Translates requests of the binary protocol to text commands, each of which gets one reply:
  *
  *     GET k          mg k v f c
- *     SET k v        ms k 1 F0 T0 MS, and the value
- *     INCR k 1       ma k D1 MI v
+ *     SET k v        ms k 1 F0 T0 MS c, and the value
+ *     INCR k 1       ma k D1 MI v c
  *     NOOP           mn
  *
  * Keys that a line can't have are sent in base64.
  */
 import { type ByteWriter, decode, decodeLatin1, encode } from "../../../core/lib/bytes.ts";
 import { KEY_BYTES_MAX } from "../command_line.ts";
+import { INT32_MAX } from "../numbers.ts";
 import { errorResponse, HEADER_BYTES, type Origin, type Response, Status } from "./packets.ts";
 
 /** How the reply to a text command is read (replies.ts). */
@@ -75,9 +76,9 @@ class Packet {
   get name(): string {
     return this.#isText ? decodeLatin1(this.key) : `${this.key.toBase64()} b`;
   }
-  /** The expiry time in the extras, as memcached reads it. */
+  /** The expiry time in the extras. The text protocol has none after January 2038. */
   timeAt(offset: number): number {
-    return this.extras.getInt32(offset);
+    return Math.min(this.extras.getUint32(offset), INT32_MAX);
   }
 }
 
@@ -103,7 +104,7 @@ function store(mode: string): Command["write"] {
     if (!packet.hasKey || extras.byteLength !== (isWhole ? 8 : 0)) return invalid;
     const metadata = isWhole ? ` F${extras.getUint32(0)} T${packet.timeAt(4)}` : "";
     const [name, ...base64] = packet.name.split(" ");
-    line(`ms ${name} ${[value.length, ...base64].join(" ")}${metadata} M${mode}${cas === 0n ? "" : ` C${cas}`}`, out);
+    line(`ms ${name} ${[value.length, ...base64].join(" ")}${metadata} M${mode} c${cas === 0n ? "" : ` C${cas}`}`, out);
     out.copy(value);
     out.ascii("\r\n");
     return undefined;
@@ -116,7 +117,7 @@ function count(mode: string): Command["write"] {
     if (!packet.hasKey || extras.byteLength !== 20) return invalid;
     const initial = extras.getUint32(16) === 0xffffffff ? "" : ` N${packet.timeAt(16)} J${extras.getBigUint64(8)}`;
     return line(
-      `ma ${packet.name} D${extras.getBigUint64(0)}${initial} M${mode} v${cas === 0n ? "" : ` C${cas}`}`,
+      `ma ${packet.name} D${extras.getBigUint64(0)}${initial} M${mode} v c${cas === 0n ? "" : ` C${cas}`}`,
       out,
     );
   };
@@ -146,11 +147,11 @@ const commands: ReadonlyMap<number, Command> = new Map<number, Command>([
   [0x09, { kind: "value", write: get("v f c"), ...quiet }],
   [0x0c, { kind: "value", write: get("v f c"), returnsKey: true }],
   [0x0d, { kind: "value", write: get("v f c"), returnsKey: true, ...quiet }],
-  [0x1c, { kind: "touch", write: get("f", 4) }],
-  [0x1d, { kind: "value", write: get("v f", 4) }],
-  [0x1e, { kind: "value", write: get("v f", 4), ...quiet }],
-  [0x23, { kind: "value", write: get("v f", 4), returnsKey: true }],
-  [0x24, { kind: "value", write: get("v f", 4), returnsKey: true, ...quiet }],
+  [0x1c, { kind: "touch", write: get("f c", 4) }],
+  [0x1d, { kind: "value", write: get("v f c", 4) }],
+  [0x1e, { kind: "value", write: get("v f c", 4), ...quiet }],
+  [0x23, { kind: "value", write: get("v f c", 4), returnsKey: true }],
+  [0x24, { kind: "value", write: get("v f c", 4), returnsKey: true, ...quiet }],
   [0x01, { kind: "write", write: store("S") }],
   [0x11, { kind: "write", write: store("S"), ...quiet }],
   [0x02, { kind: "add", write: store("E") }],

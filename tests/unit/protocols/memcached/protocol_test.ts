@@ -45,7 +45,7 @@ const storage: RequestSample[] = [
   { bytes: "set k 0 0 -1\r\nx\r\n", requests: ["badFormat(set, k, 0, 0, -1)", "unknown()"] },
   { bytes: "set k 0 0 noreply\r\n", requests: ["badFormat(set, k, 0, 0, noreply) quiet 1"] },
   { bytes: "set k 4294967296 0 1\r\n", requests: ["badFormat(set, k, 4294967296, 0, 1)"] },
-  { bytes: "set k 0 2147483648 1\r\n", requests: ["badFormat(set, k, 0, 2147483648, 1)"] },
+  { bytes: "set k 0 9223372036854775808 1\r\n", requests: ["badFormat(set, k, 0, 9223372036854775808, 1)"] },
   { bytes: "set k 0 0 2147483646\r\n", requests: ["badFormat(set, k, 0, 0, 2147483646)"] },
   { bytes: "set k +0 0 1\r\n", requests: ["badFormat(set, k, +0, 0, 1)"] },
   { bytes: "set k\0 0 0 1\r\n", requests: ["badFormat(set, k\0, 0, 0, 1)"] },
