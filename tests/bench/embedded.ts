@@ -1,7 +1,14 @@
 /** The embedded engine compared with Redis: in memory, and with a file that is flushed once a second. */
 import { startRedis } from "../support/real_servers.ts";
 import { compare, type Loads } from "./comparison.ts";
-import { type Contender, EMBEDDED, ownLauncher, singleNode } from "./contenders.ts";
+import {
+  BASELINE_EMBEDDED,
+  baselineLauncher,
+  type Contender,
+  EMBEDDED,
+  ownLauncher,
+  singleNode,
+} from "./contenders.ts";
 import type { BenchFlags } from "./main.ts";
 import { dataCommands } from "./redis_benchmark.ts";
 
@@ -38,5 +45,8 @@ export async function benchEmbedded(flags: BenchFlags, stop: AbortSignal): Promi
       "  data_store_sync: normal\n",
     ),
   ];
+  if (flags.baseline !== undefined) {
+    contenders.push(singleNode(BASELINE_EMBEDDED, baselineLauncher(flags.baseline), () => "embedded"));
+  }
   return await compare(loads, contenders, [redis], folder, stack, flags, stop, dataCommands);
 }
