@@ -1,5 +1,6 @@
 /** Changes the records of a seeds file (gossip/README.md), and keeps all else as it is. */
 import { AdminError } from "../commands/admin_client.ts";
+import { decodeText } from "../../core/lib/text_encoding.ts";
 import { messageOf } from "../../core/system/logger.ts";
 
 /** A record stands for its address: the file may have the tokens in another order. */
@@ -16,7 +17,7 @@ export function changeSeeds(text: string, removed: readonly string[], added: rea
   return `${kept}${kept === "" || kept.endsWith("\n") ? "" : "\n"}${added.map((record) => `${record}\n`).join("")}`;
 }
 
-/** Nodes never see half a file. */
+/** Replaces the file in one step, so that nodes never read half of it. The new one is UTF-8. */
 export async function changeSeedsFile(
   path: string,
   removed: readonly string[],
@@ -25,7 +26,9 @@ export async function changeSeedsFile(
   try {
     const real = await Deno.realPath(path);
     const next = `${real}.next`;
-    await Deno.writeTextFile(next, changeSeeds(await Deno.readTextFile(real), removed, added));
+    const text = decodeText(await Deno.readFile(real));
+    if (text === undefined) throw new Error("expected UTF-8 or UTF-16");
+    await Deno.writeTextFile(next, changeSeeds(text, removed, added));
     const { mode } = await Deno.stat(real);
     if (mode !== null && Deno.build.os !== "windows") await Deno.chmod(next, mode & 0o777);
     await Deno.rename(next, real);

@@ -1,0 +1,29 @@
+import { Buffer } from "node:buffer";
+import { assertEquals, assertRejects } from "@std/assert";
+import { changeSeedsFile } from "../../conf/ring/seeds_file.ts";
+
+const [kept, removed, added] = [1, 2, 3].map((node) => `10.0.0.${node}:8101:rack1:dc1:${node}`);
+
+async function withFile(content: Uint8Array, test: (path: string) => Promise<void>): Promise<void> {
+  const path = await Deno.makeTempFile();
+  try {
+    await Deno.writeFile(path, content);
+    await test(path);
+  } finally {
+    await Deno.remove(path);
+  }
+}
+
+Deno.test("changeSeedsFile() reads UTF-16, as nodes do, and writes UTF-8", () =>
+  withFile(Buffer.from(`\ufeff${kept}\r\n${removed}\r\n`, "utf16le"), async (path) => {
+    await changeSeedsFile(path, [removed!], [added!]);
+    assertEquals(await Deno.readTextFile(path), `${kept}\r\n${added}\n`);
+  }));
+
+Deno.test("changeSeedsFile() leaves a file in another encoding as it is", async () => {
+  const content = new Uint8Array(Buffer.from(`${kept} # Zürich\n`, "latin1"));
+  await withFile(content, async (path) => {
+    await assertRejects(() => changeSeedsFile(path, [], [added!]), Error, "expected UTF-8 or UTF-16");
+    assertEquals(await Deno.readFile(path), content);
+  });
+});
