@@ -63,7 +63,7 @@ const UNREQUESTED_MAX = 16;
 /** Shares of a syn's digests: for suspects, and for suspects and recent changes together. */
 const SUSPECTS_SHARE = 0.25;
 const PRIORITY_SHARE = 0.5;
-/** Other nodes may know so many more heartbeats of a node that is down. */
+/** Added to the version of a dead node's status: other nodes may have seen later heartbeats than this one. */
 const UNHEARD_VERSIONS = 100;
 
 export class Gossiper {

@@ -12,9 +12,9 @@ import { changeSeedsFile } from "./seeds_file.ts";
 const POLL_MS = 250;
 /** Primaries tell the others once a second which replicas lack keys. */
 const REPORTED_MS = 2_500;
-/** The queried node may be restarted for this long. */
+/** Maximum time that the queried node may be unreachable, as during a restart. */
 const UNREACHABLE_MS_MAX = 300_000;
-/** Between two lines of progress that aren't for a terminal. */
+/** Interval between lines of progress if the output isn't a terminal. */
 const LINE_MS = 10_000;
 const CLEAR_LINE = "\r\x1b[K";
 

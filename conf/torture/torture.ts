@@ -40,7 +40,7 @@ const RETRY_MS = 50;
 const PROGRESS_MS = 10_000;
 /** How long the cluster may make no progress after the last fault. */
 const RECOVERY_MS_MAX = 60_000;
-/** How long it may take to recover on a busy machine. */
+/** Maximum time for the recovery, however much progress the cluster makes. */
 const PROGRESS_MS_MAX = 600_000;
 const VERIFY_PAUSE_MS = 250;
 /** How long a node may keep its data until the others have a copy. Then it is killed without deleting its data. */

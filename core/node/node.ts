@@ -69,7 +69,7 @@ const REPORT_MS = 5_000;
 /** The client port opens when each peer was tried and logs have started, or after these times. */
 const PEERS_WAIT_MS = 1_000;
 const LOGS_WAIT_MS = 5_000;
-/** A node that is stopped while it is leaving waits so long for others to take its keys. */
+/** Maximum time that a leaving node, when it is stopped, waits for others to take its keys. */
 const HANDOVER_WAIT_MS = 60_000;
 const REPAIRED_KEYS_PER_SECOND = 20_000;
 

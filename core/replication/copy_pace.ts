@@ -2,11 +2,11 @@
 
 /** The default of `copy_rate`, bytes per second. */
 const RATE = 32 * 2 ** 20;
-/** However slow clients are served, a copy has to end. */
+/** Minimum share of `copy_rate`, so that a copy ends even if latency stays high. */
 const SHARE_MIN = 1 / 8;
 /** Clients are slowed down if their latency is twice the usual one, and this much more, microseconds. */
 const TOLERANCE_US = 5_000;
-/** A latency says something about this much of the past. */
+/** The period that a reported latency covers. */
 const WINDOW_MS = 15_000;
 
 export class CopyPace {

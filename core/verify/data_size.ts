@@ -10,7 +10,7 @@ export interface DataSize {
 
 /** Keys that are read of each database of a node. */
 const SAMPLE_KEYS = 64;
-/** Their sample ends after so many bytes of large values. */
+/** Maximum size of the values in one sample. */
 const SAMPLE_BYTES_MAX = 4 * 2 ** 20;
 
 class SampleIsFull extends Error {}

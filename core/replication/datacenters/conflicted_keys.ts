@@ -179,7 +179,7 @@ export class ConflictedKeys {
     this.#remind();
     this.#settle();
   }
-  /** The first datacenter can lose a request with its primary. While it lacks one, another would only fill the log. */
+  /** Repeats unanswered requests that the first datacenter has received: it can lose them in a takeover. */
   #remind(): void {
     const { datacenters: { streams }, node: { now } } = this.#replica;
     for (const [name, { id, time }] of this.#requested) {
