@@ -302,6 +302,7 @@ export class RandomMessages {
       version: this.list(this.entryId),
       isLast: this.flag(),
       hasAllKeys: this.flag(),
+      timestamp: this.optional(() => this.integer()),
     }),
   };
 

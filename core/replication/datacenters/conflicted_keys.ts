@@ -19,13 +19,14 @@ import type { SharedReplica } from "../replica/shared.ts";
 import type { Primary } from "../replica/primary.ts";
 import type { RecentChanges } from "./recent_changes.ts";
 import { datacenterOf, FIRST_DATACENTER } from "../log_rules.ts";
-import { isOrdered, isSnapshot, namesOf } from "../log/merge.ts";
+import { isOrdered, isSnapshot, namesOf, SNAPSHOT_REQUEST } from "../log/merge.ts";
 import { VersionVector } from "../log/version_vector.ts";
 
 interface SettlingReplica extends SharedReplica {
   readonly primary: Pick<Primary, "append">;
   readonly datacenters: {
     readonly changes: Pick<RecentChanges, "hasOthers">;
+    readonly copied: { includedIn(name: string): readonly EntryId[] };
     readonly streams: { receivedFrom(datacenter: number): VersionVector };
   };
 }
@@ -43,8 +44,6 @@ const KEYS_AT_ONCE = 16;
 const SEARCHED_AT_ONCE = 5_000;
 /** In this many last entries, a new primary settles all derived keys: the log doesn't tell which ones may differ. */
 const DERIVED_MAX = 20_000;
-/** In place of the entries that a snapshot includes. */
-const REQUEST = "?";
 
 /** The changes of a key that a new primary has found since its last snapshot. Overwrites don't count. */
 interface Found {
@@ -115,7 +114,7 @@ export class ConflictedKeys {
           const later = found.get(name);
           if (later === SETTLED) continue;
           // The snapshot that a third datacenter asks for can have arrived before its request.
-          if (effect.elements[0] === REQUEST && isSnapshot(effect) && !this.#settles) {
+          if (effect.elements[0] === SNAPSHOT_REQUEST && isSnapshot(effect) && !this.#settles) {
             if (isOwn) this.settle(name, REMINDER);
             continue;
           }
@@ -161,12 +160,17 @@ export class ConflictedKeys {
   }
 
   received(value: Effect, datacenter: number): void {
-    if (value.elements[0] === REQUEST) return void (this.#settles && this.add(namesOf(value)[0]!));
+    if (value.elements[0] === SNAPSHOT_REQUEST) return void (this.#settles && this.add(namesOf(value)[0]!));
     if (datacenter === this.#replica.replicaSet.datacenter) return;
     const snapshot = { value: { ...value, elements: [] }, version: versionOf(value) };
     if (this.#received.size === KEYS_MAX) return;
     const name = namesOf(value)[0]!;
+    this.settled(name);
     this.#received.set(name, snapshot);
+  }
+  /** A value of the first datacenter has arrived: as a snapshot, or as a copy in place of one that has left its log. */
+  settled(name: string): void {
+    this.#received.delete(name);
     this.#due.delete(name);
     this.#requested.delete(name);
   }
@@ -189,13 +193,14 @@ export class ConflictedKeys {
     }
   }
   #takeValues(): void {
-    const { log, isPrimary, datastore, datacenters: { changes } } = this.#replica;
+    const { log, isPrimary, datastore, datacenters: { changes, copied } } = this.#replica;
     if (!isPrimary) return;
     const values: Effect[] = [];
     for (const [name, { value, version }] of this.#received) {
       if (!version.ids.every((id) => log.has(id))) continue;
       this.#received.delete(name);
-      if (changes.hasOthers(name, version)) this.#request(name);
+      const hasOthers = changes.hasOthers(name, version) || !copied.includedIn(name).every((id) => version.has(id));
+      if (hasOthers) this.#request(name);
       else values.push(value);
     }
     if (values.length === 0) return;
@@ -219,19 +224,19 @@ export class ConflictedKeys {
       bytes: bytes.slice(start, end),
       database,
       keys: [key],
-      elements: [REQUEST],
+      elements: [SNAPSHOT_REQUEST],
       readsOtherKeys: false,
     };
     this.#log([{ ...request, kind: EffectKind.Exact }], []);
   }
   #settle(): void {
-    const { datastore, log, node: { now } } = this.#replica;
+    const { datastore, log, datacenters: { copied }, node: { now } } = this.#replica;
     for (const [name, time] of this.#notBefore) if (time <= now) this.#notBefore.delete(name);
     // Values may include entries that only a full epoch can confirm.
     if (this.#due.size === 0 || this.#isCopying || log.epoch.isDegraded) return;
     const names: string[] = [];
     for (const [name, time] of this.#due) {
-      if (time <= now && names.length < KEYS_AT_ONCE) names.push(name);
+      if (time <= now && names.push(name) === KEYS_AT_ONCE) break;
     }
     if (names.length === 0) return;
     for (const name of names) this.#due.delete(name);
@@ -243,9 +248,10 @@ export class ConflictedKeys {
       new Copying((values) => {
         if (!this.#replica.isPrimary || log.epoch.epoch !== epoch) return;
         this.#isCopying = false;
-        const elements = log.version.ids.map(textOf);
         for (const value of values) {
-          for (const name of namesOf(value)) this.#notBefore.set(name, now + PAUSE + value.bytes.length / RATE);
+          const name = namesOf(value)[0]!;
+          const elements = new VersionVector([...log.version.ids, ...copied.includedIn(name)]).ids.map(textOf);
+          this.#notBefore.set(name, now + PAUSE + value.bytes.length / RATE);
           this.#log([{ ...value, kind: EffectKind.Exact, elements }], []);
         }
       }),

@@ -9,9 +9,12 @@
  *     unknown        yes             the other value
  *     unknown        no              the value that it has here
  *     unknown        unknown         the value of the first datacenter
+ *
+ * A value doesn't tell when it was changed, so other changes can't be merged with it in the order of the timestamps.
+ * A key that has such changes is settled afterwards (conflicted_keys.ts).
  */
 import { NO_BYTES } from "../../lib/bytes.ts";
-import { type Effect, EffectKind, type EntryId, type KeyName } from "../../effects/effect.ts";
+import { type Effect, type EntryId, type KeyName } from "../../effects/effect.ts";
 import { EffectList } from "../../effects/effect_list.ts";
 import type { Entry } from "../../effects/log_entry.ts";
 import { Applying, Copying } from "../replica/datastore_link.ts";
@@ -22,23 +25,75 @@ import { datacenterOf } from "../log_rules.ts";
 import { namesOf, STANDS_FOR_COPIES, withoutExact } from "../log/merge.ts";
 import type { Message } from "../messages/messages.ts";
 import { toKeyName } from "../log/entry_log.ts";
+import type { StoredLog } from "../log/stored_log.ts";
 import { sharedEnd, VersionVector } from "../log/version_vector.ts";
 
 interface ReceivingReplica extends SharedReplica {
   readonly primary: Pick<Primary, "append">;
-  readonly datacenters: { readonly dropped: DroppedChanges };
+  readonly datacenters: {
+    readonly dropped: DroppedChanges;
+    readonly conflicts: { settle(name: string): void; settled(name: string): void };
+  };
 }
 
 type Copied = Message & { type: "copied" };
 
+/** What a copied value includes. */
+interface Origin {
+  /** Some of these entries may still arrive from a third datacenter. */
+  readonly version: VersionVector;
+  /** All of them are older. */
+  readonly timestamp: number;
+}
+
+/** The entries of this log that a datacenter lacked when its copy began. */
+class MissingEntries {
+  /** For each key their positions. */
+  readonly #positions = new Map<string, number[]>();
+  /** Those that stand for copied values: the keys that they changed aren't known. */
+  readonly #unknown: EntryId[] = [];
+  #end = 0;
+  readonly #log: StoredLog;
+
+  constructor(log: StoredLog) {
+    this.#log = log;
+  }
+  /** Adds the entries that are new in the log. */
+  update(version: VersionVector): void {
+    const log = this.#log;
+    for (let position = Math.max(this.#end, log.oldest) + 1; position <= log.end; position++) {
+      const { id, effects, timestamp } = log.at(position);
+      if (version.has(id)) continue;
+      if (timestamp === STANDS_FOR_COPIES) this.#unknown.push(id);
+      for (const name of effects.flatMap(namesOf)) {
+        const positions = this.#positions.get(name);
+        if (positions === undefined) this.#positions.set(name, [position]);
+        else positions.push(position);
+      }
+    }
+    this.#end = log.end;
+  }
+  /** The last entries of epochs whose changes `version` lacks, and the log too. */
+  unknownTo(version: VersionVector): readonly EntryId[] {
+    return [...this.#log.archiveBase.version, ...this.#unknown].filter((id) => !version.has(id));
+  }
+  /** The changes of a key that a value lacks, oldest first, without those that its last overwrite has undone. */
+  changesOf(name: string, version: VersionVector, overwrittenAt: number): readonly Effect[] {
+    const log = this.#log;
+    const positions = new Set(this.#positions.get(name)?.filter((position) => position > log.oldest));
+    return [...positions].map((position) => log.at(position))
+      .filter(({ id, timestamp }) => !version.has(id) && timestamp > overwrittenAt)
+      .sort((a, b) => a.timestamp - b.timestamp)
+      .flatMap(({ effects }) => withoutExact(effects).filter((effect) => namesOf(effect).every((key) => key === name)));
+  }
+}
+
 export class CopiedKeys {
   readonly #replica: ReceivingReplica;
-  /** For each key the positions of entries that the other datacenter lacked at first. */
-  readonly #missing = new Map<string, number[]>();
-  /** `#missing` has the entries up to this position. */
-  #indexed = 0;
-  /** For each copied key the entries that its value includes. Some may still arrive from a third datacenter. */
-  readonly #included = new Map<string, VersionVector>();
+  /** For each datacenter that copies now. */
+  readonly #missing = new Map<number, MissingEntries>();
+  /** For each key that has got a copied value. */
+  readonly #origins = new Map<string, Origin>();
 
   constructor(replica: ReceivingReplica) {
     this.#replica = replica;
@@ -46,8 +101,7 @@ export class CopiedKeys {
   /** Another copy begins. */
   clear(): void {
     this.#missing.clear();
-    this.#included.clear();
-    this.#indexed = 0;
+    this.#origins.clear();
   }
 
   /** To be called when the datastore has answered all earlier commands. */
@@ -55,7 +109,12 @@ export class CopiedKeys {
     const { datastore, log, datacenters, replicaSet, node } = this.#replica;
     const { datacenter } = replicaSet.remote.find(({ peer }) => peer === from)!;
     const version = new VersionVector(message.version);
-    this.#index(version);
+    const origin = { version, timestamp: message.timestamp ?? node.timestamps.next() };
+    node.timestamps.observe(origin.timestamp);
+    const missing = this.#missing.get(datacenter) ?? new MissingEntries(log);
+    this.#missing.set(datacenter, missing);
+    missing.update(version);
+    const lacksThird = missing.unknownTo(version).some((id) => !this.#isOwn(id));
     const operations: Effect[] = [];
     const kept: KeyName[] = [];
     const shared = this.#hasDropped(version) ? sharedEnd(log, version) : undefined;
@@ -65,10 +124,13 @@ export class CopiedKeys {
       const isChangedThere = message.isChanged[i];
       if (isChanged === true && isChangedThere !== false) kept.push(toKeyName(name));
       if (keepsValue(isChanged, isChangedThere, replicaSet.datacenter < datacenter)) continue;
-      const changes = this.#changesBehind(name, version, message.overwrittenAt[i]!);
+      const changes = missing.changesOf(name, version, message.overwrittenAt[i]!);
       operations.push(copy);
       for (const effect of changes) operations.push(node.lateForm(effect));
-      this.#included.set(name, version);
+      const lacksCopied = !this.includedIn(name).every((id) => version.has(id));
+      if (changes.length > 0 || lacksThird || lacksCopied) datacenters.conflicts.settle(name);
+      else if (node.rules.settlesConflicts(datacenter)) datacenters.conflicts.settled(name);
+      this.#origins.set(name, origin);
     }
     if (kept.length > 0) datastore.copyKeys(kept, new Copying((values) => this.#append(values, [])));
     const applied = (isRefused: boolean) => {
@@ -99,8 +161,7 @@ export class CopiedKeys {
   /** The log has everything that the values include. */
   #finish({ version, hasAllKeys }: Copied, datacenter: number): void {
     for (const id of version) if (hasAllKeys || datacenterOf(id.epoch) === datacenter) this.include(id);
-    this.#missing.clear();
-    this.#indexed = 0;
+    this.#missing.delete(datacenter);
   }
 
   /** True if entries that another datacenter lacks have left this log. */
@@ -110,37 +171,20 @@ export class CopiedKeys {
   #isOwn({ epoch }: EntryId): boolean {
     return datacenterOf(epoch) === this.#replica.replicaSet.datacenter;
   }
-  #index(version: VersionVector): void {
-    const { log } = this.#replica;
-    for (let position = Math.max(this.#indexed, log.oldest) + 1; position <= log.end; position++) {
-      const { id, effects } = log.at(position);
-      if (version.has(id)) continue;
-      for (const name of effects.flatMap(namesOf)) {
-        const positions = this.#missing.get(name);
-        if (positions === undefined) this.#missing.set(name, [position]);
-        else positions.push(position);
-      }
-    }
-    this.#indexed = log.end;
-  }
-  /** The changes of a key that a value lacks, without overwrites that are older than its last one. */
-  #changesBehind(name: string, version: VersionVector, overwrittenAt: number): readonly Effect[] {
-    const { log } = this.#replica;
-    const positions = new Set(this.#missing.get(name)?.filter((position) => position > log.oldest));
-    return [...positions].map((position) => log.at(position)).filter(({ id }) => !version.has(id))
-      .flatMap(({ effects, timestamp }) =>
-        withoutExact(effects).filter((effect) =>
-          namesOf(effect).every((other) => other === name) &&
-          (effect.kind !== EffectKind.Overwrite || timestamp > overwrittenAt)
-        )
-      );
-  }
 
-  /** An entry without what copied values already include. */
+  /** The entries that the copied value of a key includes. The log may lack them. */
+  includedIn(name: string): readonly EntryId[] {
+    return this.#origins.get(name)?.version.ids ?? [];
+  }
+  /** A received entry without what copied values already include. */
   without(entry: Entry): Entry {
-    const isIncluded = (effect: Effect) =>
-      namesOf(effect).some((name) => this.#included.get(name)?.has(entry.id) === true);
-    if (this.#included.size === 0 || !entry.effects.some(isIncluded)) return entry;
+    if (this.#origins.size === 0) return entry;
+    const includes = (name: string) => this.#origins.get(name)?.version.has(entry.id) === true;
+    const isLate = (name: string) => entry.timestamp <= (this.#origins.get(name)?.timestamp ?? -1) && !includes(name);
+    const late = withoutExact(entry.effects).flatMap(namesOf).filter(isLate);
+    for (const name of late) this.#replica.datacenters.conflicts.settle(name);
+    const isIncluded = (effect: Effect) => namesOf(effect).some(includes);
+    if (!entry.effects.some(isIncluded)) return entry;
     return { ...entry, operations: entry.operations.filter((effect) => !isIncluded(effect)) };
   }
 }

@@ -1,6 +1,6 @@
 /**
  * Copies keys to another datacenter, if the log no longer has all entries that it lacks: after a long cut, or when it
- * comes back empty. It gets the keys that changed here, or all keys, a few at a time. Those that change meanwhile are
+ * comes back empty. It gets the keys that changed or were settled here, or all keys, a few at a time. Those that change meanwhile are
  * copied again. The last values belong to one position of the log, behind which the stream of entries goes on.
  */
 import type { Effect, EntryId } from "../../effects/effect.ts";
@@ -16,6 +16,7 @@ export interface CopyingReplica extends SharedReplica {
   readonly datacenters: {
     readonly changes: Pick<RecentChanges, "overwrittenAt">;
     changedSince(position: number): Set<string> | undefined;
+    settledSince(position: number): Iterable<string>;
   };
 }
 
@@ -28,6 +29,7 @@ export interface CopiedPart {
   readonly version: readonly EntryId[];
   readonly isLast: boolean;
   readonly hasAllKeys: boolean;
+  readonly timestamp: number;
 }
 
 export class DatacenterCopy {
@@ -56,7 +58,8 @@ export class DatacenterCopy {
     this.#hasAllKeys = hasAllKeys;
     this.#changed = replica.datacenters.changedSince(position);
     this.#isScanning = hasAllKeys || this.#changed === undefined;
-    if (!this.#isScanning) { for (const name of this.#changed!) this.#names.add(name); }
+    const names = this.#isScanning ? [] : [...this.#changed!, ...replica.datacenters.settledSince(position)];
+    for (const name of names) this.#names.add(name);
     this.#since = replica.log.end;
   }
 
@@ -77,7 +80,7 @@ export class DatacenterCopy {
     if (!this.#isScanning) {
       const own = datacenters.changedSince(this.#since);
       const changed = this.#hasAllKeys ? log.changedKeys(this.#since) : own;
-      for (const name of changed ?? []) this.#names.add(name);
+      for (const name of [...changed ?? [], ...datacenters.settledSince(this.#since)]) this.#names.add(name);
       if (own === undefined) this.#changed = undefined;
       for (const name of own ?? []) this.#changed?.add(name);
       this.#since = log.end;
@@ -106,6 +109,7 @@ export class DatacenterCopy {
       version: log.version.ids,
       isLast,
       hasAllKeys: this.#hasAllKeys,
+      timestamp: node.timestamps.next(),
     };
     node.counters.keysCopied += copies.length;
     this.copiedKeys += copies.length;

@@ -25,7 +25,7 @@ import type { Primary } from "../replica/primary.ts";
 import type { CatchUp } from "../replica/catch_up.ts";
 import { datacenterOf } from "../log_rules.ts";
 import { LogStreams } from "./log_streams.ts";
-import { changesAllKeys, namesOf } from "../log/merge.ts";
+import { changesAllKeys, changesOf, namesOf, snapshotsOf } from "../log/merge.ts";
 import type { Message, PrimaryStatus } from "../messages/messages.ts";
 import { RecentChanges } from "./recent_changes.ts";
 import { withoutRepeated } from "./repeated_requests.ts";
@@ -60,9 +60,10 @@ export class Datacenters {
   readonly changes: RecentChanges;
   /** What this datacenter changed with entries that have left the log. */
   readonly dropped: DroppedChanges;
+  readonly copied: CopiedKeys;
+  readonly conflicts: ConflictedKeys;
   readonly #replica: ExchangingReplica;
-  readonly #copied: CopiedKeys;
-  readonly #conflicts: ConflictedKeys;
+  readonly #droppedSnapshots: DroppedChanges;
   /** Replicas in other datacenters that say that they are the primary. */
   readonly #primaries = new Map<number, PrimaryStatus>();
   /** By datacenter. */
@@ -83,20 +84,23 @@ export class Datacenters {
   constructor(replica: ExchangingReplica) {
     this.#replica = replica;
     this.streams = new LogStreams(replica);
-    this.#conflicts = new ConflictedKeys(replica);
+    this.conflicts = new ConflictedKeys(replica);
     this.changes = new RecentChanges(replica.log, replica.replicaSet, {
       receivedFrom: (datacenter) => this.streams.receivedFrom(datacenter),
-      onConflict: (name) => this.#conflicts.add(name),
-      onSnapshot: (value, datacenter) => this.#conflicts.received(value, datacenter),
-      onUnnoticed: (name) => this.#conflicts.settle(name),
+      onConflict: (name) => this.conflicts.add(name),
+      onSnapshot: (value, datacenter) => this.conflicts.received(value, datacenter),
+      onUnnoticed: (name) => this.conflicts.settle(name),
       lateForm: (effect) => replica.node.lateForm(effect),
       keysOf: (effect) => replica.node.keysOf(effect),
       now: () => replica.node.now,
     });
-    this.dropped = new DroppedChanges(replica.log);
-    this.#copied = new CopiedKeys(replica);
+    this.dropped = new DroppedChanges(replica.log, changesOf);
+    this.#droppedSnapshots = new DroppedChanges(replica.log, snapshotsOf);
+    this.copied = new CopiedKeys(replica);
     if (replica.replicaSet.remote.length === 0) return;
-    replica.log.onLost = (entry, position) => this.dropped.add(entry, position, this.#isOwn(entry));
+    replica.log.onLost = (entry, position) => {
+      for (const dropped of [this.dropped, this.#droppedSnapshots]) dropped.add(entry, position, this.#isOwn(entry));
+    };
     replica.log.sharedWithOthers = () => this.#sharedWithOthers();
     replica.log.onDrop = () => void (replica.isPrimary && this.changes.advance());
   }
@@ -111,18 +115,18 @@ export class Datacenters {
     log.isLeading = isPrimary && replicaSet.remote.length > 0;
     if (!log.isLeading) return;
     if (log.uncertainKeys.length > 0 && !rules.appliesTwice()) {
-      for (const id of log.sent(0)) this.#copied.include(id);
+      for (const id of log.sent(0)) this.copied.include(id);
     }
     log.forgetSent();
     this.changes.reset();
-    this.#copied.clear();
-    this.#conflicts.begin();
+    this.copied.clear();
+    this.conflicts.begin();
     this.#pull();
   }
   /** Only this datacenter knows that these keys may differ from those of others. `names`: see `nameOf`. */
   settle(names: readonly string[]): void {
     if (this.#replica.replicaSet.remote.length === 0) return;
-    for (const name of names) this.#conflicts.settle(name);
+    for (const name of names) this.conflicts.settle(name);
   }
   /** Its followers have acknowledged entries, which may now be sent. */
   onAck(): void {
@@ -139,7 +143,7 @@ export class Datacenters {
     if (this.#replica.replicaSet.remote.length === 0) return;
     this.#pull();
     this.changes.advance();
-    this.#conflicts.tick();
+    this.conflicts.tick();
     this.streams.forward();
   }
 
@@ -283,7 +287,7 @@ export class Datacenters {
     const others = missing.filter((entry) => !this.#isOwn(entry));
     const merged = rules.keepsNewerChanges() ? this.changes.merge(others) : others;
     const once = withoutRepeated(log, merged, (names) => this.settle(names));
-    return [...own, ...once.map((entry) => this.#copied.without(entry))];
+    return [...own, ...once.map((entry) => this.copied.without(entry))];
   }
   #isOwn({ id }: Entry): boolean {
     return datacenterOf(id.epoch) === this.#replica.replicaSet.datacenter;
@@ -299,22 +303,28 @@ export class Datacenters {
   }
   #onCopied(from: number, message: Copied): void {
     if (!this.#isExpected(from, message)) return;
-    this.#copied.take(message, from, (isRefused) => {
+    this.copied.take(message, from, (isRefused) => {
       if (isRefused) this.#restart(from);
       this.#ackIsDue = true;
     });
   }
   /** The keys that this datacenter changed behind a position of the log; undefined if they aren't known. */
   changedSince(position: number): Set<string> | undefined {
+    return this.#keysSince(position, this.dropped);
+  }
+  /** The keys of which it has logged snapshots behind a position, as far as they are known. */
+  settledSince(position: number): Iterable<string> {
+    return this.#keysSince(position, this.#droppedSnapshots) ?? [];
+  }
+  #keysSince(position: number, dropped: DroppedChanges): Set<string> | undefined {
     const { log } = this.#replica;
-    const names = position < log.oldest ? this.dropped.since(position) : [];
+    const names = position < log.oldest ? dropped.since(position) : [];
     if (names === undefined) return undefined;
     const changed = new Set(names);
     for (let next = Math.max(position, log.oldest) + 1; next <= log.end; next++) {
       const entry = log.at(next);
       if (!this.#isOwn(entry)) continue;
-      // Without effects, it has the values of keys that changed in an unknown way.
-      const changes = entry.effects.length > 0 ? entry.effects : entry.operations;
+      const changes = dropped.effectsOf(entry);
       if (changes.some(changesAllKeys)) return undefined;
       for (const name of changes.flatMap(namesOf)) changed.add(name);
     }

@@ -101,7 +101,10 @@ export class RecentChanges {
       Math.min(...datacenters.values().map((datacenter) => this.#sharedWith(datacenter))),
     );
     const overwrites = lastOverwrites(entries);
+    const droppedAt = this.#log.archiveBase.timestamp;
     for (const entry of entries) {
+      // Newer changes of its keys may have left the log.
+      if (entry.timestamp < droppedAt) withoutExact(entry.effects).flatMap(namesOf).forEach(this.#parts.onUnnoticed);
       merged.push({ ...entry, operations: this.#operationsOf(entry, merged, overwrites) });
       this.#add(entry);
       for (const name of entry.effects.flatMap(namesOf)) {

@@ -1,3 +1,4 @@
+import type { Effect } from "../../effects/effect.ts";
 import type { Entry } from "../../effects/log_entry.ts";
 import { changesAllKeys, namesOf } from "./merge.ts";
 import type { StoredLog } from "./stored_log.ts";
@@ -18,7 +19,8 @@ export class DroppedChanges {
   #end = 0;
   readonly #log: Pick<StoredLog, "oldest">;
 
-  constructor(log: Pick<StoredLog, "oldest">) {
+  /** `effectsOf`: the effects of an entry that count. */
+  constructor(log: Pick<StoredLog, "oldest">, readonly effectsOf: (entry: Entry) => readonly Effect[]) {
     this.#log = log;
   }
   /** False if this replica got its log from another one, which had dropped the entries. */
@@ -26,11 +28,11 @@ export class DroppedChanges {
     return this.#end === this.#log.oldest;
   }
 
-  add({ effects }: Entry, position: number, isFromHere: boolean): void {
+  add(entry: Entry, position: number, isFromHere: boolean): void {
     if (position !== this.#end + 1) this.#forget(position - 1);
     this.#end = position;
     if (!isFromHere) return;
-    for (const effect of effects) {
+    for (const effect of this.effectsOf(entry)) {
       if (changesAllKeys(effect)) this.#forget(position);
       for (const name of namesOf(effect)) {
         this.#names.delete(name);

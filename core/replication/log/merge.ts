@@ -9,6 +9,8 @@ import type { StoredLog } from "./stored_log.ts";
 
 /** The timestamp of an empty entry that stands for all earlier ones of its epoch. */
 export const STANDS_FOR_COPIES = 0;
+/** In place of the entries that a snapshot includes: the entry asks for one. */
+export const SNAPSHOT_REQUEST = "?";
 
 export interface Change {
   readonly timestamp: number;
@@ -84,6 +86,13 @@ export function withoutExact(effects: readonly Effect[]): readonly Effect[] {
   return effects.some(({ kind }) => kind === EffectKind.Exact)
     ? effects.filter(({ kind }) => kind !== EffectKind.Exact)
     : effects;
+}
+/** What an entry has changed in its own datacenter. Values that come from others, and snapshots, are no changes. */
+export function changesOf({ effects }: Entry): readonly Effect[] {
+  return effects.some(isSnapshot) ? [] : effects;
+}
+export function snapshotsOf({ effects }: Entry): readonly Effect[] {
+  return effects.filter((effect) => isSnapshot(effect) && effect.elements[0] !== SNAPSHOT_REQUEST);
 }
 /** What other datacenters get of an entry. */
 export function effectsForOthers(effects: readonly Effect[]): readonly Effect[] {

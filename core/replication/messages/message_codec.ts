@@ -176,6 +176,7 @@ const message: UnionCodec<Message> = union<Message>({
     version: list(entryId),
     isLast: flag,
     hasAllKeys: flag,
+    timestamp: added(integer),
   },
   busy: {},
   offer: { number: integer, epoch: integer, keys: list(keyName) },

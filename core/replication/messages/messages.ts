@@ -271,6 +271,8 @@ export type Message =
     readonly isLast: boolean;
     /** All keys are copied, not only those that changed in the sender's datacenter. */
     readonly hasAllKeys: boolean;
+    /** All changes that the values include are older. Earlier versions don't send it. */
+    readonly timestamp: number | undefined;
   }
   | {
     readonly type: "pulled";

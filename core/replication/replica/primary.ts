@@ -7,7 +7,7 @@
 import { encode, NO_BYTES } from "../../lib/bytes.ts";
 import { Consistency } from "../../consistency.ts";
 import { Deque } from "../../lib/deque.ts";
-import { CommandKind, type Effect, isBlocking } from "../../effects/effect.ts";
+import { CommandKind, type Effect, EffectKind, isBlocking } from "../../effects/effect.ts";
 import { EffectList } from "../../effects/effect_list.ts";
 import { EntryFlags } from "../../effects/entry_codec.ts";
 import type { Entry, RequestId } from "../../effects/log_entry.ts";
@@ -115,7 +115,8 @@ export class Primary {
       if (!this.#replica.isPrimary) return;
       const id = log.nextId();
       // Other datacenters may have newer changes of these keys. They get copies, which they merge.
-      const entry = { id, timestamp: timestamps.next(), effects: [], operations: values, isRepliedEarly: false };
+      const effects = values.map((value) => ({ ...value, kind: EffectKind.Exact, bytes: NO_BYTES, elements: [] }));
+      const entry = { id, timestamp: timestamps.next(), effects, operations: values, isRepliedEarly: false };
       this.append({ ...entry, request: undefined, isRetry: false, reply: NO_BYTES });
       this.#replica.datacenters.settle(log.uncertainKeys.map(({ database, key }) => nameOf(database, key)));
       log.uncertainKeys = [];

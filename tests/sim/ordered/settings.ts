@@ -39,6 +39,8 @@ export interface Settings {
   readonly hasExpiry: boolean;
   /** Clients add to streams, which refuse entries that come late. */
   readonly hasStreams: boolean;
+  /** Clients of all datacenters increment and delete the same counters. */
+  readonly hasResets: boolean;
   /** Datastores work on commands that take up to 600 ms, instead of freezing. */
   readonly hasSlowCommands: boolean;
   /** Nodes are busy: what happens within 2 ms is one tick, at whose end all messages leave. */
@@ -70,6 +72,7 @@ export function settingsOf(seed: number): Settings {
     hasLargeValues: seed % 5 > 1,
     hasExpiry: storage === "datastore" && seed % 4 !== 1 && seed % 5 < 3,
     hasStreams: seed % 4 === 1 || seed % 8 === 2,
+    hasResets: false,
     hasSlowCommands: storage === "datastore" && seed % 5 < 2,
     hasLongTicks: seed % 7 === 0,
   };
@@ -84,9 +87,9 @@ export function settingsOf(seed: number): Settings {
   };
   // A replica that was restarted has lost its archive, and doesn't know which keys were deleted before its log begins.
   const hasShortLogs = settings.hasShortLogs && several.faults === "datacenters";
-  // With three datacenters, values can differ after a cut that is longer than the logs (core/replication/README.md).
-  const hasArchive = hasShortLogs && (several.datacenters === 3 || seed % 8 === 1);
-  return { ...several, hasShortLogs, hasArchive };
+  const hasResets = seed % 51 < 18;
+  const hasArchive = hasShortLogs && (seed % 8 === 1 || (several.datacenters === 3 && !hasResets));
+  return { ...several, hasShortLogs, hasArchive, hasResets };
 }
 
 export function describe(settings: Settings): string {
@@ -101,6 +104,7 @@ export function describe(settings: Settings): string {
     hasSlowClients && "slow clients",
     hasShortLogs && `short logs${settings.hasArchive ? " with an archive" : ""}`,
     settings.hasStreams && "streams",
+    settings.hasResets && "resets",
     settings.hasExpiry && "expiry",
     settings.hasSlowDatastores && "slow datastores",
     settings.hasLargeValues && "large values",

@@ -14,6 +14,7 @@ import { VersionVector } from "../../../core/replication/log/version_vector.ts";
 import { Cluster } from "./cluster.ts";
 import { format } from "./data.ts";
 import { Faults } from "./faults.ts";
+import { startResets } from "./resets.ts";
 import { type Settings, settingsOf } from "./settings.ts";
 import { type Figures, SharedWork } from "./clients.ts";
 import { Leases } from "./leases.ts";
@@ -25,8 +26,6 @@ const END = 15000;
 const PROBLEMS_MAX = 20;
 /** So that most runs with several datacenters have more. */
 const EPOCHS_MAX = 10;
-/** Keys to which all datacenters add. After a cut that is longer than their logs reach back, they can differ. */
-const ADDED_EVERYWHERE = /^(counter|members( copy)?|notes|events\d+)$/;
 
 export interface Result extends Figures {
   readonly settings: Settings;
@@ -87,6 +86,7 @@ export function simulate(seed: number, options: RunOptions = {}): Result {
   try {
     for (const id of ids) cluster.start(id);
     for (const workload of [...workloads, ...leases, ...streams]) workload.start();
+    if (settings.hasResets) { for (const id of REPLICA_SETS) startResets(cluster, id); }
     faults.start();
     network.runUntil(LAST_REQUEST + 1000);
     faults.repair();
@@ -130,11 +130,7 @@ function findDifference(cluster: Cluster, replicaSet: number): string | undefine
     logs[replicaSet]!.replicas.map((node) => cluster.datastoreOf(node).storedOf(replicaSet).data)
   );
   const groups = copies.map((some) => new Set(some.map(format)));
-  const { datacenters, hasShortLogs, hasArchive } = cluster.settings;
-  if (datacenters > 1) {
-    const isCompared = ([key]: [string, unknown]) => !hasShortLogs || hasArchive || !ADDED_EVERYWHERE.test(key);
-    groups.push(new Set(copies.flat().map((data) => format(new Map([...data].filter(isCompared))))));
-  }
+  if (copies.length > 1) groups.push(new Set(groups.flatMap((group) => [...group])));
   for (const group of groups) {
     const [a, b] = [...group].map((text) => text.split(" "));
     if (b !== undefined) return `replicas differ: ${difference(a!, b)} | ${difference(b, a!)}`;

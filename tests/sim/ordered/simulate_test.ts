@@ -25,7 +25,12 @@ for (let first = 1; first <= SEEDS; first += PER_TEST) {
  * both sides of a partition have run; divergent entries behind a gap; a request for a snapshot that was lost.
  */
 const FAILED_BEFORE = [5757, 210409, 273, 10085, 10881, 20885, 21249, 100029, 112293, 113469, 126145, 135797, 147529];
-for (const seed of [...FAILED_BEFORE, 130185, 136053]) {
+/**
+ * Copies of keys between datacenters: increments around a deletion; an overwrite whose newer changes had left the log;
+ * a snapshot that is larger than the log; a value that a third datacenter had only passed on.
+ */
+const COPIES = [669, 1629, 7917, 21069];
+for (const seed of [...FAILED_BEFORE, 130185, 136053, ...COPIES]) {
   Deno.test(`seed ${seed}, which has failed before, fails no check`, () => assertEquals(simulate(seed).problems, []));
 }
 
