@@ -1,7 +1,8 @@
 import type { HopStats } from "./stats/hop_stats.ts";
 import type { Replica } from "./replica.ts";
 import type { LogDatastore } from "./effects/replica_datastore.ts";
-import type { Request } from "./request.ts";
+import type { Reply } from "./reply.ts";
+import type { Command, Request } from "./request.ts";
 import type { DatastoreStats, QueueGauges } from "./stats/upstream_stats.ts";
 
 /** What a message of `Protocol.datastoreChanges` says. */
@@ -20,6 +21,16 @@ export const ChangeKind = {
   SaveUsers: "save users",
 } as const;
 export type ChangeKind = typeof ChangeKind[keyof typeof ChangeKind];
+
+/** Hands out the keys of a datastore as they were at one moment, for backups. */
+export interface SnapshotService {
+  /** The command that it answers. */
+  readonly command: Command;
+  /** Set by the node. A datastore can have keys that belong to other nodes. */
+  owns: (key: Uint8Array) => boolean;
+  answer(request: Request): Reply;
+  close(): void;
+}
 
 /** The local datastore: a Redis or Memcached server behind a pool of links, or the embedded one. */
 export interface DataStore extends Replica {
@@ -41,6 +52,8 @@ export interface DataStore extends Replica {
   readonly expiredKeys?: number;
   /** Stores replicas that share a log. Undefined if the datastore can't have them. */
   readonly logDatastore?: LogDatastore | undefined;
+  /** Undefined if the datastore has no snapshots. */
+  readonly snapshots?: SnapshotService | undefined;
   /** The classes of keyspace events that the node itself needs, in Redis' form. */
   readonly neededEvents?: string;
   /** Commands that add data are refused, because the disk is full. */

@@ -1,5 +1,5 @@
 /** `dynomite backup`. */
-import { topologyBody } from "../../core/admin_bodies.ts";
+import { type TopologyBody, topologyBody } from "../../core/admin_bodies.ts";
 import { type AdminClient, AdminError } from "../commands/admin_client.ts";
 import type { Command } from "../commands/command.ts";
 import { amount, nodeName } from "../commands/format.ts";
@@ -11,11 +11,14 @@ import { openSession, type SessionFlags, sessionFlags } from "./session.ts";
 /** A replica that is further behind lacks keys that the backup should have. */
 const LAG_MS_MAX = 5000;
 
-export const backupCommand: Command<SessionFlags> = {
+export const backupCommand: Command<SessionFlags & { readonly scan: true }> = {
   operands: ["FILE"],
-  flags: sessionFlags,
-  details: "Clients can use the cluster meanwhile. Each key is saved as it is when it is read. FILE is replaced only " +
-    "by a complete backup.",
+  flags: [
+    { long: "scan", field: "scan", doc: "read the keys one by one, so that no Redis server has to fork" },
+    ...sessionFlags,
+  ],
+  details: "Clients can use the cluster meanwhile. The keys of each node are saved as they were at one moment. FILE " +
+    "is replaced only by a complete backup.",
   async run(given, admin) {
     const path = given.operands![0]!;
     const existing = await Deno.stat(path).catch(() => undefined);
@@ -25,11 +28,13 @@ export const backupCommand: Command<SessionFlags> = {
     const keys = await writeBackup(path, {
       client,
       progress,
-      whileComplete: (list) =>
+      scanReason: given.scan ? "--scan" : findScanReason(await admin.getObject("/topology", topologyBody)),
+      whileComplete: (read) =>
         retries.run(async () => {
           const ring = await completeRing(admin);
-          await list();
+          const result = await read();
           if (await completeRing(admin) !== ring) throw new Unavailable("the ring has changed");
+          return result;
         }),
     });
     progress.print(`saved ${amount(keys, "key")} to ${path}`);
@@ -37,7 +42,13 @@ export const backupCommand: Command<SessionFlags> = {
   },
 };
 
-/** Describes the ring. Throws `Unavailable` while a node that serves lacks keys, which its SCAN would miss. */
+/** Without a log, one rack may lack writes. Then each key is read from a majority. */
+function findScanReason(topology: TopologyBody): string | undefined {
+  const racks = new Set(localNodesOf(topology).map(({ rack }) => rack));
+  return topology.placements === null && racks.size > 1 ? "the racks have no common log" : undefined;
+}
+
+/** Describes the ring. Throws `Unavailable` while a node that serves lacks keys, which the backup would miss. */
 async function completeRing(admin: AdminClient): Promise<string> {
   const topology = await admin.getObject("/topology", topologyBody).catch((error) => {
     throw error instanceof AdminError ? new Unavailable(error.message) : error;

@@ -8,6 +8,7 @@ import { failureAt } from "./quorum/availability.ts";
 import { NO_VOTE } from "./quorum/replica_plan.ts";
 import { Access, Request, Routing } from "../request.ts";
 import type { Partitioner } from "../ring/replica_set.ts";
+import type { Topology } from "../ring/topology.ts";
 import type { ClusterView } from "./cluster_view.ts";
 import { Action, Plan, Planner } from "./planner.ts";
 
@@ -64,4 +65,13 @@ export function planKey(key: Uint8Array, access: Access, node: PlanningNode): Ke
   const voters = Array.from(nodes.subarray(0, count)).filter((_, target) => votes[target] !== NO_VOTE);
   if (level === Consistency.One) return answer(voters, 1);
   return answer(voters, Array.from(required.subarray(0, voteCount)).reduce((sum, count) => sum + count, 0));
+}
+
+/** True if this node has a replica of the key. */
+export function ownsKey(
+  key: Uint8Array,
+  node: { readonly topology: Topology; readonly partitioner: Partitioner },
+): boolean {
+  const { replicaSets } = node.topology;
+  return (replicaSets.sole ?? replicaSets.at(node.partitioner.tokenOf(key, 0, key.length))).local.includes(0);
 }

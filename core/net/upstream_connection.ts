@@ -22,7 +22,7 @@ import { TransactionReplies } from "./transaction_replies.ts";
 import type { Link, SessionEnd, UpstreamObserver, UpstreamOptions, UpstreamParts } from "./upstream_options.ts";
 import { UpstreamSession } from "./upstream_session.ts";
 
-const CONNECT_TIMEOUT_MS = 5_000;
+export const CONNECT_TIMEOUT_MS = 5_000;
 const RETRY_MS_MIN = 50;
 
 const State = { Idle: 0, Opening: 1, Running: 2, Closed: 3 } as const;

@@ -20,6 +20,12 @@ import { LoggedEffects } from "../../protocols/redis/effects/logged_effects.ts";
 import { RedisProtocol } from "../../protocols/redis/mod.ts";
 import { RedisReplicaCodec, scriptChannel } from "../../protocols/redis/server/replica_codec.ts";
 import { RedisScriptRecorder } from "../../protocols/redis/server/script_recorder.ts";
+import { SNAPSHOT } from "../../protocols/redis/commands/rows.ts";
+import { EngineSnapshot } from "../../protocols/redis/snapshots/engine_snapshot.ts";
+import { ServerSnapshot } from "../../protocols/redis/snapshots/server_snapshot.ts";
+import type { Snapshot } from "../../protocols/redis/snapshots/snapshot.ts";
+import { Snapshots } from "../../protocols/redis/snapshots/snapshots.ts";
+import { CONNECT_TIMEOUT_MS } from "../net/upstream_connection.ts";
 
 /** Number of databases that clients can select. */
 export function databasesOf({ dataStore, datastoreDatabase, databases }: Conf): number {
@@ -53,6 +59,8 @@ export function openDataStore(
 ): DataStore {
   const { server } = conf;
   if (protocol instanceof RedisProtocol) protocol.payloads = payloadConverter;
+  const snapshotsOf = (open: () => Snapshot) =>
+    protocol instanceof RedisProtocol ? new Snapshots(protocol.table.find(SNAPSHOT)!, open, parts) : undefined;
   if (server.kind === "embedded") {
     const { clock, tick, random, logger, backpressure } = parts;
     const replyBytesMax = Math.max(backpressure.limitBytes, conf.maxRequestBytes + REQUEST_HEAD_BYTES);
@@ -73,6 +81,7 @@ export function openDataStore(
         commands: protocol.commands,
         writer: new TextWriter(new ByteWriter()),
       });
+    if (executor instanceof RedisExecutor) executor.snapshots = snapshotsOf(() => new EngineSnapshot(engine, executor));
     const replication = protocol instanceof RedisProtocol
       ? (host: ReplicaHost) =>
         new EmbeddedLogDatastore({
@@ -92,7 +101,7 @@ export function openDataStore(
   const replyBytesMax = Math.max(conf.maxRequestBytes, DATASTORE_REPLY_BYTES_MAX);
   const { datastoreMessages: messages } = protocol;
   const databases = databasesOf(conf);
-  return new TcpDataStore(
+  const datastore = new TcpDataStore(
     server.name,
     {
       address: server,
@@ -116,4 +125,7 @@ export function openDataStore(
       ? redisReplication(conf, protocol, { credentials, replyBytesMax, databases }, parts)
       : undefined,
   );
+  const connect = () => parts.transport.connect(server, CONNECT_TIMEOUT_MS);
+  datastore.snapshots = snapshotsOf(() => new ServerSnapshot(connect, credentials, databases));
+  return datastore;
 }

@@ -6,7 +6,7 @@
  *     stop()   gossip -> client port (drained) -> peer port (drained) -> links to peers -> datastore
  */
 import { findClientProblems } from "../coordinator/client_problems.ts";
-import { type KeyPlan, planKey } from "../coordinator/key_plan.ts";
+import { type KeyPlan, ownsKey, planKey } from "../coordinator/key_plan.ts";
 import { assert } from "../lib/assert.ts";
 import { Unblock } from "../blocked_request.ts";
 import type { NodeReport } from "../node_report.ts";
@@ -214,6 +214,7 @@ export class Node implements NodeView {
     this.clusterClients = options.redisCluster && new ClusterClients(this, protocol.slots!);
     this.keyChanges = new KeyChanges(this);
     dataStore.onMessage = (message) => deliverMessage(message, this);
+    if (dataStore.snapshots !== undefined) dataStore.snapshots.owns = (key) => ownsKey(key, this);
   }
 
   /**

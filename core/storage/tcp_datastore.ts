@@ -1,6 +1,6 @@
 /** A Redis or Memcached server as the local datastore, over TCP or a unix socket. */
 import type { Clock } from "../system/clock.ts";
-import { ChangeKind, type DataStore } from "../datastore.ts";
+import { ChangeKind, type DataStore, type SnapshotService } from "../datastore.ts";
 import type { ExpiryCodec, ScriptRecorder } from "../effects/effect_codec.ts";
 import { Throttled } from "../net/backpressure.ts";
 import {
@@ -62,6 +62,7 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
 
   onMessage: ((message: Request) => void) | undefined;
   onChanges: ((changes: Request) => void) | undefined;
+  snapshots: SnapshotService | undefined;
   readonly reportChanges: ((isWanted: boolean) => void) | undefined;
   #changes: DatastoreSubscription | undefined;
   readonly #preconnects: boolean;
@@ -205,12 +206,17 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
   }
   override async close(): Promise<void> {
     this.#cancelForget?.();
+    this.snapshots?.close();
     await Promise.all([super.close(), this.#subscription?.close(), this.#changes?.close(), this.logDatastore?.close()]);
   }
 
   protected override intercept(request: Request, sink: ReplySink, target: number, flags: number): boolean {
     if (request.command.interrupts === true) {
       this.#interrupt(request, sink, target, flags);
+      return true;
+    }
+    if (request.command === this.snapshots?.command) {
+      sink.onReply(target, this.snapshots.answer(request));
       return true;
     }
     if (request.command.ignoresDatabase === true) this.#scripts?.learn(request);

@@ -25,7 +25,7 @@ const protocol = new RedisProtocol();
 export class EmbeddedRedis implements Disposable {
   readonly clock = new SimClock();
   readonly engine: Engine;
-  readonly #executor: RedisExecutor;
+  readonly executor: RedisExecutor;
   replyFormat: number = ReplyFormat.Resp2;
   /** The one that commands run in. */
   database = 0;
@@ -39,7 +39,7 @@ export class EmbeddedRedis implements Disposable {
       databases: 16,
     });
     const writer = new RespWriter(new ByteWriter(), ReplyFormat.Resp2);
-    this.#executor = new RedisExecutor(this.engine, protocol, writer);
+    this.executor = new RedisExecutor(this.engine, protocol, writer);
   }
 
   /** Runs a command whose arguments are separated by single spaces; `""` is the empty argument. */
@@ -58,7 +58,7 @@ export class EmbeddedRedis implements Disposable {
   execute(request: Request): Uint8Array {
     const out = new ByteWriter(256);
     this.engine.usage.setTime(this.clock.wall());
-    this.#executor.execute(request, this.replyFormat, out);
+    this.executor.execute(request, this.replyFormat, out);
     this.engine.commit();
     return out.bytes.subarray(0, out.length);
   }

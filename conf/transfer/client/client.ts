@@ -60,12 +60,13 @@ export class Client {
 
   /** Sends the commands once. If it throws `Unavailable`, any of them may have run. */
   async send(database: number, commands: readonly Command[], findProblem?: ProblemFinder): Promise<Reply[]> {
-    const replies = await this.#send(database, commands, findProblem);
+    const replies = await this.trySend(database, commands, findProblem);
     const fatal = replies.find((reply) => reply instanceof ErrorReply && FATAL.test(reply.text));
     if (fatal !== undefined) throw new TransferError(`${this.name} replied: ${textOf(fatal)}`);
     return replies;
   }
-  async #send(database: number, commands: readonly Command[], findProblem?: ProblemFinder): Promise<Reply[]> {
+  /** Like `send`, but no error that a server replies for good is thrown. */
+  async trySend(database: number, commands: readonly Command[], findProblem?: ProblemFinder): Promise<Reply[]> {
     const { generation } = this;
     try {
       const connection = await this.#connectionTo(database);
@@ -90,7 +91,7 @@ export class Client {
   }
   /** Like `run` for one command that the server may lack or forbid. Returns undefined then. */
   async probe(command: Command): Promise<Reply | undefined> {
-    const [reply] = await this.#retries.run(() => this.#send(0, [command]));
+    const [reply] = await this.#retries.run(() => this.trySend(0, [command]));
     return reply instanceof ErrorReply ? undefined : reply;
   }
 

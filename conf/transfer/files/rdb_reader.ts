@@ -1,7 +1,7 @@
 /** Reads an RDB file with as much memory as its largest value needs. */
-import { equalBytes } from "../../../core/lib/bytes.ts";
+import { equalBytes, NO_BYTES } from "../../../core/lib/bytes.ts";
 import { extendCrc64 } from "../../../protocols/redis/engine/dump/crc64.ts";
-import { PayloadReader, Truncated } from "../../../protocols/redis/engine/dump/encoding.ts";
+import { PayloadReader } from "../../../protocols/redis/engine/dump/encoding.ts";
 import { BadPayload } from "../../../protocols/redis/engine/dump/listpack.ts";
 import {
   CHECKSUM_VERSION,
@@ -79,22 +79,14 @@ export class RdbFile {
     await input.need(HEADER_BYTES);
     const version = versionOfFile(input.unread);
     if (version === undefined) throw fail("expected an RDB file, which begins with REDIS or VALKEY");
-    let end = 0;
+    let reader = new PayloadReader(NO_BYTES);
     try {
       const parser = this.records = new RdbParser(version);
       for (consume(HEADER_BYTES);;) {
-        const reader = new PayloadReader(input.unread);
-        const entries: Entry[] = [];
-        try {
-          for (; !parser.hasEnded; end = reader.offset) {
-            const entry = parser.next(reader);
-            if (entry !== undefined && selection.has(entry.database, entry.key)) entries.push(entry);
-          }
-        } catch (error) {
-          if (!(error instanceof Truncated)) throw error;
-        }
-        consume(end);
-        end = 0;
+        reader = new PayloadReader(input.unread);
+        const entries = [...parser.readWhole(reader)].filter(({ database, key }) => selection.has(database, key));
+        consume(reader.offset);
+        reader.offset = 0;
         yield entries;
         if (parser.hasEnded) break;
         const { length } = input.unread;
@@ -103,7 +95,9 @@ export class RdbFile {
         if (!await input.need(2 * length + 1) && input.unread.length === length) throw incomplete();
       }
     } catch (error) {
-      throw error instanceof BadPayload ? fail(`can't read ${error.message}, at byte ${input.position + end}`) : error;
+      throw error instanceof BadPayload
+        ? fail(`can't read ${error.message}, at byte ${input.position + reader.offset}`)
+        : error;
     }
     if (version >= CHECKSUM_VERSION) {
       if (!await input.need(8)) throw incomplete();

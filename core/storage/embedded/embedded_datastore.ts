@@ -11,7 +11,7 @@
  */
 import { type ByteWriter, decodeLatin1 } from "../../lib/bytes.ts";
 import type { Clock, Tick } from "../../system/clock.ts";
-import { ChangeKind, type DataStore } from "../../datastore.ts";
+import { ChangeKind, type DataStore, type SnapshotService } from "../../datastore.ts";
 import { type Logger, messageOf } from "../../system/logger.ts";
 import type { Backpressure } from "../../net/backpressure.ts";
 import { Kinds } from "../../node_state.ts";
@@ -55,6 +55,9 @@ export interface Executor {
   recorder?: WriteRecorder | undefined;
   /** Set while clients cache keys: called with each key that has changed, or without one if any may have. */
   onChange?: ((key?: Uint8Array) => void) | undefined;
+  readonly snapshots?: SnapshotService | undefined;
+  /** To be called when keys are removed that no command names. */
+  changedAll?(): void;
   /** The error reply to such a request. `problem` is the error of the disk; undefined if it is full. */
   refusalText(problem: string | undefined): string;
 }
@@ -160,6 +163,9 @@ export class EmbeddedDataStore implements DataStore {
     return !this.#closed;
   }
 
+  get snapshots(): SnapshotService | undefined {
+    return this.#parts.executor.snapshots;
+  }
   get engine(): Engine {
     return this.#parts.engine;
   }
@@ -185,6 +191,7 @@ export class EmbeddedDataStore implements DataStore {
     if (this.#closed) return;
     this.#closed = true;
     this.#stopSweep?.();
+    this.snapshots?.close();
     // If a sink called this during a delivery, the requests sent since then still get their replies.
     if (this.#delivering) await Promise.resolve();
     this.#commitAndDeliver();

@@ -120,6 +120,10 @@ export class Keyspace {
   peek(key: Uint8Array): number {
     return this.#lookUp(key, 0, key.length);
   }
+  /** The id of a key, also if it has expired; 0 if there is none. Changes nothing. */
+  idOf(key: Uint8Array): number {
+    return this.tables.find(this.table, hashOf(key, 0, key.length), key, 0, key.length);
+  }
 
   #lookUp(bytes: Uint8Array, start: number, end: number): number {
     const id = this.tables.find(this.table, hashOf(bytes, start, end), bytes, start, end);

@@ -4,6 +4,7 @@ import { decode, decodeLatin1, encodeLatin1 } from "../../../core/lib/bytes.ts";
 import { isPassword } from "../../../core/lib/password.ts";
 import type { Request } from "../../../core/request.ts";
 import type { CommandTable } from "../commands/command_table.ts";
+import { SNAPSHOT } from "../commands/rows.ts";
 import { InlineArguments } from "../wire/inline.ts";
 import type { KeyAccesses } from "./key_accesses.ts";
 import { problems } from "./problems.ts";
@@ -148,6 +149,7 @@ export class User {
     let arg = 0;
     let lacksKeys = false;
     for (const selector of this.selectors) {
+      if (request.command.name === SNAPSHOT && !selector.readsAllKeys) continue;
       const found = selector.check(request, keys);
       if (found === Refused.Nothing) {
         if (!keys.areFound || keys.pattern === undefined || selector.readsAllKeys) return undefined;

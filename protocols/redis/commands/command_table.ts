@@ -10,7 +10,7 @@ import type { KnownOptions } from "../effects/options.ts";
 import { NameTable } from "./name_table.ts";
 import { isTransaction } from "../transaction_codec.ts";
 import type { EffectRule, Row } from "./row.ts";
-import { rowOf, rows as commandRows } from "./rows.ts";
+import { rowOf, rows as commandRows, SNAPSHOT } from "./rows.ts";
 
 export interface RedisCommand extends Command {
   readonly row: Row;
@@ -366,7 +366,7 @@ function buildRow(
     interrupts,
     scripts: row.scripts,
     ignoresDatabase,
-    isIntercepted: interrupts || ignoresDatabase || mayTakeLong || expiresFrom !== undefined,
+    isIntercepted: interrupts || ignoresDatabase || mayTakeLong || expiresFrom !== undefined || name === SNAPSHOT,
     mayTakeLong,
     isPlaceholder: false,
     isLearned: false,

@@ -46,6 +46,8 @@ import type { Row } from "./row.ts";
 
 /** C Dynomite's own command: sets the consistency level of the connection. */
 export const CONNECTION_CONSISTENCY = "dyno_config:conn_consistency";
+/** The keys of each node as they were at one moment (snapshots/snapshots.ts). */
+export const SNAPSHOT = "dyno_snapshot";
 
 const REPLICATED = "Dynomite replicates the data, not the datastore";
 const ONE_DATASTORE = "this command acts on one datastore; send it to the datastore directly";
@@ -59,6 +61,12 @@ const expireOptions = options(3, "nx xx gt lt");
 const algebraOptions = options(3, "weights aggregate sum min max", { keyCountArg: 2 });
 
 const ofConnection = (arity: number): CommandMetadata => ({ ...noKeys, arity, categories: ["slow", "connection"] });
+const snapshot: CommandMetadata = {
+  ...noKeys,
+  arity: 3,
+  flags: ["admin", "noscript", "no_multi"],
+  categories: ["admin", "slow", "dangerous"],
+};
 /** The command as a sentinel has it (answers/sentinel.ts). */
 const sentinel: CommandMetadata = {
   ...ofConnection(-2),
@@ -149,6 +157,7 @@ export const rows: Readonly<Record<string, Row>> = {
     options: options(4, "replace absttl idletime:1 freq:1"), expiresFrom: 4, event: "g restore" },
   "restore-asking": { refusal: ONE_DATASTORE },
   scan: { run: scan.scan, allNodes: Merge.Cursor, spans: Span.Keys, groups: ["scan"] },
+  [SNAPSHOT]: { metadata: snapshot, allNodes: Merge.Cursor, spans: Span.Keys },
   select: { run: databases.select, local: true, namesDatabases: true },
   sort: { run: sort.sort, mayTakeLong: true, log: "store", event: "l sortstore", groups: ["sort"] },
   sort_ro: { run: sort.sortRo, mayTakeLong: true, groups: ["sort"] },

@@ -18,6 +18,8 @@ import type { Engine } from "../../../core/storage/embedded/engine.ts";
 import type { Watch } from "../../../core/storage/embedded/watches.ts";
 import { laterMetadata } from "../commands/command_metadata.ts";
 import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
+import { SNAPSHOT } from "../commands/rows.ts";
+import type { Snapshots } from "../snapshots/snapshots.ts";
 import { Call, type Handler } from "./call.ts";
 import { KeyspaceEvents } from "./keyspace_events.ts";
 import { Scripts } from "./scripts/eval.ts";
@@ -40,11 +42,21 @@ export interface RedisCommands {
   buildMessage(channel: Uint8Array, message: Uint8Array): Request;
 }
 
+/** Sees each command that may change keys, also those in transactions and scripts. Requests are borrowed. */
+export interface WriteObserver {
+  willWrite(request: Request): void;
+  wrote(request: Request): void;
+  /** Keys change that no command names. */
+  changedAll(): void;
+}
+
 /** Runs Redis requests: calls the handler of the command, and turns a `CommandError` into an error reply. */
 export class RedisExecutor implements Executor {
   /** Called with each message that a script publishes, and with keyspace notifications, as a borrowed request. */
   onMessage: ((message: Request) => void) | undefined;
   recorder: WriteRecorder | undefined;
+  observer: WriteObserver | undefined;
+  snapshots: Snapshots | undefined;
   /** Called with each key that has changed, or without one if any may have. */
   onChange: ((key?: Uint8Array) => void) | undefined;
   /** The handlers by command id; undefined if the engine doesn't support the command. */
@@ -91,11 +103,15 @@ export class RedisExecutor implements Executor {
       table,
       execute: (request, out) => this.#executeOfScript(request, out),
     };
-    const ofScripts: Readonly<Record<string, Handler>> = {
+    const others: Readonly<Record<string, Handler>> = {
       ...new Scripts(host, engine).commands,
       ...new Functions(host, engine).commands,
+      [SNAPSHOT]: (call) => {
+        if (this.snapshots === undefined) throw new CommandError("ERR this datastore has no snapshots");
+        this.snapshots.write(call, call.out);
+      },
     };
-    this.#handlers = commands.map(({ name, row }) => row.run ?? ofScripts[name]);
+    this.#handlers = commands.map(({ name, row }) => row.run ?? others[name]);
   }
 
   execute(request: Request, replyFormat: number, out: ByteWriter, watch?: Watch): void {
@@ -214,6 +230,8 @@ export class RedisExecutor implements Executor {
     const start = out.length;
     const { watches, usage } = this.#engine;
     usage.isReading = request.command.access === Access.Read;
+    const observer = usage.isReading ? undefined : this.observer;
+    observer?.willWrite(request);
     const changeCount = watches.changeCount;
     call.begin(request, this.#engine.dataset(request.database));
     try {
@@ -226,14 +244,19 @@ export class RedisExecutor implements Executor {
       }
       handler(call);
       if (isObserved) this.#events.end(request, call.events);
-      if (this.onChange !== undefined && changesAll.has(request.command.name)) this.onChange();
+      if ((this.onChange ?? observer) !== undefined && changesAll.has(request.command.name)) this.changedAll();
     } catch (error) {
       if (!(error instanceof CommandError)) throw error;
       // The handler may have written the head of an array.
       out.length = start;
       call.out.error(error.message);
     }
+    observer?.wrote(request);
     if (changeCount >= 0) watches.onCommand(request, changeCount, this.#protocol.findWrittenKeys);
+  }
+  changedAll(): void {
+    this.onChange?.();
+    this.observer?.changedAll();
   }
 }
 

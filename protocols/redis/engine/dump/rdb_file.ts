@@ -7,7 +7,7 @@
  */
 import { ByteWriter, decodeLatin1, encode } from "../../../../core/lib/bytes.ts";
 import { firstVersionOf } from "./conversion.ts";
-import { type PayloadReader, writeLength, writeString, writeTime } from "./encoding.ts";
+import { type PayloadReader, Truncated, writeLength, writeString, writeTime } from "./encoding.ts";
 import { FUNCTION } from "./libraries.ts";
 import { BadPayload } from "./listpack.ts";
 import { FOOTER_BYTES, isKnownVersion, VALKEY_VERSION, writeFooter } from "./payload.ts";
@@ -101,6 +101,21 @@ export class RdbParser {
     const expiresAt = this.#expiresAt;
     this.#expiresAt = 0;
     return { database: this.#database, key, type, body: reader.bytes.subarray(start, reader.offset), expiresAt };
+  }
+
+  /** Yields the keys of all whole records. The reader stays behind the last of these, also after an error. */
+  *readWhole(reader: PayloadReader): Generator<Entry> {
+    let end = reader.offset;
+    try {
+      while (!this.hasEnded) {
+        const entry = this.next(reader);
+        end = reader.offset;
+        if (entry !== undefined) yield entry;
+      }
+    } catch (error) {
+      reader.offset = end;
+      if (!(error instanceof Truncated)) throw error;
+    }
   }
 
   #readOther(reader: PayloadReader, opcode: number): unknown {

@@ -438,7 +438,7 @@ export class EmbeddedReplica implements ReplicaDatastore {
   }
   #removeKeys(databases: readonly Dataset[], isIncluded?: (key: Uint8Array) => boolean): void {
     const { engine, executor } = this.#parts;
-    executor.onChange?.();
+    executor.changedAll?.();
     if (this.#range.isWhole && isIncluded === undefined) {
       if (databases.length === engine.datasets.length) engine.clear();
       else for (const { keyspace } of databases) keyspace.clear();

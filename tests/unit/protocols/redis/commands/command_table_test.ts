@@ -50,8 +50,9 @@ const classes: Readonly<Record<string, string>> = {
     zunionstore`,
   splitRead: "exists mget touch",
   splitWrite: "del mset unlink",
-  allNodesRead:
-    "bgrewriteaof bgsave dbsize function|dump function|list function|stats keys lastsave randomkey scan script|exists",
+  allNodesRead: `
+    bgrewriteaof bgsave dbsize dyno_snapshot function|dump function|list function|stats keys lastsave randomkey scan
+    script|exists`,
   allNodesWrite: `
     flushall flushdb function|delete function|flush function|kill function|load function|restore script|flush script|kill
     script|load swapdb`,

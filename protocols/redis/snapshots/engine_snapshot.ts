@@ -1,0 +1,115 @@
+/**
+ * A snapshot of the embedded engine, by copy on write. A scan saves the keys a few at a time. A key that a command is
+ * about to change is saved before that, unless the scan has been there.
+ *
+ * Invariant: a key whose record is marked is saved, or was created later. All others have their values of the first
+ * moment. Keys that expire or are evicted before they are saved are left out.
+ */
+import { ByteWriter } from "../../../core/lib/bytes.ts";
+import { KeyList, type Request } from "../../../core/request.ts";
+import type { Dataset } from "../../../core/storage/embedded/dataset.ts";
+import type { Engine } from "../../../core/storage/embedded/engine.ts";
+import { readValue } from "../../../core/storage/embedded/values.ts";
+import { findWrittenKeys } from "../commands/multi_key.ts";
+import { FIELD_EXPIRY_VERSION, writePayload } from "../engine/dump/payload.ts";
+import { type Entry, entryOf } from "../engine/dump/rdb_file.ts";
+import type { WriteObserver } from "../engine/executor.ts";
+import { EntryQueue, type Snapshot } from "./snapshot.ts";
+
+/** Old values that wait to be read, without the last one. */
+const SAVED_BYTES_MAX = 256 * 1024 * 1024;
+const SCANNED_KEYS = 8;
+/** Steps of the scan in which one call looks for a key that isn't saved. */
+const STEPS_MAX = 1000;
+/** The marks of 2 ** 16 ids are one array. */
+const PAGE_BITS = 16;
+
+/** A bit for each id of a record. */
+class Marks {
+  readonly #pages: (Uint8Array | undefined)[] = [];
+
+  /** Returns false if the id was marked before. */
+  add(id: number): boolean {
+    const page = this.#pages[id >>> PAGE_BITS] ??= new Uint8Array(1 << PAGE_BITS - 3);
+    const index = (id & (1 << PAGE_BITS) - 1) >> 3;
+    const before = page[index]!;
+    page[index] = before | 1 << (id & 7);
+    return page[index] !== before;
+  }
+}
+
+export class EngineSnapshot implements Snapshot, WriteObserver {
+  readonly version = FIELD_EXPIRY_VERSION;
+  problem: string | undefined;
+  readonly #engine: Engine;
+  readonly #executor: { observer: WriteObserver | undefined };
+  readonly #savedBytesMax: number;
+  readonly #marks = new Marks();
+  readonly #payload = new ByteWriter();
+  #saved = new EntryQueue();
+  /** The databases that the scan hasn't finished, and its position in the first one. */
+  readonly #unscanned: Dataset[];
+  #cursor = 0;
+
+  constructor(engine: Engine, executor: { observer: WriteObserver | undefined }, savedBytesMax = SAVED_BYTES_MAX) {
+    this.#engine = engine;
+    this.#executor = executor;
+    this.#savedBytesMax = savedBytesMax;
+    this.#unscanned = [...engine.datasets];
+    executor.observer = this;
+  }
+
+  get isDone(): boolean {
+    return this.#unscanned.length === 0 && this.#saved.isEmpty && this.problem === undefined;
+  }
+  next(): Entry | undefined {
+    for (let step = 0; step < STEPS_MAX && this.#saved.isEmpty && this.#unscanned.length > 0; step++) this.#scan();
+    return this.#saved.shift();
+  }
+  close(): void {
+    if (this.#executor.observer === this) this.#executor.observer = undefined;
+  }
+  #scan(): void {
+    const dataset = this.#unscanned[0]!;
+    const { keyspace } = dataset;
+    const keys: Uint8Array[] = [];
+    this.#cursor = keyspace.scanIds(this.#cursor, SCANNED_KEYS, (id) => void keys.push(keyspace.records.nameOf(id)));
+    for (const key of keys) this.#save(dataset, key);
+    if (this.#cursor === 0) this.#unscanned.shift();
+    if (this.#unscanned.length === 0) this.close();
+  }
+  #save(dataset: Dataset, key: Uint8Array): void {
+    const { keyspace, number } = dataset;
+    const id = keyspace.idOf(key);
+    if (id === 0 || !this.#marks.add(id) || keyspace.peek(key) === 0) return;
+    const { expiresAt } = keyspace;
+    const payload = this.#payload;
+    writePayload(readValue(dataset, key), payload);
+    this.#saved.push(entryOf(number, key.slice(), payload.bytes.slice(0, payload.length), expiresAt));
+    payload.reset();
+  }
+
+  // ---- WriteObserver
+  willWrite(request: Request): void {
+    if (this.#saved.bytes > this.#savedBytesMax) return this.#fail("keys change faster than the snapshot is read");
+    this.#forEachKey(request, (dataset, key) => this.#save(dataset, key));
+  }
+  wrote(request: Request): void {
+    this.#forEachKey(request, ({ keyspace }, key) => void this.#marks.add(keyspace.idOf(key)));
+  }
+  changedAll(): void {
+    this.#fail("a database was emptied or swapped during the snapshot");
+  }
+  #forEachKey(request: Request, visit: (dataset: Dataset, key: Uint8Array) => void): void {
+    const keys = new KeyList();
+    findWrittenKeys(request, keys);
+    // COPY can write to another database.
+    const datasets = request.command.name === "copy" ? this.#engine.datasets : [this.#engine.dataset(request.database)];
+    for (const dataset of datasets) for (let i = 0; i < keys.count; i++) visit(dataset, request.arg(keys.args[i]!));
+  }
+  #fail(problem: string): void {
+    this.problem = problem;
+    this.#saved = new EntryQueue();
+    this.close();
+  }
+}

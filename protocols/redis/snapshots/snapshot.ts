@@ -1,0 +1,42 @@
+import { Deque } from "../../../core/lib/deque.ts";
+import type { Entry } from "../engine/dump/rdb_file.ts";
+
+/** The keys of a datastore as they were at one moment. */
+export interface Snapshot {
+  /** The version of RDB that has the types of its values. */
+  readonly version: number;
+  /** All keys were read. */
+  readonly isDone: boolean;
+  /** Why it can't be completed. */
+  readonly problem: string | undefined;
+  /** Returns each key once; undefined if none is ready now. */
+  next(): Entry | undefined;
+  /** May be called twice. */
+  close(): void;
+}
+
+/** The keys of a snapshot that wait to be read. */
+export class EntryQueue {
+  bytes = 0;
+  readonly #entries = new Deque<Entry>();
+
+  get isEmpty(): boolean {
+    return this.#entries.length === 0;
+  }
+  push(entry: Entry): void {
+    this.bytes += bytesOf(entry);
+    this.#entries.push(entry);
+  }
+  shift(): Entry | undefined {
+    const entry = this.#entries.shift();
+    if (entry !== undefined) this.bytes -= bytesOf(entry);
+    return entry;
+  }
+}
+
+/** Memory of an entry's three objects. */
+const ENTRY_BYTES = 300;
+
+function bytesOf({ key, body }: Entry): number {
+  return ENTRY_BYTES + key.length + body.length;
+}
