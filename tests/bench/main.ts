@@ -9,6 +9,7 @@ import { benchOrdered } from "./ordered.ts";
 import { benchRacks } from "./racks.ts";
 import { benchSingle } from "./single.ts";
 import { benchTransactions } from "./transactions.ts";
+import { benchTransfers } from "./transfers.ts";
 import { benchWorkers } from "./workers.ts";
 
 export interface BenchFlags {
@@ -41,6 +42,7 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   transactions: benchTransactions,
   cluster_clients: benchClusterClients,
   workers: benchWorkers,
+  transfers: benchTransfers,
   idle: benchIdleClients,
   gossip: benchGossip,
 };

@@ -52,6 +52,11 @@ if (Deno.build.os === "linux") {
   });
 }
 
+testWith(programs, "bench transfers prints an import and a backup of each size", async () => {
+  const { rows } = await bench("transfers");
+  assertEquals(rows.filter((row) => row[2] === "100").map((row) => row[1]), ["import", "backup", "import", "backup"]);
+});
+
 testWith(programs, "bench single prints a row for every contender and command", async () => {
   const { rows, progress } = await bench("single", "--commands", "PING_BULK,SET", "--contenders", "node");
   assertEquals(progress.length, 3 * 2, "a line for each load and command");
