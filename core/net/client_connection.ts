@@ -201,7 +201,9 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
         if (input.start < input.end) this.#role.receivePart?.();
         measures.outQueue.record(this.replies.count);
         const pause = this.#role.pause?.();
-        if (pause !== undefined) await pause;
+        if (pause === undefined) continue;
+        await pause;
+        input.limitReads(this.#role.readBytesMax!());
       }
       await this.#sendRest();
       if (!this.#hasFailed) stats.client_eof++;

@@ -34,6 +34,7 @@ export interface LogInput {
   receivePart(): void;
   /** See InboundRole. */
   pause(): Promise<void> | undefined;
+  readonly readBytesMax: number;
   /** The connection has ended. */
   close(): void;
 }
@@ -55,6 +56,8 @@ export interface InboundRole {
   receivePart?(): void;
   /** Called after each read. The next one waits for the promise, if there is one. */
   pause?(): Promise<void> | undefined;
+  /** Called after a pause. Returns the limit of the next reads, beyond the rest of a message. */
+  readBytesMax?(): number;
   /** The connection has ended. */
   close?(): void;
 }
@@ -150,6 +153,7 @@ export function peerRole(
     },
     receivePart: () => logInput?.receivePart(),
     pause: () => logInput?.pause(),
+    readBytesMax: () => logInput!.readBytesMax,
     close: () => {
       announcer.forget(watcher);
       logInput?.close();

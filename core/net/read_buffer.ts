@@ -26,6 +26,8 @@ export class ReadBuffer {
   chargedBytes = 0;
   readonly #small: Uint8Array<ArrayBuffer>;
   readonly #usualBytes: number;
+  /** Of one read, unless it is the rest of a frame. */
+  #readBytesMax: number;
   readonly #budget: Budget;
   readonly #trustsLengths: boolean;
   #frameBytes = 0;
@@ -39,7 +41,7 @@ export class ReadBuffer {
    */
   constructor(smallBytes: number, usualBytes: number, budget: Budget, trustsLengths = false) {
     this.#trustsLengths = trustsLengths;
-    this.#usualBytes = usualBytes;
+    this.#usualBytes = this.#readBytesMax = usualBytes;
     this.#budget = budget;
     this.bytes = this.#small = new Uint8Array(smallBytes);
   }
@@ -73,8 +75,11 @@ export class ReadBuffer {
     return undefined;
   }
 
+  limitReads(bytes: number): void {
+    this.#readBytesMax = Math.min(bytes, this.#usualBytes);
+  }
   get room(): Uint8Array {
-    const endMax = Math.max(this.start + this.#frameBytes, this.end + this.#usualBytes);
+    const endMax = Math.max(this.start + this.#frameBytes, this.end + this.#readBytesMax);
     const length = Math.min(this.bytes.length, endMax) - this.end;
     return length === this.bytes.length ? this.bytes : this.bytes.subarray(this.end, this.end + length);
   }

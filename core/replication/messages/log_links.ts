@@ -84,6 +84,9 @@ export interface LogLinksParts {
  */
 const TURN_BYTES = 2 ** 20;
 const REMOTE_TURN_BYTES = 2 ** 14;
+/** A read from another datacenter takes what can be merged in this time, as far as the last one tells. */
+const REMOTE_TURN_MS = 10;
+const READ_BYTES_MIN = 4096;
 
 /** A peer that was silent for this long gets a new connection: after a network failure, TCP may wait much longer. */
 const SILENCE_MS_MAX = 2_000;
@@ -232,7 +235,7 @@ export class LogLinks implements RunningLogsLinks, Flushable {
   // ---- Receiving
   /** Takes the messages of one connection from another node. */
   openInput(): LogInput {
-    return new LogInput(this);
+    return new LogInput(this, this.#parts.clock);
   }
   /** Returns the sender; undefined if there is a later connection from it. */
   accept(handshake: LogHandshake, input: LogInput): PeerState | undefined {
@@ -271,9 +274,15 @@ export class LogInput {
   #sender: PeerState | undefined;
   /** Handled since the last pause. */
   #byteCount = 0;
+  /** The time that these bytes took, if they are from another datacenter. */
+  #busyMs = 0;
+  /** For the reads after a pause. */
+  readBytesMax = Infinity;
+  readonly #clock: Pick<Clock, "now">;
 
-  constructor(links: LogLinks) {
+  constructor(links: LogLinks, clock: Pick<Clock, "now">) {
     this.#links = links;
+    this.#clock = clock;
   }
 
   /** Handles the payload `bytes[start, end)`. Returns why the connection has to be closed, or undefined. */
@@ -287,7 +296,9 @@ export class LogInput {
       this.#byteCount += end - start;
       this.#links.heard(this.#sender);
       this.#links.scheduleFlush();
+      const begunAt = this.#sender.isRemote ? this.#clock.now() : undefined;
       readMessages(bytes, start, end, this.#sender.observer);
+      if (begunAt !== undefined) this.#busyMs += this.#clock.now() - begunAt;
       return undefined;
     } catch (error) {
       if (error instanceof BinaryError) return `malformed message about a log: ${error.message}`;
@@ -300,8 +311,10 @@ export class LogInput {
   }
   /** Called after each read. The next one waits for the promise, if there is one. */
   pause(): Promise<void> | undefined {
-    if (this.#byteCount < (this.#sender?.isRemote ? REMOTE_TURN_BYTES : TURN_BYTES)) return undefined;
-    this.#byteCount = 0;
+    const turnBytes = this.#sender?.isRemote ? REMOTE_TURN_BYTES : TURN_BYTES;
+    if (this.#byteCount < turnBytes && this.#busyMs < REMOTE_TURN_MS) return undefined;
+    this.readBytesMax = Math.max(READ_BYTES_MIN, Math.floor(this.#byteCount * REMOTE_TURN_MS / this.#busyMs));
+    this.#byteCount = this.#busyMs = 0;
     return this.#links.nextTurn();
   }
   /** The connection has ended. */

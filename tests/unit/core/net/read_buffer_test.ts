@@ -278,3 +278,10 @@ Deno.test("ReadBuffer.fill() throws after close(), and late bytes are dropped", 
   assertEquals([input.start, input.end], [0, 0]);
   await assertRejects(() => input.fill(connection, 0));
 });
+
+Deno.test("ReadBuffer.limitReads() limits a read, but not that of the rest of a frame", async () => {
+  const { connection, far, input } = await setUp();
+  await writeAll(far, new Uint8Array(USUAL));
+  input.limitReads(10);
+  assertEquals([await input.fill(connection, 0), await input.fill(connection, 50)], [10, 40]);
+});

@@ -43,7 +43,7 @@ function createNode(location: string, startedAt = 1, datacenter = "dc") {
   const clock = new SimClock();
   const tick = new Tick(clock);
   const events: string[] = [];
-  const state = { isDurable: true };
+  const state = { isDurable: true, messageMs: 0 };
   const links = new LogLinks({
     clock,
     tick,
@@ -58,7 +58,10 @@ function createNode(location: string, startedAt = 1, datacenter = "dc") {
       onHandshake: (handshake) => void events.push(`${peer} is ${handshake.location}`),
       heardPart: () => void events.push(`${peer} sends`),
       heard: ({ type }) => void events.push(`${peer} ${type}`),
-      receive: (replicaSet, { type }) => void events.push(`${peer} ${type} ${replicaSet}`),
+      receive: (replicaSet, { type }) => {
+        events.push(`${peer} ${type} ${replicaSet}`);
+        if (state.messageMs > 0) clock.advance(state.messageMs);
+      },
     }),
   });
   return { links, clock, tick, events, state };
@@ -173,4 +176,21 @@ Deno.test("LogInput lets other connections be served after much data, and earlie
     await settled();
     assertEquals(isOver, true);
   }
+});
+
+Deno.test("LogInput reads as much from another datacenter as it can merge in 10 ms", () => {
+  const { links, state } = createNode("a");
+  const input = links.openInput();
+  receive(input, handshakeOf(createNode("b", 1, "other").links));
+  const payload = new ByteWriter();
+  writeMessage(1, { type: "pulled", epoch: 1, number: 1, entries: [] }, payload);
+  const message = payload.take();
+  const limitAfter = (count: number, messageMs: number) => {
+    state.messageMs = messageMs;
+    for (let i = 0; i < count; i++) receive(input, message);
+    assertEquals(input.pause() instanceof Promise, true);
+    return input.readBytesMax;
+  };
+  assertEquals(limitAfter(1, 30), 4096);
+  assertEquals(limitAfter(2560, 1 / 128), 1280 * message.length);
 });
