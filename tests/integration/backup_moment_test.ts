@@ -5,6 +5,7 @@ import { RdbFile } from "../../conf/transfer/files/rdb_reader.ts";
 import { Selection } from "../../conf/transfer/keys.ts";
 import { liveValueOf } from "../../conf/transfer/values.ts";
 import { redisPackages } from "../support/conda_packages.ts";
+import { Machine } from "../support/machine.ts";
 import { type RealServer, startRedis, testWith } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";
 import { startCluster, startEmbeddedNode, startEngineNode, startRacks, type TestNode } from "../support/test_node.ts";
@@ -29,7 +30,7 @@ async function stringsOf(path: string): Promise<Map<string, string>> {
 }
 
 /** Each bank has one owner. Transactions move money between its accounts, and rename its ticket. */
-async function assertOneMoment(node: TestNode): Promise<void> {
+async function assertOneMoment(node: Pick<TestNode, "port" | "statsUrl">): Promise<void> {
   await using folder = new Folder();
   using client = await RespClient.connect(node.port);
   for (const bank of BANKS) {
@@ -81,6 +82,14 @@ Deno.test("a backup of three racks with the embedded engine has one moment for e
   for (const node of nodes) stack.use(node);
   await assertOneMoment(nodes[0]!);
 });
+
+if (Deno.build.os === "linux") {
+  Deno.test("a backup of a machine with two workers has one moment for each worker", async () => {
+    await using machine = new Machine();
+    await machine.start({ workers: 2, hash_tag: '"{}"' });
+    await assertOneMoment({ port: machine.port, statsUrl: `127.0.0.1:${machine.statsPort}` });
+  });
+}
 
 for (const program of ["redis-server", ...Object.keys(redisPackages)]) {
   testWith([program], `a backup of racks with ${program} has one moment for each node, and no journal`, async () => {
