@@ -12,6 +12,8 @@ import { RespClient } from "../support/resp_client.ts";
 const KEYS = Number(Deno.env.get("RING_KEYS") ?? 5000);
 const CHANGED_RACKS = Number(Deno.env.get("RING_RACKS") ?? 1);
 const VALUE = "v".repeat(100);
+/** Sizes of further values. */
+const SIZES = [0, 1_100_000, 5_000_000, 20_000_000];
 const LIBRARY = "#!lua name=counters\nredis.register_function('up', function(k) return redis.call('INCR', k[1]) end)";
 
 interface Options {
@@ -129,6 +131,7 @@ async function underLoad(cluster: Cluster, body: () => Promise<void>): Promise<v
   for (const keys of batches) {
     assertEquals((await client.call("MSET", ...keys.flatMap((key) => [key, VALUE]))).text, "OK");
   }
+  for (const size of SIZES) assertEquals((await client.call("SET", `size${size}`, new Uint8Array(size))).text, "OK");
   await client.call("FUNCTION", "LOAD", LIBRARY);
   const counters = Array.from({ length: 20 }, (_, i) => `counter${i * 7919}`);
   let [rounds, slowestMs, isDone] = [0, 0, false];
@@ -148,7 +151,9 @@ async function underLoad(cluster: Cluster, body: () => Promise<void>): Promise<v
   for (const keys of batches) {
     assertEquals(new Set((await client.call("MGET", ...keys)).items!.map(({ text }) => text)), new Set([VALUE]));
   }
-  await until("each key is counted once", async () => (await client.call("DBSIZE")).text === `${KEYS + 20}`, 30_000);
+  for (const size of SIZES) assertEquals((await client.call("STRLEN", `size${size}`)).text, `${size}`);
+  const count = `${KEYS + counters.length + SIZES.length}`;
+  await until("each key is counted once", async () => (await client.call("DBSIZE")).text === count, 30_000);
   if (Deno.env.has("RING_KEYS")) {
     console.log(`${40 * rounds} requests; the slowest 40 took ${Math.round(slowestMs)} ms\n${cluster.progress}`);
   }

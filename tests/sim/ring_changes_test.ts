@@ -405,3 +405,47 @@ testOrdered("a node that was replaced doesn't own its range again when its succe
   nodeOf(cluster, 4).setState("LEAVING");
   await settle(cluster, [0, 1, 2]);
 });
+
+const DELAY_MS = 10;
+
+/** Cuts a node off while it joins or leaves: during the copy, or `steps` messages after clients have paused at its end. */
+async function cutDuringMove(cluster: SimCluster, isLeaving: boolean, steps: number | undefined): Promise<void> {
+  const others = [...cluster.nodes.keys()];
+  const nodes = [...others, others.length];
+  const [first, moving] = [nodeOf(cluster, 0), others.length];
+  const isPaused = () => first.parts.backpressure.hasPausedClients;
+  await fill(cluster, "old");
+  await cluster.add(at(1, 3 * QUARTER), [0]);
+  if (isLeaving) {
+    await settle(cluster, nodes);
+    nodeOf(cluster, moving).setState("LEAVING");
+  }
+  await cluster.clock.until(() => isMoving(cluster) && !isPaused());
+  if (steps !== undefined) await cluster.clock.until(isPaused);
+  await cluster.clock.run((steps ?? 0) * DELAY_MS);
+  for (const node of others) cluster.cut(node, moving);
+  const written = nodes.map((node) => keys.slice(0, 8).map((key) => `${key}:${node}`));
+  const clients = await Promise.all(nodes.map((node) => cluster.connect(node)));
+  for (const node of nodes) clients[node]!.send(written[node]!.map((key) => ["SET", key, "new"]));
+  await cluster.clock.run(8000);
+  for (const node of others) cluster.heal(node, moving);
+  await settle(cluster, isLeaving ? others : nodes);
+  const acknowledged = nodes.flatMap((node) =>
+    written[node]!.filter((_, i) => clients[node]!.arrived[i]?.text === "OK")
+  );
+  for (const client of clients) client.close();
+  await assertValues(cluster, others, "old");
+  for (const key of acknowledged) assertEquals(await cluster.call(0, "GET", key), "new", `${key}, step ${steps}`);
+}
+
+for (const [count, isLeaving] of [[1, false], [1, true], [2, false], [2, true]] as const) {
+  testOrdered(
+    `${count} racks lose no write if a node is cut off while it ${isLeaving ? "leaves" : "joins"}`,
+    async (start) => {
+      for (const steps of [undefined, 0.5, 1.5, 2.5, 3.5]) {
+        await using cluster = await start(racks(count), { ...gossip, ...quorum }, DELAY_MS);
+        await cutDuringMove(cluster, isLeaving, steps);
+      }
+    },
+  );
+}

@@ -48,6 +48,11 @@ export interface RingState {
 /** The change needs no handover. */
 export const DIRECT = "direct";
 
+/** The mode in which requests use this ring, and no keys move. */
+export function modeWith(number: number, ring: readonly RingNode[]): Mode {
+  return { number, phase: isOneRack(ring) ? Phase.None : Phase.Running, ring };
+}
+
 export class Handover {
   readonly held: HeldRing = new HeldRing();
   readonly ownKeys: OwnKeys;
@@ -125,9 +130,7 @@ export class Handover {
     const { own, topology, known } = state;
     const { number, phase, ring, next } = own.mode;
     const modeOf = (ring: readonly RingNode[], next?: readonly RingNode[]): Mode =>
-      next === undefined
-        ? { number: number + 1, phase: isOneRack(ring) ? Phase.None : Phase.Running, ring }
-        : { number: number + 1, phase: Phase.Running, ring, next };
+      next === undefined ? modeWith(number + 1, ring) : { number: number + 1, phase: Phase.Running, ring, next };
     if (!isPossible) return next === undefined ? DIRECT : modeOf(ring);
     if (ring.length === 0 || phase === Phase.Merging) return DIRECT;
     const target = describeRing(known);

@@ -217,6 +217,10 @@ export class LogPeers {
     const isPresent = node !== undefined && this.#parts.isUp(node) && this.startOf(node) !== undefined;
     return isPresent ? this.announcementOf(node) : undefined;
   }
+  /** The node is connected, and the logs don't take it for down. */
+  isHeard(node: TopologyNode): boolean {
+    return this.startOf(node) !== undefined && this.#parts.runningLogs()?.isDown(this.numberOf(node)) !== true;
+  }
   /** What all nodes have said that are up and connected, also those outside the ring. */
   get present(): readonly Announcement[] {
     const guests = [...this.#guests.keys()].map((number) => this.#announcements.get(number));

@@ -5,7 +5,8 @@
 import type { Clock } from "../../system/clock.ts";
 import type { Logger } from "../../system/logger.ts";
 import { isSamePlace, type NodeDescription, type Place, sharesToken, type Topology } from "../../ring/topology.ts";
-import { DIRECT, Handover, type HandoverParts } from "./handover.ts";
+import { addressOf } from "../../system/transport.ts";
+import { DIRECT, Handover, type HandoverParts, modeWith } from "./handover.ts";
 import {
   type Announcement,
   changeId,
@@ -28,6 +29,9 @@ const PREPARE_MS_MAX = 1_000;
 /** Until it is tried again; at least, if another node is ready. Without that, nodes could try it in turn forever. */
 const PAUSE_MS = 5_000;
 const PAUSE_MS_MIN = 2_000;
+
+/** Longest wait of clients for a node that may have ended a handover. Then it counts as lost. */
+const DOUBT_MS_MAX = 60_000;
 
 /** Longest wait for a node that only forwards its clients' requests. */
 const OUTSIDE_MS_MAX = 500;
@@ -92,6 +96,8 @@ interface Change {
   isOwn: boolean;
   isIdle: boolean;
   isReady: boolean;
+  /** It has waited for a node that may have made the change. */
+  wasInDoubt: boolean;
 }
 
 /** The announcements of the nodes that a change waits for; undefined for one that has said nothing. */
@@ -230,6 +236,7 @@ export class ModeChanges {
     );
     // Another node has seen that all are ready, or this node was away.
     if (latest !== own.mode) return this.#enter(latest, own.ready === changeId(latest));
+    if (this.#waitsInDoubt()) return;
     const stored = own.mode.number === 0 ? storedMode() : undefined;
     if (stored !== undefined) return this.#enter(stored, false);
     const step = this.handover.nextMode(this.#state, this.canHandOver);
@@ -251,6 +258,23 @@ export class ModeChanges {
     if (isOwn && this.#change?.isReady && this.#haveAll(participants, ({ ready }) => ready === id)) {
       this.#enter(next, true);
     }
+  }
+  /**
+   * This node has said that it is ready for the end of a handover, and no longer hears another one. That one may have
+   * changed, and own keys that this one would still write. So clients wait until it is heard again.
+   */
+  #waitsInDoubt(): boolean {
+    const { peers, clock, logger } = this.#parts;
+    const [change, { number, next }] = [this.#change, this.mode];
+    if (!change?.isReady || next === undefined || clock.now() - change.since > DOUBT_MS_MAX) return false;
+    if (change.id !== changeId(modeWith(number + 1, next))) return false;
+    const silent = this.topology.nodes.slice(1).find((node) => !peers.isHeard(node));
+    if (silent === undefined) return false;
+    if (!change.wasInDoubt) {
+      const fields = { peer: addressOf(silent), seconds: DOUBT_MS_MAX / 1000 };
+      logger.warn("{peer} is silent at the end of a move of keys; clients wait for it up to {seconds} s", fields);
+    }
+    return change.wasInDoubt = true;
   }
   /** Its replicas have all writes only when the clients of all nodes have paused. */
   #advance(participants: Participants): void {
@@ -355,7 +379,7 @@ export class ModeChanges {
     const now = clock.now();
     if (this.#change?.id === id) this.#change.isOwn = isOwn;
     else if (this.#change !== undefined || id !== 0) {
-      this.#change = id === 0 ? undefined : { id, since: now, isOwn, isIdle: false, isReady: false };
+      this.#change = id === 0 ? undefined : { id, since: now, isOwn, isIdle: false, isReady: false, wasInDoubt: false };
       pauseClients(id !== 0);
       if (this.#change !== undefined) this.#check(this.#change);
     }
