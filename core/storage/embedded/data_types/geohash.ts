@@ -95,10 +95,34 @@ export function distanceBetween(a: Place, b: Place): number {
   return 2 * EARTH_RADIUS * Math.asin(Math.sqrt(u * u + Math.cos(from) * Math.cos(to) * v * v));
 }
 
-/** A circle or a rectangle. Meters. */
-export type Area =
-  & { readonly center: Place }
-  & ({ readonly radius: number } | { readonly width: number; readonly height: number });
+/** A circle, a rectangle, or a polygon whose edges are straight on the map. Meters. */
+export type Shape =
+  | { readonly radius: number }
+  | { readonly width: number; readonly height: number }
+  | { readonly corners: readonly Place[] };
+export type Area = Shape & { readonly center: Place };
+
+/** The place above the mean of the corners in space. */
+export function centerOf(corners: readonly Place[]): Place {
+  let [x, y, z] = [0, 0, 0];
+  for (const { longitude, latitude } of corners) {
+    x += Math.cos(radians(latitude)) * Math.cos(radians(longitude));
+    y += Math.cos(radians(latitude)) * Math.sin(radians(longitude));
+    z += Math.sin(radians(latitude));
+  }
+  return { longitude: degrees(Math.atan2(y, x)), latitude: degrees(Math.atan2(z, Math.sqrt(x * x + y * y))) };
+}
+/** True if a line from the place to the east crosses an odd number of edges. */
+function encloses(corners: readonly Place[], { longitude: x, latitude: y }: Place): boolean {
+  let isInside = false;
+  for (const [i, a] of corners.entries()) {
+    const b = corners.at(i - 1)!;
+    if ((a.latitude > y) === (b.latitude > y)) continue;
+    const crossing = (b.longitude - a.longitude) * (y - a.latitude) / (b.latitude - a.latitude) + a.longitude;
+    if (x < crossing) isInside = !isInside;
+  }
+  return isInside;
+}
 
 /** The distance of a place from the center, in meters. Undefined if it is outside. */
 export function distanceWithin(area: Area, place: Place): number | undefined {
@@ -107,6 +131,7 @@ export function distanceWithin(area: Area, place: Place): number | undefined {
     const distance = distanceBetween(center, place);
     return distance <= area.radius ? distance : undefined;
   }
+  if ("corners" in area) return encloses(area.corners, place) ? distanceBetween(center, place) : undefined;
   if (latitudeDistance(place.latitude, center.latitude) > area.height / 2) return undefined;
   const sameLatitude = { longitude: center.longitude, latitude: place.latitude };
   if (distanceBetween(place, sameLatitude) > area.width / 2) return undefined;
@@ -119,26 +144,41 @@ interface Cell {
   readonly y: number;
 }
 
-/**
- * Ranges of scores, their ends excluded, that contain all places in the area: the cell of its center, then its
- * neighbors in the order in which Redis visits them.
- */
-export function rangesOf(area: Area): Range[] {
-  const { center: { longitude, latitude } } = area;
+/** The longitudes and latitudes that contain an area, and the distance of its corners from its center. */
+function boundsOf(area: Area) {
+  const { center, center: { longitude, latitude } } = area;
+  if ("corners" in area) {
+    const [xs, ys] = [area.corners.map(({ longitude }) => longitude), area.corners.map(({ latitude }) => latitude)];
+    const [minX, minY] = [xs, ys].map((values) => values.reduce((a, b) => Math.min(a, b))) as [number, number];
+    const [maxX, maxY] = [xs, ys].map((values) => values.reduce((a, b) => Math.max(a, b))) as [number, number];
+    const distances = [minX, maxX].flatMap((longitude) =>
+      [minY, maxY].map((latitude) => distanceBetween(center, { longitude, latitude }))
+    );
+    return { minX, maxX, minY, maxY, radius: Math.max(...distances) };
+  }
   const [width, height] = "radius" in area ? [area.radius, area.radius] : [area.width / 2, area.height / 2];
   const latitudeDelta = degrees(height / EARTH_RADIUS);
   const narrowest = latitude < 0 ? latitude - latitudeDelta : latitude + latitudeDelta;
   const longitudeDelta = degrees(width / EARTH_RADIUS / Math.cos(radians(narrowest)));
   const [minX, maxX] = [longitude - longitudeDelta, longitude + longitudeDelta];
   const [minY, maxY] = [latitude - latitudeDelta, latitude + latitudeDelta];
-
   const radius = "radius" in area ? area.radius : Math.sqrt(width * width + height * height);
+  return { minX, maxX, minY, maxY, radius };
+}
+
+/**
+ * Ranges of scores, their ends excluded, that contain all places in the area: the cell of its center, then its
+ * neighbors in the order in which Redis visits them.
+ */
+export function rangesOf(area: Area): Range[] {
+  const { center: { longitude, latitude } } = area;
+  const { minX, maxX, minY, maxY, radius } = boundsOf(area);
   let bits = bitsFor(radius, latitude);
   const wrap = (cell: number) => (cell + 2 ** bits) % 2 ** bits;
-  const centerOf = (value: number, range: Range) => Math.min(2 ** bits - 1, cellOf(value, range, bits));
+  const cellOfCenter = (value: number, range: Range) => Math.min(2 ** bits - 1, cellOf(value, range, bits));
   const cellAt = (dx: number, dy: number): Cell => ({
-    x: wrap(centerOf(longitude, LONGITUDES) + dx),
-    y: wrap(centerOf(latitude, LATITUDES) + dy),
+    x: wrap(cellOfCenter(longitude, LONGITUDES) + dx),
+    y: wrap(cellOfCenter(latitude, LATITUDES) + dy),
   });
   const west = ({ x }: Cell) => startOf(x, LONGITUDES, bits);
   const east = ({ x }: Cell) => startOf(x + 1, LONGITUDES, bits);

@@ -3,6 +3,7 @@ import { decodeToZero, encode } from "../../../../core/lib/bytes.ts";
 import { CommandError, notFloat, syntaxError } from "../../../../core/storage/embedded/command_error.ts";
 import {
   type Area,
+  centerOf,
   distanceBetween,
   distanceWithin,
   geohashOf,
@@ -12,6 +13,7 @@ import {
   placeOf,
   rangesOf,
   scoreOf,
+  type Shape,
 } from "../../../../core/storage/embedded/data_types/geohash.ts";
 import type { Call, Handler } from "../call.ts";
 import { readInteger } from "../stream_arguments.ts";
@@ -141,6 +143,14 @@ function readBox(call: Call, index: number) {
   return { width: width * unit, height: height * unit, unit };
 }
 
+function readPolygon(call: Call, index: number): { readonly corners: readonly Place[] } {
+  const count = readInteger(call, index, "ERR invalid number of vertices");
+  if (count < 3 || index + 2 * count >= call.argCount) {
+    throw new CommandError("ERR GEOSEARCH BYPOLYGON must have at least 3 vertices");
+  }
+  return { corners: Array.from({ length: count }, (_, i) => readPlace(call, index + 1 + 2 * i)) };
+}
+
 function readSearch(call: Call, { source, center: from, canStore }: SearchKind, id: number): Search {
   const search: Search = {
     area: undefined,
@@ -158,7 +168,7 @@ function readSearch(call: Call, { source, center: from, canStore }: SearchKind, 
   let center: Place | undefined;
   let hasCenter = !isOption;
   let isMember = false;
-  let shape: { readonly radius: number } | { readonly width: number; readonly height: number } | undefined;
+  let shape: Shape | undefined;
   const memberPlace = (arg: number) => {
     if (id === 0) return undefined;
     const place = placeOfMember(call, id, call.arg(arg));
@@ -178,6 +188,9 @@ function readSearch(call: Call, { source, center: from, canStore }: SearchKind, 
   for (; i < call.argCount; i++) {
     const word = call.word(i);
     const more = call.argCount - i - 1;
+    // A polygon has a center of its own.
+    const isPolygon = shape !== undefined && "corners" in shape;
+    if (isPolygon && /^(frommember|fromlonlat|byradius|bybox)$/.test(word)) throw new CommandError(syntaxError);
     if (word === "withdist") search.hasDistance = true;
     else if (word === "withhash") search.hasHash = true;
     else if (word === "withcoord") search.hasPlace = true;
@@ -207,6 +220,11 @@ function readSearch(call: Call, { source, center: from, canStore }: SearchKind, 
       shape = { width, height };
       search.unit = unit;
       i += 3;
+    } else if (word === "bypolygon" && more > 1 && isOption && (isPolygon || (!hasCenter && shape === undefined))) {
+      shape = readPolygon(call, i + 1);
+      center = centerOf(shape.corners);
+      hasCenter = true;
+      i += 1 + 2 * shape.corners.length;
     } else throw new CommandError(syntaxError);
   }
   const name = decodeToZero(call.arg(0));
