@@ -6,11 +6,13 @@ import { withoutCachedCount } from "../../protocols/redis/digests.ts";
 import { BadPayload } from "../../protocols/redis/engine/dump/listpack.ts";
 import { readPayload } from "../../protocols/redis/engine/dump/payload.ts";
 import { type Entry, payloadOf } from "../../protocols/redis/engine/dump/rdb_file.ts";
+import { withoutReleased } from "../../protocols/redis/engine/dump/stream.ts";
 
-/** Returns the value without the fields of a hash that have expired. Throws `BadPayload`. */
+/** Returns the value as it is written: without the expired fields of a hash, or released entries. Throws `BadPayload`. */
 export function liveValueOf(entry: Entry, now: number): DumpedValue {
   const value = readPayload(payloadOf(entry));
-  const { elements, fieldExpiries } = value;
+  const { elements, fieldExpiries, stream } = value;
+  if (stream !== undefined) return { ...value, stream: withoutReleased(stream) };
   if (fieldExpiries === undefined) return value;
   const isLive = (time: number) => time === 0 || time > now;
   return {
@@ -79,7 +81,7 @@ function partsOf({ type, elements, scores, fieldExpiries, stream }: DumpedValue)
 function partsOfStream({ lastId, entries, groups }: DumpedStream): string[] {
   const ofGroups = groups.flatMap(({ name, lastId, pending }) => [
     `${text(name)} read ${lastId}`,
-    ...pending.map(({ id, consumer }) => `${text(name)} ${id} ${text(consumer)}`),
+    ...pending.map(({ id, consumer }) => `${text(name)} ${id} ${text(consumer!)}`),
   ]);
   return [`stream ${lastId}`, ...entries.map(({ id, fields }) => `${id} ${fields.map(text)}`), ...ofGroups.sort()];
 }

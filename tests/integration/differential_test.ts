@@ -18,6 +18,7 @@ import { until } from "../support/program.ts";
 import { isComparable } from "../support/random_replies.ts";
 import { REDIS_7_0, startRedis, testWith } from "../support/real_servers.ts";
 import { type Args, RespClient } from "../support/resp_client.ts";
+import { fromLatin1 } from "../support/resp_value.ts";
 import { seed } from "../support/seed.ts";
 import { startEmbeddedNode, startEngineNode } from "../support/test_node.ts";
 
@@ -122,6 +123,35 @@ testEmbedded("has the digests of Redis 8 for values of any length", (servers) =>
   const values = lengths.map((length) => Uint8Array.from({ length }, () => random.below(256)));
   values.push(new Uint8Array(5000).fill(255));
   return assertSameReplies(servers, values.flatMap((value) => [["SET", "k", value], ["DIGEST", "k"]]), "DIGEST");
+}, REDIS_8);
+
+testEmbedded("finds the places in a polygon like Valkey", (servers) => {
+  const random = new SeededRandom(seed);
+  const commands = [0.01, 1, 30].flatMap((size): Args[] => {
+    const [x, y] = [random.next() * 280 - 140, random.next() * 100 - 50];
+    const place = () => [x, y].map((middle) => (middle + size * (2 * random.next() - 1)).toFixed(6));
+    const polygon = (count: number) => ["BYPOLYGON", count, ...Array.from({ length: count }, place).flat()];
+    return [
+      ["GEOADD", "places", ...Array.from({ length: 200 }, (_, i) => [...place(), `${size}:${i}`]).flat()],
+      ...Array.from({ length: 30 }, (_, i) => ["GEOSEARCH", "places", ...polygon(3 + i % 5), "WITHDIST"]),
+    ];
+  });
+  return assertSameReplies(servers, commands, "BYPOLYGON");
+}, "valkey-server");
+testEmbedded("exchanges streams with released entries with Redis 8", async ({ node, redis }) => {
+  for (const [from, to] of [[node, redis], [redis, node]] as const) {
+    const fill =
+      "XGROUP CREATE s g 0 MKSTREAM;XADD s 1 f v;XADD s 2 f v;XADD s 3 f v;XREADGROUP GROUP g c STREAMS s >;" +
+      "XNACK s g FATAL IDS 1 3;XNACK s g SILENT IDS 1 1";
+    await from.pipeline([["DEL", "s"], ...fill.split(";").map((line) => line.split(" "))]);
+    const payload = fromLatin1((await from.call("DUMP", "s")).text);
+    assertEquals((await to.call("RESTORE", "s", 0, payload, "REPLACE")).text, "OK");
+    const { items } = await to.call("XREADGROUP", "GROUP", "g", "d", "CLAIM", 60_000, "STREAMS", "s", ">");
+    const entries = (items![0]!.items?.[1] ?? items![1]!).items!.map(({ items }) =>
+      `${items![0]!.text} ${items![3]!.text}`
+    );
+    assertEquals(entries, ["3-0 9223372036854775807", "1-0 0"]);
+  }
 }, REDIS_8);
 
 testEmbedded("expires keys like Redis", async (servers) => {

@@ -19,6 +19,8 @@ export type Comparison =
   /** Times that are close, because the servers run the command at different times. */
   | "seconds"
   | "milliseconds"
+  /** An entry of a stream that was released counts as idle since 1970. */
+  | "idle"
   /** Both are positive: a size in memory or a reference count. */
   | "positive"
   /** Texts: the order of libraries and the compression differ. */
@@ -63,6 +65,7 @@ const comparisons: Readonly<Record<string, Comparison>> = {
   hpttl: "milliseconds",
   hexpiretime: "seconds",
   hpexpiretime: "milliseconds",
+  xreadgroup: "idle",
   "memory usage": "positive",
   "object encoding": "encoding",
   "object refcount": "positive",
@@ -106,6 +109,8 @@ export function agree(comparison: Comparison, actual: RespReply, expected: RespR
       return isClose(actual, expected, 1);
     case "milliseconds":
       return isClose(actual, expected, 1000);
+    case "idle":
+      return sameValue(withoutNow(actual), withoutNow(expected));
     case "positive":
       return actual.type === ":" && Number(actual.text) > 0 && Number(expected.text) > 0;
     case "text":
@@ -129,6 +134,10 @@ export function sameValue(a: RespValue, b: RespValue): boolean {
   return a.items === undefined || a.items.every((item, i) => sameValue(item, b.items![i]!));
 }
 
+function withoutNow(value: RespValue): RespValue {
+  const isNow = value.type === ":" && Math.abs(Number(value.text) - Date.now()) < 1000 * CLOSE_SECONDS;
+  return { ...value, text: isNow ? "now" : value.text, items: value.items?.map(withoutNow) };
+}
 function withoutNegativeZero(value: RespValue): RespValue {
   return { ...value, text: value.text === "-0" ? "0" : value.text, items: value.items?.map(withoutNegativeZero) };
 }

@@ -475,6 +475,7 @@ export const rows: Readonly<Record<string, Row>> = {
     event: "t xdel" },
   xdelex: { run: streamDeletions.xdelex, log: "deletion of messages", options: options(2, "keepref acked ids:1"),
     event: "t xdel" },
+  xnack: { run: groups.xnack, log: "values", isUnchanged: isZero },
 };
 
 const noRow: Row = {};

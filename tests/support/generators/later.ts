@@ -95,6 +95,16 @@ function trimming(choose: Choose): Args {
   return choose.options(1, limit, [policy(choose)]);
 }
 
+/** Only entries that were released are idle for so long. */
+const HOUR_MS = 3_600_000;
+
+function release(choose: Choose): Args {
+  const ids = choose.some(1, 4, () => id(choose));
+  const options = choose.options(4, ["FORCE"], ["RETRYCOUNT", choose.below(5)]);
+  const mode = choose.word(choose.of(["SILENT", "FAIL"]));
+  return ["XNACK", stream(choose), group(choose), mode, "IDS", ids.length, ...ids, ...options];
+}
+
 const add: Generator = (choose) => ["XADD", "x", ...(choose.onceIn(5) ? trimming(choose) : []), "0-*", "f", "v"];
 const streams = anyOf(
   add,
@@ -103,6 +113,22 @@ const streams = anyOf(
   (choose) => choose.onceIn(6) ? ["DEL", "x"] : ["XGROUP", "CREATE", "x", group(choose), 0, "MKSTREAM"],
   (choose) => ["XREADGROUP", "GROUP", group(choose), "c", "COUNT", 1 + choose.below(5), "STREAMS", "x", ">"],
   (choose) => ["XACK", "x", group(choose), ...choose.some(3, 9, () => id(choose))],
+  release,
+  (choose) => ["XCLAIM", "x", group(choose), "d", HOUR_MS, ...choose.some(3, 9, () => id(choose))],
+  (
+    choose,
+  ) => [
+    "XREADGROUP",
+    "GROUP",
+    group(choose),
+    "e",
+    ...choose.options(1, ["CLAIM", HOUR_MS]),
+    ...choose.options(2, ["COUNT", choose.below(4)], ["NOACK"]),
+    "STREAMS",
+    "x",
+    choose.onceIn(5) ? 0 : ">",
+  ],
+  (choose) => ["XPENDING", "x", group(choose), "IDLE", HOUR_MS, "-", "+", 20],
   (choose) => ["XDELEX", stream(choose), ...deletion(choose)],
   (choose) => ["XACKDEL", stream(choose), group(choose), ...deletion(choose)],
   (choose) => choose.onceIn(2) ? ["XTRIM", stream(choose), ...trimming(choose)] : ["XRANGE", "x", "-", "+"],

@@ -1,8 +1,8 @@
 /**
  * The consumer groups of streams. An entry is pending from the time when it is delivered to a consumer until the
- * consumer acknowledges it.
+ * consumer acknowledges it. One that it has released is pending without a consumer.
  *
- *     group       name | last id | read count | table of consumers | index of its pending entries
+ *     group       name | last id | read count | table of consumers | index of its pending entries | last release
  *     consumer    name | time of its last command | index of its pending entries
  *     pending     id | time of delivery | deliveries | consumer
  */
@@ -22,7 +22,8 @@ const Group = {
   ReadCount: 3 + ID_WORDS,
   Consumers: 5 + ID_WORDS,
   Pending: 6 + ID_WORDS,
-  Name: 7 + ID_WORDS,
+  LastRelease: 7 + ID_WORDS,
+  Name: 9 + ID_WORDS,
 };
 const ConsumerWord = { SeenAt: 3, Pending: 5, Name: 6 } as const;
 const Pending = { DeliveredAt: ID_WORDS, Deliveries: 2 + ID_WORDS, Consumer: 4 + ID_WORDS } as const;
@@ -98,6 +99,11 @@ export class ConsumerGroups {
     this.#putPending(this.#findGroup(id, group), entry);
     this.#keyspace.changes.pending(id, group, entry);
   }
+  /** Makes an entry pending without a consumer, behind those that were released before. */
+  release(id: number, group: Uint8Array, entryId: StreamId, deliveries: number): void {
+    const deliveredAt = this.#arena.getDouble(this.#findGroup(id, group), Group.LastRelease) + 1;
+    this.putPending(id, group, { id: entryId, consumer: undefined, deliveredAt, deliveries });
+  }
   /** Makes entries of the stream, by their handles, pending for a consumer that has just got them. */
   deliver(id: number, groupName: Uint8Array, name: Uint8Array, entries: readonly number[], deliveredAt: number): void {
     const arena = this.#arena;
@@ -125,7 +131,8 @@ export class ConsumerGroups {
     return true;
   }
   /**
-   * Up to `limit` entries from `first` to `last` that were delivered until `deliveredUntil`, of one consumer or all.
+   * Up to `limit` entries from `first` to `last` that were released, or delivered until `deliveredUntil`, of one consumer
+   * or all.
    */
   pendingRange(
     id: number,
@@ -141,9 +148,11 @@ export class ConsumerGroups {
     if (deliveredUntil === Infinity) {
       return this.#ids.range(index, first, last, limit).map((entry) => this.#read(entry));
     }
-    const found = this.#ids.range(index, first, last, -1).map((entry) => this.#read(entry))
-      .filter(({ deliveredAt }) => deliveredAt <= deliveredUntil);
-    return limit < 0 ? found : found.slice(0, limit);
+    const arena = this.#arena;
+    const found = this.#ids.range(index, first, last, -1).filter((entry) =>
+      arena.get(entry, Pending.Consumer) === 0 || arena.getDouble(entry, Pending.DeliveredAt) <= deliveredUntil
+    );
+    return (limit < 0 ? found : found.slice(0, limit)).map((entry) => this.#read(entry));
   }
   countPending(id: number, group: Uint8Array, consumer?: Uint8Array): number {
     const index = this.#pendingOf(id, group, consumer);
@@ -210,6 +219,7 @@ export class ConsumerGroups {
       group = this.#addNamed(this.#groups, table, Group.Name, name);
       arena.set(group, Group.Consumers, this.#consumers.create());
       arena.set(group, Group.Pending, this.#ids.order.create());
+      arena.setDouble(group, Group.LastRelease, 0);
     }
     this.#ids.write(group, lastId, Group.LastId);
     arena.setDouble(group, Group.ReadCount, readCount === undefined ? 0 : readCount + 1);
@@ -244,9 +254,10 @@ export class ConsumerGroups {
     return this.#ids.all(this.#arena.get(group, Group.Pending)).map((pending) => this.#read(pending));
   }
   #read(pending: number): PendingEntry {
+    const consumer = this.#arena.get(pending, Pending.Consumer);
     return {
       id: this.#ids.read(pending),
-      consumer: this.#consumers.nameOf(this.#arena.get(pending, Pending.Consumer)).slice(),
+      consumer: consumer === 0 ? undefined : this.#consumers.nameOf(consumer).slice(),
       deliveredAt: this.#arena.getDouble(pending, Pending.DeliveredAt),
       deliveries: this.#arena.getDouble(pending, Pending.Deliveries),
     };
@@ -260,7 +271,10 @@ export class ConsumerGroups {
       this.#ids.write(pending, entry.id);
       this.#ids.insert(index, pending);
     }
-    this.#assign(pending, this.#findConsumer(group, entry.consumer), entry.deliveredAt, entry.deliveries);
+    const { consumer, deliveredAt, deliveries } = entry;
+    this.#assign(pending, consumer === undefined ? 0 : this.#findConsumer(group, consumer), deliveredAt, deliveries);
+    const isLast = consumer === undefined && deliveredAt > arena.getDouble(group, Group.LastRelease);
+    if (isLast) arena.setDouble(group, Group.LastRelease, deliveredAt);
   }
   #allocatePending(): number {
     const pending = this.#arena.allocate(PENDING_BYTES);
@@ -275,7 +289,7 @@ export class ConsumerGroups {
         this.#ids.findSame(arena.get(before, ConsumerWord.Pending), pending);
         this.#ids.order.remove();
       }
-      this.#ids.insert(arena.get(consumer, ConsumerWord.Pending), pending);
+      if (consumer !== 0) this.#ids.insert(arena.get(consumer, ConsumerWord.Pending), pending);
       arena.set(pending, Pending.Consumer, consumer);
     }
     arena.setDouble(pending, Pending.DeliveredAt, deliveredAt);
@@ -284,7 +298,8 @@ export class ConsumerGroups {
   #removePending(group: number, pending: number): void {
     const arena = this.#arena;
     const consumer = arena.get(pending, Pending.Consumer);
-    for (const index of [arena.get(group, Group.Pending), arena.get(consumer, ConsumerWord.Pending)]) {
+    const own = consumer === 0 ? [] : [arena.get(consumer, ConsumerWord.Pending)];
+    for (const index of [arena.get(group, Group.Pending), ...own]) {
       this.#ids.findSame(index, pending);
       this.#ids.order.remove();
     }

@@ -79,8 +79,20 @@ export interface Consumer {
 
 export interface PendingEntry {
   readonly id: StreamId;
-  readonly consumer: Uint8Array;
-  /** Wall ms. */
+  /** Undefined if its consumer has released it (XNACK). */
+  readonly consumer: Uint8Array | undefined;
+  /** Wall ms. For a released entry a small number, which tells the order in which the group's entries were released. */
   readonly deliveredAt: number;
   readonly deliveries: number;
+}
+
+/** A number of deliveries that doesn't change any more. It stands for the highest integer of 64 bits. */
+export const DELIVERIES_MAX = Number.MAX_SAFE_INTEGER;
+
+export function addDeliveries(deliveries: number, count: number): number {
+  return deliveries >= DELIVERIES_MAX ? DELIVERIES_MAX : Math.max(0, deliveries + count);
+}
+/** The number in replies and payloads. */
+export function deliveriesOf({ deliveries }: PendingEntry): number | bigint {
+  return deliveries >= DELIVERIES_MAX ? 2n ** 63n - 1n : deliveries;
 }

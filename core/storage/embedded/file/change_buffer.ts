@@ -61,6 +61,8 @@ export const ChangeKind = {
   SharedLogEntry: 39,
   /** Only files with fields that expire have it, so releases without it still read all others. */
   FieldExpiry: 40,
+  /** Like `Pending`, without a consumer. Only files with such an entry have it. */
+  Released: 41,
 } as const;
 export type ChangeKind = typeof ChangeKind[keyof typeof ChangeKind];
 

@@ -65,7 +65,7 @@ export class ChangeReader {
       else if (kind === ChangeKind.Database) this.#dataset = this.#engine.dataset(integer.read(input));
       else if (kind <= ChangeKind.Item) this.#changeKey(kind);
       else if (kind <= ChangeKind.Trim || kind === ChangeKind.FieldExpiry) this.#changeElements(kind);
-      else if (kind <= ChangeKind.RemovePending) this.#changeStream(kind);
+      else if (kind <= ChangeKind.RemovePending || kind === ChangeKind.Released) this.#changeStream(kind);
       else readNodeChange(kind, input, this.#engine, this.#logs, place);
     }
     this.#endState(end);
@@ -361,11 +361,12 @@ export class ChangeReader {
         if (exists) groups.deleteConsumer(id, group, name);
         return;
       }
-      case ChangeKind.Pending: {
+      case ChangeKind.Pending:
+      case ChangeKind.Released: {
         const group = this.#input.borrow();
         const entry = {
           id: this.#input.streamId(),
-          consumer: byteString.read(input),
+          consumer: kind === ChangeKind.Pending ? byteString.read(input) : undefined,
           deliveredAt: this.#input.time(),
           deliveries: this.#input.number(),
         };

@@ -258,10 +258,10 @@ export class Changes {
   }
   /** A pending entry, new or changed. */
   pending(id: number, group: Uint8Array, { id: entry, consumer, deliveredAt, deliveries }: PendingEntry): void {
-    if (!this.#begin(id, ChangeKind.Pending)) return;
+    if (!this.#begin(id, consumer === undefined ? ChangeKind.Released : ChangeKind.Pending)) return;
     this.#buffer.bytes(group);
     this.#buffer.out.copy(bytesOfId(entry));
-    this.#buffer.bytes(consumer);
+    if (consumer !== undefined) this.#buffer.bytes(consumer);
     this.#buffer.time(deliveredAt);
     this.#buffer.number(deliveries);
   }

@@ -1,8 +1,11 @@
-/** XGROUP, XACK, XPENDING, XCLAIM and XAUTOCLAIM. */
-import { decode, decodeToZero } from "../../../../core/lib/bytes.ts";
+/** XGROUP, XACK, XNACK, XPENDING, XCLAIM and XAUTOCLAIM. */
+import { decode, decodeToZero, NO_BYTES } from "../../../../core/lib/bytes.ts";
 import { CommandError, syntaxError, wrongSubcommand } from "../../../../core/storage/embedded/command_error.ts";
 import {
+  addDeliveries,
   type ConsumerGroup,
+  DELIVERIES_MAX,
+  deliveriesOf,
   LAST_ID,
   parseId,
   type PendingEntry,
@@ -133,6 +136,55 @@ export function xack(call: Call): void {
   call.out.integer(ids.filter((id) => groups.deletePending(found.stream, found.group.name, id)).length);
 }
 
+/** What each mode of XNACK makes of the number of deliveries. */
+const releaseModes = new Map<string, (deliveries: number) => number>([
+  ["silent", (deliveries) => addDeliveries(deliveries, -1)],
+  ["fail", (deliveries) => deliveries],
+  ["fatal", () => DELIVERIES_MAX],
+]);
+
+function readReleaseOptions(call: Call) {
+  let firstId = 0;
+  let count = 0;
+  let deliveries: number | undefined;
+  let isForced = false;
+  for (let i = 4; i < call.argCount; i++) {
+    const word = call.word(i);
+    const hasValue = i + 1 < call.argCount;
+    if (word === "force") isForced = true;
+    else if (word === "retrycount" && hasValue) {
+      deliveries = readInteger(call, ++i);
+      if (deliveries < 0) throw new CommandError("ERR Invalid RETRYCOUNT value, must be >= 0");
+    } else if (word === "ids" && hasValue) {
+      const error = "ERR numids must be a positive integer";
+      count = readInteger(call, ++i, error);
+      if (count < 1) throw new CommandError(error);
+      firstId = i + 1;
+      if ((i += count) >= call.argCount) throw new CommandError("ERR number of IDs doesn't match numids");
+    } else throw new CommandError(`ERR Unrecognized XNACK option '${decodeToZero(call.arg(i))}'`);
+  }
+  if (firstId === 0) throw new CommandError("ERR syntax error, expected IDS keyword");
+  return { ids: Array.from({ length: count }, (_, i) => readId(call.arg(firstId + i))), deliveries, isForced };
+}
+
+export function xnack(call: Call): void {
+  const found = findNamed(call);
+  if (found === undefined) throw noGroup(call);
+  const { stream, group: { name: group } } = found;
+  const mode = releaseModes.get(call.word(3));
+  if (mode === undefined) throw new CommandError("ERR mode must be SILENT, FAIL, or FATAL");
+  const { ids, deliveries, isForced } = readReleaseOptions(call);
+  const { streams, groups } = call.dataset;
+  let released = 0;
+  for (const id of ids) {
+    const pending = groups.pending(stream, group, id);
+    if (pending === undefined && (!isForced || streams.find(stream, id) === 0)) continue;
+    groups.release(stream, group, id, deliveries ?? mode(pending?.deliveries ?? 0));
+    released++;
+  }
+  call.out.integer(released);
+}
+
 export function xpending(call: Call): void {
   if (call.argCount !== 3 && (call.argCount < 6 || call.argCount > 9)) throw new CommandError(syntaxError);
   if (call.argCount === 3) return summarize(call);
@@ -155,12 +207,12 @@ export function xpending(call: Call): void {
   const entries = groups.pendingRange(found.stream, found.group.name, consumer, first, last, count, until);
   const { out } = call;
   out.array(entries.length);
-  for (const { id, consumer, deliveredAt, deliveries } of entries) {
+  for (const entry of entries) {
     out.array(4);
-    writeId(out, id);
-    out.bulk(consumer);
-    out.integer(Math.max(0, time - deliveredAt));
-    out.integer(deliveries);
+    writeId(out, entry.id);
+    out.bulk(entry.consumer ?? NO_BYTES);
+    out.integer(entry.consumer === undefined ? -1 : Math.max(0, time - entry.deliveredAt));
+    out.integer(deliveriesOf(entry));
   }
 }
 
@@ -224,6 +276,10 @@ function readClaimOptions(call: Call, first: number, time: number): ClaimOptions
   return { deliveredAt, deliveries, isForced, onlyIds, lastId };
 }
 
+function isIdle({ consumer, deliveredAt }: PendingEntry, time: number, idleMin: number): boolean {
+  return idleMin === 0 || consumer === undefined || time - deliveredAt >= idleMin;
+}
+
 /** Gives the pending entry to another consumer. */
 function claim(call: Call, { stream, group }: Found, consumer: Uint8Array, entry: PendingEntry): void {
   const { groups } = call.dataset;
@@ -263,10 +319,10 @@ export function xclaim(call: Call): void {
       if (pending !== undefined) groups.deletePending(stream, group.name, id);
       continue;
     }
-    if (pending === undefined ? !options.isForced : idleMin > 0 && time - pending.deliveredAt < idleMin) continue;
+    if (pending === undefined ? !options.isForced : !isIdle(pending, time, idleMin)) continue;
     // Redis counts a new entry as delivered once before.
     const before = pending?.deliveries ?? 1;
-    const deliveries = options.deliveries ?? (options.onlyIds ? before : before + 1);
+    const deliveries = options.deliveries ?? addDeliveries(before, options.onlyIds ? 0 : 1);
     claim(call, found, call.arg(3), { id, consumer: call.arg(3), deliveredAt: options.deliveredAt, deliveries });
     claimed.push(id);
   }
@@ -306,8 +362,8 @@ export function xautoclaim(call: Call): void {
     if (streams.find(stream, entry.id) === 0) {
       groups.deletePending(stream, group, entry.id);
       deleted.push(entry.id);
-    } else if (idleMin === 0 || time - entry.deliveredAt >= idleMin) {
-      const deliveries = onlyIds ? entry.deliveries : entry.deliveries + 1;
+    } else if (isIdle(entry, time, idleMin)) {
+      const deliveries = addDeliveries(entry.deliveries, onlyIds ? 0 : 1);
       claim(call, found, call.arg(3), { ...entry, deliveredAt: time, deliveries });
       claimed.push(entry.id);
     }

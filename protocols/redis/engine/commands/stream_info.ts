@@ -1,9 +1,10 @@
 /** XINFO. */
-import { decodeToZero } from "../../../../core/lib/bytes.ts";
+import { decodeToZero, NO_BYTES } from "../../../../core/lib/bytes.ts";
 import type { ValueWriter } from "../../../../core/reply_writer.ts";
 import { CommandError, wrongSubcommand } from "../../../../core/storage/embedded/command_error.ts";
 import {
   type ConsumerGroup,
+  deliveriesOf,
   LAST_ID,
   type PendingEntry,
 } from "../../../../core/storage/embedded/data_types/stream_id.ts";
@@ -154,7 +155,7 @@ function writeGroup(call: Call, stream: number, group: ConsumerGroup, state: Str
 function writeDelivery(out: ValueWriter, entry: PendingEntry, hasConsumer: boolean): void {
   out.array(hasConsumer ? 4 : 3);
   writeId(out, entry.id);
-  if (hasConsumer) out.bulk(entry.consumer);
-  out.integer(entry.deliveredAt);
-  out.integer(entry.deliveries);
+  if (hasConsumer) out.bulk(entry.consumer ?? NO_BYTES);
+  out.integer(entry.consumer === undefined ? 0 : entry.deliveredAt);
+  out.integer(deliveriesOf(entry));
 }

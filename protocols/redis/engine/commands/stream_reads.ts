@@ -2,7 +2,14 @@
 import { decode, decodeToZero } from "../../../../core/lib/bytes.ts";
 import { CommandError, syntaxError } from "../../../../core/storage/embedded/command_error.ts";
 import type { Dataset } from "../../../../core/storage/embedded/dataset.ts";
-import { type ConsumerGroup, LAST_ID, type StreamId } from "../../../../core/storage/embedded/data_types/stream_id.ts";
+import {
+  addDeliveries,
+  type ConsumerGroup,
+  deliveriesOf,
+  LAST_ID,
+  type PendingEntry,
+  type StreamId,
+} from "../../../../core/storage/embedded/data_types/stream_id.ts";
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
 import { findKey } from "../arguments.ts";
 import type { Call } from "../call.ts";
@@ -13,6 +20,8 @@ interface ReadOptions {
   readonly group: Uint8Array | undefined;
   readonly consumer: Uint8Array;
   readonly isAcknowledged: boolean;
+  /** Entries that were pending for this long are delivered again, ms. Undefined without CLAIM. */
+  readonly idleMin: number | undefined;
   /** -1 for all. */
   readonly count: number;
   /** Index of the first key, and the number of keys. */
@@ -26,6 +35,7 @@ function readOptions(call: Call, isGroup: boolean): ReadOptions {
   let group: Uint8Array | undefined;
   let consumer = new Uint8Array(0);
   let isAcknowledged = false;
+  let idleMin: number | undefined;
   let count = 0;
   for (let i = 1; i < call.argCount; i++) {
     const word = call.word(i);
@@ -39,6 +49,10 @@ function readOptions(call: Call, isGroup: boolean): ReadOptions {
       if (!isGroup) throw onlyForGroups("GROUP");
       group = call.arg(++i);
       consumer = call.arg(++i).slice();
+    } else if (word === "claim" && more > 0) {
+      if (!isGroup) throw onlyForGroups("CLAIM");
+      idleMin = readInteger(call, ++i, "ERR min-idle-time is not an integer or out of range");
+      if (idleMin < 0) throw new CommandError("ERR min-idle-time must be a positive integer");
     } else if (word === "noack") {
       if (!isGroup) throw onlyForGroups("NOACK");
       isAcknowledged = true;
@@ -53,6 +67,7 @@ function readOptions(call: Call, isGroup: boolean): ReadOptions {
         group,
         consumer,
         isAcknowledged,
+        idleMin,
         count: count === 0 ? -1 : count,
         firstKey: i + 1,
         keyCount: more / 2,
@@ -123,6 +138,34 @@ function deliver(
   return entries;
 }
 
+/** The pending entries that CLAIM delivers again: released ones, then those that have waited longest. */
+function findIdle({ streams, groups }: Dataset, stream: number, options: ReadOptions, now: number): PendingEntry[] {
+  const { group, idleMin, count } = options;
+  if (idleMin === undefined || idleMin > now) return [];
+  const idle = groups.pendingRange(stream, group!, undefined, 0n, LAST_ID, -1, now - idleMin)
+    .filter(({ id }) => streams.find(stream, id) !== 0)
+    .sort((a, b) =>
+      Number(a.consumer !== undefined) - Number(b.consumer !== undefined) || a.deliveredAt - b.deliveredAt
+    );
+  return count < 0 ? idle : idle.slice(0, count);
+}
+
+/** With CLAIM, each entry also has its idle time and its earlier deliveries. `entries`: the handles of new ones. */
+function writeClaimed(call: Call, stream: number, idle: readonly PendingEntry[], entries: number[], now: number): void {
+  const { dataset: { streams }, out } = call;
+  out.array(idle.length + entries.length);
+  for (const entry of idle) {
+    streams.write(streams.find(stream, entry.id), out, 2);
+    out.integer(entry.consumer === undefined ? now : now - entry.deliveredAt);
+    out.integer(deliveriesOf(entry));
+  }
+  for (const entry of entries) {
+    streams.write(entry, out, 2);
+    out.integer(0);
+    out.integer(0);
+  }
+}
+
 /** Writes the entries behind `after` that a consumer hasn't acknowledged, and counts their delivery. */
 function writeHistory(call: Call, stream: number, group: Uint8Array, options: ReadOptions, after: StreamId): void {
   const { dataset: { streams, groups, clock }, out } = call;
@@ -137,7 +180,7 @@ function writeHistory(call: Call, stream: number, group: Uint8Array, options: Re
       writeId(out, entry.id);
       out.nilArray();
     } else {
-      groups.putPending(stream, group, { ...entry, deliveredAt, deliveries: entry.deliveries + 1 });
+      groups.putPending(stream, group, { ...entry, deliveredAt, deliveries: addDeliveries(entry.deliveries, 1) });
       streams.write(found, out);
     }
   }
@@ -147,7 +190,8 @@ export function xreadgroup(call: Call): void {
   const { dataset } = call;
   const { streams, groups, keyspace, clock } = dataset;
   const options = readOptions(call, true);
-  const { firstKey, keyCount } = options;
+  const { firstKey, keyCount, consumer } = options;
+  const now = Math.floor(clock.wall());
   const name = options.group!;
   const reads = Array.from({ length: keyCount }, (_, i) => {
     const key = call.arg(firstKey + i);
@@ -173,14 +217,21 @@ export function xreadgroup(call: Call): void {
   for (const { key, stream, group, after } of reads) {
     keyspace.find(key);
     const state = stateOf(dataset, stream);
-    if (after === undefined && streams.topId(stream) <= group.lastId) continue;
-    groups.putConsumer(stream, name, { name: options.consumer, seenAt: Math.floor(clock.wall()) });
+    const idle = after === undefined ? findIdle(dataset, stream, options, now) : [];
+    const hasNew = streams.topId(stream) > group.lastId && idle.length !== options.count;
+    if (after === undefined && !hasNew && idle.length === 0) continue;
+    groups.putConsumer(stream, name, { name: consumer, seenAt: now });
     if (after !== undefined) {
       found.push([key, () => writeHistory(call, stream, name, options, after)]);
       continue;
     }
-    const entries = deliver(dataset, stream, state, group, options);
-    found.push([key, () => writeEntries(call, entries)]);
+    for (const { id, deliveries } of idle) {
+      groups.putPending(stream, name, { id, consumer, deliveredAt: now, deliveries: addDeliveries(deliveries, 1) });
+    }
+    const count = options.count < 0 ? -1 : options.count - idle.length;
+    const entries = hasNew ? deliver(dataset, stream, state, group, { ...options, count }) : [];
+    const isClaim = options.idleMin !== undefined;
+    found.push([key, () => isClaim ? writeClaimed(call, stream, idle, entries, now) : writeEntries(call, entries)]);
   }
   writeStreams(call, found);
 }

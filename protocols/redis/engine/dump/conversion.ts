@@ -14,11 +14,13 @@ import {
   FIELD_EXPIRY_VERSION,
   FOOTER_BYTES,
   readPayload,
+  RELEASED_VERSION,
   Type,
   VALKEY_VERSION,
   versionOf,
   writePayload,
 } from "./payload.ts";
+import { withoutReleased } from "./stream.ts";
 
 /** Redis 7.0. */
 const OLDEST_VERSION = 10;
@@ -27,7 +29,7 @@ const COMMON_VERSION = 11;
 /** The first version with each type, from the newest on. */
 const firstVersions: readonly (readonly [type: number, version: number])[] = [
   [Type.Array + 1, Infinity],
-  [Type.StreamOfReleased, 14],
+  [Type.StreamOfReleased, RELEASED_VERSION],
   [Type.StreamOfProducers, 13],
   [Type.ExpiringHash, FIELD_EXPIRY_VERSION],
   [Type.SetListpack, COMMON_VERSION],
@@ -88,5 +90,6 @@ export const payloadConverter: PayloadConverter = { versionOf, convert: convertP
 function writeFor(server: number, value: DumpedValue, out: ByteWriter): void {
   const isForValkey = server >= VALKEY_VERSION;
   const hasFieldExpiry = isForValkey || server >= FIELD_EXPIRY_VERSION;
+  if (value.stream !== undefined) return writePayload({ ...value, stream: withoutReleased(value.stream) }, out);
   writePayload(hasFieldExpiry ? value : { ...value, fieldExpiries: undefined }, out, isForValkey);
 }

@@ -5,7 +5,7 @@
  *     type | value | RDB version (2 bytes) | CRC-64 of all that (8 bytes)
  *
  * Written are the plain types, which every Redis since 4.0 reads, and for hashes whose fields expire that of Redis
- * 7.4. The compact ones are read only.
+ * 7.4, for streams with released entries that of 8.8. The compact ones are read only.
  * The format is defined by `rdb.c` of Redis and of Valkey. Valkey numbers its versions from 80 on.
  */
 import { ByteWriter, equalBytes } from "../../../../core/lib/bytes.ts";
@@ -14,7 +14,7 @@ import { writeCrc64 } from "./crc64.ts";
 import { PayloadReader, writeLength, writeString, writeTime } from "./encoding.ts";
 import { BadPayload, readIntegerSet, readListpack } from "./listpack.ts";
 import type { DumpedValue } from "../../../../core/storage/embedded/values.ts";
-import { readStream, StreamForm, writeStream } from "./stream.ts";
+import { hasReleased, readStream, StreamForm, writeStream } from "./stream.ts";
 import { readZiplist, readZipmap } from "./ziplist.ts";
 
 /** Types of values, named as in `rdb.h`. */
@@ -64,6 +64,8 @@ export const streamForms: Readonly<Record<number, StreamForm>> = {
 export const VERSION = 10;
 /** That of Redis 7.4, the first with fields that expire. */
 export const FIELD_EXPIRY_VERSION = 12;
+/** That of Redis 8.8, the first with entries that consumers have released. */
+export const RELEASED_VERSION = 14;
 /** The first version of Valkey that isn't one of Redis. */
 export const VALKEY_VERSION = 80;
 /** The newest whose types are known: Redis 8.8, Valkey 9.1. */
@@ -126,10 +128,12 @@ export function writePayload(value: DumpedValue, out: ByteWriter, isForValkey = 
         out.length += 8;
       }
       break;
-    case KeyType.Stream:
-      out.byte(Type.Stream);
-      writeStream(stream!, out);
-      break;
+    case KeyType.Stream: {
+      const isReleased = hasReleased(stream!);
+      out.byte(isReleased ? Type.StreamOfReleased : Type.Stream);
+      writeStream(stream!, out, isReleased);
+      return writeFooter(start, out, isReleased ? RELEASED_VERSION : VERSION);
+    }
     default:
       throw new BadPayload("a Memcached item has no payload");
   }

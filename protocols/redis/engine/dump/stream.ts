@@ -1,12 +1,13 @@
 /**
  * A stream in the payload of DUMP: its entries in listpacks of up to 100, then its facts and consumer groups. It is
- * written as Redis 7.0 does it. The forms of other versions are read, without what only they have: when a consumer last
+ * written as Redis 7.0 does it, or as 8.8 if it has released entries. The forms of other versions are read, without what only they have: when a consumer last
  * got something, and the ids by which producers avoid duplicates.
  */
 import { type ByteWriter, encode, equalBytes } from "../../../../core/lib/bytes.ts";
 import {
   bytesOfId,
-  type Consumer,
+  DELIVERIES_MAX,
+  deliveriesOf,
   idOfBytes,
   millisecondsOf,
   type PendingEntry,
@@ -38,8 +39,15 @@ const DELETED = 1;
 const SAME_FIELDS = 2;
 /** A number that is unknown, as an unsigned integer of 64 bits. */
 const UNKNOWN = 2n ** 64n - 1n;
+/** What `skipProducers` reads of a stream without any: the defaults of Redis, and three counts. */
+const NO_PRODUCERS = [100, 100, 0, 0, 0];
 
-export function writeStream(stream: DumpedStream, out: ByteWriter): void {
+export function hasReleased({ groups }: DumpedStream): boolean {
+  return groups.some(({ pending }) => pending.some(({ consumer }) => consumer === undefined));
+}
+
+/** `isReleased`: in the form of that name. */
+export function writeStream(stream: DumpedStream, out: ByteWriter, isReleased: boolean): void {
   const nodes = nodesOf(stream.entries);
   writeLength(nodes.length, out);
   for (const node of nodes) {
@@ -57,20 +65,26 @@ export function writeStream(stream: DumpedStream, out: ByteWriter): void {
     writeId(lastId, out);
     writeLength(readCount ?? UNKNOWN, out);
     writeLength(pending.length, out);
-    for (const { id, deliveredAt, deliveries } of pending) {
-      out.copy(bytesOfId(id));
-      writeTime(deliveredAt, out);
-      writeLength(deliveries, out);
+    for (const entry of pending) {
+      out.copy(bytesOfId(entry.id));
+      writeTime(entry.consumer === undefined ? 0 : entry.deliveredAt, out);
+      writeLength(deliveriesOf(entry), out);
     }
     writeLength(consumers.length, out);
     for (const { name, seenAt } of consumers) {
       writeString(name, out);
       writeTime(seenAt, out);
-      const own = pending.filter(({ consumer }) => equalBytes(consumer, 0, consumer.length, name));
-      writeLength(own.length, out);
-      for (const { id } of own) out.copy(bytesOfId(id));
+      if (isReleased) writeTime(seenAt, out);
+      writeIds(pending.filter(({ consumer }) => consumer && equalBytes(consumer, 0, consumer.length, name)), out);
     }
+    if (!isReleased) continue;
+    writeIds(pending.filter(({ consumer }) => !consumer).sort((a, b) => a.deliveredAt - b.deliveredAt), out);
   }
+  if (isReleased) { for (const number of NO_PRODUCERS) writeLength(number, out); }
+}
+function writeIds(entries: readonly PendingEntry[], out: ByteWriter): void {
+  writeLength(entries.length, out);
+  for (const { id } of entries) out.copy(bytesOfId(id));
 }
 function writeId(id: StreamId, out: ByteWriter): void {
   writeLength(millisecondsOf(id), out);
@@ -175,7 +189,7 @@ function readGroup(reader: PayloadReader, form: StreamForm): DumpedGroup {
   const deliveries = new Map<StreamId, Omit<PendingEntry, "consumer">>();
   for (let left = reader.count(); left > 0; left--) {
     const id = idIn(reader.take(16));
-    deliveries.set(id, { id, deliveredAt: reader.time(), deliveries: reader.length() });
+    deliveries.set(id, { id, deliveredAt: reader.time(), deliveries: Math.min(reader.length(), DELIVERIES_MAX) });
   }
   const pending: PendingEntry[] = [];
   const consumers = Array.from({ length: reader.count() }, () => {
@@ -188,27 +202,26 @@ function readGroup(reader: PayloadReader, form: StreamForm): DumpedGroup {
     }
     return consumer;
   });
-  if (form >= StreamForm.Released) addReleased(reader, deliveries, consumers, pending);
+  const released = form >= StreamForm.Released ? reader.count() : 0;
+  for (let order = 1; order <= released; order++) {
+    const delivery = deliveries.get(idIn(reader.take(16)));
+    if (delivery === undefined) throw new BadPayload("an entry that isn't pending");
+    pending.push({ ...delivery, consumer: undefined, deliveredAt: order });
+  }
   if (pending.length !== deliveries.size) throw new BadPayload("a pending entry without a consumer");
   return { name, lastId, readCount: count === UNKNOWN ? undefined : Number(count), consumers, pending };
 }
 
-/**
- * Entries that consumers have given back are pending without a consumer. Here and in older versions each has one: the
- * first, from which others can claim it at once.
- */
-function addReleased(
-  reader: PayloadReader,
-  deliveries: ReadonlyMap<StreamId, Omit<PendingEntry, "consumer">>,
-  consumers: Consumer[],
-  pending: PendingEntry[],
-): void {
-  for (let left = reader.count(); left > 0; left--) {
-    const delivery = deliveries.get(idIn(reader.take(16)));
-    if (delivery === undefined) throw new BadPayload("an entry that isn't pending");
-    if (consumers.length === 0) consumers.push({ name: encode("released"), seenAt: 0 });
-    pending.push({ ...delivery, consumer: consumers[0]!.name });
-  }
+/** In older versions each pending entry has a consumer. Released ones get the first, and others can claim them at once. */
+export function withoutReleased(stream: DumpedStream): DumpedStream {
+  const groups = stream.groups.map((group) => {
+    if (group.pending.every(({ consumer }) => consumer !== undefined)) return group;
+    const consumers = group.consumers.length > 0 ? group.consumers : [{ name: encode("released"), seenAt: 0 }];
+    const owned = { consumer: consumers[0]!.name, deliveredAt: 0 };
+    const pending = group.pending.map((entry) => entry.consumer === undefined ? { ...entry, ...owned } : entry);
+    return { ...group, consumers, pending };
+  });
+  return { ...stream, groups };
 }
 
 function readNode(first: StreamId, bytes: Uint8Array, entries: StreamEntry[]): void {
