@@ -75,12 +75,31 @@ Deno.test("a backup of the embedded engine has one moment", async () => {
   await assertOneMoment(node);
 });
 
-Deno.test("a backup of three racks with the embedded engine has one moment for each node", async () => {
-  await using stack = new AsyncDisposableStack();
+/** The first rack has two nodes. */
+async function startThreeRacks(stack: AsyncDisposableStack): Promise<TestNode[]> {
   const places = [["r1", 2 ** 30], ["r1", 3 * 2 ** 30], ["r2", 0], ["r3", 0]] as const;
   const nodes = await startCluster(places.map(([rack, token]) => ({ rack, tokens: [token], settings })));
-  for (const node of nodes) stack.use(node);
-  await assertOneMoment(nodes[0]!);
+  return nodes.map((node) => stack.use(node));
+}
+
+Deno.test("a backup of three racks with the embedded engine has one moment for each node", async () => {
+  await using stack = new AsyncDisposableStack();
+  await assertOneMoment((await startThreeRacks(stack))[0]!);
+});
+
+Deno.test("a backup begins again in another rack if a node of its own stops", async () => {
+  await using stack = new AsyncDisposableStack();
+  const folder = stack.use(new Folder());
+  const [first, second] = await startThreeRacks(stack) as [TestNode, TestNode];
+  using client = await RespClient.connect(first.port);
+  await fill(client, Array.from({ length: 1000 }, (_, i) => ["SET", `key${i}`, i]));
+  await using backup = folder.start("backup", "dump.rdb", ...statsOf(first), "--max-rate=400");
+  const partial = `${folder.path}/dump.rdb.partial`;
+  await backup.until("it has written keys", () => folder.names.length > 0 && Deno.statSync(partial).size > 100);
+  await second.running.stop();
+  assertEquals(await backup.ended, 0, backup.output);
+  assert(backup.output.includes("retrying") && !backup.output.includes("one by one"), backup.output);
+  assertEquals((await stringsOf(`${folder.path}/dump.rdb`)).size, 1000);
 });
 
 if (Deno.build.os === "linux") {
