@@ -54,6 +54,24 @@ Deno.test("an engine converts an SQLite file, and keeps it as a backup", async (
   });
 });
 
+Deno.test("the backup of an SQLite file has what a killed process had only in its write-ahead log", async () => {
+  await inFolder((path) => {
+    const killed = `${path}-killed`;
+    const db = new DatabaseSync(path);
+    db.exec(
+      "PRAGMA journal_mode = WAL; UPDATE keys SET key = CAST('renamed' AS BLOB) WHERE key = CAST('string' AS BLOB)",
+    );
+    for (const suffix of ["", "-wal"]) Deno.copyFileSync(path + suffix, killed + suffix);
+    db.close();
+    new EmbeddedRedis(killed)[Symbol.dispose]();
+    Deno.renameSync(`${killed}.backup`, path);
+    for (const file of [killed, path]) {
+      using redis = new EmbeddedRedis(file);
+      redis.check([["GET renamed", "value"], ["EXISTS string", "0"]]);
+    }
+  });
+});
+
 Deno.test("an engine doesn't replace an earlier backup", async () => {
   await inFolder((path) => {
     Deno.writeTextFileSync(`${path}.backup`, "x");

@@ -149,12 +149,13 @@ export class EngineFile {
   #migrate(oldPath: string): void {
     this.#logger.notice("converting {file} to the format of this version", { file: this.path });
     this.#changes.isRecording = true;
-    using old = new OldDatabase(oldPath);
-    this.#engine.expiry.ignoreDuring(() =>
+    this.#engine.expiry.ignoreDuring(() => {
+      // SQLite removes its other files when it is closed, unless the database was renamed.
+      using old = new OldDatabase(oldPath);
       old.copyTo(this.#engine, this.logs, () => {
         if (this.#changes.out.length > MIGRATED_BYTES) this.#data.commit();
-      })
-    );
+      });
+    });
     this.#data.commit();
     const backup = this.#data.replaceOld();
     this.#logger.notice("converted {file}; the old file is {backup}", { file: this.path, backup });

@@ -49,6 +49,8 @@ export class OldDatabase implements Disposable {
       if (Number(version) > SCHEMA_VERSION) {
         throw new Error(`expected schema version ${SCHEMA_VERSION} or lower, got ${version}`);
       }
+      // After a kill, the last writes are only in a second file. The backup must have them without that.
+      this.#connection.exec("PRAGMA wal_checkpoint(TRUNCATE)");
     } catch (error) {
       this.#connection.close();
       throw error;
