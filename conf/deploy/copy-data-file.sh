@@ -1,0 +1,35 @@
+#!/bin/sh
+# Copies the data file of a running node: copy-data-file.sh /var/lib/dynomite/node.db /backup/monday
+#
+# The node only appends to its files, renames them, and deletes old ones. Hard links keep those of one moment while they
+# are copied. The last file may end within a write, which a node removes when it starts.
+set -eu
+
+if [ $# -ne 2 ] || [ ! -f "$1" ]; then
+  echo "usage: $0 DATA_FILE NEW_FOLDER" >&2
+  exit 2
+fi
+file=$1 target=$2
+mkdir "$target"
+links=$(mktemp -d "$file-links.XXXXXX")
+trap 'rm -rf "$links"' EXIT
+trap 'exit 1' HUP INT TERM
+
+names() { echo "$file".[1-9]*; }
+link() {
+  for path in "$file" "$file".[1-9]*; do
+    [ "$path" = "$file.[1-9]*" ] || ln "$path" "$links" || return
+  done
+}
+
+# The node may begin or delete a file meanwhile.
+attempts=0
+until before=$(names) && link && [ "$before" = "$(names)" ]; do
+  attempts=$((attempts + 1))
+  if [ $attempts -eq 10 ]; then
+    echo "$0: can't link the files of $file" >&2
+    exit 1
+  fi
+  rm -f "$links"/*
+done
+cp "$links"/* "$target"
