@@ -142,6 +142,10 @@ export function sharedEnd(
     if (datacenterOf(id.epoch) !== datacenter || version.has(id)) continue;
     beforeLacked = Math.min(beforeLacked, reached(epochs.findLastIndex(({ epoch }) => epoch === id.epoch)));
   }
+  // Of the epochs that this log has forgotten, the other one may lack any entry.
+  const isForgottenHere = ({ epoch }: EntryId) =>
+    datacenterOf(epoch) === datacenter && version.lastOf(epoch) < COMPLETE;
+  if (log.version.complete.some(isForgottenHere)) beforeLacked = 0;
   const lastFull = epochs.findLastIndex(({ epoch, start, isDegraded }) => !isDegraded && version.lastOf(epoch) > start);
   return Math.max(beforeLacked, reached(lastFull));
 }

@@ -55,3 +55,11 @@ Deno.test("sharedEnd() passes a degraded epoch when the other datacenter has a l
   assertEquals(sharedEnd(log, new VersionVector([{ epoch: 1, position: 8 }, ids[1]!])), 8);
   assertEquals(sharedEnd(log, new VersionVector([ids[0]!, ids[1]!, { epoch: 3, position: 25 }])), 25);
 });
+
+Deno.test("sharedEnd() doesn't pass epochs that the log has forgotten, and the other datacenter lacks", () => {
+  const epochs = Array.from({ length: 70 }, (_, i) => ({ epoch: (i + 1) * 4096, start: 10 * i, isDegraded: false }));
+  const ids = epochs.map(({ epoch, start }) => ({ epoch, position: start + 10 }));
+  const log = { epochs, end: 700, version: new VersionVector(ids) };
+  assertEquals(sharedEnd(log, new VersionVector([ids[0]!, { epoch: ids[1]!.epoch, position: 13 }])), 13);
+  assertEquals(sharedEnd(log, new VersionVector(ids)), 700);
+});
