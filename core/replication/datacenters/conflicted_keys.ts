@@ -74,6 +74,8 @@ export class ConflictedKeys {
   #isCopying = false;
   /** The last snapshots from the first datacenter that may still be taken. */
   readonly #received = new Map<string, Snapshot>();
+  /** The last keys that have had a snapshot, oldest first. */
+  readonly #settled = new Set<string>();
   /** Earlier primaries may have left something unsettled in the entries up to this position. */
   #unsearched = 0;
   /** For the keys of the searched entries. */
@@ -165,11 +167,24 @@ export class ConflictedKeys {
     const snapshot = { value: { ...value, elements: [] }, version: versionOf(value) };
     if (this.#received.size === KEYS_MAX) return;
     const name = namesOf(value)[0]!;
-    this.settled(name);
+    this.#gotValue(name);
     this.#received.set(name, snapshot);
   }
-  /** A value of the first datacenter has arrived: as a snapshot, or as a copy in place of one that has left its log. */
-  settled(name: string): void {
+  /**
+   * The key has got a copy of the value of a datacenter, and has no other changes. That of the first one is as good as a
+   * snapshot. Another one may not have taken the last snapshot yet.
+   */
+  copied(name: string, datacenter: number): void {
+    if (this.#replica.node.rules.settlesConflicts(datacenter)) this.#gotValue(name);
+    else if (this.#settled.has(name)) this.settle(name);
+  }
+  #noteSettled(name: string): void {
+    this.#settled.delete(name);
+    if (this.#settled.add(name).size > KEYS_MAX) this.#settled.delete(this.#settled.values().next().value!);
+  }
+  /** A value of the first datacenter has arrived. */
+  #gotValue(name: string): void {
+    this.#noteSettled(name);
     this.#received.delete(name);
     this.#due.delete(name);
     this.#requested.delete(name);
@@ -251,6 +266,7 @@ export class ConflictedKeys {
         for (const value of values) {
           const name = namesOf(value)[0]!;
           const elements = new VersionVector([...log.version.ids, ...copied.includedIn(name)]).ids.map(textOf);
+          this.#noteSettled(name);
           this.#notBefore.set(name, now + PAUSE + value.bytes.length / RATE);
           this.#log([{ ...value, kind: EffectKind.Exact, elements }], []);
         }

@@ -5,7 +5,8 @@
  *     changed here   changed there   the key gets
  *     no                             the other value
  *     yes            no              the value that it has here
- *     yes            yes, unknown    the value that it has here. It is logged again: the newest of several such values counts
+ *     yes            yes, unknown    the value that it has here. It is logged again: the newest of several such values counts.
+ *                                    If that has left both logs, too, the value of the earlier datacenter
  *     unknown        yes             the other value
  *     unknown        no              the value that it has here
  *     unknown        unknown         the value of the first datacenter
@@ -32,7 +33,7 @@ interface ReceivingReplica extends SharedReplica {
   readonly primary: Pick<Primary, "append">;
   readonly datacenters: {
     readonly dropped: DroppedChanges;
-    readonly conflicts: { settle(name: string): void; settled(name: string): void };
+    readonly conflicts: { settle(name: string): void; copied(name: string, datacenter: number): void };
   };
 }
 
@@ -94,6 +95,8 @@ export class CopiedKeys {
   readonly #missing = new Map<number, MissingEntries>();
   /** For each key that has got a copied value. */
   readonly #origins = new Map<string, Origin>();
+  /** Keys whose values were logged again in place of a copied one. */
+  readonly #kept = new Set<string>();
 
   constructor(replica: ReceivingReplica) {
     this.#replica = replica;
@@ -102,6 +105,7 @@ export class CopiedKeys {
   clear(): void {
     this.#missing.clear();
     this.#origins.clear();
+    this.#kept.clear();
   }
 
   /** To be called when the datastore has answered all earlier commands. */
@@ -122,14 +126,20 @@ export class CopiedKeys {
       const name = namesOf(copy)[0]!;
       const isChanged = shared === undefined ? false : datacenters.dropped.hasChanged(name, shared);
       const isChangedThere = message.isChanged[i];
-      if (isChanged === true && isChangedThere !== false) kept.push(toKeyName(name));
-      if (keepsValue(isChanged, isChangedThere, replicaSet.datacenter < datacenter)) continue;
+      const isFirst = replicaSet.datacenter < datacenter;
+      const isChangedTwice = isChanged === true && isChangedThere !== false;
+      const givesWay = this.#kept.delete(name) && isChangedTwice && !isFirst;
+      if (isChangedTwice && !givesWay) {
+        kept.push(toKeyName(name));
+        this.#kept.add(name);
+      }
+      if (!givesWay && keepsValue(isChanged, isChangedThere, isFirst)) continue;
       const changes = missing.changesOf(name, version, message.overwrittenAt[i]!);
       operations.push(copy);
       for (const effect of changes) operations.push(node.lateForm(effect));
       const lacksCopied = !this.includedIn(name).every((id) => version.has(id));
-      if (changes.length > 0 || lacksThird || lacksCopied) datacenters.conflicts.settle(name);
-      else if (node.rules.settlesConflicts(datacenter)) datacenters.conflicts.settled(name);
+      if (changes.length > 0 || lacksThird || lacksCopied || givesWay) datacenters.conflicts.settle(name);
+      else datacenters.conflicts.copied(name, datacenter);
       this.#origins.set(name, origin);
     }
     if (kept.length > 0) datastore.copyKeys(kept, new Copying((values) => this.#append(values, [])));

@@ -27,10 +27,13 @@ for (let first = 1; first <= SEEDS; first += PER_TEST) {
 const FAILED_BEFORE = [5757, 210409, 273, 10085, 10881, 20885, 21249, 100029, 112293, 113469, 126145, 135797, 147529];
 /**
  * Copies of keys between datacenters: increments around a deletion; an overwrite whose newer changes had left the log;
- * a snapshot that is larger than the log; a value that a third datacenter had only passed on.
+ * a snapshot that is larger than the log; a value that a third datacenter had only passed on; two values that
+ * are larger than the logs; a value that wasn't settled yet.
  */
-const COPIES = [669, 1629, 7917, 21069];
-for (const seed of [...FAILED_BEFORE, 130185, 136053, ...COPIES]) {
+const COPIES = [669, 1629, 7917, 21069, 427629, 407901];
+/** An epoch that the log had forgotten before another datacenter had all of it. */
+const FORGOTTEN = 427489;
+for (const seed of [...FAILED_BEFORE, 130185, 136053, ...COPIES, FORGOTTEN]) {
   Deno.test(`seed ${seed}, which has failed before, fails no check`, () => assertEquals(simulate(seed).problems, []));
 }
 
