@@ -103,6 +103,25 @@ Deno.test("two workers are one node", { ignore }, async (t) => {
     assertEquals(await figureOf(two, "maxmemory"), 64 * 2 ** 20);
   });
 
+  await t.step("ACL LOG has the refusals of both, the newest first", async () => {
+    using third = await machine.connect(1, 3);
+    for (const [client, user] of [[one, "ann"], [two, "b\u00f6b"], [one, "cy"]] as const) {
+      assertMatch(await textOf(client, "AUTH", user, "guess"), /^WRONGPASS/);
+      await client.call("PING");
+    }
+    const users = async (client: RespClient, ...args: Arg[]) =>
+      (await client.call("ACL", "LOG", ...args)).items!.map(({ items }) => items![9]!.text);
+    // The client shows the bytes of UTF-8 one by one.
+    assertEquals(await users(two), ["cy", "b\xc3\xb6b", "ann"]);
+    assertEquals(await users(third, 2), ["cy", "b\xc3\xb6b"]);
+    const [entry] = (await third.call("ACL", "LOG")).items!;
+    assertEquals([entry!.type, entry!.items![1]!.type, entry!.items![11]!.type], ["%", ":", ","]);
+    assertEquals((await two.pipeline([["MULTI"], ["ACL", "LOG"], ["EXEC"]]))[2]!.items![0]!.items!.length, 1);
+    assertEquals(await textOf(one, "ACL", "LOG", "x"), "ERR value is not an integer or out of range");
+    assertEquals(await textOf(one, "ACL", "LOG", "RESET"), "OK");
+    assertEquals(await users(two), []);
+  });
+
   await t.step("what can't reach both is refused", async () => {
     const [, queued, done] = await one.pipeline([["MULTI"], ["CLIENT", "PAUSE", 1], ["EXEC"]]);
     assertEquals(queued!.text, "ERR CLIENT PAUSE: not allowed inside a transaction, because it concerns all workers");

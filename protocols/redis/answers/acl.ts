@@ -11,13 +11,13 @@ import { DEFAULT, usersOf } from "../acl/users.ts";
 import type { RespWriter } from "../wire/encode.ts";
 import { isInteger } from "../wire/integers.ts";
 import type { RedisSession } from "../session.ts";
+import { writeAclLog } from "./acl_log.ts";
 import type { Call, Handler } from "./call.ts";
 import { note } from "./denials.ts";
 
 const noFile =
   "ERR This Redis instance is not configured to use an ACL file. Set it with the option aclfile of the node.";
 const BITS_MAX = 4096;
-const ENTRIES = 10;
 
 /** Waiting time after a failed login, ms: it doubles with each. */
 const DELAY_MS = 50;
@@ -194,22 +194,7 @@ function log({ args, node, out }: Call): void {
     return out.status("OK");
   }
   if (args.length > 2 && !isInteger(args[2]!)) return out.error("ERR value is not an integer or out of range");
-  const entries = log.entries.slice(0, Math.max(0, Number(args[2] ?? ENTRIES)));
-  out.array(entries.length);
-  for (const { count, reason, context, object, username, at, client } of entries) {
-    out.map(7);
-    out.bulkText("count");
-    out.integer(count);
-    const texts = { reason, context, object, username };
-    for (const [name, text] of Object.entries(texts)) {
-      out.bulkText(name);
-      out.bulk(encodeLatin1(text));
-    }
-    out.bulkText("age-seconds");
-    out.double((node.clock.now() - at) / 1000);
-    out.bulkText("client-info");
-    out.bulkText(client);
-  }
+  writeAclLog(log.entries, node.clock.now(), args[2], out);
 }
 
 function dryRun({ request, node, table, out }: Call): void {

@@ -14,6 +14,8 @@ import { buildRequest } from "../wire/build_request.ts";
 import { ReplyFormat, RespWriter } from "../wire/encode.ts";
 import { elementsOf, integerOf, ReplyCursor } from "../wire/reply_cursor.ts";
 import { isError } from "../wire/reply_parser.ts";
+import { aclHandlers } from "./acl.ts";
+import { readAclLog, writeAclLog } from "./acl_log.ts";
 import { Call, type Handler } from "./call.ts";
 import { clientHandlers, FOR_CLIENT } from "./client.ts";
 import { askSettings, configHandlers, ownSettingsIn } from "./config.ts";
@@ -52,7 +54,13 @@ const newestSlowEntries = unlessInvalid((replies, out, args) => {
   for (const { bytes } of newest) out.out.copy(bytes);
 });
 
+const newestRefusals = unlessInvalid((replies, out, args) => {
+  if (args[2]?.toLowerCase() === "reset") return anyGood(replies, out, args);
+  writeAclLog(replies.flatMap(readAclLog).sort((a, b) => b.at - a.at), 0, args[2], out);
+});
+
 const merges: Readonly<Record<string, Merge>> = {
+  "acl|log": newestRefusals,
   "client|list": unlessInvalid((replies, out) => out.verbatim(replies.map(textOf).join(""))),
   "client|kill": (replies, out, args) => (args.length === 3 ? anyGood : sum)(replies, out, args),
   "client|unblock": sum,
@@ -65,12 +73,18 @@ const merges: Readonly<Record<string, Merge>> = {
   info: unlessInvalid((replies, out) => out.verbatim(mergeInfoTexts(replies.map(textOf)))),
 };
 
-/** A transaction runs at one worker, and these would miss the others. */
+/** A transaction runs at one worker, and these would miss the others. INFO and ACL LOG tell of that one then. */
 export function needsAllWorkers(name: string): boolean {
-  return name in merges && name !== "info" || name === "config|set" || name === "monitor";
+  return name in merges && name !== "info" && name !== "acl|log" || name === "config|set" || name === "monitor";
 }
 
-const handlers: Readonly<Record<string, Handler>> = { ...clientHandlers, ...slowLogHandlers, ...configHandlers, info };
+const handlers: Readonly<Record<string, Handler>> = {
+  ...aclHandlers,
+  ...clientHandlers,
+  ...slowLogHandlers,
+  ...configHandlers,
+  info,
+};
 
 /** See Protocol.ask. Returns undefined if the command concerns this worker alone. */
 export function askWorkers(

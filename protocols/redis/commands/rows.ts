@@ -400,6 +400,7 @@ export const rows: Readonly<Record<string, Row>> = {
   acl: { local: true },
   "acl|deluser": { changesUsers: true },
   "acl|load": { changesUsers: true },
+  "acl|log": { asksDatastores: true },
   "acl|save": { changesUsers: true },
   "acl|setuser": { changesUsers: true },
   bgrewriteaof: { run: config.bgrewriteaof, allNodes: Merge.AllSucceeded, ignoresDatabase: true },
