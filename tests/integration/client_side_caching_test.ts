@@ -72,21 +72,6 @@ testFramework("client-side caching", {
     }
   },
 
-  "sends the messages to another connection": async ([first, second]) => {
-    using reader = await RespClient.connect(first);
-    using listener = await RespClient.connect(first);
-    using writer = await RespClient.connect(second);
-    const id = (await listener.call("CLIENT", "ID")).text!;
-    await listener.call("SUBSCRIBE", "__redis__:invalidate");
-    await ask(reader, "CLIENT", "TRACKING", "ON", "REDIRECT", id);
-    await ask(reader, "GET", "{c}k");
-    await writer.call("SET", "{c}k", "3");
-    const [, channel, keys] = (await listener.replies(1))[0]!.items!;
-    assertEquals(channel!.text, "__redis__:invalidate");
-    // Null stands for all keys.
-    assertEquals(keys!.items?.[0]?.text ?? "{c}k", "{c}k");
-  },
-
   "doesn't tell a client of its own writes with NOLOOP": async ([first, second]) => {
     using own = await RespClient.connect(first, 3);
     using other = await RespClient.connect(second);
@@ -147,6 +132,23 @@ testFramework("client-side caching", {
     assertEquals(await ask(reader, "PING"), "PONG");
   },
 });
+
+testFramework("client-side caching with REDIRECT", {
+  "sends the messages to another connection": async ([first, second]) => {
+    using reader = await RespClient.connect(first);
+    using listener = await RespClient.connect(first);
+    using writer = await RespClient.connect(second);
+    const id = (await listener.call("CLIENT", "ID")).text!;
+    await listener.call("SUBSCRIBE", "__redis__:invalidate");
+    assertEquals(await ask(reader, "CLIENT", "TRACKING", "ON", "REDIRECT", id), "OK");
+    await ask(reader, "GET", "{c}k");
+    await writer.call("SET", "{c}k", "3");
+    const [, channel, keys] = (await listener.replies(1))[0]!.items!;
+    assertEquals(channel!.text, "__redis__:invalidate");
+    // Null stands for all keys.
+    assertEquals(keys!.items?.[0]?.text ?? "{c}k", "{c}k");
+  },
+}, { runsOnWorkers: false });
 
 const cache = { ttl: 0, maxEntries: 0, evictPolicy: "LRU" } as const;
 const npmClients = {

@@ -1,6 +1,6 @@
 /**
  * Registers the tests of a framework that uses Redis: with a node in front of Redis, with the embedded engine, with a
- * rack of two nodes, each in front of its own Redis, and with three racks whose replicas agree.
+ * rack of two nodes, each in front of its own Redis, with three racks whose replicas agree, and with two workers.
  *
  *     testFramework("bull", {
  *       "retries failed jobs": async ([first, second]) => {
@@ -10,6 +10,7 @@
  *     });
  */
 import type { Conf } from "../../conf/schema.ts";
+import { Machine } from "./machine.ts";
 import { startRedis, testWith } from "./real_servers.ts";
 import { RespClient } from "./resp_client.ts";
 import { startEmbeddedCluster, startEmbeddedNode, startEngineNode, startRacks } from "./test_node.ts";
@@ -25,8 +26,10 @@ export interface FrameworkOptions<Programs> {
   readonly needs?: readonly string[];
   /** False if the framework leaves timers or sockets behind after it is closed. */
   readonly sanitize?: boolean;
-  /** Added to the configuration of the rack. Default: `hash_tag: "{}"`. */
-  readonly rack?: Partial<Conf>;
+  /** For the rack and the workers. Default: `hash_tag: "{}"`. */
+  readonly rack?: Partial<Pick<Conf, "hashTag" | "hashTagPrefixes">>;
+  /** False if it needs something that workers refuse. */
+  readonly runsOnWorkers?: boolean;
   /** Keeps the framework busy until the key `upgraded` exists. Meanwhile the servers of three racks are replaced. */
   readonly duringUpgrade?: (ports: Ports, programs: Programs) => Promise<void>;
   /** Starts programs for all features, such as workers. */
@@ -37,8 +40,9 @@ export interface FrameworkOptions<Programs> {
 export function testFramework<Programs extends AsyncDisposable>(
   name: string,
   features: Readonly<Record<string, (ports: Ports, programs: Programs) => Promise<void>>>,
-  { needs = [], sanitize = true, rack = { hashTag: "{}" }, duringUpgrade, start }: FrameworkOptions<Programs> = {},
+  given: FrameworkOptions<Programs> = {},
 ): void {
+  const { needs = [], sanitize = true, rack = { hashTag: "{}" }, runsOnWorkers = true, duringUpgrade, start } = given;
   const options = { sanitizeOps: sanitize, sanitizeResources: sanitize };
   const run = async (test: Deno.TestContext, ports: Ports) => {
     await using programs = await start?.(ports);
@@ -68,6 +72,17 @@ export function testFramework<Programs extends AsyncDisposable>(
     await using _second = second!;
     await run(test, [first!.port, second!.port]);
   }, options);
+  if (runsOnWorkers && Deno.build.os === "linux") {
+    testWith(needs, `${name} on two workers`, async (test) => {
+      await using machine = new Machine();
+      await machine.start({
+        workers: 2,
+        ...rack.hashTag && { hash_tag: JSON.stringify(rack.hashTag) },
+        ...rack.hashTagPrefixes && { hash_tag_prefixes: JSON.stringify(rack.hashTagPrefixes) },
+      });
+      await run(test, [machine.port, machine.port]);
+    }, options);
+  }
   if (duringUpgrade === undefined) return;
   testWith(["redis-server", NEWEST, ...needs], `${name} while the servers of three racks are upgraded`, async () => {
     await using racks = await UpgradedRacks.start("redis-server");
