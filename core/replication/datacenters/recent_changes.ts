@@ -275,9 +275,8 @@ export class RecentChanges {
   /** True if the log may have a change of the key that isn't in `version`, which comes from another datacenter. */
   hasOthers(name: string, version: VersionVector): boolean {
     const log = this.#log;
-    const isLacked = (id: EntryId) => datacenterOf(id.epoch) === this.#replicaSet.datacenter && !version.has(id);
-    // It lacks entries that have left this log.
-    if (log.archiveBase.version.some(isLacked)) return true;
+    // It lacks entries that have left this log, maybe those of a third datacenter.
+    if (!log.archiveBase.version.every((id) => version.has(id))) return true;
     this.#include(Infinity, sharedEnd(log, version));
     const changes = this.#keys.get(name);
     return changes !== undefined &&

@@ -103,4 +103,6 @@ Deno.test("RecentChanges.hasOthers() is false for a key whose changes the other 
   assertEquals(changes.hasOthers("0:q", version), false);
   // The value lacks an entry that has left the log, though its datacenter has got that since.
   assertEquals(changes.hasOthers("0:q", new VersionVector([{ epoch: 1, position: 1 }])), true);
+  // It lacks such an entry of another datacenter.
+  assertEquals(changes.hasOthers("0:q", new VersionVector(received)), true);
 });
