@@ -22,7 +22,11 @@ export const ChangeKind = {
 } as const;
 export type ChangeKind = typeof ChangeKind[keyof typeof ChangeKind];
 
-/** Hands out the keys of a datastore as they were at one moment, for backups. */
+/**
+ * Hands out the keys of a datastore as they were at one moment, for backups.
+ *
+ * @internal
+ */
 export interface SnapshotService {
   /** The command that it answers. */
   readonly command: Command;
