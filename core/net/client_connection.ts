@@ -203,7 +203,7 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
         const pause = this.#role.pause?.();
         if (pause === undefined) continue;
         await pause;
-        input.limitReads(this.#role.readBytesMax!());
+        input.limitReads(this.#role.readBytesMax?.() ?? Infinity);
       }
       await this.#sendRest();
       if (!this.#hasFailed) stats.client_eof++;
