@@ -45,8 +45,8 @@ const examples: readonly (readonly [write: string, reads: string])[] = [
   ["XGROUP CREATE k g 0 MKSTREAM", "XINFO GROUPS k|XINFO CONSUMERS k g|XPENDING k g"],
   ["PFADD k a", "PFCOUNT k"],
 ];
-/** OBJECT FREQ needs another `maxmemory-policy`, and JSON a module. */
-const others = /^(object\|freq|json\..*)$/;
+/** OBJECT FREQ needs another `maxmemory-policy`, and JSON a module. The replies to DYNO_SNAPSHOT have random cursors. */
+const others = /^(object\|freq|json\..*|dyno_snapshot)$/;
 
 const parse = (text: string): string[] =>
   text.trim().split(" ").map((word) => word === "script" ? SCRIPT : word === "hash" ? HASH : word);
