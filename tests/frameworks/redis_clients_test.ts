@@ -34,9 +34,10 @@ for (const kind of npmClients) {
     }),
     "uses another database": withClients(async (first, second) => {
       await first.send("SET", "key", "three");
-      assertEquals(await second.send("GET", "key"), "three");
+      // At `dc_one`, another node may have a write a moment later.
+      await until("the other node has the key", async () => await second.send("GET", "key") === "three");
       assertEquals(await second.send("MOVE", "key", "0"), 1);
-      assertEquals(await first.send("GET", "key"), null);
+      await until("the key has left the database", async () => await first.send("GET", "key") === null);
     }, 3),
   }, { sanitize: false });
 }
