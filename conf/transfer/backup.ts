@@ -30,7 +30,7 @@ export interface BackupParts extends SourceParts {
   readonly scanReason: string | undefined;
 }
 
-/** A node or its server may have restarted during the first one. */
+/** The first attempt can fail because a node or its server restarts. */
 const SNAPSHOT_ATTEMPTS = 2;
 
 /** Returns the number of keys. */

@@ -38,7 +38,7 @@ export class NoSnapshot extends TransferError {}
 export async function* readSnapshots({ client, progress }: SourceParts): AsyncGenerator<Entry[]> {
   progress.begin("reading", sum((await countKeys(client)).values()));
   const { keys, bytes } = progress.batchLimit;
-  // With a limit of bytes, it follows the size of the last keys.
+  // With a byte limit, the number of keys per request adapts to their size.
   let count = Math.min(keys, bytes === Infinity ? PART_KEYS : 1);
   let [cursor, heardAt] = ["0", performance.now()];
   do {

@@ -26,7 +26,7 @@ export class ReadBuffer {
   chargedBytes = 0;
   readonly #small: Uint8Array<ArrayBuffer>;
   readonly #usualBytes: number;
-  /** Of one read, unless it is the rest of a frame. */
+  /** Maximum size of one read. The rest of a larger frame is read at once. */
   #readBytesMax: number;
   readonly #budget: Budget;
   readonly #trustsLengths: boolean;

@@ -65,7 +65,7 @@ export class Client {
     if (fatal !== undefined) throw new TransferError(`${this.name} replied: ${textOf(fatal)}`);
     return replies;
   }
-  /** Like `send`, but no error that a server replies for good is thrown. */
+  /** Like `send`, but returns fatal error replies instead of throwing them. */
   async trySend(database: number, commands: readonly Command[], findProblem?: ProblemFinder): Promise<Reply[]> {
     const { generation } = this;
     try {

@@ -217,7 +217,7 @@ export class LogPeers {
     const isPresent = node !== undefined && this.#parts.isUp(node) && this.startOf(node) !== undefined;
     return isPresent ? this.announcementOf(node) : undefined;
   }
-  /** The node is connected, and the logs don't take it for down. */
+  /** The node is connected, and the logs don't treat it as down. */
   isHeard(node: TopologyNode): boolean {
     return this.startOf(node) !== undefined && this.#parts.runningLogs()?.isDown(this.numberOf(node)) !== true;
   }

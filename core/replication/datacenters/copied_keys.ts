@@ -5,8 +5,8 @@
  *     changed here   changed there   the key gets
  *     no                             the other value
  *     yes            no              the value that it has here
- *     yes            yes, unknown    the value that it has here. It is logged again: the newest of several such values counts.
- *                                    If that has left both logs, too, the value of the earlier datacenter
+ *     yes            yes, unknown    the value that it has here. It is logged again: the newest of several such
+ *                                    values counts. If these entries leave the logs, too, the earlier datacenter wins
  *     unknown        yes             the other value
  *     unknown        no              the value that it has here
  *     unknown        unknown         the value of the first datacenter
@@ -43,7 +43,7 @@ type Copied = Message & { type: "copied" };
 interface Origin {
   /** Some of these entries may still arrive from a third datacenter. */
   readonly version: VersionVector;
-  /** All of them are older. */
+  /** Later than the timestamps of these entries. */
   readonly timestamp: number;
 }
 

@@ -84,7 +84,7 @@ export interface LogLinksParts {
  */
 const TURN_BYTES = 2 ** 20;
 const REMOTE_TURN_BYTES = 2 ** 14;
-/** A read from another datacenter takes what can be merged in this time, as far as the last one tells. */
+/** Reads from another datacenter are sized to be merged in this time, at the speed of the last one. */
 const REMOTE_TURN_MS = 10;
 const READ_BYTES_MIN = 4096;
 

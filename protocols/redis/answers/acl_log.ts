@@ -5,7 +5,7 @@ import type { LogEntry } from "../acl/log.ts";
 import type { RespWriter } from "../wire/encode.ts";
 import { elementsOf, ReplyCursor } from "../wire/reply_cursor.ts";
 
-/** Without a number in the command. */
+/** Default number of entries in a reply. */
 const ENTRIES = 10;
 
 /** `entries` has the newest first. `wanted` is the number in the command. */

@@ -73,7 +73,7 @@ const merges: Readonly<Record<string, Merge>> = {
   info: unlessInvalid((replies, out) => out.verbatim(mergeInfoTexts(replies.map(textOf)))),
 };
 
-/** A transaction runs at one worker, and these would miss the others. INFO and ACL LOG tell of that one then. */
+/** A transaction runs at one worker, and these would miss the others. There, INFO and ACL LOG cover one worker. */
 export function needsAllWorkers(name: string): boolean {
   return name in merges && name !== "info" && name !== "acl|log" || name === "config|set" || name === "monitor";
 }

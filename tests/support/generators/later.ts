@@ -95,7 +95,7 @@ function trimming(choose: Choose): Args {
   return choose.options(1, limit, [policy(choose)]);
 }
 
-/** Only entries that were released are idle for so long. */
+/** As a minimum idle time, it selects only the entries that XNACK has released. */
 const HOUR_MS = 3_600_000;
 
 function release(choose: Choose): Args {
