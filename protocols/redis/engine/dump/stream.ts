@@ -1,7 +1,7 @@
 /**
  * A stream in the payload of DUMP: its entries in listpacks of up to 100, then its facts and consumer groups. It is
- * written as Redis 7.0 does it, or as 8.8 if it has released entries. The forms of other versions are read, without what only they have: when a consumer last
- * got something, and the ids by which producers avoid duplicates.
+ * written as Redis 7.0 does it, or as 8.8 if it has released entries. The forms of other versions are read, without
+ * what only they have: when a consumer last got something, and the ids by which producers avoid duplicates.
  */
 import { type ByteWriter, encode, equalBytes } from "../../../../core/lib/bytes.ts";
 import {
@@ -46,7 +46,7 @@ export function hasReleased({ groups }: DumpedStream): boolean {
   return groups.some(({ pending }) => pending.some(({ consumer }) => consumer === undefined));
 }
 
-/** `isReleased`: in the form of that name. */
+/** With `isReleased`, writes the format of Redis 8.8, which can have released entries. */
 export function writeStream(stream: DumpedStream, out: ByteWriter, isReleased: boolean): void {
   const nodes = nodesOf(stream.entries);
   writeLength(nodes.length, out);
