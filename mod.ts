@@ -61,6 +61,7 @@ import {
   type FormerTracer,
   type SeedsProvider,
 } from "./core/node/former_names.ts";
+import { gossipHost, openGossip } from "./core/node/gossip.ts";
 import { Node } from "./core/node/node.ts";
 import { openNetworks } from "./core/node/networks.ts";
 import { databasesOf, DATASTORE_REPLY_BYTES_MAX, openDataStore } from "./core/node/datastore.ts";
@@ -69,16 +70,15 @@ import { withPeerPlaces } from "./core/node/peer_places.ts";
 import { Reloader } from "./core/node/reload.ts";
 import type { ClientPortName } from "./core/node/ports.ts";
 import type { WorkerRole } from "./core/node/workers.ts";
-import { describeWorkers } from "./core/ring/worker_tokens.ts";
+import { describeWorkers, digestRackWorkers } from "./core/ring/worker_tokens.ts";
 import { refuseDividedFile } from "./core/workers/file_layout.ts";
 import { type NodeState, stateByPath } from "./core/node_state.ts";
 import type { ProcessInfo } from "./core/system/process_info.ts";
 import { type Random, systemRandom } from "./core/system/random.ts";
-import { buildTopology, isContact, type NodeDescription } from "./core/ring/topology.ts";
+import { buildTopology, isContact, type NodeDescription, type Topology } from "./core/ring/topology.ts";
 import type { Tracer } from "./core/tracer.ts";
 import { addressOf, formatAddress, type Transport } from "./core/system/transport.ts";
-import { Gossip, type GossipParts } from "./gossip/mod.ts";
-import { namesFromEnvironment, openSeeds, readEnvironment } from "./gossip/seeds/mod.ts";
+import { openSeeds } from "./gossip/seeds/mod.ts";
 import { DnodeCodec } from "./protocols/dnode/mod.ts";
 import { protocols } from "./protocols/mod.ts";
 import { openTelemetry } from "./core/telemetry/mod.ts";
@@ -210,6 +210,7 @@ export async function startNode(machine: Conf, overrides: Overrides = {}): Promi
     throw new Error(`workers: expected 1 for a node inside a program, got ${machine.workers}`);
   }
   const conf = workerConf(machine, worker?.number ?? 1);
+  const siblings = worker?.nodes.toSpliced(worker.number - 1, 1) ?? [];
   if (overrides.dataStore === undefined) refuseDividedFile(conf.server);
   const clock = overrides.clock ?? new SystemClock();
   const random = overrides.random ?? systemRandom();
@@ -234,25 +235,26 @@ export async function startNode(machine: Conf, overrides: Overrides = {}): Promi
       provider: conf.dynSeedProvider,
       file: conf.dynSeedFile,
       environment: conf.env,
-      self,
+      self: describeSelf(machine),
       dynSeeds: conf.dynSeeds,
       intervalMs: conf.gossipIntervalMs,
-      parse: parseSeed,
+      parse: (record) => parseSeed(record, conf.enableGossip),
       hasGossip: conf.enableGossip,
     },
     { clock, random, logger: withFields(logger, { category: "seeds" }) },
     overrides.seeds && currentProvider(overrides.seeds),
   );
   // The machine's name is meaningless on a simulated network.
-  const publicHost = overrides.transport === undefined && conf.enableGossip ? ownPublicHost(conf.env) : undefined;
+  const publicHost = overrides.transport === undefined || worker !== undefined ? gossipHost(conf) : undefined;
+  const rackWorkers = digestRackWorkers(machinesOf(machine));
   const gossip = conf.enableGossip
-    ? openGossip(conf, { ...self, host: publicHost ?? self.host }, {
+    ? openGossip(conf, { self: { ...self, host: publicHost ?? self.host }, siblings, rackWorkers, version }, {
       clock,
       random,
       logger: withFields(remoteOutages, { category: "gossip" }),
     }, () => node)
     : undefined;
-  const hasPeers = conf.dynSeeds.length > 0 || conf.enableGossip || seeds !== undefined;
+  const hasPeers = siblings.length + conf.dynSeeds.length > 0 || conf.enableGossip || seeds !== undefined;
   const processInfo = overrides.processInfo ?? currentProcess(overrides.facts, denoProcess());
   const machineBudgetBytes = conf.bufferBudgetBytes === AUTO
     ? defaultBufferBudget(processInfo.heapLimitBytes, conf.maxRequestBytes)
@@ -269,21 +271,26 @@ export async function startNode(machine: Conf, overrides: Overrides = {}): Promi
   const ownArchive = overrides.archive === undefined
     ? openArchive(conf, withFields(logger, { category: "log" }))
     : undefined;
-  const node: Node = new Node(nodeOptions(conf, self, machine, worker), {
-    ...parts,
-    worker,
-    archive: overrides.archive ?? ownArchive,
-    remoteOutages,
-    auditLogger: overrides.logger,
-    transport: worker?.peerNetwork(networks.peers) ?? networks.peers,
-    clientNetworks: { plain: transport, tls: networks.tlsClients },
-    protocol,
-    peerCodec: new DnodeCodec(),
-    dataStore,
-    processInfo,
-    tracer: currentTracer(overrides.tracer ?? openTelemetry({ version, rack: conf.rack, datacenter: conf.datacenter })),
-    gossip,
-  });
+  const node: Node = new Node(
+    nodeOptions(conf, buildTopology(1, self, [...siblings, ...conf.dynSeeds]), machine, worker),
+    {
+      ...parts,
+      worker,
+      archive: overrides.archive ?? ownArchive,
+      remoteOutages,
+      auditLogger: overrides.logger,
+      transport: worker?.peerNetwork(networks.peers) ?? networks.peers,
+      clientNetworks: { plain: transport, tls: networks.tlsClients },
+      protocol,
+      peerCodec: new DnodeCodec(),
+      dataStore,
+      processInfo,
+      tracer: currentTracer(
+        overrides.tracer ?? openTelemetry({ version, rack: conf.rack, datacenter: conf.datacenter }),
+      ),
+      gossip,
+    },
+  );
   ring = node;
   node.watchClients(conf);
   const useSeeds = (nodes: readonly NodeDescription[]) => {
@@ -313,7 +320,7 @@ export async function startNode(machine: Conf, overrides: Overrides = {}): Promi
         if (seeds === undefined) return undefined;
         await seeds.poll();
         gossip?.resetSeeds(seeds.peers);
-        const members = seeds.peers.filter((node) => !isContact(node));
+        const members = [...siblings, ...seeds.peers].filter((node) => !isContact(node));
         return [buildTopology(node.latestTopology.version + 1, self, members), seeds.peers.filter(isContact)];
       },
     });
@@ -411,56 +418,8 @@ const REMOTE_ALLOWANCE_MS = 1_000;
 /** C Dynomite's. */
 const PEER_RETRY_MS_MAX = 10_000;
 
-/** The public name of this host, if the environment variables have one. */
-function ownPublicHost(environment: string): string | undefined {
-  return namesFromEnvironment(environment, readEnvironment)[0];
-}
-
-/** Throws if there is no address to announce. `nodeOf` is called only after the node was created. */
-function openGossip(
-  conf: Conf,
-  self: NodeDescription,
-  parts: Omit<GossipParts, "node">,
-  nodeOf: () => Node,
-): Gossip {
-  if (self.host === "0.0.0.0" || self.host === "::") {
-    const address = addressOf(self);
-    const variable = conf.env === "aws" ? "EC2_PUBLIC_HOSTNAME" : "PUBLIC_HOSTNAME";
-    throw new Error(
-      `dyn_listen: expected an address that gossip can announce to other nodes, got ${address}; ` +
-        `set it, or set the environment variable ${variable}`,
-    );
-  }
-  return new Gossip(
-    {
-      cluster: conf.poolName,
-      self,
-      seeds: conf.dynSeeds,
-      version,
-      intervalMs: conf.gossipIntervalMs,
-      threshold: conf.phiThreshold,
-      forgetAfterMs: conf.forgetAfterMs,
-    },
-    {
-      ...parts,
-      node: {
-        send: (address, payload) => nodeOf().peers.find(address)?.sendGossip(payload) ?? false,
-        lastReceivedAt: (address) => nodeOf().peers.find(address)?.pool.upLinkByteAt ?? -Infinity,
-        movesData: () => nodeOf().logs.hasLogs || nodeOf().logs.canHandOver,
-        setDown: (address, down) => nodeOf().peers.setDown(address, down),
-        reconnect: (address) => nodeOf().peers.find(address)?.pool.reconnectNow(),
-        setState: (address, state) => nodeOf().peers.setState(address, state),
-        setRing: (own, others, contacts) => {
-          const node = nodeOf();
-          node.changeTopology(buildTopology(node.latestTopology.version + 1, own, others), contacts);
-        },
-      },
-    },
-  );
-}
-
 /** `conf` is that of the node; it differs from that of its `machine` in a cluster with workers. */
-function nodeOptions(conf: Conf, self: NodeDescription, machine: Conf, worker: WorkerRole | undefined): NodeOptions {
+function nodeOptions(conf: Conf, topology: Topology, machine: Conf, worker: WorkerRole | undefined): NodeOptions {
   return {
     version,
     poolName: conf.poolName,
@@ -489,7 +448,7 @@ function nodeOptions(conf: Conf, self: NodeDescription, machine: Conf, worker: W
     hash: conf.hash,
     hashTag: conf.hash === "redis_slots" ? "{}" : conf.hashTag,
     hashTagPrefixes: conf.hashTagPrefixes,
-    topology: buildTopology(1, self, conf.dynSeeds),
+    topology,
     peers: {
       localConnections: conf.localPeerConnections,
       remoteConnections: conf.remotePeerConnections,

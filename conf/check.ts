@@ -272,9 +272,7 @@ class Check {
     if (workers === 1 && seeds.every((seed) => seed.workers === undefined)) return;
     const refuse = (text: string) =>
       workers > 1 ? this.#problem("workers", text) : this.#problem("dynSeeds", `a node with workers ${text}`);
-    if (enableGossip || this.#usesProvider()) {
-      refuse("requires that dyn_seeds has all nodes: set neither enable_gossip nor dyn_seed_provider");
-    }
+    if (this.#usesProvider() && !enableGossip) refuse("requires enable_gossip for a dyn_seed_provider");
     if (hash === "crc32") refuse("requires a hash that uses the whole ring, but crc32 ends at token 32767");
     const { rack = "", datacenter = "", tokens = [] } = this.#values;
     const machines = [{ name: "this node", host: "", port: 0, rack, datacenter, tokens, workers }, ...seeds];
@@ -285,18 +283,19 @@ class Check {
     if (workers === 1) return;
     if (!canSharePorts) refuse("requires Linux, which spreads the connections to a port over several processes");
     if (listen?.kind === "unix") refuse("requires a TCP port for clients, but listen is a unix socket");
+    const hasPeers = seeds.length > 0 || enableGossip === true;
     if (redisCluster && redisClusterPortOffset === 0) {
       refuse("requires a port for the cluster clients of each worker, but redis_cluster_port_offset is 0");
-    } else this.#workerPorts(workers, seeds.length > 0);
-    if (seeds.length === 0) this.#noEffect("dynListen", "without dyn_seeds, workers need no port for other nodes");
+    } else this.#workerPorts(workers, hasPeers);
+    if (!hasPeers) this.#noEffect("dynListen", "without dyn_seeds or gossip, workers need no port for other nodes");
   }
 
   /** Each worker has a port for other nodes and one for cluster clients: those that follow the first worker's. */
-  #workerPorts(workers: number, hasSeeds: boolean): void {
+  #workerPorts(workers: number, hasPeers: boolean): void {
     const { listen, listenTls, dynListen, statsListen, workerServers = [this.#values.server] } = this.#values;
     const { redisCluster, redisClusterPortOffset: offset = 0 } = this.#values;
     const ranges = [
-      ["dyn_listen", hasSeeds ? dynListen : undefined, 0],
+      ["dyn_listen", hasPeers ? dynListen : undefined, 0],
       ["redis_cluster_port_offset", redisCluster ? listen : undefined, offset],
       ["redis_cluster_port_offset", redisCluster ? listenTls : undefined, offset],
     ] as const;

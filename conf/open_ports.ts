@@ -1,10 +1,12 @@
 /** Ports that give everybody access to the data, and the options that close them. */
 import { formatAddress, isLocal } from "../core/system/transport.ts";
 import type { Conf } from "./schema.ts";
+import { areWorkersAlone } from "./worker_conf.ts";
 
 /** Returns a line for each such port. */
-export function findOpenPorts({ dynListen, tlsCaFile, allowLegacyPeers, workers, dynSeeds }: Conf): readonly string[] {
-  if (workers > 1 && dynSeeds.length === 0) return [];
+export function findOpenPorts(conf: Conf): readonly string[] {
+  const { dynListen, tlsCaFile, allowLegacyPeers } = conf;
+  if (areWorkersAlone(conf)) return [];
   if (dynListen === undefined || isLocal(dynListen) || (tlsCaFile !== undefined && !allowLegacyPeers)) return [];
   const closing = tlsCaFile === undefined ? "set tls_ca_file" : "set allow_c_peers: false";
   const address = formatAddress(dynListen);

@@ -16,9 +16,13 @@ export function describeSelf(conf: Conf): NodeDescription {
   };
 }
 
-/** Parses a record of a seeds provider, which has the format of `dyn_seeds`. Returns the problem as text. */
-export function parseSeed(record: string): NodeDescription | string {
+/**
+ * Parses a record of a seeds provider, which has the format of `dyn_seeds`. Returns the problem as text. Of a machine
+ * with workers it returns the first; gossip brings the others.
+ */
+export function parseSeed(record: string, hasGossip = false): NodeDescription | string {
   const seed = seedAddress.parse(record);
   if (seed instanceof Problem) return seed.text;
-  return seed.workers === undefined ? seed : `expected one port, got "${record}": only dyn_seeds can have workers`;
+  const { workers, ...node } = seed;
+  return workers === undefined || hasGossip ? node : `expected one port, got "${record}": workers need enable_gossip`;
 }

@@ -4,23 +4,24 @@ import { type Machine, workersOf } from "../core/ring/worker_tokens.ts";
 import { describeSelf } from "./own_node.ts";
 import type { Conf } from "./schema.ts";
 
-/**
- * This machine, then the others. Without others its workers listen on no port, and are named `localhost:1`,
- * `localhost:2`, ...
- */
+/** The workers of this machine can meet no other node, so they listen on no port for those. */
+export function areWorkersAlone({ workers, dynSeeds, enableGossip }: Conf): boolean {
+  return workers > 1 && dynSeeds.length === 0 && !enableGossip;
+}
+
+/** This machine, then the others of `dyn_seeds`. Workers that are alone are named `localhost:1`, `localhost:2`, ... */
 export function machinesOf(conf: Conf): readonly [Machine, ...Machine[]] {
-  const { workers, dynSeeds } = conf;
-  const address = workers > 1 && dynSeeds.length === 0 ? { name: "localhost", host: "localhost", port: 1 } : {};
-  return [{ ...describeSelf(conf), ...address, workers }, ...dynSeeds];
+  const address = areWorkersAlone(conf) ? { name: "localhost", host: "localhost", port: 1 } : {};
+  return [{ ...describeSelf(conf), ...address, workers: conf.workers }, ...conf.dynSeeds];
 }
 
-/** The workers of this machine, in the order of their numbers. */
-export function ownWorkers(conf: Conf): NodeDescription[] {
+/** The workers of this machine, in the order of their numbers. `host`: its name in gossip, if that is another one. */
+export function ownWorkers(conf: Conf, host?: string): NodeDescription[] {
   const machines = machinesOf(conf);
-  return workersOf(machines[0], machines);
+  return workersOf(machines[0], machines).map((node) => host === undefined ? node : { ...node, host });
 }
 
-/** The configuration of the worker `number`, from 1. Its seeds are the workers of all machines. */
+/** The configuration of the worker `number`, from 1. Its seeds are the workers of the other machines. */
 export function workerConf(conf: Conf, number: number): Conf {
   const machines = machinesOf(conf);
   if (!machines.some(({ workers = 1 }) => workers > 1)) return conf;
@@ -32,7 +33,7 @@ export function workerConf(conf: Conf, number: number): Conf {
     ...conf,
     dynListen: { kind: "tcp", host, port },
     tokens,
-    dynSeeds: nodes.toSpliced(index, 1),
+    dynSeeds: nodes.slice(conf.workers),
     server: conf.workerServers?.[index] ?? conf.server,
     redisClusterPortOffset: conf.redisClusterPortOffset + index,
     maxMemoryBytes: share(conf.maxMemoryBytes),

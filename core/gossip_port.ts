@@ -22,7 +22,10 @@ export interface GossipDescription {
 export interface GossipPort extends GossipReceiver {
   /** True if there are seeds to join the cluster through. */
   readonly hasSeeds: boolean;
-  /** Called once links exist. Settles when the cluster is known, or after a time limit. */
+  /**
+   * Called once links exist. Settles when the cluster is known, or after a time limit. Throws if this node can't be a
+   * member.
+   */
   start(): Promise<void>;
   /** What is known of the node at `host:port`; undefined if gossip hasn't reported it. */
   describe(address: string): GossipDescription | undefined;

@@ -10,10 +10,24 @@
 import type { NodeState } from "../core/node_state.ts";
 
 /** Keys of the application states on the wire. Append only; a node stores and forwards keys that it doesn't know. */
-export const ApplicationState = { Status: 1, Datacenter: 2, Rack: 3, Tokens: 4, Version: 5 } as const;
+export const ApplicationState = {
+  Status: 1,
+  Datacenter: 2,
+  Rack: 3,
+  Tokens: 4,
+  Version: 5,
+  /** Its number among the workers of its machine. */
+  Worker: 6,
+  /** See rack_workers.ts. */
+  RackWorkers: 7,
+} as const;
 
 /** Values of `ApplicationState.Status` with a meaning here. DOWN is never announced, only detected. */
-export const Status = { Normal: "NORMAL", Leaving: "LEAVING" } as const satisfies Readonly<Record<string, NodeState>>;
+export const Status = {
+  Normal: "NORMAL",
+  Joining: "JOINING",
+  Leaving: "LEAVING",
+} as const satisfies Readonly<Record<string, NodeState>>;
 
 export interface VersionedValue {
   readonly version: number;

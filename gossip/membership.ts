@@ -47,6 +47,10 @@ export interface MembershipOptions {
   readonly generation: number;
   /** The nodes of `dyn_seeds`. They are in the ring until gossip reports them or a node replaces them. */
   readonly seeds: readonly NodeDescription[];
+  /** The other workers of this machine. They count as seeds, whatever the others are. */
+  readonly siblings?: readonly NodeDescription[] | undefined;
+  /** See rack_workers.ts. */
+  readonly rackWorkers?: string | undefined;
   /** How long a node can be down before it is forgotten; 0 for never. */
   readonly forgetAfterMs: number;
   /** How long the state of a node that left is kept, so that gossip carries it to all nodes. */
@@ -96,6 +100,7 @@ export class Membership {
   /** The seeds whose state isn't known through gossip yet, by address. */
   #unconfirmedSeeds = new Map<string, NodeDescription>();
   #generation: number;
+  #isJoining = true;
   /** Something changed since the ring was computed. */
   #isRingStale = false;
   readonly #ring: RingPublisher;
@@ -126,7 +131,8 @@ export class Membership {
   }
 
   #setSeeds(seeds: readonly NodeDescription[]): void {
-    this.#seeds = seeds.filter((seed) => addressOf(seed) !== this.#address);
+    const others = seeds.filter((seed) => addressOf(seed) !== this.#address && !this.#isSibling(addressOf(seed)));
+    this.#seeds = [...this.#options.siblings ?? [], ...others];
     this.#unconfirmedSeeds = new Map();
     for (const seed of this.#seeds) {
       const address = addressOf(seed);
@@ -140,11 +146,26 @@ export class Membership {
    */
   onJoined(): void {
     this.#ring.logsMissingData = true;
+    this.#isJoining = false;
+    this.#isRingStale = true;
+  }
+  /** See `RingPublisher.contradiction`. */
+  get contradiction(): string | undefined {
+    return this.#ring.contradiction;
   }
 
-  /** Addresses of the seeds. */
+  /** Addresses of the seeds. Of this machine's workers it has the first, so that the other seeds are tried often. */
   get seeds(): readonly string[] {
-    return this.#seeds.map(addressOf);
+    const siblings = this.#options.siblings ?? [];
+    return this.#seeds.filter((seed) => seed.worker === 1 || !siblings.includes(seed)).map(addressOf);
+  }
+  /** There are seeds on other machines, and gossip has only brought the states of this one's workers. */
+  get knowsOnlySiblings(): boolean {
+    const isSibling = (address: string) => this.#isSibling(address);
+    return !this.seeds.every(isSibling) && this.#members.keys().every(isSibling);
+  }
+  #isSibling(address: string): boolean {
+    return this.#options.siblings?.some((sibling) => addressOf(sibling) === address) === true;
   }
 
   /** Undefined for a node that isn't known through gossip. */
@@ -297,6 +318,9 @@ export class Membership {
     if (receivedAt > member.livenessSince) {
       detector.onRecovery(member.address, now);
       this.#markAlive(member, now, "it answers again");
+    } else if (this.#ring.leftOut.has(member.address)) {
+      // It would get its tokens back when the others of its rack leave.
+      this.#forget(member, now);
     } else if (forgetAfterMs > 0 && downMs >= forgetAfterMs) {
       const metadata = { peer: member.address, ms: Math.round(downMs), ...rackOf(member) };
       logger.error(
@@ -314,16 +338,27 @@ export class Membership {
   publishRing(): void {
     if (!this.#isRingStale) return;
     this.#isRingStale = false;
-    const candidates: Candidate[] = [{ node: this.#options.self, generation: this.#generation }];
+    const { self, rackWorkers } = this.#options;
+    const candidates: Candidate[] = [
+      { node: self, generation: this.#generation, rackWorkers, isJoining: this.#isJoining },
+    ];
     for (const seed of this.#unconfirmedSeeds.values()) candidates.push({ node: seed, generation: 0 });
-    for (const { node, state } of this.#members.values()) {
-      if (node !== undefined) candidates.push({ node, generation: state.generation });
+    for (const { node, state, liveness } of this.#members.values()) {
+      if (node === undefined) continue;
+      candidates.push({
+        node,
+        generation: state.generation,
+        rackWorkers: valueOf(state, ApplicationState.RackWorkers),
+        isDown: liveness === Liveness.Down,
+        isJoining: valueOf(state, ApplicationState.Status) === Status.Joining,
+      });
     }
     this.#ring.update(candidates, this.#seeds);
   }
 
   #setLiveness(member: Member, liveness: Liveness, now: number): void {
     if (member.liveness === liveness) return;
+    if (member.liveness === Liveness.Down || liveness === Liveness.Down) this.#isRingStale = true;
     member.liveness = liveness;
     member.livenessSince = now;
     if (liveness === Liveness.Down) this.#down.add(member.address);
@@ -381,7 +416,7 @@ export class Membership {
     this.#down.delete(address);
     const version = liveness === Liveness.Down ? Math.max(maxVersion(state), downVersion) : maxVersion(state);
     this.#bury(address, state.generation, version, now);
-    this.#forgetReplaced(member, now);
+    if (!this.#ring.leftOut.has(address)) this.#forgetReplaced(member, now);
     detector.remove(address);
     observer.onForgotten(address);
     if (liveness === Liveness.Down) observer.onDown(address, false);

@@ -25,6 +25,9 @@ export interface GossipOptions {
   readonly cluster: string;
   readonly self: NodeDescription;
   readonly seeds: readonly NodeDescription[];
+  /** See `MembershipOptions`. */
+  readonly siblings?: readonly NodeDescription[] | undefined;
+  readonly rackWorkers?: string | undefined;
   /** Announced to the other nodes. */
   readonly version: string;
   readonly intervalMs: number;
@@ -77,12 +80,12 @@ export class Gossip implements GossipPort {
   constructor(options: GossipOptions, parts: GossipParts) {
     this.#options = options;
     this.#parts = parts;
-    const { cluster, self, seeds, version, intervalMs, threshold, forgetAfterMs } = options;
+    const { cluster, self, version, rackWorkers, intervalMs, threshold } = options;
     const { clock, random, logger, node } = parts;
     const generation = Math.floor(clock.wall());
     const keepLeftMs = KEEP_LEFT_ROUNDS * intervalMs;
     this.#detector = new FailureDetector({ threshold, intervalMs });
-    this.membership = new Membership({ self, generation, seeds, forgetAfterMs, keepLeftMs }, {
+    this.membership = new Membership({ ...options, generation, keepLeftMs }, {
       clock,
       logger,
       detector: this.#detector,
@@ -97,7 +100,7 @@ export class Gossip implements GossipPort {
       },
     });
     this.gossiper = new Gossiper(
-      { cluster, address: addressOf(self), generation, values: toApplicationStates(self, version) },
+      { cluster, address: addressOf(self), generation, values: toApplicationStates(self, version, rackWorkers) },
       {
         clock,
         random,
@@ -122,14 +125,15 @@ export class Gossip implements GossipPort {
 
   /**
    * Joins the cluster through the seeds; settles when this node knows it, or after JOIN_MS_MAX. Rounds go on until
-   * `stop`.
+   * `stop`. Throws if other nodes of its rack expect other workers there.
    */
   async start(): Promise<void> {
     const { clock, logger, random } = this.#parts;
     if (this.hasSeeds) await this.#join();
     if (this.#isStopped) return;
+    if (this.membership.contradiction !== undefined) throw new Error(this.membership.contradiction);
     this.membership.onJoined();
-    if (this.gossiper.joined) {
+    if (this.#hasJoined) {
       logger.notice("gossip: joined; {count} nodes known", { count: this.gossiper.states.size });
     } else if (this.hasSeeds) logger.warn("gossip: no seed answered yet; retrying every round");
     const { intervalMs } = this.#options;
@@ -140,12 +144,17 @@ export class Gossip implements GossipPort {
     });
   }
 
+  get #hasJoined(): boolean {
+    return this.gossiper.joined && !this.membership.knowsOnlySiblings;
+  }
   #join(): Promise<void> {
     const { clock } = this.#parts;
     const deadline = clock.now() + JOIN_MS_MAX;
+    // The former state of a node that has just been restarted may contradict, too.
+    const isMember = () => this.#hasJoined && this.membership.contradiction === undefined;
     return new Promise((resolve) => {
       const step = () => {
-        if (this.#isStopped || this.gossiper.joined || clock.now() >= deadline) return resolve();
+        if (this.#isStopped || isMember() || clock.now() >= deadline) return resolve();
         this.gossiper.round();
         // `stop` doesn't cancel this timer, so that the promise always settles.
         clock.after(JOIN_INTERVAL_MS, step);

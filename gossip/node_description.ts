@@ -34,11 +34,17 @@ export function toNodeDescription(address: string, state: EndpointState): NodeDe
   const rack = valueOf(state, ApplicationState.Rack) ?? "";
   const tokens = parseTokens(valueOf(state, ApplicationState.Tokens) ?? "");
   if (parsed === undefined || tokens === undefined || !NAME.test(datacenter) || !NAME.test(rack)) return undefined;
-  return { name: parsed.host, host: parsed.host, port: parsed.port, datacenter, rack, tokens };
+  const node = { name: parsed.host, host: parsed.host, port: parsed.port, datacenter, rack, tokens };
+  const worker = valueOf(state, ApplicationState.Worker) ?? "";
+  return /^[1-9][0-9]{0,3}$/.test(worker) ? { ...node, worker: Number(worker) } : node;
 }
 
 /** The application states that announce `node`. Throws if its tokens don't fit into a message. */
-export function toApplicationStates(node: NodeDescription, version: string): Map<number, VersionedValue> {
+export function toApplicationStates(
+  node: NodeDescription,
+  version: string,
+  rackWorkers?: string,
+): Map<number, VersionedValue> {
   const tokens = node.tokens.join(",");
   if (tokens.length > VALUE_BYTES_MAX) {
     throw new Error(
@@ -52,6 +58,8 @@ export function toApplicationStates(node: NodeDescription, version: string): Map
     [ApplicationState.Tokens, tokens],
     [ApplicationState.Version, version],
   ];
+  if (node.worker !== undefined) values.push([ApplicationState.Worker, String(node.worker)]);
+  if (rackWorkers !== undefined) values.push([ApplicationState.RackWorkers, rackWorkers]);
   return new Map(values.map(([key, value], index) => [key, { version: index + 1, value }]));
 }
 

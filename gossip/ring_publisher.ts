@@ -6,6 +6,7 @@
 import type { Logger } from "../core/system/logger.ts";
 import { isContact, type NodeDescription } from "../core/ring/topology.ts";
 import { addressOf } from "../core/system/transport.ts";
+import { findContradictions, type RackClaim } from "./rack_workers.ts";
 import { describeMissingData, describeNodeChanges } from "./ring_changes.ts";
 
 export interface RingObserver {
@@ -19,15 +20,15 @@ export interface RingObserver {
 }
 
 /** A node that claims tokens. */
-export interface Candidate {
-  readonly node: NodeDescription;
-  /** 0 for a node that is only known from a list of seeds. */
-  readonly generation: number;
-}
+export type Candidate = RackClaim;
 
 export class RingPublisher {
   /** False while this node is still learning the ring: then a difference isn't a change of the cluster. */
   logsMissingData = false;
+  /** The addresses of the nodes that contradict their rack. */
+  leftOut: ReadonlySet<string> = new Set();
+  /** Why this node is left out of the ring (rack_workers.ts); undefined if it isn't. */
+  contradiction: string | undefined;
   readonly #self: NodeDescription;
   readonly #address: string;
   readonly #logger: Logger;
@@ -52,14 +53,18 @@ export class RingPublisher {
 
   /** Computes the ring from all claims, this node's included, and publishes it if it changed. */
   update(candidates: readonly Candidate[], seeds: readonly NodeDescription[]): void {
-    const { members, replacedBy } = resolveTokenOwners(candidates);
+    const contradictions = findContradictions(candidates);
+    this.leftOut = new Set(contradictions.keys().map(({ node }) => addressOf(node)));
+    this.#noteContradiction([...contradictions].find(([{ node }]) => addressOf(node) === this.#address)?.[1]);
+    const { members, replacedBy } = resolveTokenOwners(candidates.filter((one) => !contradictions.has(one)));
     const self = members.find((node) => addressOf(node) === this.#address) ?? { ...this.#self, tokens: [] };
     const others = members.filter((node) => addressOf(node) !== this.#address).sort(byAddress);
     const nodes = [self, ...others];
     const present = new Set(nodes.map(addressOf));
     const contacts = seeds.filter((seed) => !present.has(addressOf(seed)));
     const changes = describeNodeChanges(this.#nodes, nodes);
-    const isSame = changes === undefined && haveSameAddresses(nodes, this.#nodes);
+    const isSame = changes === undefined && haveSameAddresses(nodes, this.#nodes) &&
+      nodes.every(({ worker }, i) => worker === this.#nodes[i]!.worker);
     if (isSame && haveSameAddresses(contacts, this.#contacts)) return;
     if (changes !== undefined) {
       this.#logger.notice("ring changed: {changes}; {count} nodes", { changes, count: nodes.length });
@@ -68,6 +73,15 @@ export class RingPublisher {
     this.#nodes = nodes;
     this.#contacts = contacts;
     this.#observer.onRing(self, others, contacts);
+  }
+
+  #noteContradiction(other: Candidate | undefined): void {
+    const wasLeftOut = this.contradiction !== undefined;
+    this.contradiction = other &&
+      `workers and dyn_seeds: ${addressOf(other.node)} expects other workers in ${other.node.rack}; list the same ` +
+        "machines of this rack on both, or wait until the cluster sees all former nodes of the rack as down";
+    if (other === undefined || wasLeftOut || !this.logsMissingData) return;
+    this.#logger.error("this node is left out of the ring: {reason}", { reason: this.contradiction });
   }
 
   #logConsequences(nodes: readonly NodeDescription[], successor: string | undefined): void {

@@ -1,5 +1,6 @@
 /** The steps of a change of one rack. Each step is one change of the ring, after which all keys have their copies. */
 import type { RingNode, TopologyBody } from "../../core/admin_bodies.ts";
+import { machineOf } from "../../core/ring/worker_tokens.ts";
 import { addressOf } from "../../core/system/transport.ts";
 import { AdminError } from "../commands/admin_client.ts";
 import { balance, type RackTokens, RING_SIZE } from "./tokens.ts";
@@ -38,11 +39,20 @@ export interface Rack {
 /** From this number of racks on, a majority is left while one node is stopped. */
 const RACKS_FOR_RESTART = 3;
 
-/** Only the nodes that own keys. */
+/** Only the machines that own keys. */
 export function racksOf({ datacenters }: TopologyBody): Rack[] {
   return datacenters.flatMap(({ name: datacenter, racks }) =>
-    racks.map(({ name, nodes }) => ({ datacenter, name, nodes: nodes.filter(({ tokens }) => tokens.length > 0) }))
+    racks.map(({ name, nodes }) => ({ datacenter, name, nodes: machinesOf(nodes) }))
   ).filter(({ nodes }) => nodes.length > 0);
+}
+/** The first worker has the address and the tokens of its machine. It stands for those that aren't ready, too. */
+function machinesOf(nodes: readonly RingNode[]): RingNode[] {
+  return [...Map.groupBy(nodes.filter(({ tokens }) => tokens.length > 0), machineOf).values()].map((workers) => {
+    const first = workers.find(({ worker }) => worker === 1) ?? workers[0]!;
+    const { state } = workers.find(({ state }) => state !== "NORMAL") ?? first;
+    const { replicas } = workers.find(({ replicas }) => typeof replicas?.keys_copied === "number") ?? first;
+    return { ...first, state, replicas };
+  });
 }
 export function tokensOf(nodes: readonly RingNode[]): RackTokens {
   return new Map(nodes.map((node) => [addressOf(node), node.tokens.map(Number).sort((a, b) => a - b)]));
@@ -66,7 +76,19 @@ export function planChange(topology: TopologyBody, change: Change): Plan {
     throw new AdminError(`${leaving} is the last node of the cluster`);
   }
   const steps = stepsOf(change, tokensOf(rack.nodes), isDown || local.length >= RACKS_FOR_RESTART);
+  if (rack.nodes.some(({ worker }) => worker !== undefined) && !steps.every(keepsRanges)) {
+    throw new AdminError(
+      `the ranges of ${rack.name} can't change, because a machine there has several workers; add another rack, and ` +
+        "remove this one",
+    );
+  }
   return { datacenter: rack.datacenter, rack: rack.name, steps, isDown, isOnlyRack };
+}
+
+/** The rack has the same tokens afterwards, or none. */
+function keepsRanges({ before, after }: Step): boolean {
+  const [old, now] = [before, after].map((rack) => [...rack.values()].flat().sort().join());
+  return old === now || now === "";
 }
 
 /** `mayStop`: a node can be stopped while it is in the ring. */

@@ -55,7 +55,7 @@ export interface WorkersPortParts {
 /** A worker that takes longer is left out. */
 const ANSWER_MS = 5_000;
 /** Orders that one worker carries out for the machine. */
-const forOneWorker = /^\/(verify|reload|setloglevel|loglevel)/;
+const forOneWorker = /^\/(verify|reload|setloglevel|loglevel|ring\/remove)/;
 
 type Answer = PlainResponse & { readonly number: number };
 

@@ -38,7 +38,10 @@ type AddressedNode = Pick<NodeView, "pubsub" | "clientOutage" | "clients"> & Omi
 export class ClientAddresses {
   readonly #node: AddressedNode;
   /** The nodes that were ready, by the `host:port` of their peer ports, and when they last were: clock ms. */
-  readonly #seen = new Map<string, { readonly address: ClientAddress; readonly at: number }>();
+  readonly #seen = new Map<
+    string,
+    { readonly address: ClientAddress; readonly at: number; readonly isWorker: boolean }
+  >();
   #wasReady = false;
 
   constructor(node: AddressedNode) {
@@ -146,13 +149,14 @@ export class ClientAddresses {
     const usesTls = options.listen?.kind !== "tcp";
     for (const node of localRacks.flatMap(({ nodes }) => nodes)) {
       const address = this.isReady(node) ? this.addressOf(node, { host: local.host, usesTls }) : undefined;
-      if (address !== undefined) this.#seen.set(peerNameOf(node), { address, at: now });
+      const isWorker = node.worker !== undefined;
+      if (address !== undefined) this.#seen.set(peerNameOf(node), { address, at: now, isWorker });
     }
-    for (const [name, { address, at }] of this.#seen) {
+    for (const [name, { address, at, isWorker }] of this.#seen) {
       if (now - at < LOST_MS) continue;
       this.#seen.delete(name);
       const isShared = [...this.#seen.values()].some((other) => addressOf(other.address) === addressOf(address));
-      if (isShared && options.workerLayout !== undefined) continue;
+      if (isShared && isWorker) continue;
       // A message is the same for all subscribers, so it names this node as the latest of them reaches it.
       const subscriber = [...this.#node.clients()].findLast((client) =>
         pubsub.subscriptionsOf(client, ChannelKind.Channel).size > 0

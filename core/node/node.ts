@@ -219,7 +219,7 @@ export class Node implements NodeView {
 
   /**
    * Returns when the client port is open. Throws, with nothing left open, if a port can't be bound or the datastore
-   * can't be opened, or if other nodes have another hash; an unreachable Redis or Memcached server is no error.
+   * can't be opened, or if other nodes have another hash or other workers; an unreachable Redis or Memcached server is no error.
    */
   async start({ onListening, findNodes }: StartSteps = {}): Promise<void> {
     const { clock, dataStore } = this;
@@ -241,8 +241,14 @@ export class Node implements NodeView {
     if (found !== undefined) this.changeTopology(...found);
     this.#timers.push(clock.every(REPORT_MS, () => sendReports(this)));
     await this.peers.start(clock, PEERS_WAIT_MS);
-    await awaitPeers(this, PEERS_WAIT_MS);
-    await this.#joinCluster();
+    try {
+      await awaitPeers(this, PEERS_WAIT_MS);
+      await this.#joinCluster();
+    } catch (error) {
+      this.clientPort.listener.close();
+      await this.stop();
+      throw error;
+    }
     await this.logs.start(LOGS_WAIT_MS);
     warnIfEmpty(this);
     this.refreshOutage();

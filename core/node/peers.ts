@@ -7,7 +7,7 @@ import type { PeerNode, Peers } from "../net/peers.ts";
 import type { DatacenterWatches } from "./datacenters.ts";
 import { linkOptionsOf, type NodeOptions, type NodeParts } from "./options.ts";
 import { describeHashing, type NodeReport, readReport, type ReportedClientPorts, writeReport } from "../node_report.ts";
-import { addressOf, type Listener } from "../system/transport.ts";
+import { addressOf } from "../system/transport.ts";
 import type { SharedUsers } from "./shared_users.ts";
 import type { Workers } from "./workers.ts";
 
@@ -26,8 +26,6 @@ export interface PeersNode extends Pick<NodeView, "clock" | "logger" | "measures
   readonly sharedUsers: SharedUsers;
   readonly datacenters: DatacenterWatches<TopologyNode>;
   readonly clientAddresses: { readonly reported: ReportedClientPorts };
-  readonly clientPort: { readonly listener: Listener } | undefined;
-  stop(): Promise<void>;
 }
 
 /** Time between two checks of whether the others have connected. */
@@ -105,11 +103,12 @@ export function receiveReport(node: PeersNode, bytes: Uint8Array, start: number,
   node.logger.warn("peer {peer} has no keys, unlike this node: {next}", fields);
 }
 /** With another hash or other workers, each node looks for keys at the wrong nodes. */
-function hashingProblem({ options }: PeersNode, { report, name }: Peer): string | undefined {
+function hashingProblem({ options, parts }: PeersNode, { report, name }: Peer): string | undefined {
   if (report === undefined) return undefined;
   const own = describeHashing(options);
   if (report.hashing !== own) return `expected ${report.hashing}, as on ${name}, got ${own}`;
-  if (report.workers === options.workerLayout) return undefined;
+  // With gossip, a node learns the workers that its dyn_seeds lacks.
+  if (report.workers === options.workerLayout || parts.gossip !== undefined) return undefined;
   const [theirs, ours] = [report.workers, options.workerLayout].map((text) => text ?? "no node with several workers");
   return `workers and dyn_seeds: expected ${theirs}, as on ${name}, got ${ours}`;
 }
@@ -121,7 +120,7 @@ function lackOf({ parts: { protocol } }: PeersNode): string {
 
 /**
  * Settles when the other nodes that are up have connected to this one, or after `limitMs`: before that, it misses
- * writes. Stops the node and throws if they have another hash or other workers.
+ * writes. Throws if they have another hash or other workers.
  */
 export async function awaitPeers(node: PeersNode, limitMs: number): Promise<void> {
   const { clock } = node;
@@ -131,10 +130,7 @@ export async function awaitPeers(node: PeersNode, limitMs: number): Promise<void
     await new Promise<void>((resolve) => void clock.after(CHECK_MS, resolve));
   }
   const problem = node.peers.list().map((peer) => hashingProblem(node, peer)).find((problem) => problem !== undefined);
-  if (problem === undefined) return;
-  node.clientPort?.listener.close();
-  await node.stop();
-  throw new Error(problem);
+  if (problem !== undefined) throw new Error(problem);
 }
 
 /** To be called when the node is ready. */

@@ -58,7 +58,8 @@ export function createReplication(options: NodeOptions, parts: NodeParts, owner:
   const sizes = logSizes(Math.min(LOG_BYTES_MAX, processInfo.heapLimitBytes * HEAP_SHARE));
   const requestBytesMax = Math.min(REQUEST_BYTES_MAX, backpressure.requests.limitBytes / 2);
   const offersLog = options.logs?.areOffered ?? false;
-  const ring = { canChange: options.workerLayout === undefined, hasGossip: parts.gossip !== undefined };
+  const hasGossip = parts.gossip !== undefined;
+  const ring = { canChange: options.workerLayout === undefined || hasGossip, hasGossip };
   return new Replication({ offersLog, ...ring, copyRate: options.logs?.copyRate, timings, sizes, requestBytesMax }, {
     ...parts,
     logger,

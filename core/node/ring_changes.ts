@@ -3,7 +3,8 @@ import type { GossipPort } from "../gossip_port.ts";
 import type { NodeState } from "../node_state.ts";
 import type { Peers } from "../net/peers.ts";
 import type { Replication } from "../replication/replication.ts";
-import type { Topology } from "../ring/topology.ts";
+import type { Topology, TopologyNode } from "../ring/topology.ts";
+import { machineOf } from "../ring/worker_tokens.ts";
 import type { Measures } from "../stats/measures.ts";
 import type { Clock } from "../system/clock.ts";
 import { addressOf } from "../system/transport.ts";
@@ -33,8 +34,8 @@ export class RingChanges {
 
   /** Why keys can't move in this cluster; undefined if they can. */
   get problem(): string | undefined {
-    const { options, logs } = this.#node;
-    if (options.workerLayout !== undefined) return "a machine has several workers";
+    const { options, logs, parts: { gossip } } = this.#node;
+    if (options.workerLayout !== undefined && gossip === undefined) return "with workers, that needs enable_gossip";
     if (!logs.handsOver) return "that needs replication: ordered, and Redis or the embedded engine for Redis";
     return logs.canHandOver ? undefined : "a node has an earlier version, or replication: leaderless";
   }
@@ -48,11 +49,18 @@ export class RingChanges {
     return { text: "the ring is changing; the current owners serve their keys until these have moved", isStuck: false };
   }
 
-  /** Takes the node at `host:port` out of the ring. Returns why that isn't possible, or undefined. */
+  /** Takes the machine at `host:port` out of the ring. Returns why that isn't possible, or undefined. */
   remove(address: string): string | undefined {
-    const { topology, logs, peers, parts: { gossip } } = this.#node;
-    const node = [...topology.nodes, ...logs.change?.ring.nodes ?? []].find((node) => addressOf(node) === address);
-    if (node === undefined) return `expected the dyn_listen of a node of the ring, got ${JSON.stringify(address)}`;
+    const { topology, logs } = this.#node;
+    const nodes = [...topology.nodes, ...logs.change?.ring.nodes ?? []];
+    const named = nodes.find((node) => addressOf(node) === address);
+    if (named === undefined) return `expected the dyn_listen of a node of the ring, got ${JSON.stringify(address)}`;
+    const workers = Map.groupBy(nodes.filter((node) => machineOf(node) === machineOf(named)), addressOf);
+    return [...workers.values()].map(([node]) => this.#removeNode(node!)).find((problem) => problem !== undefined);
+  }
+  #removeNode(node: TopologyNode): string | undefined {
+    const { logs, peers, parts: { gossip } } = this.#node;
+    const address = addressOf(node);
     if (node.index === 0) return this.#node.setState("LEAVING");
     if (peers.find(address)?.up === true) {
       return logs.askToLeave(node) ? undefined : `${address} takes no orders from this node; use its /state/leaving`;

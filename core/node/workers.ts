@@ -3,8 +3,9 @@ import { decodeLatin1 } from "../lib/bytes.ts";
 import type { Peer } from "../net/peer.ts";
 import type { WorkersView } from "../node_view.ts";
 import type { RequestGate } from "../request_gate.ts";
+import type { NodeDescription } from "../ring/topology.ts";
 import type { Clock } from "../system/clock.ts";
-import type { Transport } from "../system/transport.ts";
+import { addressOf, type Transport } from "../system/transport.ts";
 
 /** Lines for the monitors of other workers are collected for this time, or up to this length. */
 const MONITORED_MS = 5;
@@ -18,8 +19,8 @@ const MONITORED_LENGTH_MAX = 64 * 1024;
 export interface WorkerRole {
   /** From 1. */
   readonly number: number;
-  /** The `host:port` of each worker in the ring, in the order of their numbers. */
-  readonly addresses: readonly string[];
+  /** The workers as nodes of the ring, in the order of their numbers. */
+  readonly nodes: readonly NodeDescription[];
   /** When the machine started, wall ms. */
   readonly startedAt: number;
   /** Returns the network to all nodes. `machines` is the one to other machines. */
@@ -41,6 +42,7 @@ export class Workers implements WorkersView {
   readonly number: number;
   readonly count: number;
   readonly #role: WorkerRole;
+  readonly #addresses: readonly string[];
   readonly #node: WorkerNode;
   /** The supervisor was told that this worker has monitors. */
   #isMonitoring = false;
@@ -48,17 +50,18 @@ export class Workers implements WorkersView {
 
   constructor(role: WorkerRole, node: WorkerNode) {
     this.number = role.number;
-    this.count = role.addresses.length;
+    this.count = role.nodes.length;
+    this.#addresses = role.nodes.map(addressOf);
     this.#role = role;
     this.#node = node;
   }
 
   get others(): readonly Peer[] {
-    return this.#role.addresses.flatMap((address) => this.#node.peers.find(address) ?? []);
+    return this.#addresses.flatMap((address) => this.#node.peers.find(address) ?? []);
   }
   /** Whether the node at `host:port` is a worker of this machine. */
   has(address: string): boolean {
-    return this.#role.addresses.includes(address);
+    return this.#addresses.includes(address);
   }
   /** This worker has connected to all others, and they to it, and it knows their users. */
   get areLinked(): boolean {

@@ -13,7 +13,7 @@ import type { ModeParts } from "./cluster/mode_changes.ts";
 export interface ReplicationOptions {
   /** `replication: ordered`. */
   readonly offersLog: boolean;
-  /** Nodes can join and leave. The workers of a machine can't. */
+  /** Nodes can join and leave. In a cluster with workers, that needs gossip. */
   readonly canChange: boolean;
   readonly hasGossip: boolean;
   /** Limit for copies of keys to all peers, bytes per second. */

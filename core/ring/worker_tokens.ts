@@ -8,6 +8,9 @@
  * The first worker has the machine's own tokens and port, and the others the ports that follow. Every node that knows
  * the machines of a rack derives the same workers.
  */
+import { encode } from "../lib/bytes.ts";
+import { addressOf } from "../system/transport.ts";
+import { crc32a } from "./hash/crc32.ts";
 import type { NodeDescription } from "./topology.ts";
 
 export interface Machine extends NodeDescription {
@@ -50,6 +53,20 @@ export function describeWorkers(machines: readonly Machine[]): string | undefine
     return `${workers} workers for ${size} tokens at ${rack}:${datacenter}:${Math.min(...tokens)}`;
   });
   return lines.length === 0 ? undefined : lines.sort().join(", ");
+}
+
+/** A digest of `describeWorkers` for the rack of the first machine. */
+export function digestRackWorkers(machines: readonly [Machine, ...Machine[]]): string | undefined {
+  const [own] = machines;
+  const text = describeWorkers(machines.filter((one) => one.rack === own.rack && one.datacenter === own.datacenter));
+  if (text === undefined) return undefined;
+  const bytes = encode(text);
+  return crc32a(bytes, 0, bytes.length).toString(16);
+}
+
+/** The `host:port` of the machine that a node belongs to: that of its first worker. */
+export function machineOf({ host, port, worker = 1 }: Pick<NodeDescription, "host" | "port" | "worker">): string {
+  return addressOf({ host, port: port - worker + 1 });
 }
 
 /** The last token of each range that a machine owns, and the number of its tokens. */

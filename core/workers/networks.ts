@@ -69,17 +69,22 @@ export class SharedPorts extends DenoTransport {
 export class WorkerLinks implements Transport {
   readonly #local = new DenoTransport();
   readonly #sockets: ReadonlyMap<string, Address>;
+  readonly #own: Address;
   readonly #machines: Transport | undefined;
 
-  /** `sockets` has each worker by its `host:port`. `machines` is undefined if there are no other machines. */
-  constructor(sockets: ReadonlyMap<string, Address>, machines: Transport | undefined) {
+  /**
+   * `sockets` has each worker by its `host:port`; `own` is that of this one. `machines` is undefined if there are no
+   * other machines.
+   */
+  constructor(sockets: ReadonlyMap<string, Address>, own: string, machines: Transport | undefined) {
     this.#sockets = sockets;
+    this.#own = sockets.get(own)!;
     this.#machines = machines;
   }
 
   async listen(address: Address, options?: { readonly backlog?: number }): Promise<Listener> {
     const port = await this.#machines?.listen(address, options);
-    const socket = this.#local.listen(this.#sockets.get(formatAddress(address))!);
+    const socket = this.#local.listen(this.#own);
     if (port !== undefined) return new JoinedListener([port, socket]);
     return { address, accept: () => socket.accept(), close: () => socket.close() };
   }

@@ -14,6 +14,7 @@
 import type { BoundAddresses } from "../../conf/process/banner.ts";
 import { planReload, type Reloaded } from "../../conf/reload.ts";
 import type { Conf } from "../../conf/schema.ts";
+import { areWorkersAlone } from "../../conf/worker_conf.ts";
 import { protocols } from "../../protocols/mod.ts";
 import { AdminServer } from "../admin/admin_server.ts";
 import type { Reload } from "../admin/router.ts";
@@ -88,8 +89,7 @@ export class Supervisor {
   }
 
   get addresses(): BoundAddresses {
-    const { listen, listenTls, dynListen, dynSeeds, statsListen, workers, redisCluster, redisClusterPortOffset } =
-      this.#conf;
+    const { listen, listenTls, dynListen, statsListen, workers, redisCluster, redisClusterPortOffset } = this.#conf;
     const range = (address: Address | undefined, offset = 0) =>
       address?.kind === "tcp"
         ? `${addressOf({ ...address, port: address.port + offset })}-${address.port + offset + workers - 1}`
@@ -99,7 +99,7 @@ export class Supervisor {
       listenTls: listenTls && formatAddress(listenTls),
       cluster: redisCluster ? range(listen, redisClusterPortOffset) : undefined,
       clusterTls: redisCluster ? range(listenTls, redisClusterPortOffset) : undefined,
-      dynListen: dynSeeds.length > 0 ? range(dynListen) : undefined,
+      dynListen: areWorkersAlone(this.#conf) ? undefined : range(dynListen),
       stats: statsListen === undefined ? "" : formatAddress(statsListen),
     };
   }

@@ -1,11 +1,12 @@
 /** The process of a worker: one node, which does what its supervisor asks (supervisor.ts). */
 import { lineWriter } from "../../conf/log.ts";
 import { refuseDebugger } from "../../conf/process/signals.ts";
-import { ownWorkers, workerConf } from "../../conf/worker_conf.ts";
+import { areWorkersAlone, ownWorkers, workerConf } from "../../conf/worker_conf.ts";
 import { type RunningNode, startNode } from "../../mod.ts";
 import { type Responder, responderOf } from "../admin/admin_server.ts";
 import { respondPlainly } from "../admin/workers_port.ts";
 import { decode, encodeLatin1 } from "../lib/bytes.ts";
+import { gossipHost } from "../node/gossip.ts";
 import type { Node } from "../node/node.ts";
 import type { WorkerRole } from "../node/workers.ts";
 import { denoProcess } from "../system/deno_process.ts";
@@ -61,15 +62,17 @@ export class Worker implements WorkerCalls {
     this.#logLevel = logLevel;
     this.#folder = folder;
     const supervisor = this.#supervisor;
-    const addresses = this.#awaited = ownWorkers(conf).map(addressOf);
+    const nodes = ownWorkers(conf, gossipHost(conf));
+    const addresses = this.#awaited = nodes.map(addressOf);
     const sockets = new Map(
       addresses.map((address, index) => [address, { kind: "unix", path: `${folder}/${index + 1}` }] as const),
     );
     const worker: WorkerRole = {
       number,
-      addresses,
+      nodes,
       startedAt,
-      peerNetwork: (machines) => new WorkerLinks(sockets, conf.dynSeeds.length > 0 ? machines : undefined),
+      peerNetwork: (machines) =>
+        new WorkerLinks(sockets, addresses[number - 1]!, areWorkersAlone(conf) ? undefined : machines),
       shareSettings: (settings, isForAll) => supervisor.call("shareSettings", { settings, isForAll }),
       setMonitoring: (hasMonitors) => supervisor.call("setMonitoring", hasMonitors),
       showMonitored: (lines) => supervisor.tell("showMonitored", lines),

@@ -1,9 +1,12 @@
 /** Machines with workers in a cluster. */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
+import { SeededRandom } from "../../core/system/random.ts";
 import { freePorts, Machine, type Options } from "../support/machine.ts";
 import { until } from "../support/program.ts";
+import { seed } from "../support/seed.ts";
 
 const ignore = Deno.build.os !== "linux";
+const KILLS = Number(Deno.env.get("WORKER_KILLS") ?? 5);
 
 /** The options of machines with these numbers of workers, one in each rack. `ports`: the first peer port of each. */
 function racksOf(counts: readonly number[], ports: readonly number[]): Options[] {
@@ -49,10 +52,11 @@ Deno.test("killed workers lose no write that was acknowledged at dc_quorum", { i
     }
   })();
   try {
-    for (const [machine, worker] of [[a, 1], [b, 2], [b, 1], [a, 2]] as const) {
-      const before = acknowledged.length;
-      await until("writes succeed", () => acknowledged.length > before + 100);
-      await machine.killWorker(worker);
+    const random = new SeededRandom(seed);
+    for (let kill = 0; kill < KILLS; kill++) {
+      const count = acknowledged.length + 1 + random.below(400);
+      await until("writes succeed", () => acknowledged.length > count);
+      await machines[random.below(2)]!.killWorker(1 + random.below(2));
     }
   } finally {
     isWriting = false;

@@ -15,6 +15,7 @@ import {
   type TopologyBody,
   topologyBody,
 } from "../../../core/admin_bodies.ts";
+import { machineOf } from "../../../core/ring/worker_tokens.ts";
 import { formatAddress } from "../../../core/system/transport.ts";
 import { AdminError, type TcpAddress } from "../admin_client.ts";
 import { type Counters, type Rates, ratesBetween, readCounters } from "./counters.ts";
@@ -169,7 +170,7 @@ function nodesOf(topology: TopologyBody): LocatedNode[] {
 
 /** The workers of a machine have one stats port, so they are shown as one node. */
 function machinesOf(nodes: readonly RingNode[]): RingNode[] {
-  const machines = Map.groupBy(nodes, ({ host, port, worker = 1 }) => `${host}:${port - worker + 1}`);
+  const machines = Map.groupBy(nodes, machineOf);
   return [...machines.values()].map((workers) => ({
     ...workers.find(({ worker }) => worker === 1) ?? workers[0]!,
     state: (workers.find(({ state }) => state !== "NORMAL") ?? workers[0]!).state,

@@ -5,7 +5,7 @@ import { ConfError } from "../../../conf/conf_error.ts";
 import { parseSeed } from "../../../conf/own_node.ts";
 import { parseConf } from "../../../conf/parse.ts";
 import type { Conf } from "../../../conf/schema.ts";
-import { canSharePorts, seedAddress } from "../../../conf/value_types.ts";
+import { canSharePorts, type SeedAddress, seedAddress } from "../../../conf/value_types.ts";
 import { workerConf } from "../../../conf/worker_conf.ts";
 
 const ignore = !canSharePorts;
@@ -23,7 +23,6 @@ Deno.test("workerConf() gives a worker its tokens, ports, server and share of th
   assertEquals([tokens, dynListen], [[2 ** 31], { kind: "tcp", host: "10.0.0.1", port: 8202 }]);
   assertEquals([server.name, redisClusterPortOffset, maxHeldWrites], ["b:1", 10_001, 6]);
   assertEquals(dynSeeds.map(seedAddress.format), [
-    "10.0.0.1:8201:localrack:localdc:0",
     "10.0.0.2:8201:other:localdc:0",
     "10.0.0.2:8202:other:localdc:2147483648",
   ]);
@@ -41,7 +40,8 @@ Deno.test("workers: auto is the number of cores", { ignore }, () => {
 
 Deno.test("parseConf() refuses what doesn't work with workers", { ignore }, () => {
   const cases = [
-    [{ enable_gossip: true }, "workers: requires that dyn_seeds has all nodes"],
+    [{ dyn_seed_provider: "dns_provider" }, "workers: requires enable_gossip for a dyn_seed_provider"],
+    [{ enable_gossip: true, dyn_listen: "10.0.0.1:8101" }, "needs the ports 8101-8102"],
     [{ workers: 1, dyn_seeds: other, dyn_seed_provider: "dns_provider" }, "dyn_seeds: a node with workers requires"],
     [{ listen: "/run/d.sock" }, "workers: requires a TCP port for clients"],
     [{ hash: "crc32" }, "workers: requires a hash that uses the whole ring"],
@@ -59,7 +59,8 @@ Deno.test("parseConf() refuses what doesn't work with workers", { ignore }, () =
     [{ dyn_seeds: "10.0.0.2:8202-8201:other:localdc:0" }, "a range has 1 to 128 ports"],
   ] as const;
   for (const [options, problem] of cases) assertThrows(() => confOf({ workers: 2, ...options }), ConfError, problem);
-  assertStringIncludes(parseSeed(other) as string, "only dyn_seeds can have workers");
+  assertStringIncludes(parseSeed(other) as string, "workers need enable_gossip");
+  assertEquals(seedAddress.format(parseSeed(other, true) as SeedAddress), "10.0.0.2:8201:other:localdc:0");
 });
 
 Deno.test("a generated cluster has the ports of all workers in dyn_seeds", { ignore }, () => {

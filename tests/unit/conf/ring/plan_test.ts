@@ -20,6 +20,26 @@ function topologyOf(racks: Record<string, readonly number[]>, changed: Partial<R
 const stepsOf = (topology: TopologyBody, change: Change) =>
   planChange(topology, change).steps.map(({ leaving, joining, after }) => [leaving, joining, after.get(joining!)]);
 
+Deno.test("planChange() keeps the ranges of a rack with workers", () => {
+  const withWorkers = (racks: Record<string, readonly number[]>) => {
+    const topology = topologyOf(racks, { worker: 1 });
+    const nodes = topology.datacenters[0]!.racks[0]!.nodes as RingNode[];
+    nodes.push({ ...nodes[0]!, port: 2, worker: 2, tokens: ["77"] });
+    return topology;
+  };
+  const three = withWorkers({ a: [100], b: [0], c: [0] });
+  assertEquals(stepsOf(three, { type: "replace", leaving: "a0:1", joining: "x:1" }), [["a0:1", "x:1", [100]]]);
+  assertEquals(stepsOf(three, { type: "remove", leaving: "a0:1" }), [["a0:1", undefined, undefined]]);
+  assertEquals(stepsOf(three, { type: "add", rack: "d", joining: "x:1" }), [[undefined, "x:1", [0]]]);
+  const problem = "the ranges of a can't change";
+  assertThrows(() => planChange(three, { type: "add", rack: "a", joining: "x:1" }), AdminError, problem);
+  assertThrows(
+    () => planChange(withWorkers({ a: [100, 0] }), { type: "remove", leaving: "a1:1" }),
+    AdminError,
+    problem,
+  );
+});
+
 Deno.test("planChange() stops a node of the ring only if a majority is left, or if it is down", () => {
   const replace = { type: "replace", leaving: "a0:1", joining: "x:1" } as const;
   const last = 2 ** 32 - 1;
