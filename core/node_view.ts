@@ -148,6 +148,8 @@ export interface WorkersView {
   readonly number: number;
   readonly count: number;
   readonly others: readonly Pick<Replica, "send">[];
+  /** The worker that has the client with this id, if that is another one. It takes requests about subscribers. */
+  holderOf(clientId: number): Pick<Replica, "send"> | undefined;
   /**
    * Stores names and values of settings for workers that are started again. With `isForAll`, it settles when all workers
    * have applied them.

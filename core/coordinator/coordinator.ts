@@ -137,10 +137,9 @@ export class Coordinator implements RequestSink {
     this.#planner.plan(request, client.session, cluster, plan);
     switch (plan.action) {
       case Action.Answer:
-        if (request.command.asksDatastores === true && this.#ask(request, client, cluster)) return;
         return request.command.subscribes || request.command.changesUsers
           ? this.#answerWhenKnown(request, client, cluster)
-          : this.#answer(request, client, cluster);
+          : this.#askOrAnswer(request, client, cluster);
       case Action.Notify:
         return this.#notify(request, client, plan);
       case Action.Split:
@@ -230,6 +229,10 @@ export class Coordinator implements RequestSink {
     return this.#wall;
   }
 
+  #askOrAnswer(request: Request, client: Client, cluster: ClusterView): void {
+    if (request.command.asksDatastores === true && this.#ask(request, client, cluster)) return;
+    this.#answer(request, client, cluster);
+  }
   /** Answers a request on this node, in its turn. */
   #answer(request: Request, client: Client, cluster: ClusterView): void {
     const { protocol, node } = this.#parts;
@@ -327,7 +330,7 @@ export class Coordinator implements RequestSink {
     const { node } = this.#parts;
     const { replies } = client;
     const barrier = replies.pushBarrier();
-    this.#answer(request, client, cluster);
+    this.#askOrAnswer(request, client, cluster);
     if (request.command.changesUsers) node.sharedUsers.whenKnown(replies, barrier);
     else node.keyChanges.whenReady(replies, barrier);
   }

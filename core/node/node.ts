@@ -175,6 +175,7 @@ export class Node implements NodeView {
     this.#events = new NodeEvents(logger);
     this.pubsub = new PubSub(protocol, tick, subscriptionsBudget(parts.processInfo.heapLimitBytes));
     this.tracking = new Tracking(protocol.tracking, clock, (id) => this.clients().find((client) => client.id === id));
+    if (this.workers !== undefined) this.tracking.holderOf = this.workers.holderOf;
     this.gate = new RequestGate(protocol.gate, this.tracking, clock);
     const missedWrites = new MissedWrites(this.stats, clock, withFields(logger, { category: "peers" }));
     this.missedWrites = missedWrites;

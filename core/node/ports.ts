@@ -68,8 +68,7 @@ export function serveClients(node: PortsNode, listener: Listener): ClientListene
   const { maxRequestBytes, databases, clientPendingMax: pendingMax } = node.options;
   const { workers } = node;
   const connectionsMax = () => Math.ceil(node.clientsMax / (workers?.count ?? 1));
-  const idOf = workers && ((n: number) => (n - 1) * workers.count + workers.number);
-  const limits = { kind: "client", connectionsMax, pendingMax, idOf } as const;
+  const limits = { kind: "client", connectionsMax, pendingMax, idOf: workers?.clientId } as const;
   const requestStats = { protocol: node.parts.protocol, commandStats, slowLog, hotKeys };
   const createRole = () => clientRole(requestStats, node, { maxRequestBytes, databases });
   return serve(node, listener, limits, createRole, stats, measures.clients);

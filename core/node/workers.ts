@@ -2,6 +2,7 @@
 import { decodeLatin1 } from "../lib/bytes.ts";
 import type { Peer } from "../net/peer.ts";
 import type { WorkersView } from "../node_view.ts";
+import { type Replica, SendFlags } from "../replica.ts";
 import type { RequestGate } from "../request_gate.ts";
 import type { NodeDescription } from "../ring/topology.ts";
 import type { Clock } from "../system/clock.ts";
@@ -10,6 +11,9 @@ import { addressOf, type Transport } from "../system/transport.ts";
 /** Lines for the monitors of other workers are collected for this time, or up to this length. */
 const MONITORED_MS = 5;
 const MONITORED_LENGTH_MAX = 64 * 1024;
+/** With 128 workers, ids stay below 2^53. */
+const IDS_PER_PROCESS = 2 ** 32;
+const RESTARTS_WITH_OWN_IDS = 2 ** 13;
 
 /**
  * What a worker gets from its process.
@@ -23,6 +27,8 @@ export interface WorkerRole {
   readonly nodes: readonly NodeDescription[];
   /** When the machine started, wall ms. */
   readonly startedAt: number;
+  /** How many processes of this worker have ended. */
+  readonly restarts: number;
   /** Returns the network to all nodes. `machines` is the one to other machines. */
   peerNetwork(machines: Transport): Transport;
   /** See `SupervisorCalls`. */
@@ -59,6 +65,13 @@ export class Workers implements WorkersView {
   get others(): readonly Peer[] {
     return this.#addresses.flatMap((address) => this.#node.peers.find(address) ?? []);
   }
+  /** The id of this worker's nth client. No other worker uses it, and no later process of this one. */
+  readonly clientId = (n: number): number =>
+    (this.#role.restarts % RESTARTS_WITH_OWN_IDS * IDS_PER_PROCESS + n - 1) * this.count + this.number;
+  readonly holderOf = (clientId: number): Pick<Replica, "send"> | undefined => {
+    const peer = clientId < 1 ? undefined : this.#node.peers.find(this.#addresses[(clientId - 1) % this.count]!);
+    return peer && { send: (request, sink, target) => peer.send(request, sink, target, SendFlags.Subscribers) };
+  };
   /** Whether the node at `host:port` is a worker of this machine. */
   has(address: string): boolean {
     return this.#addresses.includes(address);

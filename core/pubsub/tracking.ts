@@ -11,6 +11,7 @@
 import type { ClientView } from "../client_view.ts";
 import { ByteWriter, decodeLatin1, encodeLatin1 } from "../lib/bytes.ts";
 import type { Clock } from "../system/clock.ts";
+import type { Replica } from "../replica.ts";
 import type { Request } from "../request.ts";
 
 /** What the protocol knows of keys and messages. */
@@ -28,6 +29,13 @@ export interface TrackingCodec {
     client: ClientView,
     isOther: boolean,
     out: ByteWriter,
+  ): void;
+  /** Has another worker tell its client `id` that keys have changed. */
+  redirect(
+    id: number,
+    keys: readonly Uint8Array[] | undefined,
+    worker: Pick<Replica, "send">,
+    done: (outcome: "told" | "gone" | "failed") => void,
   ): void;
   /** Writes that the client `id`, which got the messages of this one, has disconnected. */
   writeBrokenRedirect(id: number, client: ClientView, out: ByteWriter): void;
@@ -101,6 +109,8 @@ export class Tracking {
   onWrites: (keys: readonly Uint8Array[]) => void = () => {};
   /** Called when a client begins or ends. */
   onUse: () => void = () => {};
+  /** See `WorkersView.holderOf`. */
+  holderOf: (id: number) => Pick<Replica, "send"> | undefined = () => undefined;
 
   constructor(codec: TrackingCodec | undefined, clock: Clock, findClient: (id: number) => ClientView | undefined) {
     this.#codec = codec;
@@ -281,14 +291,32 @@ export class Tracking {
 
   #tell(tracked: TrackedClient, keys: readonly Uint8Array[] | undefined): void {
     const { client, options: { redirect } } = tracked;
-    const target = redirect === 0 ? client : this.#findClient(redirect);
+    if (redirect === 0) return this.#push(client, (out) => this.#codec!.writeInvalidation(keys, client, false, out));
+    const worker = this.holderOf(redirect);
+    if (worker === undefined) return this.tellRedirected(redirect, keys) ? undefined : this.#break(tracked);
+    this.#codec!.redirect(redirect, keys, worker, (outcome) => {
+      if (outcome === "told" || !tracked.isOn || tracked.options.redirect !== redirect) return;
+      // If the message may be lost, only the end of a connection makes the program forget its keys.
+      if (outcome === "gone") this.#break(tracked);
+      else client.close();
+    });
+  }
+  /** Tells the client `id` of changes that another one tracks. Returns false if it has disconnected. */
+  tellRedirected(id: number, keys: readonly Uint8Array[] | undefined): boolean {
+    const target = this.#findClient(id);
+    if (target === undefined) return false;
+    if (keys?.length !== 0) this.#push(target, (out) => this.#codec!.writeInvalidation(keys, target, true, out));
+    return true;
+  }
+  #break(tracked: TrackedClient): void {
+    const { client, options: { redirect } } = tracked;
+    tracked.isBroken = true;
+    this.#push(client, (out) => this.#codec!.writeBrokenRedirect(redirect, client, out));
+  }
+  #push(client: ClientView, write: (out: ByteWriter) => void): void {
     const out = this.#out;
     out.clear();
-    if (target !== undefined) this.#codec!.writeInvalidation(keys, target, redirect !== 0, out);
-    else {
-      tracked.isBroken = true;
-      this.#codec!.writeBrokenRedirect(redirect, client, out);
-    }
-    if (out.length > 0) (target ?? client).push(out.bytes, out.length);
+    write(out);
+    if (out.length > 0) client.push(out.bytes, out.length);
   }
 }

@@ -9,6 +9,8 @@ export interface WorkerStart {
   readonly conf: Conf;
   /** From 1. */
   readonly number: number;
+  /** How many processes of this worker have ended. */
+  readonly restarts: number;
   /** The folder of the workers' unix sockets. */
   readonly folder: string;
   readonly logLevel: number;

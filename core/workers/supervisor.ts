@@ -58,6 +58,7 @@ export class Supervisor {
   #conf: Conf;
   readonly #log: SupervisorLog;
   readonly #reload: Reload;
+  readonly #findArguments: () => Promise<string[]>;
   readonly #clock = new SystemClock();
   readonly #identity = { pid: Deno.pid, runId: denoProcess().runId, startedAt: this.#clock.wall() };
   readonly #port: WorkersPort;
@@ -73,8 +74,9 @@ export class Supervisor {
   #folder = "";
   #state: "starting" | "running" | "stopping" = "starting";
 
-  /** `reload` is what `/reload` does. */
-  constructor(conf: Conf, log: SupervisorLog, reload: Reload) {
+  /** `reload` is what `/reload` does. `findArguments` returns those that start a worker. */
+  constructor(conf: Conf, log: SupervisorLog, reload: Reload, findArguments = workerArguments) {
+    this.#findArguments = findArguments;
     this.#conf = conf;
     this.#reload = reload;
     this.#log = log;
@@ -115,7 +117,7 @@ export class Supervisor {
         throw new Error(`workers: can't create a folder for their sockets: ${messageOf(error)}; set TMPDIR`);
       });
       this.#cleanups.push(() => Deno.remove(this.#folder, { recursive: true }).catch(() => {}));
-      this.#args = await workerArguments();
+      this.#args = await this.#findArguments();
       const workers = Array.from({ length: this.#conf.workers }, (_, index) => this.#spawn(index + 1));
       const forAll = <T>(step: (worker: WorkerProcess) => Promise<T>) =>
         Promise.all(workers.map((worker) => step(worker).catch((error) => failed(worker, error))));
@@ -191,9 +193,10 @@ export class Supervisor {
   #spawn(number: number): WorkerProcess {
     return this.#workers[number - 1] = new WorkerProcess(number, this.#args, (worker) => this.#callsOf(worker));
   }
-  #startNode({ channel, number }: WorkerProcess): Promise<number | undefined> {
+  #startNode({ channel, number }: WorkerProcess, restarts = 0): Promise<number | undefined> {
     const conf = { ...this.#conf, startState: this.#port.orderedState ?? this.#conf.startState };
-    return channel.call("start", { conf, number, folder: this.#folder, logLevel: this.#log.level, ...this.#identity });
+    const shared = { conf, folder: this.#folder, logLevel: this.#log.level, ...this.#identity };
+    return channel.call("start", { ...shared, number, restarts });
   }
   async #open(worker: WorkerProcess): Promise<void> {
     if (worker.state === "starting") worker.state = "running";
@@ -205,23 +208,23 @@ export class Supervisor {
 
   async #keepRunning(worker: WorkerProcess): Promise<void> {
     const { number } = worker;
-    while (true) {
+    for (let restarts = 1;; restarts++) {
       const reason = await worker.ended;
       if (this.#state === "stopping") return;
       this.#log.error("worker {worker} ended with {reason}; starting it again", { worker: number, reason });
       this.#port.onRestart(number);
       void this.#announceMonitors();
-      if (!await this.#restart(number)) return;
+      if (!await this.#restart(number, restarts)) return;
       worker = this.#workers[number - 1]!;
     }
   }
   /** Tries until the worker runs. Returns false if the machine stops before. */
-  async #restart(number: number): Promise<boolean> {
+  async #restart(number: number, restarts: number): Promise<boolean> {
     const isStopping = () => this.#state === "stopping";
     for (let ms = RETRY_MS_MIN; !isStopping(); ms = Math.min(2 * ms, RETRY_MS_MAX)) {
       try {
         const worker = this.#spawn(number);
-        await this.#startNode(worker);
+        await this.#startNode(worker, restarts);
         await this.#open(worker);
         return true;
       } catch (error) {

@@ -58,7 +58,8 @@ export class Worker implements WorkerCalls {
     return this.#running!.node;
   }
 
-  async start({ conf, number, folder, logLevel, pid, runId, startedAt }: WorkerStart): Promise<number | undefined> {
+  async start(start: WorkerStart): Promise<number | undefined> {
+    const { conf, number, restarts, folder, logLevel, pid, runId, startedAt } = start;
     this.#logLevel = logLevel;
     this.#folder = folder;
     const supervisor = this.#supervisor;
@@ -71,6 +72,7 @@ export class Worker implements WorkerCalls {
       number,
       nodes,
       startedAt,
+      restarts,
       peerNetwork: (machines) =>
         new WorkerLinks(sockets, addresses[number - 1]!, areWorkersAlone(conf) ? undefined : machines),
       shareSettings: (settings, isForAll) => supervisor.call("shareSettings", { settings, isForAll }),

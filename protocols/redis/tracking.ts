@@ -4,12 +4,14 @@ import { ChangeKind } from "../../core/datastore.ts";
 import { ByteWriter, concatBytes, decode, encode, equalBytes, LF } from "../../core/lib/bytes.ts";
 import type { Credentials, Handshake, Protocol } from "../../core/protocol.ts";
 import type { TrackingCodec } from "../../core/pubsub/tracking.ts";
+import { type Reply, ReplyKind } from "../../core/reply.ts";
 import { Access, KeyList, Request } from "../../core/request.ts";
+import { buildRedirected } from "./answers/redirects.ts";
 import { buildRequest } from "./wire/build_request.ts";
 import type { CommandTable } from "./commands/command_table.ts";
 import { isResp3, ReplyFormat, RespWriter } from "./wire/encode.ts";
 import { findKeys, findWrittenKeys } from "./commands/multi_key.ts";
-import { integerAt } from "./wire/reply_cursor.ts";
+import { integerAt, integerOf } from "./wire/reply_cursor.ts";
 import { RedisRequestParser } from "./wire/request_parser.ts";
 import type { RedisSession } from "./session.ts";
 import { FIRST_COMMAND, readCommand } from "./transaction_codec.ts";
@@ -88,6 +90,13 @@ export function trackingCodec(table: CommandTable): TrackingCodec {
       if (keys === undefined) return writer.nil();
       writer.array(keys.length);
       for (const key of keys) writer.bulk(key);
+    },
+    redirect(id, keys, worker, done) {
+      const onReply = (_: number, reply: Reply) => {
+        done(reply.kind === ReplyKind.Error ? "failed" : integerOf(reply) === 1 ? "told" : "gone");
+        return true;
+      };
+      worker.send(buildRedirected(id, keys, table), { onReply, onFailure: () => done("failed") }, 0);
     },
     writeBrokenRedirect(id, { session }, out) {
       if (!isResp3(session.replyFormat)) return;

@@ -148,7 +148,7 @@ testFramework("client-side caching with REDIRECT", {
     // Null stands for all keys.
     assertEquals(keys!.items?.[0]?.text ?? "{c}k", "{c}k");
   },
-}, { runsOnWorkers: false });
+});
 
 const cache = { ttl: 0, maxEntries: 0, evictPolicy: "LRU" } as const;
 const npmClients = {

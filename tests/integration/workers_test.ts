@@ -126,7 +126,22 @@ Deno.test("two workers are one node", { ignore }, async (t) => {
     const [, queued, done] = await one.pipeline([["MULTI"], ["CLIENT", "PAUSE", 1], ["EXEC"]]);
     assertEquals(queued!.text, "ERR CLIENT PAUSE: not allowed inside a transaction, because it concerns all workers");
     assertMatch(done!.text, /^EXECABORT/);
-    assertStringIncludes(await textOf(one, "CLIENT", "TRACKING", "ON", "REDIRECT", 1), "REDIRECT requires workers: 1");
+  });
+
+  await t.step("messages about cached keys are redirected to a client of the other one", async () => {
+    using reader = await machine.connect(1, 3);
+    using listener = await machine.connect(2, 3);
+    const id = Number(await textOf(listener, "CLIENT", "ID"));
+    assertMatch(await textOf(reader, "CLIENT", "TRACKING", "ON", "REDIRECT", id + 2000), /does not exist/);
+    assertEquals(await textOf(reader, "CLIENT", "GETREDIR"), "-1");
+    await reader.pipeline([["CLIENT", "TRACKING", "ON", "REDIRECT", id], ["GET", "cached"], ["GET", "later"]]);
+    await two.call("SET", "cached", 1);
+    const [kind, keys] = (await listener.replies(1))[0]!.items!;
+    assertEquals([kind!.text, keys!.items![0]!.text], ["invalidate", "cached"]);
+    await two.call("CLIENT", "KILL", "ID", id);
+    await two.call("SET", "later", 1);
+    assertEquals((await reader.replies(1))[0]!.items!.map(({ text }) => text), ["tracking-redir-broken", `${id}`]);
+    await two.call("DEL", "cached", "later");
   });
 
   await t.step("a killed worker comes back with its keys and all changes; other clients stay", async () => {

@@ -28,8 +28,6 @@ export interface FrameworkOptions<Programs> {
   readonly sanitize?: boolean;
   /** For the rack and the workers. Default: `hash_tag: "{}"`. */
   readonly rack?: Partial<Pick<Conf, "hashTag" | "hashTagPrefixes">>;
-  /** False if it needs something that workers refuse. */
-  readonly runsOnWorkers?: boolean;
   /** Keeps the framework busy until the key `upgraded` exists. Meanwhile the servers of three racks are replaced. */
   readonly duringUpgrade?: (ports: Ports, programs: Programs) => Promise<void>;
   /** Starts programs for all features, such as workers. */
@@ -42,7 +40,7 @@ export function testFramework<Programs extends AsyncDisposable>(
   features: Readonly<Record<string, (ports: Ports, programs: Programs) => Promise<void>>>,
   given: FrameworkOptions<Programs> = {},
 ): void {
-  const { needs = [], sanitize = true, rack = { hashTag: "{}" }, runsOnWorkers = true, duringUpgrade, start } = given;
+  const { needs = [], sanitize = true, rack = { hashTag: "{}" }, duringUpgrade, start } = given;
   const options = { sanitizeOps: sanitize, sanitizeResources: sanitize };
   const run = async (test: Deno.TestContext, ports: Ports) => {
     await using programs = await start?.(ports);
@@ -72,7 +70,7 @@ export function testFramework<Programs extends AsyncDisposable>(
     await using _second = second!;
     await run(test, [first!.port, second!.port]);
   }, options);
-  if (runsOnWorkers && Deno.build.os === "linux") {
+  if (Deno.build.os === "linux") {
     testWith(needs, `${name} on two workers`, async (test) => {
       await using machine = new Machine();
       await machine.start({

@@ -4,6 +4,7 @@ import type { Conf } from "../../conf/schema.ts";
 import type { DatastoreStats } from "../../core/stats/upstream_stats.ts";
 import { type Overrides, type RunningNode, startNode } from "../../mod.ts";
 import { freePort, until } from "./program.ts";
+import { runsOnWorkers, startWorkers } from "./test_workers.ts";
 
 export interface TestNode extends AsyncDisposable {
   /** Client port. */
@@ -18,6 +19,7 @@ export interface TestNode extends AsyncDisposable {
 export async function startEmbeddedNode(settings: Partial<Conf> = {}, overrides: Overrides = {}): Promise<TestNode> {
   const free = { kind: "tcp", host: "127.0.0.1", port: 0 } as const;
   const conf = { ...defaultConf(), listen: free, dynListen: free, statsListen: free, ...settings };
+  if (runsOnWorkers(conf, overrides)) return await startWorkers(conf);
   const running = await startNode(conf, overrides);
   return {
     port: Number(running.addresses.listen.split(":").at(-1)),

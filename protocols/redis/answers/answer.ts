@@ -21,6 +21,7 @@ import { sentinelHandlers } from "./sentinel.ts";
 import { serverHandlers } from "./server.ts";
 import { slowLogHandlers } from "./slow_log.ts";
 import { queue, transactionHandlers, unqueuedCommands } from "./transactions.ts";
+import { receiveRedirected, REDIRECTED } from "./redirects.ts";
 import { needsAllWorkers } from "./workers.ts";
 import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
 import { outOfRange } from "../databases.ts";
@@ -86,6 +87,10 @@ function writeAnswer(
   if (command === table.http) return http(client, node);
   if (command === table.changes) {
     const kind = decode(request.arg(1));
+    if (kind === REDIRECTED) {
+      new RespWriter(out, session.replyFormat).integer(receiveRedirected(request, node) ? 1 : 0);
+      return After.Continue;
+    }
     if (kind === ChangeKind.Users || kind === ChangeKind.SaveUsers) receiveUsers(request, client, node);
     else node.keyChanges.receive(request, client.id);
     new RespWriter(out, session.replyFormat).status("OK");

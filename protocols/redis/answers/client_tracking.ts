@@ -4,6 +4,8 @@ import type { TrackingOptions } from "../../../core/pubsub/tracking.ts";
 import { isInteger } from "../wire/integers.ts";
 import type { Call, Handler } from "./call.ts";
 
+export const NO_SUCH_CLIENT = "ERR The client ID you want redirect to does not exist";
+
 interface Words {
   redirect: number;
   isBroadcast: boolean;
@@ -33,15 +35,11 @@ function readOptions({ args, request, node }: Call): Words | string {
     else if (word === "prefix" && arg + 1 < args.length) words.prefixes.push(decodeLatin1(request.arg(++arg)));
     else if (word === "redirect" && arg + 1 < args.length) {
       if (words.redirect !== 0) return "ERR A client can only redirect to a single other client";
-      if (node.workers !== undefined) {
-        return "ERR CLIENT TRACKING: REDIRECT requires workers: 1, because the other client can be at another " +
-          "worker; use RESP3 without REDIRECT";
-      }
       if (!isInteger(args[++arg]!)) return "ERR value is not an integer or out of range";
       words.redirect = Number(args[arg]);
-      if (![...node.clients()].some(({ id }) => id === words.redirect)) {
-        return "ERR The client ID you want redirect to does not exist";
-      }
+      // Another worker is asked for its client afterwards (workers.ts).
+      const isRemote = node.workers?.holderOf(words.redirect) !== undefined;
+      if (!isRemote && ![...node.clients()].some(({ id }) => id === words.redirect)) return NO_SUCH_CLIENT;
     } else return "ERR syntax error";
   }
   return words;

@@ -18,9 +18,11 @@ import { aclHandlers } from "./acl.ts";
 import { readAclLog, writeAclLog } from "./acl_log.ts";
 import { Call, type Handler } from "./call.ts";
 import { clientHandlers, FOR_CLIENT } from "./client.ts";
+import { NO_SUCH_CLIENT } from "./client_tracking.ts";
 import { askSettings, configHandlers, ownSettingsIn } from "./config.ts";
 import { askInfo, info } from "./info.ts";
 import { mergeInfoTexts } from "./merged_info.ts";
+import { buildRedirected } from "./redirects.ts";
 import { SLOW_ENTRIES_DEFAULT, slowLogHandlers } from "./slow_log.ts";
 
 /** Writes one reply for those of the workers, of which the first is the own one. `args` are the command's. */
@@ -86,6 +88,31 @@ const handlers: Readonly<Record<string, Handler>> = {
   info,
 };
 
+/** Tracking begins at once, so that it covers the next request. It ends again if the other worker lacks the client. */
+function askForRedirect(
+  request: Request,
+  client: ClientView,
+  node: NodeView,
+  workers: WorkersView,
+  table: CommandTable,
+): Question {
+  const written = new ByteWriter();
+  handlers["client|tracking"]!(new Call(request, client, node, table, new RespWriter(written, ReplyFormat.Resp2)));
+  const id = isError(written.bytes, 0) ? 0 : node.tracking.find(client)?.options.redirect ?? 0;
+  const via = workers.holderOf(id);
+  return {
+    parts: via === undefined ? [] : [{ request: buildRedirected(id, [], table), isLocal: true, via }],
+    answer([found], out) {
+      if (found === undefined || (isGood(found) && integerOf(found) === 1)) {
+        return out.copy(written.bytes, 0, written.length);
+      }
+      node.tracking.end(client);
+      node.gate.update();
+      new RespWriter(out, ReplyFormat.Resp2).error(NO_SUCH_CLIENT);
+    },
+  };
+}
+
 /** See Protocol.ask. Returns undefined if the command concerns this worker alone. */
 export function askWorkers(
   request: Request,
@@ -95,6 +122,7 @@ export function askWorkers(
   table: CommandTable,
 ): Question | undefined {
   const { name } = request.command;
+  if (name === "client|tracking") return askForRedirect(request, client, node, workers, table);
   const merge = merges[name];
   if (merge === undefined && name !== "config|set" && name !== "monitor") return undefined;
   const written = new ByteWriter();

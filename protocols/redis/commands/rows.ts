@@ -380,7 +380,7 @@ export const rows: Readonly<Record<string, Row>> = {
   "client|unpause": { asksDatastores: true },
   "client|setinfo": { metadata: ofConnection(4) },
   "client|no-touch": { metadata: ofConnection(3), asksDatastores: true },
-  "client|tracking": { subscribes: true },
+  "client|tracking": { subscribes: true, asksDatastores: true },
   discard: { local: true },
   [CONNECTION_CONSISTENCY]: { metadata: ofConnection(2) },
   echo: { run: connection.echo, local: true },
