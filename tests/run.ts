@@ -25,6 +25,7 @@ interface Suite {
   readonly folders: readonly string[];
   /** Arguments of `deno test`. */
   readonly args: readonly string[];
+  readonly env?: Readonly<Record<string, string>>;
 }
 
 /** Files with real servers that one program runs. */
@@ -48,6 +49,15 @@ const servers: Suite = {
   folders: ["tests/integration", "tests/frameworks", "tests/binary"],
   args: ["--config", "tests/deno.json", "-A"],
 };
+/** These run a second time, with two workers in place of a single embedded node (support/test_workers.ts). */
+const onWorkers: Suite = {
+  name: "two workers",
+  folders:
+    "config datastore_messages embedded_limits memcached_binary no_touch pubsub redis_docs refused_modes slow_log"
+      .split(" ").map((name) => `tests/integration/${name}_test.ts`),
+  args: servers.args,
+  env: { WORKERS: "2" },
+};
 const suites: readonly Suite[] = [
   {
     name: "unit tests, without permissions",
@@ -69,10 +79,10 @@ interface Result extends Tally {
 }
 
 /** Runs `deno test` and returns its counts. */
-async function run(name: string, args: readonly string[]): Promise<Result> {
+async function run({ name, env }: Suite, args: readonly string[]): Promise<Result> {
   console.log(`\n${name}: deno test ${args.join(" ")}`);
   // `deno task check` checks the types of all files at once, which is much faster.
-  return (await runProgram([Deno.execPath(), "test", "--no-check", ...args]))!;
+  return (await runProgram([Deno.execPath(), "test", "--no-check", ...args], env))!;
 }
 /** Returns undefined if the program had to be killed after `limitMs`. */
 async function runProgram(
@@ -211,7 +221,10 @@ for (const suite of suites) {
   }
   const areFolders = selected.every((path) => !path.endsWith(".ts"));
   if (suite === servers && areFolders) tallies.push(...await runInGroups({ ...suite, folders: selected }, options));
-  else tallies.push(await run(name, [...suite.args, ...options, ...selected]));
+  else tallies.push(await run(suite, [...suite.args, ...options, ...selected]));
+}
+if (paths.length === 0 && Deno.build.os === "linux") {
+  tallies.push(await run(onWorkers, [...onWorkers.args, ...options, ...onWorkers.folders]));
 }
 if (tallies.length === 0) {
   console.error(

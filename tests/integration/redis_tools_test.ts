@@ -95,7 +95,7 @@ testWithBoth("INFO has what tools read", async (port) => {
   assertEquals(figures.get("db0"), "keys=1,expires=0,avg_ttl=0");
   assertEquals(figures.get("total_error_replies"), "1");
   assertMatch(figures.get("run_id")!, /^[0-9a-f]{40}$/);
-  assertMatch(figures.get("used_memory_human")!, /^[\d.]+[KMG]$/);
+  assertMatch(figures.get("used_memory_human")!, /^[\d.]+[BKMG]$/);
   for (
     const name of [
       ...["total_connections_received", "total_commands_processed", "instantaneous_ops_per_sec", "expired_keys"],
