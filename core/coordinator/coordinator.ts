@@ -158,7 +158,7 @@ export class Coordinator implements RequestSink {
         return replies.onFailure(replies.push(request.quiet), plan.failure);
       default: {
         if (request.command.byPrimary === "block") return this.#block(request, client, this.#primaryOf(plan));
-        if (request.command.isBrief === true && replies.count === 0 && this.#runAtOnce(request, plan, replies)) return;
+        if (request.command.isBrief === true && this.#runAtOnce(request, plan, replies)) return;
         const number = replies.push(request.quiet);
         if (request.command.byPrimary !== undefined) {
           return this.#sendToPrimary(request, client, plan, replies, number);
@@ -171,17 +171,19 @@ export class Coordinator implements RequestSink {
     }
   }
 
-  /** Lets the local datastore execute a brief request, which then isn't queued. Returns false if it can't. */
+  /** Lets the local datastore execute a brief request. Returns false if it can't. */
   #runAtOnce(request: Request, plan: Plan, replies: ReplyQueue): boolean {
-    if (request.quiet !== 0 || replies.framed) return false;
     const { action, replicas, candidates } = plan;
+    const isNext = replies.count === 0;
+    if (request.quiet !== 0 || (action === Action.Log && (!isNext || replies.framed))) return false;
     let replica: Replica | undefined;
     if (action === Action.Log) replica = this.#logReads!.localReader(request, plan);
     else if (action === Action.One && candidates.length === 1) replica = replicas[candidates[0]!];
     const outcome = replica?.execute?.(request);
     if (outcome === undefined) return false;
     if (outcome instanceof Failure) replies.onFailure(replies.push(), outcome);
-    else replies.replyAtOnce(outcome);
+    else if (isNext) replies.replyAtOnce(outcome);
+    else replies.onReply(replies.push(), outcome);
     return true;
   }
 

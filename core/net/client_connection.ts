@@ -194,10 +194,12 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
         tick.begin();
         stats.bytes_in += count;
         this.lastRequestAt = tick.now;
+        const wasIdle = this.replies.count === 0;
         while (!this.#submitRequests()) {
           await this.#waitToSubmit();
           tick.begin();
         }
+        if (wasIdle && this.#joinsReplies && this.replies.count > 0 && !this.replies.isBlocked) this.#out.delayFlush();
         if (input.start < input.end) this.#role.receivePart?.();
         measures.outQueue.record(this.replies.count);
         const pause = this.#role.pause?.();
@@ -211,6 +213,11 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
       if (this.#state !== State.Closed) stats.client_err++;
     }
     this.close();
+  }
+
+  /** The first replies of a pipeline wait for the next one, which comes from another worker: that saves a write. */
+  get #joinsReplies(): boolean {
+    return this.kind === "client" && this.#parts.node.workers !== undefined;
   }
 
   /** Accepts no more requests, sends the replies that are due, and closes. */

@@ -51,6 +51,12 @@ export class PeerReplyQueue extends ReplyQueue {
     return number;
   }
 
+  override replyAtOnce(reply: Reply): void {
+    this.#write(this.#next.id, this.#next.sameDatacenter, reply);
+    this.out.scheduleFlush();
+    this.answered(0, this.tickUs);
+  }
+
   /** Its reply doesn't wait for others, nor they for it. */
   override block(request: Request, primary: Pick<Replica, "block">): void {
     const id = Number(this.#next.id);
@@ -69,12 +75,15 @@ export class PeerReplyQueue extends ReplyQueue {
     return super.errorReply(this.#next.legacy && isOwn ? failure.withoutRetry() : failure);
   }
 
-  protected override emit({ bytes, start, end }: Reply): void {
-    const envelope = this.#envelope;
+  protected override emit(reply: Reply): void {
     const { head, headIndex } = this.ring;
-    envelope.id = this.#ids[headIndex]!;
-    if (this.#wideIds.size > 0) envelope.id = this.#wideIds.get(head) ?? envelope.id;
-    envelope.sameDatacenter = this.#sameDatacenter[headIndex] === 1;
+    const wideId = this.#wideIds.size > 0 ? this.#wideIds.get(head) : undefined;
+    this.#write(wideId ?? this.#ids[headIndex]!, this.#sameDatacenter[headIndex] === 1, reply);
+  }
+  #write(id: number | bigint, sameDatacenter: boolean, { bytes, start, end }: Reply): void {
+    const envelope = this.#envelope;
+    envelope.id = id;
+    envelope.sameDatacenter = sameDatacenter;
     envelope.payloadBytes = end - start;
     this.#codec.write(envelope, this.out);
     this.out.copy(bytes, start, end);
