@@ -138,11 +138,11 @@ dyn_o_mite:
   #write_consistency: dc_one
 
   # How the replicas of a key get its writes. ordered: one replica, the primary, runs the writes in
-  # order and sends them to the others, so replicas agree. It needs the embedded engine or Redis 7.0
-  # on all nodes; otherwise, with Memcached, and with nodes of C Dynomite, replication is leaderless.
-  # leaderless: the node that a client is connected to sends each write to every rack in parallel.
-  # That saves a round trip, but replicas can differ afterwards. core/replication/README.md explains
-  # how to change it.
+  # order and sends them to the others, so replicas agree. It needs the embedded engine, Redis 7.0 or
+  # Memcached 1.6 on all nodes; otherwise, and with nodes of C Dynomite, replication is leaderless.
+  # That is also the default in front of a Memcached server. leaderless: the node that a client is
+  # connected to sends each write to every rack in parallel. That saves a round trip, but replicas can
+  # differ afterwards. core/replication/README.md explains how to change it.
   #replication: ordered
 
   # If true, a read that finds different replies repairs the stale replicas. Not implemented yet.

@@ -216,12 +216,7 @@ class Check {
   }
 
   replication(): void {
-    const { replication, dataStore } = this.#values;
-    if (dataStore === "memcached") {
-      for (const field of ["replication", "primaryTimeoutMs"] as const) {
-        this.#noEffect(field, "replication of Memcached is always leaderless");
-      }
-    } else if (replication === "leaderless") this.#noEffect("primaryTimeoutMs", "replication is leaderless");
+    if (this.#values.replication === "leaderless") this.#noEffect("primaryTimeoutMs", "replication is leaderless");
   }
 
   readRepairs(): void {

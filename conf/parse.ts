@@ -13,7 +13,7 @@ import type { Option } from "./option.ts";
 import { type Conf, type ConfField, findOption, optionRows, type Values } from "./schema.ts";
 import { suggest } from "./suggest.ts";
 import { findTextProblem } from "./text_problems.ts";
-import { Problem } from "./value_types.ts";
+import { type DataStoreAddress, Problem } from "./value_types.ts";
 import { type OutlineKey, outlineYaml } from "./yaml_outline.ts";
 
 /** The content of a configuration file. */
@@ -171,6 +171,11 @@ class ConfParser {
       if (option.shape === "only item" && written.items.length > 1) values.workerServers = parsed;
     }
     this.#applyRedis(values, invalid);
+    // Logs need more of a Memcached server than older versions have, and empty it when its node is restarted.
+    const isServer = (values.server as DataStoreAddress | undefined)?.kind !== "embedded";
+    if (values.dataStore === "memcached" && isServer && !invalid.has("replication")) {
+      values.replication ??= "leaderless";
+    }
     for (const [field, option] of optionRows) {
       if (field in values || invalid.has(field) || option.notice !== undefined) continue;
       if (option.required) {

@@ -113,6 +113,8 @@ export interface Command {
   readonly unordered: boolean;
   /** Equal replicas can reply differently (random picks, times, cursors), so only one gets the request. */
   readonly nondeterministic?: boolean;
+  /** A read whose reply only the primary of a log understands later: it has a CAS value. */
+  readonly readsAtPrimary?: boolean;
   /**
    * Only the primary of its keys executes it (coordinator/quorum/key_primary.ts):
    * - `transaction`: a whole transaction, which `TransactionCodec` reads.
@@ -235,9 +237,11 @@ export class Request {
   /** Returns a request that owns its bytes. */
   copy(): Request {
     const copy = Object.assign(new Request(this.command), this);
-    copy.bytes = this.bytes.slice(this.start, this.end);
+    // Memcached has a decoded key behind the frame.
+    const keyEnd = this.keyArg > 0 && this.keyArg < this.argCount ? this.argEnd(this.keyArg) : 0;
+    copy.bytes = this.bytes.slice(this.start, Math.max(this.end, keyEnd));
     copy.start = 0;
-    copy.end = copy.bytes.length;
+    copy.end = this.end - this.start;
     copy.offsets = this.offsets.slice();
     return copy;
   }

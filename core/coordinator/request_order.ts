@@ -11,7 +11,8 @@ import { Action, type Plan, readsRack } from "./planner.ts";
 /** True for a read that any replica may answer. All other requests for a log run in the order in which they are sent. */
 export function isOutOfOrder({ command, followsWrite }: Request, level: Consistency): boolean {
   // A read behind a write of the same client must return what it wrote, so it follows it to the primary.
-  return level === Consistency.One && command.access === Access.Read && !followsWrite;
+  return level === Consistency.One && command.access === Access.Read && !followsWrite &&
+    command.readsAtPrimary !== true;
 }
 
 export class RequestOrder {

@@ -7,6 +7,8 @@ import type { UpstreamParts } from "../net/upstream_options.ts";
 import { type Credentials, type Protocol, REQUEST_HEAD_BYTES } from "../protocol.ts";
 import { EmbeddedDataStore, Engine } from "../storage/embedded/mod.ts";
 import { MemcachedExecutor } from "../../protocols/memcached/engine/executor.ts";
+import { ItemLogs } from "../../protocols/memcached/log/engine_replica.ts";
+import { ServerLogs } from "../../protocols/memcached/log/server_logs.ts";
 import { RedisExecutor } from "../../protocols/redis/engine/executor.ts";
 import { payloadConverter } from "../../protocols/redis/engine/dump/conversion.ts";
 import type { ReplicaHost } from "../storage/embedded/embedded_datastore.ts";
@@ -82,14 +84,14 @@ export function openDataStore(
         writer: new TextWriter(new ByteWriter()),
       });
     if (executor instanceof RedisExecutor) executor.snapshots = snapshotsOf(() => new EngineSnapshot(engine, executor));
-    const replication = protocol instanceof RedisProtocol
-      ? (host: ReplicaHost) =>
-        new EmbeddedLogDatastore({
+    const replication = (host: ReplicaHost) =>
+      protocol instanceof RedisProtocol
+        ? new EmbeddedLogDatastore({
           ...host,
           effects: new LoggedEffects(protocol.table, protocol.effects),
           writer: respWriter(),
         })
-      : undefined;
+        : new ItemLogs(host);
     const common = { protocol, clock, tick, logger, backpressure, replyBytesMax };
     return new EmbeddedDataStore({ engine, executor, replication, ...common });
   }
@@ -123,7 +125,7 @@ export function openDataStore(
     messages && { protocol, messages, credentials, replyBytesMax },
     protocol instanceof RedisProtocol
       ? redisReplication(conf, protocol, { credentials, replyBytesMax, databases }, parts)
-      : undefined,
+      : { open: (host) => new ServerLogs(host, parts) },
   );
   const connect = () => parts.transport.connect(server, CONNECT_TIMEOUT_MS);
   datastore.snapshots = snapshotsOf(() => new ServerSnapshot(connect, credentials, databases));

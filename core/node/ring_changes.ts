@@ -36,7 +36,7 @@ export class RingChanges {
   get problem(): string | undefined {
     const { options, logs, parts: { gossip } } = this.#node;
     if (options.workerLayout !== undefined && gossip === undefined) return "with workers, that needs enable_gossip";
-    if (!logs.handsOver) return "that needs replication: ordered, and Redis or the embedded engine for Redis";
+    if (!logs.handsOver) return "that needs replication: ordered";
     return logs.canHandOver ? undefined : "a node has an earlier version, or replication: leaderless";
   }
   /** What operators should know of a change that isn't done. */

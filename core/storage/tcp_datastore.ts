@@ -34,12 +34,12 @@ export interface ServerHost extends UpstreamPoolOptions {
 }
 export interface ServerReplicas extends LogDatastore {
   readonly isStarted: boolean;
-  /** Deletes the journal, which no longer belongs to the data. */
-  readonly deleteRequest: Request;
+  /** Deletes the journal, which no longer belongs to the data. Undefined if there is none. */
+  readonly deleteRequest?: Request;
   close(): Promise<void>;
 }
 export interface ReplicationOptions {
-  readonly scripts: ScriptRecorder;
+  readonly scripts?: ScriptRecorder;
   open(host: ServerHost): ServerReplicas;
 }
 
@@ -200,7 +200,7 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
   /** Writes without logs have changed the data, so those that the server has stored no longer belong to it. */
   #forgetLogs(): void {
     const { logDatastore } = this;
-    if (logDatastore === undefined || logDatastore.isStarted) return;
+    if (logDatastore?.deleteRequest === undefined || logDatastore.isStarted) return;
     const retry = () => void (this.#cancelForget = undefined);
     this.send(logDatastore.deleteRequest, { onReply: () => true, onFailure: retry }, 0);
   }

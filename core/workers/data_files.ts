@@ -133,8 +133,8 @@ function filesOf(path: string): string[] {
 
 /** The files then also have the state of logs, which belongs to the former workers. */
 function sharesLogs(conf: Conf): boolean {
-  const { replication, dataStore, enableGossip, dynSeedProvider, dynSeeds, rack, datacenter } = conf;
-  if (replication !== "ordered" || dataStore !== "redis") return false;
+  const { replication, enableGossip, dynSeedProvider, dynSeeds, rack, datacenter } = conf;
+  if (replication !== "ordered") return false;
   return enableGossip || dynSeedProvider !== "simple_provider" ||
     dynSeeds.some((seed) => seed.rack !== rack || seed.datacenter !== datacenter);
 }

@@ -47,6 +47,7 @@ export const timeArgs: Readonly<Partial<Record<Syntax, number>>> = {
   [Syntax.Storage]: 3,
   [Syntax.Cas]: 3,
   [Syntax.MetaGet]: 2,
+  [Syntax.MetaDelete]: 2,
   [Syntax.MetaArithmetic]: 2,
   [Syntax.MetaSet]: 3,
 };
@@ -90,6 +91,7 @@ function row(
     merge: Merge.None,
     unordered: false,
     nondeterministic: false,
+    readsAtPrimary: false,
     isPlaceholder: false,
     isBrief: routing === Owner || routing === Split,
     denyOom: addsData.has(syntax),
@@ -111,7 +113,7 @@ const { Read, Write, None } = Access;
 const { Owner, Split, AllNodes, Local } = Routing;
 const byKey = { merge: Merge.KeyOrder } as const;
 /** Each replica has its own CAS values and access times, so these replies can't be compared. */
-const nondeterministic = { nondeterministic: true } as const;
+const nondeterministic = { nondeterministic: true, readsAtPrimary: true } as const;
 /** The replies to a write are compared without the CAS value (`Protocol.equalUnordered`). */
 const mayReturnCas = { unordered: true } as const;
 

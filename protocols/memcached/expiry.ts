@@ -3,14 +3,14 @@
  * for such a time:
  *
  *     set k 0 60 5        set k 0 1766000060 5         also add, replace, cas, touch, gat and gats
- *     ms k 5 T60          ms k 5 T1766000060           also mg and ma, and the flag N
+ *     ms k 5 T60          ms k 5 T1766000060           also mg, md and ma, and the flag N
  */
 import { ByteWriter, NINE, ZERO } from "../../core/lib/bytes.ts";
 import type { ExpiryCodec } from "../../core/effects/effect_codec.ts";
 import { Request } from "../../core/request.ts";
 import { fixedReplies, type MemcachedCommand, Syntax, timeArgs } from "./commands.ts";
 
-const RELATIVE_MAX = 60 * 60 * 24 * 30;
+export const RELATIVE_SECONDS_MAX = 60 * 60 * 24 * 30;
 const LETTER_T = 84;
 const LETTER_N = 78;
 
@@ -21,7 +21,7 @@ export class MemcachedExpiry implements ExpiryCodec {
   withAbsoluteTimes(write: Request, nowMs: number): Request {
     const { syntax } = write.command as MemcachedCommand;
     const first = timeArgs[syntax]!;
-    const isMeta = syntax === Syntax.MetaGet || syntax === Syntax.MetaSet || syntax === Syntax.MetaArithmetic;
+    const isMeta = syntax >= Syntax.MetaGet;
     // The last argument of `ms` is the data.
     const end = isMeta ? write.argCount - (syntax === Syntax.MetaSet ? 1 : 0) : first + 1;
     for (let arg = first; arg < end; arg++) {
@@ -101,5 +101,5 @@ function relativeTimeAt(write: Request, arg: number, isMeta: boolean): number {
     if (byte < ZERO || byte > NINE) return 0;
     value = value * 10 + byte - ZERO;
   }
-  return value <= RELATIVE_MAX ? value : 0;
+  return value <= RELATIVE_SECONDS_MAX ? value : 0;
 }

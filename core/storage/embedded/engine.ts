@@ -101,7 +101,7 @@ export class Engine {
     this.watches = new Watches(this);
     const nodeChanges = new NodeChanges(this.changes);
     this.libraries = new Libraries(nodeChanges);
-    this.items = new Items(this.dataset(0).keyspace, this.parts.records, this.usage, options.clock, nodeChanges);
+    this.items = new Items(this.dataset(0).keyspace, this.parts, options.clock, nodeChanges);
     if (options.path !== IN_MEMORY) this.file = this.#open(nodeChanges, options);
   }
   #open(nodeChanges: NodeChanges, { path, synchronous = "full", logger = silentLogger }: EngineOptions): EngineFile {

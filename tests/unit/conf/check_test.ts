@@ -78,7 +78,8 @@ Deno.test("checkConf() lists options of replication that have no effect", () => 
   const options = ["replication: ordered", "primary_timeout: 2000"];
   for (const server of ["servers: embedded", "servers: 127.0.0.1:6379:1"]) {
     assertEquals(noticed(server, ...options), []);
-    assertEquals(noticed(server, "data_store: 1", ...options).toSorted(), ["primary_timeout", "replication"]);
+    assertEquals(noticed(server, "data_store: 1", ...options), []);
+    assertEquals(noticed(server, "data_store: 1", "primary_timeout: 2000").length, server.endsWith("embedded") ? 0 : 1);
     assertEquals(noticed(server, "replication: leaderless", "primary_timeout: 2000"), ["primary_timeout"]);
   }
 });

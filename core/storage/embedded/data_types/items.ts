@@ -8,7 +8,7 @@ import { copyBytes, NO_BYTES } from "../../../lib/bytes.ts";
 import type { Clock } from "../../../system/clock.ts";
 import type { Changes } from "../file/changes.ts";
 import type { NodeChanges } from "../file/node_changes.ts";
-import type { Keyspace } from "../keyspace.ts";
+import type { Keyspace, KeyspaceParts } from "../keyspace.ts";
 import type { KeyRecords } from "../memory/key_records.ts";
 import type { Usage } from "../memory/usage.ts";
 import { KeyType } from "../schema.ts";
@@ -52,11 +52,14 @@ export class Items {
   idleSeconds = 0;
   /** The value was returned to a client since it was stored. */
   wasFetched = false;
+  /** Unless it is 0, changed items get this CAS value: that of the primary. */
+  givenCas = 0;
 
   readonly #keyspace: Keyspace;
   readonly #records: KeyRecords;
   readonly #usage: Usage;
   readonly #clock: Clock;
+  readonly #expiry: Clock;
   readonly #nodeChanges: NodeChanges;
   #lastCas = 0;
   /** No CAS value above this is reserved. */
@@ -64,7 +67,8 @@ export class Items {
   /** Wall ms of a scheduled `flush_all`; 0 for none. */
   #flushAt = 0;
 
-  constructor(keyspace: Keyspace, records: KeyRecords, usage: Usage, clock: Clock, nodeChanges: NodeChanges) {
+  constructor(keyspace: Keyspace, { records, usage, expiry }: KeyspaceParts, clock: Clock, nodeChanges: NodeChanges) {
+    this.#expiry = expiry;
     this.#nodeChanges = nodeChanges;
     this.#keyspace = keyspace;
     this.#records = records;
@@ -77,10 +81,8 @@ export class Items {
     const keyspace = this.#keyspace;
     const id = keyspace.peek(key);
     if (id === 0 || keyspace.type !== KeyType.Item) return this.#clearResult();
-    if (keyspace.expiresAt !== 0 && this.#clock.wall() >= keyspace.expiresAt) {
-      this.remove(id);
-      return 0;
-    }
+    // Redis' keys live for a millisecond longer. The next lookup removes it.
+    if (keyspace.expiresAt !== 0 && this.#expiry.wall() === keyspace.expiresAt) return this.#clearResult();
     const bytes = this.#records.stringBytes(id);
     const start = this.#records.stringStart(id);
     this.id = id;
@@ -172,6 +174,10 @@ export class Items {
   /** Removes all keys, now or at wall ms `at`. A later call replaces the scheduled time. */
   flush(at = 0): void {
     if (at === 0) this.#keyspace.clear();
+    this.scheduleFlush(at);
+  }
+  /** 0 for never. */
+  scheduleFlush(at: number): void {
     this.#flushAt = at;
     this.record();
     this.#clearResult();
@@ -191,12 +197,17 @@ export class Items {
     return expiresAt <= now ? EXPIRED : expiresAt;
   }
 
+  /** The next CAS value is above this one. */
+  raiseCas(cas: number): void {
+    this.#lastCas = Math.max(this.#lastCas, cas);
+  }
   #nextCas(): number {
+    this.raiseCas(this.givenCas);
     if (++this.#lastCas > this.#casLimit) {
       this.#casLimit = this.#lastCas + CAS_BLOCK;
       this.record();
     }
-    return this.#lastCas;
+    return this.givenCas || this.#lastCas;
   }
 
   // ---- The file

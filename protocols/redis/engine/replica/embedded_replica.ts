@@ -1,18 +1,11 @@
-/**
- * The embedded engine as the storage of a replica set's replica (core/effects/replica_datastore.ts). Each call is
- * answered before it returns. Its changes, and those of the log, are committed at the end of the tick, before anything
- * leaves the node.
- *
- * All replicas of a node share one engine, and each sees only its own keys.
- */
-import { ByteWriter, encodeLatin1, equalsIgnoreCase, NO_BYTES } from "../../../../core/lib/bytes.ts";
+/** Runs the commands of Redis, and applies their effects, for a replica in the embedded engine. */
+import { ByteWriter, equalsIgnoreCase, NO_BYTES } from "../../../../core/lib/bytes.ts";
 import {
   type ClientCommand,
   CommandKind,
   copyCommand,
   type Effect,
   isBlocking,
-  type KeyName,
 } from "../../../../core/effects/effect.ts";
 import { Deque } from "../../../../core/lib/deque.ts";
 import { Needs, type ReplicaEffects } from "../../../../core/effects/effect_codec.ts";
@@ -20,15 +13,7 @@ import { EffectList } from "../../../../core/effects/effect_list.ts";
 import type { ReusableValueWriter } from "../../../../core/reply_writer.ts";
 import { messageOf } from "../../../../core/system/logger.ts";
 import type { Protocol, RequestParser } from "../../../../core/protocol.ts";
-import type {
-  ApplyTask,
-  CopyTask,
-  ExecuteTask,
-  KeyRange,
-  ReplicaDatastore,
-  ReplicaState,
-  StoredReplica,
-} from "../../../../core/effects/replica_datastore.ts";
+import type { ApplyTask, ExecuteTask, KeyRange } from "../../../../core/effects/replica_datastore.ts";
 import { Reply, ReplyKind } from "../../../../core/reply.ts";
 import { Access, KeyList, type Request } from "../../../../core/request.ts";
 import type { DatastoreStats } from "../../../../core/stats/upstream_stats.ts";
@@ -37,14 +22,9 @@ import type { Executor, WriteRecorder } from "../../../../core/storage/embedded/
 import type { Engine } from "../../../../core/storage/embedded/engine.ts";
 import { ExpiryMode } from "../../../../core/storage/embedded/expiry.ts";
 import { KeyCopies } from "./key_copies.ts";
-import type { StoredLogs } from "../../../../core/storage/embedded/file/stored_logs.ts";
+import { EngineReplica } from "../../../../core/storage/embedded/replica/engine_replica.ts";
 
 const cannotSwap = "ERR SWAPDB needs racks whose nodes have equal tokens (option replication)";
-/** `copyNext` reads this many keys at a time, and stops after this many bytes. */
-const SCANNED_KEYS = 16;
-const COPIED_BYTES_MAX = 1 << 20;
-/** And after this many pages: a small range has few of the keys. */
-const PAGES_MAX = 512;
 /** Scripts are stopped after 5 s. */
 const PAUSE_MS = 6_000;
 /** A script that took less than this so often is expected to do so again, ms. */
@@ -64,13 +44,11 @@ export interface ReplicaParts {
   onFailure(error: unknown): void;
 }
 
-export class EmbeddedReplica implements ReplicaDatastore {
+export class EmbeddedReplica extends EngineReplica {
   readonly #parts: ReplicaParts;
   readonly #range: KeyRange;
   readonly #parser: RequestParser;
   readonly #copies: KeyCopies;
-  /** Undefined for an engine in memory: its log would be lost with it. */
-  readonly #stored: StoredLogs | undefined;
   readonly #out = new ByteWriter(1024);
   readonly #reply = new Reply();
   /** The effects of the current command. They begin with the deletions of keys that it has found expired. */
@@ -91,17 +69,12 @@ export class EmbeddedReplica implements ReplicaDatastore {
   #runningSince = 0;
 
   constructor(parts: ReplicaParts, range: KeyRange) {
+    super(parts, range);
     this.#parts = parts;
     this.#range = range;
-    const { engine, protocol, writer } = parts;
+    const { protocol, writer } = parts;
     this.#parser = protocol.createRequestParser({ maxRequestBytes: Infinity });
     this.#copies = new KeyCopies(writer);
-    this.#stored = engine.file?.logs;
-  }
-
-  get keyCount(): number | undefined {
-    const share = this.#range.isWhole ? 1 : this.#range.share;
-    return share && Math.round(share * this.#parts.engine.keyCount);
   }
 
   // ---- Commands
@@ -339,7 +312,7 @@ export class EmbeddedReplica implements ReplicaDatastore {
   }
   #apply(request: Request): void {
     const databases = this.#flushedBy(request);
-    if (databases !== undefined) return this.#removeKeys(databases);
+    if (databases !== undefined) return this.removeKeys(databases);
     try {
       this.#run(request);
     } catch (error) {
@@ -362,56 +335,13 @@ export class EmbeddedReplica implements ReplicaDatastore {
     return this.#parse(bytes, start, end, database, 0);
   }
 
-  copyKeys(keys: readonly KeyName[], task: CopyTask): void {
-    this.#copy(task, () => {
-      const { engine } = this.#parts;
-      const values = keys.map(({ database, key }) => this.#copies.copyOf(engine.dataset(database), encodeLatin1(key)));
-      return [values, undefined];
-    });
+  protected copyOf(dataset: Dataset, key: Uint8Array): Effect {
+    return this.#copies.copyOf(dataset, key);
   }
-
-  copyNext(cursor: string | undefined, count: number, task: CopyTask): void {
-    this.#copy(task, () => {
-      const { engine } = this.#parts;
-      const values: Effect[] = [];
-      let [bytes, pages] = [0, 0];
-      do {
-        const page = scanKeys(engine, cursor, SCANNED_KEYS);
-        for (const { dataset, key } of page.keys) {
-          if (!this.#range.owns(key)) continue;
-          const value = this.#copies.copyOf(dataset, key);
-          bytes += value.bytes.length;
-          values.push(value);
-        }
-        cursor = page.cursor;
-      } while (cursor !== undefined && values.length < count && bytes < COPIED_BYTES_MAX && ++pages < PAGES_MAX);
-      return [values, cursor];
-    });
-  }
-  #copy(task: CopyTask, read: () => [values: readonly Effect[], cursor: string | undefined]): void {
-    if (this.#mustWait) return this.#held!.push(() => this.#copy(task, read));
-    const { expiry } = this.#parts.engine;
-    let result;
-    // Keys that have expired are copied, too: the primary logs their deletion later.
-    expiry.mode = ExpiryMode.Ignore;
-    try {
-      result = read();
-    } catch (error) {
-      return this.#fail(error, task);
-    } finally {
-      expiry.mode = ExpiryMode.Hide;
-    }
-    task.copied(...result);
-  }
-
-  clear(task: ApplyTask, isIncluded?: (key: Uint8Array) => boolean): void {
-    if (this.#mustWait) return this.#held!.push(() => this.clear(task, isIncluded));
-    try {
-      this.#removeKeys(this.#parts.engine.datasets, isIncluded);
-    } catch (error) {
-      return this.#fail(error, task);
-    }
-    task.applied(false);
+  protected override postpones(call: () => void): boolean {
+    if (!this.#mustWait) return false;
+    this.#held!.push(call);
+    return true;
   }
 
   /** The databases that FLUSHDB or FLUSHALL empties; undefined for other commands. */
@@ -430,59 +360,10 @@ export class EmbeddedReplica implements ReplicaDatastore {
     const out = writer.out = this.#out;
     out.clear();
     if (isValid) {
-      this.#removeKeys(databases);
+      this.removeKeys(databases);
       writer.status("OK");
     } else writer.error("ERR syntax error");
     this.#reply.set(out.bytes, 0, out.length, isValid ? ReplyKind.Value : ReplyKind.Error);
     effects.addEffects(request, this.#parts.engine.clock.wall(), this.#reply, undefined, this.#effects);
   }
-  #removeKeys(databases: readonly Dataset[], isIncluded?: (key: Uint8Array) => boolean): void {
-    const { engine, executor } = this.#parts;
-    executor.changedAll?.();
-    if (this.#range.isWhole && isIncluded === undefined) {
-      if (databases.length === engine.datasets.length) engine.clear();
-      else for (const { keyspace } of databases) keyspace.clear();
-      return;
-    }
-    for (const { keyspace } of databases) {
-      keyspace.scanIds(0, Infinity, (id) => {
-        const key = keyspace.records.nameOf(id);
-        if (this.#range.owns(key) && isIncluded?.(key) !== false) keyspace.remove(id);
-      });
-    }
-  }
-
-  #fail(error: unknown, task: { failed(): void }): void {
-    this.#parts.onFailure(error);
-    task.failed();
-  }
-
-  // ---- The log
-  load(): StoredReplica | undefined {
-    return this.#stored?.load(this.#range.replicaSet);
-  }
-  saveState(state: ReplicaState): void {
-    this.#stored?.saveState(this.#range.replicaSet, state);
-  }
-  saveEntry(position: number, bytes: Uint8Array, start: number, end: number): void {
-    this.#stored?.saveEntry(this.#range.replicaSet, position, bytes.subarray(start, end));
-  }
-  trimEntries(after: number, end: number): void {
-    this.#stored?.trim(this.#range.replicaSet, after, end);
-  }
-}
-
-export interface FoundKey {
-  readonly dataset: Dataset;
-  readonly key: Uint8Array;
-}
-
-/** The next keys of all databases. A cursor is a database and a cursor in it: `0 1234`. */
-export function scanKeys(engine: Engine, cursor: string | undefined, count: number) {
-  const [database, after] = cursor === undefined ? [0, 0] : cursor.split(" ").map(Number) as [number, number];
-  const dataset = engine.dataset(database);
-  const keys: FoundKey[] = [];
-  const last = dataset.keyspace.scan(after, count, (key) => void keys.push({ dataset, key }));
-  const next = last === 0 ? database + 1 : database;
-  return { keys, cursor: next === engine.databases ? undefined : `${next} ${last}` };
 }

@@ -1,0 +1,84 @@
+/**
+ * What the replicas of all replica sets of a node share: the embedded engine and its file, which gets the changes of
+ * the data and those of the logs together.
+ *
+ * While the file can't be written, the changes wait. `commit` says so, and then nothing leaves the node: for the
+ * others, it is down. It goes on when the file has all changes.
+ */
+import type { ClientCommand, KeyName } from "../../../effects/effect.ts";
+import type { DatastoreContent, KeyPage, KeyRange, ReplicaDatastore } from "../../../effects/replica_datastore.ts";
+import type { EmbeddedReplicas, ReplicaHost } from "../embedded_datastore.ts";
+import { ExpiryMode } from "../expiry.ts";
+import { asciiText } from "../numbers.ts";
+import { scanKeys } from "./engine_replica.ts";
+
+/** A subclass has what depends on the protocol. */
+export abstract class EngineLogs implements EmbeddedReplicas {
+  onPause: ((ms: number, run: () => void) => void) | undefined;
+  /** It never refuses everything: a full disk refuses only commands that add data. */
+  readonly isServing = true;
+  readonly restarts = 0;
+  storedLogs: readonly number[];
+  readonly #parts: ReplicaHost;
+  /** Replicas are open, so only their logs may change the data. */
+  #hasReplicas = false;
+
+  constructor(parts: ReplicaHost) {
+    this.#parts = parts;
+    this.storedLogs = parts.engine.file?.logs.replicaSets ?? [];
+  }
+
+  /** The stored log no longer belongs to the data. */
+  onOtherWrite(): void {
+    if (this.storedLogs.length > 0 && !this.#hasReplicas) this.deleteLogs();
+  }
+
+  get isEmpty(): boolean {
+    return this.#parts.engine.keyCount === 0;
+  }
+
+  inspect(replicaSet: number): Promise<DatastoreContent> {
+    return Promise.resolve({ hasKeys: !this.isEmpty, hasLog: this.storedLogs.includes(replicaSet) });
+  }
+
+  openReplica(range: KeyRange): ReplicaDatastore {
+    const { engine } = this.#parts;
+    this.#hasReplicas = true;
+    if (engine.file !== undefined) this.storedLogs = [...new Set([...this.storedLogs, range.replicaSet])];
+    engine.expiry.mode = ExpiryMode.Hide;
+    return this.createReplica(range);
+  }
+  protected abstract createReplica(range: KeyRange): ReplicaDatastore;
+
+  commit(): boolean {
+    this.#parts.commit();
+    return this.#parts.engine.file?.isBehind !== true;
+  }
+
+  deleteLogs(except?: ReadonlySet<number>): void {
+    const { file, expiry } = this.#parts.engine;
+    for (const replicaSet of this.storedLogs) if (!except?.has(replicaSet)) file!.logs.delete(replicaSet);
+    this.storedLogs = this.storedLogs.filter((replicaSet) => except?.has(replicaSet));
+    if (except !== undefined) return;
+    this.#hasReplicas = false;
+    expiry.mode = ExpiryMode.Remove;
+  }
+
+  findExpired(limit: number): readonly KeyName[] {
+    const found: KeyName[] = [];
+    const { datasets, expiry } = this.#parts.engine;
+    if (!expiry.isSweeping) return found;
+    for (const { keyspace, number: database } of datasets) {
+      for (const key of keyspace.expiredKeys(limit - found.length)) found.push({ database, key: asciiText(key) });
+    }
+    return found;
+  }
+
+  scanKeys(cursor: string | undefined, count: number): KeyPage {
+    const page = scanKeys(this.#parts.engine, cursor, count);
+    const keys = page.keys.map(({ dataset: { number: database }, key }) => ({ database, key: asciiText(key) }));
+    return { keys, cursor: page.cursor };
+  }
+  abstract existsCommand(key: KeyName): ClientCommand;
+  abstract createCommand(key: KeyName): ClientCommand | undefined;
+}

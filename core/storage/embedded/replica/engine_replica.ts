@@ -1,0 +1,163 @@
+/**
+ * The embedded engine as the storage of a replica set's replica (core/effects/replica_datastore.ts). Each call is
+ * answered before it returns. Its changes, and those of the log, are committed at the end of the tick, before anything
+ * leaves the node.
+ *
+ * All replicas of a node share one engine, and each sees only its own keys.
+ */
+import type { ClientCommand, Effect, KeyName } from "../../../effects/effect.ts";
+import type { EffectList } from "../../../effects/effect_list.ts";
+import type {
+  ApplyTask,
+  CopyTask,
+  ExecuteTask,
+  KeyRange,
+  ReplicaDatastore,
+  ReplicaState,
+  StoredReplica,
+} from "../../../effects/replica_datastore.ts";
+import { encodeLatin1 } from "../../../lib/bytes.ts";
+import type { Dataset } from "../dataset.ts";
+import type { ReplicaHost } from "../embedded_datastore.ts";
+import type { Engine } from "../engine.ts";
+import { ExpiryMode } from "../expiry.ts";
+import type { StoredLogs } from "../file/stored_logs.ts";
+
+/** `copyNext` reads this many keys at a time, and stops after this many bytes. */
+const SCANNED_KEYS = 16;
+const COPIED_BYTES_MAX = 1 << 20;
+/** And after this many pages: a small range has few of the keys. */
+const PAGES_MAX = 512;
+
+type EngineReplicaParts = Pick<ReplicaHost, "engine" | "executor" | "onFailure">;
+
+/** A subclass has what depends on the protocol. */
+export abstract class EngineReplica implements ReplicaDatastore {
+  readonly #parts: EngineReplicaParts;
+  readonly #range: KeyRange;
+  /** Undefined for an engine in memory: its log would be lost with it. */
+  readonly #stored: StoredLogs | undefined;
+
+  constructor(parts: EngineReplicaParts, range: KeyRange) {
+    this.#parts = parts;
+    this.#range = range;
+    this.#stored = parts.engine.file?.logs;
+  }
+
+  abstract execute(command: ClientCommand, task: ExecuteTask): void;
+  abstract read(command: ClientCommand, task: ExecuteTask): void;
+  abstract apply(effects: EffectList, task: ApplyTask): void;
+  /** Gives the key the value that it has now, or deletes it. */
+  protected abstract copyOf(dataset: Dataset, key: Uint8Array): Effect;
+  /** Returns true if a call has to wait. Then it is made again later. */
+  protected postpones(_call: () => void): boolean {
+    return false;
+  }
+
+  get keyCount(): number | undefined {
+    const share = this.#range.isWhole ? 1 : this.#range.share;
+    return share && Math.round(share * this.#parts.engine.keyCount);
+  }
+
+  copyKeys(keys: readonly KeyName[], task: CopyTask): void {
+    this.#copy(task, () => {
+      const { engine } = this.#parts;
+      const values = keys.map(({ database, key }) => this.copyOf(engine.dataset(database), encodeLatin1(key)));
+      return [values, undefined];
+    });
+  }
+
+  copyNext(cursor: string | undefined, count: number, task: CopyTask): void {
+    this.#copy(task, () => {
+      const { engine } = this.#parts;
+      const values: Effect[] = [];
+      let [bytes, pages] = [0, 0];
+      do {
+        const page = scanKeys(engine, cursor, SCANNED_KEYS);
+        for (const { dataset, key } of page.keys) {
+          if (!this.#range.owns(key)) continue;
+          const value = this.copyOf(dataset, key);
+          bytes += value.bytes.length;
+          values.push(value);
+        }
+        cursor = page.cursor;
+      } while (cursor !== undefined && values.length < count && bytes < COPIED_BYTES_MAX && ++pages < PAGES_MAX);
+      return [values, cursor];
+    });
+  }
+  #copy(task: CopyTask, read: () => [values: readonly Effect[], cursor: string | undefined]): void {
+    if (this.postpones(() => this.#copy(task, read))) return;
+    const { expiry } = this.#parts.engine;
+    let result;
+    // Keys that have expired are copied, too: the primary logs their deletion later.
+    expiry.mode = ExpiryMode.Ignore;
+    try {
+      result = read();
+    } catch (error) {
+      return this.#fail(error, task);
+    } finally {
+      expiry.mode = ExpiryMode.Hide;
+    }
+    task.copied(...result);
+  }
+
+  clear(task: ApplyTask, isIncluded?: (key: Uint8Array) => boolean): void {
+    if (this.postpones(() => this.clear(task, isIncluded))) return;
+    try {
+      this.removeKeys(this.#parts.engine.datasets, isIncluded);
+    } catch (error) {
+      return this.#fail(error, task);
+    }
+    task.applied(false);
+  }
+
+  protected removeKeys(databases: readonly Dataset[], isIncluded?: (key: Uint8Array) => boolean): void {
+    const { engine, executor } = this.#parts;
+    executor.changedAll?.();
+    if (this.#range.isWhole && isIncluded === undefined) {
+      if (databases.length === engine.datasets.length) engine.clear();
+      else for (const { keyspace } of databases) keyspace.clear();
+      return;
+    }
+    for (const { keyspace } of databases) {
+      keyspace.scanIds(0, Infinity, (id) => {
+        const key = keyspace.records.nameOf(id);
+        if (this.#range.owns(key) && isIncluded?.(key) !== false) keyspace.remove(id);
+      });
+    }
+  }
+
+  #fail(error: unknown, task: { failed(): void }): void {
+    this.#parts.onFailure(error);
+    task.failed();
+  }
+
+  // ---- The log
+  load(): StoredReplica | undefined {
+    return this.#stored?.load(this.#range.replicaSet);
+  }
+  saveState(state: ReplicaState): void {
+    this.#stored?.saveState(this.#range.replicaSet, state);
+  }
+  saveEntry(position: number, bytes: Uint8Array, start: number, end: number): void {
+    this.#stored?.saveEntry(this.#range.replicaSet, position, bytes.subarray(start, end));
+  }
+  trimEntries(after: number, end: number): void {
+    this.#stored?.trim(this.#range.replicaSet, after, end);
+  }
+}
+
+export interface FoundKey {
+  readonly dataset: Dataset;
+  readonly key: Uint8Array;
+}
+
+/** The next keys of all databases. A cursor is a database and a cursor in it: `0 1234`. */
+export function scanKeys(engine: Engine, cursor: string | undefined, count: number) {
+  const [database, after] = cursor === undefined ? [0, 0] : cursor.split(" ").map(Number) as [number, number];
+  const dataset = engine.dataset(database);
+  const keys: FoundKey[] = [];
+  const last = dataset.keyspace.scan(after, count, (key) => void keys.push({ dataset, key }));
+  const next = last === 0 ? database + 1 : database;
+  return { keys, cursor: next === engine.databases ? undefined : `${next} ${last}` };
+}

@@ -1,0 +1,62 @@
+/** The commands that replicas of Memcached get: requests of clients, and the question whether a key exists. */
+import { type ClientCommand, CommandKind, type KeyName } from "../../../core/effects/effect.ts";
+import { type ByteRange, decodeLatin1, encode, encodeLatin1 } from "../../../core/lib/bytes.ts";
+import { Reply } from "../../../core/reply.ts";
+import type { Request } from "../../../core/request.ts";
+import { MemcachedExpiry } from "../expiry.ts";
+import { MemcachedRequestParser } from "../request_parser.ts";
+import { type Item, storeRequest } from "./item_effects.ts";
+
+/** In front of the key. No request begins with it. */
+const EXISTS = "\0";
+
+export const OK = Reply.of(encode("OK\r\n"));
+const existsReplies = [":0\r\n", ":1\r\n"].map((text) => Reply.of(encode(text)));
+
+/** See `LogDatastore`. */
+export function existsCommand({ key }: KeyName): ClientCommand {
+  return commandOf(encodeLatin1(EXISTS + key));
+}
+export function existsReply(exists: boolean): Reply {
+  return existsReplies[Number(exists)]!;
+}
+/** The key of an `existsCommand`; undefined for another command. */
+export function askedKey({ bytes, start, end }: ClientCommand): string | undefined {
+  return bytes[start] === EXISTS.charCodeAt(0) ? decodeLatin1(bytes, start + 1, end) : undefined;
+}
+export function createCommand(key: string, item: Item | undefined): ClientCommand | undefined {
+  return item && commandOf(storeRequest(key, item, "ME"));
+}
+function commandOf(bytes: Uint8Array): ClientCommand {
+  const rest = { database: 0, replyFormat: 0, awaited: [], watched: undefined };
+  return { kind: CommandKind.Write, bytes, start: 0, end: bytes.length, ...rest };
+}
+
+/** Each request that it returns is valid until the next call. */
+export class RequestReader {
+  readonly #parser = new MemcachedRequestParser({ maxRequestBytes: Infinity });
+  readonly #expiry = new MemcachedExpiry();
+
+  /** The request of a client, with absolute times. */
+  ofCommand(command: ClientCommand, nowMs: number): Request {
+    const request = command.request ?? this.first(command);
+    return request.command.expiresFrom === undefined ? request : this.#expiry.withAbsoluteTimes(request, nowMs);
+  }
+  first({ bytes, start, end }: ByteRange): Request {
+    this.#parse(bytes, start, end);
+    return this.#parser.request;
+  }
+  *all(bytes: Uint8Array, start: number, end: number): Generator<Request> {
+    while (start < end) {
+      start = this.#parse(bytes, start, end);
+      yield this.#parser.request;
+    }
+  }
+  #parse(bytes: Uint8Array, start: number, end: number): number {
+    const parser = this.#parser;
+    parser.reset();
+    const next = parser.parse(bytes, start, end);
+    if (next < 0) throw new Error(`a logged command is malformed: ${parser.problem}`);
+    return next;
+  }
+}

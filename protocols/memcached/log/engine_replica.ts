@@ -1,0 +1,172 @@
+/**
+ * Replicas of Memcached in the embedded engine. All copies of an item have the same CAS value. It is a time in
+ * microseconds, so that another primary or datacenter doesn't use it for another value.
+ */
+import type { ClientCommand, Effect, KeyName } from "../../../core/effects/effect.ts";
+import { EffectList } from "../../../core/effects/effect_list.ts";
+import type { ApplyTask, ExecuteTask, KeyRange } from "../../../core/effects/replica_datastore.ts";
+import { ByteWriter, decodeLatin1, encodeLatin1 } from "../../../core/lib/bytes.ts";
+import { Reply, ReplyKind } from "../../../core/reply.ts";
+import { Access, type Request } from "../../../core/request.ts";
+import { ItemMark } from "../../../core/storage/embedded/data_types/items.ts";
+import type { Dataset } from "../../../core/storage/embedded/dataset.ts";
+import type { ReplicaHost } from "../../../core/storage/embedded/embedded_datastore.ts";
+import type { Engine } from "../../../core/storage/embedded/engine.ts";
+import { ExpiryMode } from "../../../core/storage/embedded/expiry.ts";
+import { EngineLogs } from "../../../core/storage/embedded/replica/engine_logs.ts";
+import { EngineReplica } from "../../../core/storage/embedded/replica/engine_replica.ts";
+import { messageOf } from "../../../core/system/logger.ts";
+import { isError } from "../reply_parser.ts";
+import { askedKey, createCommand, existsCommand, existsReply, OK, RequestReader } from "./commands.ts";
+import { copyOf, deletionOf, type Item, readEffect } from "./item_effects.ts";
+import { effectsOf, flushEffect, flushTimeOf, hasFlag, mayCreate } from "./write_effects.ts";
+
+export class ItemLogs extends EngineLogs {
+  readonly #host: ReplicaHost;
+
+  constructor(host: ReplicaHost) {
+    super(host);
+    this.#host = host;
+  }
+
+  protected createReplica(range: KeyRange): ItemReplica {
+    return new ItemReplica(this.#host, range);
+  }
+  existsCommand(key: KeyName): ClientCommand {
+    return existsCommand(key);
+  }
+  createCommand({ key }: KeyName): ClientCommand | undefined {
+    return createCommand(key, itemOf(this.#host.engine, encodeLatin1(key)));
+  }
+}
+
+function itemOf({ items }: Engine, key: Uint8Array): Item | undefined {
+  if (items.load(key) === 0) return undefined;
+  const { value, flags, expiresAt, cas, marks } = items;
+  const [isStale, hasBinaryKey] = [(marks & ItemMark.Stale) !== 0, (marks & ItemMark.BinaryKey) !== 0];
+  return { value, flags, expiresAt, cas, isStale, hasBinaryKey };
+}
+
+class ItemReplica extends EngineReplica {
+  readonly #host: ReplicaHost;
+  readonly #range: KeyRange;
+  readonly #requests = new RequestReader();
+  readonly #out = new ByteWriter(1024);
+  readonly #reply = new Reply();
+  /** Those of the current command. They begin with the deletions of keys that have expired, or were evicted. */
+  readonly #effects = new EffectList();
+
+  constructor(host: ReplicaHost, range: KeyRange) {
+    super(host, range);
+    this.#host = host;
+    this.#range = range;
+  }
+
+  execute(command: ClientCommand, task: ExecuteTask): void {
+    const { expiry, eviction } = this.#host.engine;
+    expiry.mode = ExpiryMode.Remove;
+    expiry.onRemoved = this.#onRemoved;
+    eviction.owns = this.#owns;
+    const reply = this.#answer(command);
+    expiry.mode = ExpiryMode.Hide;
+    expiry.onRemoved = eviction.owns = undefined;
+    task.executed(reply, this.#effects);
+  }
+  readonly #owns = (key: Uint8Array): boolean => this.#range.owns(key);
+  readonly #onRemoved = (_: number, key: Uint8Array): void => this.#effects.add(deletionOf(decodeLatin1(key)));
+
+  read(command: ClientCommand, task: ExecuteTask): void {
+    task.executed(this.#answer(command), this.#effects);
+  }
+
+  #answer(command: ClientCommand): Reply {
+    const { engine, onFailure } = this.#host;
+    this.#effects.clear();
+    let request: Request | undefined;
+    try {
+      const key = askedKey(command);
+      if (key !== undefined) return existsReply(engine.items.load(encodeLatin1(key)) !== 0);
+      const now = engine.clock.wall();
+      request = this.#requests.ofCommand(command, now);
+      if (request.command.access !== Access.Write) return this.#run(request);
+      if (request.command.name !== "flush_all") return this.#write(request, now);
+      const time = flushTimeOf(request, now);
+      this.#flush(time);
+      this.#effects.add(flushEffect(time));
+      return OK;
+    } catch (error) {
+      onFailure(error);
+      // It may have changed its key.
+      if (request?.command.access === Access.Write && request.keyArg > 0) this.#addCopy(request);
+      return this.#refuse(`SERVER_ERROR ${messageOf(error)}`);
+    }
+  }
+  #write(write: Request, now: number): Reply {
+    const { engine, engine: { items, random }, executor } = this.#host;
+    const existed = mayCreate(write) && items.load(write.arg(1)) !== 0;
+    items.raiseCas(Math.floor(now) * 1000 + random.below(1000));
+    const isRefused = engine.isFull && executor.refuse(write);
+    const reply = isRefused ? this.#refuse(executor.refusalText(engine.file?.problem)) : this.#run(write);
+    // Whether the item has become stale depends on its CAS value, and a failure may have removed it.
+    if (write.command.name === "ms" && (reply.kind === ReplyKind.Error || hasFlag(write, "I"))) this.#addCopy(write);
+    else {
+      const outcome = { reply, existed, cas: items.cas, evictsSilently: false };
+      for (const effect of effectsOf(write, outcome)) this.#effects.add(effect);
+    }
+    return reply;
+  }
+  #addCopy(write: Request): void {
+    this.#effects.add(this.copyOf(this.#host.engine.dataset(0), write.arg(write.keyArg)));
+  }
+  #flush(time: number): void {
+    const { items, datasets } = this.#host.engine;
+    items.scheduleFlush(time * 1000);
+    if (time === 0) this.removeKeys(datasets);
+  }
+  #run(request: Request): Reply {
+    const { executor, stats } = this.#host;
+    const out = this.#out;
+    out.clear();
+    executor.execute(request, 0, out);
+    stats.countRequest(request);
+    stats.countReply(request.command.access === Access.Write, out.length);
+    const kind = isError(out.bytes, 0, out.length) ? ReplyKind.Error : ReplyKind.Value;
+    return this.#reply.set(out.bytes, 0, out.length, kind);
+  }
+  #refuse(line: string): Reply {
+    const bytes = encodeLatin1(`${line.replace(/[\r\n]/g, " ")}\r\n`);
+    return this.#reply.set(bytes, 0, bytes.length, ReplyKind.Error);
+  }
+
+  apply(effects: EffectList, task: ApplyTask): void {
+    const { engine: { expiry, items, isFull }, onFailure } = this.#host;
+    if (isFull && this.#addsData(effects)) return task.applied(true);
+    expiry.mode = ExpiryMode.Ignore;
+    for (effects.rewind(); effects.next();) {
+      try {
+        const { cas, start } = readEffect(effects);
+        items.givenCas = cas;
+        for (const request of this.#requests.all(effects.bytes, start, effects.end)) {
+          if (request.command.name === "flush_all") this.#flush(flushTimeOf(request, this.#host.engine.clock.wall()));
+          else this.#run(request);
+        }
+      } catch (error) {
+        onFailure(error);
+      }
+    }
+    items.givenCas = 0;
+    expiry.mode = ExpiryMode.Hide;
+    task.applied(false);
+  }
+  #addsData(effects: EffectList): boolean {
+    for (effects.rewind(); effects.next();) {
+      const { bytes, end } = effects;
+      if (this.#requests.first({ bytes, start: readEffect(effects).start, end }).command.denyOom) return true;
+    }
+    return false;
+  }
+
+  protected copyOf(_: Dataset, key: Uint8Array): Effect {
+    return copyOf(decodeLatin1(key), itemOf(this.#host.engine, key));
+  }
+}

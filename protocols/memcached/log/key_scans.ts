@@ -1,0 +1,56 @@
+/** Scans with cursors, made of the dumps of a server. */
+import type { Clock } from "../../../core/system/clock.ts";
+import type { Logger } from "../../../core/system/logger.ts";
+import type { KeyDump, KeyDumps } from "./key_dump.ts";
+
+/** A scan that isn't continued for this time is given up, and the oldest one if there are more than these. */
+const IDLE_MS = 120_000;
+const SCANS_MAX = 64;
+
+interface Scan {
+  readonly dump: KeyDump;
+  readonly usedAt: number;
+}
+
+export class KeyScans {
+  readonly #dumps: KeyDumps;
+  readonly #parts: { readonly clock: Clock; readonly logger: Logger };
+  /** By their next cursors, which no other process has. The oldest comes first. */
+  readonly #scans = new Map<string, Scan>();
+  readonly #prefix: string;
+  #count = 0;
+
+  constructor(dumps: KeyDumps, parts: { readonly clock: Clock; readonly logger: Logger }, random: number) {
+    this.#dumps = dumps;
+    this.#parts = parts;
+    this.#prefix = `${random}.`;
+  }
+
+  /**
+   * Returns keys that have arrived, maybe none yet. A cursor serves once: with an unknown one, or after a failure, the
+   * scan begins again.
+   */
+  next(cursor: string | undefined, count: number, isWanted: (key: string) => boolean) {
+    const known = this.#scans.get(cursor ?? "")?.dump;
+    this.#scans.delete(cursor ?? "");
+    const dump = known !== undefined && known.state !== "failed" ? known : this.#dumps.begin(isWanted).dump;
+    const keys = dump.take(count);
+    if (dump.isExhausted) {
+      if (dump.isCut) this.#parts.logger.warn("the datastore has too many keys to list: some aren't copied", {});
+      return { keys, cursor: undefined };
+    }
+    const next = this.#prefix + this.#count++;
+    this.#scans.set(next, { dump, usedAt: this.#parts.clock.now() });
+    this.dropOld();
+    return { keys, cursor: next };
+  }
+
+  /** To be called now and then. */
+  dropOld(): void {
+    for (const [cursor, { dump, usedAt }] of this.#scans) {
+      if (this.#scans.size <= SCANS_MAX && this.#parts.clock.now() - usedAt < IDLE_MS) return;
+      dump.isCancelled = true;
+      this.#scans.delete(cursor);
+    }
+  }
+}

@@ -1,0 +1,132 @@
+/** The connection over which all replicas of this node use their Memcached server, so that it answers in their order. */
+import { CR, decodeLatin1 } from "../../../core/lib/bytes.ts";
+import { Throttled } from "../../../core/net/backpressure.ts";
+import { UpstreamConnection } from "../../../core/net/upstream_connection.ts";
+import {
+  DATASTORE_IDLE_MS,
+  linkFailures,
+  type UpstreamObserver,
+  type UpstreamParts,
+} from "../../../core/net/upstream_options.ts";
+import { type Reply, ReplyKind } from "../../../core/reply.ts";
+import { Request } from "../../../core/request.ts";
+import type { ServerHost } from "../../../core/storage/tcp_datastore.ts";
+import { formatAddress } from "../../../core/system/transport.ts";
+import { fixedReplies } from "../commands.ts";
+import { RequestReader } from "./commands.ts";
+import { type Item, metaRequest, requestOf } from "./item_effects.ts";
+
+const SWEEP_MS = 1_000;
+const NO_OPERATION = requestOf(["mn"]);
+
+/** Gets a borrowed reply; undefined if the connection has ended. */
+export type OnReply = (reply: Reply | undefined) => void;
+
+export class ServerLink {
+  readonly #connection: UpstreamConnection;
+  readonly #parts: UpstreamParts;
+  readonly #requests = new RequestReader();
+  #stopSweep: (() => void) | undefined;
+
+  constructor(
+    { address, retryMsMax, stats, hop, kind }: ServerHost,
+    parts: UpstreamParts,
+    owner: Pick<UpstreamObserver, "onAlive" | "onUp" | "onDown">,
+  ) {
+    this.#parts = parts;
+    const ignored = { onTimeouts() {}, onOutage() {}, onProbeReply() {}, onSilence() {}, onDropped() {} };
+    this.#connection = new UpstreamConnection(
+      {
+        ...{ address, retryMsMax, stats, hop, replyFormat: 0, database: 0, pendingMax: Infinity, ratePerSecond: 0 },
+        // An error is an answer: the replicas must know which command got it.
+        framing: { ...kind.createFraming(0, 0), readOutage: () => undefined },
+        // The logs notice a silent server themselves.
+        settings: { timeoutMs: 0, failures: linkFailures("Storage", formatAddress(address), 0) },
+        throttles: Throttled.All,
+        queuesUntilConnected: false,
+        coalesces: true,
+        probeAfterMs: DATASTORE_IDLE_MS,
+      },
+      parts,
+      { ...ignored, ...owner },
+    );
+  }
+
+  get up(): boolean {
+    return this.#connection.up;
+  }
+  get isStarted(): boolean {
+    return this.#stopSweep !== undefined;
+  }
+  /** Settles after the first attempt to connect. Later calls do nothing. */
+  start(): Promise<void> {
+    const { clock } = this.#parts;
+    this.#stopSweep ??= clock.every(SWEEP_MS, () => this.#connection.sweep(clock.now()));
+    return this.#connection.start();
+  }
+  reset(): void {
+    this.#connection.reset();
+  }
+  close(): Promise<void> {
+    this.#stopSweep?.();
+    return this.#connection.close();
+  }
+
+  /** Copies the request. */
+  send(request: Request | Uint8Array, onReply: OnReply = () => {}): void {
+    const sent = request instanceof Request ? request : this.#parse(request);
+    this.#connection.send(sent, {
+      onReply(_, reply) {
+        onReply(reply);
+        return true;
+      },
+      onFailure: () => onReply(undefined),
+    }, 0);
+  }
+  #parse(bytes: Uint8Array): Request {
+    const request = this.#requests.first({ bytes, start: 0, end: bytes.length });
+    // The server might reply more than once.
+    if (request.command.isPlaceholder && request.command !== fixedReplies.unprintableKey) {
+      throw new Error(`invariant violated: the node's own request is valid: ${decodeLatin1(bytes.subarray(0, 300))}`);
+    }
+    return request;
+  }
+  /** `done` is called when all earlier requests have their replies, or with false when the connection has ended. */
+  whenAnswered(done: (isAnswered: boolean) => void): void {
+    this.send(NO_OPERATION, (reply) => done(reply !== undefined));
+  }
+  /** The first line of the reply. Rejects if the connection ends. */
+  ask(request: Uint8Array): Promise<string> {
+    return new Promise((resolve, reject) =>
+      this.send(request, (reply) => reply ? resolve(lineOf(reply)) : reject(new Error("the connection has ended")))
+    );
+  }
+
+  /** Undefined if the connection has ended. */
+  exists(key: string, done: (exists: boolean | undefined) => void): void {
+    // `mg` would take the right to replace a stale item, but `me` can return a line end in a key as it is.
+    const request = /[\r\n]/.test(key) ? metaRequest("mg", key, ["u"]) : metaRequest("me", key, []);
+    this.send(request, (reply) => done(reply && reply.kind !== ReplyKind.Error && !lineOf(reply).startsWith("EN")));
+  }
+  /** `found` is called if the item exists. Its value is borrowed. */
+  readItem(key: string, found: (item: Item) => void): void {
+    this.send(metaRequest("mg", key, ["f", "t", "v", "u"]), (reply) => {
+      const [code, length, ...flags] = reply === undefined ? [] : lineOf(reply).split(" ");
+      if (code !== "VA") return;
+      const numberOf = (letter: string) => Number(flags.find((flag) => flag[0] === letter)!.slice(1));
+      const seconds = numberOf("t");
+      found({
+        value: reply!.bytes.subarray(reply!.end - 2 - Number(length), reply!.end - 2),
+        flags: numberOf("f"),
+        expiresAt: seconds < 0 ? 0 : (Math.floor(this.#parts.clock.wall() / 1000) + seconds) * 1000,
+        cas: 0,
+        isStale: flags.includes("X"),
+        hasBinaryKey: false,
+      });
+    });
+  }
+}
+
+function lineOf({ bytes, start }: Reply): string {
+  return decodeLatin1(bytes, start, bytes.indexOf(CR, start));
+}

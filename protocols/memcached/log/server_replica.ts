@@ -1,0 +1,183 @@
+/**
+ * A Memcached server as the storage of a replica set's replica (core/effects/replica_datastore.ts). It evicts keys
+ * without telling, so a replica can lack a key that others have. But it never has another value.
+ */
+import { type ClientCommand, copyCommand, type Effect, type KeyName } from "../../../core/effects/effect.ts";
+import { EffectList } from "../../../core/effects/effect_list.ts";
+import type {
+  ApplyTask,
+  CopyTask,
+  ExecuteTask,
+  KeyRange,
+  ReplicaDatastore,
+} from "../../../core/effects/replica_datastore.ts";
+import { decodeLatin1, encodeLatin1 } from "../../../core/lib/bytes.ts";
+import { Deque } from "../../../core/lib/deque.ts";
+import { ReplyKind } from "../../../core/reply.ts";
+import { Access, type Request } from "../../../core/request.ts";
+import type { Clock } from "../../../core/system/clock.ts";
+import type { CasMask } from "./cas_mask.ts";
+import { askedKey, existsReply, OK, RequestReader } from "./commands.ts";
+import { copyOf, deletionOf, metaRequest, readEffect, requestOf } from "./item_effects.ts";
+import type { KeyDumps } from "./key_dump.ts";
+import type { KeyScans } from "./key_scans.ts";
+import type { ServerLink } from "./server_link.ts";
+import { effectsOf, flushEffect, flushTimeOf, mayCreate } from "./write_effects.ts";
+
+/** Their sizes are unknown, and each can have a megabyte. */
+const COPIED_KEYS_MAX = 64;
+const DELETED_AT_ONCE = 1000;
+const NO_EFFECTS = new EffectList();
+
+/** What the replicas of a node share. */
+export interface Server {
+  readonly link: ServerLink;
+  readonly dumps: KeyDumps;
+  readonly scans: KeyScans;
+  /** That of the current connection. */
+  readonly mask: CasMask;
+  readonly parts: { readonly clock: Clock };
+  /** Calls without an answer that can take long. */
+  slowCalls: number;
+}
+
+export class ServerReplica implements ReplicaDatastore {
+  readonly deletesExpired = true;
+  readonly #server: Server;
+  readonly #range: KeyRange;
+  readonly #requests = new RequestReader();
+  /** Calls that wait for one that needs several steps; undefined if there is none. */
+  #held: Deque<() => void> | undefined;
+
+  constructor(server: Server, range: KeyRange) {
+    this.#server = server;
+    this.#range = range;
+  }
+
+  execute(command: ClientCommand, task: ExecuteTask): void {
+    if (this.#held !== undefined) return this.#held.push(this.execute.bind(this, copyCommand(command), task));
+    const { link, parts: { clock } } = this.#server;
+    const key = askedKey(command);
+    if (key !== undefined) {
+      return link.exists(key, (is) => is === undefined ? task.failed() : task.executed(existsReply(is), NO_EFFECTS));
+    }
+    const now = clock.wall();
+    const request = this.#requests.ofCommand(command, now);
+    if (request.command.name !== "flush_all") return this.#run(request, task);
+    const time = flushTimeOf(request, now);
+    this.#inSteps(() => this.#flush(time), () => task.executed(OK, EffectList.of([flushEffect(time)])), task);
+  }
+  read(command: ClientCommand, task: ExecuteTask): void {
+    this.execute(command, task);
+  }
+  #run(request: Request, task: ExecuteTask): void {
+    const { link, mask } = this.#server;
+    const { name, access } = request.command;
+    const write = access === Access.Write ? request.copy() : undefined;
+    let existed = false;
+    if (write !== undefined && mayCreate(write)) link.exists(decodeLatin1(write.arg(1)), (is) => existed = is === true);
+    link.send(mask.toServer(request) ?? request, (reply) => {
+      if (reply === undefined) return task.failed();
+      const effects = write && effectsOf(write, { reply, existed, cas: 0, evictsSilently: true });
+      task.executed(mask.toClient(name, reply), effects === undefined ? NO_EFFECTS : EffectList.of(effects));
+    });
+  }
+
+  apply(effects: EffectList, task: ApplyTask): void {
+    if (this.#held !== undefined) return this.#held.push(this.apply.bind(this, EffectList.of(effects.decode()), task));
+    for (effects.rewind(); effects.next();) {
+      if (effects.hasKeys) continue;
+      const all = effects.decode();
+      return this.#inSteps(() => this.#applyWithFlush(all), () => task.applied(false), task);
+    }
+    for (effects.rewind(); effects.next();) this.#apply(effects.bytes, effects.start, effects.end);
+    this.#server.link.whenAnswered((isAnswered) => isAnswered ? task.applied(false) : task.failed());
+  }
+  #apply(bytes: Uint8Array, start: number, end: number): void {
+    const { link } = this.#server;
+    for (const request of this.#requests.all(bytes, readEffect({ bytes, start, end }).start, end)) {
+      const key = decodeLatin1(request.arg(1));
+      // Without memory for it, for example. The old value would be wrong.
+      link.send(request, (reply) => void (reply?.kind === ReplyKind.Error && link.send(metaRequest("md", key, []))));
+    }
+  }
+  async #applyWithFlush(effects: readonly Effect[]): Promise<void> {
+    const { link, parts: { clock } } = this.#server;
+    for (const { bytes, keys } of effects) {
+      const end = bytes.length;
+      if (keys.length > 0) this.#apply(bytes, 0, end);
+      else {
+        const flush = this.#requests.first({ bytes, start: readEffect({ bytes, start: 0, end }).start, end });
+        await this.#flush(flushTimeOf(flush, clock.wall()));
+      }
+    }
+    await link.ask(requestOf(["mn"]));
+  }
+
+  copyKeys(keys: readonly KeyName[], task: CopyTask): void {
+    if (this.#held !== undefined) return this.#held.push(() => this.copyKeys(keys, task));
+    this.#copy(keys.map(({ key }) => key), undefined, task);
+  }
+  copyNext(cursor: string | undefined, count: number, task: CopyTask): void {
+    if (this.#held !== undefined) return this.#held.push(() => this.copyNext(cursor, count, task));
+    const page = this.#server.scans.next(cursor, Math.min(count, COPIED_KEYS_MAX), this.#owns);
+    this.#copy(page.keys, page.cursor, task);
+  }
+  readonly #owns = (key: string): boolean => this.#range.owns(encodeLatin1(key));
+  #copy(keys: readonly string[], cursor: string | undefined, task: CopyTask): void {
+    const { link } = this.#server;
+    const values = keys.map((key) => deletionOf(key));
+    keys.forEach((key, i) => link.readItem(key, (item) => values[i] = copyOf(key, item)));
+    link.whenAnswered((isAnswered) => isAnswered ? task.copied(values, cursor) : task.failed());
+  }
+
+  clear(task: ApplyTask, isIncluded?: (key: Uint8Array) => boolean): void {
+    if (this.#held !== undefined) return this.#held.push(() => this.clear(task, isIncluded));
+    this.#inSteps(() => this.#removeKeys(isIncluded), () => task.applied(false), task);
+  }
+  async #flush(time: number): Promise<void> {
+    await (time === 0 ? this.#removeKeys() : this.#server.link.ask(requestOf(["flush_all", `${time}`])));
+  }
+  async #removeKeys(isIncluded?: (key: Uint8Array) => boolean): Promise<void> {
+    const { link, dumps } = this.#server;
+    const isAll = this.#range.isWhole && isIncluded === undefined;
+    // The dump has to see the keys of earlier calls. A server can be started with an option that forbids flush_all.
+    if (await link.ask(requestOf([isAll ? "flush_all" : "mn"])) === "OK") return;
+    for (let isCut = true; isCut;) {
+      const { dump, ended } = dumps.begin((key) => this.#owns(key) && isIncluded?.(encodeLatin1(key)) !== false);
+      await ended;
+      if (dump.state === "failed") {
+        // Some keys may be gone, and no entry says so. With a new connection, the replica gets a copy.
+        link.reset();
+        throw dump.error;
+      }
+      while (!dump.isExhausted) {
+        for (const key of dump.take(DELETED_AT_ONCE)) link.send(metaRequest("md", key, []));
+        await link.ask(requestOf(["mn"]));
+      }
+      isCut = dump.isCut;
+    }
+  }
+
+  /** Later calls wait until `run` has settled, and `answer` was called. */
+  #inSteps(run: () => Promise<void>, answer: () => void, task: { failed(): void }): void {
+    const held = this.#held = new Deque<() => void>();
+    this.#server.slowCalls++;
+    const end = (answer: () => void) => {
+      this.#server.slowCalls--;
+      answer();
+      this.#held = undefined;
+      // One of them can need several steps itself. Then the others wait for it.
+      for (let call = held.shift(); call !== undefined; call = held.shift()) call();
+    };
+    run().then(() => end(answer), () => end(() => task.failed()));
+  }
+
+  // The server stores nothing of the log.
+  load(): undefined {
+    return undefined;
+  }
+  saveState(): void {}
+  saveEntry(): void {}
+  trimEntries(): void {}
+}

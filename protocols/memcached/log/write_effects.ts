@@ -1,0 +1,150 @@
+/**
+ * What a write did, from its request and its reply. The other replicas repeat it without its conditions:
+ *
+ *     write                      reply        effect
+ *     add, replace, cas          STORED       set
+ *     ms k 5 C17 ME c            HD           ms k 5
+ *     incr, decr, append, touch  success      the same
+ *     gat 60 a b                              touch a 60, touch b 60
+ *     ma k N0 J5, mg k N30       created      ms
+ *     delete                     any          md: a server can have evicted a key that other replicas still have
+ *     any other                  a miss       md, for the replicas of this log only, and for the same reason
+ */
+import { type Effect, EffectKind } from "../../../core/effects/effect.ts";
+import { decodeLatin1, encodeLatin1, LF, NO_BYTES } from "../../../core/lib/bytes.ts";
+import { type Reply, ReplyKind } from "../../../core/reply.ts";
+import type { Request } from "../../../core/request.ts";
+import { type MemcachedCommand, Syntax } from "../commands.ts";
+import { RELATIVE_SECONDS_MAX } from "../expiry.ts";
+import { startsWith } from "../reply_parser.ts";
+import { deletionOf, effectOf, requestOf } from "./item_effects.ts";
+
+/** What the datastore knows about a write that it has run. */
+export interface Outcome {
+  readonly reply: Reply;
+  /** Only used if `mayCreate`. */
+  readonly existed: boolean;
+  /** Of the item afterwards; 0 if each replica has its own. */
+  readonly cas: number;
+  /** The datastore loses keys without telling. */
+  readonly evictsSilently: boolean;
+}
+
+const MISSES = ["NOT_FOUND", "NF", "EN"];
+const REFUSALS = ["NOT_STORED", "NS", "EXISTS", "EX"];
+
+/** The words of its line that a server gets, in latin-1. A key in base64 stays that. */
+export function wordsOf({ bytes, start, cutStart, cutEnd }: Request): string[] {
+  const line = decodeLatin1(bytes, start, bytes.indexOf(LF, start));
+  return (line.slice(0, cutStart) + line.slice(cutEnd)).replace(/\r$/, "").split(" ").filter((word) => word !== "");
+}
+/** The data block of a storage command. */
+export function dataOf(write: Request): Uint8Array | undefined {
+  const { syntax } = write.command as MemcachedCommand;
+  const hasData = syntax === Syntax.Storage || syntax === Syntax.Cas || syntax === Syntax.MetaSet;
+  return hasData ? write.arg(write.argCount - 1) : undefined;
+}
+/** The index of the first flag; Infinity if it isn't a meta command. */
+export function firstFlagOf({ command }: Request): number {
+  const { syntax } = command as MemcachedCommand;
+  if (syntax === Syntax.MetaSet) return 3;
+  return syntax === Syntax.MetaGet || syntax === Syntax.MetaDelete || syntax === Syntax.MetaArithmetic ? 2 : Infinity;
+}
+export function hasFlag(write: Request, letter: string): boolean {
+  const first = firstFlagOf(write);
+  return first !== Infinity && wordsOf(write).slice(first).some((word) => word[0] === letter);
+}
+/** It creates a missing item, and its reply doesn't tell if it has. */
+export function mayCreate(write: Request): boolean {
+  return hasFlag(write, "N");
+}
+
+/** `write` has absolute times, and isn't `flush_all`. */
+export function effectsOf(write: Request, outcome: Outcome): Effect[] {
+  const { reply, evictsSilently } = outcome;
+  const { name, syntax } = write.command as MemcachedCommand;
+  const words = wordsOf(write);
+  const keyAt = (arg: number) => decodeLatin1(write.bytes, write.argStart(arg), write.argEnd(arg));
+  const key = keyAt(write.keyArg);
+  const flags = words.slice(firstFlagOf(write));
+  const isOneOf = (codes: readonly string[]) =>
+    codes.some((code) => startsWith(reply.bytes, reply.start, reply.end, code));
+  const mode = flags.find((flag) => flag[0] === "M")?.[1] ?? "";
+  if (syntax === Syntax.RetrievalTouch) {
+    const touch = (key: string) => effectOf(EffectKind.Expiry, key, 0, requestOf(["touch", key, words[1]!]));
+    return reply.kind === ReplyKind.Error ? [] : words.slice(2).map(touch);
+  }
+  if (reply.kind === ReplyKind.Error) {
+    // Memcached deletes the old value if the new one doesn't fit. For other commands, it depends on its version.
+    if (dataOf(write) === undefined || !isOneOf(["SERVER_ERROR"])) return [];
+    return name === "set" || (name === "ms" && "S".includes(mode)) ? [deletionOf(key)] : [];
+  }
+  const isMiss = isOneOf(MISSES) || (isOneOf(["NOT_STORED", "NS"]) && name !== "add" && mode !== "E");
+  if (name === "delete" || (name === "md" && isMiss)) return [deletionOf(key)];
+  if (isMiss) return evictsSilently ? [deletionOf(key, EffectKind.Exact)] : [];
+  if (isOneOf(REFUSALS)) return [];
+  const repeated = repeat(write, words, flags, mode, outcome.existed);
+  return repeated === undefined ? [] : [effectOf(repeated[0], key, outcome.cas, repeated[1])];
+}
+
+/** The request that does what a successful one did. Undefined if that has changed nothing. */
+function repeat(
+  write: Request,
+  words: readonly string[],
+  flags: readonly string[],
+  mode: string,
+  existed: boolean,
+): [EffectKind, Uint8Array] | undefined {
+  const [name, key] = words as [string, string];
+  const data = dataOf(write);
+  const only = (letters: string) => flags.filter((flag) => letters.includes(flag[0]!));
+  const [vivify] = only("N");
+  if (vivify !== undefined && !existed && (name !== "ms" || mode === "A" || mode === "P")) {
+    const value = data ?? (name === "ma" ? encodeLatin1(`${BigInt(only("J")[0]?.slice(1) ?? 0)}`) : NO_BYTES);
+    // The later flag counts.
+    const time = `T${(name === "ms" ? vivify : only("NT").at(-1)!).slice(1)}`;
+    const kept = only(name === "ms" ? "bF" : "b");
+    return [EffectKind.Overwrite, requestOf(["ms", key, `${value.length}`, time, ...kept], value)];
+  }
+  switch (name) {
+    case "incr":
+      return [EffectKind.Commutative, requestOf(words)];
+    case "decr":
+    case "append":
+    case "prepend":
+      return [EffectKind.Other, requestOf(words, data)];
+    case "touch":
+      return [EffectKind.Expiry, requestOf(words)];
+    case "mg":
+      return only("T").length === 0 ? undefined : [EffectKind.Expiry, requestOf([name, key, "u", ...only("bT")])];
+    case "md":
+      return [only("Ix").length > 0 ? EffectKind.Other : EffectKind.Overwrite, requestOf([name, key, ...only("bIxT")])];
+    case "ma": {
+      const commutes = "I+".includes(mode) && only("T").length === 0;
+      return [commutes ? EffectKind.Commutative : EffectKind.Other, requestOf([name, key, ...only("bDMT")])];
+    }
+    case "ms":
+      return mode === "A" || mode === "P"
+        ? [EffectKind.Other, requestOf([...words.slice(0, 3), ...only("bM")], data)]
+        : [EffectKind.Overwrite, requestOf([...words.slice(0, 3), ...only("bFT")], data)];
+    default:
+      return [EffectKind.Overwrite, requestOf(["set", ...words.slice(1, 5)], data)];
+  }
+}
+
+/** When `flush_all` removes the items, in seconds since 1970; 0 for at once. */
+export function flushTimeOf(flush: Request, nowMs: number): number {
+  const time = Number(wordsOf(flush)[1] ?? 0);
+  const now = Math.floor(nowMs / 1000);
+  const at = time > RELATIVE_SECONDS_MAX ? time : now + time;
+  return at > now ? at : 0;
+}
+/** Each replica carries out a later flush by its own clock, so that overwrites nothing yet. */
+export function flushEffect(time: number): Effect {
+  return effectOf(
+    time === 0 ? EffectKind.Overwrite : EffectKind.Other,
+    undefined,
+    0,
+    requestOf(["flush_all", `${time}`]),
+  );
+}

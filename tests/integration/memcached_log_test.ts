@@ -1,0 +1,159 @@
+/** Replicas that share a log, in front of Memcached servers. */
+import { assert, assertEquals } from "@std/assert";
+import type { Conf } from "../../conf/schema.ts";
+import { Consistency } from "../../core/consistency.ts";
+import { SeededRandom } from "../../core/system/random.ts";
+import { randomItemWrite } from "../support/item_writes.ts";
+import { MemcachedClient } from "../support/memcached_client.ts";
+import { freePort, until } from "../support/program.ts";
+import { startMemcached, testWith } from "../support/real_servers.ts";
+import { RecordingLogger } from "../support/recording_logger.ts";
+import { seed } from "../support/seed.ts";
+import { startEngineNode, startRacks, type TestNode } from "../support/test_node.ts";
+
+const settings: Partial<Conf> = {
+  dataStore: "memcached",
+  replication: "ordered",
+  readConsistency: Consistency.Quorum,
+  writeConsistency: Consistency.Quorum,
+};
+const KEYS = ["a", "b%41", "c\xe9", "d", "e\0 "];
+
+async function call(port: number, requests: string): Promise<string[]> {
+  using client = await MemcachedClient.connect(port);
+  return await client.call(requests);
+}
+/** The values and flags in the servers of a rack, and whether they expire. */
+async function itemsIn(rack: readonly { readonly port: number }[], keys: readonly string[]): Promise<string[]> {
+  const requests = keys.map((key) => `mg ${btoa(key)} b f t v u\r\n`).join("");
+  const replies = await Promise.all(rack.map(({ port }) => call(port, requests)));
+  return keys.map((_, i) =>
+    replies.map((all) => all[i]!.replace(/^EN.*\r\n/, "").replace(/ t\d+/, " t").replace(/ [WXZ]\b/g, "")).join("")
+      .replace(/^VA \d+|(?<=\d) +(?=\r\n$)/g, "")
+  );
+}
+async function untilEqual(racks: readonly (readonly { port: number }[])[], keys: readonly string[], what: string) {
+  let items: string[][] = [];
+  await until("they are equal", async () => {
+    items = await Promise.all(racks.map((rack) => itemsIn(rack, keys)));
+    return new Set(items.map((rack) => JSON.stringify(rack))).size === 1;
+  }, 4_000).catch(() => assertEquals(items, racks.map(() => items[0]!), `after ${what}`));
+}
+async function start(stack: AsyncDisposableStack, servers: readonly (readonly { readonly port: number }[])[]) {
+  const nodes = await startRacks(servers, settings);
+  for (const node of nodes) stack.use(node);
+  await until("the logs have begun", () => nodes.every(hasPrimaries));
+  return nodes;
+}
+function hasPrimaries({ running }: TestNode): boolean {
+  return running.node.logs.report()?.replicaSets.every(({ primary }) => primary !== undefined) === true;
+}
+function startServers(stack: AsyncDisposableStack, counts: readonly number[]) {
+  const startRack = (length: number) =>
+    Promise.all(Array.from({ length }, async () => stack.use(await startMemcached({ port: freePort() }))));
+  return Promise.all(counts.map(startRack));
+}
+
+testWith(["memcached"], "racks of Memcached servers have the same items after any write", async () => {
+  await using stack = new AsyncDisposableStack();
+  const servers = await startServers(stack, [1, 2, 1]);
+  const nodes = await start(stack, servers);
+  const random = new SeededRandom(seed);
+  for (let step = 0; step < 400; step++) {
+    const { port } = nodes[random.below(nodes.length)]!;
+    const write = await randomItemWrite(random, KEYS, (request) => call(port, request), [0, 0, 1000, -1]);
+    await call(port, write);
+    await untilEqual(servers, KEYS, JSON.stringify(write));
+    // Memcached pads a shorter number with spaces, unless the item is being read.
+    if (/^decr|^ma .* M[D-]/.test(write)) await call(port, `md ${/ (\S+( b)?)/.exec(write)![1]}\r\n`);
+  }
+});
+
+testWith(["memcached"], "cas has one winner, and copies heal, also where Memcached had keys before", async () => {
+  await using stack = new AsyncDisposableStack();
+  const servers = await startServers(stack, [1, 1, 1]);
+  const keys = [...Array.from({ length: 3000 }, (_, i) => `key${i}`), ...KEYS];
+  const store = (key: string) => `ms ${btoa(key)} 1 b F7 T1000\r\nx\r\n`;
+  for (const [i, [server]] of servers.entries()) {
+    await call(server!.port, keys.filter((_, key) => key % 3 === i).map(store).join(""));
+  }
+  const nodes = await start(stack, servers);
+  await untilEqual(servers, keys, "the start");
+  assertEquals(new Set(await itemsIn(servers[0]!, keys)), new Set([" f7 t\r\nx\r\n"]));
+
+  await call(nodes[0]!.port, "set n 0 0 1\r\n0\r\n");
+  const increment = async ({ port }: TestNode) => {
+    using client = await MemcachedClient.connect(port);
+    for (let done = 0; done < 30;) {
+      const [, cas, value] = /^VALUE n 0 \d+ (\d+)\r\n(\d+)/.exec((await client.call("gets n\r\n"))[0]!)!;
+      const next = `${Number(value) + 1}`;
+      if ((await client.call(`cas n 0 0 ${next.length} ${cas}\r\n${next}\r\n`))[0] === "STORED\r\n") done++;
+    }
+  };
+  await Promise.all(nodes.map(increment));
+  assertEquals(await call(nodes[1]!.port, "get n\r\n"), ["VALUE n 0 2\r\n90\r\nEND\r\n"]);
+
+  // One of them is the primary.
+  for (const [i, rack] of servers.entries()) {
+    const { port } = nodes[(i + 1) % 3]!;
+    const cas = /c(\d+)/.exec((await call(port, "mg n c\r\n"))[0]!)![1];
+    await rack[0]!.stop();
+    await until("a write succeeds", async () => (await call(port, `set n 0 0 1\r\n${i}\r\n`))[0] === "STORED\r\n");
+    assertEquals(await call(port, `cas n 0 0 1 ${cas}\r\n9\r\ndelete key${i}\r\n`), ["EXISTS\r\n", "DELETED\r\n"]);
+    rack[0] = stack.use(await startMemcached({ port: rack[0]!.port }));
+    await untilEqual(servers, [...keys, "n"], `the restart of server ${i}`);
+    await until(
+      "it is complete",
+      () =>
+        nodes.every(({ running }) =>
+          running.node.logs.report()!.replicaSets[0]!.replicas.every(({ lag }) => lag?.copied === undefined)
+        ),
+    );
+  }
+  assertEquals((await itemsIn(servers[0]!, keys)).filter((item) => item !== "").length, keys.length - 3);
+});
+
+testWith(["memcached"], "a key that one Memcached server has evicted gets no other value there", async () => {
+  await using stack = new AsyncDisposableStack();
+  const servers = await startServers(stack, [1, 1, 1]);
+  const [node] = await start(stack, servers);
+  for (const [evicting] of servers) {
+    for (const write of ["ma k N0 J1\r\n", "append k 0 0 1\r\n1\r\n", "delete k\r\n"]) {
+      await call(node!.port, "set k 0 0 1\r\n5\r\n");
+      await untilEqual(servers, ["k"], "set");
+      await call(evicting!.port, "delete k\r\n");
+      await call(node!.port, `${write}set done 0 0 ${write.length}\r\n${write}\r\n`);
+      await untilEqual(servers, ["done"], write);
+      const values = (await Promise.all(servers.map((rack) => itemsIn(rack, ["k"])))).flat();
+      const kept = new Set(values.filter((value) => value !== ""));
+      assert(
+        kept.size <= (write.startsWith("delete") ? 0 : 1) && !kept.has(" f0 t-1\r\n5\r\n"),
+        `${write}${values}`,
+      );
+    }
+  }
+});
+
+testWith(
+  ["memcached"],
+  "a Memcached server that doesn't list its keys is logged, and serves without logs",
+  async () => {
+    await using server = await startMemcached({ args: ["-X"] });
+    const logger = new RecordingLogger();
+    const other = {
+      name: "other",
+      host: "127.0.0.1",
+      port: freePort(),
+      rack: "other",
+      datacenter: "localdc",
+      tokens: [0],
+    };
+    const levels = { readConsistency: Consistency.One, writeConsistency: Consistency.One };
+    await using node = await startEngineNode(server, { ...settings, ...levels, dynSeeds: [other] }, { logger });
+    assert(
+      logger.lines.some((line) => /^error: .* expected Memcached 1.6 .* not allowed/.test(line)),
+      `${logger.lines}`,
+    );
+    assertEquals(await call(node.port, "set k 0 0 1\r\n1\r\n"), ["STORED\r\n"]);
+  },
+);

@@ -1,0 +1,115 @@
+/** Replicas of Memcached that share a log. */
+import { assertEquals } from "@std/assert";
+import { Consistency } from "../../core/consistency.ts";
+import { decodeLatin1, encodeLatin1 } from "../../core/lib/bytes.ts";
+import { SeededRandom } from "../../core/system/random.ts";
+import type { EmbeddedDataStore } from "../../core/storage/embedded/mod.ts";
+import { randomItemWrite } from "../support/item_writes.ts";
+import { type NodeLocation, racks, SimCluster } from "../support/sim_cluster.ts";
+import { callMemcached, connectMemcached } from "../support/sim_memcached.ts";
+
+const KEYS = ["a", "b", "c", "d", "e\0\r\n "];
+const SETTLE_MS = 5_000;
+
+async function start(locations: readonly NodeLocation[], seed = 1, level: Consistency = Consistency.Quorum) {
+  const levels = { readConsistency: level, writeConsistency: level };
+  const conf = { dataStore: "memcached", replication: "ordered", ...levels } as const;
+  const cluster = await SimCluster.start(locations, { seed, conf, delayMs: 1, jitterMs: 2 });
+  await cluster.clock.run(SETTLE_MS);
+  return cluster;
+}
+async function call(cluster: SimCluster, node: number, requests: string): Promise<string[]> {
+  const client = await connectMemcached(cluster, node);
+  const lines = await callMemcached(cluster, client, requests);
+  client.connection.close();
+  return lines;
+}
+/** All that the engine of a node has of these keys. */
+function itemsAt(cluster: SimCluster, node: number, keys = KEYS): unknown[] {
+  const { items } = (cluster.nodes[node]!.running!.node.dataStore as EmbeddedDataStore).engine;
+  return keys.map((key) =>
+    items.load(encodeLatin1(key)) === 0
+      ? undefined
+      : [decodeLatin1(items.value), items.flags, items.cas, items.expiresAt, items.marks & 1]
+  );
+}
+
+Deno.test("Memcached: all racks have the same items after any write, and after a restart", async () => {
+  for (let seed = 1; seed <= 6; seed++) {
+    await using cluster = await start(racks(3), seed);
+    const random = new SeededRandom(seed);
+    const up = new Set([0, 1, 2]);
+    for (let step = 0; step < 150; step++) {
+      const node = [...up][random.below(up.size)]!;
+      const write = await randomItemWrite(random, KEYS, (request) => call(cluster, node, request));
+      await call(cluster, node, write);
+      await cluster.clock.run(random.below(20) === 0 ? 1_500 : 150);
+      for (const other of up) {
+        assertEquals(itemsAt(cluster, other), itemsAt(cluster, node), `seed ${seed}: ${JSON.stringify(write)}`);
+      }
+      if (step % 25 !== 24) continue;
+      const gone = [0, 1, 2].find((other) => !up.has(other));
+      if (gone === undefined) await cluster.crash(node);
+      else await cluster.restart(gone);
+      if (gone === undefined) up.delete(node);
+      else up.add(gone);
+      await cluster.clock.run(3 * SETTLE_MS);
+    }
+  }
+});
+
+for (const level of [Consistency.One, Consistency.Quorum]) {
+  Deno.test(`Memcached: add, cas, incr and append are exact with clients at all nodes, level ${level}`, async () => {
+    await using cluster = await start(racks(3, 2), 1, level);
+    const clients = await Promise.all([0, 1, 2, 3, 4, 5].map((node) => connectMemcached(cluster, node)));
+    const race = async (requestOf: (client: number) => string) => {
+      clients.forEach((client, i) => {
+        client.lines.length = 0;
+        client.send(`${requestOf(i)}mn\r\n`);
+      });
+      await cluster.clock.until(() => clients.every(({ lines }) => lines.at(-1) === "MN\r"));
+      return clients.map(({ lines }) => lines[0]!.trimEnd());
+    };
+    const winners = (replies: string[]) => replies.filter((reply) => reply === "STORED").length;
+    for (const key of ["k1", "k2", "k3", "k4"]) {
+      assertEquals(winners(await race(() => `add ${key} 0 0 1\r\n0\r\n`)), 1);
+      assertEquals((await race(() => `incr ${key} 1\r\n`)).sort(), ["1", "2", "3", "4", "5", "6"]);
+      const values = await race(() => `gets ${key}\r\n`);
+      assertEquals(winners(await race((i) => `cas ${key} 0 0 1 ${values[i]!.split(" ")[4]}\r\n-\r\n`)), 1);
+      await race((i) => `append ${key} 0 0 1\r\n${i}\r\n`);
+      await cluster.clock.run(200);
+      const texts = await Promise.all([0, 2, 4].map(async (node) => (await call(cluster, node, `get ${key}\r\n`))[1]!));
+      assertEquals([new Set(texts).size, [...texts[0]!].sort().join("")], [1, "-012345"]);
+    }
+    for (const client of clients) client.connection.close();
+  });
+}
+
+Deno.test("Memcached: a CAS value stays valid when the primary fails", async () => {
+  for (const gone of [0, 1, 2]) {
+    await using cluster = await start(racks(3));
+    const cas = (await call(cluster, gone, "set k 0 0 1\r\n1\r\ngets k\r\n"))[1]!.split(" ")[4];
+    await cluster.crash(gone);
+    await cluster.clock.run(SETTLE_MS);
+    const swap = `cas k 0 0 1 ${cas}\r\n2\r\n`;
+    assertEquals(await call(cluster, (gone + 1) % 3, swap + swap), ["STORED", "EXISTS"]);
+  }
+});
+
+Deno.test("Memcached: datacenters add up their increments, and agree on the other writes", async () => {
+  await using cluster = await start([...racks(2), ...racks(2, 1, "dc2")]);
+  await call(cluster, 0, "set a 0 0 1\r\n0\r\nset b 0 0 1\r\n-\r\n");
+  await cluster.clock.run(SETTLE_MS);
+  const clients = await Promise.all([0, 2].map((node) => connectMemcached(cluster, node)));
+  clients.forEach((client, i) =>
+    client.send(`incr a 1\r\nma a N0 D2\r\nappend b 0 0 1\r\n${i}\r\nset c ${i} 0 1\r\n${i}\r\n`.repeat(10))
+  );
+  await cluster.clock.run(SETTLE_MS);
+  const [, a, , b, ...rest] = await call(cluster, 0, "get a b c\r\n");
+  assertEquals([a, b!.length], ["60", 21]);
+  for (const node of [1, 2, 3]) {
+    const [, otherA, , otherB, ...otherRest] = await call(cluster, node, "get a b c\r\n");
+    assertEquals([otherA, otherB, otherRest], [a, b, rest]);
+  }
+  for (const client of clients) client.connection.close();
+});
