@@ -5,7 +5,7 @@ import type { WrittenRule } from "../commands/row.ts";
 import type { CommandWriter } from "../wire/command_writer.ts";
 import { findWrittenKeys } from "../commands/multi_key.ts";
 import { integerAt, type ReplyCursor } from "../wire/reply_cursor.ts";
-import { optionsOf, SetOption, timeArgOf, timeAt } from "./expiry.ts";
+import { integerArg, optionsOf, SetOption, timeArgOf, timeAt } from "./expiry.ts";
 import { type EffectWriter, isZero, Outcome } from "./outcome.ts";
 import { deletedMessages, xadd, xautoclaim, xclaim, xreadgroup, xtrim } from "./streams.ts";
 
@@ -53,6 +53,17 @@ function renamed(name: string, isUnchanged: (reply: ReplyCursor) => boolean): Ef
   };
 }
 const isNull = ({ isNull }: ReplyCursor) => isNull;
+
+/** With a time that is past, the primary stores nothing. So it would never log that the key has expired. */
+const restore: EffectWriter = (write, _reply, nowMs, out) => {
+  const time = integerArg(write, 2);
+  let isAbsolute = false;
+  for (let arg = 4; arg < write.argCount; arg++) isAbsolute ||= write.isWord(arg, "absttl");
+  if (!isAbsolute || !(time > 0 && time <= nowMs)) return Outcome.AsIs;
+  out.begin("DEL");
+  out.copyArgs(write, 1, 2);
+  return Outcome.Written;
+};
 
 /** DELEX key [IFEQ value ...], DELIFEQ key value */
 const conditionalDeletion: EffectWriter = (write, reply, _nowMs, out) => {
@@ -193,7 +204,7 @@ export const writers: Readonly<Record<WrittenRule, EffectWriter>> = {
   "conditional deletion": conditionalDeletion,
   getex,
   expire,
-  restore: () => Outcome.AsIs,
+  restore,
   spop,
   incrbyfloat,
   hincrbyfloat,

@@ -141,6 +141,7 @@ Deno.test("effectOf() and remoteEffectOf() depend on the reply", () => {
     ["SET k v GET", "_", "SET k v"],
     ["SET k v IFEQ old EX 10", "+OK", "SET k v PXAT 1766000010000"],
     ["SET k v IFDNE 0123456789abcdef", "_", NONE],
+    ["RESTORE k 10 data REPLACE ABSTTL", "+OK", "DEL k"],
     ["DEL a b", ":0", NONE],
     ["DEL a b", ":1", "DEL a b"],
     ["HSETNX h f v", ":0", NONE],
