@@ -2,7 +2,7 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { Consistency } from "../../core/consistency.ts";
 import { testOrdered } from "../support/ordered_cluster.ts";
-import { racks, type SimClient, type SimCluster } from "../support/sim_cluster.ts";
+import { racks, type SimClient, SimCluster } from "../support/sim_cluster.ts";
 
 const quorum = { readConsistency: Consistency.Quorum, writeConsistency: Consistency.Quorum };
 
@@ -172,4 +172,25 @@ testOrdered("deleting all keys changes a watched key only if it existed", async 
   assertEquals(await isRun([["SET", "k", "1"]], ["l", "k"], [["FLUSHALL"]]), false);
   assertEquals(await isRun([other], ["k"], [["SET", "k", "1"], ["FLUSHALL"]]), false);
   assertEquals(await isRun([other], ["k"], [["SELECT", "1"], ["SET", "k", "1"], ["SWAPDB", "0", "1"]]), false);
+});
+
+testOrdered("SWAPDB serves a client that waits for a key of the other database", async (start) => {
+  await using cluster = await start(racks(3), { databases: 2 });
+  const [waiting, other] = await connect(cluster);
+  waiting!.send([["BLPOP", "list", "0"]]);
+  await cluster.clock.run(50);
+  await other!.pipeline([["SELECT", "1"], ["RPUSH", "list", "a"], ["SWAPDB", "0", "1"]]);
+  await cluster.clock.run(50);
+  assertEquals(replyOf(waiting!), "list a");
+});
+
+Deno.test("a lower maxmemory evicts keys of all replicas without a write", async () => {
+  await using cluster = await SimCluster.start(racks(3), { seed: 5, conf: { replication: "ordered" } });
+  await cluster.clock.run(3000);
+  for (let i = 0; i < 100; i++) await cluster.call(0, "SET", `key${i}`, "x".repeat(10_000));
+  assertEquals(await cluster.call(0, "CONFIG", "SET", "maxmemory", "500kb", "maxmemory-policy", "allkeys-lru"), "OK");
+  await cluster.clock.run(3000);
+  const sizes = [];
+  for (const node of [0, 1, 2]) sizes.push(Number(await cluster.call(node, "DBSIZE")));
+  assertEquals(sizes.map((size) => size > 20 && size <= 51), [true, true, true], `${sizes} keys are left`);
 });

@@ -6,7 +6,7 @@ import { compareBytes } from "../../lib/bytes.ts";
 import { CommandKind, type Effect, EffectKind } from "../../effects/effect.ts";
 import type { RequestId } from "../../effects/log_entry.ts";
 import { nameOf, textOf } from "../log/entry_log.ts";
-import { namesOf } from "../log/merge.ts";
+import { changesAllKeys, namesOf } from "../log/merge.ts";
 import type { Message } from "../messages/messages.ts";
 
 type LogRequest = Message & { type: "request" };
@@ -87,7 +87,9 @@ export class BlockedRequests {
     if (this.#byKey.size === 0) return;
     for (const effect of effects) {
       if (effect.kind === EffectKind.Remove) continue;
-      for (const name of namesOf(effect)) if (this.#byKey.has(name)) this.#changed.set(name, []);
+      // SWAPDB names no key.
+      const names = changesAllKeys(effect) ? this.#byKey.keys() : namesOf(effect);
+      for (const name of names) if (this.#byKey.has(name)) this.#changed.set(name, []);
     }
   }
   /** The next request to run. `add` or `remove` must follow before another one is returned. */

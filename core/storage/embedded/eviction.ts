@@ -78,6 +78,12 @@ export class Eviction {
     return maxmemory > 0 && policy === "noeviction" && arena.usedBytes > maxmemory;
   }
 
+  /** The memory is full, and keys are removed for that. */
+  get isDue(): boolean {
+    const { arena, settings: { policy, values: { maxmemory } } } = this.#parts;
+    return maxmemory > 0 && policy !== "noeviction" && arena.usedBytes > maxmemory;
+  }
+
   /** To be called before each request of a client. Sets `isFull`. */
   makeRoom(): void {
     const { arena, settings, expiry, lazyRemoval } = this.#parts;
@@ -94,7 +100,8 @@ export class Eviction {
     for (let evicted = 0; arena.usedBytes > limit && evicted < EVICTED_AT_ONCE_MAX; evicted++) {
       if (this.#parts.changes.out.length > WRITTEN_AT_ONCE_MAX) return;
       if (removesKeys ? this.#evictOne() : this.#makeOneCold()) continue;
-      this.isFull = expiry.mode === ExpiryMode.Remove;
+      // A follower applies what its primary has accepted.
+      this.isFull = expiry.mode !== ExpiryMode.Ignore;
       return;
     }
   }

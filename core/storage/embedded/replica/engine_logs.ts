@@ -66,9 +66,12 @@ export abstract class EngineLogs implements EmbeddedReplicas {
 
   findExpired(limit: number): readonly KeyName[] {
     const found: KeyName[] = [];
-    const { datasets, expiry } = this.#parts.engine;
-    if (!expiry.isSweeping) return found;
+    const { datasets, expiry, eviction } = this.#parts.engine;
     for (const { keyspace, number: database } of datasets) {
+      // Any command lets a primary evict keys: the limit may have been lowered.
+      const any = eviction.isDue && found.length < limit ? keyspace.randomKey() : undefined;
+      if (any !== undefined) found.push({ database, key: asciiText(any) });
+      if (!expiry.isSweeping) continue;
       for (const key of keyspace.expiredKeys(limit - found.length)) found.push({ database, key: asciiText(key) });
     }
     return found;
