@@ -20,6 +20,7 @@ export class Call {
   argCount = 0;
   /** A handler sets the keyspace events of its keys, such as `h hset`, if they aren't those of `Row.event`. */
   events: readonly string[] | undefined;
+  onEvent: ((kind: string, event: string, database: number, key: Uint8Array) => void) | undefined;
   #request!: Request;
 
   constructor(engine: Engine, out: ReusableValueWriter) {
@@ -38,6 +39,11 @@ export class Call {
     const call = new Call(this.engine, this.out);
     call.begin(writeRequest(args, new Request(this.#request.command), new ByteWriter()), this.dataset);
     return call;
+  }
+
+  /** Publishes a keyspace event of a command without `Row.event`. */
+  notify(event: string, key: Uint8Array): void {
+    this.onEvent?.(event[0]!, event.slice(2), this.dataset.number, key);
   }
 
   arg(index: number): Uint8Array {

@@ -93,6 +93,7 @@ export class RedisExecutor implements Executor {
       publish: (channel, message) => this.onMessage?.(protocol.buildMessage(channel, message)),
       onChange: (key) => this.onChange?.(key),
     });
+    this.#call.onEvent = this.#scriptCall.onEvent = this.#events.notify;
     const { clock, settings } = engine;
     const host: ScriptHost = {
       clock,

@@ -110,13 +110,17 @@ export class KeyspaceEvents {
 
   #publish(kind: string, event: string, database: number, key: Uint8Array): void {
     this.#target.onChange(key);
+    this.notify(kind, event, database, key);
+  }
+  /** Tells subscribers, but not the clients that cache the key. */
+  readonly notify = (kind: string, event: string, database: number, key: Uint8Array): void => {
     const { notifiedEvents } = this.#engine.settings;
     if (!notifiedEvents.includes(kind) && !(notifiedEvents.includes("A") && allClasses.includes(kind))) return;
     if (notifiedEvents.includes("K")) {
       this.#target.publish(concatBytes(encode(`__keyspace@${database}__:`), key), encode(event));
     }
     if (notifiedEvents.includes("E")) this.#target.publish(encode(`__keyevent@${database}__:${event}`), key);
-  }
+  };
 }
 
 /** Chooses between two events by the word at `arg`, which is LEFT, RIGHT, MIN or MAX. */

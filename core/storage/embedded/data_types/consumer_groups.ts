@@ -74,9 +74,11 @@ export class ConsumerGroups {
   consumers(id: number, group: Uint8Array): Consumer[] {
     return this.#consumersOf(this.#findGroup(id, group));
   }
-  putConsumer(id: number, group: Uint8Array, consumer: Consumer): void {
-    this.#putConsumer(this.#findGroup(id, group), consumer);
+  /** Returns true if the consumer is new. */
+  putConsumer(id: number, group: Uint8Array, consumer: Consumer): boolean {
+    const isNew = this.#putConsumer(this.#findGroup(id, group), consumer);
     this.#keyspace.changes.consumer(id, group, consumer.name, consumer.seenAt);
+    return isNew;
   }
   /** Deletes a consumer with its pending entries. */
   deleteConsumer(id: number, groupName: Uint8Array, name: Uint8Array): void {
@@ -231,14 +233,16 @@ export class ConsumerGroups {
       seenAt: this.#arena.getDouble(consumer, ConsumerWord.SeenAt),
     }));
   }
-  #putConsumer(group: number, { name, seenAt }: Consumer): void {
+  #putConsumer(group: number, { name, seenAt }: Consumer): boolean {
     let consumer = this.#findConsumer(group, name);
-    if (consumer === 0) {
+    const isNew = consumer === 0;
+    if (isNew) {
       const table = this.#arena.get(group, Group.Consumers);
       consumer = this.#addNamed(this.#consumers, table, ConsumerWord.Name, name);
       this.#arena.set(consumer, ConsumerWord.Pending, this.#ids.order.create());
     }
     this.#arena.setDouble(consumer, ConsumerWord.SeenAt, seenAt);
+    return isNew;
   }
   /** Adds a record whose name begins at the word `nameAt`. */
   #addNamed(tables: HashTable, table: number, nameAt: number, name: Uint8Array): number {

@@ -283,7 +283,8 @@ function isIdle({ consumer, deliveredAt }: PendingEntry, time: number, idleMin: 
 /** Gives the pending entry to another consumer. */
 function claim(call: Call, { stream, group }: Found, consumer: Uint8Array, entry: PendingEntry): void {
   const { groups } = call.dataset;
-  groups.putConsumer(stream, group.name, { name: consumer, seenAt: now(call) });
+  const isNew = groups.putConsumer(stream, group.name, { name: consumer, seenAt: now(call) });
+  if (isNew) call.notify("t xgroup-createconsumer", call.arg(1));
   groups.putPending(stream, group.name, { ...entry, consumer });
 }
 

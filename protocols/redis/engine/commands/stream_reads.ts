@@ -220,7 +220,7 @@ export function xreadgroup(call: Call): void {
     const idle = after === undefined ? findIdle(dataset, stream, options, now) : [];
     const hasNew = streams.topId(stream) > group.lastId && idle.length !== options.count;
     if (after === undefined && !hasNew && idle.length === 0) continue;
-    groups.putConsumer(stream, name, { name: consumer, seenAt: now });
+    if (groups.putConsumer(stream, name, { name: consumer, seenAt: now })) call.notify("t xgroup-createconsumer", key);
     if (after !== undefined) {
       found.push([key, () => writeHistory(call, stream, name, options, after)]);
       continue;
