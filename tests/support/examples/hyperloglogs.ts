@@ -15,6 +15,9 @@ OBJECT ENCODING a
 PFADD b ${elements(0, 200)}
 GETRANGE b 16 -1
 PFCOUNT b
+PFADD b ${elements(0, 200)}
+PFADD b ${elements(190, 210)}
+GETRANGE b 16 -1
 PFCOUNT a b none
 PFMERGE c a b none
 GETRANGE c 16 -1
@@ -26,6 +29,9 @@ PFCOUNT big
 GETRANGE big 0 4
 GETRANGE big 16 -1
 PFADD big ${elements(3000, 9000)}
+PFCOUNT big
+${Array.from({ length: 40 }, (_, i) => `PFADD big ${elements(8990 + 3 * i, 8994 + 3 * i)}`).join("\n")}
+GETRANGE big 16 -1
 PFCOUNT big
 PFMERGE c big
 STRLEN c

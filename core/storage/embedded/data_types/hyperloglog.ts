@@ -29,6 +29,50 @@ export function isHyperLogLog(value: Uint8Array): boolean {
     (value[4] === Encoding.Sparse || (value[4] === Encoding.Dense && value.length === DENSE_BYTES));
 }
 
+/** The index of an element's register, and the value that it has at least when the element was added. */
+function registerOf(element: Uint8Array): [index: number, value: number] {
+  const hash = murmurHash(element);
+  let rest = (hash >> INDEX_BITS) | (1n << BigInt(HASH_BITS));
+  let zeros = 0;
+  for (; (rest & 1n) === 0n; rest >>= 1n) zeros++;
+  return [Number(hash & BigInt(REGISTERS - 1)), zeros + 1];
+}
+
+/** A change of a string. */
+export type Patch = readonly [offset: number, bytes: Uint8Array];
+
+/**
+ * What adding an element changes in a valid HyperLogLog, without decoding all of it. Undefined if it has to be decoded:
+ * it is sparse, and changes or is damaged.
+ */
+export function patchesFor(value: Uint8Array, element: Uint8Array): readonly Patch[] | undefined {
+  const [index, wanted] = registerOf(element);
+  if (value[4] === Encoding.Sparse) return sparseRegister(value, index) >= wanted ? [] : undefined;
+  const bit = HEADER_BYTES * 8 + 6 * index;
+  const [offset, shift] = [bit >> 3, bit & 7];
+  const word = value[offset]! | (value[offset + 1] ?? 0) << 8;
+  if ((word >> shift & 63) >= wanted) return [];
+  const changed = word & ~(63 << shift) | wanted << shift;
+  const register: Patch = [offset, shift > 2 ? Uint8Array.of(changed, changed >> 8) : Uint8Array.of(changed)];
+  const header = new Uint8Array(HEADER_BYTES);
+  writeHeader(header, Encoding.Dense);
+  return header.every((byte, i) => value[i] === byte) ? [register] : [register, [0, header]];
+}
+/** -1 if the runs don't add up. */
+function sparseRegister(value: Uint8Array, index: number): number {
+  let [end, found] = [0, 0];
+  for (let i = HEADER_BYTES; i < value.length; i++) {
+    const code = value[i]!;
+    if (code < 0x40) end += code + 1;
+    else if (code < 0x80) end += (((code & 0x3f) << 8) | (value[++i] ?? 0)) + 1;
+    else {
+      if (index >= end && index <= end + (code & 3)) found = ((code >> 2) & 31) + 1;
+      end += (code & 3) + 1;
+    }
+  }
+  return end === REGISTERS ? found : -1;
+}
+
 export class HyperLogLog {
   /** One byte for each. */
   readonly registers: Uint8Array = new Uint8Array(REGISTERS);
@@ -66,11 +110,7 @@ export class HyperLogLog {
 
   /** Returns true if this changes a register. */
   add(element: Uint8Array): boolean {
-    const hash = murmurHash(element);
-    let rest = (hash >> INDEX_BITS) | (1n << BigInt(HASH_BITS));
-    let zeros = 0;
-    for (; (rest & 1n) === 0n; rest >>= 1n) zeros++;
-    return this.#raise(Number(hash & BigInt(REGISTERS - 1)), zeros + 1);
+    return this.#raise(...registerOf(element));
   }
 
   count(): number {

@@ -1,5 +1,5 @@
 import { CommandError } from "../../../../core/storage/embedded/command_error.ts";
-import { HyperLogLog, isHyperLogLog } from "../../../../core/storage/embedded/data_types/hyperloglog.ts";
+import { HyperLogLog, isHyperLogLog, patchesFor } from "../../../../core/storage/embedded/data_types/hyperloglog.ts";
 import { StringForm } from "../../../../core/storage/embedded/data_types/strings.ts";
 import type { Call } from "../call.ts";
 
@@ -18,11 +18,29 @@ function store(call: Call, value: HyperLogLog): void {
 }
 
 export function pfadd(call: Call): void {
+  const { strings, keyspace, expiry } = call.dataset;
+  const key = call.arg(1);
+  const hasChanged = expiry.stopDuring(() => {
+    const stored = strings.view(key);
+    if (stored === undefined || !isHyperLogLog(stored) || call.argCount === 2) return addDecoded(call);
+    let isPatched = false;
+    for (let arg = 2; arg < call.argCount; arg++) {
+      const patches = patchesFor(stored, call.arg(arg));
+      if (patches === undefined) return addDecoded(call);
+      // The string keeps its place and its length.
+      for (const [offset, bytes] of patches) strings.patch(key, keyspace.id, offset, bytes);
+      isPatched ||= patches.length > 0;
+    }
+    return isPatched;
+  });
+  call.out.integer(hasChanged ? 1 : 0);
+}
+function addDecoded(call: Call): boolean {
   const value = new HyperLogLog();
   let hasChanged = !merge(call, 1, value);
   for (let arg = 2; arg < call.argCount; arg++) hasChanged = value.add(call.arg(arg)) || hasChanged;
   if (hasChanged) store(call, value);
-  call.out.integer(hasChanged ? 1 : 0);
+  return hasChanged;
 }
 
 export function pfcount(call: Call): void {
