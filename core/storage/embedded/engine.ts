@@ -170,6 +170,7 @@ export class Engine {
   /** Background work. To be called often, but not within a tick that has made changes. */
   maintain(): void {
     this.lazyRemoval.run();
+    this.arena.returnMemory();
     this.file?.maintain();
   }
 

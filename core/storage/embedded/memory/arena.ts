@@ -35,6 +35,8 @@ const OFFSET_MASK = (1 << TO_SEGMENT) - 1;
 const SMALL_BYTES_MAX = PAGE_BYTES / 2;
 /** Sizes grow by 8 bytes up to this one, then by at least an eighth. */
 const FINE_BYTES_MAX = 128;
+/** Less isn't worth a garbage collection. */
+const RETURNED_BYTES_MIN = 64 << 20;
 /** Number in the place of a size class for the list of unused pages. */
 const UNUSED = 0;
 
@@ -90,6 +92,8 @@ export class Arena {
   #unusedSegments = 0;
   #usedUnits = 0;
   #reservedUnits = 0;
+  /** The highest `reservedBytes` that `returnMemory` has seen since it last did something. */
+  #peakBytes = 0;
 
   /** Bytes of all blocks, with the part that rounding adds. */
   get usedBytes(): number {
@@ -205,7 +209,7 @@ export class Arena {
     return this.bytesOf(block).slice(start, start + length);
   }
 
-  /** Frees all blocks at once, and returns their memory to the system. */
+  /** Frees all blocks at once, and releases their memory. */
   clear(): void {
     for (const list of [this.#bytes, this.#words, this.#unusedPages]) list.length = 1;
     for (const list of [this.#releasedSegments, this.#largeBytes, this.#largeWords, this.#freeLarge]) list.length = 0;
@@ -213,6 +217,21 @@ export class Arena {
     this.#unusedSegments = 0;
     this.#usedUnits = 0;
     this.#reservedUnits = 0;
+  }
+
+  /**
+   * To be called now and then. The system gets released buffers back only after a full garbage collection, and V8 begins
+   * one when buffers are allocated. So this allocates one, whose pages are never touched.
+   */
+  returnMemory(): void {
+    const peakBytes = this.#peakBytes = Math.max(this.#peakBytes, this.reservedBytes);
+    if (peakBytes - this.reservedBytes < Math.max(RETURNED_BYTES_MIN, peakBytes / 8)) return;
+    this.#peakBytes = 0;
+    try {
+      new ArrayBuffer(2 * peakBytes);
+    } catch {
+      // Without room for it, V8 has collected its garbage, too.
+    }
   }
 
   #allocateLarge(bytes: number): number {
