@@ -62,6 +62,8 @@ export interface DataStore extends Replica {
   readonly neededEvents?: string;
   /** Commands that add data are refused, because the disk is full. */
   readonly diskIsFull?: boolean;
+  /** The error for a command that adds data now; the embedded engine alone knows it. */
+  memoryRefusal?(): string | undefined;
   /** Begins or ends to report which keys change. Undefined if the datastore can't. */
   reportChanges?(isWanted: boolean): void;
   /** No change is missed now. */

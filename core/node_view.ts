@@ -218,6 +218,8 @@ export interface NodeView {
   readonly hasPrimaries: boolean;
   /** A node of C Dynomite is in the ring. It has only database 0. */
   readonly hasLegacyPeers: boolean;
+  /** The error for a command that adds data, if it is known in advance. */
+  readonly memoryRefusal?: string | undefined;
 
   clients(): Iterable<ClientView>;
   /** Sets all counters and histograms to zero. */

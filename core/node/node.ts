@@ -422,6 +422,10 @@ export class Node implements NodeView {
   get hasPrimaries(): boolean {
     return this.logs.hasLogs || this.coordinator.cluster.hasPrimaries;
   }
+  get memoryRefusal(): string | undefined {
+    // Another node may have room.
+    return this.topology.nodes.length === 1 ? this.dataStore.memoryRefusal?.() : undefined;
+  }
   get hasLegacyPeers(): boolean {
     return this.peers.list().some(({ legacy }) => legacy);
   }

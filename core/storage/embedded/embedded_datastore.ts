@@ -22,6 +22,7 @@ import { Failure, FailureKind, Reply, ReplyKind, type ReplySink } from "../../re
 import { Access, type Request } from "../../request.ts";
 import { HopStats } from "../../stats/hop_stats.ts";
 import { DatastoreStats, noQueues, type QueueGauges } from "../../stats/upstream_stats.ts";
+import { outOfMemory } from "./command_error.ts";
 import type { Engine } from "./engine.ts";
 import { ExpiryMode } from "./expiry.ts";
 import { LargeReads } from "./large_reads.ts";
@@ -172,6 +173,14 @@ export class EmbeddedDataStore implements DataStore {
   get diskIsFull(): boolean {
     const { file } = this.#parts.engine;
     return file?.isFull === true && file.problem === undefined;
+  }
+  memoryRefusal(): string | undefined {
+    const { eviction } = this.#parts.engine;
+    if (!eviction.isFull) return undefined;
+    // Keys may have expired since the last command.
+    eviction.makeRoom();
+    this.#scheduleEnd();
+    return eviction.isFull ? outOfMemory : undefined;
   }
   get outage(): Outage | undefined {
     return this.#parts.engine.isFull ? { kinds: Kinds.Writes, failure: this.#refusal() } : undefined;

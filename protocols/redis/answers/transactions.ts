@@ -29,6 +29,7 @@ export function queue({ request, transaction, client, node, table, out }: QueueC
   const isMissing = request.command === table.missingDatabase;
   const selected = name === "select" ? decode(request.arg(1)) : "";
   const database = isInteger(selected) ? Number(selected) : undefined;
+  const refusal = request.command.denyOom && node.memoryRefusal;
   if (transaction.isRefused) {
     out.error(`ERR ${name.replace("|", " ").toUpperCase()}: not done, because MULTI was refused`);
   } else if (name === "multi") out.error("ERR MULTI calls can not be nested");
@@ -40,6 +41,9 @@ export function queue({ request, transaction, client, node, table, out }: QueueC
     // The commands behind it would run in another database.
     transaction.isAborted = true;
     out.error(outOfRange);
+  } else if (refusal) {
+    transaction.isAborted = true;
+    out.error(refusal);
   } else if (!transaction.add(isMissing ? table.selectMissing : request, database, storedConfig(request, table))) {
     out.error(`ERR the transaction is too large: expected at most ${transaction.bytesMax} bytes (max_request_bytes)`);
   } else {
