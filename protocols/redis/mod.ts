@@ -215,7 +215,12 @@ export class RedisProtocol implements Protocol {
     const { name, row } = request.command as RedisCommand;
     // The embedded engine alone counts its keys, and has nothing to report.
     if (row.isReport) return node.dataStore.keyCount ? undefined : passOn(request, this.table.passedOn);
-    if (row.isTest) return node.options.allowsDebug ? passOn(request, this.table.passedOn) : undefined;
+    if (row.isTest) {
+      if (!node.options.allowsDebug) return undefined;
+      // The next command may run at any primary.
+      const isSetting = request.argCount > 2 && /^set-/i.test(decode(request.arg(1)));
+      return { ...passOn(request, this.table.passedOn), relayed: isSetting ? request : undefined };
+    }
     const args = Array.from({ length: request.argCount }, (_, index) => decode(request.arg(index)));
     if (name === "client|no-touch") {
       return node.dataStore.keyCount ? undefined : askNoTouch(args, session as RedisSession, this.table);

@@ -2,14 +2,15 @@
  * Tests of Redis' suite that fail against a node, by reason. `deno task docs` writes them to README.md.
  */
 import { OUTSIDE } from "./read_output.ts";
+import type { Setup } from "./targets.ts";
 
 export interface ExpectedFailures {
   /** Completes "fails, because ...". */
   readonly reason: string;
   /** They aren't run, because they leave a state behind in which other tests can't run. */
   readonly neverRun?: boolean;
-  /** They fail only against this target (targets.ts). */
-  readonly target?: string;
+  /** They fail only in this setup. */
+  readonly with?: Setup;
   /** The names of the tests, by unit. `OUTSIDE` stands for those behind an error that has ended a group. */
   readonly tests: Readonly<Record<string, readonly string[]>>;
 }
@@ -38,6 +39,7 @@ export const expectedFailures: readonly ExpectedFailures[] = [
   },
   {
     reason: "memory is checked when `EXEC` runs a transaction, not when a command is queued",
+    with: "server",
     tests: {
       "unit/multi": [
         "EXEC fails if there are errors while queueing commands #2",
@@ -145,7 +147,7 @@ export const expectedFailures: readonly ExpectedFailures[] = [
   },
   {
     reason: "`INFO` has no figures about `MIGRATE`, unsaved changes and memory that is freed later",
-    target: "embedded",
+    with: "embedded",
     tests: {
       "unit/bitops": ["SETBIT/BITFIELD only increase dirty when the value changed"],
       "unit/dump": ["MIGRATE cached connections are released after some time"],
@@ -159,42 +161,75 @@ export const expectedFailures: readonly ExpectedFailures[] = [
   {
     reason: "no reply of the embedded engine has attributes",
     neverRun: true,
-    target: "embedded",
+    with: "embedded",
     tests: { "unit/protocol": ["RESP3 attributes", "RESP3 attributes readraw"] },
   },
   {
     reason: "`PFCOUNT` doesn't store its result in the key, and there is no `PFSELFTEST`",
-    target: "embedded",
+    with: "embedded",
     tests: { "unit/hyperloglog": ["HyperLogLog self test passes", "PFADD / PFCOUNT cache invalidation works"] },
   },
   {
     reason: "`OBJECT ENCODING` follows from the present value, not from earlier ones",
-    target: "embedded",
+    with: "embedded",
     tests: { "unit/type/set": ["SINTER with same integer elements but different encoding"] },
   },
   {
     reason: "`WATCH` considers all keys changed that a command can change, if it has changed one",
-    target: "embedded",
+    with: "embedded",
     tests: { "unit/type/set": ["SMOVE only notify dstset when the addition is successful"] },
   },
   {
-    reason: "a consumer that `XREADGROUP` or `XCLAIM` creates causes no notification",
-    target: "embedded",
-    tests: { "unit/pubsub": ["Keyspace notifications: stream events test"] },
+    reason: "the embedded engine ends a script at its time limit, so none is left that could be killed",
+    neverRun: true,
+    with: "embedded",
+    tests: {
+      "unit/scripting": [
+        "Timedout read-only scripts can be killed by SCRIPT KILL even when use pcall",
+        "Timedout script link is still usable after Lua returns",
+      ],
+    },
   },
   {
     reason: "there is neither an RDB file that could be damaged, nor an AOF that could be turned off",
-    target: "embedded",
+    with: "embedded",
     tests: {
       "unit/functions": ["FUNCTION - test debug reload different options"],
       "unit/other": ["EXPIRES after AOF reload (without rewrite)"],
     },
   },
   {
-    reason:
-      "the group needs a setting that the embedded engine in memory doesn't have (`appendonly`, `latency-monitor-threshold`)",
-    target: "embedded",
-    tests: { "unit/type/stream-cgroups": [OUTSIDE], "unit/latency-monitor": [OUTSIDE] },
+    reason: "the group needs `latency-monitor-threshold`, which the embedded engine doesn't have",
+    with: "embedded",
+    tests: { "unit/latency-monitor": [OUTSIDE] },
+  },
+  {
+    reason: "the embedded engine has no settings for Redis' own replication and RDB files",
+    with: "embedded",
+    tests: { "unit/introspection": ["CONFIG SET with multiple args", "CONFIG GET hidden configs"] },
+  },
+  {
+    reason: "a node can't know, while it queues a command, whether the primary of its key has memory left",
+    with: "replicas",
+    tests: {
+      "unit/multi": [
+        "EXEC fails if there are errors while queueing commands #2",
+        "DISCARD should not fail during OOM",
+        "EXEC with only read commands should not be rejected when OOM",
+      ],
+    },
+  },
+  {
+    reason: "an expired key is removed by an entry of the log, not by the read that finds it",
+    with: "replicas",
+    tests: {
+      "unit/expire": ["Redis should lazy expire keys"],
+      "unit/multi": [
+        "SWAPDB does not touch watched stale keys",
+        "SWAPDB does not touch non-existing key replaced with stale key",
+        "SWAPDB does not touch stale key replaced with another stale key",
+      ],
+    },
   },
 ];
 

@@ -50,7 +50,7 @@ const total = { passed: 0, failed: 0, expected: 0, ignored: 0 };
 for (const unit of units) {
   const listed = listedTests(
     unit,
-    expectedFailures.filter(({ target }) => target === undefined || target === targetName),
+    expectedFailures.filter((group) => group.with === undefined || target.setups.includes(group.with)),
   );
   const { passed, failed: all, ignored } = await runner.runWithout(unit, listed.map(({ name }) => name));
   const failed = all.filter(({ name }) => name !== OUTSIDE || !listed.some((test) => test.name === OUTSIDE));

@@ -3,11 +3,15 @@
  *
  *     redis     a node in front of a Redis server
  *     embedded  a node with the embedded engine, and a file
+ *     racks     three racks, each a node with the embedded engine and a file
  *     rack      a rack of two nodes, each in front of a Redis server
  *     direct    Redis itself: shows which tests fail against any server that the runner hasn't started
  */
 import { ProcessCluster } from "../support/process_cluster.ts";
 import { type RealServer, startRedis } from "../support/real_servers.ts";
+
+/** What a target has: a Redis server, the embedded engine, or replicas in several racks. */
+export type Setup = "server" | "embedded" | "replicas";
 
 export interface Server extends AsyncDisposable {
   readonly host: string;
@@ -16,6 +20,7 @@ export interface Server extends AsyncDisposable {
 
 export interface Target {
   readonly name: string;
+  readonly setups: readonly Setup[];
   start(): Promise<Server>;
   /** Options of the runner. */
   readonly options: readonly string[];
@@ -48,6 +53,7 @@ const tags = ["--tags", "-needs:repl -needs:save"];
 export const targets: Readonly<Record<string, Target>> = {
   redis: {
     name: "redis",
+    setups: ["server"],
     async start() {
       const redis = await startDatastore();
       const cluster = await ProcessCluster.start([{ rack: "r1", tokens: [0], redisPort: redis.port }], lines);
@@ -57,13 +63,24 @@ export const targets: Readonly<Record<string, Target>> = {
   },
   embedded: {
     name: "embedded",
+    setups: ["embedded"],
     async start() {
       return clusterServer(await ProcessCluster.start([{ rack: "r1", tokens: [0], isDurable: true }], lines), []);
     },
     options: tags,
   },
+  racks: {
+    name: "racks",
+    setups: ["embedded", "replicas"],
+    async start() {
+      const nodes = ["r1", "r2", "r3"].map((rack) => ({ rack, tokens: [0], isDurable: true }));
+      return clusterServer(await ProcessCluster.start(nodes, lines), []);
+    },
+    options: tags,
+  },
   rack: {
     name: "rack",
+    setups: ["server"],
     async start() {
       const [a, b] = [await startDatastore(), await startDatastore()];
       const cluster = await ProcessCluster.start([
@@ -74,5 +91,10 @@ export const targets: Readonly<Record<string, Target>> = {
     },
     options: [...tags, "--cluster-mode"],
   },
-  direct: { name: "direct", start: () => startRedis({ args: ["--enable-debug-command", "yes"] }), options: [] },
+  direct: {
+    name: "direct",
+    setups: [],
+    start: () => startRedis({ args: ["--enable-debug-command", "yes"] }),
+    options: [],
+  },
 };

@@ -18,12 +18,12 @@ export function describeFailures(list: readonly ExpectedFailures[]): string {
   return `<!-- deno-fmt-ignore-start -->\n\n${lines.join("\n")}\n\n<!-- deno-fmt-ignore-end -->\n`;
 }
 
-/** Returns the text of README.md with both tables up to date. */
+/** Returns the text of README.md with all tables up to date. */
 export function describeAll(readme: string): string {
-  const always = expectedFailures.filter(({ target }) => target === undefined);
-  const embedded = expectedFailures.filter(({ target }) => target === "embedded");
-  const text = replaceMarked(readme, "redis-suite", describeFailures(always));
-  return replaceMarked(text, "redis-suite-embedded", describeFailures(embedded));
+  return [undefined, "server", "embedded", "replicas"].reduce((text: string, setup) => {
+    const table = describeFailures(expectedFailures.filter((group) => group.with === setup));
+    return replaceMarked(text, setup === undefined ? "redis-suite" : `redis-suite-${setup}`, table);
+  }, readme);
 }
 
 if (import.meta.main) {

@@ -37,8 +37,11 @@ Deno.test("readOutput() reports a unit that has ended early", () => {
 Deno.test("expected failures are listed once, and in their README.md (run `deno task docs` to update it)", () => {
   const units = new Set(expectedFailures.flatMap(({ tests }) => Object.keys(tests)));
   for (const unit of units) {
-    const names = listedTests(unit, expectedFailures).map(({ name }) => name);
-    assertEquals(names.length, new Set(names).size, unit);
+    for (const setups of [["server"], ["embedded", "replicas"]]) {
+      const list = expectedFailures.filter((group) => group.with === undefined || setups.includes(group.with));
+      const names = listedTests(unit, list).map(({ name }) => name);
+      assertEquals(names.length, new Set(names).size, unit);
+    }
   }
   assertEquals(readme, describeAll(readme));
 });
