@@ -235,5 +235,5 @@ export function sizeOf(entries: readonly Entry[]): number {
 
 function explain({ type }: Entry, error: string): string {
   if (type === Type.Module) return `the datastore lacks the module of this value (${error})`;
-  return type === Type.Array ? `arrays need Redis 8.8 as the datastore (${error})` : error;
+  return type === Type.Array ? `arrays need Redis 8.8 or the embedded engine (${error})` : error;
 }

@@ -58,7 +58,7 @@ function haveEqualValues(source: Entry, copy: Entry, now: number): boolean {
 const text = (bytes: Uint8Array) => `${bytes.length} ${decodeLatin1(bytes)}`;
 
 /** Texts that are equal for equal values. */
-function partsOf({ type, elements, scores, fieldExpiries, stream }: DumpedValue): string[] {
+function partsOf({ type, elements, scores, fieldExpiries, stream, array }: DumpedValue): string[] {
   switch (type) {
     case KeyType.String:
       return ["string", text(withoutCachedCount(elements[0]!))];
@@ -72,6 +72,8 @@ function partsOf({ type, elements, scores, fieldExpiries, stream }: DumpedValue)
       const field = (i: number) => `${text(elements[2 * i]!)}${text(elements[2 * i + 1]!)}${fieldExpiries?.[i] ?? 0}`;
       return ["hash", ...Array.from({ length: elements.length / 2 }, (_, i) => field(i)).sort()];
     }
+    case KeyType.Array:
+      return [`array ${array!.next}`, ...elements.map((element, i) => `${array!.positions[i]} ${text(element)}`)];
     default:
       return partsOfStream(stream!);
   }

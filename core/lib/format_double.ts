@@ -37,7 +37,7 @@ export function formatDouble(value: number, precision = 17): string {
 }
 
 /** Formats d.ddd * 10^exponent. */
-function formatDigits(digits: string, exponent: number, precision: number): string {
+export function formatDigits(digits: string, exponent: number, precision: number): string {
   if (exponent < -4 || exponent >= precision) {
     const exponentDigits = String(Math.abs(exponent)).padStart(2, "0");
     const fraction = digits.length > 1 ? `.${digits.slice(1)}` : "";

@@ -13,6 +13,7 @@ import { elementsOf, ReplyCursor } from "./wire/reply_cursor.ts";
 const PART_BYTES = 256 * 1024;
 const PART_ELEMENTS = 1000;
 const DIGEST_MAX = 2n ** 128n;
+const POSITION_MAX = 2n ** 64n - 2n;
 /** Where the first part begins. */
 export const FIRST = "0";
 
@@ -33,6 +34,8 @@ export function readsOf(type: string, from: string): readonly string[] {
     case "stream":
       if (from === FIRST) return [`XRANGE % - + COUNT ${PART_ELEMENTS}`, "XINFO GROUPS %"];
       return [`XRANGE % (${from} + COUNT ${PART_ELEMENTS}`];
+    case "array":
+      return [`ARSCAN % ${from} ${POSITION_MAX} LIMIT ${PART_ELEMENTS}`, "ARNEXT %"];
     default:
       return ["DUMP %"];
   }
@@ -81,6 +84,13 @@ export function digestPart(type: string, from: string, replies: readonly Reply[]
         ? undefined
         : decode(bytesOf({ bytes: elementsIn({ bytes: last!, start: 0 }, 1)[0]!, start: 0 }));
       return whole(next, ...entries, encode(groups));
+    }
+    case "array": {
+      const elements = elementsIn(reply, 1);
+      const last = elements.length < PART_ELEMENTS
+        ? POSITION_MAX
+        : BigInt(new ReplyCursor().beginAt(elements.at(-1)!, 0).next().text);
+      return whole(last === POSITION_MAX ? undefined : String(last + 1n), ...elements, bytesOf(replies[1]!));
     }
     default:
       return whole(undefined, bytesOf(reply));

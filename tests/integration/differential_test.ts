@@ -171,3 +171,28 @@ testEmbedded("expires keys like Redis", async (servers) => {
   const after: readonly Args[] = [["DBSIZE"], ["KEYS", "*"], ["SETNX", "a", "2"], ["TTL", "a"], ["RENAME", "b", "x"]];
   assertEquals(await run(servers, after), undefined);
 });
+
+testEmbedded("exchanges arrays with Redis 8, and keeps the text of each number", async ({ node, redis }) => {
+  const random = new SeededRandom(seed);
+  const numbers = Array.from({ length: 3000 }, () => {
+    return ((random.next() - 0.5) * 10 ** (random.below(24) - 8)).toFixed(random.below(12)).replace(/^-(?=[0.]+$)/, "");
+  });
+  const fill: Args[] = [
+    ["DEL", "a"],
+    ["ARSET", "a", 7, ...numbers, "", "-0.0", "text", "x".repeat(300)],
+    ["ARSET", "a", String(2n ** 64n - 2n), "last"],
+    ["ARSEEK", "a", String(2n ** 63n)],
+  ];
+  const reads: Args[] = [
+    ["ARSCAN", "a", 0, String(2n ** 64n - 2n)],
+    ["ARNEXT", "a"],
+    ["OBJECT", "ENCODING", "a"],
+    ...numbers.slice(0, 500).map((_, i) => ["AROP", "a", i, i + 1, "SUM"]),
+  ];
+  for (const [from, to] of [[node, redis], [redis, node]] as const) {
+    await from.pipeline(fill);
+    const payload = fromLatin1((await from.call("DUMP", "a")).text);
+    assertEquals((await to.call("RESTORE", "a", 0, payload, "REPLACE")).text, "OK");
+    assertEquals(await run({ node, redis }, reads), undefined);
+  }
+}, REDIS_8);

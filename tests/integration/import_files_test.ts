@@ -217,12 +217,14 @@ testWith(
     using client = await RespClient.connect(node.port);
     const times = async () =>
       (await client.call("HPEXPIRETIME", "hash", "FIELDS", 2, "a", "b")).items!.map(({ text }) => +text);
-    await folder.output("import", "dump.rdb", ...statsOf(node), "--match=hash");
+    await folder.output("import", "dump.rdb", ...statsOf(node), "--match=[ah]*");
     assertEquals(await times(), [LATE, -1]);
     await folder.output("backup", "own.rdb", ...statsOf(node));
     await client.call("FLUSHALL");
     await folder.output("import", "own.rdb", ...statsOf(node));
     assertEquals(await times(), [LATE, -1]);
+    const elements = (await client.call("ARGETRANGE", "array", 5, 8)).items!.map(({ text }) => text);
+    assertEquals(elements, ["text", "12", "1.5", "x".repeat(30)]);
     await Deno.writeTextFile(
       `${folder.path}/commands`,
       `HSETEX hash PXAT ${LATE} FIELDS 2 a 1 b 2\nHEXPIRE hash 100 FIELDS 1 b\n`,

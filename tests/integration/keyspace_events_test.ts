@@ -39,6 +39,7 @@ const laterCommands = parse(`
   HEXPIRE h 100 FIELDS 2 b none | HEXPIRE h 100 NX FIELDS 1 b | HPERSIST h FIELDS 1 b | HPERSIST h FIELDS 1 b
   HGETEX h FIELDS 1 a | HGETEX h PERSIST FIELDS 1 a | HGETEX h EX 100 FIELDS 1 a | HGETDEL h FIELDS 1 a | HGETEX h EXAT 1 FIELDS 1 b
   HEXPIRE h 0 FIELDS 1 c
+  ARSET r 0 a b | ARMSET r 5 c | ARINSERT r d | ARRING r 3 e | ARSEEK r 1 | ARSEEK none 1 | ARDEL r 9 | ARDEL r 0 | ARDELRANGE r 0 9
 `);
 
 /** The messages about all commands, by channel. The last command publishes "end". */

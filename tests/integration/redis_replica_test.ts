@@ -113,6 +113,13 @@ testWith(["redis-server", "redis-server-8.8"], "an older server gets what it can
   assertEquals((await follower.execute(["RESTORE", "copy", 0, dump])).reply, "+OK\r\n");
   const isLogged = () => follower.logger.lines.some((line) => line.includes("can't store 1 keys: it lacks"));
   await until("the log says what is missing", () => Promise.resolve(isLogged()));
+  // The other effects of an entry apply.
+  const [insertion, push] = [
+    await primary.execute(["ARINSERT", "array", "b"]),
+    await primary.execute(["RPUSH", "list", 3]),
+  ];
+  assertEquals(await follower.apply([...insertion.effects, ...push.effects]), false);
+  assertEquals((await client.call("LLEN", "list")).text, "3");
 });
 
 testWith(["redis-server-8.8", "redis-server-7.4"], "a value that the server refuses is missing there", async () => {

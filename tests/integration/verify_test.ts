@@ -164,6 +164,28 @@ testWith(
   },
 );
 
+testWith(
+  ["redis-server-8.8", LOOPBACK_ADDRESSES],
+  "dynomite verify compares arrays in Redis and the embedded engine",
+  async () => {
+    await using server = await startRedis({ program: "redis-server-8.8" });
+    await using cluster = await ProcessCluster.start([
+      { rack: "r1", tokens: [0] },
+      { rack: "r2", tokens: [0], redisPort: server.port },
+    ], ["replication: leaderless"]);
+    using client = await cluster.connect(0);
+    await until("both nodes have arrays", async () => {
+      using other = await cluster.connect(1);
+      return (await other.call("ARLEN", "array")).text === "0";
+    });
+    await client.pipeline([["ARINSERT", "array", ...many, 1.5], ["ARSET", "other", String(2n ** 64n - 2n), "last"]]);
+    await untilEqual(cluster, 2);
+    using engine = await RespClient.connect(server.port);
+    await engine.call("ARSET", "array", 2500, "other");
+    assertEquals((await run(cluster)).code, 1);
+  },
+);
+
 testWith(["script"], "dynomite verify shows how far it is, and Ctrl-C ends it", async () => {
   await using node = await startEmbeddedNode();
   using client = await RespClient.connect(node.port);

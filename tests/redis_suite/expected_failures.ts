@@ -220,6 +220,12 @@ export const expectedFailures: readonly ExpectedFailures[] = [
     },
   },
   {
+    reason: "the test doesn't wait until its client is blocked, and the request of another one can overtake",
+    neverRun: true,
+    with: "replicas",
+    tests: { "unit/type/stream-cgroups": ["Blocking XREAD: key type changed with SET"] },
+  },
+  {
     reason: "an expired key is removed by an entry of the log, not by the read that finds it",
     with: "replicas",
     tests: {

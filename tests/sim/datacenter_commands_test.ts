@@ -21,6 +21,10 @@ const types: Readonly<Record<string, { readonly start: string; readonly commands
       ...["INCREX % EXAT 1", "SET % 5 IFEQ 10", "SET % 6 IFNE 10 GET", "DELEX % IFEQ 10", "MSETEX 2 % 7 %2 8 EX 2000"],
     ],
   },
+  array: {
+    start: "ARINSERT % a b c",
+    commands: ["ARINSERT % d", "ARSET % 1 e f", "ARRING % 2 g", "ARDEL % 0", "ARDELRANGE % 0 9", "ARSEEK % 7", "DEL %"],
+  },
   "decimal number": { start: "SET % 1.5", commands: ["INCRBYFLOAT % 0.5", "INCRBYFLOAT % -1.2", "SET % 2.5", "DEL %"] },
   string: {
     start: "SET % abcdef",

@@ -22,6 +22,7 @@ const names = (text: string) => new Set(text.split(" "));
 /** They change the key in their first argument, and depend only on its value. */
 const repeatable = names(
   "append decr decrby getset incr incrby setbit setnx setrange hdel hincrby hmset hset hsetnx " +
+    "ardel ardelrange arinsert armset arring arseek arset " +
     "linsert lpop lpush lpushx lrem lset ltrim rpop rpush rpushx sadd srem " +
     "zadd zincrby zpopmax zpopmin zrem zremrangebylex zremrangebyrank zremrangebyscore xack xadd xclaim xdel xsetid xtrim",
 );

@@ -1,5 +1,6 @@
 import type { Clock } from "../../system/clock.ts";
 import type { Random } from "../../system/random.ts";
+import { Arrays } from "./data_types/arrays.ts";
 import type { ConsumerGroups } from "./data_types/consumer_groups.ts";
 import { Encodings } from "./data_types/encodings.ts";
 import { Hashes } from "./data_types/hashes.ts";
@@ -45,6 +46,7 @@ export class Dataset {
   readonly streams: Streams;
   /** The consumer groups of the streams. */
   readonly groups: ConsumerGroups;
+  readonly arrays: Arrays;
   readonly encodings: Encodings;
 
   constructor(engine: DatasetParts, number: number) {
@@ -68,6 +70,7 @@ export class Dataset {
     this.groups = this.streams.groups;
     this.keyspace.types[KeyType.SortedSet] = this.sortedSets;
     this.keyspace.types[KeyType.Stream] = this.streams;
+    this.keyspace.types[KeyType.Array] = this.arrays = new Arrays(arena, this.keyspace);
     this.encodings = new Encodings(this, parts.records, engine.settings);
   }
 }

@@ -1,4 +1,5 @@
 /** Reads and writes the whole value of a key, in a form that depends neither on the memory nor on a file format. */
+import { POSITION_END } from "./data_types/arrays.ts";
 import { End } from "./data_types/lists.ts";
 import {
   type Consumer,
@@ -24,6 +25,8 @@ export interface DumpedValue {
   readonly fieldExpiries?: readonly number[] | undefined;
   /** The content of a stream, which has no `elements`. */
   readonly stream?: DumpedStream;
+  /** Where each element of an array is, and where the next one is inserted. */
+  readonly array?: { readonly positions: readonly bigint[]; readonly next: bigint };
 }
 export interface DumpedGroup extends ConsumerGroup {
   readonly consumers: readonly Consumer[];
@@ -36,7 +39,7 @@ export interface DumpedStream extends StreamMetadata {
 
 /** The value of the key that `keyspace.find` has found. */
 export function readValue(dataset: Dataset, key: Uint8Array): DumpedValue {
-  const { keyspace, strings, lists, sets, hashes, sortedSets } = dataset;
+  const { keyspace, strings, lists, sets, hashes, sortedSets, arrays } = dataset;
   const { id, count } = keyspace;
   const type = keyspace.type as KeyType;
   switch (type) {
@@ -56,6 +59,11 @@ export function readValue(dataset: Dataset, key: Uint8Array): DumpedValue {
     }
     case KeyType.Stream:
       return { type, elements: [], scores: [], stream: readStream(dataset, id) };
+    case KeyType.Array: {
+      const all = [...arrays.range(id, 0n, POSITION_END)];
+      const array = { positions: all.map((element) => arrays.positionOf(element)), next: arrays.next(id) };
+      return { type, elements: all.map((element) => arrays.bytesAt(element).slice()), scores: [], array };
+    }
     default:
       return { type, elements: [strings.get(key)!], scores: [] };
   }
@@ -91,10 +99,10 @@ function writeStream(dataset: Dataset, key: Uint8Array, stream: DumpedStream, ex
 
 /** Creates a key that doesn't exist. `expiresAt`: wall ms, 0 for never. */
 export function writeValue(dataset: Dataset, key: Uint8Array, value: DumpedValue, expiresAt: number): void {
-  const { type, elements, scores, stream } = value;
+  const { type, elements, scores, stream, array } = value;
   if (stream !== undefined) return writeStream(dataset, key, stream, expiresAt);
   if (type === KeyType.String) return dataset.strings.set(key, elements[0]!, expiresAt);
-  const { keyspace, lists, sets, hashes, sortedSets } = dataset;
+  const { keyspace, lists, sets, hashes, sortedSets, arrays } = dataset;
   const id = keyspace.create(key, type, expiresAt);
   let count = 0;
   for (let i = 0; i < elements.length; i++) {
@@ -103,10 +111,12 @@ export function writeValue(dataset: Dataset, key: Uint8Array, value: DumpedValue
     if (type === KeyType.List) lists.push(id, End.Right, element);
     else if (type === KeyType.Set) isNew = sets.add(id, element);
     else if (type === KeyType.Hash) isNew = hashes.set(id, element, elements[++i]!);
+    else if (array !== undefined) isNew = arrays.set(id, array.positions[i]!, element);
     else if (sortedSets.member(id, element) !== 0) isNew = false;
     else sortedSets.add(id, scores[i]!, element);
     if (isNew) count++;
   }
+  if (array !== undefined) arrays.setNext(id, array.next);
   value.fieldExpiries?.forEach((time, i) => hashes.setExpiry(id, elements[2 * i]!, time));
   keyspace.setCount(id, count);
 }

@@ -64,6 +64,7 @@ export function oneKey(arity: number, flags: readonly string[], categories: read
 }
 
 const dataTypes = [
+  "array",
   "bitmap",
   "geo",
   "hash",

@@ -10,6 +10,8 @@ import { ChannelKind, Merge, Span } from "../../../core/request.ts";
 import { changesNoField, hasOnlyFields } from "../effects/fields.ts";
 import { options, REST } from "../effects/options.ts";
 import { isZero } from "../effects/outcome.ts";
+import * as arraySearches from "../engine/commands/array_searches.ts";
+import * as arrays from "../engine/commands/arrays.ts";
 import * as bitfield from "../engine/commands/bitfield.ts";
 import * as bits from "../engine/commands/bits.ts";
 import * as config from "../engine/commands/config.ts";
@@ -454,6 +456,24 @@ export const rows: Readonly<Record<string, Row>> = {
   time: { run: connection.time, local: true },
 
   // ---- Later versions of Redis and Valkey: these rows apply if the datastore has the command
+  arcount: { run: arrays.arcount },
+  ardel: { run: arrays.ardel, log: "as is, unless 0", event: "a ardel" },
+  ardelrange: { run: arrays.ardelrange, log: "as is, unless 0", event: "a ardelrange" },
+  arget: { run: arrays.arget },
+  argetrange: { run: arrays.argetrange },
+  argrep: { run: arraySearches.argrep },
+  arinfo: { run: arrays.arinfo },
+  arinsert: { run: arrays.arinsert, log: "as is", event: "a arinsert" },
+  arlastitems: { run: arrays.arlastitems },
+  arlen: { run: arrays.arlen },
+  armget: { run: arrays.armget },
+  armset: { run: arrays.armset, log: "as is", event: "a armset" },
+  arnext: { run: arrays.arnext },
+  arop: { run: arraySearches.arop },
+  arring: { run: arrays.arring, log: "as is", event: "a arring" },
+  arscan: { run: arraySearches.arscan },
+  arseek: { run: arrays.arseek, log: "as is, unless 0", event: "a arseek" },
+  arset: { run: arrays.arset, log: "as is", event: "a arset" },
   delex: { run: strings.delex, log: "conditional deletion", event: "g del" },
   delifeq: { run: strings.delifeq, log: "conditional deletion", event: "g del" },
   digest: { run: strings.digest },

@@ -4,6 +4,7 @@
  *
  * A value is `mantissa * 2^exponent`. Every result is rounded to nearest, ties to even, as the processor does.
  */
+import { formatDigits } from "../../../core/lib/format_double.ts";
 import { asciiText, DECIMAL, HEXADECIMAL, INFINITE } from "../../../core/storage/embedded/numbers.ts";
 
 const MANTISSA_BITS = 64;
@@ -45,6 +46,11 @@ export class LongDouble {
     return outOfRange ? undefined : rounded;
   }
 
+  /** `integer`: a safe one. */
+  static of(integer: number): LongDouble {
+    return new LongDouble(BigInt(integer), 0);
+  }
+
   get isFinite(): boolean {
     return this.#exponent !== Infinity;
   }
@@ -60,14 +66,39 @@ export class LongDouble {
     return shift > 0n ? this.#mantissa << shift < other.#mantissa : this.#mantissa < other.#mantissa << -shift;
   }
 
+  /** The part before the point; undefined for an infinity. */
+  truncated(): bigint | undefined {
+    if (!this.isFinite) return undefined;
+    const exponent = BigInt(this.#exponent);
+    return exponent >= 0n ? this.#mantissa << exponent : this.#mantissa / (1n << -exponent);
+  }
+
   /** Returns undefined if the sum is NaN or infinite. */
   plus(other: LongDouble): LongDouble | undefined {
-    if (!this.isFinite || !other.isFinite) return undefined;
+    const sum = this.plusAny(other);
+    return sum?.isFinite ? sum : undefined;
+  }
+  /** Returns undefined if the sum is NaN. */
+  plusAny(other: LongDouble): LongDouble | undefined {
+    if (!other.isFinite) return this.isFinite || this.#mantissa === other.#mantissa ? other : undefined;
+    if (!this.isFinite) return this;
     const exponent = Math.min(this.#exponent, other.#exponent);
     const mantissa = (this.#mantissa << BigInt(this.#exponent - exponent)) +
       (other.#mantissa << BigInt(other.#exponent - exponent));
-    const sum = LongDouble.#rounded(mantissa, 1n, exponent);
-    return sum.isFinite ? sum : undefined;
+    return LongDouble.#rounded(mantissa, 1n, exponent);
+  }
+
+  /** As C's `%.17Lg`. */
+  toSignificant(): string {
+    if (!this.isFinite || this.#mantissa === 0n) return this.toString();
+    const negative = this.#mantissa < 0n;
+    const magnitude = negative ? -this.#mantissa : this.#mantissa;
+    // m / 2^n is m * 5^n / 10^n.
+    const places = Math.max(0, -this.#exponent);
+    const exact = (magnitude << BigInt(this.#exponent + places)) * 5n ** BigInt(places);
+    const dropped = Math.max(0, String(exact).length - 17);
+    const digits = String(divide(exact, 10n ** BigInt(dropped)));
+    return (negative ? "-" : "") + formatDigits(digits.replace(/0+$/, ""), digits.length - 1 + dropped - places, 17);
   }
 
   /** Returns at most 17 fraction digits, without trailing zeros or an exponent: 3000 for `3.0e3`. */

@@ -11,6 +11,7 @@ import {
   encodeLatin1,
   equalBytes,
   equalsIgnoreCase,
+  LF,
   NO_BYTES,
   ZERO,
 } from "../../../core/lib/bytes.ts";
@@ -58,6 +59,9 @@ const BAD_FORMAT = encode("ERR Bad data format");
 const FIELD_EXPIRY = encode("$10\r\nHPEXPIREAT\r\n");
 /** Version of the payloads of Redis 7.4. Those of Valkey 9 have a higher one, and those of Valkey 8 a lower one. */
 const FIELD_EXPIRY_VERSION = 12;
+/** That of Redis 8.8, and the first of Valkey's own. */
+const ARRAY_VERSION = 14;
+const VALKEY_VERSION = 80;
 
 /**
  * The shard channel in which scripts tell their changes. Rights for the events, which have the same names, suffice for
@@ -139,6 +143,13 @@ export class RedisReplicaCodec {
   /** The server is older than Redis 7.4. An unknown command would make it discard the whole transaction. */
   get #lacksFieldExpiry(): boolean {
     return this.#payloadVersion > 0 && this.#payloadVersion < FIELD_EXPIRY_VERSION;
+  }
+  get #lacksArrays(): boolean {
+    return this.#payloadVersion > 0 && (this.#payloadVersion < ARRAY_VERSION || this.#payloadVersion >= VALKEY_VERSION);
+  }
+  #skipUnstorable(out: ByteWriter): void {
+    this.#unstorableKeys++;
+    out.copy(PING);
   }
   readPayloadVersion(reply: Reply): void {
     const { bytes, start, end } = this.#cursor.begin(reply);
@@ -229,6 +240,7 @@ export class RedisReplicaCodec {
       }
       if (isRestore(effects.bytes, effects.start)) count += this.#writeRestore(effects, out);
       else if (this.#lacksFieldExpiry && isFieldExpiry(effects.bytes, effects.start)) out.copy(PING);
+      else if (this.#lacksArrays && isOfArray(effects.bytes, effects.start)) this.#skipUnstorable(out);
       else out.copy(effects.bytes, effects.start, effects.end);
       count++;
     }
@@ -462,6 +474,11 @@ export class RedisReplicaCodec {
 function isFieldExpiry(bytes: Uint8Array, start: number): boolean {
   // Behind `*6 CR LF`.
   return equalBytes(bytes, start + 4, start + 4 + FIELD_EXPIRY.length, FIELD_EXPIRY);
+}
+/** No other command begins with AR. */
+function isOfArray(bytes: Uint8Array, start: number): boolean {
+  const name = bytes.indexOf(LF, bytes.indexOf(LF, start) + 1) + 1;
+  return equalsIgnoreCase(bytes, name, name + 2, "ar");
 }
 /** The request at `start` is a RESTORE. The number of its arguments has one digit. */
 function isRestore(bytes: Uint8Array, start: number): boolean {

@@ -186,7 +186,63 @@ export function expiringFields(fieldTime: (choose: Choose) => Args): Generator {
   );
 }
 
+/** Mostly next to each other, some at the limits of 32, 53, 63 and 64 bits. */
+function position(choose: Choose): Arg {
+  if (!choose.onceIn(12)) return choose.below(12);
+  return String(choose.of([2n ** 32n, 2n ** 53n, 2n ** 63n, 2n ** 64n - 2n]) + BigInt(choose.below(4) - 2));
+}
+/** Without the byte 0, at which `$` matches in Redis. */
+function element(choose: Choose): Arg {
+  return choose.onceIn(2)
+    ? choose.of(["", "a", "b a", "x".repeat(70), "inf", "-inf", "0x10", " 1", choose.number()])
+    : choose.of([choose.below(99), choose.below(999) / 100, choose.float(), "Ab"]);
+}
+function search(choose: Choose): Args {
+  const bound = () => choose.onceIn(2) ? choose.of(["-", "+"]) : position(choose);
+  const predicates = choose.some(1, 3, () =>
+    choose.of([
+      [choose.of(["EXACT", "MATCH"]), choose.of(["", "1", "ab", "A", "."])],
+      ["GLOB", choose.of(["*", "?", "[A-C]*", "*.?", "*b"])],
+      ["RE", choose.of(["^[0-9]+$", "a|B", "\\.[[:digit:]]{2}", "^$", "[^1-5]", "^.{,2}$", "(", "\\<a"])],
+    ]));
+  const options = choose.options(3, ["AND"], ["OR"], ["NOCASE"], ["WITHVALUES"], ["LIMIT", choose.below(4)]);
+  return [bound(), bound(), ...predicates.flat(), ...options];
+}
+
+const array = (choose: Choose): Arg => choose.onceIn(30) ? "s1" : choose.of(["r1", "r2"]);
+const elements = (choose: Choose): Args => choose.some(1, 5, () => element(choose));
+const positions = (choose: Choose): Args => [position(choose), position(choose)];
+
+export const arrays: Generator = anyOf(
+  (choose) => ["ARSET", array(choose), position(choose), ...elements(choose)],
+  (choose) => ["ARMSET", array(choose), ...choose.some(1, 3, () => [position(choose), element(choose)]).flat()],
+  (choose) => ["ARINSERT", array(choose), ...elements(choose)],
+  (choose) => ["ARRING", array(choose), 4 + choose.below(5), ...elements(choose)],
+  (choose) => ["ARSEEK", array(choose), position(choose)],
+  (choose) => [choose.of(["ARDEL", "ARDELRANGE"]), array(choose), ...choose.some(1, 2, () => positions(choose)).flat()],
+  (choose) => [choose.of(["ARLEN", "ARCOUNT", "ARNEXT", "TYPE"]), array(choose)],
+  (choose) => ["ARGET", array(choose), position(choose)],
+  (choose) => [choose.of(["ARMGET", "ARGETRANGE"]), array(choose), ...positions(choose)],
+  (choose) => ["ARSCAN", array(choose), ...positions(choose), ...choose.maybe(3, "LIMIT", choose.below(4))],
+  (choose) => ["ARLASTITEMS", array(choose), choose.below(12), ...choose.maybe(2, "REV")],
+  (choose) => ["ARGREP", array(choose), ...search(choose)],
+  (choose) => [
+    "AROP",
+    array(choose),
+    ...positions(choose),
+    ...choose.of([["SUM"], ["SUM"], ["MIN"], ["MAX"], ["AND"], ["OR"], ["XOR"], ["USED"], ["MATCH", element(choose)]]),
+  ],
+  (choose) =>
+    choose.of([
+      ["COPY", array(choose), array(choose), "REPLACE"],
+      ["RENAME", array(choose), array(choose)],
+      ["SET", "s1", "text"],
+      ["SORT", array(choose)],
+    ]),
+);
+
 export const laterGenerators: Readonly<Record<string, Generator>> = {
+  arrays,
   "later strings": strings,
   "later sorted sets": sortedSets,
   "later streams": streams,

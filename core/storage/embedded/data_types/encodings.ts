@@ -6,6 +6,7 @@ import type { KeyRecords } from "../memory/key_records.ts";
 import { parseInteger } from "../numbers.ts";
 import { KeyType } from "../schema.ts";
 import type { EngineSettings } from "../settings.ts";
+import type { Arrays } from "./arrays.ts";
 import type { Collection } from "./collection.ts";
 import type { Hashes } from "./hashes.ts";
 import type { Lists } from "./lists.ts";
@@ -31,6 +32,7 @@ interface Types {
   readonly sortedSets: SortedSets;
   readonly hashes: Hashes;
   readonly streams: Streams;
+  readonly arrays: Arrays;
 }
 
 export class Encodings {
@@ -62,6 +64,8 @@ export class Encodings {
         return "raw";
       case KeyType.Stream:
         return "stream";
+      case KeyType.Array:
+        return "sliced-array";
     }
   }
 
@@ -77,7 +81,8 @@ export class Encodings {
   bytesOf(id: number, type: KeyType, samples: number): number {
     const bytes = this.#records.bytesOf(id);
     if (this.#records.isCold(id)) return bytes;
-    const { lists, sets, sortedSets, hashes, streams } = this.#types;
+    const { lists, sets, sortedSets, hashes, streams, arrays } = this.#types;
+    if (type === KeyType.Array) return bytes + arrays.bytesOf(id, samples);
     if (type === KeyType.List) return bytes + lists.bytesOf(id);
     if (type === KeyType.Set) return bytes + estimate(sets, id, samples);
     if (type === KeyType.SortedSet) return bytes + estimate(sortedSets, id, samples);

@@ -169,14 +169,7 @@ export class Streams implements ValueType {
 
   /** Estimates the memory of all entries from the first `samples` (0 for all). */
   bytesOf(id: number, samples: number): number {
-    const { order } = this.#ids;
-    const index = this.#index(id);
-    const length = order.length(index);
-    const examined = Math.min(samples || length, length);
-    order.seekRank(index, 0);
-    let bytes = 0;
-    for (let i = 0; i < examined; i++) bytes += this.#arena.sizeOf(order.next()) + 4;
-    return examined === 0 ? 0 : Math.round(bytes / examined * length);
+    return this.#ids.order.estimateBytes(this.#index(id), samples);
   }
 
   // ---- ValueType

@@ -63,6 +63,10 @@ export const ChangeKind = {
   FieldExpiry: 40,
   /** Like `Pending`, without a consumer. Only files with such an entry have it. */
   Released: 41,
+  // Arrays
+  Position: 42,
+  RemovePositions: 43,
+  NextPosition: 44,
 } as const;
 export type ChangeKind = typeof ChangeKind[keyof typeof ChangeKind];
 
@@ -149,5 +153,10 @@ export class ChangeBuffer {
   double(value: number): void {
     score.setFloat64(0, value);
     this.out.copy(scoreBytes);
+  }
+  /** An integer from 0 to 2 ** 64 - 1. */
+  bigInteger(value: bigint): void {
+    this.number(Number(value >> 32n));
+    this.number(Number(value & 0xffffffffn));
   }
 }

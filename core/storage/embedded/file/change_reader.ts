@@ -64,8 +64,7 @@ export class ChangeReader {
       else if (kind === ChangeKind.String) this.#setString();
       else if (kind === ChangeKind.Database) this.#dataset = this.#engine.dataset(integer.read(input));
       else if (kind <= ChangeKind.Item) this.#changeKey(kind);
-      else if (kind <= ChangeKind.Trim || kind === ChangeKind.FieldExpiry) this.#changeElements(kind);
-      else if (kind <= ChangeKind.RemovePending || kind === ChangeKind.Released) this.#changeStream(kind);
+      else if (kind < ChangeKind.Library || kind > ChangeKind.SharedLogEntry) this.#changeCollection(kind);
       else readNodeChange(kind, input, this.#engine, this.#logs, place);
     }
     this.#endState(end);
@@ -91,8 +90,7 @@ export class ChangeReader {
       const kind = input.byte();
       if (kind === ChangeKind.Create) input.byte();
       else if (kind === ChangeKind.Expire) this.#input.time();
-      else if (kind <= ChangeKind.Trim || kind === ChangeKind.FieldExpiry) this.#changeElements(kind);
-      else this.#changeStream(kind);
+      else this.#changeCollection(kind);
     }
   }
 
@@ -201,6 +199,11 @@ export class ChangeReader {
   }
 
   // ---- Elements
+  #changeCollection(kind: number): void {
+    if (kind <= ChangeKind.Trim || kind === ChangeKind.FieldExpiry) this.#changeElements(kind);
+    else if (kind >= ChangeKind.Position && kind <= ChangeKind.NextPosition) this.#changeArray(kind);
+    else this.#changeStream(kind);
+  }
   #changeElements(kind: number): void {
     const { hashes, sets, sortedSets, lists, keyspace } = this.#dataset;
     const id = this.#find();
@@ -300,6 +303,19 @@ export class ChangeReader {
     if (this.#id === 0 || count === this.#count) return;
     this.#dataset.keyspace.setLength(this.#id, count);
     this.#count = count;
+  }
+
+  #changeArray(kind: number): void {
+    const { arrays } = this.#dataset;
+    const id = this.#find();
+    const position = this.#input.bigInteger();
+    if (kind === ChangeKind.Position) {
+      const value = this.#input.borrow();
+      if (id !== 0 && arrays.set(id, position, value)) this.#setCount(this.#count + 1);
+    } else if (kind === ChangeKind.RemovePositions) {
+      const last = this.#input.bigInteger();
+      if (id !== 0) this.#setCount(this.#count - arrays.remove(id, position, last));
+    } else if (id !== 0) arrays.setNext(id, position);
   }
 
   // ---- Streams
@@ -448,6 +464,9 @@ class ChangeInput extends BinaryReader {
   }
   number(): number {
     return integer.read(this);
+  }
+  bigInteger(): bigint {
+    return BigInt(this.number()) << 32n | BigInt(this.number());
   }
   time(): number {
     return readFixed(this.bytes, this.take(TIME_BYTES));

@@ -215,6 +215,22 @@ export class Changes {
     this.#buffer.number(to);
   }
 
+  // ---- Arrays
+  /** An element, new or changed. */
+  position(id: number, position: bigint, value: Uint8Array): void {
+    if (!this.#begin(id, ChangeKind.Position)) return;
+    this.#buffer.bigInteger(position);
+    this.#buffer.bytes(value);
+  }
+  removePositions(id: number, first: bigint, last: bigint): void {
+    if (!this.#begin(id, ChangeKind.RemovePositions)) return;
+    this.#buffer.bigInteger(first);
+    this.#buffer.bigInteger(last);
+  }
+  nextPosition(id: number, position: bigint): void {
+    if (this.#begin(id, ChangeKind.NextPosition)) this.#buffer.bigInteger(position);
+  }
+
   // ---- Streams
   /** Its fields are `bytes[start, end)`: see data_types/streams.ts. */
   entry(id: number, entry: StreamId, bytes: Uint8Array, start = 0, end: number = bytes.length): void {

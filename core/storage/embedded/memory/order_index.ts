@@ -1,5 +1,5 @@
 /**
- * The order of the records of sorted sets and streams. An index has only their handles; what they contain, and
+ * The order of the records of sorted sets, streams and arrays. An index has only their handles; what they contain, and
  * therefore how they compare, is up to the `Target` of a search.
  *
  *     index ---> directory    chunk 3 of 8     chunk 5 of 8     chunk 2 of 8
@@ -33,7 +33,7 @@ const ENTRY_WORDS = 2;
 const ENTRY_BYTES = 4 * ENTRY_WORDS;
 
 /** Records in a chunk. More make inserts slower, fewer make ranks slower. */
-const CHUNK_MAX = 512;
+export const CHUNK_MAX = 512;
 /** Bytes of the first chunk at first. It is doubled when it is full. */
 const FIRST_BYTES = 16;
 /** Two neighbors with fewer records are merged. */
@@ -79,6 +79,19 @@ export class OrderIndex {
   /** Number of records. */
   length(index: number): number {
     return this.#arena.get(index, Index.Length);
+  }
+
+  chunks(index: number): number {
+    return this.#arena.get(index, Index.Chunks);
+  }
+  /** Estimates the memory of all records from the first `samples` (0 for all). */
+  estimateBytes(index: number, samples: number): number {
+    const length = this.length(index);
+    const examined = Math.min(samples || length, length);
+    this.seekRank(index, 0);
+    let bytes = 0;
+    for (let i = 0; i < examined; i++) bytes += this.#arena.sizeOf(this.next()) + 4;
+    return examined === 0 ? 0 : Math.round(bytes / examined * length);
   }
 
   /** Goes to the first record that isn't before the target. */
@@ -170,6 +183,12 @@ export class OrderIndex {
     this.#offset++;
     this.#setLength(this.#chunk, length + 1);
     arena.set(this.#index, Index.Length, this.length(this.#index) + 1);
+  }
+
+  /** Replaces the record at the position, and moves behind it. */
+  replace(record: number): void {
+    this.next();
+    this.#arena.set(this.#get(this.#chunk, Entry.Chunk), this.#offset - 1, record);
   }
 
   /** Removes `count` records from the position on. */

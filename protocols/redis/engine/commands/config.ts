@@ -11,16 +11,17 @@ import { evictionPolicies } from "../../../../core/storage/embedded/settings.ts"
 import { parseInteger } from "../../../../core/storage/embedded/numbers.ts";
 import type { Call, Handler } from "../call.ts";
 
-/** Classes of events, in the order in which CONFIG GET shows them. `A` stands for the first ten. */
-const classes = "g$lshzxetdnKEm";
-export const allClasses = classes.slice(0, 10);
+/** Classes of events, in the order in which CONFIG GET shows them. `A` stands for the first eleven. */
+const classes = "g$lshzxetdanKEm";
+export const allClasses = classes.slice(0, 11);
 
 /** Returns the classes in that order. Undefined if one is unknown. */
 export function parseClasses(text: string): string | undefined {
   const wanted = new Set(text.replaceAll("A", allClasses));
   const found = [...classes].filter((one) => wanted.delete(one)).join("");
   if (wanted.size > 0) return undefined;
-  return found.startsWith(allClasses) ? found.replace(allClasses, "A") : found;
+  // Redis 7.0 has no class for arrays.
+  return found.replace(/^g\$lshzxetda?/, "A");
 }
 
 const EVENTS = "notify-keyspace-events";

@@ -107,7 +107,9 @@ function run(call: Call, allowStore: boolean): void {
   const options = readOptions(call, allowStore);
   const id = keyspace.find(call.arg(1));
   const { type, count } = keyspace;
-  if (type === KeyType.String || type === KeyType.Hash || type === KeyType.Stream) throw new CommandError(wrongType);
+  if (type !== 0 && type !== KeyType.List && type !== KeyType.Set && type !== KeyType.SortedSet) {
+    throw new CommandError(wrongType);
+  }
   const elements = id === 0 ? [] : elementsOf(dataset, id, type, count);
   const sorted = sortElements(elements, type, options, dataset);
   const end = options.limit < 0 ? sorted.length : options.offset + options.limit;

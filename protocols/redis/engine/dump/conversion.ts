@@ -66,6 +66,7 @@ export function convertPayload(payload: Uint8Array, server: number): Uint8Array 
     replaceEnd(copy, copy.length - FOOTER_BYTES + 2, [first, 0]);
     return copy;
   }
+  if (payload[0] === Type.Array) return undefined;
   try {
     const out = new ByteWriter(payload.length + 64);
     writeFor(server, readPayload(payload), out);

@@ -1,6 +1,6 @@
 /**
  * The digests of DEBUG DIGEST and DEBUG DIGEST-VALUE, as Redis calculates them: equal data has an equal digest,
- * whichever engine it is in. Defined by `debug.c` of Redis.
+ * whichever engine it is in. Defined by `debug.c` of Redis. Those of arrays differ from Redis' own.
  */
 import { createHash } from "node:crypto";
 import { formatDouble } from "../../../../core/lib/format_double.ts";
@@ -18,6 +18,7 @@ const typeNumbers: Readonly<Partial<Record<KeyType, number>>> = {
   [KeyType.SortedSet]: 3,
   [KeyType.Hash]: 4,
   [KeyType.Stream]: 6,
+  [KeyType.Array]: 7,
 };
 
 export class Digest {
@@ -51,10 +52,11 @@ export function digestValue(dataset: Dataset, key: Uint8Array, digest: Digest): 
   const { keyspace } = dataset;
   if (keyspace.find(key) === 0) return;
   const { expiresAt } = keyspace;
-  const { type, elements, scores, fieldExpiries, stream } = readValue(dataset, key);
+  const { type, elements, scores, fieldExpiries, stream, array } = readValue(dataset, key);
   digest.append(bigEndian(typeNumbers[type] ?? type));
   for (const [i, element] of elements.entries()) {
-    if (type === KeyType.Set) digest.add(element);
+    if (array !== undefined) digest.append(String(array.positions[i])).append(element);
+    else if (type === KeyType.Set) digest.add(element);
     else if (type === KeyType.SortedSet) {
       digest.add(new Digest().append(element).append(formatDouble(scores[i]!)));
     } else if (type !== KeyType.Hash) digest.append(element);

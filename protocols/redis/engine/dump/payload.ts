@@ -5,11 +5,12 @@
  *     type | value | RDB version (2 bytes) | CRC-64 of all that (8 bytes)
  *
  * Written are the plain types, which every Redis since 4.0 reads, and for hashes whose fields expire that of Redis
- * 7.4, for streams with released entries that of 8.8. The compact ones are read only.
+ * 7.4, for arrays and streams with released entries that of 8.8. The compact ones are read only.
  * The format is defined by `rdb.c` of Redis and of Valkey. Valkey numbers its versions from 80 on.
  */
 import { ByteWriter, equalBytes } from "../../../../core/lib/bytes.ts";
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
+import { readArray, writeArray } from "./array.ts";
 import { writeCrc64 } from "./crc64.ts";
 import { PayloadReader, writeLength, writeString, writeTime } from "./encoding.ts";
 import { BadPayload, readIntegerSet, readListpack } from "./listpack.ts";
@@ -64,7 +65,7 @@ export const streamForms: Readonly<Record<number, StreamForm>> = {
 export const VERSION = 10;
 /** That of Redis 7.4, the first with fields that expire. */
 export const FIELD_EXPIRY_VERSION = 12;
-/** That of Redis 8.8, the first with entries that consumers have released. */
+/** That of Redis 8.8, the first with arrays, and with entries that consumers have released. */
 export const RELEASED_VERSION = 14;
 /** The first version of Valkey that isn't one of Redis. */
 export const VALKEY_VERSION = 80;
@@ -134,6 +135,10 @@ export function writePayload(value: DumpedValue, out: ByteWriter, isForValkey = 
       writeStream(stream!, out, isReleased);
       return writeFooter(start, out, isReleased ? RELEASED_VERSION : VERSION);
     }
+    case KeyType.Array:
+      out.byte(Type.Array);
+      writeArray(value, out);
+      return writeFooter(start, out, RELEASED_VERSION);
     default:
       throw new BadPayload("a Memcached item has no payload");
   }
@@ -225,6 +230,8 @@ function readValue(reader: PayloadReader, isOfValkey: boolean): DumpedValue {
       }
       return withoutScores(KeyType.List, elements);
     }
+    case Type.Array:
+      return readArray(reader);
     case Type.ValkeyHash:
     case Type.ExpiringHash:
     case Type.ExpiringHashListpack:
