@@ -116,7 +116,7 @@ function copyKey(key: Uint8Array, source: Engine, from: Dataset, target: Engine)
   const to = target.dataset(from.number);
   if (to.keyspace.peek(key) !== 0 || from.keyspace.peek(key) === 0) return false;
   const { type, expiresAt } = from.keyspace;
-  if (type !== KeyType.Item) writeValue(to, key, readValue(from, key), expiresAt);
+  if (type !== KeyType.Item) writeValue(to, key, readValue(from), expiresAt);
   else {
     const { items } = source;
     if (items.load(key) === 0) return false;

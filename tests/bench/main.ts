@@ -1,5 +1,6 @@
 /** `deno task bench NAME... [options]` runs benchmarks by name. They print tables; none of them passes or fails. */
 import { parseArgs } from "@std/cli/parse-args";
+import { benchBeyondMemory } from "./beyond_memory.ts";
 import { benchClusterClients } from "./cluster_clients.ts";
 import { baselineLauncher } from "./contenders.ts";
 import { benchEmbedded } from "./embedded.ts";
@@ -43,6 +44,7 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   cluster_clients: benchClusterClients,
   workers: benchWorkers,
   transfers: benchTransfers,
+  beyond_memory: benchBeyondMemory,
   idle: benchIdleClients,
   gossip: benchGossip,
 };

@@ -57,6 +57,13 @@ testWith(programs, "bench transfers prints an import and a backup of each size",
   assertEquals(rows.filter((row) => row[2] === "100").map((row) => row[1]), ["import", "backup", "import", "backup"]);
 });
 
+if (Deno.build.os === "linux") {
+  Deno.test("bench beyond_memory reads all values back after each step", async () => {
+    const { rows } = await bench("beyond_memory");
+    assertEquals(rows.filter((row) => /^[\d.]+$/.test(row[3] ?? "")).length, 8);
+  });
+}
+
 testWith(programs, "bench single prints a row for every contender and command", async () => {
   const { rows, progress } = await bench("single", "--commands", "PING_BULK,SET", "--contenders", "node");
   assertEquals(progress.length, 3 * 2, "a line for each load and command");

@@ -172,3 +172,37 @@ Deno.test("hashes whose fields expire stay in the memory, also after a start", a
     await Deno.remove(folder, { recursive: true });
   }
 });
+
+Deno.test("with a full memory, a string is written once, and only repeated reads bring it back", async () => {
+  const folder = await Deno.makeTempDir();
+  try {
+    using redis = new EmbeddedRedis(`${folder}/data`);
+    const { engine } = redis;
+    // Their lengths take from one to three bytes.
+    const values = Array.from({ length: 400 }, (_, i) => `${i}:`.padEnd([127, 128, 16_383, 16_384][i % 4]!, "x"));
+    const readAll = () => {
+      for (const [i, value] of values.entries()) assertEquals(redis.args("GET", `key:${i}`), value);
+      engine.commit();
+    };
+    redis.run("CONFIG SET maxmemory 200000");
+    for (const [i, value] of values.entries()) redis.args("SET", `key:${i}`, value);
+    engine.commit();
+    const [written, all] = [engine.file!.bytes, values.join("").length];
+    assert(written < 1.2 * all, `${written} bytes for ${all}`);
+    redis.clock.advance(100_000);
+    readAll();
+    for (let i = 0; i < values.length; i++) redis.args("DUMP", `key:${i}`);
+    assert(engine.file!.bytes < written + 100_000, "reads have written little");
+    readAll();
+    assert(engine.file!.bytes > written + all / 2, "the second reads have replaced other strings");
+
+    redis.check([["BGREWRITEAOF", "Background append only file rewriting started"]]);
+    const isRewriting = () => String(redis.run("INFO persistence")).includes("aof_rewrite_in_progress:1");
+    assert(isRewriting());
+    for (let i = 0; i < 1000 && isRewriting(); i++) engine.maintain();
+    assert(!isRewriting() && engine.file!.bytes < 1.1 * all);
+    readAll();
+  } finally {
+    await Deno.remove(folder, { recursive: true });
+  }
+});

@@ -1,5 +1,7 @@
 /** Parses and prints RESP2 and RESP3 replies. */
 
+import { Buffer } from "node:buffer";
+
 export interface RespValue {
   /** The first byte on the wire: `+ - : $ * _ , # ! = ( % ~ >`. RESP2's nulls are `$-1` and `*-1`. */
   readonly type: string;
@@ -55,9 +57,7 @@ function parseValue(
 
 /** Decodes Latin-1: one character per byte. */
 export function latin1(bytes: Uint8Array): string {
-  let text = "";
-  for (let i = 0; i < bytes.length; i += 4096) text += String.fromCharCode(...bytes.subarray(i, i + 4096));
-  return text;
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1");
 }
 
 /** The inverse of `latin1`. */

@@ -14,7 +14,7 @@ export function contentsOf(engine: Engine): string[] {
       for (const name of names) {
         const id = dataset.keyspace.find(name);
         const { expiresAt, count } = dataset.keyspace;
-        const value = readValue(dataset, name);
+        const value = readValue(dataset);
         found.push(Deno.inspect([dataset.number, name, expiresAt, count, id !== 0, value], {
           depth: 9,
           iterableLimit: Infinity,

@@ -106,7 +106,7 @@ export class Replay {
         if (!selection.has(number, key) || keyspace.find(key) === 0) continue;
         const { expiresAt } = keyspace;
         const payload = new ByteWriter();
-        writePayload(readValue(dataset, key), payload);
+        writePayload(readValue(dataset), payload);
         chunk.push(entryOf(number, key, payload.bytes.subarray(0, payload.length), expiresAt));
         if ((bytes += payload.length) < CHUNK_BYTES && chunk.length < CHUNK_KEYS) continue;
         yield chunk;

@@ -125,6 +125,7 @@ export class EmbeddedDataStore implements DataStore {
   #scheduled = false;
   #delivering = false;
   #closed = false;
+  #stopCompaction: (() => void) | undefined;
   #stopSweep: (() => void) | undefined;
   /** Requests that failed since the last log line. */
   #failedCount = 0;
@@ -200,6 +201,7 @@ export class EmbeddedDataStore implements DataStore {
     if (this.#closed) return;
     this.#closed = true;
     this.#stopSweep?.();
+    this.#stopCompaction?.();
     this.snapshots?.close();
     // If a sink called this during a delivery, the requests sent since then still get their replies.
     if (this.#delivering) await Promise.resolve();
@@ -396,6 +398,7 @@ export class EmbeddedDataStore implements DataStore {
   /** Background work, between the ticks of clients. */
   #maintain(): void {
     const { engine } = this.#parts;
+    this.#scheduleCompaction();
     if (this.#batch.count > 0) return;
     engine.usage.setTime(this.#parts.clock.wall());
     try {
@@ -408,6 +411,20 @@ export class EmbeddedDataStore implements DataStore {
       this.#reportFailure(0, error);
     }
     this.#reportDisk();
+  }
+  /** Compaction may need more time than the usual period gives it. */
+  #scheduleCompaction(): void {
+    const pauseMs = this.#parts.engine.file?.compactionPauseMs ?? Infinity;
+    if (pauseMs >= SWEEP_PERIOD_MS || this.#stopCompaction !== undefined) return;
+    this.#stopCompaction = this.#parts.clock.after(pauseMs, () => {
+      try {
+        if (this.#batch.count === 0) this.#parts.engine.file!.maintain();
+      } catch (error) {
+        this.#reportFailure(0, error);
+      }
+      this.#stopCompaction = undefined;
+      this.#scheduleCompaction();
+    });
   }
 
   /** Logs when the disk becomes full or fails, and when it accepts data again. */

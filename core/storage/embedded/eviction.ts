@@ -7,7 +7,8 @@
  *     noeviction                                    none
  *
  * With `noeviction` and a file, values that weren't used for long leave the memory and stay in the file, so the data
- * can be larger than the memory. When no such value is left, commands that add data are refused.
+ * can be larger than the memory. When no such value is left, commands that add data are refused. A value is written
+ * again when it leaves, so a string takes the place of another one only if it is used twice within a short time.
  *
  * For LRU and LFU, a few keys are sampled, and the best candidates are kept for the next time. That comes close to the
  * exact order without the memory that it needs (`maxmemory-samples`).
@@ -72,10 +73,10 @@ export class Eviction {
     this.#parts = parts;
   }
 
-  /** The memory is full, and values can stay in the file. */
-  get keepsValuesCold(): boolean {
+  /** The memory is full, or would be with this many further bytes, and values can stay in the file. */
+  keepsValuesCold(bytes = 0): boolean {
     const { arena, settings: { policy, values: { maxmemory } } } = this.#parts;
-    return maxmemory > 0 && policy === "noeviction" && arena.usedBytes > maxmemory;
+    return maxmemory > 0 && policy === "noeviction" && arena.usedBytes + bytes > maxmemory;
   }
 
   /** The memory is full, and keys are removed for that. */

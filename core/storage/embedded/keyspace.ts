@@ -120,6 +120,10 @@ export class Keyspace {
   peek(key: Uint8Array): number {
     return this.#lookUp(key, 0, key.length);
   }
+  /** For how long the key last found wasn't used before that. */
+  get idleSeconds(): number {
+    return this.#parts.usage.idleSecondsOf(this.#usage);
+  }
   /** The id of a key, also if it has expired; 0 if there is none. Changes nothing. */
   idOf(key: Uint8Array): number {
     return this.tables.find(this.table, hashOf(key, 0, key.length), key, 0, key.length);

@@ -38,7 +38,7 @@ export interface DumpedStream extends StreamMetadata {
 }
 
 /** The value of the key that `keyspace.find` has found. */
-export function readValue(dataset: Dataset, key: Uint8Array): DumpedValue {
+export function readValue(dataset: Dataset): DumpedValue {
   const { keyspace, strings, lists, sets, hashes, sortedSets, arrays } = dataset;
   const { id, count } = keyspace;
   const type = keyspace.type as KeyType;
@@ -65,7 +65,7 @@ export function readValue(dataset: Dataset, key: Uint8Array): DumpedValue {
       return { type, elements: all.map((element) => arrays.bytesAt(element).slice()), scores: [], array };
     }
     default:
-      return { type, elements: [strings.get(key)!], scores: [] };
+      return { type, elements: [strings.copy(id)], scores: [] };
   }
 }
 

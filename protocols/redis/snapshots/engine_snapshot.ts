@@ -84,7 +84,7 @@ export class EngineSnapshot implements Snapshot, WriteObserver {
     if (id === 0 || !this.#marks.add(id) || keyspace.peek(key) === 0) return;
     const { expiresAt } = keyspace;
     const payload = this.#payload;
-    writePayload(readValue(dataset, key), payload);
+    writePayload(readValue(dataset), payload);
     this.#saved.push(entryOf(number, key.slice(), payload.bytes.slice(0, payload.length), expiresAt));
     payload.reset();
   }

@@ -2,11 +2,14 @@
 import { ByteWriter, copyBytes, NO_BYTES } from "../../../lib/bytes.ts";
 import type { Changes } from "../file/changes.ts";
 import type { Keyspace } from "../keyspace.ts";
-import type { KeyRecords } from "../memory/key_records.ts";
+import { type KeyRecords, SHORT_BYTES_MAX } from "../memory/key_records.ts";
 import { KeyType } from "../schema.ts";
 
 /** Longest string: Redis' default of `proto-max-bulk-len`. */
 export const STRING_BYTES_MAX = 512 * 1024 * 1024;
+
+/** A cold string returns to a full memory if it was last used less than this long ago. */
+const RECENT_SECONDS = 10;
 
 /** How a string was written, which determines its encoding in Redis (OBJECT ENCODING). */
 export const StringForm = {
@@ -44,6 +47,14 @@ export class Strings {
     return this.#records.stringStart(id);
   }
 
+  /** Reads the string last found from the file, if it is there and should stay there. */
+  readIfCold(id: number): Uint8Array | undefined {
+    const records = this.#records;
+    if (!records.isCold(id)) return undefined;
+    const { idleSeconds, count } = this.#keyspace;
+    return idleSeconds >= RECENT_SECONDS && records.lacksRoom!(count) ? records.readCold(id) : undefined;
+  }
+
   /** Returns the value, borrowed; undefined if the key doesn't exist. Throws WRONGTYPE. */
   view(key: Uint8Array): Uint8Array | undefined {
     const id = this.#keyspace.find(key, KeyType.String);
@@ -56,7 +67,9 @@ export class Strings {
     const id = this.#keyspace.find(key, KeyType.String);
     return id === 0 ? undefined : this.copy(id);
   }
+  /** A cold string stays in the file. */
   copy(id: number): Uint8Array {
+    if (this.#records.isCold(id)) return this.#records.readCold(id);
     const start = this.startOf(id);
     return this.bytesOf(id).slice(start, start + this.#records.sizeOf(id));
   }
@@ -91,7 +104,9 @@ export class Strings {
     }
     if (id === 0) id = keyspace.createRange(name, nameStart, nameEnd, KeyType.String, end - start, expiresAt);
     else if (keyspace.expiresAt !== expiresAt) keyspace.setExpiry(id, expiresAt);
-    this.#write(id, bytes, start, end, StringForm.Written);
+    const index = this.#write(id, bytes, start, end, StringForm.Written);
+    const records = this.#records;
+    if (end - start > SHORT_BYTES_MAX && records.lacksRoom?.(0)) records.makeCold(id, records.file!.placeOf(index));
   }
 
   /** Replaces a key of any type and keeps its expiry. */
@@ -153,9 +168,10 @@ export class Strings {
     this.#write(id, digits.bytes, 0, digits.length, StringForm.Written);
   }
 
-  #write(id: number, bytes: Uint8Array, start: number, end: number, form: StringForm): void {
+  /** Returns the index of the string in the changes of the tick. */
+  #write(id: number, bytes: Uint8Array, start: number, end: number, form: StringForm): number {
     this.#records.writeString(id, bytes, start, end, form);
-    this.#keyspace.changes.string(id, form, this.#keyspace.expiryOf(id), bytes, start, end);
+    return this.#keyspace.changes.string(id, form, this.#keyspace.expiryOf(id), bytes, start, end);
   }
 }
 

@@ -74,7 +74,7 @@ export class ChangeReader {
     const start = this.#stateStart;
     if (start === 0) return;
     this.#stateStart = 0;
-    if (!this.#engine.eviction.keepsValuesCold) return;
+    if (!this.#engine.eviction.keepsValuesCold()) return;
     const { keyspace } = this.#dataset;
     const id = this.#find();
     if (id === 0 || keyspace.records.isString(id) || !keyspace.records.canBecomeCold(id)) return;
@@ -129,7 +129,7 @@ export class ChangeReader {
     const { bytes } = input;
     const { strings, keyspace } = this.#dataset;
     const { records, tables, table } = keyspace;
-    const isCold = end - start > COLD_BYTES_MIN && this.#engine.eviction.keepsValuesCold;
+    const isCold = end - start > COLD_BYTES_MIN && this.#engine.eviction.keepsValuesCold();
     const hash = hashOf(bytes, this.#keyStart, this.#keyEnd);
     let id = tables.find(table, hash, bytes, this.#keyStart, this.#keyEnd);
     if (id !== 0 && (isCold || records.typeOf(id) !== KeyType.String)) {

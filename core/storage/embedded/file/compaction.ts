@@ -7,6 +7,8 @@
  *     after                                                           node.db [a c b d]
  *
  * It works in slices between the ticks of clients, and in rounds of some segments each, so that it needs little space.
+ * The pauses between the slices are long while clients are active, and get shorter as the file grows, so that it keeps
+ * up with their writes.
  * The segments are read in their order at the next start, so the process can stop at any point.
  */
 import type { Dataset } from "../dataset.ts";
@@ -19,6 +21,9 @@ const MB = 1 << 20;
 /** Time after which no further step starts. */
 const RUN_MS_MAX = 5;
 const KEYS_PER_STEP = 50;
+/** The pause between two slices shrinks from the longest to the shortest while the file grows from 2 to 3 times the data. */
+const PAUSE_MS_MAX = 100;
+const PAUSE_MS_MIN = 1;
 /** Part of the old segments that a round replaces. While the disk is full, it replaces one. */
 const ROUND_PART = 1 / 4;
 /** The work begins when the file is twice as large as the data in memory, and larger than this. */
@@ -32,6 +37,13 @@ const SAMPLES = 5;
 /** While the disk is full, the work begins when the data has shrunk by this part. */
 const FREED_PART = 1 / 16;
 
+/** A part of the file is read at once if it has at least this many values that are only there. */
+const REGION_BYTES = MB;
+const PREFETCHED_KEYS_MIN = 8;
+
+/** By the number of a region: the database and the position (hash_table.ts) of each key. Ids could become invalid. */
+type ColdKeys = Map<number, number[]>;
+
 export class Compaction {
   readonly #engine: Contents;
   readonly #file: DataFile;
@@ -40,6 +52,13 @@ export class Compaction {
   #copying: Generator<void> | undefined;
   /** The segments before this one are to be replaced, some in each round. */
   #end = 0;
+  /** Number of segments that a round replaces. */
+  #roundSize = 1;
+  /** An operator has asked for the work. */
+  #isRequested = false;
+  /** What `#activity` was at the end of the last slice, and whether it was the same at the end of the one before. */
+  #lastActivity = 0;
+  #isIdle = false;
   /** Most data since the work began last. */
   #dataBytesMax = 0;
 
@@ -56,17 +75,36 @@ export class Compaction {
     const startedAt = clock.now();
     this.#deleteDead();
     if (this.#copying === undefined && !this.#begin()) return;
+    this.#isIdle = this.#activity === this.#lastActivity;
     do {
-      if (this.#copying!.next().done) return this.#finish();
-      this.#file.commit();
-    } while (clock.now() - startedAt < RUN_MS_MAX);
+      if (this.#copying!.next().done) this.#finish();
+      else this.#file.commit();
+    } while (this.#copying !== undefined && clock.now() - startedAt < RUN_MS_MAX);
+    this.#lastActivity = this.#activity;
+  }
+  /** Grows with each read and each change of a key. */
+  get #activity(): number {
+    const { usage, changes } = this.#engine;
+    return usage.hits + usage.misses + changes.count;
+  }
+
+  /** The time until the next slice; undefined if no work is left. */
+  get pauseMs(): number | undefined {
+    const file = this.#file;
+    if (file.firstNumber >= this.#end) return undefined;
+    if (file.isFull) return PAUSE_MS_MAX;
+    if (this.#isIdle) return PAUSE_MS_MIN;
+    const pauseMs = PAUSE_MS_MAX * (3 - file.bytes / Math.max(this.#engine.dataBytes, FILE_BYTES_MIN));
+    return Math.max(PAUSE_MS_MIN, Math.min(pauseMs, this.#isRequested ? RUN_MS_MAX : PAUSE_MS_MAX));
   }
 
   /** Makes all current segments unnecessary. */
-  start(): void {
+  start(isRequested: boolean): void {
+    this.#isRequested = isRequested;
     this.#dataBytesMax = this.#engine.dataBytes;
     this.#file.beginSegment();
     this.#end = this.#file.lastNumber;
+    this.#roundSize = Math.ceil((this.#end - this.#file.firstNumber) * ROUND_PART);
   }
 
   /** Deletes the first segments as far as they have nothing that is needed. */
@@ -94,9 +132,9 @@ export class Compaction {
         ? dataBytes < this.#dataBytesMax * (1 - FREED_PART)
         : file.bytes > Math.max(2 * dataBytes, FILE_BYTES_MIN);
       if (!isWorthIt) return false;
-      this.start();
+      this.start(false);
     }
-    const count = file.isFull ? 1 : Math.ceil((this.#end - file.firstNumber) * ROUND_PART);
+    const count = file.isFull ? 1 : Math.min(this.#roundSize, this.#end - file.firstNumber);
     this.#copying = this.#copy(file.firstNumber + count);
     return true;
   }
@@ -113,8 +151,37 @@ export class Compaction {
       // The work goes on when more was deleted.
       if (bytes > this.#file.reservedBytes * RESERVE_PART) return void (this.#end = 0);
     }
-    yield* this.#visit(isLeft, ({ keyspace }, id) => recordKey(keyspace, id));
+    const cold: ColdKeys = new Map();
+    yield* this.#visit(isLeft, ({ keyspace, number }, id) => {
+      if (!keyspace.records.isCold(id)) return recordKey(keyspace, id);
+      const region = Math.floor(keyspace.records.placeOf(id) / REGION_BYTES);
+      if (!cold.has(region)) cold.set(region, []);
+      cold.get(region)!.push(number, keyspace.tables.positionOf(id));
+    });
+    yield* this.#copyCold(cold, isLeft);
     yield* this.#logs.move((slot) => isLeft[slot] === 1);
+  }
+  /** Copies values that are only in the file, in their order there: the disk is much faster then. */
+  *#copyCold(cold: ColdKeys, isLeft: Uint8Array): Generator<void> {
+    for (const region of Float64Array.from(cold.keys()).sort()) {
+      const keys = cold.get(region)!;
+      let isFetched = keys.length < 2 * PREFETCHED_KEYS_MIN;
+      for (let i = 0; i < keys.length; i += 2) {
+        const { keyspace } = this.#engine.dataset(keys[i]!);
+        const { records } = keyspace;
+        keyspace.scanIds(keys[i + 1]!, 1, (id) => {
+          // It may have changed since, and others have a position that is nearly the same.
+          if (isLeft[records.segmentOf(id)] !== 1) return;
+          if (records.isCold(id)) {
+            if (Math.floor(records.placeOf(id) / REGION_BYTES) !== region) return;
+            if (!isFetched) this.#file.prefetch(region * REGION_BYTES, REGION_BYTES);
+            isFetched = true;
+          }
+          recordKey(keyspace, id);
+        });
+        if (i % (2 * KEYS_PER_STEP) === 0) yield;
+      }
+    }
   }
   /** Calls `visit` for each key that has its full state in these segments, some at a time. */
   *#visit(isLeft: Uint8Array, visit: (dataset: Dataset, id: number) => void): Generator<void> {

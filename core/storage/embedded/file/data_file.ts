@@ -174,6 +174,12 @@ export class DataFile {
     const offset = place % PLACE_FACTOR;
     return offset < segment.readableBytes ? segment.readShared(offset, length) : this.readRange(place, length);
   }
+  /** Lets the system cache this part of a complete segment, with one access to the disk. */
+  prefetch(place: number, length: number): void {
+    const segment = this.#segmentAt(place);
+    const offset = place % PLACE_FACTOR;
+    segment.readRange(offset, Math.min(length, segment.size - offset));
+  }
   #segmentAt(place: number): Segment {
     return this.#segments.find(({ number }) => slotOfSegment(number) === slotOfPlace(place))!;
   }

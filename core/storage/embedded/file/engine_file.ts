@@ -48,6 +48,7 @@ export class EngineFile {
     const { records } = engine.parts;
     records.file = this.#data;
     records.addElements = (database, id, state) => this.#addElements(database, id, state);
+    records.lacksRoom = (bytes) => this.#changes.isRecording && !this.isFull && engine.eviction.keepsValuesCold(bytes);
     this.logs = new StoredLogs(nodeChanges, this.#data);
     this.#compaction = new Compaction(engine, this.#data, this.logs);
     this.#data.onSegment = () => this.#recordNode();
@@ -82,6 +83,9 @@ export class EngineFile {
   }
   get path(): string {
     return this.#data.path;
+  }
+  get bytes(): number {
+    return this.#data.bytes;
   }
   get isFull(): boolean {
     return this.#data.isFull;
@@ -177,10 +181,14 @@ export class EngineFile {
     this.#data.maintain(this.#engine.clock.now());
     this.#compaction.run();
   }
+  /** While old segments are replaced: the time until `maintain` should go on with that, ms. */
+  get compactionPauseMs(): number | undefined {
+    return this.#compaction.pauseMs;
+  }
   /** Replaces all segments as soon as possible, whatever that gains. */
   compact(): void {
     this.#data.commit();
-    this.#compaction.start();
+    this.#compaction.start(true);
   }
   close(): void {
     try {

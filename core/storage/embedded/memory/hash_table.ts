@@ -230,6 +230,11 @@ export class HashTable {
     return position < POSITIONS ? position : 0;
   }
 
+  /** A cursor from which `scan` visits this record first, or after others with the same hash. */
+  positionOf(record: number): number {
+    return reverse(this.#arena.get(record, Link.Hash));
+  }
+
   /** The first record of the first bucket from `position` on that isn't empty. */
   #firstFrom(table: number, position: number): number {
     while (position < POSITIONS) {

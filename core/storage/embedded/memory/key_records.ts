@@ -38,7 +38,7 @@ export const EXPIRING_HASH = KeyType.Hash | EXPIRING_FIELDS << KIND_BITS;
 /** Byte offset of the name. */
 export const NAME_AT = 32;
 /** Longer strings get a block of their own. */
-const SHORT_BYTES_MAX = 64;
+export const SHORT_BYTES_MAX = 64;
 /** The size of a cold string's or collection's place in the file. */
 const PLACE_BYTES = 8;
 const STATE_BYTES = 16;
@@ -56,8 +56,6 @@ const COLD = 1 << 31;
 export interface ValueFile {
   /** The place that bytes at `index` of the tick's changes will have. */
   placeOf(index: number): number;
-  /** Reads bytes that follow their length at `place`. */
-  readBytes(place: number): Uint8Array;
   /** Reads `length` bytes at `place`. */
   readRange(place: number, length: number): Uint8Array;
 }
@@ -68,6 +66,8 @@ export class KeyRecords implements RecordedKeys {
   file: ValueFile | undefined;
   /** Set with `file`: adds the elements in the full state of a key to a collection without elements. */
   addElements: ((database: number, id: number, state: Uint8Array) => void) | undefined;
+  /** Set with `file`: true if another value would have to leave the memory for this many further bytes. */
+  lacksRoom: ((bytes: number) => boolean) | undefined;
   /** Size of all cold values in the file. */
   coldBytes = 0;
 
@@ -240,13 +240,19 @@ export class KeyRecords implements RecordedKeys {
   }
   /** Reads the state of a cold collection. */
   readState(id: number): Uint8Array {
-    const block = this.arena.get(id, KeyWord.Value);
-    return this.file!.readRange(this.arena.getDouble(block, 0), this.arena.getDouble(block, 2));
+    return this.file!.readRange(this.placeOf(id), this.#coldBytesOf(id));
   }
 
+  /** Where a cold value is in the file. */
+  placeOf(id: number): number {
+    return this.arena.getDouble(this.arena.get(id, KeyWord.Value), 0);
+  }
   /** Reads the string, but leaves it cold. */
   readCold(id: number): Uint8Array {
-    return this.file!.readBytes(this.arena.getDouble(this.arena.get(id, KeyWord.Value), 0));
+    const size = this.sizeOf(id);
+    // Its length is in front of it, with 7 bits in each byte.
+    const lengthBytes = Math.max(1, Math.ceil((32 - Math.clz32(size)) / 7));
+    return this.file!.readRange(this.placeOf(id) + lengthBytes, size);
   }
   /** Frees the string, which is in the file at `place`. */
   makeCold(id: number, place: number, size: number = this.sizeOf(id)): void {

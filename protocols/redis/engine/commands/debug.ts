@@ -46,7 +46,7 @@ function describe(call: Call): void {
   if (id === 0) throw new CommandError("ERR no such key");
   const encoding = encodings.nameOf(id, keyspace.type || 1, keyspace.count);
   const payload = new ByteWriter();
-  writePayload(readValue(dataset, call.arg(2)), payload);
+  writePayload(readValue(dataset), payload);
   // Without the type and the footer.
   const length = payload.length - 1 - FOOTER_BYTES;
   out.status(`Value at:0x${id.toString(16)} refcount:1 encoding:${encoding} serializedlength:${length}`);

@@ -10,7 +10,7 @@ export function dump(call: Call): void {
   const key = call.arg(1);
   if (call.dataset.keyspace.find(key) === 0) return call.out.nil();
   const payload = new ByteWriter();
-  writePayload(readValue(call.dataset, key), payload);
+  writePayload(readValue(call.dataset), payload);
   call.out.bulk(payload.bytes.subarray(0, payload.length));
 }
 

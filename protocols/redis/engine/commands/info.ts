@@ -18,7 +18,11 @@ const sections: Readonly<Record<string, (engine: Engine) => readonly string[]>> 
     `keyspace_hits:${usage.hits}`,
     `keyspace_misses:${usage.misses}`,
   ],
-  Persistence: ({ file }) => [`aof_enabled:${file === undefined ? 0 : 1}`],
+  Persistence: ({ file }) => [
+    `aof_enabled:${file === undefined ? 0 : 1}`,
+    `aof_rewrite_in_progress:${file?.compactionPauseMs === undefined ? 0 : 1}`,
+    ...file === undefined ? [] : [`aof_current_size:${file.bytes}`],
+  ],
   Keyspace: ({ datasets }) =>
     datasets.filter(({ keyspace }) => keyspace.size() > 0).map(({ number, keyspace }) =>
       `db${number}:keys=${keyspace.size()},expires=${keyspace.countExpiring()},avg_ttl=0`

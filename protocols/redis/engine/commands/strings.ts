@@ -30,6 +30,8 @@ export function get(call: Call): void {
 }
 /** Replies with the string that `keyspace` has found. */
 function writeString({ out, dataset: { strings, keyspace } }: Call, id: number): void {
+  const cold = strings.readIfCold(id);
+  if (cold !== undefined) return out.bulk(cold);
   const start = strings.startOf(id);
   out.bulk(strings.bytesOf(id), start, start + keyspace.count);
 }

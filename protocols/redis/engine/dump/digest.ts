@@ -52,7 +52,7 @@ export function digestValue(dataset: Dataset, key: Uint8Array, digest: Digest): 
   const { keyspace } = dataset;
   if (keyspace.find(key) === 0) return;
   const { expiresAt } = keyspace;
-  const { type, elements, scores, fieldExpiries, stream, array } = readValue(dataset, key);
+  const { type, elements, scores, fieldExpiries, stream, array } = readValue(dataset);
   digest.append(bigEndian(typeNumbers[type] ?? type));
   for (const [i, element] of elements.entries()) {
     if (array !== undefined) digest.append(String(array.positions[i])).append(element);

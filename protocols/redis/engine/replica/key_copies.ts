@@ -25,16 +25,16 @@ export class KeyCopies {
   /** Creates the key with the value that it has now, unless it exists. The key must exist here. */
   creationOf(dataset: Dataset, key: Uint8Array): Uint8Array {
     const payload = new ByteWriter();
-    writePayload(readValue(dataset, key), payload);
+    writePayload(readValue(dataset), payload);
     const expiry = encode(String(dataset.keyspace.expiresAt));
     return this.command(RESTORE, key, expiry, payload.bytes.subarray(0, payload.length), ABSTTL);
   }
   /** Gives the key the value that it has now, or deletes it. */
   copyOf(dataset: Dataset, key: Uint8Array): Effect {
     const { keyspace, number } = dataset;
-    if (keyspace.find(key) === 0) return this.deletionOf(number, key);
+    if (keyspace.peek(key) === 0) return this.deletionOf(number, key);
     const expiry = encode(String(keyspace.expiresAt));
-    const value = readValue(dataset, key);
+    const value = readValue(dataset);
     if (value.type === KeyType.String) {
       const options = keyspace.expiresAt === 0 ? [] : [PXAT, expiry];
       return this.#overwrite(number, key, SET, key, value.elements[0]!, ...options);

@@ -22,7 +22,7 @@ function keysOf({ engine }: EmbeddedRedis): string[] {
       dataset.keyspace.peek(key);
       const { expiresAt } = dataset.keyspace;
       const payload = new ByteWriter();
-      writePayload(readValue(dataset, key), payload);
+      writePayload(readValue(dataset), payload);
       return describe(entryOf(dataset.number, key, payload.take(), expiresAt));
     })
   ).sort();
