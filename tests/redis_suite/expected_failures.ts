@@ -89,6 +89,7 @@ export const expectedFailures: readonly ExpectedFailures[] = [
   },
   {
     reason: "the node's own subscription counts as a receiver of `PUBLISH` in a script",
+    with: "server",
     tests: { "unit/pause": ["Test may-replicate commands are rejected in RO scripts"] },
   },
   {
@@ -146,16 +147,19 @@ export const expectedFailures: readonly ExpectedFailures[] = [
     },
   },
   {
-    reason: "`INFO` has no figures about `MIGRATE`, unsaved changes and memory that is freed later",
+    reason: "`INFO` has no figures about `MIGRATE` and unsaved changes",
     with: "embedded",
     tests: {
       "unit/bitops": ["SETBIT/BITFIELD only increase dirty when the value changed"],
       "unit/dump": ["MIGRATE cached connections are released after some time"],
-      "unit/lazyfree": [
-        "FLUSHDB ASYNC can reclaim memory in background",
-        "lazy free a stream with all types of metadata",
-        "lazy free a stream with deleted cgroup",
-      ],
+    },
+  },
+  {
+    reason: "`lazyfreed_objects` counts only values with many elements, and since the start",
+    neverRun: true,
+    with: "embedded",
+    tests: {
+      "unit/lazyfree": ["lazy free a stream with all types of metadata", "lazy free a stream with deleted cgroup"],
     },
   },
   {
@@ -224,6 +228,39 @@ export const expectedFailures: readonly ExpectedFailures[] = [
     neverRun: true,
     with: "replicas",
     tests: { "unit/type/stream-cgroups": ["Blocking XREAD: key type changed with SET"] },
+  },
+  {
+    reason:
+      "each replica reports a change, so that a read from any of them is invalidated; the test expects one message",
+    neverRun: true,
+    with: "replicas",
+    tests: {
+      "unit/tracking": [
+        "The connection gets invalidation messages about all the keys",
+        "Clients can enable the BCAST mode with prefixes",
+        "Adding prefixes to BCAST mode works",
+        "Tracking NOLOOP mode in BCAST mode works",
+        "Tracking gets notification of expired keys",
+        "After switching from normal tracking to BCAST mode, no invalidation message is produced for pre-BCAST keys",
+      ],
+    },
+  },
+  {
+    reason: "a replica reports a change when it has it, which is before the write is committed and answered",
+    neverRun: true,
+    with: "replicas",
+    tests: {
+      "unit/tracking": [
+        "hdel deliver invalidate message after response in the same connection",
+        "Tracking invalidation message is not interleaved with transaction response",
+        "flushdb tracking invalidation message is not interleaved with transaction response",
+      ],
+    },
+  },
+  {
+    reason: "`EVAL` loads a script only where it runs, and `SCRIPT EXISTS` asks all datastores",
+    with: "replicas",
+    tests: { "unit/scripting": ["SCRIPT EXISTS - can detect already defined scripts?"] },
   },
   {
     reason: "an expired key is removed by an entry of the log, not by the read that finds it",
