@@ -36,6 +36,17 @@ export interface SnapshotService {
   close(): void;
 }
 
+/** @internal */
+export interface CacheFigures {
+  readonly usedBytes: number;
+  /** 0 for none. */
+  readonly limitBytes: number;
+  /** Keys since the start. */
+  readonly hits: number;
+  readonly misses: number;
+  readonly evicted: number;
+}
+
 /** The local datastore: a Redis or Memcached server behind a pool of links, or the embedded one. */
 export interface DataStore extends Replica {
   /** Rejects if the embedded engine can't be opened. An unreachable server is no error: it is retried until `close`. */
@@ -54,6 +65,8 @@ export interface DataStore extends Replica {
   keyCount?(): number;
   /** Number of keys that were removed because they had expired; the embedded engine alone knows it. */
   readonly expiredKeys?: number;
+  /** The embedded engine alone knows them. */
+  cacheFigures?(): CacheFigures;
   /** Stores replicas that share a log. Undefined if the datastore can't have them. */
   readonly logDatastore?: LogDatastore | undefined;
   /** Undefined if the datastore has no snapshots. */

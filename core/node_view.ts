@@ -171,7 +171,7 @@ export interface NodeView {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly processInfo: ProcessInfo;
-  readonly dataStore: Pick<DataStore, "name" | "up" | "keyCount" | "expiredKeys" | "neededEvents">;
+  readonly dataStore: Pick<DataStore, "name" | "up" | "keyCount" | "expiredKeys" | "cacheFigures" | "neededEvents">;
   readonly buffers: BufferUsage;
   readonly pubsub: PubSub;
   readonly gate: RequestGate;

@@ -64,7 +64,7 @@ function writeLine(out: ByteWriter, text: string): void {
 
 type StatEntry = readonly [name: string, value: string | number];
 
-/** Writes the statistics of this node, not of the datastore behind it. */
+/** Writes the statistics of this node and its embedded engine, not those of a server behind it. */
 function writeStats(subject: string, node: NodeView, out: ByteWriter): void {
   if (subject === "reset") {
     node.resetStats();
@@ -124,7 +124,10 @@ const statsBySubject: Readonly<Record<string, (node: NodeView) => StatEntry[]>> 
 function generalStats(node: NodeView): StatEntry[] {
   const { clock, processInfo, stats } = node;
   const { userSeconds, systemSeconds } = processInfo.cpu();
-  const keys = node.dataStore.keyCount?.() ?? 0;
+  const cache = node.dataStore.cacheFigures?.();
+  const called = node.commandStats.list();
+  const calls = (names: string) =>
+    called.reduce((sum, { name, calls }) => names.split(" ").includes(name) ? sum + calls : sum, 0);
   return [
     ["time", Math.floor(clock.wall() / 1000)],
     ["version", versionOf(node)],
@@ -136,12 +139,26 @@ function generalStats(node: NodeView): StatEntry[] {
     ["rusage_system", systemSeconds.toFixed(6)],
     ["max_connections", node.clientsMax],
     ["curr_connections", stats.client_connections],
+    ["total_connections", stats.client_accepted],
     ["rejected_connections", stats.client_rejected],
     ["cmd_total", stats.client_requests],
     ["cmd_read", stats.client_read_requests],
     ["cmd_write", stats.client_write_requests],
+    ["cmd_get", cache === undefined ? calls("get gets bget mg") : cache.hits + cache.misses],
+    ["cmd_set", calls("set add replace append prepend cas ms")],
+    ["cmd_touch", calls("touch gat gats")],
+    ["cmd_flush", calls("flush_all")],
     ["bytes_read", stats.bytes_in],
     ["bytes_written", stats.bytes_out],
-    ...(keys > 0 ? [["curr_items", keys] as const] : []),
+    ...Object.entries(
+      cache === undefined ? {} : {
+        curr_items: node.dataStore.keyCount!(),
+        get_hits: cache.hits,
+        get_misses: cache.misses,
+        bytes: cache.usedBytes,
+        limit_maxbytes: cache.limitBytes,
+        evictions: cache.evicted,
+      },
+    ),
   ];
 }

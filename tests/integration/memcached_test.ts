@@ -141,6 +141,15 @@ testWith(["memccapable"], "three racks with the embedded engine pass memccapable
   await assertCapable(nodes[0]!.port);
 });
 
+Deno.test("stats counts the commands, and the hits of the embedded engine, by memcached's names", async () => {
+  await using node = await startEmbeddedNode(memcached);
+  using client = await MemcachedClient.connect(node.port);
+  await client.call("set a 0 0 1\r\n1\r\nadd a 0 0 1\r\n2\r\nget a b c\r\ntouch a 0\r\n");
+  const [text] = await client.call("stats\r\n");
+  const names = ["total_connections", "cmd_set", "cmd_get", "get_hits", "get_misses", "cmd_touch", "curr_items"];
+  assertEquals(names.map((name) => Number(new RegExp(`STAT ${name} (\\d+)`).exec(text!)?.[1])), [1, 2, 3, 1, 2, 1, 1]);
+});
+
 testWith(["memcached"], "a node connects to memcached over a unix socket, and reconnects after a restart", async () => {
   const folder = await Deno.makeTempDir();
   const socketPath = `${folder}/engine.sock`;

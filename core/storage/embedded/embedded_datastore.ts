@@ -11,7 +11,7 @@
  */
 import { type ByteWriter, decodeLatin1 } from "../../lib/bytes.ts";
 import type { Clock, Tick } from "../../system/clock.ts";
-import { ChangeKind, type DataStore, type SnapshotService } from "../../datastore.ts";
+import { type CacheFigures, ChangeKind, type DataStore, type SnapshotService } from "../../datastore.ts";
 import { type Logger, messageOf } from "../../system/logger.ts";
 import type { Backpressure } from "../../net/backpressure.ts";
 import { Kinds } from "../../node_state.ts";
@@ -219,6 +219,11 @@ export class EmbeddedDataStore implements DataStore {
   }
   keyCount(): number {
     return this.#parts.engine.keyCount;
+  }
+
+  cacheFigures(): CacheFigures {
+    const { arena: { usedBytes }, usage: { hits, misses }, eviction: { evicted }, settings } = this.#parts.engine;
+    return { usedBytes, limitBytes: settings.values.maxmemory, hits, misses, evicted };
   }
 
   openLink(): DedicatedLink {

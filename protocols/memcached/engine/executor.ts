@@ -1,6 +1,6 @@
 import type { ByteWriter } from "../../../core/lib/bytes.ts";
 import type { ItemWriter } from "../../../core/reply_writer.ts";
-import type { Command, Request } from "../../../core/request.ts";
+import { Access, type Command, type Request } from "../../../core/request.ts";
 import type { Items } from "../../../core/storage/embedded/data_types/items.ts";
 import type { Executor } from "../../../core/storage/embedded/embedded_datastore.ts";
 import type { Engine } from "../../../core/storage/embedded/engine.ts";
@@ -48,14 +48,16 @@ export class MemcachedExecutor implements Executor {
     if (handler === undefined) {
       return this.#writer.line(`SERVER_ERROR the embedded engine does not support ${request.command.name}`);
     }
-    const { eviction, items } = this.#engine;
+    const { eviction, items, usage } = this.#engine;
     items.flushIfDue();
     eviction.makeRoom();
     if (eviction.isFull && this.refuse(request)) return this.#writer.line(this.refusalText(undefined));
     this.#call.request = request;
     this.#call.now = this.#engine.clock.wall();
-    this.#engine.usage.setTime(this.#call.now);
+    usage.setTime(this.#call.now);
+    usage.isReading = request.command.access === Access.Read;
     handler(this.#call);
+    usage.isReading = false;
   }
 
   refusalText(problem: string | undefined): string {
