@@ -91,4 +91,6 @@ export interface DataStore extends Replica {
    * (`Command.publishesTo`).
    */
   onMessage?: ((message: Request) => void) | undefined;
+  /** Gets each command of a script, borrowed. Only the embedded engine calls it. */
+  onScriptCommand?: ((request: Request) => void) | undefined;
 }

@@ -23,7 +23,7 @@ export interface GateCodec {
    * Writes the line about a request for clients that monitor it. Nothing if it must not be shown. `wallMs` is Unix
    * time.
    */
-  writeMonitored(request: Request, client: ClientView, wallMs: number, out: ByteWriter): void;
+  writeMonitored(request: Request, client: ClientView | undefined, wallMs: number, out: ByteWriter): void;
 }
 
 interface Pause {
@@ -75,12 +75,14 @@ export class RequestGate {
     }
     this.onAdmitted?.(request, client);
     if (codec === undefined) return true;
-    if (this.hasMonitors || this.onMonitored !== undefined) this.#copy(request, client);
+    this.monitor(request, client);
     if (this.#tracking.isActive) this.#tracking.see(request, client);
     return true;
   }
 
-  #copy(request: Request, client: ClientView): void {
+  /** Shows a request to the monitors. Without `client`, it is a command of a script. */
+  monitor(request: Request, client?: ClientView): void {
+    if (!this.hasMonitors && this.onMonitored === undefined) return;
     const line = this.#line;
     line.clear();
     this.#codec!.writeMonitored(request, client, this.#clock.wall(), line);

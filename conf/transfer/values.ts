@@ -6,13 +6,13 @@ import { withoutCachedCount } from "../../protocols/redis/digests.ts";
 import { BadPayload } from "../../protocols/redis/engine/dump/listpack.ts";
 import { readPayload } from "../../protocols/redis/engine/dump/payload.ts";
 import { type Entry, payloadOf } from "../../protocols/redis/engine/dump/rdb_file.ts";
-import { withoutReleased } from "../../protocols/redis/engine/dump/stream.ts";
+import { inOlderForm } from "../../protocols/redis/engine/dump/stream.ts";
 
 /** Returns the value as it is written: without the expired fields of a hash, or released entries. Throws `BadPayload`. */
 export function liveValueOf(entry: Entry, now: number): DumpedValue {
   const value = readPayload(payloadOf(entry));
   const { elements, fieldExpiries, stream } = value;
-  if (stream !== undefined) return { ...value, stream: withoutReleased(stream) };
+  if (stream !== undefined) return { ...value, stream: inOlderForm(stream) };
   if (fieldExpiries === undefined) return value;
   const isLive = (time: number) => time === 0 || time > now;
   return {

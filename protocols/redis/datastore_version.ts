@@ -10,13 +10,16 @@ export interface DatastoreVersion {
   readonly entries: readonly (readonly [name: string, value: string])[];
 }
 
-const VERSION = "7.0.15";
-/** The embedded engine follows this release of Redis, as the node does until it knows its datastore. */
-export const embeddedVersion: DatastoreVersion = {
+const redis = (version: string): DatastoreVersion => ({
   server: "redis",
-  version: VERSION,
-  entries: [["redis_version", VERSION]],
-};
+  version,
+  entries: [["redis_version", version]],
+});
+
+/** A node has the commands of this release until it knows its datastore. */
+export const baseVersion: DatastoreVersion = redis("7.0.15");
+/** The embedded engine has the commands for data of this release, without its modules. */
+export const embeddedVersion: DatastoreVersion = redis("8.8.0");
 
 const LINE = /^(redis_version|server_name|valkey_version|valkey_release_stage):(.*?)\r?$/gm;
 

@@ -53,14 +53,13 @@ export function gateCodec(
         (localRequest !== undefined && hasReplicated(localRequest));
     },
 
-    writeMonitored(request, { remote, session }, wallMs, out) {
+    writeMonitored(request, client, wallMs, out) {
       const row = request.command as RedisCommand;
       // RESET ends MONITOR.
       if (row.isPlaceholder || row.name === "reset" || row.metadata.flags.includes("admin")) return;
       const micros = Math.floor(wallMs * 1000);
-      out.ascii(
-        `+${Math.floor(micros / 1e6)}.${String(micros % 1e6).padStart(6, "0")} [${session.database} ${remote}]`,
-      );
+      const origin = client === undefined ? `${request.database} lua` : `${client.session.database} ${client.remote}`;
+      out.ascii(`+${Math.floor(micros / 1e6)}.${String(micros % 1e6).padStart(6, "0")} [${origin}]`);
       const args = Array.from({ length: request.argCount }, (_, index) => request.arg(index));
       for (const index of secretArgs(row, args)) args[index] = redacted;
       for (const arg of args) {

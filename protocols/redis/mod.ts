@@ -25,7 +25,7 @@ import { answer } from "./answers/answer.ts";
 import { explainScriptError } from "./answers/denials.ts";
 import { writeMessage } from "./answers/pubsub.ts";
 import { datastoreMessages } from "./server/datastore_messages.ts";
-import { embeddedVersion, readVersion } from "./datastore_version.ts";
+import { baseVersion, readVersion } from "./datastore_version.ts";
 import { closeFormerUsers } from "./answers/acl.ts";
 import { askNoTouch } from "./answers/client.ts";
 import { askKeysInSlot, slotCodec } from "./answers/cluster.ts";
@@ -159,7 +159,7 @@ export class RedisProtocol implements Protocol {
     },
     {
       request: buildRequest(this.table.passedOn, "INFO", "server"),
-      learn: (reply) => this.table.version = readVersion(reply) ?? embeddedVersion,
+      learn: (reply) => this.table.version = readVersion(reply) ?? baseVersion,
     },
     {
       request: buildRequest(this.table.passedOn, "FUNCTION", "LIST", "WITHCODE"),

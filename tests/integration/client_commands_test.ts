@@ -5,7 +5,7 @@ import { until } from "../support/program.ts";
 import { REDIS_7_0, startRedis, testWith } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";
 import { latin1 } from "../support/resp_value.ts";
-import { startEmbeddedCluster, startEngineNode } from "../support/test_node.ts";
+import { startEmbeddedCluster, startEmbeddedNode, startEngineNode } from "../support/test_node.ts";
 
 async function lineOf(client: RespClient, ...filter: string[]): Promise<string> {
   return (await client.call("CLIENT", "LIST", ...filter)).text!.trimEnd();
@@ -121,4 +121,14 @@ testWith(["redis-server"], "invalid commands about clients get Redis' errors", a
     return texts;
   };
   assertEquals(await answers(actual), await answers(expected));
+});
+
+Deno.test("MONITOR shows the commands of a script that the embedded engine runs", async () => {
+  await using node = await startEmbeddedNode({ databases: 2 });
+  using monitor = await RespClient.connect(node.port);
+  using client = await RespClient.connect(node.port);
+  await monitor.call("MONITOR");
+  await client.call("EVAL", "redis.call('select', 1) return redis.call('set', 'k', 'v')", 0);
+  const lines = (await monitor.replies(3)).map(({ text }) => text.replace(/^\S+ /, ""));
+  assertEquals(lines.slice(1), ['[0 lua] "select" "1"', '[1 lua] "set" "k" "v"']);
 });

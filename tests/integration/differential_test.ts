@@ -154,6 +154,20 @@ testEmbedded("exchanges streams with released entries with Redis 8", async ({ no
   }
 }, REDIS_8);
 
+testEmbedded("exchanges streams with idempotent producers with Redis 8", async ({ node, redis }) => {
+  const add = ["XADD", "s", "IDMP", "producer", "first", "*", "f", "v"];
+  for (const [from, to] of [[node, redis], [redis, node]] as const) {
+    await from.pipeline([["DEL", "s"], ["XADD", "s", "*", "f", "v"], ["XCFGSET", "s", "IDMP-MAXSIZE", 7]]);
+    const { text: id } = await from.call(...add);
+    const payload = fromLatin1((await from.call("DUMP", "s")).text);
+    assertEquals((await to.call("RESTORE", "s", 0, payload, "REPLACE")).text, "OK");
+    assertEquals([(await to.call(...add)).text, (await from.call(...add)).text], [id, id]);
+    const figuresOf = async (client: RespClient) =>
+      (await client.call("XINFO", "STREAM", "s")).items!.slice(14, 26).map(({ text }) => text);
+    assertEquals(await figuresOf(node), await figuresOf(redis));
+  }
+}, REDIS_8);
+
 testEmbedded("expires keys like Redis", async (servers) => {
   const steps: readonly Args[] = [
     ["SET", "a", "1", "PX", "30"],

@@ -35,7 +35,7 @@ testWithBoth("redis-cli runs single commands and prints every type", async (port
   assertEquals(await cli(port, ["--no-raw", "-3", "GET", "none"]), "(nil)\n");
   assertEquals(await cli(port, ["-n", "0", "GET", "k"]), "v\n");
   assertMatch(await cli(port, ["NOSUCH", "a"]), /^ERR unknown command 'NOSUCH', with args beginning with: 'a' /);
-  assertMatch(await cli(port, ["INFO"]), /# Server\r?\nredis_version:7\.0\./);
+  assertMatch(await cli(port, ["INFO"]), /# Server\r?\nredis_version:(7\.0|8\.8)\./);
   assertMatch(await cli(port, ["INFO", "clients"]), /^# Clients\r?\nconnected_clients:1\r?\n/);
   assertMatch(
     await cli(port, ["INFO", "commandstats"]),

@@ -110,6 +110,7 @@ export const expectedFailures: readonly ExpectedFailures[] = [
   },
   {
     reason: "`MONITOR` shows the requests of clients, not the commands inside scripts",
+    with: "server",
     neverRun: true,
     tests: {
       "unit/introspection": [

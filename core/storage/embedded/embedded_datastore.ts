@@ -52,6 +52,7 @@ export interface Executor {
   refuse(request: Request, watch?: Watch): boolean;
   /** Set by the data store: called with each message that a script publishes, as a borrowed request. */
   onMessage?: ((message: Request) => void) | undefined;
+  onScriptCommand?: ((request: Request) => void) | undefined;
   /** Gets the commands inside transactions and scripts. */
   recorder?: WriteRecorder | undefined;
   /** Set while clients cache keys: called with each key that has changed, or without one if any may have. */
@@ -107,6 +108,7 @@ export class EmbeddedDataStore implements DataStore {
   readonly hop = new HopStats();
   readonly logDatastore: EmbeddedReplicas | undefined;
   onMessage: ((message: Request) => void) | undefined;
+  onScriptCommand: ((request: Request) => void) | undefined;
   onChanges: ((changes: Request) => void) | undefined;
   /** Messages of scripts and keyspace notifications, which are delivered after the replies of the tick. */
   #messages: Request[] = [];
@@ -145,6 +147,7 @@ export class EmbeddedDataStore implements DataStore {
       commit: () => this.#commitReplicas(),
       onFailure: (error) => this.#reportFailure(1, error),
     });
+    parts.executor.onScriptCommand = (request) => this.onScriptCommand?.(request);
     parts.executor.onMessage = (message) => void this.#messages.push(message.copy());
     this.#changes = new ChangedKeys(parts.protocol.datastoreChanges, (changes) => this.onChanges?.(changes));
     this.#largeReads = new LargeReads(parts.backpressure, ({ request, sink, target, flags }) => {

@@ -7,6 +7,7 @@ import {
   LAST_ID,
   type PendingEntry,
   type StreamMetadata,
+  type StreamProducers,
 } from "./data_types/stream_id.ts";
 import type { StreamEntry } from "./data_types/streams.ts";
 import type { Dataset } from "./dataset.ts";
@@ -35,6 +36,8 @@ export interface DumpedGroup extends ConsumerGroup {
 export interface DumpedStream extends StreamMetadata {
   readonly entries: readonly StreamEntry[];
   readonly groups: readonly DumpedGroup[];
+  /** Undefined if it never had any. */
+  readonly producers?: StreamProducers | undefined;
 }
 
 /** The value of the key that `keyspace.find` has found. */
@@ -73,6 +76,7 @@ function readStream({ streams, groups }: Dataset, id: number): DumpedStream {
   return {
     ...streams.metadata(id),
     entries: streams.range(id, 0n, LAST_ID, -1).map((entry) => streams.read(entry)),
+    producers: streams.producers.read(id),
     groups: groups.groups(id).map((group) => ({
       ...group,
       consumers: groups.consumers(id, group.name),
@@ -94,6 +98,11 @@ function writeStream(dataset: Dataset, key: Uint8Array, stream: DumpedStream, ex
     groups.putGroup(id, group);
     for (const consumer of group.consumers) groups.putConsumer(id, group.name, consumer);
     for (const entry of group.pending) groups.putPending(id, group.name, entry);
+  }
+  if (stream.producers === undefined) return;
+  streams.producers.setFigures(id, stream.producers);
+  for (const { name, tags } of stream.producers.producers) {
+    for (const [tag, entry] of tags) streams.producers.add(id, name, tag, entry);
   }
 }
 

@@ -5,7 +5,7 @@
 import { Access, type Command, Merge, type Request, Routing, type StatsGroup } from "../../../core/request.ts";
 import { buildRequest } from "../wire/build_request.ts";
 import { type CommandMetadata, commandMetadata, noKeys } from "./command_metadata.ts";
-import { type DatastoreVersion, embeddedVersion } from "../datastore_version.ts";
+import { baseVersion, type DatastoreVersion } from "../datastore_version.ts";
 import type { KnownOptions } from "../effects/options.ts";
 import { NameTable } from "./name_table.ts";
 import { isTransaction } from "../transaction_codec.ts";
@@ -40,7 +40,7 @@ const SPARE_ROWS = 500;
 
 export class CommandTable {
   /** The version of the datastore whose commands it has. */
-  version: DatastoreVersion = embeddedVersion;
+  version: DatastoreVersion = baseVersion;
   readonly rows: readonly RedisCommand[];
   readonly #rows: RedisCommand[];
   readonly #all: Map<string, RedisCommand>;

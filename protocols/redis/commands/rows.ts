@@ -40,6 +40,7 @@ import * as zsetRanges from "../engine/commands/sorted_set_ranges.ts";
 import * as zsets from "../engine/commands/sorted_sets.ts";
 import * as streamDeletions from "../engine/commands/stream_deletions.ts";
 import * as streamInfo from "../engine/commands/stream_info.ts";
+import * as streamProducers from "../engine/commands/stream_producers.ts";
 import * as streamReads from "../engine/commands/stream_reads.ts";
 import * as streams from "../engine/commands/streams.ts";
 import * as strings from "../engine/commands/strings.ts";
@@ -494,6 +495,7 @@ export const rows: Readonly<Record<string, Row>> = {
   vsim: { resp2: "similar" },
   xackdel: { run: streamDeletions.xackdel, log: "deletion of messages", options: options(3, "keepref acked ids:1"),
     event: "t xdel" },
+  xcfgset: { run: streamProducers.xcfgset, log: "values" },
   xdelex: { run: streamDeletions.xdelex, log: "deletion of messages", options: options(2, "keepref acked ids:1"),
     event: "t xdel" },
   xnack: { run: groups.xnack, log: "values", isUnchanged: isZero },

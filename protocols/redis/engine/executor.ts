@@ -19,6 +19,7 @@ import type { Watch } from "../../../core/storage/embedded/watches.ts";
 import { laterMetadata } from "../commands/command_metadata.ts";
 import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
 import { SNAPSHOT } from "../commands/rows.ts";
+import { embeddedVersion } from "../datastore_version.ts";
 import type { Snapshots } from "../snapshots/snapshots.ts";
 import { Call, type Handler } from "./call.ts";
 import { KeyspaceEvents } from "./keyspace_events.ts";
@@ -32,7 +33,7 @@ const changesAll = new Set(["flushall", "flushdb", "swapdb"]);
 /** What the executor needs of the Redis protocol. */
 export interface RedisCommands {
   /** Finds the commands of scripts. */
-  readonly table: ScriptHost["table"] & Pick<CommandTable, "learn">;
+  readonly table: ScriptHost["table"] & Pick<CommandTable, "learn" | "version">;
   readonly commands: readonly RedisCommand[];
   readonly transactions: TransactionCodec;
   isError(bytes: Uint8Array, start: number, end: number): boolean;
@@ -54,6 +55,8 @@ export interface WriteObserver {
 export class RedisExecutor implements Executor {
   /** Called with each message that a script publishes, and with keyspace notifications, as a borrowed request. */
   onMessage: ((message: Request) => void) | undefined;
+  /** Called with each command of a script, borrowed. */
+  onScriptCommand: ((request: Request) => void) | undefined;
   recorder: WriteRecorder | undefined;
   observer: WriteObserver | undefined;
   snapshots: Snapshots | undefined;
@@ -81,6 +84,7 @@ export class RedisExecutor implements Executor {
   constructor(engine: Engine, protocol: RedisCommands, writer: ReusableValueWriter, logger?: Logger) {
     const { commands, table } = protocol;
     table.learn(laterMetadata);
+    table.version = embeddedVersion;
     this.#protocol = protocol;
     this.#part = new Request(commands[0]!);
     this.#engine = engine;
@@ -206,6 +210,7 @@ export class RedisExecutor implements Executor {
   #executeOfScript(request: Request, out: ReusableValueWriter): void {
     const { command } = request;
     const call = this.#scriptCall;
+    this.onScriptCommand?.(request);
     const isChange = command.access === Access.Write || command.publishesTo !== undefined;
     const write = isChange ? this.recorder?.prepare(request) : undefined;
     if (write === undefined) {

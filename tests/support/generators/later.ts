@@ -135,6 +135,25 @@ const streams = anyOf(
   (choose) => choose.onceIn(2) ? ["XPENDING", "x", group(choose)] : ["XREAD", "STREAMS", stream(choose), "+"],
 );
 
+/** The stream's last ID is in the future, so that `*` gives the same IDs everywhere. */
+const producers = anyOf(
+  () => ["XADD", "p", "99999999999999-*", "f", "v"],
+  (choose) => ["XADD", "p", "NOMKSTREAM", "IDMP", choose.of(["a", "b", ""]), choose.below(5), "*", "f", "v"],
+  (choose) => [
+    ...["XADD", "p", "NOMKSTREAM", ...choose.maybe(3, "MAXLEN", 2), "IDMPAUTO", choose.of(["a", "b"]), "*"],
+    ...choose.some(1, 2, () => [choose.of(["f", "g"]), choose.of(["1", "2"])]).flat(),
+  ],
+  (choose) =>
+    choose.onceIn(3)
+      ? [
+        "XCFGSET",
+        "p",
+        ...choose.options(2, ["IDMP-MAXSIZE", choose.below(4)], ["IDMP-DURATION", choose.of([100, 200])]),
+      ]
+      : ["XRANGE", "p", "-", "+"],
+  (choose) => choose.onceIn(5) ? ["COPY", ...choose.of([["p", "q"], ["q", "p"]]), "REPLACE"] : ["XLEN", "p"],
+);
+
 function fields(choose: Choose, withValues = false): Args {
   const all = choose.some(1, 4, () => withValues ? [choose.member(), value(choose)] : [choose.member()]);
   return ["FIELDS", all.length, ...all.flat()];
@@ -246,5 +265,6 @@ export const laterGenerators: Readonly<Record<string, Generator>> = {
   "later strings": strings,
   "later sorted sets": sortedSets,
   "later streams": streams,
+  producers,
   "later hashes": expiringFields((choose) => choose.onceIn(10) ? ["EXAT", choose.pastSeconds()] : time(choose)),
 };

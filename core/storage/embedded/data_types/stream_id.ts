@@ -96,3 +96,20 @@ export function addDeliveries(deliveries: number, count: number): number {
 export function deliveriesOf({ deliveries }: PendingEntry): number | bigint {
   return deliveries >= DELIVERIES_MAX ? 2n ** 63n - 1n : deliveries;
 }
+
+/** The limits and counters of a stream's idempotent producers (producers.ts). */
+export interface ProducerFigures {
+  /** For how long a tag is kept, and how many of each producer. */
+  readonly seconds: number;
+  readonly tagsMax: number;
+  /** Messages with a tag that were added, and those that were not. */
+  readonly added: number;
+  readonly duplicates: number;
+}
+export interface StreamProducers extends ProducerFigures {
+  /** The oldest tag of each is the first. */
+  readonly producers: readonly {
+    readonly name: Uint8Array;
+    readonly tags: readonly (readonly [tag: Uint8Array, id: StreamId])[];
+  }[];
+}

@@ -1,7 +1,8 @@
 /**
  * Streams: entries in the order of their ids. A stream can be empty.
  *
- *     stream    groups (consumer_groups.ts) | index of the entries | last id | highest deleted id | entries ever added
+ *     stream    groups (consumer_groups.ts) | index of the entries | last id | highest deleted id | entries ever added |
+ *               producers (producers.ts)
  *     entry     id | length of the fields | fields: each its length and its bytes
  */
 import { BinaryReader, integer } from "../../../lib/binary_codec.ts";
@@ -12,6 +13,7 @@ import type { Arena } from "../memory/arena.ts";
 import type { ValueType } from "../memory/value_type.ts";
 import { ConsumerGroups, GROUPS } from "./consumer_groups.ts";
 import { ID_WORDS, IdOrder } from "./id_order.ts";
+import { PRODUCERS, Producers } from "./producers.ts";
 import type { StreamId, StreamMetadata } from "./stream_id.ts";
 
 export interface StreamEntry {
@@ -22,7 +24,7 @@ export interface StreamEntry {
 
 /** Words of a stream. */
 const Stream = { Groups: GROUPS, Index: 1, LastId: 2, DeletedId: 2 + ID_WORDS, Added: 2 + 2 * ID_WORDS } as const;
-const STREAM_BYTES = 4 * (4 + 2 * ID_WORDS);
+const STREAM_BYTES = 4 * (PRODUCERS + 1);
 /** Words of an entry. */
 const Entry = { FieldsLength: ID_WORDS, Fields: ID_WORDS + 1 } as const;
 const FIELDS_AT = 4 * Entry.Fields;
@@ -30,6 +32,7 @@ const FIELDS_AT = 4 * Entry.Fields;
 /** `id` is the key's id. A caller that adds or removes entries has to update the key's count. */
 export class Streams implements ValueType {
   readonly groups: ConsumerGroups;
+  readonly producers: Producers;
   readonly #arena: Arena;
   readonly #keyspace: Keyspace;
   readonly #ids: IdOrder;
@@ -42,6 +45,7 @@ export class Streams implements ValueType {
     this.#keyspace = keyspace;
     this.#ids = new IdOrder(arena);
     this.groups = new ConsumerGroups(arena, keyspace);
+    this.producers = new Producers(arena, keyspace);
   }
 
   metadata(id: number): StreamMetadata {
@@ -184,6 +188,7 @@ export class Streams implements ValueType {
     }
     changes.streamMetadata(id, this.metadata(id));
     this.groups.record(id);
+    this.producers.record(id);
   }
   copy(value: number): number {
     const arena = this.#arena;
@@ -193,6 +198,7 @@ export class Streams implements ValueType {
       this.#add(copy, entry, 0, bytes, offset, end);
     }
     this.groups.copy(value, copy);
+    this.producers.copy(value, copy);
     return copy;
   }
   free(value: number, _cursor = 0, count = Infinity): number {
@@ -202,6 +208,7 @@ export class Streams implements ValueType {
     if (order.length(index) > 0) return order.length(index);
     order.free(index);
     this.groups.free(value);
+    this.producers.free(value);
     this.#arena.free(value);
     return 0;
   }
@@ -209,6 +216,7 @@ export class Streams implements ValueType {
   #create(metadata: StreamMetadata): number {
     const stream = this.#arena.allocate(STREAM_BYTES);
     this.#arena.set(stream, Stream.Groups, 0);
+    this.#arena.set(stream, PRODUCERS, 0);
     this.#arena.set(stream, Stream.Index, this.#ids.order.create());
     this.#setMetadata(stream, metadata);
     return stream;

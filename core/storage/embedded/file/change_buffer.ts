@@ -67,6 +67,10 @@ export const ChangeKind = {
   Position: 42,
   RemovePositions: 43,
   NextPosition: 44,
+  // Idempotent producers of streams
+  ProducerFigures: 45,
+  Tag: 46,
+  RemoveTags: 47,
 } as const;
 export type ChangeKind = typeof ChangeKind[keyof typeof ChangeKind];
 

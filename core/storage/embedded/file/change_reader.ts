@@ -395,6 +395,26 @@ export class ChangeReader {
         if (exists) groups.deletePending(id, group, entry);
         return;
       }
+      case ChangeKind.ProducerFigures: {
+        const figures = {
+          seconds: input.number(),
+          tagsMax: input.number(),
+          added: input.number(),
+          duplicates: input.number(),
+        };
+        if (exists) streams.producers.setFigures(id, figures);
+        return;
+      }
+      case ChangeKind.Tag: {
+        const [producer, tag, entry] = [input.borrow(), input.borrow(), input.streamId()];
+        if (exists) streams.producers.add(id, producer, tag, entry);
+        return;
+      }
+      case ChangeKind.RemoveTags: {
+        const [producer, count] = [input.borrow(), input.number()];
+        if (exists) streams.producers.removeOldest(id, producer, count);
+        return;
+      }
       default:
         throw new BinaryError(`unknown change ${kind}`);
     }

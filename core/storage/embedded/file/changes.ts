@@ -16,6 +16,7 @@ import {
   bytesOfId,
   type ConsumerGroup,
   type PendingEntry,
+  type ProducerFigures,
   type StreamId,
   type StreamMetadata,
 } from "../data_types/stream_id.ts";
@@ -285,6 +286,23 @@ export class Changes {
     if (!this.#begin(id, ChangeKind.RemovePending)) return;
     this.#buffer.bytes(group);
     this.#buffer.out.copy(bytesOfId(entry));
+  }
+
+  producerFigures(id: number, { seconds, tagsMax, added, duplicates }: ProducerFigures): void {
+    if (!this.#begin(id, ChangeKind.ProducerFigures)) return;
+    for (const figure of [seconds, tagsMax, added, duplicates]) this.#buffer.number(figure);
+  }
+  tag(id: number, producer: Uint8Array, tag: Uint8Array, entry: StreamId): void {
+    if (!this.#begin(id, ChangeKind.Tag)) return;
+    this.#buffer.bytes(producer);
+    this.#buffer.bytes(tag);
+    this.#buffer.out.copy(bytesOfId(entry));
+  }
+  /** The oldest ones of a producer. */
+  removeTags(id: number, producer: Uint8Array, count: number): void {
+    if (!this.#begin(id, ChangeKind.RemoveTags)) return;
+    this.#buffer.bytes(producer);
+    this.#buffer.number(count);
   }
 
   /** Begins a change of a key. Returns false if nothing is recorded. */

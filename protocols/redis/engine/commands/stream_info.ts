@@ -7,6 +7,7 @@ import {
   deliveriesOf,
   LAST_ID,
   type PendingEntry,
+  type StreamProducers,
 } from "../../../../core/storage/embedded/data_types/stream_id.ts";
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
 import { findKey } from "../arguments.ts";
@@ -89,7 +90,8 @@ export function stream(call: Call): void {
   const count = asked < 0 ? COUNT : asked === 0 ? -1 : asked;
   const { dataset: { streams, groups }, out } = call;
   const nodes = Math.ceil(state.length / (call.engine.settings.values["stream-node-max-entries"] || Infinity));
-  out.map(isFull ? 9 : 10);
+  const idempotence = Object.entries(figuresOf(streams.producers.read(id)));
+  out.map((isFull ? 9 : 10) + idempotence.length);
   out.bulkText("length");
   out.integer(state.length);
   out.bulkText("radix-tree-keys");
@@ -104,6 +106,10 @@ export function stream(call: Call): void {
   out.integer(state.added);
   out.bulkText("recorded-first-entry-id");
   writeId(out, state.firstId);
+  for (const [name, value] of idempotence) {
+    out.bulkText(name);
+    out.integer(value);
+  }
   if (!isFull) {
     out.bulkText("groups");
     out.integer(groups.groups(id).length);
@@ -121,6 +127,18 @@ export function stream(call: Call): void {
   const found = groups.groups(id);
   out.array(found.length);
   for (const group of found) writeGroup(call, id, group, state, count);
+}
+
+/** Only for a stream with idempotent producers: some clients refuse fields that they don't know. */
+function figuresOf(found: StreamProducers | undefined): Readonly<Record<string, number>> {
+  return found === undefined ? {} : {
+    "idmp-duration": found.seconds,
+    "idmp-maxsize": found.tagsMax,
+    "pids-tracked": found.producers.length,
+    "iids-tracked": found.producers.reduce((sum, { tags }) => sum + tags.length, 0),
+    "iids-added": found.added,
+    "iids-duplicates": found.duplicates,
+  };
 }
 
 /** A group with its pending entries, for XINFO STREAM FULL. */

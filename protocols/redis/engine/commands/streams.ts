@@ -10,8 +10,9 @@ import {
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
 import { findKey } from "../arguments.ts";
 import type { Call, Handler } from "../call.ts";
-import { readFirst, readId, readInteger, readLast, writeEntries } from "../stream_arguments.ts";
+import { readFirst, readId, readInteger, readLast, writeEntries, writeId } from "../stream_arguments.ts";
 import { isPolicy, type Policy, References } from "./stream_deletions.ts";
+import { findDuplicate, readProducer, remember, tagOfFields } from "./stream_producers.ts";
 
 /** With `~`, Redis looks at this many nodes. */
 const TRIMMED_NODES_MAX = 100;
@@ -33,6 +34,7 @@ interface AddOptions {
   readonly id: number;
   /** The id is `*`. */
   readonly isAutomatic: boolean;
+  readonly idempotent: ReturnType<typeof readProducer> | undefined;
 }
 
 /** Redis removes only whole nodes if it may, which have this many entries if they are small. */
@@ -49,6 +51,7 @@ function readOptions(call: Call, isAdd: boolean): AddOptions {
   let policy: Policy | undefined;
   let createsStream = true;
   let isAutomatic = false;
+  let idempotent: AddOptions["idempotent"];
   let i = 2;
   for (; i < call.argCount; i++) {
     const word = call.word(i);
@@ -70,6 +73,10 @@ function readOptions(call: Call, isAdd: boolean): AddOptions {
     } else if (word === "limit" && hasValue) {
       limit = readInteger(call, ++i);
       if (limit < 0) throw new CommandError("ERR The LIMIT argument must be >= 0.");
+    } else if (isAdd && ((word === "idmpauto" && hasValue) || (word === "idmp" && i + 2 < call.argCount))) {
+      if (idempotent !== undefined) throw new CommandError("ERR syntax error, IDMP/IDMPAUTO specified multiple times");
+      idempotent = readProducer(call, i);
+      i += word === "idmp" ? 2 : 1;
     } else if (isPolicy(word) && policy === undefined) policy = word;
     else if (isAdd && word === "nomkstream") createsStream = false;
     else if (isAdd) break;
@@ -87,7 +94,7 @@ function readOptions(call: Call, isAdd: boolean): AddOptions {
   }
   limit ??= TRIMMED_NODES_MAX * nodeEntries(call);
   const trimming = hasStrategy ? { lengthMax, idMin, isApproximate, limit, policy: policy ?? "keepref" } : undefined;
-  return { trimming, createsStream, id: i, isAutomatic };
+  return { trimming, createsStream, id: i, isAutomatic, idempotent };
 }
 
 /** Removes the oldest entries of the stream that was found last. Returns how many. */
@@ -152,8 +159,11 @@ function completeId({ id, isPartial }: NewId, lastId: StreamId): StreamId {
 
 export function xadd(call: Call): void {
   const { dataset: { streams, keyspace, clock }, out } = call;
-  const { trimming, createsStream, id: idArg, isAutomatic } = readOptions(call, true);
+  const { trimming, createsStream, id: idArg, isAutomatic, idempotent } = readOptions(call, true);
   const newId = isAutomatic || idArg === call.argCount ? undefined : readNewId(call.arg(idArg));
+  if (newId !== undefined && idempotent !== undefined) {
+    throw new CommandError("ERR syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs");
+  }
   const fields = call.argCount - idArg - 1;
   if (fields < 2 || fields % 2 === 1) throw wrongArgumentCount("xadd");
   if (newId?.id === 0n && !newId.isPartial) {
@@ -162,10 +172,17 @@ export function xadd(call: Call): void {
   let stream = findKey(call, 1, KeyType.Stream);
   if (stream === 0 && !createsStream) return out.nil();
   if (stream === 0) stream = keyspace.create(call.arg(1), KeyType.Stream);
+  const tagged = idempotent && { producer: idempotent.producer, tag: idempotent.tag ?? tagOfFields(call, idArg + 1) };
+  const earlier = tagged && findDuplicate(call, stream, tagged);
+  if (earlier !== undefined) {
+    call.events = [];
+    return writeId(out, earlier);
+  }
   const id = newId && completeId(newId, streams.metadata(stream).lastId);
   for (let i = idArg + 1; i < call.argCount; i++) streams.addField(call.bytes, call.startOf(i), call.endOf(i));
   const entry = id === undefined ? streams.insertAt(stream, Math.floor(clock.wall())) : streams.insert(stream, id);
   if (entry === 0) throw new CommandError(exhausted);
+  if (tagged !== undefined) remember(call, stream, tagged, streams.idOf(entry));
   // The entry itself may be trimmed.
   streams.writeId(entry, out);
   keyspace.setLength(stream, keyspace.count + 1);

@@ -20,7 +20,7 @@ import {
   versionOf,
   writePayload,
 } from "./payload.ts";
-import { withoutReleased } from "./stream.ts";
+import { inOlderForm } from "./stream.ts";
 
 /** Redis 7.0. */
 const OLDEST_VERSION = 10;
@@ -91,6 +91,6 @@ export const payloadConverter: PayloadConverter = { versionOf, convert: convertP
 function writeFor(server: number, value: DumpedValue, out: ByteWriter): void {
   const isForValkey = server >= VALKEY_VERSION;
   const hasFieldExpiry = isForValkey || server >= FIELD_EXPIRY_VERSION;
-  if (value.stream !== undefined) return writePayload({ ...value, stream: withoutReleased(value.stream) }, out);
+  if (value.stream !== undefined) return writePayload({ ...value, stream: inOlderForm(value.stream) }, out);
   writePayload(hasFieldExpiry ? value : { ...value, fieldExpiries: undefined }, out, isForValkey);
 }

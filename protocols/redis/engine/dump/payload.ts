@@ -15,7 +15,7 @@ import { writeCrc64 } from "./crc64.ts";
 import { PayloadReader, writeLength, writeString, writeTime } from "./encoding.ts";
 import { BadPayload, readIntegerSet, readListpack } from "./listpack.ts";
 import type { DumpedValue } from "../../../../core/storage/embedded/values.ts";
-import { hasReleased, readStream, StreamForm, writeStream } from "./stream.ts";
+import { needsLatestForm, readStream, StreamForm, writeStream } from "./stream.ts";
 import { readZiplist, readZipmap } from "./ziplist.ts";
 
 /** Types of values, named as in `rdb.h`. */
@@ -130,7 +130,7 @@ export function writePayload(value: DumpedValue, out: ByteWriter, isForValkey = 
       }
       break;
     case KeyType.Stream: {
-      const isReleased = hasReleased(stream!);
+      const isReleased = needsLatestForm(stream!);
       out.byte(isReleased ? Type.StreamOfReleased : Type.Stream);
       writeStream(stream!, out, isReleased);
       return writeFooter(start, out, isReleased ? RELEASED_VERSION : VERSION);

@@ -1,9 +1,10 @@
 /**
  * A stream in the payload of DUMP: its entries in listpacks of up to 100, then its facts and consumer groups. It is
- * written as Redis 7.0 does it, or as 8.8 if it has released entries. The forms of other versions are read, without
- * what only they have: when a consumer last got something, and the ids by which producers avoid duplicates.
+ * written as Redis 7.0 does it, or as 8.8 if it has released entries or idempotent producers. The forms of other
+ * versions are read, without the time when a consumer last got something.
  */
-import { type ByteWriter, encode, equalBytes } from "../../../../core/lib/bytes.ts";
+import { type ByteWriter, decodeLatin1, encode, equalBytes } from "../../../../core/lib/bytes.ts";
+import { defaultFigures } from "../../../../core/storage/embedded/data_types/producers.ts";
 import {
   bytesOfId,
   DELIVERIES_MAX,
@@ -14,6 +15,7 @@ import {
   sequenceOf,
   type StreamId,
   streamId,
+  type StreamProducers,
 } from "../../../../core/storage/embedded/data_types/stream_id.ts";
 import type { StreamEntry } from "../../../../core/storage/embedded/data_types/streams.ts";
 import type { DumpedGroup, DumpedStream } from "../../../../core/storage/embedded/values.ts";
@@ -39,14 +41,14 @@ const DELETED = 1;
 const SAME_FIELDS = 2;
 /** A number that is unknown, as an unsigned integer of 64 bits. */
 const UNKNOWN = 2n ** 64n - 1n;
-/** What `skipProducers` reads of a stream without any: the defaults of Redis, and three counts. */
-const NO_PRODUCERS = [100, 100, 0, 0, 0];
 
-export function hasReleased({ groups }: DumpedStream): boolean {
-  return groups.some(({ pending }) => pending.some(({ consumer }) => consumer === undefined));
+/** True if only the form of Redis 8.8 has all of it. */
+export function needsLatestForm({ groups, producers }: DumpedStream): boolean {
+  return producers !== undefined ||
+    groups.some(({ pending }) => pending.some(({ consumer }) => consumer === undefined));
 }
 
-/** With `isReleased`, writes the format of Redis 8.8, which can have released entries. */
+/** With `isReleased`, writes the form of Redis 8.8. */
 export function writeStream(stream: DumpedStream, out: ByteWriter, isReleased: boolean): void {
   const nodes = nodesOf(stream.entries);
   writeLength(nodes.length, out);
@@ -80,7 +82,20 @@ export function writeStream(stream: DumpedStream, out: ByteWriter, isReleased: b
     if (!isReleased) continue;
     writeIds(pending.filter(({ consumer }) => !consumer).sort((a, b) => a.deliveredAt - b.deliveredAt), out);
   }
-  if (isReleased) { for (const number of NO_PRODUCERS) writeLength(number, out); }
+  if (isReleased) writeProducers(stream.producers ?? { ...defaultFigures, producers: [] }, out);
+}
+function writeProducers({ seconds, tagsMax, producers, added, duplicates }: StreamProducers, out: ByteWriter): void {
+  for (const number of [seconds, tagsMax, producers.length]) writeLength(number, out);
+  for (const { name, tags } of producers) {
+    writeString(name, out);
+    writeLength(tags.length, out);
+    for (const [tag, id] of tags) {
+      writeString(tag, out);
+      writeId(id, out);
+    }
+  }
+  writeLength(added, out);
+  writeLength(duplicates, out);
 }
 function writeIds(entries: readonly PendingEntry[], out: ByteWriter): void {
   writeLength(entries.length, out);
@@ -152,8 +167,8 @@ function readAfterEntries(reader: PayloadReader, form: StreamForm, entries: Stre
     added = reader.length();
   }
   const groups = Array.from({ length: reader.count() }, () => readGroup(reader, form));
-  if (form >= StreamForm.Producers) skipProducers(reader);
-  if (hasCounters) return { entries, lastId, deletedId, added, groups };
+  const producers = form >= StreamForm.Producers ? readProducers(reader) : undefined;
+  if (hasCounters) return { entries, lastId, deletedId, added, groups, producers };
   const state = { lastId, deletedId, added, length: entries.length, firstId: entries[0]?.id ?? 0n };
   const counted = groups.map((group) => ({ ...group, readCount: countUntil(state, group.lastId) }));
   return { entries, lastId, deletedId, added, groups: counted };
@@ -166,20 +181,23 @@ function idIn(bytes: Uint8Array): StreamId {
   if (bytes.length !== 16) throw new BadPayload("an id without 16 bytes");
   return idOfBytes(bytes);
 }
-function skipProducers(reader: PayloadReader): void {
-  // For how long, and how many ids a stream remembers.
-  reader.length();
-  reader.length();
-  for (let producers = reader.length(); producers > 0; producers--) {
-    reader.string();
-    for (let ids = reader.length(); ids > 0; ids--) {
-      reader.string();
-      readId(reader);
-    }
-  }
-  // Entries with such an id, and duplicates.
-  reader.integer();
-  reader.integer();
+/** Undefined if the stream never had any. */
+function readProducers(reader: PayloadReader): StreamProducers | undefined {
+  const [seconds, tagsMax] = [reader.length(), reader.length()];
+  const producers = Array.from({ length: reader.count() }, () => ({
+    name: reader.string(),
+    tags: Array.from({ length: reader.count() }, () => [reader.string(), readId(reader)] as const),
+  }));
+  const [added, duplicates] = [reader.length(), reader.length()];
+  const areDistinct = (names: readonly Uint8Array[]) =>
+    new Set(names.map((name) => decodeLatin1(name))).size === names.length;
+  const isValid = [seconds, tagsMax].every((limit) => limit > 0 && limit < 2 ** 31) &&
+    [added, duplicates].every(Number.isSafeInteger) && areDistinct(producers.map(({ name }) => name)) &&
+    producers.every(({ tags }) => areDistinct(tags.map(([tag]) => tag)));
+  if (!isValid) throw new BadPayload("invalid producers of a stream");
+  const isUsed = added > 0 || producers.length > 0 || seconds !== defaultFigures.seconds ||
+    tagsMax !== defaultFigures.tagsMax;
+  return isUsed ? { seconds, tagsMax, producers, added, duplicates } : undefined;
 }
 
 function readGroup(reader: PayloadReader, form: StreamForm): DumpedGroup {
@@ -212,8 +230,11 @@ function readGroup(reader: PayloadReader, form: StreamForm): DumpedGroup {
   return { name, lastId, readCount: count === UNKNOWN ? undefined : Number(count), consumers, pending };
 }
 
-/** In older versions each pending entry has a consumer. Released ones get the first, and others can claim them at once. */
-export function withoutReleased(stream: DumpedStream): DumpedStream {
+/**
+ * Older versions know no producers, and each pending entry has a consumer. Released ones get the first, and others can
+ * claim them at once.
+ */
+export function inOlderForm(stream: DumpedStream): DumpedStream {
   const groups = stream.groups.map((group) => {
     if (group.pending.every(({ consumer }) => consumer !== undefined)) return group;
     const consumers = group.consumers.length > 0 ? group.consumers : [{ name: encode("released"), seenAt: 0 }];
@@ -221,7 +242,7 @@ export function withoutReleased(stream: DumpedStream): DumpedStream {
     const pending = group.pending.map((entry) => entry.consumer === undefined ? { ...entry, ...owned } : entry);
     return { ...group, consumers, pending };
   });
-  return { ...stream, groups };
+  return { ...stream, groups, producers: undefined };
 }
 
 function readNode(first: StreamId, bytes: Uint8Array, entries: StreamEntry[]): void {

@@ -5,6 +5,7 @@ import type { ReusableValueWriter } from "../../../../core/reply_writer.ts";
 import { type Command, Request } from "../../../../core/request.ts";
 import type { Clock } from "../../../../core/system/clock.ts";
 import type { Logger } from "../../../../core/system/logger.ts";
+import { embeddedVersion } from "../../datastore_version.ts";
 import { type HostFunction, type Lua, LuaType } from "../lua/interpreter.ts";
 import { pushError } from "./values.ts";
 
@@ -29,8 +30,8 @@ export interface ScriptHost {
 }
 
 export const versions = {
-  REDIS_VERSION: "7.0.15",
-  REDIS_VERSION_NUM: 0x0007000f,
+  REDIS_VERSION: embeddedVersion.version,
+  REDIS_VERSION_NUM: embeddedVersion.version.split(".").reduce((number, part) => number << 8 | Number(part), 0),
   LOG_DEBUG: 0,
   LOG_VERBOSE: 1,
   LOG_NOTICE: 2,

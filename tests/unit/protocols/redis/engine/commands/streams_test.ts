@@ -53,3 +53,18 @@ Deno.test("COPY, RENAME, MOVE and SWAPDB keep consumer groups and their pending 
   ]);
   assertEquals(redis.run("EXISTS s"), "0");
 });
+
+Deno.test("a stream forgets the messages of idempotent producers after its time, also of those that have left", () => {
+  using redis = new EmbeddedRedis();
+  const add = (producer: string) => redis.run(`XADD s MAXLEN 1 IDMP ${producer} tag * f v`);
+  const first = add("a");
+  const bytes = redis.engine.arena.usedBytes;
+  for (let i = 0; i < 200; i++) add(`former${i}`);
+  redis.clock.advance(99_000);
+  assertEquals(add("a"), first);
+  redis.clock.advance(1000);
+  const second = add("a");
+  assertEquals(second === first, false);
+  for (let i = 0; i < 200; i++) assertEquals(add("a"), second);
+  assertEquals(redis.engine.arena.usedBytes < bytes + 2000, true);
+});

@@ -1,0 +1,218 @@
+/**
+ * What a stream remembers of idempotent producers: for each, the tags of its last messages, with the ids that these got.
+ * Redis calls a tag an idempotent ID. Its age follows from the id.
+ *
+ *     producers   table of producers | cursor of the sweep | figures
+ *     producer    name | table of tags | oldest tag | newest tag
+ *     tag         name | next newer tag | id
+ */
+import type { Keyspace } from "../keyspace.ts";
+import type { Arena } from "../memory/arena.ts";
+import { hashOf } from "../memory/hash.ts";
+import { HashTable, Link } from "../memory/hash_table.ts";
+import { ID_WORDS, IdOrder } from "./id_order.ts";
+import { millisecondsOf, type ProducerFigures, type StreamId, type StreamProducers } from "./stream_id.ts";
+
+/** The word of a stream with its producers; 0 if it never had any. */
+export const PRODUCERS = 4 + 2 * ID_WORDS;
+
+export const defaultFigures: ProducerFigures = { seconds: 100, tagsMax: 100, added: 0, duplicates: 0 };
+
+const All = { Table: 0, Cursor: 1, Seconds: 2, TagsMax: 3, Added: 4, Duplicates: 6 } as const;
+const ALL_BYTES = 32;
+/** Words behind those of the hash table. */
+const Producer = { Tags: 3, Oldest: 4, Newest: 5, Name: 6 } as const;
+const Tag = { Newer: 3, Id: 4, Name: 4 + ID_WORDS } as const;
+/** With each message, the old tags of this many producers are removed, so that former ones take no memory. */
+const SWEPT_PRODUCERS = 2;
+
+/** `id` is that of the stream's key. */
+export class Producers {
+  readonly #arena: Arena;
+  readonly #keyspace: Keyspace;
+  readonly #ids: IdOrder;
+  readonly #producers: HashTable;
+  readonly #tags: HashTable;
+
+  constructor(arena: Arena, keyspace: Keyspace) {
+    this.#arena = arena;
+    this.#keyspace = keyspace;
+    this.#ids = new IdOrder(arena);
+    this.#producers = new HashTable(arena, 4 * Producer.Name);
+    this.#tags = new HashTable(arena, 4 * Tag.Name);
+  }
+
+  figures(id: number): ProducerFigures {
+    return this.#figuresOf(this.#allOf(id));
+  }
+  /** Other limits than before remove all tags. */
+  setFigures(id: number, figures: ProducerFigures): void {
+    const stream = this.#keyspace.valueOf(id);
+    const { seconds, tagsMax } = this.figures(id);
+    if (figures.seconds !== seconds || figures.tagsMax !== tagsMax) this.free(stream);
+    this.#setFigures(this.#open(stream), figures);
+    this.#keyspace.changes.producerFigures(id, figures);
+  }
+
+  /** The id of the message with this tag; undefined if it is unknown. */
+  find(id: number, producer: Uint8Array, tag: Uint8Array): StreamId | undefined {
+    const all = this.#allOf(id);
+    const found = all === 0 ? 0 : find(this.#producers, this.#arena.get(all, All.Table), producer);
+    const record = found === 0 ? 0 : find(this.#tags, this.#arena.get(found, Producer.Tags), tag);
+    return record === 0 ? undefined : this.#ids.read(record, Tag.Id);
+  }
+  /** Removes the tags of this producer that are too old at `now` (wall ms), and those of some others. */
+  sweep(id: number, producer: Uint8Array, now: number): void {
+    const arena = this.#arena;
+    const all = this.#allOf(id);
+    if (all === 0) return;
+    const table = arena.get(all, All.Table);
+    const names = [producer];
+    const visit = (record: number) => void names.push(this.#producers.nameOf(record).slice());
+    arena.set(all, All.Cursor, this.#producers.scan(table, arena.get(all, All.Cursor), SWEPT_PRODUCERS, visit));
+    for (const name of names) {
+      const record = find(this.#producers, table, name);
+      let count = 0;
+      let tag = record === 0 ? 0 : arena.get(record, Producer.Oldest);
+      for (; tag !== 0 && this.#isOld(all, tag, now); tag = arena.get(tag, Tag.Newer)) count++;
+      if (count > 0) this.removeOldest(id, name, count);
+    }
+  }
+  /** Adds a tag that the producer doesn't have. Beyond the limit, it replaces the oldest one. */
+  add(id: number, producer: Uint8Array, tag: Uint8Array, entry: StreamId): void {
+    this.#add(this.#open(this.#keyspace.valueOf(id)), producer, tag, entry);
+    this.#keyspace.changes.tag(id, producer, tag, entry);
+  }
+  removeOldest(id: number, producer: Uint8Array, count: number): void {
+    const all = this.#allOf(id);
+    this.#removeOldest(all, find(this.#producers, this.#arena.get(all, All.Table), producer), count);
+    this.#keyspace.changes.removeTags(id, producer, count);
+  }
+
+  /** Undefined if the stream never had any. */
+  read(id: number): StreamProducers | undefined {
+    return this.#read(this.#allOf(id));
+  }
+
+  // ---- For `Streams` as a ValueType
+  record(id: number): void {
+    const { changes } = this.#keyspace;
+    const found = this.read(id);
+    if (found === undefined) return;
+    changes.producerFigures(id, found);
+    for (const { name, tags } of found.producers) for (const [tag, entry] of tags) changes.tag(id, name, tag, entry);
+  }
+  copy(source: number, target: number): void {
+    const found = this.#read(this.#arena.get(source, PRODUCERS));
+    if (found === undefined) return;
+    const all = this.#open(target);
+    this.#setFigures(all, found);
+    for (const { name, tags } of found.producers) for (const [tag, entry] of tags) this.#add(all, name, tag, entry);
+  }
+  free(stream: number): void {
+    const arena = this.#arena;
+    const all = arena.get(stream, PRODUCERS);
+    if (all === 0) return;
+    for (const producer of this.#list(all)) this.#removeOldest(all, producer, Infinity);
+    this.#producers.free(arena.get(all, All.Table));
+    arena.free(all);
+    arena.set(stream, PRODUCERS, 0);
+  }
+
+  #allOf(id: number): number {
+    return this.#arena.get(this.#keyspace.valueOf(id), PRODUCERS);
+  }
+  /** Returns the producers of a stream, which are created if it has none. */
+  #open(stream: number): number {
+    const arena = this.#arena;
+    if (arena.get(stream, PRODUCERS) === 0) {
+      const all = arena.allocate(ALL_BYTES);
+      arena.set(all, All.Table, this.#producers.create());
+      arena.set(all, All.Cursor, 0);
+      this.#setFigures(all, defaultFigures);
+      arena.set(stream, PRODUCERS, all);
+    }
+    return arena.get(stream, PRODUCERS);
+  }
+  #figuresOf(all: number): ProducerFigures {
+    const arena = this.#arena;
+    return all === 0 ? defaultFigures : {
+      seconds: arena.get(all, All.Seconds),
+      tagsMax: arena.get(all, All.TagsMax),
+      added: arena.getDouble(all, All.Added),
+      duplicates: arena.getDouble(all, All.Duplicates),
+    };
+  }
+  #setFigures(all: number, { seconds, tagsMax, added, duplicates }: ProducerFigures): void {
+    const arena = this.#arena;
+    arena.set(all, All.Seconds, seconds);
+    arena.set(all, All.TagsMax, tagsMax);
+    arena.setDouble(all, All.Added, added);
+    arena.setDouble(all, All.Duplicates, duplicates);
+  }
+  #isOld(all: number, tag: number, now: number): boolean {
+    return millisecondsOf(this.#ids.read(tag, Tag.Id)) <= now - 1000 * this.#arena.get(all, All.Seconds);
+  }
+  #list(all: number): number[] {
+    const producers: number[] = [];
+    this.#producers.scan(this.#arena.get(all, All.Table), 0, Infinity, (record) => void producers.push(record));
+    return producers;
+  }
+  #read(all: number): StreamProducers | undefined {
+    if (all === 0) return undefined;
+    const producers = this.#list(all).map((producer) => {
+      const tags: [Uint8Array, StreamId][] = [];
+      for (let tag = this.#arena.get(producer, Producer.Oldest); tag !== 0; tag = this.#arena.get(tag, Tag.Newer)) {
+        tags.push([this.#tags.nameOf(tag).slice(), this.#ids.read(tag, Tag.Id)]);
+      }
+      return { name: this.#producers.nameOf(producer).slice(), tags };
+    });
+    return { ...this.#figuresOf(all), producers };
+  }
+
+  #add(all: number, name: Uint8Array, tagName: Uint8Array, entry: StreamId): void {
+    const arena = this.#arena;
+    const table = arena.get(all, All.Table);
+    let producer = find(this.#producers, table, name);
+    if (producer === 0) {
+      producer = this.#addNamed(this.#producers, table, name);
+      arena.set(producer, Producer.Tags, this.#tags.create());
+    }
+    const tags = arena.get(producer, Producer.Tags);
+    const tag = this.#addNamed(this.#tags, tags, tagName);
+    arena.set(tag, Tag.Newer, 0);
+    this.#ids.write(tag, entry, Tag.Id);
+    if (this.#tags.size(tags) === 1) arena.set(producer, Producer.Oldest, tag);
+    else arena.set(arena.get(producer, Producer.Newest), Tag.Newer, tag);
+    arena.set(producer, Producer.Newest, tag);
+    if (this.#tags.size(tags) > arena.get(all, All.TagsMax)) this.#removeOldest(all, producer, 1);
+  }
+  #addNamed(tables: HashTable, table: number, name: Uint8Array): number {
+    const arena = this.#arena;
+    const record = arena.allocate(tables.nameAt + name.length);
+    arena.set(record, Link.Hash, hashOf(name));
+    arena.set(record, Link.NameLength, name.length);
+    arena.write(record, tables.nameAt, name, 0, name.length);
+    tables.add(table, record);
+    return record;
+  }
+  /** The producer is removed with its last tag. */
+  #removeOldest(all: number, producer: number, count: number): void {
+    const arena = this.#arena;
+    const tags = arena.get(producer, Producer.Tags);
+    for (let left = Math.min(count, this.#tags.size(tags)); left > 0; left--) {
+      const tag = arena.get(producer, Producer.Oldest);
+      arena.set(producer, Producer.Oldest, arena.get(tag, Tag.Newer));
+      this.#tags.remove(tags, tag);
+      arena.free(tag);
+    }
+    if (this.#tags.size(tags) > 0) return;
+    this.#tags.free(tags);
+    this.#producers.remove(arena.get(all, All.Table), producer);
+    arena.free(producer);
+  }
+}
+
+function find(tables: HashTable, table: number, name: Uint8Array): number {
+  return tables.find(table, hashOf(name), name, 0, name.length);
+}
