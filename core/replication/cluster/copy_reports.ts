@@ -23,10 +23,14 @@ export class CopyReports {
     this.#describe = describe;
   }
 
-  /** `replicaSets`: those that this node leads. `peersOf`: the replicas of one of them. To be called once a second. */
+  /**
+   * To be called once a second. `replicaSets`: those that this node leads. `peersOf`: the replicas of one of them.
+   * `follows`: true if a peer gets the log of one of them now.
+   */
   update(
     replicaSets: readonly ReplicaSetProgress[],
     peersOf: (replicaSet: number) => readonly number[],
+    follows: (peer: number) => boolean,
     now: number,
   ): void {
     const counts = new Map<number, { copied: number; left: number | undefined }>();
@@ -54,7 +58,8 @@ export class CopyReports {
     for (const [peer, { since, loggedAt }] of this.#copies) {
       if (counts.has(peer)) continue;
       this.#copies.delete(peer);
-      if (loggedAt < since) continue;
+      // A copy also ends when this node stops being the primary.
+      if (loggedAt < since || !follows(peer)) continue;
       const seconds = Math.round((now - since) / 1000);
       this.#logger.notice("{peer} has a copy of all keys, after {seconds} s", { ...this.#fieldsOf(peer), seconds });
     }

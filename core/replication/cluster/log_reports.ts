@@ -47,8 +47,13 @@ export class LogReports {
     if (runningLogs.now - this.#sentAt < INTERVAL) return;
     this.#sentAt = runningLogs.now;
     const replicaSets = this.#led(runningLogs, ids);
-    this.copies.update(replicaSets, (id) => membersOf(runningLogs.coordinatorOf(id)!.replicaSet), runningLogs.now);
     const led = ids.filter((id) => runningLogs.coordinatorOf(id)?.replica?.isPrimary);
+    this.copies.update(
+      replicaSets,
+      (id) => membersOf(runningLogs.coordinatorOf(id)!.replicaSet),
+      (peer) => led.some((id) => runningLogs.coordinatorOf(id)!.replica!.primary.followers.has(peer)),
+      runningLogs.now,
+    );
     const isKnown = led.join() === this.#sentLed;
     // After the last of them, an empty list says that there are none.
     if (replicaSets.length === 0 && !this.#hasSentLag && isKnown) return;

@@ -22,7 +22,7 @@ import { recordKey, restore } from "./file/key_state.ts";
 import type { LazyRemoval } from "./lazy_removal.ts";
 import { ExpiryQueue } from "./memory/expiry_queue.ts";
 import { hashOf } from "./memory/hash.ts";
-import { HashTable, POSITIONS } from "./memory/hash_table.ts";
+import { HashTable } from "./memory/hash_table.ts";
 import { EXPIRING_FIELDS, EXPIRING_HASH, type KeyRecords, KeyWord, NAME_AT, TYPE_MASK } from "./memory/key_records.ts";
 import { TimedNames } from "./memory/timed_names.ts";
 import { type Usage, USAGE_MASK } from "./memory/usage.ts";
@@ -218,7 +218,10 @@ export class Keyspace {
       for (let i = 0; i < count && this.#queue.size > 0; i++) {
         visit(this.#queue.keyAt(1 + random.below(this.#queue.size)));
       }
-    } else if (this.size() > 0) this.tables.scan(this.table, random.below(POSITIONS), count, visit);
+    } else if (this.size() > 0) {
+      // Not from any position: while a replica gets its keys, in their order, most positions have none.
+      this.tables.scan(this.table, this.tables.positionOf(this.tables.random(this.table, random)), count, visit);
+    }
   }
 
   /** A random key, or undefined if there is none. */

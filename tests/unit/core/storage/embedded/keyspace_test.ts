@@ -80,3 +80,13 @@ Deno.test("Keyspace.scan() returns each key once while others come and go", () =
   const stayed = found.filter((key) => key.startsWith("stays"));
   assertEquals([stayed.length, new Set(stayed).size], [1000, 1000]);
 });
+
+Deno.test("Keyspace.sample() finds all keys of a replica that has got only the first part of them", () => {
+  using source = new EmbeddedRedis();
+  using replica = new EmbeddedRedis();
+  for (let i = 0; i < 20_000; i++) source.args("SET", `key:${i}`, "1");
+  source.engine.dataset(0).keyspace.scan(0, 500, (key) => void replica.args("SET", decode(key), "1"));
+  const found = new Set<number>();
+  for (let i = 0; i < 300; i++) replica.engine.dataset(0).keyspace.sample(5, false, (id) => void found.add(id));
+  assert(found.size > 400, `${found.size} different keys`);
+});
