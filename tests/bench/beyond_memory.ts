@@ -5,8 +5,9 @@
 import { Machine, type Options } from "../support/machine.ts";
 import { cgroupProblem, MemoryCgroup } from "../support/memory_cgroup.ts";
 import { freePort, Program, until } from "../support/program.ts";
-import { type Args, RespClient } from "../support/resp_client.ts";
+import type { Args } from "../support/resp_client.ts";
 import type { BenchFlags } from "./main.ts";
+import { watchPing } from "./ping_watch.ts";
 import { cpuTimeUs, residentMb } from "./process_usage.ts";
 
 const MB = 1 << 20;
@@ -73,26 +74,6 @@ class Node implements AsyncDisposable {
   }
 }
 
-/** Sends PING all the time, until the result is called, which returns the longest time for one in ms. */
-function watchPing({ machine }: Node): () => Promise<number> {
-  let isWatching = true;
-  const longest = (async () => {
-    using client = await RespClient.connect(machine.port);
-    let ms = 0;
-    while (isWatching) {
-      const sentAt = performance.now();
-      await client.call("PING");
-      ms = Math.max(ms, performance.now() - sentAt);
-      await new Promise((resolve) => setTimeout(resolve, 10));
-    }
-    return ms;
-  })().catch(() => NaN);
-  return () => {
-    isWatching = false;
-    return longest;
-  };
-}
-
 export async function benchBeyondMemory(flags: BenchFlags, stop: AbortSignal): Promise<string> {
   const scale = flags.quick ? 0.0004 : flags.scale;
   const keys = Math.ceil(KEYS * scale);
@@ -118,7 +99,7 @@ export async function benchBeyondMemory(flags: BenchFlags, stop: AbortSignal): P
     if (stop.aborted) return;
     const before = node.machine.program;
     const [startedAt, cpuBefore] = [performance.now(), before ? cpuTimeUs(before.pid) : 0];
-    const endPing = before && watchPing(node);
+    const endPing = before && watchPing(node.machine.port);
     await run();
     const seconds = (performance.now() - startedAt) / 1000;
     const { pid } = node.machine.program!;

@@ -6,6 +6,7 @@ import { baselineLauncher } from "./contenders.ts";
 import { benchEmbedded } from "./embedded.ts";
 import { benchGossip } from "./gossip.ts";
 import { benchIdleClients } from "./idle_clients.ts";
+import { benchManyKeys } from "./many_keys.ts";
 import { benchOrdered } from "./ordered.ts";
 import { benchRacks } from "./racks.ts";
 import { benchSingle } from "./single.ts";
@@ -44,6 +45,7 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   cluster_clients: benchClusterClients,
   workers: benchWorkers,
   transfers: benchTransfers,
+  many_keys: benchManyKeys,
   beyond_memory: benchBeyondMemory,
   idle: benchIdleClients,
   gossip: benchGossip,

@@ -58,6 +58,11 @@ testWith(programs, "bench transfers prints an import and a backup of each size",
 });
 
 if (Deno.build.os === "linux") {
+  testWith(programs, "bench many_keys prints the memory of Redis and of the embedded engine", async () => {
+    const { rows } = await bench("many_keys");
+    assertEquals(rows.filter((row) => Number(row[4]) > 0).map((row) => row[1]), ["Redis", "embedded"]);
+  });
+
   Deno.test("bench beyond_memory reads all values back after each step", async () => {
     const { rows } = await bench("beyond_memory");
     assertEquals(rows.filter((row) => /^[\d.]+$/.test(row[3] ?? "")).length, 8);
