@@ -1,3 +1,4 @@
+import type { LatencySpikes } from "./stats/latency_spikes.ts";
 import type { HopStats } from "./stats/hop_stats.ts";
 import type { Replica } from "./replica.ts";
 import type { LogDatastore } from "./effects/replica_datastore.ts";
@@ -67,6 +68,8 @@ export interface DataStore extends Replica {
   readonly expiredKeys?: number;
   /** The embedded engine alone knows them. */
   cacheFigures?(): CacheFigures;
+  /** The embedded engine alone has them. */
+  readonly latencySpikes?: LatencySpikes;
   /** Stores replicas that share a log. Undefined if the datastore can't have them. */
   readonly logDatastore?: LogDatastore | undefined;
   /** Undefined if the datastore has no snapshots. */

@@ -171,7 +171,10 @@ export interface NodeView {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly processInfo: ProcessInfo;
-  readonly dataStore: Pick<DataStore, "name" | "up" | "keyCount" | "expiredKeys" | "cacheFigures" | "neededEvents">;
+  readonly dataStore: Pick<
+    DataStore,
+    "name" | "up" | "keyCount" | "expiredKeys" | "cacheFigures" | "latencySpikes" | "neededEvents"
+  >;
   readonly buffers: BufferUsage;
   readonly pubsub: PubSub;
   readonly gate: RequestGate;

@@ -63,3 +63,21 @@ Deno.test("DEBUG SET-ACTIVE-EXPIRE keeps expired keys, and DEBUG RELOAD keeps al
   assertEquals((await node.call("GET", "lasting")).text, "value");
   assertEquals((await node.call("EXISTS", "expired")).text, "0");
 });
+
+Deno.test("LATENCY shows the commands that kept the embedded engine busy for longer than its threshold", async () => {
+  await using embedded = await startEmbeddedNode({ enableDebugCommand: true });
+  using node = await RespClient.connect(embedded.port);
+  const latest = async () =>
+    (await node.call("LATENCY", "LATEST")).items!.map(({ items }) => items!.map(({ text }) => text));
+  await node.call("DEBUG", "SLEEP", "0.03");
+  assertEquals(await latest(), []);
+  await node.call("CONFIG", "SET", "latency-monitor-threshold", 20);
+  await node.call("DEBUG", "SLEEP", "0.03");
+  const [[event, second, ms]] = await latest() as [string[]];
+  assertEquals([event, Number(ms) >= 29], ["command", true]);
+  const { items } = await node.call("LATENCY", "HISTORY", "command");
+  assertEquals(items!.at(-1)!.items!.map(({ text }) => text), [second, ms]);
+  assertEquals((await node.call("LATENCY", "GRAPH", "command")).text.includes(`# ${ms} ms`), true);
+  const reset = async (...events: string[]) => (await node.call("LATENCY", "RESET", ...events)).text;
+  assertEquals([await reset("other"), await reset(), await latest()], ["0", "1", []]);
+});

@@ -1,7 +1,6 @@
 /**
  * Tests of Redis' suite that fail against a node, by reason. `deno task docs` writes them to README.md.
  */
-import { OUTSIDE } from "./read_output.ts";
 import type { Setup } from "./targets.ts";
 
 export interface ExpectedFailures {
@@ -204,9 +203,10 @@ export const expectedFailures: readonly ExpectedFailures[] = [
     },
   },
   {
-    reason: "the group needs `latency-monitor-threshold`, which the embedded engine doesn't have",
+    reason: "the embedded engine frees a large value in slices, so its expiry causes no latency",
+    neverRun: true,
     with: "embedded",
-    tests: { "unit/latency-monitor": [OUTSIDE] },
+    tests: { "unit/latency-monitor": ["LATENCY of expire events are correctly collected"] },
   },
   {
     reason: "the embedded engine has no settings for Redis' own replication and RDB files",

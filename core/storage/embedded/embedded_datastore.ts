@@ -224,6 +224,9 @@ export class EmbeddedDataStore implements DataStore {
     return this.#parts.engine.keyCount;
   }
 
+  get latencySpikes(): Engine["latencySpikes"] {
+    return this.#parts.engine.latencySpikes;
+  }
   cacheFigures(): CacheFigures {
     const { arena: { usedBytes }, usage: { hits, misses }, eviction: { evicted }, settings } = this.#parts.engine;
     return { usedBytes, limitBytes: settings.values.maxmemory, hits, misses, evicted };

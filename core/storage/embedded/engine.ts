@@ -1,3 +1,4 @@
+import { LatencySpikes } from "../../stats/latency_spikes.ts";
 import type { Clock } from "../../system/clock.ts";
 import { type Logger, messageOf, silentLogger } from "../../system/logger.ts";
 import type { Random } from "../../system/random.ts";
@@ -62,6 +63,7 @@ export class Engine {
   readonly watches: Watches;
   readonly libraries: Libraries;
   readonly settings = new EngineSettings();
+  readonly latencySpikes = new LatencySpikes();
   /** Number of scripts that EVALSHA finds. */
   cachedScripts = 0;
   /** Number of databases that clients can select. */

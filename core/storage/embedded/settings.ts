@@ -33,6 +33,8 @@ export class EngineSettings {
     "lfu-log-factor": 10,
     /** A time in minutes. */
     "lfu-decay-time": 1,
+    /** Commands that take this many ms are recorded for LATENCY; 0 for none. */
+    "latency-monitor-threshold": 0,
     /** ms. Other nodes wait longer before they take this one for down. */
     "lua-time-limit": 500,
   };

@@ -120,6 +120,15 @@ export class RedisExecutor implements Executor {
   }
 
   execute(request: Request, replyFormat: number, out: ByteWriter, watch?: Watch): void {
+    const { clock, latencySpikes, settings } = this.#engine;
+    const thresholdMs = settings.values["latency-monitor-threshold"];
+    const startedAt = thresholdMs === 0 ? 0 : clock.now();
+    this.#executeRequest(request, replyFormat, out, watch);
+    if (thresholdMs === 0) return;
+    const ms = Math.floor(clock.now() - startedAt);
+    if (ms >= thresholdMs) latencySpikes.add(clock.wall(), ms);
+  }
+  #executeRequest(request: Request, replyFormat: number, out: ByteWriter, watch?: Watch): void {
     const isMissing = request.database >= this.#engine.databases;
     const writer = this.#call.out;
     writer.out = out;
