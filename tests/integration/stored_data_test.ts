@@ -99,3 +99,24 @@ Deno.test("a file that commit 60d97d21 wrote opens whole, and its hashes can get
     redis.check([["HGETALL h", "[c 3]"]]);
   });
 });
+
+Deno.test("a file that commit 78e9ace6 wrote opens whole, and takes arrays and idempotent producers", async () => {
+  const fixture = await Deno.open(new URL("../fixtures/later_commands_node.db.gz", import.meta.url));
+  const bytes = await new Response(fixture.readable.pipeThrough(new DecompressionStream("gzip"))).bytes();
+  await inFolder((path) => {
+    Deno.writeFileSync(path, bytes);
+    const ids = [0, 1].map((start) => {
+      using redis = new EmbeddedRedis(path);
+      for (const length of [100, 200, 20_000]) assertEquals(redis.run(`GET text:${length}`), "x".repeat(length));
+      redis.check([
+        ["HPEXPIRETIME hash FIELDS 2 a b", "[9999999999999 -1]"],
+        ["XRANGE stream - 2", "[[1-1 [f v]] [2-1 [f w]]]"],
+        ["XPENDING stream group", "[2 1-1 2-1 [[consumer 1]]]"],
+        ["PFCOUNT visitors", "3"],
+        ["ARINSERT array a", `${start}`],
+      ]);
+      return redis.run("XADD stream IDMP producer tag * f v");
+    });
+    assertEquals(ids[0], ids[1]);
+  });
+});
