@@ -163,6 +163,12 @@ export const expectedFailures: readonly ExpectedFailures[] = [
     },
   },
   {
+    reason: "the embedded engine has no `DEBUG PAUSE-CRON`: the node, not the engine, limits the tracked keys",
+    neverRun: true,
+    with: "embedded",
+    tests: { "unit/tracking": ["Regression test for #11715"] },
+  },
+  {
     reason: "no reply of the embedded engine has attributes",
     neverRun: true,
     with: "embedded",
