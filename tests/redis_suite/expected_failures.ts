@@ -248,6 +248,7 @@ export const expectedFailures: readonly ExpectedFailures[] = [
         "Adding prefixes to BCAST mode works",
         "Tracking NOLOOP mode in BCAST mode works",
         "Tracking gets notification of expired keys",
+        "Server is able to evacuate enough keys when num of keys surpasses limit by more than defined initial effort",
         "After switching from normal tracking to BCAST mode, no invalidation message is produced for pre-BCAST keys",
       ],
     },
@@ -268,6 +269,17 @@ export const expectedFailures: readonly ExpectedFailures[] = [
     reason: "`EVAL` loads a script only where it runs, and `SCRIPT EXISTS` asks all datastores",
     with: "replicas",
     tests: { "unit/scripting": ["SCRIPT EXISTS - can detect already defined scripts?"] },
+  },
+  {
+    reason: "`MONITOR` shows the commands inside a script at the node that runs it, which can be another one",
+    neverRun: true,
+    with: "replicas",
+    tests: {
+      "unit/introspection": [
+        "MONITOR can log commands issued by the scripting engine",
+        "MONITOR can log commands issued by functions",
+      ],
+    },
   },
   {
     reason: "an expired key is removed by an entry of the log, not by the read that finds it",
