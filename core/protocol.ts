@@ -131,10 +131,10 @@ export interface TransactionCodec {
   readonly unwatch: Request;
   /** The reply to a request that watches keys. */
   readonly watchReply: Uint8Array;
-  /** Returns a read that tells whether a key exists which this request watches. */
+  /** Returns a read that tells the state of the keys which this request watches. */
   findWatched(request: Request): Request;
-  /** True if the reply to `findWatched` says that none exists. */
-  findsNone(reply: Uint8Array): boolean;
+  /** Reads the reply to `findWatched`. */
+  readWatched(reply: Uint8Array): WatchedState;
   /** The reply to a transaction that wasn't executed, because a watched key has changed. */
   changedReply(replyFormat: number): Uint8Array;
   /** Ends the transaction of a session and returns it, to be released when it has its reply. */
@@ -190,6 +190,14 @@ export interface DatastoreMessages {
    * message.
    */
   read(push: Reply): Request | undefined;
+}
+
+/** @internal */
+export interface WatchedState {
+  /** None of the keys exists. */
+  readonly areMissing: boolean;
+  /** When the first of them expires: wall ms, Infinity for never. */
+  readonly expiresAt: number;
 }
 
 /** Requests that wait until enough copies have the earlier writes of their client (WAIT). */

@@ -3,7 +3,7 @@
  * needn't know which replica it is: LogRequests finds it, also when it changes.
  *
  *     WATCH      the primary answers with the end of its log, from which the keys of a later transaction are watched
- *     EXEC       runs, unless an entry since then has changed a watched key
+ *     EXEC       runs, unless an entry since then has changed a watched key, or one has expired
  *     BLPOP      waits at the primary. This node ends it, at its timeout or when the client disconnects
  */
 import { type BlockedRequest, putBack, Unblock } from "../blocked_request.ts";
@@ -51,6 +51,8 @@ class Watching implements DedicatedLink {
   #since: EntryId | undefined;
   /** No key existed at its WATCH. */
   #areMissing = true;
+  /** When the first of them expires, wall ms. The log has its deletion only some time later. */
+  #expiresAt = Infinity;
 
   constructor(primary: LogPrimary) {
     this.#primary = primary;
@@ -59,8 +61,11 @@ class Watching implements DedicatedLink {
   send(request: Request, sink: ReplySink, target: number): void {
     const { log, level, requests } = this.#primary;
     const { protocol } = requests;
-    const { watchReply, changedReply, findWatched, findsNone } = protocol.transactions!;
+    const { watchReply, changedReply, findWatched, readWatched } = protocol.transactions!;
     if (request.command.byPrimary !== "watch") {
+      if (requests.node.clock.wall() > this.#expiresAt) {
+        return void sink.onReply(target, Reply.of(changedReply(request.replyFormat)));
+      }
       const keys = this.#keys;
       const watched = this.#since && { keys, since: this.#since, changedReply: changedReply(request.replyFormat) };
       const awaited = this.#areMissing ? keys : [];
@@ -71,7 +76,9 @@ class Watching implements DedicatedLink {
     this.#keys.push(...awaited);
     const reply = new WatchReply(requests, sink, target, (found, end) => {
       this.#since ??= end;
-      this.#areMissing &&= findsNone(found);
+      const { areMissing, expiresAt } = readWatched(found);
+      this.#areMissing &&= areMissing;
+      this.#expiresAt = Math.min(this.#expiresAt, expiresAt);
       return watchReply;
     });
     // If another replica has become the primary, the transaction finds out.

@@ -10,7 +10,7 @@ import { RespWriter } from "./wire/encode.ts";
 import { findKeys, isNil } from "./commands/multi_key.ts";
 import { elementsOf, ReplyCursor } from "./wire/reply_cursor.ts";
 import { errorName, isError } from "./wire/reply_parser.ts";
-import { QueuedTransaction } from "./transaction.ts";
+import { transactionOf } from "./transaction.ts";
 import { FIRST_COMMAND, readCommand } from "./transaction_codec.ts";
 
 const STREAM = "stream";
@@ -102,18 +102,6 @@ function findWord(request: Request, word: string): number {
   let arg = request.command.name === "xreadgroup" ? 4 : 1;
   while (!request.isWord(arg, word)) arg++;
   return arg;
-}
-
-/** Returns a transaction for the client of `request`. */
-function transactionOf(table: CommandTable, request: Request, commands: readonly Request[]): Request {
-  const queued = new QueuedTransaction(table).begin(Infinity, 1);
-  for (const command of commands) queued.add(command);
-  const transaction = queued.request;
-  transaction.replyFormat = request.replyFormat;
-  transaction.affinity = request.affinity;
-  transaction.database = request.database;
-  transaction.linkDatabase = request.linkDatabase;
-  return transaction;
 }
 
 function copy(table: CommandTable, request: Request): Request {

@@ -32,6 +32,7 @@ import { askKeysInSlot, slotCodec } from "./answers/cluster.ts";
 import { applySettings, askSettings } from "./answers/config.ts";
 import { askInfo } from "./answers/info.ts";
 import { lostMessages } from "./answers/sentinel.ts";
+import { findWatched, readWatched } from "./watched.ts";
 import { readWait } from "./answers/server.ts";
 import { askWorkers } from "./answers/workers.ts";
 import { blockingCodec } from "./blocking.ts";
@@ -96,13 +97,8 @@ export class RedisProtocol implements Protocol {
   readonly transactions: TransactionCodec = {
     unwatch: buildRequest(this.table.find("unwatch")!, "UNWATCH"),
     watchReply: encode("+OK\r\n"),
-    findWatched: (request) => {
-      const keys = Array.from({ length: request.argCount - 1 }, (_, i) => request.arg(i + 1));
-      const read = buildRequest(this.table.find("exists")!, "EXISTS", ...keys);
-      read.copyOrigin(request);
-      return read;
-    },
-    findsNone: (reply) => decode(reply) === ":0\r\n",
+    findWatched: (request) => findWatched(this.table, request),
+    readWatched,
     changedReply: (replyFormat) => nullReplies[replyFormat & ReplyFormat.Resp3]!,
     take(session) {
       const { transaction } = session as RedisSession;

@@ -249,3 +249,15 @@ class CommandList {
     return text;
   }
 }
+
+/** Returns a transaction for the client of `request`. */
+export function transactionOf(table: CommandTable, request: Request, commands: readonly Request[]): Request {
+  const queued = new QueuedTransaction(table).begin(Infinity, 1);
+  for (const command of commands) queued.add(command);
+  const transaction = queued.request;
+  transaction.replyFormat = request.replyFormat;
+  transaction.affinity = request.affinity;
+  transaction.database = request.database;
+  transaction.linkDatabase = request.linkDatabase;
+  return transaction;
+}

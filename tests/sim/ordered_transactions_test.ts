@@ -174,6 +174,20 @@ testOrdered("deleting all keys changes a watched key only if it existed", async 
   assertEquals(await isRun([other], ["k"], [["SELECT", "1"], ["SET", "k", "1"], ["SWAPDB", "0", "1"]]), false);
 });
 
+testOrdered("a transaction isn't run if a watched key has expired, also before that is logged", async (start) => {
+  await using cluster = await start();
+  const client = await cluster.connect(1);
+  const results = [];
+  // The sweep for expired keys has a period; each attempt is at another point of it.
+  for (const waitMs of [10, 42, 43, 44, 45, 46, 47]) {
+    await client.pipeline([["SET", "k", "1", "PX", "40"], ["SET", "other", "1"]]);
+    await client.call("WATCH", "missing", "k", "other");
+    await cluster.clock.run(waitMs);
+    results.push((await client.pipeline([["MULTI"], ["INCR", "k"], ["EXEC"]]))[2]!.items?.[0]?.text);
+  }
+  assertEquals(results, ["2", ...Array(6).fill(undefined)]);
+});
+
 testOrdered("SWAPDB serves a client that waits for a key of the other database", async (start) => {
   await using cluster = await start(racks(3), { databases: 2 });
   const [waiting, other] = await connect(cluster);
