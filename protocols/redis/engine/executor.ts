@@ -76,6 +76,8 @@ export class RedisExecutor implements Executor {
   readonly #events: KeyspaceEvents;
   /** One command of a transaction. */
   readonly #part: Request;
+  /** `#time` is running. */
+  #isTimed = false;
 
   /**
    * Adds the engine's commands of later versions to the table of `protocol`. `writer` encodes replies in its wire
@@ -120,15 +122,8 @@ export class RedisExecutor implements Executor {
   }
 
   execute(request: Request, replyFormat: number, out: ByteWriter, watch?: Watch): void {
-    const { clock, latencySpikes, settings } = this.#engine;
-    const thresholdMs = settings.values["latency-monitor-threshold"];
-    const startedAt = thresholdMs === 0 ? 0 : clock.now();
-    this.#executeRequest(request, replyFormat, out, watch);
-    if (thresholdMs === 0) return;
-    const ms = Math.floor(clock.now() - startedAt);
-    if (ms >= thresholdMs) latencySpikes.add(clock.wall(), ms);
-  }
-  #executeRequest(request: Request, replyFormat: number, out: ByteWriter, watch?: Watch): void {
+    const thresholdMs = this.#engine.settings.values["latency-monitor-threshold"];
+    if (thresholdMs !== 0 && !this.#isTimed) return this.#time(thresholdMs, request, replyFormat, out, watch);
     const isMissing = request.database >= this.#engine.databases;
     const writer = this.#call.out;
     writer.out = out;
@@ -150,6 +145,20 @@ export class RedisExecutor implements Executor {
       }
       writer.status("OK");
     }
+  }
+
+  /** Executes a request, and records it if it takes long. */
+  #time(thresholdMs: number, ...call: Parameters<Executor["execute"]>): void {
+    const { clock, latencySpikes } = this.#engine;
+    const startedAt = clock.now();
+    this.#isTimed = true;
+    try {
+      this.execute(...call);
+    } finally {
+      this.#isTimed = false;
+    }
+    const ms = Math.floor(clock.now() - startedAt);
+    if (ms >= thresholdMs) latencySpikes.add(clock.wall(), ms);
   }
 
   refusalText(problem: string | undefined): string {
