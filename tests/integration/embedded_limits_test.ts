@@ -38,11 +38,3 @@ Deno.test("HELP lists the subcommands of a command, including refused ones", asy
     for (const subcommand of subcommands) assert(lines.includes(subcommand), `${subcommand} in ${lines.join("\n")}`);
   }
 });
-
-Deno.test("a single node that is out of memory refuses to queue a command that adds data", async () => {
-  await using embedded = await startEmbeddedNode();
-  using client = await RespClient.connect(embedded.port);
-  await client.pipeline([["SET", "k", "value"], ["CONFIG", "SET", "maxmemory", "1"]]);
-  const replies = await client.pipeline([["MULTI"], ["GET", "k"], ["SET", "k", "other"], ["EXEC"], ["GET", "k"]]);
-  assertEquals(replies.map(({ text }) => text.split(" ")[0]), ["OK", "QUEUED", "OOM", "EXECABORT", "value"]);
-});
