@@ -29,7 +29,8 @@ export class SystemClock implements Clock {
       let cancel = this.after(TIMER_MS_MAX, () => void (cancel = this.after(delayMs - TIMER_MS_MAX, task)));
       return () => cancel();
     }
-    const timer = setTimeout(task, delayMs);
+    // Deno prints a warning for a time that has passed.
+    const timer = setTimeout(task, Math.max(0, delayMs));
     return () => clearTimeout(timer);
   }
   every(periodMs: number, task: () => void): () => void {
