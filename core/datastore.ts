@@ -1,4 +1,5 @@
 import type { LatencySpikes } from "./stats/latency_spikes.ts";
+import type { CostMeter } from "./stats/key_costs.ts";
 import type { HopStats } from "./stats/hop_stats.ts";
 import type { Replica } from "./replica.ts";
 import type { LogDatastore } from "./effects/replica_datastore.ts";
@@ -70,6 +71,8 @@ export interface DataStore extends Replica {
   cacheFigures?(): CacheFigures;
   /** The embedded engine alone has them. */
   readonly latencySpikes?: LatencySpikes;
+  /** The embedded engine alone has one. */
+  readonly meter?: CostMeter;
   /** Stores replicas that share a log. Undefined if the datastore can't have them. */
   readonly logDatastore?: LogDatastore | undefined;
   /** Undefined if the datastore has no snapshots. */

@@ -173,7 +173,7 @@ export interface NodeView {
   readonly processInfo: ProcessInfo;
   readonly dataStore: Pick<
     DataStore,
-    "name" | "up" | "keyCount" | "expiredKeys" | "cacheFigures" | "latencySpikes" | "neededEvents"
+    "name" | "up" | "keyCount" | "expiredKeys" | "cacheFigures" | "latencySpikes" | "meter" | "neededEvents"
   >;
   readonly buffers: BufferUsage;
   readonly pubsub: PubSub;

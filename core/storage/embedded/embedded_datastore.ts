@@ -21,6 +21,7 @@ import { type DedicatedLink, SendFlags } from "../../replica.ts";
 import { Failure, FailureKind, Reply, ReplyKind, type ReplySink } from "../../reply.ts";
 import { Access, type Request } from "../../request.ts";
 import { HopStats } from "../../stats/hop_stats.ts";
+import type { CostMeter } from "../../stats/key_costs.ts";
 import { DatastoreStats, noQueues, type QueueGauges } from "../../stats/upstream_stats.ts";
 import { outOfMemory } from "./command_error.ts";
 import type { Engine } from "./engine.ts";
@@ -226,6 +227,9 @@ export class EmbeddedDataStore implements DataStore {
 
   get latencySpikes(): Engine["latencySpikes"] {
     return this.#parts.engine.latencySpikes;
+  }
+  get meter(): CostMeter {
+    return this.#parts.engine;
   }
   cacheFigures(): CacheFigures {
     const { arena: { usedBytes }, usage: { hits, misses }, eviction: { evicted }, settings } = this.#parts.engine;

@@ -1,3 +1,4 @@
+import type { KeyCosts } from "../../stats/key_costs.ts";
 import { LatencySpikes } from "../../stats/latency_spikes.ts";
 import type { Clock } from "../../system/clock.ts";
 import { type Logger, messageOf, silentLogger } from "../../system/logger.ts";
@@ -64,6 +65,8 @@ export class Engine {
   readonly libraries: Libraries;
   readonly settings = new EngineSettings();
   readonly latencySpikes = new LatencySpikes();
+  /** Set by HOTKEYS START. */
+  keyCosts: KeyCosts | undefined;
   /** Number of scripts that EVALSHA finds. */
   cachedScripts = 0;
   /** Number of databases that clients can select. */

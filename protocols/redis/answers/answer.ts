@@ -16,6 +16,7 @@ import { connectionHandlers } from "./connection.ts";
 import { configHandlers } from "./config.ts";
 import { deny } from "./denials.ts";
 import { docsHandlers } from "./docs.ts";
+import { hotKeysHandlers } from "./hot_keys.ts";
 import { pubsubHandlers, subscriberCommands } from "./pubsub.ts";
 import { sentinelHandlers } from "./sentinel.ts";
 import { serverHandlers } from "./server.ts";
@@ -43,6 +44,7 @@ export const handlers: Readonly<Record<string, Handler>> = {
   ...sentinelHandlers,
   ...configHandlers,
   ...slowLogHandlers,
+  ...hotKeysHandlers,
 };
 
 /** Commands that need no authentication. */

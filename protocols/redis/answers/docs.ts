@@ -99,6 +99,7 @@ function usageOf({ name }: RedisCommand): string {
 
 export const docsHandlers: Readonly<Record<string, Handler>> = {
   "command|docs": commandDocs,
+  "hotkeys|help": help,
   ...Object.fromEntries(
     Object.entries(commandMetadata)
       .filter(([, metadata]) => metadata.subcommands?.["help"] !== undefined)

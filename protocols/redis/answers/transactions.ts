@@ -9,6 +9,7 @@ import { usersOf } from "../acl/users.ts";
 import type { Call, Handler } from "./call.ts";
 import { storedConfig } from "./config.ts";
 import { denyQueued } from "./denials.ts";
+import { isForServer } from "./hot_keys.ts";
 import { endTransaction } from "../session.ts";
 import type { QueuedTransaction } from "../transaction.ts";
 import { FIRST_COMMAND, readCommand, standalone } from "../transaction_codec.ts";
@@ -30,6 +31,7 @@ export function queue({ request, transaction, client, node, table, out }: QueueC
   const selected = name === "select" ? decode(request.arg(1)) : "";
   const database = isInteger(selected) ? Number(selected) : undefined;
   const refusal = request.command.denyOom && node.memoryRefusal;
+  const storedAs = isForServer(request, node) ? table.passedOn : storedConfig(request, table);
   if (transaction.isRefused) {
     out.error(`ERR ${name.replace("|", " ").toUpperCase()}: not done, because MULTI was refused`);
   } else if (name === "multi") out.error("ERR MULTI calls can not be nested");
@@ -44,7 +46,7 @@ export function queue({ request, transaction, client, node, table, out }: QueueC
   } else if (refusal) {
     transaction.isAborted = true;
     out.error(refusal);
-  } else if (!transaction.add(isMissing ? table.selectMissing : request, database, storedConfig(request, table))) {
+  } else if (!transaction.add(isMissing ? table.selectMissing : request, database, storedAs)) {
     out.error(`ERR the transaction is too large: expected at most ${transaction.bytesMax} bytes (max_request_bytes)`);
   } else {
     client.queuedBytes = transaction.memoryBytes;

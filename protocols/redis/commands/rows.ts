@@ -80,6 +80,21 @@ const sentinel: CommandMetadata = {
   ]),
 };
 
+const ofOperator = (arity: number): CommandMetadata => ({ ...snapshot, arity, flags: ["admin", "noscript"] });
+/** As Redis 8.6 has it. */
+const hotKeys: CommandMetadata = {
+  ...noKeys,
+  arity: -2,
+  categories: ["slow"],
+  subcommands: {
+    start: ofOperator(-2),
+    stop: ofOperator(2),
+    get: ofOperator(2),
+    reset: ofOperator(2),
+    help: { ...noKeys, arity: 2, categories: ["slow"] },
+  },
+};
+
 /** Only the server knows the categories and key specifications of a module's command. */
 function json(flag: "readonly" | "write", arity: number): Row {
   return { metadata: { ...oneKey(arity, [flag], []), key_specs: undefined }, isOfModule: true };
@@ -419,6 +434,11 @@ export const rows: Readonly<Record<string, Row>> = {
   "config|set": { run: config.set, spans: Span.Nodes, asksDatastores: true },
   debug: { run: debug.debug, isTest: true, mayTakeLong: true },
   failover: { refusal: REPLICATED },
+  hotkeys: { metadata: hotKeys, local: true },
+  "hotkeys|get": { isReport: true },
+  "hotkeys|reset": { isReport: true },
+  "hotkeys|start": { isReport: true },
+  "hotkeys|stop": { isReport: true },
   info: { run: info.info, local: true, spans: Span.Keys, asksDatastores: true },
   lastsave: { run: config.lastsave, allNodes: Merge.Min, ignoresDatabase: true },
   latency: { local: true },

@@ -2,7 +2,7 @@ import { assert } from "../../../core/lib/assert.ts";
 import type { ByteWriter } from "../../../core/lib/bytes.ts";
 import { Reply, ReplyKind } from "../../../core/reply.ts";
 import type { TransactionCodec } from "../../../core/protocol.ts";
-import { Access, type Command, type KeyList, Request } from "../../../core/request.ts";
+import { Access, type Command, KeyList, Request } from "../../../core/request.ts";
 import type { Logger } from "../../../core/system/logger.ts";
 import type { ReusableValueWriter } from "../../../core/reply_writer.ts";
 import { NO_TOUCH } from "../../../core/session.ts";
@@ -37,6 +37,7 @@ export interface RedisCommands {
   readonly commands: readonly RedisCommand[];
   readonly transactions: TransactionCodec;
   isError(bytes: Uint8Array, start: number, end: number): boolean;
+  findKeys(request: Request, keys: KeyList): void;
   /** Adds the argument indexes of the keys that a request may change. */
   findWrittenKeys(request: Request, keys: KeyList): void;
   /** Returns a PUBLISH. */
@@ -78,6 +79,7 @@ export class RedisExecutor implements Executor {
   readonly #part: Request;
   /** `#time` is running. */
   #isTimed = false;
+  readonly #timedKeys = new KeyList();
 
   /**
    * Adds the engine's commands of later versions to the table of `protocol`. `writer` encodes replies in its wire
@@ -122,8 +124,10 @@ export class RedisExecutor implements Executor {
   }
 
   execute(request: Request, replyFormat: number, out: ByteWriter, watch?: Watch): void {
-    const thresholdMs = this.#engine.settings.values["latency-monitor-threshold"];
-    if (thresholdMs !== 0 && !this.#isTimed) return this.#time(thresholdMs, request, replyFormat, out, watch);
+    const { settings, keyCosts } = this.#engine;
+    if ((settings.values["latency-monitor-threshold"] !== 0 || keyCosts?.isActive) && !this.#isTimed) {
+      return this.#time(request, replyFormat, out, watch);
+    }
     const isMissing = request.database >= this.#engine.databases;
     const writer = this.#call.out;
     writer.out = out;
@@ -147,18 +151,24 @@ export class RedisExecutor implements Executor {
     }
   }
 
-  /** Executes a request, and records it if it takes long. */
-  #time(thresholdMs: number, ...call: Parameters<Executor["execute"]>): void {
-    const { clock, latencySpikes } = this.#engine;
-    const startedAt = clock.now();
+  /** Executes a request, and records its time for LATENCY and HOTKEYS. */
+  #time(request: Request, replyFormat: number, out: ByteWriter, watch: Watch | undefined): void {
+    const { clock, latencySpikes, keyCosts, settings, random } = this.#engine;
+    const thresholdMs = settings.values["latency-monitor-threshold"];
+    const [startedAt, start] = [clock.now(), out.length];
     this.#isTimed = true;
     try {
-      this.execute(...call);
+      this.execute(request, replyFormat, out, watch);
     } finally {
       this.#isTimed = false;
     }
-    const ms = Math.floor(clock.now() - startedAt);
-    if (ms >= thresholdMs) latencySpikes.add(clock.wall(), ms);
+    const ms = clock.now() - startedAt;
+    if (thresholdMs !== 0 && ms >= thresholdMs) latencySpikes.add(clock.wall(), Math.floor(ms));
+    if (!keyCosts?.isActive) return;
+    const keys = this.#timedKeys;
+    keys.clear();
+    this.#protocol.findKeys(request, keys);
+    keyCosts.add(request, keys, 1000 * ms, request.end - request.start + out.length - start, random);
   }
 
   refusalText(problem: string | undefined): string {
