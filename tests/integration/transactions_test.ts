@@ -187,6 +187,25 @@ Deno.test("each command of a transaction counts, and the slow log shows all of t
   assertStringIncludes(log, `*[$"EXEC" $"GET" $"s" $"INCR" $"s" $"GET" $"s"]`);
 });
 
+testWith(["redis-server"], "WATCH on the embedded engine ignores a key that a command only could change", async () => {
+  await using redis = await startRedis(REDIS_7_0);
+  await using node = await startEmbeddedNode();
+  const commands = [
+    ["SADD {k}1 a b | SADD {k}2 a", "SMOVE {k}1 {k}2 a"],
+    ["SADD {k}1 a b | SADD {k}2 a", "SMOVE {k}1 {k}2 b"],
+    ["RPUSH {k}1 a b | RPUSH {k}2 a", "LMPOP 2 {k}1 {k}2 LEFT"],
+    ["RPUSH {k}1 a b | RPUSH {k}2 a", "BRPOP {k}2 {k}1 0"],
+    ["ZADD {k}1 1 a | ZADD {k}2 1 a", "BZPOPMIN {k}1 {k}2 0"],
+    ["MSET {k}1 1 {k}2 1", "EVAL return(redis.call('INCR',KEYS[1])) 2 {k}1 {k}2"],
+  ];
+  for (const [before, command] of commands) {
+    for (const key of ["{k}1", "{k}2"]) {
+      const sequence = `a ${before} | WATCH ${key} \n b ${command} \n a MULTI | EXISTS ${key} | EXEC`;
+      assertEquals(await run(node, 2, sequence), await run(redis, 2, sequence), sequence);
+    }
+  }
+});
+
 testWith(["redis-server"], "blocking commands in a transaction don't wait", async () => {
   await using redis = await startRedis(REDIS_7_0);
   await using engine = await startRedis(REDIS_7_0);

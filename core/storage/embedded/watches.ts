@@ -2,9 +2,9 @@
  * The keys that clients watch in the embedded engine. A transaction is executed only if none of its client's has
  * changed since.
  *
- * Changes are noted after each command: those of the keys that the command may write, if it has changed anything. Keys
- * can also be removed without a command that names them: by FLUSHALL, or because they have expired. So a key that
- * existed must still exist.
+ * Changes are noted after each command: those of the keys that the command may write, if it has changed anything. Of a
+ * command that moves or pops elements, only the keys whose sizes have changed count. Keys can also be removed without
+ * a command that names them: by FLUSHALL, or because they have expired. So a key that existed must still exist.
  */
 import { KeyList, type Request } from "../../request.ts";
 import type { Dataset } from "./dataset.ts";
@@ -19,6 +19,8 @@ interface WatchedKey {
 
 /** The watched keys of one client, by database and name. */
 export type Watch = Map<string, WatchedKey>;
+
+type KeyFinder = (request: Request, keys: KeyList) => void;
 
 interface WatchedEngine {
   readonly changeCount: number;
@@ -79,14 +81,23 @@ export class Watches {
   get changeCount(): number {
     return this.#watches.size === 0 ? -1 : this.#engine.changeCount;
   }
-  /** To be called after each command, with the `changeCount` before it. */
-  onCommand(request: Request, changeCount: number, findWrittenKeys: (request: Request, keys: KeyList) => void): void {
+  /** The number of elements of each key that a request may write; 0 for a missing one. */
+  sizesOf(request: Request, findWrittenKeys: KeyFinder): number[] {
+    const { keyspace } = this.#engine.dataset(request.database);
+    const keys = this.#findKeys(request, findWrittenKeys);
+    return Array.from({ length: keys.count }, (_, i) => keyspace.peek(request.arg(keys.args[i]!)) && keyspace.count);
+  }
+  /**
+   * To be called after each command, with the `changeCount` before it. With the `sizesOf` before it, a key that has kept
+   * its size hasn't changed.
+   */
+  onCommand(request: Request, changeCount: number, findWrittenKeys: KeyFinder, sizes?: readonly number[]): void {
     if (this.changeCount === changeCount) return;
     const { database } = request;
-    const keys = this.#written;
-    keys.clear();
-    findWrittenKeys(request, keys);
+    const newSizes = sizes && this.sizesOf(request, findWrittenKeys);
+    const keys = this.#findKeys(request, findWrittenKeys);
     for (let i = 0; i < keys.count; i++) {
+      if (sizes !== undefined && sizes[i] === newSizes![i]) continue;
       const key = request.arg(keys.args[i]!);
       const name = nameOf(database, key);
       for (const watch of this.#watches) {
@@ -97,6 +108,11 @@ export class Watches {
     }
   }
 
+  #findKeys(request: Request, findWrittenKeys: KeyFinder): KeyList {
+    this.#written.clear();
+    findWrittenKeys(request, this.#written);
+    return this.#written;
+  }
   #exists(database: number, key: Uint8Array): boolean {
     return this.#engine.dataset(database).keyspace.peek(key) !== 0;
   }

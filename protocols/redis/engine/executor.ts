@@ -266,7 +266,11 @@ export class RedisExecutor implements Executor {
     usage.isReading = request.command.access === Access.Read;
     const observer = usage.isReading ? undefined : this.observer;
     observer?.willWrite(request);
-    const changeCount = watches.changeCount;
+    // The commands of a script note their own changes.
+    const changeCount = request.command.scripts === "run" ? -1 : watches.changeCount;
+    const sizes = changeCount >= 0 && changesSizes(request.command)
+      ? watches.sizesOf(request, this.#protocol.findWrittenKeys)
+      : undefined;
     call.begin(request, this.#engine.dataset(request.database));
     try {
       const handler = this.#handlers[request.command.id];
@@ -286,12 +290,17 @@ export class RedisExecutor implements Executor {
       call.out.error(error.message);
     }
     observer?.wrote(request);
-    if (changeCount >= 0) watches.onCommand(request, changeCount, this.#protocol.findWrittenKeys);
+    if (changeCount >= 0) watches.onCommand(request, changeCount, this.#protocol.findWrittenKeys, sizes);
   }
   changedAll(): void {
     this.onChange?.();
     this.observer?.changedAll();
   }
+}
+
+/** True if a command may write several keys, and changes the number of elements of each that it does write. */
+function changesSizes(command: Command): boolean {
+  return command.name === "smove" || (command as RedisCommand).row.remote === "pop of several";
 }
 
 function notSupported(command: Command): CommandError {
