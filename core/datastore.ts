@@ -67,6 +67,8 @@ export interface DataStore extends Replica {
   keyCount?(): number;
   /** Number of keys that were removed because they had expired; the embedded engine alone knows it. */
   readonly expiredKeys?: number;
+  /** Keeps the embedded engine from removing expired keys on its own, or for a read. A log still removes them. */
+  pauseExpiry?(isPaused: boolean): void;
   /** The embedded engine alone knows them. */
   cacheFigures?(): CacheFigures;
   /** The embedded engine alone has them. */

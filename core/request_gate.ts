@@ -41,6 +41,8 @@ export class RequestGate {
   limiter: { waitMs(client: ClientView): number } | undefined;
   /** Gets each request that passes, borrowed. Call `update` after a change. */
   onAdmitted: ((request: Request, client: ClientView) => void) | undefined;
+  /** Called when a pause begins or ends. */
+  onPause: ((isPaused: boolean) => void) | undefined;
   readonly #codec: GateCodec | undefined;
   readonly #tracking: Tracking;
   readonly #clock: Clock;
@@ -108,11 +110,13 @@ export class RequestGate {
       until,
       cancel: this.#clock.after(until - this.#clock.now(), () => this.endPause()),
     };
+    this.onPause?.(true);
     this.update();
   }
   endPause(): void {
     this.#pause?.cancel();
     this.#pause = undefined;
+    this.onPause?.(false);
     this.update();
     const waiting = [...this.#waiting.values()];
     this.#waiting.clear();

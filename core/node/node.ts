@@ -214,6 +214,7 @@ export class Node implements NodeView {
     });
     this.clusterClients = options.redisCluster && new ClusterClients(this, protocol.slots!);
     this.keyChanges = new KeyChanges(this);
+    this.gate.onPause = (isPaused) => dataStore.pauseExpiry?.(isPaused);
     dataStore.onScriptCommand = (request) => this.gate.monitor(request);
     dataStore.onMessage = (message) => deliverMessage(message, this);
     if (dataStore.snapshots !== undefined) dataStore.snapshots.owns = (key) => ownsKey(key, this);

@@ -86,6 +86,18 @@ testFramework("the commands about clients", {
   },
 });
 
+Deno.test("during CLIENT PAUSE the embedded engine hides expired keys and fields, and keeps them", async () => {
+  await using node = await startEmbeddedNode();
+  using client = await RespClient.connect(node.port);
+  await client.call("HSET", "hash", "field", 1);
+  await client.pipeline([["SET", "key", 1, "PX", 500], ["HPEXPIRE", "hash", 500, "FIELDS", 1, "field"]]);
+  await client.call("CLIENT", "PAUSE", 60_000, "WRITE");
+  await until("they have expired", async () => (await client.call("EXISTS", "key", "hash")).text === "0");
+  assertEquals((await client.call("DBSIZE")).text, "2");
+  await client.call("CLIENT", "UNPAUSE");
+  await until("they are removed", async () => (await client.call("DBSIZE")).text === "0");
+});
+
 Deno.test("WAIT tells how many other copies have the last write", async () => {
   const [first, second, third] = await startEmbeddedCluster(3);
   await using _first = first!;

@@ -221,6 +221,9 @@ export class EmbeddedDataStore implements DataStore {
   get expiredKeys(): number {
     return this.#parts.engine.expiry.expired;
   }
+  pauseExpiry(isPaused: boolean): void {
+    this.#parts.engine.expiry.isPaused = isPaused;
+  }
   keyCount(): number {
     return this.#parts.engine.keyCount;
   }
@@ -419,7 +422,7 @@ export class EmbeddedDataStore implements DataStore {
     try {
       // Where replicas share a log, it has the deletions of expired keys.
       const { expiry } = engine;
-      if (expiry.mode === ExpiryMode.Remove && expiry.isSweeping) this.#sweep.run();
+      if (expiry.mode === ExpiryMode.Remove && expiry.isSweeping && !expiry.isPaused) this.#sweep.run();
       this.#deliverMessages();
       engine.maintain();
     } catch (error) {

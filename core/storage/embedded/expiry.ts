@@ -18,6 +18,8 @@ export class Expiry implements Clock {
   expired = 0;
   /** Expired keys are removed also if no command looks them up. */
   isSweeping = true;
+  /** During CLIENT PAUSE the data stays as it is: there is no sweep, and reads only hide what has expired. */
+  isPaused = false;
   /** Gets each key that a lookup has removed. `key` is borrowed. */
   onRemoved: ((database: number, key: Uint8Array) => void) | undefined;
   /** Gets every expired key when it is removed. `key` is borrowed. */

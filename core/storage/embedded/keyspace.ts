@@ -167,7 +167,7 @@ export class Keyspace {
     const expired = this.fields.countExpired(id, now);
     const left = this.count - expired;
     let removed = 0;
-    if (expiry.mode !== ExpiryMode.Hide) {
+    if (!this.#hidesExpired) {
       const key = this.records.nameOf(id);
       if (left === 0 && expired > FIELDS_PER_READ) {
         this.remove(id);
@@ -188,10 +188,15 @@ export class Keyspace {
     return id;
   }
 
+  get #hidesExpired(): boolean {
+    const { expiry, usage } = this.#parts;
+    return expiry.mode === ExpiryMode.Hide || (expiry.isPaused && usage.isReading);
+  }
+
   /** A lookup has found that the key has expired. `key`: its name. */
   #expire(id: number, key: Uint8Array): void {
-    const { mode, onRemoved, onExpired } = this.#parts.expiry;
-    if (mode === ExpiryMode.Hide) return;
+    if (this.#hidesExpired) return;
+    const { onRemoved, onExpired } = this.#parts.expiry;
     this.remove(id);
     this.#parts.expiry.expired++;
     onRemoved?.(this.#database, key);
