@@ -1,9 +1,9 @@
-/** Scripts that run for long. Until they end, a Redis server accepts little but SCRIPT KILL and FUNCTION KILL. */
-import { assertMatch } from "@std/assert";
+/** SCRIPT, and scripts that run for long. Until they end, a Redis server accepts little but the commands that kill them. */
+import { assertEquals, assertMatch } from "@std/assert";
 import { until } from "../support/program.ts";
 import { startRedis, testWith } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";
-import { startEngineNode, startRacks } from "../support/test_node.ts";
+import { startEmbeddedNode, startEngineNode, startRacks } from "../support/test_node.ts";
 
 const library = "#!lua name=l\nredis.register_function('endless', function() while true do end end)";
 const endless = { SCRIPT: ["EVAL", "while true do end", "0"], FUNCTION: ["FCALL", "endless", "0"] };
@@ -54,3 +54,19 @@ for (const layout of ["a rack of two nodes", "two racks"]) {
     }
   });
 }
+
+testWith(
+  ["valkey-server"],
+  "SCRIPT SHOW returns a script's text, with Valkey and with the embedded engine",
+  async () => {
+    await using valkey = await startRedis({ program: "valkey-server" });
+    await using proxy = await startEngineNode(valkey);
+    await using embedded = await startEmbeddedNode();
+    for (const { port } of [proxy, embedded]) {
+      using client = await RespClient.connect(port);
+      const { text: hash } = await client.call("SCRIPT", "LOAD", "#!lua\nreturn 1");
+      assertEquals((await client.call("SCRIPT", "SHOW", hash.toUpperCase())).text, "#!lua\nreturn 1");
+      assertEquals((await client.call("SCRIPT", "SHOW", "0".repeat(40))).text, "NOSCRIPT No matching script.");
+    }
+  },
+);

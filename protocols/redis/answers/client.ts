@@ -109,6 +109,8 @@ export const clientHandlers: Readonly<Record<string, Handler>> = {
   "client|kill": kill,
   "client|setinfo": setInfo,
   "client|info": (call) => call.out.verbatim(`${textOf(describeClient(call.client, call))}\n`),
+  // Valkey's clients say that they can follow redirects. A node sends none.
+  "client|capa": ({ out }) => out.status("OK"),
   "client|id": ({ client, out }) => out.integer(client.id),
   "client|getname": ({ session, out }) => session.name === "" ? out.nil() : out.bulkText(session.name),
   "client|setname": ({ args, session, out }) => {

@@ -358,6 +358,8 @@ export const rows: Readonly<Record<string, Row>> = {
   "script|help": { local: true },
   "script|kill": { allNodes: Merge.AnySucceeded, writes: true, log: "as is" },
   "script|load": { allNodes: Merge.AllSucceeded, spans: Span.Nodes, writes: true, scripts: "change", log: "as is" },
+  "script|show": { metadata: { ...noKeys, arity: 3, flags: ["noscript"], categories: ["slow", "scripting"] },
+    allNodes: Merge.AnySucceeded },
 
   // ---- Publish/subscribe
   psubscribe: { local: true, subscribes: true },
@@ -391,6 +393,7 @@ export const rows: Readonly<Record<string, Row>> = {
   asking: { local: true },
   auth: { local: true },
   client: { local: true },
+  "client|capa": { metadata: ofConnection(-3) },
   "client|kill": { asksDatastores: true },
   "client|list": { asksDatastores: true },
   "client|pause": { asksDatastores: true },

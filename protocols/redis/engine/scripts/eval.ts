@@ -44,6 +44,11 @@ export class Scripts {
       call.out.array(call.argCount - 2);
       for (let arg = 2; arg < call.argCount; arg++) call.out.integer(this.#find(call.word(arg)) === undefined ? 0 : 1);
     },
+    "script|show": (call) => {
+      const script = this.#find(call.word(2));
+      if (script === undefined) throw new CommandError("NOSCRIPT No matching script.");
+      call.out.bulk(script.text);
+    },
     "script|flush": (call) => {
       const word = call.argCount === 3 ? call.word(2) : "sync";
       if (call.argCount > 3 || (word !== "sync" && word !== "async")) {

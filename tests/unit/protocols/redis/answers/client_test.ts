@@ -9,6 +9,7 @@ Deno.test("CLIENT SETNAME, SETINFO and NO-EVICT show in CLIENT INFO", () => {
   assertEquals(client.line("CLIENT SETNAME me"), "+OK\r\n");
   assertEquals(client.line("CLIENT SETINFO lib-name ioredis"), "+OK\r\n");
   assertEquals(client.line("CLIENT SETINFO LIB-VER 5.1"), "+OK\r\n");
+  assertEquals(client.line("CLIENT CAPA redirect"), "+OK\r\n");
   assertEquals(client.line("CLIENT NO-EVICT ON"), "+OK\r\n");
   assertEquals(client.line("CLIENT ID"), ":1\r\n");
   const info = client.line("CLIENT INFO");

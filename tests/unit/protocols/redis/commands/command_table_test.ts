@@ -14,7 +14,7 @@ const classes: Readonly<Record<string, string>> = {
     acl|cat acl|deluser acl|dryrun acl|genpass acl|getuser acl|help acl|list acl|load acl|log acl|save acl|setuser acl|users
     acl|whoami asking auth client|getname client|getredir client|help client|id
     client|info client|kill client|list client|no-evict client|no-touch client|reply client|setinfo client|setname
-    client|caching client|pause client|tracking client|trackinginfo client|unblock client|unpause cluster|addslots cluster|addslotsrange cluster|bumpepoch
+    client|caching client|capa client|pause client|tracking client|trackinginfo client|unblock client|unpause cluster|addslots cluster|addslotsrange cluster|bumpepoch
     cluster|count-failure-reports cluster|countkeysinslot cluster|delslots cluster|delslotsrange cluster|failover
     cluster|flushslots cluster|forget cluster|getkeysinslot cluster|help cluster|info cluster|keyslot cluster|links
     cluster|meet cluster|myid cluster|myshardid
@@ -53,7 +53,7 @@ const classes: Readonly<Record<string, string>> = {
   splitWrite: "del mset unlink",
   allNodesRead: `
     bgrewriteaof bgsave dbsize dyno_snapshot function|dump function|list function|stats keys lastsave randomkey scan
-    script|exists`,
+    script|exists script|show`,
   allNodesWrite: `
     flushall flushdb function|delete function|flush function|kill function|load function|restore script|flush script|kill
     script|load swapdb`,
