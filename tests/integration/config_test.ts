@@ -92,6 +92,20 @@ Deno.test("CONFIG describes the embedded engine, and changes its limits", async 
   assertMatch(await textOf(client, "BGSAVE"), /^ERR the data is in memory only/);
 });
 
+Deno.test("CONFIG RESETSTAT resets the counters of the embedded engine, but not its unsaved changes", async () => {
+  await using node = await startEmbeddedNode();
+  using client = await RespClient.connect(node.port);
+  const figures = async () => {
+    const info = await textOf(client, "INFO");
+    return ["keyspace_hits", "keyspace_misses"].map((name) => new RegExp(`^${name}:(\\d+)`, "m").exec(info)![1]);
+  };
+  await client.pipeline([["SET", "k", 1], ["GET", "k"], ["GET", "k"], ["GET", "missing"]]);
+  assertEquals(await figures(), ["2", "1"]);
+  await client.call("CONFIG", "RESETSTAT");
+  assertEquals(await figures(), ["0", "0"]);
+  assertMatch(await textOf(client, "INFO", "persistence"), /^rdb_changes_since_last_save:[1-9]/m);
+});
+
 Deno.test("BGSAVE and BGREWRITEAOF succeed if the embedded engine has a file, which has every write", async () => {
   const folder = await Deno.makeTempDir();
   await using stack = new AsyncDisposableStack();

@@ -104,7 +104,13 @@ export const expectedFailures: readonly ExpectedFailures[] = [
     },
   },
   {
-    reason: "during `CLIENT PAUSE` the datastore still removes expired keys",
+    reason: "during `CLIENT PAUSE` the server still removes expired keys",
+    with: "server",
+    tests: { "unit/pause": ["Test both active and passive expires are skipped during client pause"] },
+  },
+  {
+    reason: "`CLIENT PAUSE` concerns the clients of one node, so the log still removes expired keys",
+    with: "replicas",
     tests: { "unit/pause": ["Test both active and passive expires are skipped during client pause"] },
   },
   {
@@ -147,20 +153,15 @@ export const expectedFailures: readonly ExpectedFailures[] = [
     },
   },
   {
-    reason: "`INFO` has no figures about `MIGRATE` and unsaved changes",
+    reason: "the file has every write, so there are no unsaved changes",
     with: "embedded",
-    tests: {
-      "unit/bitops": ["SETBIT/BITFIELD only increase dirty when the value changed"],
-      "unit/dump": ["MIGRATE cached connections are released after some time"],
-    },
+    tests: { "unit/bitops": ["SETBIT/BITFIELD only increase dirty when the value changed"] },
   },
   {
-    reason: "`lazyfreed_objects` counts only values with many elements, and since the start",
+    reason: "`lazyfreed_objects` counts only values with more than 1,000 elements",
     neverRun: true,
     with: "embedded",
-    tests: {
-      "unit/lazyfree": ["lazy free a stream with all types of metadata", "lazy free a stream with deleted cgroup"],
-    },
+    tests: { "unit/lazyfree": ["lazy free a stream with all types of metadata"] },
   },
   {
     reason: "the embedded engine has no `DEBUG PAUSE-CRON`: the node, not the engine, limits the tracked keys",
@@ -185,8 +186,8 @@ export const expectedFailures: readonly ExpectedFailures[] = [
     tests: { "unit/type/set": ["SINTER with same integer elements but different encoding"] },
   },
   {
-    reason: "`WATCH` considers all keys changed that a command can change, if it has changed one",
-    with: "embedded",
+    reason: "`WATCH` considers all keys changed that an entry of the log names",
+    with: "replicas",
     tests: { "unit/type/set": ["SMOVE only notify dstset when the addition is successful"] },
   },
   {

@@ -57,7 +57,7 @@ export interface EvictionParts {
 export class Eviction {
   /** More memory is used than allowed, and nothing can be evicted. */
   isFull = false;
-  /** Number of evicted keys since the start. */
+  /** Number of evicted keys. */
   evicted = 0;
   /** If set, only these keys may be evicted: those of the replica set whose primary this node is. */
   owns: ((key: Uint8Array) => boolean) | undefined;

@@ -21,7 +21,7 @@ interface Removed {
 }
 
 export class LazyRemoval {
-  /** How many values were freed in slices since the start. */
+  /** How many values were freed in slices. */
   freed = 0;
   readonly #clock: Clock;
   readonly #removed: Removed[] = [];

@@ -17,8 +17,12 @@ const sections: Readonly<Record<string, (engine: Engine) => readonly string[]>> 
     `evicted_keys:${eviction.evicted}`,
     `keyspace_hits:${usage.hits}`,
     `keyspace_misses:${usage.misses}`,
+    // MIGRATE is refused.
+    "migrate_cached_sockets:0",
   ],
-  Persistence: ({ file }) => [
+  Persistence: ({ file, changeCount }) => [
+    // A file has every acknowledged write.
+    `rdb_changes_since_last_save:${file === undefined ? changeCount : 0}`,
     `aof_enabled:${file === undefined ? 0 : 1}`,
     `aof_rewrite_in_progress:${file?.compactionPauseMs === undefined ? 0 : 1}`,
     ...file === undefined ? [] : [`aof_current_size:${file.bytes}`],
