@@ -81,3 +81,14 @@ Deno.test("LATENCY shows the commands that kept the embedded engine busy for lon
   const reset = async (...events: string[]) => (await node.call("LATENCY", "RESET", ...events)).text;
   assertEquals([await reset("other"), await reset(), await latest()], ["0", "1", []]);
 });
+
+Deno.test("MEMORY STATS has Redis' figures about the data of the embedded engine", async () => {
+  await using embedded = await startEmbeddedNode();
+  using node = await RespClient.connect(embedded.port);
+  await node.call("MSET", "a", "v".repeat(1_000_000), "b", "v".repeat(1_000_000));
+  const texts = (await node.call("MEMORY", "STATS")).items!.map(({ text }) => text);
+  const figure = (name: string) => Number(texts[texts.indexOf(name) + 1]);
+  const megabytes = ["dataset.bytes", "keys.bytes-per-key"].map((name) => Math.round(figure(name) / 1e6));
+  assertEquals([figure("keys.count"), ...megabytes], [2, 2, 1]);
+  assertEquals(figure("overhead.total") + figure("dataset.bytes"), figure("total.allocated"));
+});

@@ -1,4 +1,4 @@
-/** SCRIPT, and scripts that run for long. Until they end, a Redis server accepts little but the commands that kill them. */
+/** SCRIPT, and scripts that run for long: until they end, a Redis server accepts little but KILL. */
 import { assertEquals, assertMatch } from "@std/assert";
 import { until } from "../support/program.ts";
 import { startRedis, testWith } from "../support/real_servers.ts";

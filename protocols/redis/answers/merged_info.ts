@@ -5,6 +5,7 @@ import { humanBytes } from "./info.ts";
 const addedFigures: Readonly<Record<string, RegExp>> = {
   Clients: /_clients$/,
   Memory: /^(?!total_system|.*_(ratio|perc)$)/,
+  Persistence: /^rdb_changes_since_last_save$|^aof_current_size$/,
   Stats: /^(?!.*_(usec|perc|time)$)/,
   CPU: /./,
   Dynomite: /^datastore_keys|^process_memory/,

@@ -1,5 +1,6 @@
 /** Commands about the server: TIME, ROLE, WAIT, MEMORY, ACL and others that tools expect an answer to. */
 import { decode } from "../../../core/lib/bytes.ts";
+import type { NodeView } from "../../../core/node_view.ts";
 import type { Request } from "../../../core/request.ts";
 import { clusterHandlers } from "./cluster.ts";
 import { isInteger } from "../wire/integers.ts";
@@ -21,6 +22,21 @@ function wait({ args, out }: Call): void {
   else if (!isInteger(timeout)) out.error("ERR timeout is not an integer or out of range");
   else if (timeout.startsWith("-")) out.error("ERR timeout is negative");
   else out.integer(0);
+}
+
+/** The figures of Redis' MEMORY STATS that the embedded engine has. */
+function dataMemory({ dataStore, processInfo }: NodeView): (readonly [name: string, value: number])[] {
+  const [dataBytes, keys] = [dataStore.cacheFigures?.().usedBytes, dataStore.keyCount?.()];
+  if (dataBytes === undefined || keys === undefined) return [];
+  const { rssBytes, peakRssBytes } = processInfo.memory();
+  return [
+    ["peak.allocated", peakRssBytes],
+    ["total.allocated", rssBytes],
+    ["overhead.total", Math.max(0, rssBytes - dataBytes)],
+    ["keys.count", keys],
+    ["keys.bytes-per-key", keys === 0 ? 0 : Math.round(dataBytes / keys)],
+    ["dataset.bytes", dataBytes],
+  ];
 }
 
 const empty: Handler = ({ out }) => out.array(0);
@@ -47,7 +63,7 @@ export const serverHandlers: Readonly<Record<string, Handler>> = {
     out.verbatim(`Buffers use ${buffers.usedBytes} of ${buffers.limitBytes} bytes.\n`),
   "memory|purge": ok,
   "memory|stats": ({ node, out }) => {
-    const numbers = memory(node).filter(([, value]) => typeof value === "number");
+    const numbers = [...memory(node).filter(([, value]) => typeof value === "number"), ...dataMemory(node)];
     out.map(numbers.length);
     for (const [name, value] of numbers) {
       out.bulkText(name);
