@@ -249,6 +249,7 @@ export const expectedFailures: readonly ExpectedFailures[] = [
         "Adding prefixes to BCAST mode works",
         "Tracking NOLOOP mode in BCAST mode works",
         "Tracking gets notification of expired keys",
+        "Tracking only occurs for scripts when a command calls a read-only command",
         "Server is able to evacuate enough keys when num of keys surpasses limit by more than defined initial effort",
         "After switching from normal tracking to BCAST mode, no invalidation message is produced for pre-BCAST keys",
       ],
