@@ -43,7 +43,7 @@ export interface CacheFigures {
   readonly usedBytes: number;
   /** 0 for none. */
   readonly limitBytes: number;
-  /** Keys since the start. */
+  /** Numbers of keys, since the start or `resetStats`. */
   readonly hits: number;
   readonly misses: number;
   readonly evicted: number;
@@ -69,11 +69,13 @@ export interface DataStore extends Replica {
   readonly expiredKeys?: number;
   /** Keeps the embedded engine from removing expired keys on its own, or for a read. A log still removes them. */
   pauseExpiry?(isPaused: boolean): void;
-  /** The embedded engine alone knows them. */
+  /** The memory of the embedded engine, and its hits, misses and evictions. */
   cacheFigures?(): CacheFigures;
-  /** The embedded engine alone has them. */
+  /** Sets the embedded engine's counters of keys to 0. */
+  resetStats?(): void;
+  /** The slow commands of the embedded engine, for LATENCY. */
   readonly latencySpikes?: LatencySpikes;
-  /** The embedded engine alone has one. */
+  /** Measures what keys cost the embedded engine, for HOTKEYS. */
   readonly meter?: CostMeter;
   /** Stores replicas that share a log. Undefined if the datastore can't have them. */
   readonly logDatastore?: LogDatastore | undefined;

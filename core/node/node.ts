@@ -501,6 +501,7 @@ export class Node implements NodeView {
     this.commandStats.reset();
     this.measures.clear();
     this.dataStore.stats.clear();
+    this.dataStore.resetStats?.();
     this.peers.clearStats();
     this.missedWrites.reset();
   }

@@ -148,6 +148,9 @@ Deno.test("stats counts the commands, and the hits of the embedded engine, by me
   const [text] = await client.call("stats\r\n");
   const names = ["total_connections", "cmd_set", "cmd_get", "get_hits", "get_misses", "cmd_touch", "curr_items"];
   assertEquals(names.map((name) => Number(new RegExp(`STAT ${name} (\\d+)`).exec(text!)?.[1])), [1, 2, 3, 1, 2, 1, 1]);
+  await client.call("stats reset\r\n");
+  const [after] = await client.call("stats\r\n");
+  assertEquals(names.map((name) => Number(new RegExp(`STAT ${name} (\\d+)`).exec(after!)?.[1])), [0, 0, 0, 0, 0, 0, 1]);
 });
 
 testWith(["memcached"], "a node connects to memcached over a unix socket, and reconnects after a restart", async () => {

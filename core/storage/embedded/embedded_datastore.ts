@@ -53,6 +53,7 @@ export interface Executor {
   refuse(request: Request, watch?: Watch): boolean;
   /** Set by the data store: called with each message that a script publishes, as a borrowed request. */
   onMessage?: ((message: Request) => void) | undefined;
+  /** Set by the data store: called with each command of a script, borrowed. */
   onScriptCommand?: ((request: Request) => void) | undefined;
   /** Gets the commands inside transactions and scripts. */
   recorder?: WriteRecorder | undefined;
@@ -237,6 +238,16 @@ export class EmbeddedDataStore implements DataStore {
   cacheFigures(): CacheFigures {
     const { arena: { usedBytes }, usage: { hits, misses }, eviction: { evicted }, settings } = this.#parts.engine;
     return { usedBytes, limitBytes: settings.values.maxmemory, hits, misses, evicted };
+  }
+
+  resetStats(): void {
+    const { usage, expiry, eviction, lazyRemoval } = this.#parts.engine;
+    usage.hits =
+      usage.misses =
+      expiry.expired =
+      eviction.evicted =
+      lazyRemoval.freed =
+        0;
   }
 
   openLink(): DedicatedLink {

@@ -144,16 +144,6 @@ export class Engine {
     return this.changes.count;
   }
 
-  /** Sets the counters of keys to 0. */
-  resetStats(): void {
-    this.usage.hits =
-      this.usage.misses =
-      this.expiry.expired =
-      this.eviction.evicted =
-      this.lazyRemoval.freed =
-        0;
-  }
-
   setEvictionPolicy(policy: EvictionPolicy): void {
     this.settings.policy = policy;
     this.usage.countsUses = policy.endsWith("lfu");

@@ -71,10 +71,8 @@ export function get(call: Call): void {
   }
 }
 
-/** CONFIG SET, and CONFIG RESETSTAT, which comes as the same command. */
 export function set(call: Call): void {
   const { engine } = call;
-  if (call.word(1) === "resetstat") engine.resetStats();
   const { settings } = engine;
   const fixed = fixedSettings(engine);
   const changes = new Map<string, () => void>();
