@@ -1,12 +1,12 @@
 /** HOTKEYS of Redis 8.6, where no Redis server answers it: what keys cost the embedded engine of this node. */
 import type { NodeView } from "../../../core/node_view.ts";
 import type { Request } from "../../../core/request.ts";
+import { SLOT_COUNT } from "../../../core/slots.ts";
 import { type CostMeter, type HeavyKeys, type KeyCostOptions, KeyCosts } from "../../../core/stats/key_costs.ts";
 import type { RespWriter } from "../wire/encode.ts";
 import { isInteger } from "../wire/integers.ts";
 import type { Call, Handler } from "./call.ts";
 
-const LAST_SLOT = 16383;
 /** The options with a number: the highest one, and the error for an invalid one. */
 const numbers: ReadonlyMap<string, readonly [max: number, problem: string]> = new Map([
   ["count", [64, "COUNT must be between 1 and 64"]],
@@ -58,7 +58,7 @@ function writeReport(costs: KeyCosts, out: RespWriter): void {
       out.array(1);
       out.array(2);
       out.integer(0);
-      out.integer(LAST_SLOT);
+      out.integer(SLOT_COUNT - 1);
     },
     "all-commands-all-slots-us": all.us,
     "net-bytes-all-commands-all-slots": all.bytes,

@@ -64,12 +64,13 @@ const expireOptions = options(3, "nx xx gt lt");
 const algebraOptions = options(3, "weights aggregate sum min max", { keyCountArg: 2 });
 
 const ofConnection = (arity: number): CommandMetadata => ({ ...noKeys, arity, categories: ["slow", "connection"] });
-const snapshot: CommandMetadata = {
+const ofOperator = (arity: number, ...flags: string[]): CommandMetadata => ({
   ...noKeys,
-  arity: 3,
-  flags: ["admin", "noscript", "no_multi"],
+  arity,
+  flags: ["admin", "noscript", ...flags],
   categories: ["admin", "slow", "dangerous"],
-};
+});
+const snapshot = ofOperator(3, "no_multi");
 /** The command as a sentinel has it (answers/sentinel.ts). */
 const sentinel: CommandMetadata = {
   ...ofConnection(-2),
@@ -80,7 +81,6 @@ const sentinel: CommandMetadata = {
   ]),
 };
 
-const ofOperator = (arity: number): CommandMetadata => ({ ...snapshot, arity, flags: ["admin", "noscript"] });
 /** As Redis 8.6 has it. */
 const hotKeys: CommandMetadata = {
   ...noKeys,

@@ -8,8 +8,7 @@
  */
 import type { Keyspace } from "../keyspace.ts";
 import type { Arena } from "../memory/arena.ts";
-import { hashOf } from "../memory/hash.ts";
-import { HashTable, Link } from "../memory/hash_table.ts";
+import { HashTable } from "../memory/hash_table.ts";
 import { ID_WORDS, IdOrder } from "./id_order.ts";
 import type { Consumer, ConsumerGroup, PendingEntry, StreamId } from "./stream_id.ts";
 
@@ -191,10 +190,10 @@ export class ConsumerGroups {
     return this.#arena.get(this.#keyspace.valueOf(id), GROUPS);
   }
   #findGroup(id: number, name: Uint8Array): number {
-    return find(this.#groups, this.#tableOf(id), name);
+    return this.#groups.findNamed(this.#tableOf(id), name);
   }
   #findConsumer(group: number, name: Uint8Array): number {
-    return find(this.#consumers, this.#arena.get(group, Group.Consumers), name);
+    return this.#consumers.findNamed(this.#arena.get(group, Group.Consumers), name);
   }
   /** The index with the pending entries of a group or consumer; 0 if the consumer doesn't exist. */
   #pendingOf(id: number, groupName: Uint8Array, name?: Uint8Array): number {
@@ -216,9 +215,9 @@ export class ConsumerGroups {
     const arena = this.#arena;
     let table = arena.get(stream, GROUPS);
     if (table === 0) arena.set(stream, GROUPS, table = this.#groups.create());
-    let group = find(this.#groups, table, name);
+    let group = this.#groups.findNamed(table, name);
     if (group === 0) {
-      group = this.#addNamed(this.#groups, table, Group.Name, name);
+      group = this.#groups.addNamed(table, name);
       arena.set(group, Group.Consumers, this.#consumers.create());
       arena.set(group, Group.Pending, this.#ids.order.create());
       arena.setDouble(group, Group.LastRelease, 0);
@@ -238,20 +237,11 @@ export class ConsumerGroups {
     const isNew = consumer === 0;
     if (isNew) {
       const table = this.#arena.get(group, Group.Consumers);
-      consumer = this.#addNamed(this.#consumers, table, ConsumerWord.Name, name);
+      consumer = this.#consumers.addNamed(table, name);
       this.#arena.set(consumer, ConsumerWord.Pending, this.#ids.order.create());
     }
     this.#arena.setDouble(consumer, ConsumerWord.SeenAt, seenAt);
     return isNew;
-  }
-  /** Adds a record whose name begins at the word `nameAt`. */
-  #addNamed(tables: HashTable, table: number, nameAt: number, name: Uint8Array): number {
-    const record = this.#arena.allocate(4 * nameAt + name.length);
-    this.#arena.set(record, Link.Hash, hashOf(name));
-    this.#arena.set(record, Link.NameLength, name.length);
-    this.#arena.write(record, 4 * nameAt, name, 0, name.length);
-    tables.add(table, record);
-    return record;
   }
 
   #allPending(group: number): PendingEntry[] {
@@ -327,10 +317,6 @@ export class ConsumerGroups {
   }
 }
 
-/** Returns 0 if there is no such record, or no table. */
-function find(tables: HashTable, table: number, name: Uint8Array): number {
-  return table === 0 ? 0 : tables.find(table, hashOf(name), name, 0, name.length);
-}
 /** The records of a table by name. */
 function sorted(tables: HashTable, table: number): number[] {
   const records: number[] = [];

@@ -8,8 +8,7 @@
  */
 import type { Keyspace } from "../keyspace.ts";
 import type { Arena } from "../memory/arena.ts";
-import { hashOf } from "../memory/hash.ts";
-import { HashTable, Link } from "../memory/hash_table.ts";
+import { HashTable } from "../memory/hash_table.ts";
 import { ID_WORDS, IdOrder } from "./id_order.ts";
 import { millisecondsOf, type ProducerFigures, type StreamId, type StreamProducers } from "./stream_id.ts";
 
@@ -57,8 +56,8 @@ export class Producers {
   /** The id of the message with this tag; undefined if it is unknown. */
   find(id: number, producer: Uint8Array, tag: Uint8Array): StreamId | undefined {
     const all = this.#allOf(id);
-    const found = all === 0 ? 0 : find(this.#producers, this.#arena.get(all, All.Table), producer);
-    const record = found === 0 ? 0 : find(this.#tags, this.#arena.get(found, Producer.Tags), tag);
+    const found = all === 0 ? 0 : this.#producers.findNamed(this.#arena.get(all, All.Table), producer);
+    const record = found === 0 ? 0 : this.#tags.findNamed(this.#arena.get(found, Producer.Tags), tag);
     return record === 0 ? undefined : this.#ids.read(record, Tag.Id);
   }
   /** Removes the tags of this producer that are too old at `now` (wall ms), and those of some others. */
@@ -71,7 +70,7 @@ export class Producers {
     const visit = (record: number) => void names.push(this.#producers.nameOf(record).slice());
     arena.set(all, All.Cursor, this.#producers.scan(table, arena.get(all, All.Cursor), SWEPT_PRODUCERS, visit));
     for (const name of names) {
-      const record = find(this.#producers, table, name);
+      const record = this.#producers.findNamed(table, name);
       let count = 0;
       let tag = record === 0 ? 0 : arena.get(record, Producer.Oldest);
       for (; tag !== 0 && this.#isOld(all, tag, now); tag = arena.get(tag, Tag.Newer)) count++;
@@ -85,7 +84,7 @@ export class Producers {
   }
   removeOldest(id: number, producer: Uint8Array, count: number): void {
     const all = this.#allOf(id);
-    this.#removeOldest(all, find(this.#producers, this.#arena.get(all, All.Table), producer), count);
+    this.#removeOldest(all, this.#producers.findNamed(this.#arena.get(all, All.Table), producer), count);
     this.#keyspace.changes.removeTags(id, producer, count);
   }
 
@@ -173,28 +172,19 @@ export class Producers {
   #add(all: number, name: Uint8Array, tagName: Uint8Array, entry: StreamId): void {
     const arena = this.#arena;
     const table = arena.get(all, All.Table);
-    let producer = find(this.#producers, table, name);
+    let producer = this.#producers.findNamed(table, name);
     if (producer === 0) {
-      producer = this.#addNamed(this.#producers, table, name);
+      producer = this.#producers.addNamed(table, name);
       arena.set(producer, Producer.Tags, this.#tags.create());
     }
     const tags = arena.get(producer, Producer.Tags);
-    const tag = this.#addNamed(this.#tags, tags, tagName);
+    const tag = this.#tags.addNamed(tags, tagName);
     arena.set(tag, Tag.Newer, 0);
     this.#ids.write(tag, entry, Tag.Id);
     if (this.#tags.size(tags) === 1) arena.set(producer, Producer.Oldest, tag);
     else arena.set(arena.get(producer, Producer.Newest), Tag.Newer, tag);
     arena.set(producer, Producer.Newest, tag);
     if (this.#tags.size(tags) > arena.get(all, All.TagsMax)) this.#removeOldest(all, producer, 1);
-  }
-  #addNamed(tables: HashTable, table: number, name: Uint8Array): number {
-    const arena = this.#arena;
-    const record = arena.allocate(tables.nameAt + name.length);
-    arena.set(record, Link.Hash, hashOf(name));
-    arena.set(record, Link.NameLength, name.length);
-    arena.write(record, tables.nameAt, name, 0, name.length);
-    tables.add(table, record);
-    return record;
   }
   /** The producer is removed with its last tag. */
   #removeOldest(all: number, producer: number, count: number): void {
@@ -211,8 +201,4 @@ export class Producers {
     this.#producers.remove(arena.get(all, All.Table), producer);
     arena.free(producer);
   }
-}
-
-function find(tables: HashTable, table: number, name: Uint8Array): number {
-  return tables.find(table, hashOf(name), name, 0, name.length);
 }

@@ -18,6 +18,7 @@ import { assert } from "../../../lib/assert.ts";
 import { compareBytes, equalBytes } from "../../../lib/bytes.ts";
 import type { Random } from "../../../system/random.ts";
 import type { Arena } from "./arena.ts";
+import { hashOf } from "./hash.ts";
 
 /** The words at the start of each record. */
 export const Link = { Next: 0, Hash: 1, NameLength: 2 } as const;
@@ -30,7 +31,7 @@ export const CHUNK_BITS = 10;
 export const CHUNK_BUCKETS = 1 << CHUNK_BITS;
 const HASH_BITS = 31;
 /** Cursors are below this number. */
-export const POSITIONS = 2 ** HASH_BITS;
+const POSITIONS = 2 ** HASH_BITS;
 /** Buckets per record before a table shrinks. */
 const SPARSE = 4;
 /** `random` is uniform for chains up to this length. Few are longer. */
@@ -112,6 +113,21 @@ export class HashTable {
       record = words[first + Link.Next]!;
     }
     return 0;
+  }
+
+  /** Returns the record with this name; 0 if there is none, or if `table` is 0. */
+  findNamed(table: number, name: Uint8Array): number {
+    return table === 0 ? 0 : this.find(table, hashOf(name), name, 0, name.length);
+  }
+  /** Adds and returns a new record that ends with this name. The table has no other record with it. */
+  addNamed(table: number, name: Uint8Array): number {
+    const arena = this.#arena;
+    const record = arena.allocate(this.nameAt + name.length);
+    arena.set(record, Link.Hash, hashOf(name));
+    arena.set(record, Link.NameLength, name.length);
+    arena.write(record, this.nameAt, name, 0, name.length);
+    this.add(table, record);
+    return record;
   }
 
   /** Returns the record with the same name as `record`, which is in a table of `tables`; 0 if there is none. */
