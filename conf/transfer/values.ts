@@ -8,7 +8,10 @@ import { readPayload } from "../../protocols/redis/engine/dump/payload.ts";
 import { type Entry, payloadOf } from "../../protocols/redis/engine/dump/rdb_file.ts";
 import { inOlderForm } from "../../protocols/redis/engine/dump/stream.ts";
 
-/** Returns the value as it is written: without the expired fields of a hash, or released entries. Throws `BadPayload`. */
+/**
+ * Returns the value as it is written: a hash without its expired fields, a stream in the form of Redis 7.0. Throws
+ * `BadPayload`.
+ */
 export function liveValueOf(entry: Entry, now: number): DumpedValue {
   const value = readPayload(payloadOf(entry));
   const { elements, fieldExpiries, stream } = value;

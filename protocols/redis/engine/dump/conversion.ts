@@ -13,8 +13,8 @@ import { BadPayload } from "./listpack.ts";
 import {
   FIELD_EXPIRY_VERSION,
   FOOTER_BYTES,
+  LATEST_VERSION,
   readPayload,
-  RELEASED_VERSION,
   Type,
   VALKEY_VERSION,
   versionOf,
@@ -29,7 +29,7 @@ const COMMON_VERSION = 11;
 /** The first version with each type, from the newest on. */
 const firstVersions: readonly (readonly [type: number, version: number])[] = [
   [Type.Array + 1, Infinity],
-  [Type.StreamOfReleased, RELEASED_VERSION],
+  [Type.StreamOfReleased, LATEST_VERSION],
   [Type.StreamOfProducers, 13],
   [Type.ExpiringHash, FIELD_EXPIRY_VERSION],
   [Type.SetListpack, COMMON_VERSION],

@@ -5,7 +5,8 @@
  *     type | value | RDB version (2 bytes) | CRC-64 of all that (8 bytes)
  *
  * Written are the plain types, which every Redis since 4.0 reads, and for hashes whose fields expire that of Redis
- * 7.4, for arrays and streams with released entries that of 8.8. The compact ones are read only.
+ * 7.4. Arrays, and streams with released entries or idempotent producers, have those of 8.8. The compact types are
+ * read only.
  * The format is defined by `rdb.c` of Redis and of Valkey. Valkey numbers its versions from 80 on.
  */
 import { ByteWriter, equalBytes } from "../../../../core/lib/bytes.ts";
@@ -66,7 +67,7 @@ export const VERSION = 10;
 /** That of Redis 7.4, the first with fields that expire. */
 export const FIELD_EXPIRY_VERSION = 12;
 /** That of Redis 8.8, the first with arrays, and with entries that consumers have released. */
-export const RELEASED_VERSION = 14;
+export const LATEST_VERSION = 14;
 /** The first version of Valkey that isn't one of Redis. */
 export const VALKEY_VERSION = 80;
 /** The newest whose types are known: Redis 8.8, Valkey 9.1. */
@@ -130,15 +131,15 @@ export function writePayload(value: DumpedValue, out: ByteWriter, isForValkey = 
       }
       break;
     case KeyType.Stream: {
-      const isReleased = needsLatestForm(stream!);
-      out.byte(isReleased ? Type.StreamOfReleased : Type.Stream);
-      writeStream(stream!, out, isReleased);
-      return writeFooter(start, out, isReleased ? RELEASED_VERSION : VERSION);
+      const isLatestForm = needsLatestForm(stream!);
+      out.byte(isLatestForm ? Type.StreamOfReleased : Type.Stream);
+      writeStream(stream!, out, isLatestForm);
+      return writeFooter(start, out, isLatestForm ? LATEST_VERSION : VERSION);
     }
     case KeyType.Array:
       out.byte(Type.Array);
       writeArray(value, out);
-      return writeFooter(start, out, RELEASED_VERSION);
+      return writeFooter(start, out, LATEST_VERSION);
     default:
       throw new BadPayload("a Memcached item has no payload");
   }

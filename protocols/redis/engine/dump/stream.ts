@@ -48,8 +48,8 @@ export function needsLatestForm({ groups, producers }: DumpedStream): boolean {
     groups.some(({ pending }) => pending.some(({ consumer }) => consumer === undefined));
 }
 
-/** With `isReleased`, writes the form of Redis 8.8. */
-export function writeStream(stream: DumpedStream, out: ByteWriter, isReleased: boolean): void {
+/** With `isLatestForm`, writes the form of Redis 8.8. */
+export function writeStream(stream: DumpedStream, out: ByteWriter, isLatestForm: boolean): void {
   const nodes = nodesOf(stream.entries);
   writeLength(nodes.length, out);
   for (const node of nodes) {
@@ -76,13 +76,13 @@ export function writeStream(stream: DumpedStream, out: ByteWriter, isReleased: b
     for (const { name, seenAt } of consumers) {
       writeString(name, out);
       writeTime(seenAt, out);
-      if (isReleased) writeTime(seenAt, out);
+      if (isLatestForm) writeTime(seenAt, out);
       writeIds(pending.filter(({ consumer }) => consumer && equalBytes(consumer, 0, consumer.length, name)), out);
     }
-    if (!isReleased) continue;
+    if (!isLatestForm) continue;
     writeIds(pending.filter(({ consumer }) => !consumer).sort((a, b) => a.deliveredAt - b.deliveredAt), out);
   }
-  if (isReleased) writeProducers(stream.producers ?? { ...defaultFigures, producers: [] }, out);
+  if (isLatestForm) writeProducers(stream.producers ?? { ...defaultFigures, producers: [] }, out);
 }
 function writeProducers({ seconds, tagsMax, producers, added, duplicates }: StreamProducers, out: ByteWriter): void {
   for (const number of [seconds, tagsMax, producers.length]) writeLength(number, out);
