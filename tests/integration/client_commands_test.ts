@@ -90,8 +90,11 @@ Deno.test("during CLIENT PAUSE the embedded engine hides expired keys and fields
   await using node = await startEmbeddedNode();
   using client = await RespClient.connect(node.port);
   await client.call("HSET", "hash", "field", 1);
-  await client.pipeline([["SET", "key", 1, "PX", 500], ["HPEXPIRE", "hash", 500, "FIELDS", 1, "field"]]);
-  await client.call("CLIENT", "PAUSE", 60_000, "WRITE");
+  await client.pipeline([
+    ["SET", "key", 1, "PX", 500],
+    ["HPEXPIRE", "hash", 500, "FIELDS", 1, "field"],
+    ["CLIENT", "PAUSE", 60_000, "WRITE"],
+  ]);
   await until("they have expired", async () => (await client.call("EXISTS", "key", "hash")).text === "0");
   assertEquals((await client.call("DBSIZE")).text, "2");
   await client.call("CLIENT", "UNPAUSE");
