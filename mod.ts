@@ -221,7 +221,8 @@ export async function startNode(machine: Conf, overrides: Overrides = {}): Promi
   const logger = new RepeatLimiter(withPeerPlaces(overrides.logger ?? silentLogger, locate), clock);
   const remoteOutages = new RemoteOutages(logger, clock, conf.datacenter);
   const transport = overrides.transport ?? new DenoTransport();
-  const protocol = protocols[conf.dataStore]!;
+  const nodeProtocol = protocols[conf.dataStore]!();
+  const { protocol } = nodeProtocol;
   const networks = await openNetworks(conf, {
     transport,
     protocol,
@@ -267,7 +268,7 @@ export async function startNode(machine: Conf, overrides: Overrides = {}): Promi
   const descriptors = new DescriptorReserve(transport, clock, logger);
   const parts = { transport, clock, random, tick, backpressure, descriptors, logger };
   const storeParts = { ...parts, transport: networks.datastore, logger: withFields(logger, { category: "datastore" }) };
-  const dataStore = overrides.dataStore ?? openDataStore(conf, protocol, storeParts);
+  const dataStore = overrides.dataStore ?? openDataStore(conf, nodeProtocol, storeParts);
   const ownArchive = overrides.archive === undefined
     ? openArchive(conf, withFields(logger, { category: "log" }))
     : undefined;

@@ -1,9 +1,9 @@
-/** The wire protocols by the name `data_store` gives them. */
-import type { Protocol } from "../core/protocol.ts";
-import { MemcachedProtocol } from "./memcached/mod.ts";
-import { RedisProtocol } from "./redis/mod.ts";
+/** The wire protocols by the name `data_store` gives them. Each call creates the protocol of one node. */
+import type { NodeProtocol } from "../core/storage/node_protocol.ts";
+import { createMemcached } from "./memcached/datastore.ts";
+import { createRedis } from "./redis/datastore.ts";
 
-export const protocols: Readonly<Record<string, Protocol>> = {
-  redis: new RedisProtocol(),
-  memcached: new MemcachedProtocol(),
+export const protocols: Readonly<Record<string, () => NodeProtocol>> = {
+  redis: createRedis,
+  memcached: createMemcached,
 };

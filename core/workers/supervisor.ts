@@ -181,7 +181,7 @@ export class Supervisor {
     }
     if (conf.statsListen?.kind !== "tcp") return;
     const withoutPeers = { ...conf, listenTls: undefined, tlsCaFile: undefined, secureServerOption: "none" } as const;
-    const protocol = protocols[conf.dataStore]!;
+    const { protocol } = protocols[conf.dataStore]!();
     this.#networks = await openNetworks(withoutPeers, { transport, protocol, logger, locate: () => undefined });
     const descriptors = new DescriptorReserve(transport, clock, logger);
     const parts = { transport: this.#networks.stats, clock, logger, descriptors };

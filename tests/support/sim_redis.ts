@@ -44,11 +44,11 @@ export const refusals = {
 } as const satisfies Readonly<Record<string, Refusal>>;
 export type Condition = keyof typeof refusals;
 
-const protocol = new RedisProtocol();
 const flagsOf = new Map(Object.entries(commands).map(([name, { flags }]) => [name, flags as readonly string[]]));
 
 export class SimRedis {
   condition: Condition | undefined;
+  readonly #protocol = new RedisProtocol();
   readonly #engine: Engine;
   readonly #executor: RedisExecutor;
   readonly #network: MemoryNetwork;
@@ -64,7 +64,7 @@ export class SimRedis {
     };
     this.#executor = new RedisExecutor(
       this.#engine,
-      protocol,
+      this.#protocol,
       new RespWriter(new ByteWriter(), ReplyFormat.Resp2),
     );
     this.#network = network;
@@ -90,7 +90,7 @@ export class SimRedis {
   async #serve(connection: Connection): Promise<void> {
     const served = new ServedConnection(connection);
     this.#connections.add(served);
-    const parser = protocol.createRequestParser({ maxRequestBytes: 1 << 20 });
+    const parser = this.#protocol.createRequestParser({ maxRequestBytes: 1 << 20 });
     const buffer = new Uint8Array(1 << 20);
     let end = 0;
     try {
@@ -156,7 +156,7 @@ export class SimRedis {
     const reply = new ByteWriter();
     // No connection waits: only transactions have such commands.
     const waits = request.command.byPrimary === "block";
-    this.#executor.execute(waits ? protocol.blocking.copy(request) : request, replyFormat, reply);
+    this.#executor.execute(waits ? this.#protocol.blocking.copy(request) : request, replyFormat, reply);
     this.#engine.commit();
     out.copy(reply.bytes, waits ? reply.bytes.indexOf(LF) + 1 : 0, reply.length);
   }

@@ -35,7 +35,7 @@ const SEED = 20_261_124;
 const HELD_BYTES_MAX = 2048 + 16 * limitBytes;
 
 const codec = new DnodeCodec();
-const redis = protocols.redis!;
+const redis = protocols.redis!().protocol;
 
 const sides = {
   PeerRequestParser() {

@@ -22,11 +22,11 @@ const codec = new DnodeCodec();
 const SEED = 20_261_125;
 
 function setUp() {
-  const request = new Request(protocols.redis!.commands[0]!);
+  const request = new Request(protocols.redis!().protocol.commands[0]!);
   request.end = 10;
   const next = { id: 0 as number | bigint, sameDatacenter: true, legacy: false, request };
   const out = new CollectedOutput();
-  const queue = new PeerReplyQueue(codec, next, out, { onSpace() {} }, queueParts(protocols.redis!));
+  const queue = new PeerReplyQueue(codec, next, out, { onSpace() {} }, queueParts(protocols.redis!().protocol));
   /** Adds a request with this id. */
   const push = (id: number | bigint, sameDatacenter = true) => {
     next.id = id;
@@ -92,7 +92,7 @@ Deno.test(`PeerReplyQueue matches ids and replies in any order of settling (seed
 });
 
 Deno.test("peerRole() needs no password, and takes the reply format from each request", () => {
-  const redis = protocols.redis!;
+  const redis = protocols.redis!().protocol;
   const node = new TestNodeView(new SimClock(), silentLogger);
   node.users!.setPassword("secret");
   const limits = { maxRequestBytes: 4096 };

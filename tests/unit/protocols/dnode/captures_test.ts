@@ -48,7 +48,7 @@ function feed(
 function readRequests({ bytes, protocol }: CapturedStream, step: number): Read[] {
   const parser = new PeerRequestParser(
     codec,
-    protocols[protocol]!.createRequestParser({ maxRequestBytes: 1 << 24 }),
+    protocols[protocol]!().protocol.createRequestParser({ maxRequestBytes: 1 << 24 }),
   );
   return feed(parser, bytes, step, () => {
     const { request, id, sameDatacenter } = parser;
@@ -59,7 +59,7 @@ function readRequests({ bytes, protocol }: CapturedStream, step: number): Read[]
 }
 
 function readReplies({ bytes, protocol }: CapturedStream, step: number): Read[] {
-  const framing = new PeerFraming(codec, protocols[protocol]!, 1 << 24, true, {
+  const framing = new PeerFraming(codec, protocols[protocol]!().protocol, 1 << 24, true, {
     name: "c",
     legacy: false,
   });
