@@ -28,7 +28,8 @@ export class SimClock implements Clock {
     return this.#now;
   }
   wall(): number {
-    return this.#now + this.#wallOffset;
+    // Jitter gives the time a fraction. `Date.now` has none, and replicas refuse an expiry time with one.
+    return Math.floor(this.#now + this.#wallOffset);
   }
   after(delayMs: number, task: () => void): () => void {
     return this.#set(delayMs, 0, task);
