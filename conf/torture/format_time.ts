@@ -4,6 +4,11 @@ export function formatTime(ms: number): string {
   return `${Math.floor(seconds / 60)}:${String(seconds % 60).padStart(2, "0")}`;
 }
 
+/** Time since the start of the run, with milliseconds: `1:02.345`. */
+export function formatExactTime(ms: number): string {
+  return `${formatTime(ms)}.${String(Math.floor(ms % 1000)).padStart(3, "0")}`;
+}
+
 /** `0.35 s`, `2.1 s`, `12 s`. */
 export function formatSeconds(ms: number): string {
   const seconds = ms / 1000;

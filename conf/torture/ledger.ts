@@ -9,8 +9,17 @@
  * Every element is unique, so that one that is lost can't be hidden by another one that counts twice.
  */
 import { formatTime } from "./format_time.ts";
+import { ErrorReply, type Reply } from "./resp.ts";
 
 export type Outcome = "acknowledged" | "refused" | "unknown";
+
+/** `reply` is undefined if none has arrived. */
+export function outcomeOf(reply: Reply | undefined): Outcome {
+  if (reply === undefined) return "unknown";
+  if (!(reply instanceof ErrorReply)) return "acknowledged";
+  // Of all errors, only this code promises that nothing was done.
+  return reply.text.startsWith("LOADING") ? "refused" : "unknown";
+}
 
 /** What is wrong with a key. */
 export interface Finding {

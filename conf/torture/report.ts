@@ -1,11 +1,12 @@
 /** The report at the end of a run. */
 import type { VerifyBody } from "../../core/admin_bodies.ts";
-import type { Consistency } from "../../core/consistency.ts";
+import { Consistency } from "../../core/consistency.ts";
 import { describeResult } from "../commands/verify.ts";
 import { amount, count } from "../commands/format.ts";
 import { consistency } from "../value_types.ts";
 import { type CopyFinding, isAllowed } from "./audit.ts";
-import { formatSeconds } from "./format_time.ts";
+import { formatExactTime, formatSeconds } from "./format_time.ts";
+import type { HistoryResults, Violation } from "./histories.ts";
 import type { Fault } from "./schedule.ts";
 import { REQUEST_MS_MAX, type Waits } from "./waits.ts";
 
@@ -17,6 +18,7 @@ export interface Results {
   readonly refused: number;
   readonly reads: number;
   readonly jobsTaken: number;
+  readonly linearizability: HistoryResults;
   readonly waits: Pick<Waits, "longest">;
   readonly keys: number;
   readonly copies: number;
@@ -31,20 +33,22 @@ export interface Results {
 
 const EXAMPLES_MAX = 20;
 
-export function hasPassed({ level, findings, failures, equalAfterMs }: Results): boolean {
+export function hasPassed({ level, findings, failures, equalAfterMs, linearizability }: Results): boolean {
+  if (linearizability.violations > 0 && level !== Consistency.One) return false;
   return equalAfterMs !== undefined && failures.length === 0 && findings.every((finding) => isAllowed(finding, level));
 }
 
 /** One line. */
 export function describeVerdict(results: Results): string {
   if (!hasPassed(results)) return "FAILED: see below what is wrong";
+  if (results.linearizability.violations > 0) return "passed: all copies are equal, but dc_one was not linearizable";
   const lost = results.findings.length === 0 ? "no acknowledged write was lost, and " : "";
   return `passed: ${lost}all copies are equal`;
 }
 
 /** Without the verdict, a line for each thing that was checked, and what is wrong. */
 export function describeResults(results: Results): readonly string[] {
-  const { level, waits, findings, failures, verification, equalAfterMs } = results;
+  const { level, waits, findings, failures, verification, equalAfterMs, linearizability } = results;
   const isJob = ({ key }: CopyFinding) => key.startsWith("jobs:");
   const sum = (kind: CopyFinding["kind"], ofJobs = false) =>
     sumOf(findings.filter((finding) => finding.kind === kind && (kind !== "repeated" || isJob(finding) === ofJobs)));
@@ -64,6 +68,7 @@ export function describeResults(results: Results): readonly string[] {
     ["", `${count(results.refused)} refused: ${count(sum("unexpected"))} done nevertheless`],
     ["reads", `${count(results.reads)}: ${count(sum("stale"))} returned an old value`],
     ["jobs", `${count(results.jobsTaken)} taken from queues: ${count(sum("repeated", true))} given twice`],
+    ["histories", describeHistories(linearizability)],
     ["copies", describeCopies(results)],
     ["longest wait", `${wait("healthy")} in a datacenter without a fault of its own`],
     ["", `${wait("degraded")} with one of three racks down, ${wait("down")} with all of them down`],
@@ -87,7 +92,23 @@ export function describeResults(results: Results): readonly string[] {
     }
     if (wrong.length > EXAMPLES_MAX) lines.push(`  and ${count(wrong.length - EXAMPLES_MAX)} more`);
   }
-  return lines;
+  return [...lines, ...linearizability.examples.flatMap(describeViolation)];
+}
+
+function describeHistories({ histories, operations, violations }: HistoryResults): string {
+  const all = `${count(histories)} of registers, locks and transactions, with ${amount(operations, "operation")}`;
+  return `${all}: ${count(violations)} not linearizable`;
+}
+
+function describeViolation({ keys, operations }: Violation): readonly string[] {
+  return [
+    "",
+    `not linearizable: ${keys.join(", ")}; no order of these operations explains their replies:`,
+    ...operations.map(({ startMs, endMs, node, text }) => {
+      const end = endMs === Infinity ? "unknown" : formatExactTime(endMs);
+      return `  ${formatExactTime(startMs).padStart(9)} to ${end.padEnd(9)}  ${node}  ${text}`;
+    }),
+  ];
 }
 
 function describeFaults(faults: readonly Fault[]): string {

@@ -14,7 +14,8 @@ import { Client, ConnectionLost } from "./client.ts";
 import { Cluster, type ClusterNode } from "./cluster.ts";
 import { describeFault } from "./describe_fault.ts";
 import { formatTime } from "./format_time.ts";
-import type { Outcome } from "./ledger.ts";
+import { Histories } from "./histories.ts";
+import { type Outcome, outcomeOf } from "./ledger.ts";
 import { canFreeze } from "./node_process.ts";
 import type { Results } from "./report.ts";
 import { ErrorReply, type Reply } from "./resp.ts";
@@ -37,6 +38,10 @@ export interface TortureOptions {
 /** Between two requests of a client. It limits how much the nodes have to store, and a ledger to remember. */
 const PAUSE_MS = 10;
 const RETRY_MS = 50;
+/** The share of the clients' requests that belong to histories. */
+const HISTORY_SHARE = 1 / 3;
+/** A node's reader waits this long for a reply: less than `primary_timeout`, so it asks again during a failover. */
+const READER_MS_MAX = 300;
 const PROGRESS_MS = 10_000;
 /** How long the cluster may make no progress after the last fault. */
 const RECOVERY_MS_MAX = 60_000;
@@ -53,6 +58,7 @@ export class Torture {
   readonly #options: TortureOptions;
   readonly #print: (line: string) => void;
   readonly #workload = new Workload();
+  readonly #histories = new Histories(() => this.#now());
   readonly #waits = new Waits();
   readonly #counts: Record<Outcome | "reads", number> = { acknowledged: 0, unknown: 0, refused: 0, reads: 0 };
   readonly #failures: string[] = [];
@@ -89,8 +95,9 @@ export class Torture {
         { length: clients },
         (_, i) => this.#runClient(i, new SeededRandom(random.below(2 ** 32))),
       );
+      const readers = cluster.nodes.map((node) => this.#runReader(node, new SeededRandom(random.below(2 ** 32))));
       const progress = setInterval(() => this.#printProgress(), PROGRESS_MS);
-      const inFlight = Promise.all(writers);
+      const inFlight = Promise.all([...writers, ...readers]);
       try {
         await Promise.race([
           Promise.all([...faults.map((sequence) => this.#runFaults(sequence)), this.#sleepUntil(durationMs)]),
@@ -202,7 +209,13 @@ export class Torture {
     let waitingSince: number | undefined;
     while (this.#isWriting) {
       const startMs = waitingSince ??= this.#now();
-      const outcome = await this.#request(client ??= await connect(nodes[next % nodes.length]!), workload);
+      const node = nodes[next % nodes.length]!;
+      client ??= await connect(node);
+      let outcome: Outcome | undefined;
+      if (client !== undefined) {
+        if (random.next() < HISTORY_SHARE) outcome = await this.#addToHistory(client, node, random, false);
+        outcome ??= await this.#request(client, workload);
+      }
       if (outcome === "acknowledged") {
         this.#waits.add(datacenter, startMs, this.#now());
         waitingSince = undefined;
@@ -216,20 +229,30 @@ export class Torture {
     }
     client?.close();
   }
-  /** `client` is undefined if the node can't be reached; then nothing is sent. */
-  async #request(client: Client | undefined, workload: ClientWorkload): Promise<Outcome | undefined> {
-    if (client === undefined) return undefined;
-    const { command, isWrite, settle } = workload.next();
-    let outcome: Outcome = "acknowledged";
-    let reply: Reply | undefined;
-    try {
-      reply = await client.call(command, REQUEST_MS_MAX);
-      // Of all errors, only this code promises that nothing was done.
-      if (reply instanceof ErrorReply) outcome = reply.text.startsWith("LOADING") ? "refused" : "unknown";
-    } catch (error) {
-      if (!(error instanceof ConnectionLost)) throw error;
-      outcome = "unknown";
+  /**
+   * Reads the keys of histories from one node, whatever happens to it. The other clients leave a node that fails, so
+   * they would never see the old values of a primary that has been replaced without knowing it.
+   */
+  async #runReader(node: ClusterNode, random: SeededRandom): Promise<void> {
+    while (this.#isWriting) {
+      const client = await connect(node);
+      while (client !== undefined && this.#isWriting) {
+        const outcome = await this.#addToHistory(client, node, random, true);
+        if (outcome !== undefined && outcome !== "acknowledged") break;
+        await this.#sleep(RETRY_MS);
+      }
+      client?.close();
+      await this.#sleep(RETRY_MS);
     }
+  }
+  #addToHistory(client: Client, node: ClusterNode, random: SeededRandom, onlyReads: boolean) {
+    const send = (command: readonly string[]) => call(client, command, onlyReads ? READER_MS_MAX : REQUEST_MS_MAX);
+    return this.#histories.run({ datacenter: node.datacenter, node: node.name, onlyReads, random, send });
+  }
+  async #request(client: Client, workload: ClientWorkload): Promise<Outcome> {
+    const { command, isWrite, settle } = workload.next();
+    const reply = await call(client, command, REQUEST_MS_MAX);
+    const outcome = outcomeOf(reply);
     settle(outcome, outcome === "acknowledged" ? reply : undefined, this.#now());
     if (isWrite) this.#counts[outcome]++;
     else if (outcome === "acknowledged") this.#counts.reads++;
@@ -249,6 +272,7 @@ export class Torture {
       faults,
       ...this.#counts,
       jobsTaken: this.#workload.jobsTaken,
+      linearizability: this.#histories.finish(),
       waits: this.#waits,
       keys: keys.length,
       copies: cluster.nodes.length,
@@ -301,10 +325,7 @@ export class Torture {
     for (const key of this.#workload.keys) {
       if (this.#isStopped) break;
       const copies = await Promise.all(readers.map(async ({ name, client }): Promise<[string, Reply]> => {
-        const value = await client?.call(key.command, RECOVERY_MS_MAX).catch((error) => {
-          if (error instanceof ConnectionLost) return undefined;
-          throw error;
-        });
+        const value = client && await call(client, key.command, RECOVERY_MS_MAX);
         return [name, value ?? (value === null ? null : new ErrorReply("the node doesn't answer"))];
       }));
       findings.push(...auditKey(key, new Map(copies)));
@@ -317,6 +338,16 @@ export class Torture {
 async function connect(node: ClusterNode): Promise<Client | undefined> {
   try {
     return await Client.connect(node.clientPort);
+  } catch (error) {
+    if (error instanceof ConnectionLost) return undefined;
+    throw error;
+  }
+}
+
+/** Returns undefined if the connection is lost, or no reply arrives in time. */
+async function call(client: Client, command: readonly string[], timeoutMs: number): Promise<Reply | undefined> {
+  try {
+    return await client.call(command, timeoutMs);
   } catch (error) {
     if (error instanceof ConnectionLost) return undefined;
     throw error;

@@ -24,7 +24,8 @@ const rules: Readonly<Record<string, readonly string[]>> = {
   "protocols": [...base, "core/stats", "core/pubsub", "core/net", "core/storage"],
   "gossip": [...base, "core/ring"],
   "conf/transfer": [...base, "conf", "core/storage", "protocols"],
-  "conf": [...base, "core/ring", "conf/transfer"],
+  "conf/torture": [...base, "conf", "core/storage"],
+  "conf": [...base, "core/ring", "conf/transfer", "conf/torture"],
 };
 /** They connect the parts, or write documents about them. */
 const exempt = ["core/node/", "core/workers/", "conf/write_docs.ts"];

@@ -11,4 +11,5 @@ Deno.test("dynomite torture finds every acknowledged write in every copy", async
   }
   assertMatch(stdout, /\npassed: no acknowledged write was lost, and all copies are equal \(\d+ s\)\n/);
   assertMatch(stdout, /writes +\d+,\d+ acknowledged: 0 lost, 0 counted twice/);
+  assertMatch(stdout, /histories +\d+ of .* with \d+,\d+ operations: 0 not linearizable/);
 });

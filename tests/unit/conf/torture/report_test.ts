@@ -14,6 +14,7 @@ function results(changes: Partial<Results> = {}): Results {
     refused: 0,
     reads: 700,
     jobsTaken: 80,
+    linearizability: { histories: 5, operations: 1_000, violations: 0, examples: [] },
     waits: new Waits(),
     keys: 90,
     copies: 6,
@@ -44,6 +45,29 @@ Deno.test("describeVerdict() doesn't claim at dc_one that no write was lost", ()
   assertEquals(describeVerdict(one), "passed: all copies are equal");
   assertStringIncludes(describeResults(one).join("\n"), "dc_one allows lost writes");
   assertEquals(describeVerdict(results()), "passed: no acknowledged write was lost, and all copies are equal");
+});
+
+Deno.test("a history that isn't linearizable fails every level but dc_one, and is shown at all", () => {
+  const operations = [
+    { startMs: 61_005.5, endMs: Infinity, node: "dc1 rack1", text: "SET r v1 -> no reply", reads: {}, writes: {} },
+    { startMs: 62_000, endMs: 62_040, node: "dc1 rack2", text: "GET r -> v0", reads: {}, writes: {} },
+  ];
+  const linearizability = { histories: 5, operations: 1_000, violations: 2, examples: [{ keys: ["r"], operations }] };
+  for (const level of Object.values(Consistency)) {
+    const found = results({ level, linearizability });
+    assertEquals(hasPassed(found), level === Consistency.One);
+    const lines = describeResults(found);
+    assertStringIncludes(lines.join("\n"), "with 1,000 operations: 2 not linearizable");
+    assertEquals(lines.slice(-3), [
+      "not linearizable: r; no order of these operations explains their replies:",
+      "   1:01.005 to unknown    dc1 rack1  SET r v1 -> no reply",
+      "   1:02.000 to 1:02.040   dc1 rack2  GET r -> v0",
+    ]);
+  }
+  assertEquals(
+    describeVerdict(results({ level: Consistency.One, linearizability })),
+    "passed: all copies are equal, but dc_one was not linearizable",
+  );
 });
 
 Deno.test("Waits separates the time of healthy datacenters", () => {
