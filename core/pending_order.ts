@@ -8,6 +8,7 @@
  *     GET k from the nearest replica                SET k
  *     SCAN, INFO, DBSIZE from the nodes of a rack   any write
  *     any write                                     SCAN, INFO, DBSIZE
+ *     any write                                     PUBLISH; a script that publishes, if keys have several owners
  *     SCRIPT LOAD, CONFIG SET on all nodes          everything
  *
  * The coordinator decides which of them a request is (coordinator/request_order.ts).

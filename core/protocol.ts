@@ -347,6 +347,8 @@ export interface Protocol {
    * client's user: mostly the request itself.
    */
   forUser?(request: Request, session: Session): Request;
+  /** Called with requests that run a script. Returns false if the script is known to publish no message. */
+  mayPublish?(request: Request): boolean;
   /** Called with each error of a datastore. Returns it as the client gets it: mostly the error itself. */
   explainError?(error: Reply, client: ClientView, node: NodeView): Reply;
   /** Closes the clients that the users no longer allow, after these were replaced. */

@@ -133,7 +133,7 @@ export class Coordinator implements RequestSink {
     const plan = this.#plan;
     const { replies } = client;
     replies.order.isExclusive = request.command.spans === Span.Nodes && cluster.topology.nodes.length > 1;
-    if (cluster.logs.length > 0) this.#order.begin(request, replies);
+    this.#order.begin(request, replies, cluster);
     this.#planner.plan(request, client.session, cluster, plan);
     switch (plan.action) {
       case Action.Answer:

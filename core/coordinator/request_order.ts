@@ -31,6 +31,12 @@ export class RequestOrder {
   ): boolean {
     if (order.isExclusive) return true;
     const { command } = request;
+    // Also in a transaction, whose EXEC then follows the earlier writes.
+    if (command.publishesTo !== undefined) return order.hasWrite;
+    // Writes for the same owner run in their order.
+    if (command.scripts === "run" && cluster.partitioned && order.hasWrite && this.#protocol.mayPublish!(request)) {
+      return true;
+    }
     // Only EXEC runs the commands of a transaction, and behind all others.
     if (command.spans !== undefined && !session.localOnly) {
       if (command.spans === Span.Nodes) return cluster.topology.nodes.length > 1;
@@ -58,9 +64,9 @@ export class RequestOrder {
     return keys.count > 0 && keys.complete ? keys : undefined;
   }
 
-  /** To be called before a request for replica sets with logs is added to the replies. */
-  begin(request: Request, { order }: ReplyQueue): void {
-    request.followsWrite = order.hasWrite;
+  /** To be called before a request is added to the replies. */
+  begin(request: Request, { order }: ReplyQueue, { logs }: ClusterView): void {
+    if (logs.length > 0) request.followsWrite = order.hasWrite;
     if (request.command.access === Access.Write) order.beginWrite();
   }
 

@@ -15,7 +15,7 @@ import type {
 import type { Question } from "../../core/question.ts";
 import type { PayloadConverter } from "./payload_converter.ts";
 import { type Failure, type Reply, ReplyKind } from "../../core/reply.ts";
-import { type Command, type KeyList, Merge, type Request, Scope } from "../../core/request.ts";
+import { Access, type Command, type KeyList, Merge, type Request, Scope } from "../../core/request.ts";
 import type { Replica } from "../../core/replica.ts";
 import { NO_TOUCH, type Session } from "../../core/session.ts";
 import type { UserDirectory } from "../../core/users.ts";
@@ -185,7 +185,17 @@ export class RedisProtocol implements Protocol {
     const { user } = session as RedisSession;
     if (request.command.scripts === "change") this.guard.learn(request);
     else if (!user.isUnrestricted) return this.guard.guarded(request, user);
+    // Clients use EVALSHA from now on, and `mayPublish` needs the text also where the script doesn't run.
+    else if (request.command.name === "eval") this.effects.scripts.learn(request, 1);
     return request;
+  }
+  mayPublish(request: Request): boolean {
+    if (request.command.access !== Access.Write) return false;
+    // The name of a command can be an argument.
+    for (let arg = 3; arg < request.argCount; arg++) {
+      if (request.isWord(arg, "publish") || request.isWord(arg, "spublish")) return true;
+    }
+    return this.effects.scriptOf(request)?.publishes !== false;
   }
   explainError(error: Reply, client: ClientView, node: NodeView): Reply {
     return (client.session as RedisSession).user.isUnrestricted

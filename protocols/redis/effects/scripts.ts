@@ -20,6 +20,8 @@ export interface Script {
   readonly isRecordable: boolean;
   /** It may change keys in other databases. */
   readonly selects: boolean;
+  /** Its text mentions PUBLISH or SPUBLISH. */
+  readonly publishes: boolean;
   readonly setsExpiry: boolean;
   /** Its result can depend on whether fields of hashes have expired. */
   readonly usesHashes: boolean;
@@ -138,6 +140,7 @@ export function analyze(text: string, table: CommandTable): Omit<Script, "text" 
     isSimple,
     isRecordable,
     selects: /\bselect\b|\bmove\b|\bcopy\b/i.test(text),
+    publishes: /publish/i.test(text),
     setsExpiry: calls.some(({ name }) => table.find(name)?.expiresFrom !== undefined),
     usesHashes: calls.some(({ name }) => name.startsWith("h")),
     writes: calls.some(({ name }) => table.find(name)?.access !== Access.Read),

@@ -42,7 +42,7 @@ function waits(text: string, { level = Consistency.One, nodes = 1, hasLogs = tru
   const last = requests.pop()!;
   for (const request of requests) {
     replies.order.isExclusive = request.command.spans === Span.Nodes;
-    if (hasLogs) order.begin(request, replies);
+    order.begin(request, replies, cluster);
     const plan = new Plan();
     planner.plan(request, session, cluster, plan);
     if (plan.action === Action.Split) planner.planPart(request, plan.replicaSets[0]!, session, cluster, plan);
@@ -55,6 +55,15 @@ const examples: readonly (readonly [requests: string, isWaiting: boolean, option
   ["SET k 1 | GET k", false],
   ["SET k 1 | SET k 2", false],
   ["GET k | GET k", false],
+  ["SET k 1 | PUBLISH c m", true],
+  ["SET k 1 | SPUBLISH c m", true, { hasLogs: false }],
+  ["GET k | PUBLISH c m", false],
+  ["SET k 1 | EVAL redis.call('publish','c','m') 1 j", true, { nodes: 2 }],
+  ["SET k 1 | EVAL redis.call(unpack(ARGV)) 1 j PUBLISH c m", true, { nodes: 2 }],
+  ["SET k 1 | EVALSHA unknown 1 j", true, { nodes: 2 }],
+  ["SET k 1 | EVAL redis.call('incr','j') 1 j", false, { nodes: 2 }],
+  // A single log keeps the order.
+  ["SET k 1 | EVAL redis.call('publish','c','m') 1 j", false],
   // A replica answers a read at dc_one, and may have the next write by then.
   ["GET k | SET k 1", true],
   ["GET k | SET k 1", false, { level: Consistency.Quorum }],
