@@ -50,6 +50,12 @@ export interface ReplicaState {
   readonly base: LogBase;
 }
 
+/**
+ * The part of its state that a replica gets from a datastore that may have lost what it stored last. The replica may
+ * have acknowledged more entries and promised a higher epoch, so it has no vote until it has caught up.
+ */
+export const WITHOUT_VOTE = { candidateFor: -1, knowsPromises: false, canVote: false } as const;
+
 /** What a replica finds after a restart. */
 export interface StoredReplica {
   readonly state: ReplicaState;
@@ -212,8 +218,9 @@ export interface ReplicaDatastore {
   /** Deletes all keys of the replica set, or those for which `isIncluded` is true. */
   clear(task: ApplyTask, isIncluded?: (key: Uint8Array) => boolean): void;
 
-  // The log. What is stored here is on disk in the same transaction as the changes of the data in the same tick, before
-  // any message or reply of this tick leaves the node. A datastore without a disk ignores these calls.
+  // The log. What is stored here is written in the same transaction as the changes of the data in the same tick, before
+  // any message or reply of this tick leaves the node. If a power failure can undo that, `load` returns a state with
+  // `WITHOUT_VOTE`. A datastore without a disk ignores these calls.
 
   /**
    * Called when the replica starts, and when the datastore has restarted. Undefined if it is unknown what the data has:

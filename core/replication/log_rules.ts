@@ -163,6 +163,10 @@ export class LogRules {
   trustsLostMemory(): boolean {
     return false;
   }
+  /** What a replica has acknowledged and then forgotten is among the entries that its primary had when it joined. */
+  hasCaughtUp(end: number, primaryEnd: number): boolean {
+    return end >= primaryEnd;
+  }
   /** Which writes a restarted datastore has is unknown. */
   trustsRestartedDatastore(): boolean {
     return false;
@@ -177,8 +181,8 @@ export class LogRules {
    * A degraded primary may lack entries that a majority has acknowledged, or their data. A replica that has them
    * doesn't join it.
    */
-  mayJoinDegraded(hasAllEntries: boolean, isPrimaryConsistent: boolean, canVote: boolean): boolean {
-    return hasAllEntries && (isPrimaryConsistent || !canVote);
+  mayJoinDegraded(hasAllEntries: boolean, isPrimaryConsistent: boolean, isConsistent: boolean): boolean {
+    return hasAllEntries && (isPrimaryConsistent || !isConsistent);
   }
   /** An answer to an earlier `join` would apply entries twice. */
   isLatestJoin(number: number, latest: number): boolean {

@@ -214,7 +214,12 @@ export class RandomMessages {
       canVote: this.flag(),
       remembersRequests: this.flag(),
     }),
-    prepare: () => ({ type: "prepare", epoch: this.integer(), fullEpoch: this.integer() }),
+    prepare: () => ({
+      type: "prepare",
+      epoch: this.integer(),
+      fullEpoch: this.integer(),
+      comparesAllLogs: this.optional(() => this.flag()),
+    }),
     promise: () => ({
       type: "promise",
       epoch: this.integer(),
@@ -225,6 +230,7 @@ export class RandomMessages {
         end: this.integer(),
         acknowledged: this.optional(() => this.integer()),
         lacksRoom: this.optional(() => this.flag()),
+        isConsistent: this.optional(() => this.flag()),
       },
     }),
     refused: () => ({
@@ -269,6 +275,7 @@ export class RandomMessages {
       isLast: this.flag(),
       isConsistent: this.flag(),
       round: this.integer(),
+      end: this.optional(() => this.integer()),
     }),
     copy: () => ({
       type: "copy",

@@ -121,7 +121,7 @@ const message: UnionCodec<Message> = union<Message>({
   reply: { id: requestId, attempt: integer, outcome, primary: optional(integer) },
   append: () => frequent.append,
   ack: () => frequent.ack,
-  prepare: { epoch: integer, fullEpoch: integer },
+  prepare: { epoch: integer, fullEpoch: integer, comparesAllLogs: added(flag) },
   promise: {
     epoch: integer,
     summary: struct<LogSummary>({
@@ -131,6 +131,7 @@ const message: UnionCodec<Message> = union<Message>({
       end: integer,
       acknowledged: optional(integer),
       lacksRoom: added(flag),
+      isConsistent: added(flag),
     }),
   },
   refused: { epoch: integer, promised: integer, primary: optional(integer) },
@@ -161,6 +162,7 @@ const message: UnionCodec<Message> = union<Message>({
     isLast: flag,
     isConsistent: flag,
     round: integer,
+    end: added(integer),
   },
   copy: { number: integer, epoch: integer, after: integer, copies: list(effect), isLast: flag, round: integer },
   pull: { epoch: integer, number: integer, version: list(entryId), isCommitted: flag },

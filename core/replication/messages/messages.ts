@@ -25,6 +25,8 @@ export interface LogSummary {
   readonly acknowledged: number | undefined;
   /** See LogReplica. Undefined counts as false. */
   readonly lacksRoom: boolean | undefined;
+  /** The replica has all keys, as its log has produced them. Undefined from an earlier version. */
+  readonly isConsistent: boolean | undefined;
 }
 
 /**
@@ -167,7 +169,13 @@ export type Message =
     readonly remembersRequests: boolean;
   }
   // ---- Elections
-  | { readonly type: "prepare"; readonly epoch: number; readonly fullEpoch: number }
+  | {
+    readonly type: "prepare";
+    readonly epoch: number;
+    readonly fullEpoch: number;
+    /** Undefined from an earlier version, which prefers any replica with a vote to one without. */
+    readonly comparesAllLogs: boolean | undefined;
+  }
   | { readonly type: "promise"; readonly epoch: number; readonly summary: LogSummary }
   /** `epoch` is refused: a candidate's, or that of an outdated primary. */
   | {
@@ -224,6 +232,8 @@ export type Message =
     /** The primary's data is exactly what its log produces. If not, neither is the follower's. */
     readonly isConsistent: boolean;
     readonly round: number;
+    /** The end of the primary's log. Undefined from an earlier version. */
+    readonly end: number | undefined;
   }
   /** The next keys, between the `append`s. */
   | {

@@ -2,29 +2,35 @@ import type { LogSummary } from "../messages/messages.ts";
 
 /**
  * The replica whose log has every entry that may have been acknowledged at a quorum level. Among several: the one with
- * the longest log, then one whose datastore has room, then the first in the replica set's order, which differs between
- * replica sets and so spreads the primaries.
+ * the longest log, then one with a vote, then one whose datastore has room, then the first in the replica set's order,
+ * which differs between replica sets and so spreads the primaries.
  *
- * The old primary knows how far it acknowledged. Without its answer, an entry counts as acknowledged if the replicas
- * that have it and those that didn't answer could form a majority.
+ * A replica without a vote may have forgotten entries, but it can also be the only one that still has them. So its log
+ * competes, if its data is that of the log.
+ *
+ * The old primary knows how far it acknowledged. Without its answer, an entry counts as acknowledged if the voters that
+ * have it, and the replicas that have no vote or didn't answer, could form a majority.
  */
 export function bestLog(
   promises: ReadonlyMap<number, LogSummary>,
   replicas: readonly number[],
   majority: number,
 ): number {
-  const canVote = [...promises].filter(([, summary]) => summary.canVote);
-  const candidates = canVote.length > 0 ? canVote : [...promises];
-  const unknown = replicas.length - canVote.length;
+  const complete = [...promises].filter(([, log]) => log.canVote || (log.isConsistent ?? log.fullEpoch > 0));
+  const candidates = complete.length > 0 ? complete : [...promises];
+  const unknown = replicas.length - candidates.filter(([, { canVote }]) => canVote).length;
   const newest = Math.max(...candidates.map(([, { fullEpoch }]) => fullEpoch));
   const current = candidates.map(([, summary]) => summary).filter(({ fullEpoch }) => fullEpoch === newest);
-  const ends = current.map(({ fullEpochEnd }) => fullEpochEnd);
-  const possible = ends.filter((end) => ends.filter((other) => other >= end).length + unknown >= majority);
+  const votersWith = (end: number) => current.filter((log) => log.canVote && log.fullEpochEnd >= end).length;
+  const possible = current.map(({ fullEpochEnd }) => fullEpochEnd).filter((end) =>
+    votersWith(end) + unknown >= majority
+  );
   const required = current.find(({ acknowledged }) => acknowledged !== undefined)?.acknowledged ??
     Math.max(0, ...possible);
-  const rank = ([peer, { fullEpoch, fullEpochEnd, end, lacksRoom }]: [number, LogSummary]) => [
+  const rank = ([peer, { fullEpoch, fullEpochEnd, end, canVote, lacksRoom }]: [number, LogSummary]) => [
     fullEpoch === newest ? Math.min(fullEpochEnd, required) : -1,
     end,
+    canVote ? 1 : 0,
     lacksRoom === true ? 0 : 1,
     -replicas.indexOf(peer),
   ];

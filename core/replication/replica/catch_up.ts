@@ -86,7 +86,7 @@ export class CatchUp {
       if (hasOther && (isDegraded || (!own.isDegraded && epoch < role.joinedEpoch))) return;
     }
     const mayJoin = !isDegraded || replica.isLearner ||
-      node.rules.mayJoinDegraded(this.#hasAllEntries(primary), primary.isConsistent, log.canVote);
+      node.rules.mayJoinDegraded(this.#hasAllEntries(primary), primary.isConsistent, log.canVote || log.isConsistent);
     if (!mayJoin) return election.start();
     if (!isDegraded && epoch < log.promised) {
       return replica.send(from, { type: "refused", epoch, promised: log.promised, primary: undefined });
@@ -264,10 +264,10 @@ export class CatchUp {
     copy?: KeyCopy,
   ): void {
     const { log, round, primary, node } = this.#replica;
-    const { epoch: { epoch }, epochs, isConsistent } = log;
+    const { epoch: { epoch }, epochs, isConsistent, end } = log;
     const entries = portionAfter(this.#replica, after);
     const data = { after, base, entries, applyAfter, copies, hasAllKeys, isLast, isConsistent };
-    this.#replica.send(from, { type: "catchup", number, epoch, epochs, ...data, round });
+    this.#replica.send(from, { type: "catchup", number, epoch, epochs, ...data, round, end });
     primary.followers.add(from, after + entries.length, copy);
     node.counters.keysCopied += copies.length;
   }
@@ -335,7 +335,7 @@ export class CatchUp {
     if (!this.#joins(from, epoch)) return;
     replica.role.becomeFollower();
     replica.round = round;
-    follower.joined(applyAfter);
+    follower.joined(applyAfter, copy.end ?? log.end);
     replica.votesChanged();
   }
   /** To be called when the log has new entries. */

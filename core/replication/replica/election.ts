@@ -55,7 +55,8 @@ export class Election {
     const summary = this.summary();
     const ballot: Ballot = { epoch, promises: new Map([[node.self, summary]]), refusals: new Map() };
     this.#ballot = ballot;
-    for (const peer of peers) replica.send(peer, { type: "prepare", epoch, fullEpoch: summary.fullEpoch });
+    const { fullEpoch } = summary;
+    for (const peer of peers) replica.send(peer, { type: "prepare", epoch, fullEpoch, comparesAllLogs: true });
     node.after(node.timings.electionTimeout, () => void (this.#ballot === ballot && this.#finish(ballot)));
     this.finishEarly();
   }
@@ -83,6 +84,7 @@ export class Election {
       end,
       acknowledged: isPrimary && !epoch.isDegraded ? Math.max(primary.replies.acknowledged, epoch.start) : undefined,
       lacksRoom: this.#replica.lacksRoom,
+      isConsistent: offersLog && log.isConsistent,
     };
   }
 
@@ -90,7 +92,7 @@ export class Election {
     const answer = () => this.#onPrepare(from, message);
     this.#replica.datastore.whenAnswered(answer, answer);
   }
-  #onPrepare(from: number, { epoch, fullEpoch }: Message & { type: "prepare" }): void {
+  #onPrepare(from: number, { epoch, fullEpoch, comparesAllLogs }: Message & { type: "prepare" }): void {
     const replica = this.#replica;
     const { node, log, known } = replica;
     const { rules } = node;
@@ -99,7 +101,9 @@ export class Election {
     const isServed = rules.refusesCandidate(hearsPrimary, fullEpoch, this.summary().fullEpoch);
     // It may know of this epoch from others, without having promised it.
     const isOutdated = epoch < log.promised || epoch === log.candidateFor;
-    if (isServed || isOutdated || !rules.canTakePart(node.isDatastoreDown)) {
+    // A candidate of an earlier version would pass over this log. This replica holds the election instead.
+    const isPassedOver = comparesAllLogs !== true && !log.canVote && log.isConsistent && known.live !== from;
+    if (isServed || isOutdated || isPassedOver || !rules.canTakePart(node.isDatastoreDown)) {
       const live = isServed ? replica.replicaSet.replicas.indexOf(primary!) : undefined;
       return replica.send(from, { type: "refused", epoch, promised: log.promised, primary: live });
     }

@@ -35,6 +35,8 @@ export class Follower {
   #sentEnd = 0;
   /** Entries up to this position are logged, but not applied: copied keys include what they did. */
   #applyAfter = 0;
+  /** The end of the primary's log when this replica joined it. */
+  #primaryEnd = 0;
   /** The last one that had to wait for the datastore. */
   #waiting: WaitingAppend | undefined;
   /** The operations of the entries that the datastore gets. */
@@ -189,7 +191,8 @@ export class Follower {
   }
 
   /** Called when this replica has joined a primary. */
-  joined(applyAfter: number): void {
+  joined(applyAfter: number, primaryEnd: number): void {
+    this.#primaryEnd = primaryEnd;
     this.#applyAfter = applyAfter;
     this.acknowledge();
   }
@@ -220,7 +223,8 @@ export class Follower {
     if (joinedEpoch < 0 || known.peer === undefined) return;
     // It may have promised a higher epoch since the entries arrived.
     if (node.rules.isOutdated(joinedEpoch, log.promised, log.epoch.isDegraded)) return;
-    const isComplete = !log.isCopying && !log.epoch.isDegraded && joinedEpoch >= log.promised;
+    const isComplete = !log.isCopying && !log.epoch.isDegraded && joinedEpoch >= log.promised &&
+      node.rules.hasCaughtUp(log.end, this.#primaryEnd);
     if (!log.canVote && isComplete && (log.knowsPromises || this.#knowsPromises)) {
       log.update({ canVote: true, knowsPromises: true });
       replica.votesChanged();

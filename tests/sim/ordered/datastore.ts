@@ -6,15 +6,16 @@ import { ByteWriter, decode, encode } from "../../../core/lib/bytes.ts";
 import type { Flushable, Tick } from "../../../core/system/clock.ts";
 import { type ClientCommand, copyCommand, EffectKind, type KeyName } from "../../../core/effects/effect.ts";
 import { EffectList } from "../../../core/effects/effect_list.ts";
-import type {
-  ApplyTask,
-  CopyTask,
-  DatastoreStatus,
-  ExecuteTask,
-  LogPosition,
-  ReplicaDatastore,
-  ReplicaState,
-  StoredReplica,
+import {
+  type ApplyTask,
+  type CopyTask,
+  type DatastoreStatus,
+  type ExecuteTask,
+  type LogPosition,
+  type ReplicaDatastore,
+  type ReplicaState,
+  type StoredReplica,
+  WITHOUT_VOTE,
 } from "../../../core/effects/replica_datastore.ts";
 import { Reply, ReplyKind } from "../../../core/reply.ts";
 import { RecentOverwrites } from "../../../protocols/redis/server/recent_overwrites.ts";
@@ -87,6 +88,8 @@ export class DatastoreProcess implements DatastoreStatus {
   clock: (() => number) | undefined;
   /** The datastore reports to the node that it has deleted an expired key: some time later. */
   onExpired: ((replicaSet: number, key: string) => void) | undefined;
+  /** What the file had when it was flushed last. */
+  #flushed = new Map<number, Stored>();
   #waiting: Task[] = [];
   #isAnswering = false;
 
@@ -167,6 +170,19 @@ export class DatastoreProcess implements DatastoreStatus {
     for (const replicaSet of this.stored.keys()) this.expire(replicaSet, undefined, false);
     this.restarts++;
     this.state = "ready";
+  }
+  flushFile(): void {
+    const copy = (stored: Stored) => ({ ...stored, data: new Map(stored.data), entries: [...stored.entries] });
+    this.#flushed = new Map([...this.stored].map(([replicaSet, stored]) => [replicaSet, copy(stored)]));
+  }
+  /** The file wasn't closed. `isCut`: it has only what was flushed. */
+  abandonFile(isCut: boolean): void {
+    if (isCut) {
+      this.stored.clear();
+      for (const [replicaSet, stored] of this.#flushed) this.stored.set(replicaSet, stored);
+    }
+    for (const stored of this.stored.values()) stored.state &&= { ...stored.state, ...WITHOUT_VOTE };
+    this.flushFile();
   }
   /** The node has died: its connections to the datastore are closed. */
   disconnect(): void {

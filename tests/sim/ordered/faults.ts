@@ -86,6 +86,7 @@ export class Faults {
     const node = () => ids[random.below(ids.length)]!;
     const pause = random.next() * (isStorm ? 50 : 500);
     network.after(pause, () => this.#inject());
+    if (settings.isFlushedLate) this.#cluster.datastoreOf(node()).flushFile();
     if (faults === "datastores" || (faults === "all" && storage === "datastore" && random.next() < 0.25)) {
       const replicas = ids.filter((id) => this.#cluster.isReplica(id));
       return this.#failDatastore(replicas[random.below(replicas.length)]!);
@@ -152,9 +153,13 @@ export class Faults {
 
   // ---- Processes
   #crash(id: number, isPowerCut: boolean): void {
-    const { network, random, settings: { storage } } = this.#cluster;
+    const { network, random, settings: { storage, isFlushedLate } } = this.#cluster;
     if (!network.isUp(id) || (storage !== "file" && !this.#mayLoseMemory(id)) || this.#isLastCurrent(id)) return;
+    const isCut = isFlushedLate && isPowerCut && this.#cluster.isQuorum && this.#mayLoseMemory(id);
     this.#cluster.crash(id, isPowerCut);
+    // Some stop in order.
+    if (isFlushedLate && (isCut || random.next() < 0.7)) this.#cluster.datastoreOf(id).abandonFile(isCut);
+    else if (isFlushedLate) this.#cluster.datastoreOf(id).flushFile();
     this.#onCrash(id);
     network.after(30 + random.next() * 900, () => this.#restart(id));
   }

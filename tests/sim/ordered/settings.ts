@@ -20,6 +20,11 @@ export interface Settings {
   readonly faults: "none" | "processes" | "links" | "one-pair" | "datastores" | "datacenters" | "all";
   /** The datastore has a journal: it knows what its data has of the log (`ReplicaJournal`). Only for `datastore`. */
   readonly hasJournal: boolean;
+  /**
+   * The file is flushed only now and then, so a replica has no vote after a crash, and a power cut undoes its last
+   * changes. Only for `file`.
+   */
+  readonly isFlushedLate: boolean;
   /** Faults come ten times as often, and every fourth message is slow. */
   readonly isStorm: boolean;
   /** Clients pause for up to 700 ms between requests, not for up to 50 ms. */
@@ -64,6 +69,7 @@ export function settingsOf(seed: number): Settings {
     // The storage makes no difference as long as no process is killed. These runs test the datastores instead.
     faults: storage === "datastore" && faults !== "processes" && faults !== "all" ? "datastores" : faults,
     hasJournal: storage === "datastore" && seed % 3 !== 1,
+    isFlushedLate: false,
     isStorm: seed % 4 === 0,
     hasSlowClients: seed % 5 < 2,
     hasShortLogs: seed % 3 === 0,
@@ -100,6 +106,7 @@ export function describe(settings: Settings): string {
     `${racks} racks`,
     `storage: ${storage}${settings.hasJournal ? " with a journal" : ""}`,
     `faults: ${faults}`,
+    settings.isFlushedLate && "flushed late",
     isStorm && "storm",
     hasSlowClients && "slow clients",
     hasShortLogs && `short logs${settings.hasArchive ? " with an archive" : ""}`,

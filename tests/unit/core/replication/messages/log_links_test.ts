@@ -73,7 +73,7 @@ function handshakeOf(links: LogLinks): Uint8Array {
   return out.take();
 }
 const receive = (input: LogInput, bytes: Uint8Array) => input.receive(bytes, 0, bytes.length);
-const prepare = { type: "prepare", epoch: 5, fullEpoch: 1 } as const;
+const prepare = { type: "prepare", epoch: 5, fullEpoch: 1, comparesAllLogs: true } as const;
 
 Deno.test("LogLinks delivers what another node sends, with its number", async () => {
   const [a, b] = [createNode("dc/rack1/0"), createNode("dc/rack2/0")];

@@ -77,7 +77,7 @@ Deno.test("readMessages() owns the memory of its messages", () => {
 
 Deno.test("readMessages() skips types and fields of later versions", () => {
   const out = new ByteWriter();
-  writeMessage(7, { type: "prepare", epoch: 5, fullEpoch: 4 }, out);
+  writeMessage(7, { type: "prepare", epoch: 5, fullEpoch: 4, comparesAllLogs: true }, out);
   const known = out.take();
   const extended = Uint8Array.of(...known, 99);
   extended[3]!++;

@@ -8,7 +8,8 @@ const replicas = [7, 8, 9];
 function winnerOf(summaries: Readonly<Record<number, Partial<LogSummary>>>, majority = 2): number {
   const promises = Object.entries(summaries).map(([peer, summary]): [number, LogSummary] => {
     const { fullEpoch = 1, end = 0, fullEpochEnd = end, canVote = true, acknowledged, lacksRoom } = summary;
-    return [Number(peer), { canVote, fullEpoch, fullEpochEnd, end, acknowledged, lacksRoom }];
+    const isConsistent = "isConsistent" in summary ? summary.isConsistent : true;
+    return [Number(peer), { canVote, fullEpoch, fullEpochEnd, end, acknowledged, lacksRoom, isConsistent }];
   });
   return bestLog(new Map(promises), replicas, majority);
 }
@@ -43,7 +44,26 @@ Deno.test("bestLog() lets the old primary say how far it acknowledged entries", 
   assertEquals(winnerOf({ 7: degraded, 8: { end: 82, acknowledged: 81 } }), 8);
 });
 
-Deno.test("bestLog() ignores replicas that can't vote, unless none can", () => {
-  assertEquals(winnerOf({ 7: { end: 90, canVote: false }, 8: { end: 10 } }), 8);
-  assertEquals(winnerOf({ 7: { end: 90, canVote: false }, 8: { end: 10, canVote: false } }), 7);
+Deno.test("bestLog() returns a replica without a vote if only such replicas have the last entries", () => {
+  const killed = { end: 90, canVote: false };
+  assertEquals(winnerOf({ 7: { end: 10 }, 8: { end: 85, canVote: false }, 9: killed }), 9);
+  assertEquals(winnerOf({ 7: { end: 500 }, 8: { ...killed, fullEpoch: 2 } }), 8);
+  assertEquals(winnerOf({ 7: { end: 10 }, 8: { ...killed, isConsistent: undefined } }), 8);
+});
+
+Deno.test("bestLog() prefers a replica with a vote if its log is as long", () => {
+  assertEquals(winnerOf({ 7: { end: 90, canVote: false }, 8: { end: 90 } }), 8);
+});
+
+Deno.test("bestLog() knows that an entry wasn't acknowledged if too many voters lack it", () => {
+  const degraded = { fullEpochEnd: 80, end: 300 };
+  assertEquals(winnerOf({ 7: { end: 82, canVote: false }, 8: degraded, 9: { end: 80 } }), 8);
+  assertEquals(winnerOf({ 7: { end: 82, canVote: false }, 8: degraded, 9: { end: 80, canVote: false } }), 7);
+});
+
+Deno.test("bestLog() ignores replicas that have lost their data, unless all have", () => {
+  const empty = { fullEpoch: 0, fullEpochEnd: 0, canVote: false, isConsistent: false };
+  assertEquals(winnerOf({ 7: { ...empty, end: 90 }, 8: { fullEpoch: 0, canVote: false } }), 8);
+  assertEquals(winnerOf({ 7: { ...empty, end: 90, isConsistent: undefined }, 8: { fullEpoch: 0 } }), 8);
+  assertEquals(winnerOf({ 7: { ...empty, end: 10 }, 8: { ...empty, end: 90 } }), 8);
 });
