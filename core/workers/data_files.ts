@@ -13,19 +13,11 @@ import type { DataStoreAddress } from "../../conf/value_types.ts";
 import { ownWorkers } from "../../conf/worker_conf.ts";
 import { describeHashing } from "../node_report.ts";
 import { AllocatedFile } from "../storage/embedded/file/allocated_file.ts";
-import { sizeOf } from "../storage/embedded/file/segment_names.ts";
+import { denoFileSystem } from "../system/deno_file_system.ts";
+import type { FileSystem } from "../system/file_system.ts";
 import { type Logger, messageOf } from "../system/logger.ts";
 import { divideKeys } from "./divide_keys.ts";
-import {
-  folderOf,
-  isDivided,
-  type Layout,
-  layoutPath,
-  readLayout,
-  sync,
-  workerPaths,
-  writeLayout,
-} from "./file_layout.ts";
+import { folderOf, isDivided, type Layout, layoutPath, readLayout, workerPaths, writeLayout } from "./file_layout.ts";
 
 export interface DataFiles {
   /** The datastore of each worker; undefined if each uses `Conf.server`. */
@@ -35,16 +27,18 @@ export interface DataFiles {
 }
 
 /** Throws, with the data unchanged, if the files can't be used or divided. */
-export function openDataFiles(conf: Conf, logger: Logger): DataFiles {
+export function openDataFiles(conf: Conf, logger: Logger, files: FileSystem = denoFileSystem): DataFiles {
   const { server, workers } = conf;
   const path = server.kind === "embedded" ? server.path : undefined;
-  if (path === undefined || (workers === 1 && !isDivided(path))) return { servers: conf.workerServers, close() {} };
+  if (path === undefined || (workers === 1 && !isDivided(files, path))) {
+    return { servers: conf.workerServers, close() {} };
+  }
   let lock: AllocatedFile | undefined;
   try {
-    if (sizeOf(folderOf(path)) === undefined) Deno.mkdirSync(folderOf(path));
-    lock = new AllocatedFile(`${folderOf(path)}/lock`);
+    if (files.stat(folderOf(path)) === undefined) files.createFolder(folderOf(path));
+    lock = new AllocatedFile(files, `${folderOf(path)}/lock`);
     if (!lock.tryLock()) throw new Error("it is in use by another process");
-    const layout = arrange(path, conf, logger);
+    const layout = arrange(files, path, conf, logger);
     const servers = layout && workerPaths(path, layout).map((path) => ({ ...server, path }));
     return { servers, close: () => lock!.close() };
   } catch (error) {
@@ -54,14 +48,14 @@ export function openDataFiles(conf: Conf, logger: Logger): DataFiles {
 }
 
 /** Returns undefined if the data is in the file itself. */
-function arrange(path: string, conf: Conf, logger: Logger): Layout | undefined {
-  const before = finishChange(path, readLayout(path));
+function arrange(files: FileSystem, path: string, conf: Conf, logger: Logger): Layout | undefined {
+  const before = finishChange(files, path, readLayout(files, path));
   if (before === undefined && conf.workers === 1) return undefined;
-  const hasFile = filesOf(path).some((file) => !file.endsWith("-reserve") && sizeOf(file) !== 0);
+  const hasFile = hasData(files, path);
   const sources = before === undefined ? (hasFile ? [path] : []) : workerPaths(path, before);
   if (before !== undefined) {
     if (hasFile) throw new Error(`both it and ${folderOf(path)} have data: move one of them away`);
-    const missing = sources.find((source) => filesOf(source).length === 0);
+    const missing = sources.find((source) => filesOf(files, source).length === 0);
     // Other racks can fill the file again.
     if (missing !== undefined && !sharesLogs(conf)) {
       throw new Error(`${missing} is missing: restore it, or create an empty file to go on without its keys`);
@@ -79,55 +73,63 @@ function arrange(path: string, conf: Conf, logger: Logger): Layout | undefined {
   }
   const layout = { generation: (before?.generation ?? 0) + 1, tokens, hashing, replacesFile: before === undefined };
   const generation = `${folderOf(path)}/${layout.generation}`;
-  Deno.mkdirSync(generation);
+  files.createFolder(generation);
   try {
     const targets = workerPaths(path, layout);
-    if (sources.length > 0) divideKeys(sources, targets, tokens, conf, logger);
-    else for (const target of targets) Deno.createSync(target).close();
-    for (const { name } of Deno.readDirSync(generation)) sync(`${generation}/${name}`);
-    for (const folder of [generation, folderOf(path), dirname(path)]) sync(folder);
+    if (sources.length > 0) divideKeys(files, sources, targets, tokens, conf, logger);
+    else for (const target of targets) files.open(target, "create").close();
+    for (const name of files.list(generation)) {
+      using file = files.open(`${generation}/${name}`, "write");
+      file.flush();
+    }
+    for (const folder of [generation, folderOf(path), dirname(path)]) files.flushFolder(folder);
   } catch (error) {
-    Deno.removeSync(generation, { recursive: true });
+    files.removeFolder(generation);
     throw error;
   }
-  writeLayout(path, layout);
-  return finishChange(path, layout);
+  writeLayout(files, path, layout);
+  return finishChange(files, path, layout);
 }
 
 /** Does what is left of the last change. Returns the layout after that. */
-function finishChange(path: string, layout: Layout | undefined): Layout | undefined {
+function finishChange(files: FileSystem, path: string, layout: Layout | undefined): Layout | undefined {
   const folder = folderOf(path);
-  const unused = [...Deno.readDirSync(folder)].filter(({ name }) => /^\d+$/.test(name) && +name !== layout?.generation);
+  // A process that was killed may have left a layout whose name isn't on the disk yet.
+  files.flushFolder(folder);
+  const unused = files.list(folder).filter((name) => /^\d+$/.test(name) && +name !== layout?.generation);
   // Without a layout, only a copy of the file itself is known to be unfinished.
-  if (layout === undefined && !sizeOf(path) && unused.some(({ name }) => wasUsed(`${folder}/${name}`))) {
+  if (layout === undefined && !hasData(files, path) && unused.some((name) => wasUsed(files, `${folder}/${name}`))) {
     throw new Error(`${layoutPath(path)} is missing: restore it, or move ${folder} away`);
   }
-  for (const { name } of unused) Deno.removeSync(`${folder}/${name}`, { recursive: true });
+  for (const name of unused) files.removeFolder(`${folder}/${name}`);
   if (layout === undefined) return undefined;
   if (layout.replacesFile) {
-    for (const file of filesOf(path)) Deno.removeSync(file);
-    sync(dirname(path));
-    writeLayout(path, layout = { ...layout, replacesFile: false });
+    for (const file of filesOf(files, path)) files.remove(file);
+    files.flushFolder(dirname(path));
+    writeLayout(files, path, layout = { ...layout, replacesFile: false });
   }
   if (layout.tokens.length > 1) return layout;
   const [only] = workerPaths(path, layout) as [string];
-  for (const file of filesOf(only)) Deno.renameSync(file, path + file.slice(only.length));
-  sync(dirname(path));
-  Deno.removeSync(layoutPath(path));
-  sync(folder);
-  Deno.removeSync(dirname(only), { recursive: true });
+  for (const file of filesOf(files, only)) files.rename(file, path + file.slice(only.length));
+  files.flushFolder(dirname(path));
+  files.remove(layoutPath(path));
+  files.flushFolder(folder);
+  files.removeFolder(dirname(only));
   return undefined;
 }
 
-function wasUsed(generation: string): boolean {
-  return [...Deno.readDirSync(generation)].some(({ name }) => sizeOf(`${generation}/${name}`) !== 0);
+function wasUsed(files: FileSystem, generation: string): boolean {
+  return files.list(generation).some((name) => files.stat(`${generation}/${name}`)?.size !== 0);
+}
+function hasData(files: FileSystem, path: string): boolean {
+  return filesOf(files, path).some((file) => !file.endsWith("-reserve") && files.stat(file)?.size !== 0);
 }
 
 /** The segments of a data file, and its reserve. */
-function filesOf(path: string): string[] {
+function filesOf(files: FileSystem, path: string): string[] {
   const prefix = basename(path);
-  return [...Deno.readDirSync(dirname(path))].filter(({ name }) => name.startsWith(prefix))
-    .map(({ name }) => name.slice(prefix.length)).filter((rest) => /^(|\.[1-9]\d*|\.next|-reserve)$/.test(rest))
+  return files.list(dirname(path)).filter((name) => name.startsWith(prefix))
+    .map((name) => name.slice(prefix.length)).filter((rest) => /^(|\.[1-9]\d*|\.next|-reserve)$/.test(rest))
     .map((rest) => path + rest);
 }
 

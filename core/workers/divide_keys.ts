@@ -8,6 +8,7 @@ import { Engine } from "../storage/embedded/engine.ts";
 import { KeyType } from "../storage/embedded/schema.ts";
 import { readValue, writeValue } from "../storage/embedded/values.ts";
 import { SystemClock } from "../system/clock.ts";
+import type { FileSystem } from "../system/file_system.ts";
 import type { Logger } from "../system/logger.ts";
 import { systemRandom } from "../system/random.ts";
 
@@ -27,6 +28,7 @@ const DATABASES_MAX = 1024;
  * machine's range is kept, by the worker with the next token. Throws if a file can't be read or written.
  */
 export function divideKeys(
+  fileSystem: FileSystem,
   sources: readonly string[],
   targets: readonly string[],
   tokens: readonly (readonly number[])[],
@@ -36,6 +38,7 @@ export function divideKeys(
   const clock = new SystemClock();
   const open = (path: string, shares: number) =>
     new Engine({
+      files: fileSystem,
       path,
       synchronous: "off",
       databases: DATABASES_MAX,

@@ -7,8 +7,9 @@
  */
 import { array, boolean, type InferOutput, integer, minValue, number, object, parse, pipe, string } from "valibot";
 import type { DataStoreAddress } from "../../conf/value_types.ts";
-import { encode } from "../lib/bytes.ts";
-import { sizeOf } from "../storage/embedded/file/segment_names.ts";
+import { decode, encode } from "../lib/bytes.ts";
+import { denoFileSystem } from "../system/deno_file_system.ts";
+import type { FileSystem } from "../system/file_system.ts";
 import { messageOf } from "../system/logger.ts";
 
 const layoutSchema = object({
@@ -33,34 +34,34 @@ export function workerPaths(path: string, { generation, tokens }: Layout): strin
 }
 
 /** Returns undefined if the data isn't divided. Throws if the layout is damaged. */
-export function readLayout(path: string): Layout | undefined {
-  if (sizeOf(layoutPath(path)) === undefined) return undefined;
+export function readLayout(files: FileSystem, path: string): Layout | undefined {
+  if (files.stat(layoutPath(path)) === undefined) return undefined;
   try {
-    return parse(layoutSchema, JSON.parse(Deno.readTextFileSync(layoutPath(path))));
+    using file = files.open(layoutPath(path), "read");
+    const bytes = new Uint8Array(file.stat().size);
+    file.read(bytes, 0);
+    return parse(layoutSchema, JSON.parse(decode(bytes)));
   } catch (error) {
     throw new Error(`can't read ${layoutPath(path)}: ${messageOf(error)}`, { cause: error });
   }
 }
 
 /** Replaces the layout in one step. It is on the disk when this returns. */
-export function writeLayout(path: string, layout: Layout): void {
+export function writeLayout(files: FileSystem, path: string, layout: Layout): void {
   const next = `${layoutPath(path)}.next`;
-  Deno.writeFileSync(next, encode(`${JSON.stringify(layout)}\n`));
-  sync(next);
-  Deno.renameSync(next, layoutPath(path));
-  sync(folderOf(path));
-}
-
-/** Flushes a file, or the names in a folder, to the disk. */
-export function sync(path: string): void {
-  using file = Deno.openSync(path);
-  file.syncSync();
+  {
+    using file = files.open(next, "replace");
+    file.write(encode(`${JSON.stringify(layout)}\n`), 0);
+    file.flush();
+  }
+  files.rename(next, layoutPath(path));
+  files.flushFolder(folderOf(path));
 }
 
 /** True if workers have used the file. If that can't be found out, opening the file says why. */
-export function isDivided(path: string): boolean {
+export function isDivided(files: FileSystem, path: string): boolean {
   try {
-    return sizeOf(layoutPath(path)) !== undefined;
+    return files.stat(layoutPath(path)) !== undefined;
   } catch {
     return false;
   }
@@ -68,7 +69,7 @@ export function isDivided(path: string): boolean {
 
 /** Throws if workers have the data of this datastore: a node would start without it. */
 export function refuseDividedFile(server: DataStoreAddress): void {
-  if (server.kind !== "embedded" || server.path === undefined || !isDivided(server.path)) return;
+  if (server.kind !== "embedded" || server.path === undefined || !isDivided(denoFileSystem, server.path)) return;
   throw new Error(
     `cannot use the data file ${server.path}: workers have its data in ${folderOf(server.path)}; ` +
       "start the program once with workers: 1 to join it",

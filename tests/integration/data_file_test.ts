@@ -4,6 +4,7 @@ import { crc32 } from "node:zlib";
 import { encode } from "../../core/lib/bytes.ts";
 import { ChangeBuffer } from "../../core/storage/embedded/file/change_buffer.ts";
 import { DataFile, type Synchronous } from "../../core/storage/embedded/file/data_file.ts";
+import { denoFileSystem } from "../../core/system/deno_file_system.ts";
 
 interface OpenFile extends Disposable {
   readonly file: DataFile;
@@ -16,7 +17,7 @@ interface OpenFile extends Disposable {
 
 function open(path: string, synchronous: Synchronous = "off"): OpenFile {
   const buffer = new ChangeBuffer();
-  const file = new DataFile(path, synchronous, buffer);
+  const file = new DataFile(denoFileSystem, path, synchronous, buffer);
   const found: string[] = [];
   let cut: number;
   try {
@@ -126,6 +127,8 @@ Deno.test("DataFile refuses files that are damaged, missing, in use, of another 
     }
     Deno.renameSync(path, `${path}.moved`);
     assertThrows(() => open(path), Error, `${path} is missing, but ${path}.2 exists: restore all files`);
+    Deno.writeTextFileSync(path, "");
+    assertThrows(() => open(path), Error, `${path} is empty, but ${path}.2 exists: restore all files`);
     Deno.renameSync(`${path}.moved`, path);
     Deno.renameSync(`${path}.2`, `${path}.moved`);
     assertThrows(() => open(path), Error, `${path}.2 is missing: restore all files`);

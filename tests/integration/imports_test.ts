@@ -35,7 +35,7 @@ const edges = [
   "core/system/deno_process.ts",
   "core/system/archive_file.ts",
   "core/system/file_lock.ts",
-  "core/storage/embedded/file/",
+  "core/system/deno_file_system.ts",
   "core/admin/",
   "core/workers/",
   "gossip/seeds/",

@@ -75,3 +75,15 @@ Deno.test("a replica continues in a file of version 1, which commit c16e47e7 wro
     using test = new TestReplica(new SimClock(), path);
     assertEquals([entriesOf(test), test.contents()], [entries, expected.contents()]);
   }));
+
+Deno.test("a file that commit e9b09821 wrote opens whole, but doesn't prove that its replica has forgotten nothing", () =>
+  inFolder(async (path) => {
+    const fixture = await Deno.open(new URL("../fixtures/voting_replica_node.db.gz", import.meta.url));
+    await Deno.writeFile(path, fixture.readable.pipeThrough(new DecompressionStream("gzip")));
+    using expected = new TestReplica();
+    const entries = logWrites(expected, 0, [["SET", "a", "1"], ["RPUSH", "l", "x", "y"]]);
+    using test = new TestReplica(new SimClock(), path);
+    assertEquals([entriesOf(test), test.contents()], [entries, expected.contents()]);
+    const { canVote, knowsPromises, isConsistent } = test.replica.load(new TestPosition())!.state;
+    assertEquals([canVote, knowsPromises, isConsistent], [false, false, true]);
+  }));

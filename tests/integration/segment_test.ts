@@ -2,13 +2,14 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { writeLength } from "../../core/lib/binary_codec.ts";
 import { BATCH_HEAD_BYTES, Segment } from "../../core/storage/embedded/file/segment.ts";
+import { denoFileSystem } from "../../core/system/deno_file_system.ts";
 
 const MB = 1 << 20;
 
 /** A temporary file with batches of these sizes, and the offset of each. */
 function createFile(sizes: readonly number[], isSynced: boolean) {
   const path = Deno.makeTempFileSync({ prefix: "dynomite_segment_" });
-  const segment = Segment.create(path, 1, 1, 0);
+  const segment = Segment.create(denoFileSystem, path, 1, 1, 0);
   const offsets = sizes.map((size) => {
     const offset = segment.size;
     segment.append(new Uint8Array(size).fill(7), isSynced);
@@ -20,7 +21,7 @@ function createFile(sizes: readonly number[], isSynced: boolean) {
 
 /** The sizes of the batches, and how many bytes were cut off. */
 function read(path: string, mayEndEarly: boolean): { sizes: number[]; cut: number } {
-  const segment = Segment.open(path);
+  const segment = Segment.open(denoFileSystem, path);
   const sizes: number[] = [];
   try {
     return { sizes, cut: segment.read((_, start, end) => sizes.push(end - start + BATCH_HEAD_BYTES), mayEndEarly) };

@@ -1,7 +1,13 @@
 /** The data file of an earlier build, an SQLite database, is converted at the start, and kept as a backup. */
 import { assertEquals, assertThrows } from "@std/assert";
+import { dirname } from "node:path";
 import { DatabaseSync } from "node:sqlite";
+import { Engine } from "../../core/storage/embedded/mod.ts";
+import { SeededRandom } from "../../core/system/random.ts";
 import { EmbeddedRedis } from "../support/embedded_redis.ts";
+import { SimClock } from "../support/sim_clock.ts";
+import { SimDisk } from "../support/sim_disk.ts";
+import { contentsOf } from "../support/stored_contents.ts";
 
 async function inFolder(test: (path: string) => void | Promise<void>): Promise<void> {
   const folder = await Deno.makeTempDir({ prefix: "dynomite_old_" });
@@ -105,5 +111,27 @@ Deno.test("an engine refuses SQLite files of a later version and of other progra
     assertThrows(() => new EmbeddedRedis(path), Error, "expected schema version 2 or lower, got 3");
     change(path, "PRAGMA application_id = 5");
     assertThrows(() => new EmbeddedRedis(path), Error, "it is not a data file of this program");
+  });
+});
+
+Deno.test("a conversion that loses power at any step leaves the old file, or the complete new one and the backup", async () => {
+  await inFolder((path) => {
+    // SQLite reads the real file. The engine sees a simulated one with the same path, and creates the others there.
+    const old = Deno.readFileSync(path);
+    const disk = new SimDisk(new SeededRandom(1));
+    let folder = "";
+    for (const name of dirname(path).split("/").slice(1)) disk.files.createFolder(folder += `/${name}`);
+    disk.files.open(path, "create").write(old, 0);
+    disk.losePower(1);
+    const open = ({ files }: SimDisk) =>
+      new Engine({ files, path, clock: new SimClock(), random: new SeededRandom(1) });
+    const remains: SimDisk[] = [];
+    disk.onStep = () => void remains.push(...Array.from({ length: 6 }, () => disk.afterPowerFailure(0.5)));
+    const expected = contentsOf(open(disk));
+    assertEquals(disk.afterPowerFailure(0).files.stat(`${path}.backup`)?.size, old.length);
+    for (const left of remains) {
+      assertEquals(contentsOf(open(left)), expected);
+      assertEquals(left.files.stat(`${path}.backup`)?.size, old.length);
+    }
   });
 });

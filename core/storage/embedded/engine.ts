@@ -1,6 +1,8 @@
 import type { KeyCosts } from "../../stats/key_costs.ts";
 import { LatencySpikes } from "../../stats/latency_spikes.ts";
 import type { Clock } from "../../system/clock.ts";
+import { denoFileSystem } from "../../system/deno_file_system.ts";
+import type { FileSystem } from "../../system/file_system.ts";
 import { type Logger, messageOf, silentLogger } from "../../system/logger.ts";
 import type { Random } from "../../system/random.ts";
 import { Items } from "./data_types/items.ts";
@@ -26,6 +28,8 @@ export const IN_MEMORY = ":memory:";
 export interface EngineOptions {
   /** A file, or `IN_MEMORY`. */
   readonly path: string;
+  /** Default: the files of this machine. */
+  readonly files?: FileSystem | undefined;
   /** Default: `full`. */
   readonly synchronous?: Synchronous;
   /** Number of databases that clients can select. Default: 1. */
@@ -109,10 +113,11 @@ export class Engine {
     this.items = new Items(this.dataset(0).keyspace, this.parts, options.clock, nodeChanges);
     if (options.path !== IN_MEMORY) this.file = this.#open(nodeChanges, options);
   }
-  #open(nodeChanges: NodeChanges, { path, synchronous = "full", logger = silentLogger }: EngineOptions): EngineFile {
+  #open(nodeChanges: NodeChanges, options: EngineOptions): EngineFile {
+    const { files = denoFileSystem, path, synchronous = "full", logger = silentLogger } = options;
     let file: EngineFile | undefined;
     try {
-      file = new EngineFile(this, nodeChanges, { path, synchronous, logger });
+      file = new EngineFile(this, nodeChanges, { files, path, synchronous, logger });
       file.load();
       return file;
     } catch (error) {

@@ -26,6 +26,8 @@
  * | `normal` | once a second                 | the writes of the last second |
  * | `off`    | when a part of it is complete | the last writes               |
  *
+ * Except with `full`, a replica therefore has no vote after a crash until it has caught up (file/stored_logs.ts).
+ *
  * protocols/redis/README.md shows how to add a Redis command.
  */
 export { EmbeddedDataStore, type EmbeddedParts } from "./embedded_datastore.ts";

@@ -1,4 +1,4 @@
-import { tryLock } from "../../../system/file_lock.ts";
+import type { FileSystem, OpenFile } from "../../../system/file_system.ts";
 
 /** File systems compress and deduplicate extents of at most this size, so each one gets random bytes. */
 const EXTENT_BYTES = 128 * 1024;
@@ -17,12 +17,12 @@ export class AllocatedFile {
   size: number;
   /** Why the file couldn't grow, if that wasn't for lack of space. */
   problem: string | undefined;
-  readonly #file: Deno.FsFile;
+  readonly #file: OpenFile;
 
   /** Creates the file if it is missing. */
-  constructor(path: string) {
-    this.#file = Deno.openSync(path, { append: true, create: true });
-    this.size = this.#file.statSync().size;
+  constructor(files: FileSystem, path: string) {
+    this.#file = files.open(path, "create");
+    this.size = this.#file.stat().size;
   }
 
   /** Appends random bytes until the file has `size` bytes. Returns false if that fails. */
@@ -30,11 +30,16 @@ export class AllocatedFile {
     this.problem = undefined;
     if (this.size >= size) return true;
     // Others may have written to the file.
-    this.size = this.#file.statSync().size;
-    const bytes = this.size < size ? randomExtent() : undefined;
+    this.size = this.#file.stat().size;
+    const bytes = this.size < size ? randomBytes(Math.min(EXTENT_BYTES, size - this.size)) : undefined;
     try {
-      while (this.size < size) this.size += this.#file.writeSync(bytes!.subarray(0, size - this.size));
+      while (this.size < size) {
+        const extent = bytes!.subarray(0, size - this.size);
+        this.#file.write(extent, this.size);
+        this.size += extent.length;
+      }
     } catch (error) {
+      this.size = this.#file.stat().size;
       if (!isNoSpace(error)) this.problem = (error as Error).message;
       return false;
     }
@@ -44,22 +49,22 @@ export class AllocatedFile {
   /** Returns all but the first `size` bytes to the disk. */
   shrink(size: number): void {
     if (this.size <= size) return;
-    this.#file.truncateSync(size);
+    this.#file.truncate(size);
     this.size = size;
   }
 
   /** The lock ends with the process, or when the file is closed. */
   tryLock(): boolean {
-    return tryLock(this.#file);
+    return this.#file.tryLock();
   }
   close(): void {
     this.#file.close();
   }
 }
 
-function randomExtent(): Uint8Array<ArrayBuffer> {
-  const bytes = new Uint8Array(EXTENT_BYTES);
-  for (let i = 0; i < EXTENT_BYTES; i += RANDOM_BYTES_MAX) {
+function randomBytes(length: number): Uint8Array<ArrayBuffer> {
+  const bytes = new Uint8Array(length);
+  for (let i = 0; i < length; i += RANDOM_BYTES_MAX) {
     crypto.getRandomValues(bytes.subarray(i, i + RANDOM_BYTES_MAX));
   }
   return bytes;

@@ -26,10 +26,10 @@ const PAUSE_MS_MAX = 100;
 const PAUSE_MS_MIN = 1;
 /** Part of the old segments that a round replaces. While the disk is full, it replaces one. */
 const ROUND_PART = 1 / 4;
-/** The work begins when the file is twice as large as the data in memory, and larger than this. */
-const FILE_BYTES_MIN = 16 * MB;
+/** The work begins when the file is twice as large as the data in memory, and larger than this (`FileSystem.unitBytes`). */
+const FILE_UNITS_MIN = 16;
 /** A last segment without any live key is ended from this size on, so that it can be deleted. */
-const DEAD_BYTES_MIN = MB / 4;
+const DEAD_UNITS_MIN = 1 / 4;
 /** Part of the reserve that the copies of a segment may use. */
 const RESERVE_PART = 3 / 4;
 /** Elements of a collection by which its size is estimated. */
@@ -94,7 +94,7 @@ export class Compaction {
     if (file.firstNumber >= this.#end) return undefined;
     if (file.isFull) return PAUSE_MS_MAX;
     if (this.#isIdle) return PAUSE_MS_MIN;
-    const pauseMs = PAUSE_MS_MAX * (3 - file.bytes / Math.max(this.#engine.dataBytes, FILE_BYTES_MIN));
+    const pauseMs = PAUSE_MS_MAX * (3 - file.bytes / Math.max(this.#engine.dataBytes, FILE_UNITS_MIN * file.unitBytes));
     return Math.max(PAUSE_MS_MIN, Math.min(pauseMs, this.#isRequested ? RUN_MS_MAX : PAUSE_MS_MAX));
   }
 
@@ -110,7 +110,8 @@ export class Compaction {
   /** Deletes the first segments as far as they have nothing that is needed. */
   #deleteDead(): void {
     const file = this.#file;
-    if (file.lastBytes > DEAD_BYTES_MIN && this.#liveIn(file.lastNumber) === 0) file.beginSegment();
+    const isLarge = file.lastBytes > DEAD_UNITS_MIN * file.unitBytes;
+    if (isLarge && this.#liveIn(file.lastNumber) === 0) file.beginSegment();
     let first = file.firstNumber;
     while (first < file.lastNumber && this.#liveIn(first) === 0) first++;
     if (first > file.firstNumber) file.deleteBefore(first);
@@ -130,7 +131,7 @@ export class Compaction {
     if (file.firstNumber >= this.#end) {
       const isWorthIt = file.isFull
         ? dataBytes < this.#dataBytesMax * (1 - FREED_PART)
-        : file.bytes > Math.max(2 * dataBytes, FILE_BYTES_MIN);
+        : file.bytes > Math.max(2 * dataBytes, FILE_UNITS_MIN * file.unitBytes);
       if (!isWorthIt) return false;
       this.start(false);
     }

@@ -8,29 +8,38 @@
  * Reading all changes in their order gives the data. Nothing is overwritten, so the segments fill up with changes of
  * keys that have changed again. compaction.ts writes what is still needed of the first segments to the end; then they
  * are deleted. The others are read without them: changes of a key that doesn't exist are skipped until its full state
- * follows.
+ * follows. What belongs to no key isn't copied: each segment begins with it, before the segment gets its name.
  *
  * While the disk is full, the reserve is shortened to write what has happened, and the engine refuses commands that add
  * data (`Command.denyOom`) until the reserve is complete again. While the disk fails, the changes wait in memory, and
  * are written with the next ones.
  */
 import { BinaryReader, byteString } from "../../../lib/binary_codec.ts";
+import type { FileSystem } from "../../../system/file_system.ts";
 import { messageOf } from "../../../system/logger.ts";
 import { AllocatedFile, isNoSpace } from "./allocated_file.ts";
 import type { ChangeBuffer } from "./change_buffer.ts";
 import { FORMAT_VERSION, Segment } from "./segment.ts";
-import { createReplacement, isOldFile, nextPath, numberedPath, openSegments, replaceOldFile } from "./segment_names.ts";
+import {
+  createReplacement,
+  isOldFile,
+  nextPath,
+  numberedPath,
+  openSegments,
+  replaceOldFile,
+  takeName,
+} from "./segment_names.ts";
 
-const MB = 1 << 20;
+// Units are megabytes on a real disk: see `FileSystem.unitBytes`.
 /** A segment is complete when it has this size, and at least this part of all. */
-const SEGMENT_BYTES_MIN = 4 * MB;
+const SEGMENT_UNITS_MIN = 4;
 const SEGMENT_PART = 1 / 32;
 /** The reserve has this much more than a segment, so that one can be copied while the disk is full. */
-const RESERVE_BYTES_ADDED = 4 * MB;
+const RESERVE_UNITS_ADDED = 4;
 /** The disk isn't full any more when it has room for the reserve and for this. */
-const FREE_BYTES_MIN = 2 * MB;
+const FREE_UNITS_MIN = 2;
 /** The reserve grows by this much at once. */
-const RESERVE_STEP_BYTES = 8 * MB;
+const RESERVE_STEP_UNITS = 8;
 /** Number of segments that the keys tell apart (`RecordedKeys.segmentOf`). */
 const SEGMENTS_MAX = 255;
 /** Time between two checks of the file, which also sync it. */
@@ -60,32 +69,40 @@ export class DataFile {
   isFull = false;
   /** The error, if `isFull` is true because the disk fails and not because it is full. */
   problem: string | undefined;
-  /** Called when a segment has begun: writes what each segment begins with. */
+  /** Called before a segment begins: adds the changes that each segment begins with. */
   onSegment: (() => void) | undefined;
   /** Returns the number of keys, which the next start expects. */
   countKeys: () => number = () => 0;
   /** A file of an earlier version, which `replaceOld` replaces. Then there is nothing to load. */
   readonly oldPath: string | undefined;
+  readonly #files: FileSystem;
   readonly #buffer: ChangeBuffer;
   synchronous: Synchronous;
   readonly #reserve: AllocatedFile;
   readonly #segments: Segment[];
   /** Length of the buffer when it couldn't be written; 0 if nothing waits. */
   #failedLength = 0;
+  /** The next batch is flushed, whatever `synchronous` is. */
+  #isFlushDue = false;
+  /** The last segment doesn't have its name on the disk yet, so it can't take changes. */
+  #isRenameDue = false;
+  /** The size of the last segment when it began; 0 if that was before the start. */
+  #beginningBytes = 0;
   #checkedAt = -Infinity;
   #isSyncing = false;
   #isClosed = false;
 
   /** Throws if another process uses the files, or if one of them is missing. */
-  constructor(path: string, synchronous: Synchronous, buffer: ChangeBuffer) {
+  constructor(files: FileSystem, path: string, synchronous: Synchronous, buffer: ChangeBuffer) {
+    this.#files = files;
     this.path = path;
     this.synchronous = synchronous;
     this.#buffer = buffer;
-    this.#reserve = new AllocatedFile(`${path}-reserve`);
+    this.#reserve = new AllocatedFile(files, `${path}-reserve`);
     try {
       if (!this.#reserve.tryLock()) throw new Error("it is in use by another process");
-      if (isOldFile(path)) this.oldPath = path;
-      this.#segments = this.oldPath === undefined ? openSegments(path) : [createReplacement(path)];
+      if (isOldFile(files, path)) this.oldPath = path;
+      this.#segments = this.oldPath === undefined ? openSegments(files, path) : [createReplacement(files, path)];
     } catch (error) {
       this.#reserve.close();
       throw error;
@@ -109,8 +126,12 @@ export class DataFile {
   get reservedBytes(): number {
     return this.#reserve.size;
   }
+  /** The size of the last segment, without what each segment begins with. */
   get lastBytes(): number {
-    return this.#last.size;
+    return this.#last.size - this.#beginningBytes;
+  }
+  get unitBytes(): number {
+    return this.#files.unitBytes;
   }
 
   // ---- Start
@@ -144,7 +165,7 @@ export class DataFile {
   /** The file has all data of the old one. Returns the new path of that. */
   replaceOld(): string {
     this.#last.sync();
-    return replaceOldFile(this.path, this.#last);
+    return replaceOldFile(this.#files, this.path, this.#last);
   }
 
   /** The place that the byte at `index` of the buffer will have. */
@@ -199,10 +220,15 @@ export class DataFile {
   commit(): void {
     if (this.hasChanges) this.#write();
   }
+  /** The changes of this tick are on the disk after `commit`, with all before them. */
+  flushTick(): void {
+    this.#isFlushDue = true;
+  }
   #write(): void {
     const { out } = this.#buffer;
-    const isSynced = this.synchronous === "full";
+    const isSynced = this.#isFlushDue || this.synchronous === "full";
     try {
+      if (this.#isRenameDue) this.#rename();
       this.#useReserve(out.length, () => this.#last.append(out.bytes.subarray(0, out.length), isSynced));
     } catch (error) {
       this.#failedLength = out.length;
@@ -210,7 +236,13 @@ export class DataFile {
       throw error;
     }
     this.#failedLength = 0;
+    this.#isFlushDue = false;
     this.#buffer.clear();
+  }
+  /** Writes all changes, also those that have failed before. */
+  #writeAll(): void {
+    if (!this.#buffer.isEmpty) this.#write();
+    else if (this.#isRenameDue) this.#rename();
   }
   #fail(error: unknown): void {
     this.isFull = true;
@@ -225,21 +257,21 @@ export class DataFile {
       } catch (error) {
         if (!isNoSpace(error) || this.#reserve.size === 0) throw error;
         this.isFull = true;
-        this.#reserve.shrink(Math.max(0, this.#reserve.size - Math.max(bytes, MB)));
+        this.#reserve.shrink(Math.max(0, this.#reserve.size - Math.max(bytes, this.unitBytes)));
       }
     }
   }
   /** Gives the reserve its full size, in steps. While that fails, the disk counts as full. */
   #completeReserve(): void {
-    const target = this.#segmentBytes + RESERVE_BYTES_ADDED;
-    const needed = this.isFull ? target + FREE_BYTES_MIN : target;
-    const isGrown = this.#reserve.grow(Math.min(needed, this.#reserve.size + RESERVE_STEP_BYTES));
+    const target = this.#segmentBytes + RESERVE_UNITS_ADDED * this.unitBytes;
+    const needed = this.isFull ? target + FREE_UNITS_MIN * this.unitBytes : target;
+    const isGrown = this.#reserve.grow(Math.min(needed, this.#reserve.size + RESERVE_STEP_UNITS * this.unitBytes));
     this.#reserve.shrink(target);
     this.problem = this.#reserve.problem;
     this.isFull = !isGrown;
   }
   get #segmentBytes(): number {
-    return Math.max(SEGMENT_BYTES_MIN, Math.floor(this.bytes * SEGMENT_PART));
+    return Math.max(SEGMENT_UNITS_MIN * this.unitBytes, Math.floor(this.bytes * SEGMENT_PART));
   }
 
   // ---- Maintenance
@@ -252,7 +284,7 @@ export class DataFile {
       if (lost !== undefined) {
         throw new Error(`${lost.path} was deleted or replaced; BGREWRITEAOF writes all data again`);
       }
-      if (!this.#buffer.isEmpty) this.#write();
+      this.#writeAll();
       // If the disk has failed, this finds out whether it works again.
       if (this.problem !== undefined) this.#last.sync();
       this.problem = undefined;
@@ -260,16 +292,17 @@ export class DataFile {
       return this.#fail(error);
     }
     this.#completeReserve();
-    const isComplete = this.#last.size > this.#segmentBytes && this.#segments.length < SEGMENTS_MAX;
+    const isComplete = this.lastBytes > this.#segmentBytes && this.#segments.length < SEGMENTS_MAX;
     if (isComplete || this.synchronous === "normal") this.#syncInBackground(isComplete);
   }
   /** Begins another segment when most of the last one is on the disk, so that this doesn't take long. */
   async #syncInBackground(isComplete: boolean): Promise<void> {
     if (this.#isSyncing) return;
     this.#isSyncing = true;
+    const last = this.#last;
     try {
-      await this.#last.syncInBackground();
-      if (isComplete && !this.#isClosed && this.#buffer.isEmpty) this.beginSegment();
+      await last.syncInBackground();
+      if (isComplete && !this.#isClosed && this.#buffer.isEmpty && last === this.#last) this.beginSegment();
     } catch (error) {
       if (!this.#isClosed) this.#fail(error);
     } finally {
@@ -279,7 +312,6 @@ export class DataFile {
 
   /** Before the engine stops: what was written survives a power failure. */
   finish(): void {
-    if (this.problem !== undefined) return;
     this.#last.keys = this.countKeys();
     this.#last.writeHeader();
   }
@@ -291,23 +323,46 @@ export class DataFile {
   }
 
   // ---- Segments
-  /** Ends the last segment. Must be called without changes in the buffer. */
+  /** Ends the last segment. Must not be called within a tick that has made changes. */
   beginSegment(): void {
-    const last = this.#last;
-    const { number } = last;
-    last.sync();
-    const first = this.#segments[0]!.number;
-    const segment = this.#useReserve(0, () => Segment.create(nextPath(this.path), number + 1, first, this.countKeys()));
-    // It may have been deleted.
-    if (last.exists()) last.rename(numberedPath(this.path, number));
-    segment.rename(this.path);
-    this.#segments.push(segment);
+    this.#writeAll();
+    this.#last.sync();
+    try {
+      this.onSegment?.();
+      this.#segments.push(this.#useReserve(this.#buffer.out.length, () => this.#createSegment()));
+    } finally {
+      this.#buffer.clear();
+    }
+    this.#beginningBytes = this.#last.size;
     this.#useLast();
-    this.onSegment?.();
+    this.#isRenameDue = true;
+    this.#rename();
+  }
+  /** Creates the next segment with the changes of the buffer, and flushes it. */
+  #createSegment(): Segment {
+    const path = nextPath(this.path);
+    const segment = Segment.create(this.#files, path, this.lastNumber + 1, this.firstNumber, this.countKeys());
+    const { out, isEmpty } = this.#buffer;
+    try {
+      if (!isEmpty) segment.append(out.bytes.subarray(0, out.length), true);
+    } catch (error) {
+      segment.close();
+      throw error;
+    }
+    return segment;
+  }
+  #rename(): void {
+    const former = this.#segments.at(-2)!;
+    takeName(this.#files, this.#last, this.path, () => {
+      // It may have been deleted.
+      if (former.path === this.path && former.exists()) former.rename(numberedPath(this.path, former.number));
+    });
+    this.#isRenameDue = false;
   }
 
-  /** Deletes the segments with numbers below `first`. What is needed of them must have been written. */
+  /** Deletes the segments with numbers below `first`, when the changes that replace them are on the disk. */
   deleteBefore(first: number): void {
+    this.#writeAll();
     this.#last.first = first;
     this.#last.writeHeader();
     while (this.#segments[0]!.number < first) this.#segments.shift()!.delete();

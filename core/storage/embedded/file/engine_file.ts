@@ -6,6 +6,7 @@
  *
  * A file of an earlier version is copied to the current form, and kept as `FILE.backup`.
  */
+import type { FileSystem } from "../../../system/file_system.ts";
 import { type Logger, messageOf } from "../../../system/logger.ts";
 import type { Contents } from "./contents.ts";
 import { StoredLogs } from "./stored_logs.ts";
@@ -23,6 +24,7 @@ const LOG_PERIOD_MS = 1000;
 const MIGRATED_BYTES = MB;
 
 export interface EngineFileOptions {
+  readonly files: FileSystem;
   readonly path: string;
   readonly synchronous: Synchronous;
   readonly logger: Logger;
@@ -44,7 +46,7 @@ export class EngineFile {
     this.#logger = options.logger;
     this.#changes = engine.changes;
     this.#changes.hasFile = true;
-    this.#data = new DataFile(options.path, options.synchronous, engine.changes);
+    this.#data = new DataFile(options.files, options.path, options.synchronous, engine.changes);
     const { records } = engine.parts;
     records.file = this.#data;
     records.addElements = (database, id, state) => this.#addElements(database, id, state);
@@ -80,6 +82,7 @@ export class EngineFile {
   }
   set synchronous(level: Synchronous) {
     this.#data.synchronous = level;
+    this.logs.setDurable(level === "full");
   }
   get path(): string {
     return this.#data.path;
@@ -104,6 +107,24 @@ export class EngineFile {
   // ---- Start
   /** Fills the engine. Throws if the file is damaged. */
   load(): void {
+    this.#fill();
+    if (this.logs.takeDoubtfulVotes()) {
+      this.#logger.notice(
+        "{file} may lack its last writes: the node didn't stop in order, or was of an earlier version. It has no vote " +
+          "until it has caught up with the other racks",
+        { file: this.path },
+      );
+    }
+    this.logs.setDurable(this.synchronous === "full");
+    // An earlier version may have stopped before it had written the beginning of the last segment.
+    if (this.#data.firstNumber < this.#data.lastNumber) this.#recordNode();
+    try {
+      this.#data.commit();
+    } catch {
+      // The changes wait, as those of any tick do, and nothing is acknowledged meanwhile.
+    }
+  }
+  #fill(): void {
     const { clock } = this.#engine;
     const startedAt = clock.now();
     let loggedAt = startedAt;
@@ -134,7 +155,7 @@ export class EngineFile {
     this.#data.commit();
     this.#changes.isRecording = false;
     this.#engine.clear();
-    this.load();
+    this.#fill();
   }
   #read(report: (done: number, all: number) => void): void {
     const reader = new ChangeReader(this.#engine, this.logs);
@@ -192,10 +213,18 @@ export class EngineFile {
   }
   close(): void {
     try {
-      if (this.#changes.isRecording) this.#data.finish();
+      if (this.#changes.isRecording) this.#finish();
     } catch (error) {
       this.#logger.error("failed to flush {file}: {reason}", { file: this.path, reason: messageOf(error) });
     }
     this.#data.close();
+  }
+  #finish(): void {
+    if (this.problem !== undefined) return;
+    if (this.#changes.isEmpty) {
+      this.logs.setDurable(true);
+      this.#data.commit();
+    }
+    this.#data.finish();
   }
 }

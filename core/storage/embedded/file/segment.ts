@@ -11,6 +11,7 @@
 import { crc32 } from "node:zlib";
 import { BinaryReader, integer, readFixed, readLength, writeFixed, writeLength } from "../../../lib/binary_codec.ts";
 import { encode, equalBytes, NO_BYTES } from "../../../lib/bytes.ts";
+import type { FileSystem, OpenFile } from "../../../system/file_system.ts";
 
 const MAGIC = encode("DynoData");
 /** A file of a later version is refused. Version 2 has added `ChangeKind.SharedLogEntry`. */
@@ -57,16 +58,18 @@ export class Segment {
   synced = 0;
   /** While `read` runs, what it reads is there, too. */
   #unreadBytes = 0;
-  readonly #file: Deno.FsFile;
+  readonly #files: FileSystem;
+  readonly #file: OpenFile;
   /** A second handle of the file: one can't be written to while it is synced in the background. */
-  #syncedFile: Deno.FsFile | undefined;
+  #syncedFile: OpenFile | undefined;
   /** The parts of the file that were read for `readBytes` and for `readShared`. */
   readonly #window: Window = { bytes: NO_BYTES, start: 0 };
   readonly #sharedWindow: Window = { bytes: NO_BYTES, start: 0 };
   /** There may be a part of a batch behind `size`. */
   #isTorn = false;
 
-  private constructor(path: string, file: Deno.FsFile, number: number, first: number, keys: number) {
+  private constructor(files: FileSystem, path: string, file: OpenFile, number: number, first: number, keys: number) {
+    this.#files = files;
     this.path = path;
     this.#file = file;
     this.number = number;
@@ -75,9 +78,9 @@ export class Segment {
   }
 
   /** Replaces the file if it exists. */
-  static create(path: string, number: number, first: number, keys: number): Segment {
-    const file = Deno.openSync(path, { read: true, write: true, create: true, truncate: true });
-    const segment = new Segment(path, file, number, first, keys);
+  static create(files: FileSystem, path: string, number: number, first: number, keys: number): Segment {
+    const file = files.open(path, "replace");
+    const segment = new Segment(files, path, file, number, first, keys);
     try {
       segment.writeHeader();
     } catch (error) {
@@ -96,18 +99,16 @@ export class Segment {
     writeFixed(this.keys, header, 26);
     writeLength(crc32(header.subarray(0, CHECKSUM_AT)), header, CHECKSUM_AT);
     this.sync();
-    this.#file.seekSync(0, Deno.SeekMode.Start);
-    writeAll(this.#file, header);
-    this.#file.seekSync(this.size, Deno.SeekMode.Start);
+    this.#file.write(header, 0);
     this.sync();
   }
 
   /** Throws if the file is of another kind, damaged or of a later version. */
-  static open(path: string): Segment {
-    const file = Deno.openSync(path, { read: true, write: true });
+  static open(files: FileSystem, path: string): Segment {
+    const file = files.open(path, "write");
     try {
       const header = new Uint8Array(HEADER_BYTES);
-      const length = readInto(file, header, 0);
+      const length = file.read(header, 0);
       if (length < MAGIC.length || !equalBytes(header, 0, MAGIC.length, MAGIC)) {
         throw new Error("it is not a data file of this program");
       }
@@ -116,7 +117,14 @@ export class Segment {
       if (length < HEADER_BYTES || !hasChecksum(header, CHECKSUM_AT)) {
         throw hasChecksum(header, UNRELEASED_CHECKSUM_AT) ? new Error(UNRELEASED) : damage(path, 0);
       }
-      const segment = new Segment(path, file, readFixed(header, 12), readFixed(header, 19), readFixed(header, 26));
+      const segment = new Segment(
+        files,
+        path,
+        file,
+        readFixed(header, 12),
+        readFixed(header, 19),
+        readFixed(header, 26),
+      );
       segment.version = version;
       return segment;
     } catch (error) {
@@ -133,7 +141,7 @@ export class Segment {
     const { fileBytes } = this;
     this.size = HEADER_BYTES;
     this.#unreadBytes = fileBytes;
-    let bytes = new Uint8Array(READ_BYTES);
+    let bytes = new Uint8Array(Math.min(READ_BYTES, fileBytes));
     let start = 0;
     let length = 0;
     while (this.size < fileBytes) {
@@ -150,9 +158,7 @@ export class Segment {
       const rest = bytes.subarray(start, length);
       if (batchBytes > bytes.length) bytes = new Uint8Array(batchBytes);
       bytes.set(rest);
-      // The visitor may have read other parts.
-      this.#file.seekSync(this.size + rest.length, Deno.SeekMode.Start);
-      length = readInto(this.#file, bytes, rest.length);
+      length = rest.length + this.#file.read(bytes.subarray(rest.length), this.size + rest.length);
       start = 0;
       if (length < batchBytes) throw damage(this.path, this.size);
     }
@@ -160,16 +166,14 @@ export class Segment {
     const rest = fileBytes - this.size;
     if (rest > 0) {
       if (!mayEndEarly || this.#isDamaged(rest)) throw damage(this.path, this.size);
-      this.#file.truncateSync(this.size);
+      this.#removeTorn();
     }
-    this.#file.seekSync(this.size, Deno.SeekMode.Start);
     return rest;
   }
   /** True if a batch among the last `rest` bytes says that what comes before was synced. */
   #isDamaged(rest: number): boolean {
     const bytes = new Uint8Array(rest);
-    this.#file.seekSync(this.size, Deno.SeekMode.Start);
-    readInto(this.#file, bytes, 0);
+    this.#file.read(bytes, this.size);
     for (let i = 0; i + BATCH_HEAD_BYTES <= rest; i++) {
       if (readFixed(bytes, i + 15) <= this.size) continue;
       const end = batchEnd(bytes, i, rest, this.size + i);
@@ -205,10 +209,7 @@ export class Segment {
   }
   readRange(offset: number, length: number): Uint8Array {
     const bytes = new Uint8Array(length);
-    this.#file.seekSync(offset, Deno.SeekMode.Start);
-    const end = readInto(this.#file, bytes, 0);
-    this.#file.seekSync(this.size, Deno.SeekMode.Start);
-    if (end < length) throw damage(this.path, offset);
+    if (this.#file.read(bytes, offset) < length) throw damage(this.path, offset);
     return bytes;
   }
 
@@ -223,48 +224,50 @@ export class Segment {
     writeFixed(this.synced, bytes, 15);
     writeLength(crc32(bytes.subarray(8)), bytes, 4);
     this.#isTorn = true;
-    writeAll(this.#file, bytes);
-    if (isSynced) this.#file.syncDataSync();
+    this.#file.write(bytes, this.size);
+    if (isSynced) this.#file.flush();
     this.#isTorn = false;
     this.size += bytes.length;
     if (isSynced) this.synced = this.size;
   }
+  /** The new size is flushed: a power failure could bring back valid batches, behind those that replace the torn one. */
   #removeTorn(): void {
-    this.#file.truncateSync(this.size);
-    this.#file.seekSync(this.size, Deno.SeekMode.Start);
+    this.#file.truncate(this.size);
+    this.#file.flush();
     this.#isTorn = false;
   }
 
   /** The size of the file, also before it is read. */
   get fileBytes(): number {
-    return this.#file.statSync().size;
+    return this.#file.stat().size;
   }
 
+  /** Afterwards the disk has all whole batches, and nothing behind them. */
   sync(): void {
-    this.#file.syncDataSync();
+    if (this.#isTorn) this.#removeTorn();
+    else this.#file.flush();
     this.synced = this.size;
   }
   /** Doesn't block the event loop. */
   async syncInBackground(): Promise<void> {
     const { size } = this;
-    this.#syncedFile ??= Deno.openSync(this.path);
-    await this.#syncedFile.syncData();
+    this.#syncedFile ??= this.#files.open(this.path, "read");
+    await this.#syncedFile.flushInBackground();
     this.synced = Math.max(this.synced, size);
   }
 
   rename(path: string): void {
-    Deno.renameSync(this.path, path);
+    this.#files.rename(this.path, path);
     this.path = path;
   }
   delete(): void {
-    if (this.exists()) Deno.removeSync(this.path);
+    if (this.exists()) this.#files.remove(this.path);
     this.close();
   }
   /** False if the file was deleted or replaced. */
   exists(): boolean {
     try {
-      const [found, own] = [Deno.statSync(this.path), this.#file.statSync()];
-      return found.ino === own.ino && found.dev === own.dev;
+      return this.#files.stat(this.path)?.id === this.#file.stat().id;
     } catch {
       return false;
     }
@@ -273,6 +276,13 @@ export class Segment {
     this.#file.close();
     this.#syncedFile?.close();
   }
+}
+
+/** True if the file is empty, or has zeros in place of a header that a power failure has kept from the disk. */
+export function isBlank(files: FileSystem, path: string): boolean {
+  using file = files.open(path, "read");
+  const bytes = new Uint8Array(HEADER_BYTES + 1);
+  return file.read(bytes, 0) <= HEADER_BYTES && bytes.every((byte) => byte === 0);
 }
 
 /**
@@ -291,19 +301,6 @@ function damage(path: string, offset: number): Error {
   return new Error(
     `${path} is damaged at offset ${offset}: restore it from a backup, or move the files away to start without data`,
   );
-}
-
-/** Fills `bytes` from `offset` on, as far as the file has bytes. Returns the end of what is filled. */
-function readInto(file: Deno.FsFile, bytes: Uint8Array, offset: number): number {
-  while (offset < bytes.length) {
-    const count = file.readSync(bytes.subarray(offset));
-    if (count === null) break;
-    offset += count;
-  }
-  return offset;
-}
-function writeAll(file: Deno.FsFile, bytes: Uint8Array): void {
-  for (let offset = 0; offset < bytes.length;) offset += file.writeSync(offset === 0 ? bytes : bytes.subarray(offset));
 }
 
 function hasChecksum(header: Uint8Array, offset: number): boolean {

@@ -2,9 +2,14 @@
  * The names of segments: `node.db.5`, `node.db.6`, and `node.db` for the last one. A new one is created as
  * `node.db.next`. Then the last one gets its number, and the new one its name. If the process stops in between, the
  * next start goes on.
+ *
+ * The folder is flushed after each of these steps, because a power failure could keep a later one and undo an earlier.
+ * A deleted segment may come back: the header of the last one says that it isn't needed.
  */
+import { basename, dirname } from "node:path";
 import { encode, equalBytes } from "../../../lib/bytes.ts";
-import { Segment } from "./segment.ts";
+import type { FileSystem } from "../../../system/file_system.ts";
+import { isBlank, Segment } from "./segment.ts";
 
 export function numberedPath(path: string, number: number): string {
   return `${path}.${number}`;
@@ -13,33 +18,31 @@ export function nextPath(path: string): string {
   return `${path}.next`;
 }
 
-export function sizeOf(path: string): number | undefined {
-  try {
-    return Deno.statSync(path).size;
-  } catch (error) {
-    if (error instanceof Deno.errors.NotFound) return undefined;
-    throw error;
-  }
-}
-
-/** Opens all segments, in their order. Creates the first one if there is none. Throws if one is missing. */
-export function openSegments(path: string): Segment[] {
+/**
+ * Opens all segments, in their order. Creates the first one if there is none. Throws if one is missing. The segments
+ * and their names are on the disk when this returns, also if the process that wrote them was killed.
+ */
+export function openSegments(files: FileSystem, path: string): Segment[] {
   const next = nextPath(path);
-  if (sizeOf(next) !== undefined) {
-    if (sizeOf(path) === undefined) Deno.renameSync(next, path);
-    else Deno.removeSync(next);
+  if (files.stat(next) !== undefined) {
+    files.flushFolder(dirname(path));
+    if (files.stat(path) === undefined) files.rename(next, path);
+    else files.remove(next);
   }
-  const numbers = completeSegments(path);
-  const size = sizeOf(path);
-  if (size === undefined && numbers.length > 0) {
-    throw new Error(`${path} is missing, but ${numberedPath(path, numbers.at(-1)!)} exists: restore all files`);
-  }
+  const numbers = completeSegments(files, path);
+  const exists = files.stat(path) !== undefined;
   // An empty file may have been created to give it an owner.
-  if (!size) return [Segment.create(path, 1, 1, 0)];
+  const isNew = !exists || isBlank(files, path);
+  if (isNew && numbers.length > 0) {
+    const complete = numberedPath(path, numbers.at(-1)!);
+    throw new Error(`${path} is ${exists ? "empty" : "missing"}, but ${complete} exists: restore all files`);
+  }
   const segments: Segment[] = [];
   try {
-    for (const number of numbers) segments.push(Segment.open(numberedPath(path, number)));
-    segments.push(Segment.open(path));
+    for (const number of numbers) segments.push(Segment.open(files, numberedPath(path, number)));
+    segments.push(isNew ? Segment.create(files, path, 1, 1, 0) : Segment.open(files, path));
+    segments.at(-1)!.sync();
+    files.flushFolder(dirname(path));
     checkSequence(path, segments);
   } catch (error) {
     for (const segment of segments) segment.close();
@@ -48,12 +51,24 @@ export function openSegments(path: string): Segment[] {
   return segments;
 }
 
+/**
+ * Gives the new segment the name `path`, which `renameFormer` frees. The segment must be on the disk. If this throws, it can be called again, and does what is left.
+ */
+export function takeName(files: FileSystem, segment: Segment, path: string, renameFormer: () => void): void {
+  const folder = dirname(path);
+  if (segment.path !== path) {
+    files.flushFolder(folder);
+    renameFormer();
+    files.flushFolder(folder);
+    segment.rename(path);
+  }
+  files.flushFolder(folder);
+}
+
 /** Returns the numbers of the complete segments in ascending order. */
-function completeSegments(path: string): number[] {
-  const slash = path.lastIndexOf("/");
-  const folder = slash < 0 ? "." : path.slice(0, slash + 1);
-  const prefix = `${path.slice(slash + 1)}.`;
-  return [...Deno.readDirSync(folder)].map(({ name }) => name.startsWith(prefix) ? name.slice(prefix.length) : "")
+function completeSegments(files: FileSystem, path: string): number[] {
+  const prefix = `${basename(path)}.`;
+  return files.list(dirname(path)).map((name) => name.startsWith(prefix) ? name.slice(prefix.length) : "")
     .filter((rest) => /^[1-9]\d*$/.test(rest)).map(Number).sort((a, b) => a - b);
 }
 
@@ -71,27 +86,26 @@ function checkSequence(path: string, segments: Segment[]): void {
 // ---- Files of earlier versions
 const SQLITE = encode("SQLite format 3\0");
 
-export function isOldFile(path: string): boolean {
-  if (!sizeOf(path)) return false;
-  using file = Deno.openSync(path);
+export function isOldFile(files: FileSystem, path: string): boolean {
+  if (!files.stat(path)?.size) return false;
+  using file = files.open(path, "read");
   const start = new Uint8Array(SQLITE.length);
-  return file.readSync(start) === start.length && equalBytes(start, 0, start.length, SQLITE);
+  return file.read(start, 0) === start.length && equalBytes(start, 0, start.length, SQLITE);
 }
 function backupPath(path: string): string {
   return `${path}.backup`;
 }
 /** Creates the first segment beside an old file, until that is replaced. */
-export function createReplacement(path: string): Segment {
+export function createReplacement(files: FileSystem, path: string): Segment {
   const backup = backupPath(path);
-  if (sizeOf(backup) !== undefined) {
+  if (files.stat(backup) !== undefined) {
     throw new Error(`it must be converted, but there is a file ${backup} already: move that away`);
   }
-  return Segment.create(nextPath(path), 1, 1, 0);
+  return Segment.create(files, nextPath(path), 1, 1, 0);
 }
 /** Returns the new path of the old file. */
-export function replaceOldFile(path: string, segment: Segment): string {
+export function replaceOldFile(files: FileSystem, path: string, segment: Segment): string {
   const backup = backupPath(path);
-  Deno.renameSync(path, backup);
-  segment.rename(path);
+  takeName(files, segment, path, () => files.rename(path, backup));
   return backup;
 }

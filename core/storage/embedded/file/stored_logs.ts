@@ -2,13 +2,17 @@
  * The logs of this node's replicas in the file of the engine: they are changes in the same batches as the data. So
  * after a crash, the data is exactly what the log has produced, and the replica continues where it was.
  *
+ * A power failure can remove the last batches, and with them entries and promises that other replicas rely on. So each
+ * state says whether the file is *durable*: whether all that the replica has told others is on the disk. That is so with
+ * `data_store_sync: full`, and after an orderly stop. A start that finds any other state takes the replica's vote.
+ *
  * Only the places of entries are kept in memory: a replica has the entries itself while it runs.
  */
-import { BinaryReader, type Codec, flag, integer, list, struct } from "../../../lib/binary_codec.ts";
+import { added, BinaryReader, type Codec, flag, integer, list, struct } from "../../../lib/binary_codec.ts";
 import { ByteWriter, NO_BYTES } from "../../../lib/bytes.ts";
 import { Deque } from "../../../lib/deque.ts";
 import { epochStart, logBase } from "../../../effects/log_codec.ts";
-import type { ReplicaState, StoredReplica } from "../../../effects/replica_datastore.ts";
+import { type ReplicaState, type StoredReplica, WITHOUT_VOTE } from "../../../effects/replica_datastore.ts";
 import { type DataFile, slotOfPlace } from "./data_file.ts";
 import type { NodeChanges } from "./node_changes.ts";
 import { joinEntry } from "./shared_values.ts";
@@ -30,6 +34,14 @@ const stateCodec = struct<ReplicaState>({
   epochs: list(epochStart),
   base: logBase,
 });
+
+/** Follows the state. Earlier versions don't write it, and don't read it. */
+const durability = added(flag);
+
+function readState(bytes: Uint8Array): { readonly state: ReplicaState; readonly isDurable: boolean } {
+  const input = new BinaryReader(bytes);
+  return { state: stateCodec.read(input), isDurable: durability.read(input) === true };
+}
 
 interface StoredLog {
   /** The replica's state in its binary form; empty if it is unknown. */
@@ -54,6 +66,7 @@ export class StoredLogs {
   readonly #out = new ByteWriter(1024);
   /** Number of entries in each segment of the file, by its slot. */
   readonly #live = new Int32Array(256);
+  #isDurable = false;
 
   constructor(changes: NodeChanges, file: DataFile) {
     this.#changes = changes;
@@ -70,7 +83,7 @@ export class StoredLogs {
     const log = this.#logs.get(replicaSet);
     if (log === undefined || log.state.length === 0) return undefined;
     const entries = log.places.slice(0).map((place) => this.#read(place));
-    return { state: stateCodec.read(new BinaryReader(log.state)), after: log.after, entries };
+    return { state: readState(log.state).state, after: log.after, entries };
   }
   #read(place: number): Uint8Array {
     const bytes = this.#file.readBytes(Math.abs(place));
@@ -81,7 +94,29 @@ export class StoredLogs {
     const out = this.#out;
     out.clear();
     stateCodec.write(state, out);
-    this.create(replicaSet, this.#logs.get(replicaSet)?.after ?? 0, out.bytes.subarray(0, out.length));
+    durability.write(this.#isDurable, out);
+    const log = this.#logs.get(replicaSet);
+    // Others rely on the keys that a log begins with. Without its first state, the replica would seem to have none.
+    if (log === undefined) this.#file.flushTick();
+    this.create(replicaSet, log?.after ?? 0, out.bytes.subarray(0, out.length));
+  }
+  /** To be called once, when the file has been read. Returns false if no replica has lost its vote. */
+  takeDoubtfulVotes(): boolean {
+    const doubtful = this.#states().filter(({ isDurable }) => !isDurable);
+    for (const { replicaSet, state } of doubtful) this.saveState(replicaSet, { ...state, ...WITHOUT_VOTE });
+    return doubtful.some(({ state }) => state.canVote);
+  }
+  /** Says whether all that replicas tell others is on the disk from now on. The change is flushed with this tick. */
+  setDurable(isDurable: boolean): void {
+    this.#isDurable = isDurable;
+    for (const stored of this.#states()) {
+      if (stored.isDurable === isDurable) continue;
+      this.saveState(stored.replicaSet, stored.state);
+      this.#file.flushTick();
+    }
+  }
+  #states() {
+    return this.replicaSets.map((replicaSet) => ({ replicaSet, ...readState(this.#logs.get(replicaSet)!.state) }));
   }
   /** Stores the state in its binary form. `after` matters only for a new log. */
   create(replicaSet: number, after: number, state: Uint8Array): void {

@@ -1,0 +1,98 @@
+import { tryLock } from "./file_lock.ts";
+import type { FileStatus, FileSystem, OpenFile, OpenMode } from "./file_system.ts";
+
+const openOptions: Readonly<Record<OpenMode, Deno.OpenOptions>> = {
+  read: { read: true },
+  write: { read: true, write: true },
+  create: { read: true, write: true, create: true },
+  replace: { read: true, write: true, create: true, truncate: true },
+};
+
+/** The files of this machine. */
+export const denoFileSystem: FileSystem = {
+  unitBytes: 1 << 20,
+  open: (path, mode) => new DenoFile(Deno.openSync(path, openOptions[mode])),
+  stat(path) {
+    try {
+      return statusOf(Deno.statSync(path));
+    } catch (error) {
+      if (error instanceof Deno.errors.NotFound) return undefined;
+      throw error;
+    }
+  },
+  list: (folder) => [...Deno.readDirSync(folder)].map(({ name }) => name),
+  rename: (from, to) => Deno.renameSync(from, to),
+  remove: (path) => Deno.removeSync(path),
+  createFolder: (path) => Deno.mkdirSync(path),
+  removeFolder: (path) => Deno.removeSync(path, { recursive: true }),
+  flushFolder(path) {
+    // Windows and some network file systems have no way to flush a folder.
+    if (Deno.build.os === "windows") return;
+    using folder = Deno.openSync(path);
+    try {
+      folder.syncSync();
+    } catch (error) {
+      if ((error as { readonly code?: string }).code !== "EINVAL") throw error;
+    }
+  },
+};
+
+function statusOf({ size, dev, ino }: Deno.FileInfo): FileStatus {
+  return { size, id: `${dev}:${ino}` };
+}
+
+const UNKNOWN_OFFSET = -1;
+
+class DenoFile implements OpenFile {
+  readonly #file: Deno.FsFile;
+  /** The offset of the handle. One append after another needs no seek. */
+  #offset = 0;
+
+  constructor(file: Deno.FsFile) {
+    this.#file = file;
+  }
+
+  read(bytes: Uint8Array, offset: number): number {
+    this.#seek(offset);
+    let length = 0;
+    while (length < bytes.length) {
+      const count = this.#file.readSync(bytes.subarray(length));
+      if (count === null) break;
+      length += count;
+    }
+    this.#offset = offset + length;
+    return length;
+  }
+  write(bytes: Uint8Array, offset: number): void {
+    this.#seek(offset);
+    for (let done = 0; done < bytes.length;) done += this.#file.writeSync(done === 0 ? bytes : bytes.subarray(done));
+    this.#offset = offset + bytes.length;
+  }
+  /** The offset stays unknown if the access that follows fails. */
+  #seek(offset: number): void {
+    const isThere = offset === this.#offset;
+    this.#offset = UNKNOWN_OFFSET;
+    if (!isThere) this.#file.seekSync(offset, Deno.SeekMode.Start);
+  }
+  truncate(size: number): void {
+    this.#file.truncateSync(size);
+  }
+  flush(): void {
+    this.#file.syncDataSync();
+  }
+  flushInBackground(): Promise<void> {
+    return this.#file.syncData();
+  }
+  stat(): FileStatus {
+    return statusOf(this.#file.statSync());
+  }
+  tryLock(): boolean {
+    return tryLock(this.#file);
+  }
+  close(): void {
+    this.#file.close();
+  }
+  [Symbol.dispose](): void {
+    this.#file[Symbol.dispose]();
+  }
+}

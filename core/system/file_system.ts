@@ -1,0 +1,52 @@
+/**
+ * The files of a machine, as far as data files need them.
+ *
+ * A power failure can undo everything that wasn't flushed, in any order. `OpenFile.flush` keeps the bytes of a file, but
+ * not its name: a file that was created, renamed or removed needs `flushFolder`. The end of a process undoes nothing,
+ * and flushes nothing, so a start can find bytes and names that aren't on the disk yet.
+ *
+ * All methods block, and throw if they fail. If the disk is full, the error has a `code` such as `ENOSPC`.
+ */
+export interface FileSystem {
+  /**
+   * The sizes at which a data file is split and compacted are multiples of this. A simulated disk has a small unit, so
+   * that a short run has many segments.
+   */
+  readonly unitBytes: number;
+  open(path: string, mode: OpenMode): OpenFile;
+  /** Returns undefined if there is no such file or folder. */
+  stat(path: string): FileStatus | undefined;
+  /** Returns the names in a folder. */
+  list(folder: string): string[];
+  /** Replaces the file `to` if it exists. */
+  rename(from: string, to: string): void;
+  remove(path: string): void;
+  createFolder(path: string): void;
+  /** Removes a folder with all that is in it. */
+  removeFolder(path: string): void;
+  flushFolder(path: string): void;
+}
+
+/** `read` and `write` need a file that exists. `create` creates one that is missing, and `replace` also empties it. */
+export type OpenMode = "read" | "write" | "create" | "replace";
+
+export interface FileStatus {
+  readonly size: number;
+  /** Stays the same when the file is renamed. */
+  readonly id: string;
+}
+
+export interface OpenFile extends Disposable {
+  /** Fills `bytes` with the file from `offset` on. Returns their number, which is lower if the file ends before. */
+  read(bytes: Uint8Array, offset: number): number;
+  /** Writes all bytes, which are borrowed. If it throws, it may have written some. */
+  write(bytes: Uint8Array, offset: number): void;
+  truncate(size: number): void;
+  flush(): void;
+  /** Doesn't block. Until it settles, the file can be used only through other handles. */
+  flushInBackground(): Promise<void>;
+  stat(): FileStatus;
+  /** Returns false if another process has the lock. It ends with the process, or when the file is closed. */
+  tryLock(): boolean;
+  close(): void;
+}
