@@ -39,6 +39,7 @@ import { logRemovedKeys } from "./log/removed_keys.ts";
 import { MovedRequests } from "./cluster/moved_requests.ts";
 import { haveAllKeys, StrayKeys } from "./cluster/stray_keys.ts";
 import { LogReports, reportDiscarded, reportMode } from "./cluster/log_reports.ts";
+import { VoteReports } from "./cluster/vote_reports.ts";
 import type { LogRequestSink, WaitingCommand } from "./requests/pending_request.ts";
 import { noLog } from "./requests/request_failures.ts";
 
@@ -121,6 +122,7 @@ export class Replication {
     this.#reports = new LogReports(
       (peer, progress) => this.#links.sendProgress(peer, progress),
       new CopyReports(parts.logger, (peer) => this.#peers.describe(peer)),
+      new VoteReports(parts.logger),
     );
     this.#peers = new LogPeers(topology.local.datacenter, {
       ...parts,

@@ -10,6 +10,7 @@ import type { RunningLogs } from "../running_logs.ts";
 import type { CopyReports } from "./copy_reports.ts";
 import type { Progress, ReplicaSetProgress } from "../messages/messages.ts";
 import { progressOf } from "./progress.ts";
+import type { VoteReports } from "./vote_reports.ts";
 
 /** Ids in one line of the log. */
 const IDS_SHOWN = 20;
@@ -30,7 +31,11 @@ export class LogReports {
   #sentLed = "";
 
   /** `send` does nothing if there is no connection to the peer. */
-  constructor(readonly send: (peer: number, progress: Progress) => void, readonly copies: CopyReports) {}
+  constructor(
+    readonly send: (peer: number, progress: Progress) => void,
+    readonly copies: CopyReports,
+    readonly votes: VoteReports,
+  ) {}
 
   receive(peer: number, { led, replicaSets }: Progress): void {
     const known = led === undefined ? this.#received.get(peer)?.led : new Set(led);
@@ -54,6 +59,7 @@ export class LogReports {
       (peer) => led.some((id) => runningLogs.coordinatorOf(id)!.replica!.primary.followers.has(peer)),
       runningLogs.now,
     );
+    this.votes.update(led.map((id) => runningLogs.coordinatorOf(id)!.replica!), runningLogs.now);
     const isKnown = led.join() === this.#sentLed;
     // After the last of them, an empty list says that there are none.
     if (replicaSets.length === 0 && !this.#hasSentLag && isKnown) return;
