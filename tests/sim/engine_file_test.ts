@@ -329,3 +329,24 @@ Deno.test("a replica keeps its vote when it is started after an orderly stop, an
   engine.close();
   assert(!canVote(open()));
 });
+
+Deno.test("batches that a start has cut off don't come back with the next power failure", () => {
+  const disk = new SimDisk(new SeededRandom(1));
+  const open = ({ files }: SimDisk) =>
+    new Engine({ files, path: PATH, synchronous: "off", clock: new SimClock(), random: new SeededRandom(1) });
+  const put = (engine: Engine, name: string) => {
+    engine.libraries.put(name, encode("code"));
+    engine.commit();
+  };
+  const first = open(disk);
+  const offset = disk.files.stat(PATH)!.size;
+  for (const name of ["lost", "behind"]) put(first, name);
+  // The power failure has kept the second batch, but not the first.
+  disk.files.open(PATH, "write").write(new Uint8Array(8), offset);
+  disk.losePower(1);
+  // This batch is as long as the lost one.
+  put(open(disk), "next");
+  for (let i = 0; i < 20; i++) {
+    assertEquals(modelOf(open(disk.afterPowerFailure(0.5))).libraries.behind, undefined);
+  }
+});
