@@ -1,7 +1,7 @@
 /** A Redis or Memcached server as the local datastore, over TCP or a unix socket. */
 import type { Clock } from "../system/clock.ts";
 import { ChangeKind, type DataStore, type SnapshotService } from "../datastore.ts";
-import type { ExpiryCodec, ScriptRecorder } from "../effects/effect_codec.ts";
+import type { ExpiryCodec } from "../effects/effect_codec.ts";
 import { Throttled } from "../net/backpressure.ts";
 import {
   DATASTORE_IDLE_MS,
@@ -13,7 +13,7 @@ import {
 } from "../net/upstream_options.ts";
 import { UpstreamPool } from "../net/upstream_pool.ts";
 import type { Credentials, DatastoreQuery, Protocol } from "../protocol.ts";
-import { Failure, Reply, type ReplySink } from "../reply.ts";
+import { Failure, Reply, ReplyKind, type ReplySink } from "../reply.ts";
 import type { Request } from "../request.ts";
 import { HopStats } from "../stats/hop_stats.ts";
 import { DatastoreStats } from "../stats/upstream_stats.ts";
@@ -39,7 +39,8 @@ export interface ServerReplicas extends LogDatastore {
   close(): Promise<void>;
 }
 export interface ReplicationOptions {
-  readonly scripts?: ScriptRecorder;
+  /** Takes note of the code that a request loads (SCRIPT LOAD), or removes. */
+  readonly scripts?: { learn(request: Request): void };
   open(host: ServerHost): ServerReplicas;
 }
 
@@ -69,7 +70,7 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
   readonly #unwatch: Request | undefined;
   readonly #subscription: DatastoreSubscription | undefined;
   readonly logDatastore: ServerReplicas | undefined;
-  readonly #scripts: ScriptRecorder | undefined;
+  readonly #scripts: ReplicationOptions["scripts"];
   #cancelForget: (() => void) | undefined;
   /** Number of slow requests without a reply. */
   #slowRequests = 0;
@@ -202,7 +203,12 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
     const { logDatastore } = this;
     if (logDatastore?.deleteRequest === undefined || logDatastore.isStarted) return;
     const retry = () => void (this.#cancelForget = undefined);
-    this.send(logDatastore.deleteRequest, { onReply: () => true, onFailure: retry }, 0);
+    // A server that refuses this can't read a journal either, but the next one on this address may.
+    const onReply = (_: number, { kind }: Reply) => {
+      if (kind === ReplyKind.Error) retry();
+      return true;
+    };
+    this.send(logDatastore.deleteRequest, { onReply, onFailure: retry }, 0);
   }
   override async close(): Promise<void> {
     this.#cancelForget?.();

@@ -259,7 +259,7 @@ testWith(["redis-server"], "a server that forbids CONFIG is reported, and used",
   await using replica = await TestRedisReplica.open(server);
   assertMatch(replica.logger.lines.join(), /doesn't let this node set notify-keyspace-events/);
   assertEquals((await replica.execute(["SET", "a", 1])).reply, "+OK\r\n");
-  // It can't publish in its scripts. So the values of the changed keys are logged.
+  // Its scripts can't publish their changes, so they return them.
   const { effects } = await replica.execute(["EVAL", "redis.call('INCR', 'a') return redis.call('INCR', 'b')", 0]);
   assertEquals(effects.map(({ keys }) => keys.join()).sort(), ["a", "b"]);
 });

@@ -1,28 +1,33 @@
-/** Scripts on a Redis server whose data is replicated: see ScriptRecorder in core/effects/effect_codec.ts. */
-import { assert, assertEquals } from "@std/assert";
+/** Scripts on a Redis server whose data is replicated: see protocols/redis/server/script_recorder.ts. */
+import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import type { Effect } from "../../core/effects/effect.ts";
 import { EffectPair, RedisRunner } from "../support/effects.ts";
 import { parse } from "../support/examples/mod.ts";
 import { scripts } from "../support/examples/scripts.ts";
-import { type RealServer, startRedis, testWith } from "../support/real_servers.ts";
+import { until } from "../support/program.ts";
+import { type RealServer, type RedisOptions, startRedis, testWith } from "../support/real_servers.ts";
 import { TestRedisReplica } from "../support/redis_replica.ts";
 import { argBytes, type Args, RespClient } from "../support/resp_client.ts";
+import { startEngineNode } from "../support/test_node.ts";
 
 const latin1 = (bytes: Uint8Array) => Array.from(bytes, (byte) => String.fromCharCode(byte)).join("");
 const textOf = ({ bytes }: Effect) => latin1(bytes).split("\r\n").filter((_, i) => i > 0 && i % 2 === 0).join(" ");
 
 interface Replicas {
   readonly primary: TestRedisReplica;
+  readonly follower: TestRedisReplica;
+  /** Clients of their servers. */
   readonly client: RespClient;
+  readonly other: RespClient;
   /** Runs a command, and applies its effects to the other server. Returns the reply and the effects. */
   run(...args: Args): Promise<readonly [reply: string | undefined, effects: readonly string[]]>;
   /** Returns the first difference between the data of the servers. */
   differenceIn(database: number): Promise<string | undefined>;
 }
 
-async function withReplicas(body: (replicas: Replicas) => Promise<void>): Promise<void> {
-  await using first = await startRedis();
-  await using second = await startRedis();
+async function withReplicas(body: (replicas: Replicas) => Promise<void>, options: RedisOptions = {}): Promise<void> {
+  await using first = await startRedis(options);
+  await using second = await startRedis(options);
   await using primary = await TestRedisReplica.open(first);
   await using follower = await TestRedisReplica.open(second);
   using client = await RespClient.connect(first.port);
@@ -30,7 +35,9 @@ async function withReplicas(body: (replicas: Replicas) => Promise<void>): Promis
   const pair = new EffectPair(new RedisRunner(client), new RedisRunner(other));
   await body({
     primary,
+    follower,
     client,
+    other,
     async run(...args) {
       const { reply, effects } = await primary.execute(args);
       if (effects.length > 0) assertEquals(await follower.apply(effects), false);
@@ -53,20 +60,54 @@ const transaction = (...commands: readonly Args[]): Args => [
 /** Redis refuses these assignments. A recorded script has a table of its own. */
 const assignment = /^redis(\.call)? = 1$/;
 
-testWith(["redis-server"], "recorded scripts have the replies of Redis, and replicas get the same data", async () => {
-  await using direct: RealServer = await startRedis();
-  using expected = await RespClient.connect(direct.port);
-  await withReplicas(async ({ run, differenceIn }) => {
-    for (const args of parse(scripts)) {
-      const [name, script = ""] = args.map((arg) => latin1(argBytes(arg)));
-      if (!/^eval(sha)?$/i.test(name!) || assignment.test(script)) continue;
-      const [reply, effects] = await run(...args);
-      assertEquals(reply, latin1((await expected.call(...args)).raw), script);
-      const difference = await differenceIn(0) ?? await differenceIn(1);
-      assertEquals(difference, undefined, `${script}\nwith the effects ${effects.join("\n")}`);
-    }
-  });
+const without = (...commands: readonly string[]): RedisOptions => ({
+  args: commands.flatMap((command) => ["--rename-command", command, ""]),
 });
+/** On the second server, scripts can't publish their changes, and return them. */
+const servers = { "a usual server": {}, "a server without CONFIG and CLIENT": without("CONFIG", "CLIENT") };
+/** It makes a script count as not simple. */
+const CALL = "local call = redis.call";
+
+const wrapperCases: readonly Args[] = [
+  `${CALL} local first = ... return {select('#', ...), tostring(first), call('INCR', 'n')}`,
+  `${CALL} call('INCR', 'n') return redis.error_reply('NOSCRIPT of the script itself')`,
+  `${CALL} call('INCR', 'n')\nerror('second line')`,
+  `${CALL} call('INCR', 'n')\n\nreturn nil + 1`,
+  `${CALL} call('INCR', 'n')\nerror({err='MY own'})`,
+  `${CALL} call('SET', 's', 1)\ncall('LPUSH', 's', 1) return 1`,
+  ...["2^63", "-2^63", "2^62", "2^62 + 2^10", "1e17", "1e21", "0.1", "1/3", "1e-7", "-1/math.huge", "2^53 + 2"]
+    .map((number) => `${CALL} call('SET', 'number', ${number}) return call('GET', 'number')`),
+].map((script) => ["EVAL", script, 0]);
+
+for (const [server, options] of Object.entries(servers)) {
+  testWith(["redis-server"], `recorded scripts have the replies of Redis, and equal replicas: ${server}`, async () => {
+    await using direct: RealServer = await startRedis(options);
+    using expected = await RespClient.connect(direct.port);
+    await withReplicas(async ({ run, differenceIn }) => {
+      // From its third run on, a script is named by its hash.
+      for (const args of [...parse(scripts), ...wrapperCases.flatMap((args) => [args, args, args])]) {
+        const [name, script = ""] = args.map((arg) => latin1(argBytes(arg)));
+        if (!/^eval(sha)?$/i.test(name!) || assignment.test(script)) continue;
+        const [reply, effects] = await run(...args);
+        // These need CLIENT TRACKING.
+        if (options !== servers["a usual server"] && reply!.startsWith("-NOSCRIPT No matching")) {
+          assertMatch((await expected.call(...args)).text, /^NOSCRIPT/);
+          continue;
+        }
+        if (options !== servers["a usual server"] && /\b(_G|load|loadstring|[gs]etfenv)\b/.test(script)) {
+          assertMatch(reply!, /refuses CLIENT TRACKING/, script);
+          continue;
+        }
+        const own = latin1((await expected.call(...args)).raw);
+        // Valkey 9.1 leaves out the hash, which a script that returns its changes always names.
+        const lacksHash = options !== servers["a usual server"] && own.includes("script: on @");
+        assertEquals(lacksHash ? reply!.replace(/(?<=script: )\w{40}, /, "") : reply, own, script);
+        const difference = await differenceIn(0) ?? await differenceIn(1);
+        assertEquals(difference, undefined, `${script}\nwith the effects ${effects.join("\n")}`);
+      }
+    }, options);
+  });
+}
 
 testWith(["redis-server"], "a script is logged as what each of its commands did", async () => {
   await withReplicas(async ({ run, client, differenceIn }) => {
@@ -118,24 +159,30 @@ testWith(["redis-server"], "a script is logged as what each of its commands did"
   });
 });
 
-testWith(["redis-server"], "a transaction with scripts is logged in the order of its commands", async () => {
-  await withReplicas(async ({ run, differenceIn }) => {
-    const script = "local call = redis.call return call('APPEND', 'a', call('GET', KEYS[1]))";
-    const [reply, effects] = await run(...transaction(
-      ["SET", "b", 1],
-      ["EVAL", script, 1, "b"],
-      ["LPUSH", "b", 1],
-      ["SELECT", 1],
-      ["SET", "b", 2],
-      ["EVAL", script, 1, "b"],
-      ["EVAL", script, 1, "missing"],
-      ["GETDEL", "b"],
-    ));
-    assertEquals(reply!.match(/WRONGTYPE|-ERR/g)?.length, 2);
-    assertEquals(effects, ["SET b 1", "APPEND a 1", "SET b 2", "APPEND a 2", "DEL b"]);
-    for (const database of [0, 1]) assertEquals(await differenceIn(database), undefined);
-  });
-});
+for (const [server, options] of Object.entries(servers)) {
+  testWith(
+    ["redis-server"],
+    `a transaction with scripts is logged in the order of its commands: ${server}`,
+    async () => {
+      await withReplicas(async ({ run, differenceIn }) => {
+        const script = "local call = redis.call return call('APPEND', 'a', call('GET', KEYS[1]))";
+        const [reply, effects] = await run(...transaction(
+          ["SET", "b", 1],
+          ["EVAL", script, 1, "b"],
+          ["LPUSH", "b", 1],
+          ["SELECT", 1],
+          ["SET", "b", 2],
+          ["EVAL", script, 1, "b"],
+          ["EVAL", script, 1, "missing"],
+          ["GETDEL", "b"],
+        ));
+        assertEquals(reply!.match(/WRONGTYPE|-ERR/g)?.length, 2);
+        assertEquals(effects, ["SET b 1", "APPEND a 1", "SET b 2", "APPEND a 2", "DEL b"]);
+        for (const database of [0, 1]) assertEquals(await differenceIn(database), undefined);
+      }, options);
+    },
+  );
+}
 
 testWith(["redis-server"], "the effects of scripts are found that Redis can't record", async () => {
   await withReplicas(async ({ run, client, differenceIn }) => {
@@ -167,11 +214,117 @@ testWith(["redis-server"], "the effects of scripts are found that Redis can't re
 
 testWith(["redis-server"], "scripts are recorded again after SCRIPT FLUSH", async () => {
   await withReplicas(async ({ run, client }) => {
-    const script = ["EVAL", "local call = redis.call return call('INCR', 'n')", 0] as const;
+    const script = ["EVAL", `${CALL} return call('INCR', 'n')`, 0] as const;
     for (const reply of [":1\r\n", ":2\r\n"]) assertEquals(await run(...script), [reply, ["INCR n"]]);
     await client.call("SCRIPT", "FLUSH");
+    assertEquals(await run(...transaction(["DECR", "m"], script)), ["*2\r\n:-1\r\n:3\r\n", ["DECR m", "INCR n"]]);
     // Nothing has run: the node sends the request again.
-    await run(...script).catch(({ message }) => assertEquals(message, "the server is down"));
-    assertEquals(await run(...script), [":3\r\n", ["INCR n"]]);
+    await assertRejects(() => run(...script), Error, "the server is down");
+    assertEquals(await run(...script), [":4\r\n", ["INCR n"]]);
   });
+});
+
+testWith(["redis-server-7.4"], "a recorded script runs at once after the server has evicted scripts", async () => {
+  await withReplicas(async ({ run, client }) => {
+    const script = ["EVAL", `${CALL} return call('INCR', 'n')`, 0] as const;
+    for (let n = 1; n <= 4; n++) {
+      assertEquals(await run(...script), [`:${n}\r\n`, ["INCR n"]]);
+      await client.pipeline(Array.from({ length: 600 }, (_, i) => ["EVAL", `return '${n} ${i}'`, 0]));
+    }
+  }, { program: "redis-server-7.4" });
+});
+
+testWith(["redis-server-8.8"], "a script that uses RESP3 has the same effect on fields in all replicas", async () => {
+  await withReplicas(async ({ run, client, other }) => {
+    const lists = ["1,'f'", "1,'no'", "2,'no','f'", "2,'f','no'", "3,'no','g','none'"];
+    const commands = ["'HGETDEL',k", "'HEXPIRE',k,0", "'HEXPIRE',k,1000", "'HGETEX',k,'EX',1000", "'HPERSIST',k"];
+    for (const call of commands.flatMap((command) => lists.map((fields) => `${command},'FIELDS',${fields}`))) {
+      await run("DEL", "h");
+      await run("HSET", "h", "f", 1, "g", 2);
+      await run("EVAL", `redis.setresp(3) local k = KEYS[1] return redis.call(${call})`, 1, "h");
+      const [first, second] = await Promise.all([client, other].map(async (each) => {
+        const replies = await each.pipeline([["HGETALL", "h"], ["HPEXPIRETIME", "h", "FIELDS", 2, "f", "g"]]);
+        return replies.map(({ raw }) => latin1(raw));
+      }));
+      assertEquals(second, first, call);
+    }
+  }, { program: "redis-server-8.8" });
+});
+
+const LIBRARY = `#!lua name=l
+  redis.register_function('count', function(k) return redis.call('INCR', k[1]) end)`;
+
+testWith(["redis-server"], "without CLIENT TRACKING, what needs it is refused with the reason", async () => {
+  await withReplicas(async ({ primary, run, client }) => {
+    assertMatch(primary.logger.lines.join("\n"), /refuses CLIENT TRACKING: ERR unknown command/);
+    assertMatch(primary.logger.lines.join("\n"), /doesn't let this node close its previous connection/);
+    await client.call("FUNCTION", "LOAD", LIBRARY);
+    const call = ["FCALL", "count", 1, "n"];
+    for (const args of [call, transaction(["SET", "a", 1], call)]) {
+      assertMatch((await run(...args))[0]!, /^-ERR .* refuses CLIENT TRACKING: ERR unknown command/);
+    }
+    const unknown = (await client.call("SCRIPT", "LOAD", "return redis.call('INCR', 'n')")).text;
+    assertMatch((await run("EVALSHA", unknown, 0))[0]!, /^-NOSCRIPT/);
+    assertEquals((await client.call("EXISTS", "a", "n")).text, "0");
+  }, without("CLIENT"));
+});
+
+testWith(["redis-server"], "without DUMP, a write that needs it is refused in its turn", async () => {
+  await withReplicas(async ({ primary, client }) => {
+    assertMatch(primary.logger.lines.join("\n"), /refuses DUMP: ERR unknown command/);
+    const answered: string[] = [];
+    await Promise.all([
+      ["SADD", "set", "a", "b"],
+      ["SORT", "set", "BY", "w*", "ALPHA", "STORE", "sorted"],
+      ["EVAL", `${CALL} return call('INCR', 'n')`, 0],
+      ["SET", "last", 1],
+    ].map(async (args) =>
+      answered.push((await primary.execute(args)).reply!.replace(/^-ERR .*(refuses \w+).*/s, "$1"))
+    ));
+    assertEquals(answered, [":2\r\n", "refuses DUMP", "refuses DUMP", "+OK\r\n"]);
+    assertEquals((await client.call("EXISTS", "sorted", "n")).text, "0");
+  }, without("DUMP"));
+});
+
+testWith(["redis-server"], "without FLUSHDB, a replica is emptied key by key", async () => {
+  await withReplicas(async ({ primary, run, client }) => {
+    await run("SET", "a", 1);
+    assertMatch((await run("FLUSHDB"))[0]!, /refuses FLUSHDB/);
+    assertEquals(await primary.clear(), false);
+    assertEquals((await client.call("EXISTS", "a")).text, "0");
+  }, without("FLUSHDB"));
+});
+
+testWith(["redis-server"], "a script whose changes can't be told isn't acknowledged", async () => {
+  await withReplicas(async ({ primary, run, client }) => {
+    await client.call("ACL", "SETUSER", "default", "-spublish");
+    const script = ["EVAL", `${CALL} pcall(call, 'INCR', KEYS[1]) return 'done'`, 1];
+    await assertRejects(() => run(...script, "lost"), Error, "the server is down");
+    assertMatch(primary.logger.lines.join("\n"), /ran a write, but didn't tell what it changed/);
+    await until("the replica is open again", () => Promise.resolve(primary.engine.isServing));
+    assertEquals(await run(...script, "n"), ["$4\r\ndone\r\n", ["INCR n"]]);
+  });
+});
+
+testWith(["redis-server"], "a follower doesn't skip an effect that its server denies or fails", async () => {
+  await withReplicas(async ({ primary, follower, other }) => {
+    await other.call("ACL", "SETUSER", "default", "-incr");
+    assertEquals(await follower.apply((await primary.execute(["INCR", "n"])).effects), true);
+    assertMatch(follower.logger.lines.join("\n"), /refuses a command that replication needs: NOPERM/);
+    const { effects } = await primary.execute(["EVAL", "return redis.call('INCR', KEYS[1])", 1, "k"]);
+    assertEquals(await follower.apply(effects), false);
+    const own = "redis.call('SET', KEYS[1], 1) return redis.error_reply('NOPERM of the script itself')";
+    assertEquals(await follower.apply((await primary.execute(["EVAL", own, 1, "k"])).effects), false);
+    assertEquals(follower.replica.takeWrongKeys!(0), [{ database: 0, key: "k" }]);
+  });
+});
+
+testWith(["redis-server"], "without INFO, a node still finds out whether its server has keys", async () => {
+  await using server = await startRedis(without("INFO"));
+  await using node = await startEngineNode(server);
+  using client = await RespClient.connect(server.port);
+  const inspect = () => node.running.node.parts.dataStore.logDatastore!.inspect(1);
+  assertEquals(await inspect(), { hasKeys: false, hasLog: false });
+  await client.pipeline([["SELECT", 3], ["SET", "k", 1]]);
+  assertEquals(await inspect(), { hasKeys: true, hasLog: false });
 });

@@ -110,7 +110,7 @@ export class ScriptGuard {
           "local functions={} function redis.register_function(name,callback) if type(name)=='table' then " +
             "name,callback=name.function_name,name.callback end functions[string.lower(name)]=callback end ",
         ),
-        encode("(function() "),
+        encode("(function(...) "),
         library.text.subarray(start),
         encode(`\nend)() return functions[string.lower(${name})](KEYS,ARGV)`),
       ),

@@ -9,16 +9,23 @@
  * expires, `XTRIM` with the length of a stream, and `RESTORE` with the value of a key that an unknown command or option
  * may have changed. Behind `HINCRBY` and others follow the values and the expiry times of its fields (fields.ts).
  *
- * The messages go to a shard channel, because clients can't match those with a pattern.
+ * The messages go to a shard channel, because clients can't match those with a pattern. Where the node can't subscribe
+ * to one, the script returns them instead: `[[message, ...], its own reply or error]`.
+ *
+ * If a change can't be told, the script ends with an error that contains `UNRECORDED`.
  */
 import { createHash } from "node:crypto";
 import { concatBytes, encode, LF } from "../../../core/lib/bytes.ts";
 import { Access } from "../../../core/request.ts";
 import type { CommandTable } from "../commands/command_table.ts";
 import { rows } from "../commands/rows.ts";
+import type { Script } from "./scripts.ts";
 
 export interface RecordedScript {
   readonly text: Uint8Array;
+  /** The text for SCRIPT LOAD. It differs, because a server that has got a text by EVAL first may evict it. */
+  readonly loadedText: Uint8Array;
+  /** The SHA-1 of `loadedText`. */
   readonly hash: string;
   /** Errors of redis.call have a line behind this one. */
   readonly lastLine: number;
@@ -26,14 +33,56 @@ export interface RecordedScript {
   readonly commandCount: number;
 }
 
-const HEAD = encode("local main=function(redis,server) ");
+export const UNRECORDED = "DYNOMITE_UNRECORDED";
 
-/** Kinds of commands: 0 reads, 1 has an effect that follows from its reply. */
+/** A script is a function with variable arguments, and gets none. */
+const HEAD = encode("local main=function(redis,server,...) ");
+
+/** The parts of the runtime that tell the messages, and that run the script. */
+const PUBLISHING = {
+  TELL: `
+local function publish(...) must('SPUBLISH',CHANNEL,pack(run,...)) end
+local function tellPlace(place) call('SPUBLISH',CHANNEL,pack(run,place)) end`,
+  RUN: `
+local result=main(library,library)
+return lost or result`,
+};
+/** The error has the form that the error handler of Redis gives it. */
+const RETURNING = {
+  TELL: `
+local told={}
+local function publish(...) told[#told+1]=pack(run,...) end
+local tellPlace=publish`,
+  RUN: `
+local _,result=xpcall(function() return main(library,library) end,function(problem)
+  local _,place=pcall(error,'',3)
+  if place=='' then _,place=pcall(error,'',4) end
+  local text=type(problem)~='table' and 'ERR '..tostring(problem) or
+    type(problem.err)=='string' and problem.err or 'ERR unknown error'
+  return {err=text..' script: '..hash..', on @user_script:'..(string.match(place,':(%d+): $') or 1)..'.'}
+end)
+return lost or {told,result}`,
+};
+
+/**
+ * Kinds of commands: 0 reads, 1 has an effect that follows from its reply. Versions differ in how they write a number
+ * that isn't a small integer, so `digits` asks the server. After `redis.setresp(3)` a missing value is nil, which would
+ * shorten a list, and false otherwise.
+ */
 const RUNTIME = `
 local redis,run,kinds,known=redis,ARGV[#ARGV],{},{}
 ARGV[#ARGV]=nil
 local call,pack,find,upper,format=redis.pcall,cmsgpack.pack,string.find,string.upper,string.format
-local function publish(...) return call('SPUBLISH',CHANNEL,pack(run,...)) end
+local lost
+local function must(...)
+  local value=call(...)
+  if type(value)=='table' and value.err then
+    lost={err='${UNRECORDED} '..value.err}
+    error(lost)
+  end
+  return value
+end
+TELL
 local function kindOf(name)
   if type(name)~='string' then return 0 end
   local word=' '..upper(name)..' '
@@ -70,15 +119,12 @@ local function hasUnknown(args,options)
   return false
 end
 local function digits(n)
-  if n%1==0 and n<1e17 and n>-1e17 then return end
-  if redis.REDIS_VERSION_NUM>=0x70200 then
-    if n%1==0 and n<2^63 and n>-2^63 then return format('%.0f',n) end
-    for d=15,16 do local text=format('%.'..d..'g',n) if tonumber(text)==n then return text end end
-  end
-  return format('%.17g',n)
+  if n%1==0 and n<1e17 and n>-1e17 and (n~=0 or 1/n>0) then return end
+  local text=call('ECHO',n)
+  return type(text)=='string' and text or format('%.17g',n)
 end
 local function copy(key)
-  local value,time=call('DUMP',key),call('PEXPIRETIME',key)
+  local value,time=must('DUMP',key),must('PEXPIRETIME',key)
   if value and time~=-2 then publish({ok='OK'},'RESTORE',key,time<0 and 0 or time,value,'REPLACE','ABSTTL')
   else publish(1,'DEL',key) end
 end
@@ -101,11 +147,13 @@ local function wrap(raises)
         if text then args[i]=text converted=true end
       end
     end
-    if converted then value=call(unpack(args)) else value=call(...) end
+    local denial=kind==6 and call('COMMAND','GETKEYS','GET','k').err
+    if denial then value={err='ERR Dynomite: '..name..' needs COMMAND GETKEYS to be replicated: '..denial}
+    elseif converted then value=call(unpack(args)) else value=call(...) end
     if type(value)=='table' and value.err then
       if not raises then return value end
       local _,place=pcall(error,'',3)
-      publish(place)
+      tellPlace(place)
       error(value)
     end
     if kind==0 then return value end
@@ -113,31 +161,38 @@ local function wrap(raises)
     if known[name] and kind~=2 and hasUnknown(args,known[name]) then kind=6 end
     if kind==2 then
       if value==0 then return value end
-      local time=call('PEXPIRETIME',key)
+      local time=must('PEXPIRETIME',key)
       if time>0 then publish(1,'PEXPIREAT',key,time) else publish(1,'DEL',key) end
     elseif kind==5 then
       for i=3,#args-1 do if upper(args[i])=='STORE' then copy(args[i+1]) end end
     elseif kind==7 then
       local fields=fieldsOf(args)
-      local times=call('HPEXPIRETIME',key,'FIELDS',#fields,unpack(fields))
-      publish(value,args,{call('HMGET',key,unpack(fields)),times})
+      local values,times=must('HMGET',key,unpack(fields)),must('HPEXPIRETIME',key,'FIELDS',#fields,unpack(fields))
+      local isList=type(value)=='table' and not value.double
+      local reply=isList and {} or value
+      for i=1,#fields do
+        values[i]=values[i] or false
+        if isList then reply[i]=value[i] or false end
+      end
+      publish(reply,args,{values,times})
     elseif kind==6 then
+      if kinds[name]~=6 then must('COMMAND','GETKEYS','GET','k') end
       local keys=call('COMMAND','GETKEYS',unpack(args))
       if keys.err then publish(value,args) else for i=1,#keys do copy(keys[i]) end end
     else
       publish(value,args)
       if kind==3 and #args>3 then
-        local time=call('PEXPIRETIME',key)
+        local time=must('PEXPIRETIME',key)
         if time>0 then publish(1,'PEXPIREAT',key,time) end
       elseif kind==4 and value then
-        for i=3,6 do if args[i]=='~' then publish(1,'XTRIM',key,'MAXLEN',call('XLEN',key)) break end end
+        for i=3,6 do if args[i]=='~' then publish(1,'XTRIM',key,'MAXLEN',must('XLEN',key)) break end end
       end
     end
     return value
   end
 end
 local library=setmetatable({call=wrap(true),pcall=wrap(false)},{__index=redis})
-return main(library,library)`;
+RUN`;
 
 /** Returns the options of a command: `{4,NX=0,EX=1}`. An index is one higher in Lua. */
 const OPTIONS = Object.entries(rows).flatMap(([name, { options }]) => {
@@ -151,24 +206,26 @@ const OPTIONS = Object.entries(rows).flatMap(([name, { options }]) => {
 
 export class ScriptWriter {
   readonly #table: CommandTable;
-  /** The channel of the messages. */
-  readonly #channel: string;
+  /** The channel of the messages; undefined if scripts return them. */
+  readonly #channel: string | undefined;
   #rowCount = 0;
   #runtime: Uint8Array = new Uint8Array(0);
 
-  constructor(table: CommandTable, channel: string) {
+  constructor(table: CommandTable, channel: string | undefined) {
     this.#table = table;
     this.#channel = channel;
   }
 
-  write(text: Uint8Array): RecordedScript {
+  write({ text, hash: ownHash }: Script): RecordedScript {
     // A script can begin with a line such as `#!lua flags=allow-oom`.
     const hasFirstLine = text[0] === 0x23 && text[1] === 0x21;
     const codeStart = hasFirstLine ? text.indexOf(LF) + 1 : 0;
-    const code = concatBytes(text.subarray(0, codeStart), HEAD, text.subarray(codeStart), this.#findRuntime());
+    const end = encode(`\nend local hash='${ownHash}' `);
+    const code = [text.subarray(0, codeStart), HEAD, text.subarray(codeStart), end, this.#findRuntime()];
+    const loadedText = concatBytes(...code, encode(" "));
     const lastLine = text.reduce((count, byte) => byte === LF ? count + 1 : count, 1);
-    const hash = createHash("sha1").update(code).digest("hex");
-    return { text: code, hash, lastLine, commandCount: this.#rowCount };
+    const hash = createHash("sha1").update(loadedText).digest("hex");
+    return { text: loadedText.subarray(0, -1), loadedText, hash, lastLine, commandCount: this.#rowCount };
   }
   /** False if the table has learned commands since. */
   isCurrent({ commandCount }: RecordedScript): boolean {
@@ -196,11 +253,12 @@ export class ScriptWriter {
       OPTIONS,
       FIELD_WRITES: `' ${fields.join(" ")} '`,
     };
-    const code = RUNTIME.replace(
+    const form = this.#channel === undefined ? RETURNING : PUBLISHING;
+    const code = RUNTIME.replace(/\b(?:TELL|RUN)\b/g, (name) => form[name as keyof typeof form]).replace(
       /CHANNEL|READS|WRITES|OPTIONS|FIELD_WRITES/g,
       (name) => names[name as keyof typeof names],
     );
     // On one line, behind those of the script.
-    return this.#runtime = encode(`\nend ${code.replaceAll(/\s*\n\s*/g, " ")}`);
+    return this.#runtime = encode(code.replaceAll(/\s*\n\s*/g, " "));
   }
 }

@@ -38,7 +38,7 @@ export interface ReplicaCodec {
   /** Keys since the last call that this server can't store: `writeEffects` or `countRefused` found them. */
   takeUnstorableKeys(): number;
   /** The last `writeEffects` had values that only the server can tell whether it stores them. */
-  readonly writesModuleValues: boolean;
+  readonly writesUncheckedValues: boolean;
   /** Counts those that it has refused. `reply` is the last one to what `writeEffects` has written. */
   countRefused(reply: Reply): void;
   /** The connection that gets these events. */
@@ -62,11 +62,14 @@ export interface ReplicaCodec {
 
   /** Writes a single effect as it is, and several as a transaction. Returns the number of replies. */
   writeEffects(effects: EffectList, out: ByteWriter): number;
+  /** True if the effect is EVAL or FCALL. */
+  runsScript(effect: ByteRange): boolean;
   /**
-   * The keys whose expiry time these effects should have changed, but which didn't exist. `reply` is the last one to
-   * what `writeEffects` has written.
+   * The keys that these effects should have changed, but haven't: an expiry time found no key, or a script failed, as it
+   * does if the server lacks its function. `reply` is the last one to what `writeEffects` has written. Keys that a
+   * later effect replaces are left out.
    */
-  findUnextended(effects: EffectList, reply: Reply): readonly KeyName[];
+  findMissed(effects: EffectList, reply: Reply): readonly KeyName[];
   deletionOf(key: KeyName): Effect;
   /** See ReportedKeysParts. */
   expiryOf(effect: ByteRange): number;

@@ -13,7 +13,8 @@ export interface CallOwner {
   failed(task: { failed(): void }): void;
   /** True for an error that says that the server runs nothing, or no writes. */
   refuses(error: Reply): boolean;
-  isOutOfMemory(error: Reply): boolean;
+  /** True for an error after which an effect has changed nothing, although it did at the primary. */
+  rejectsEffect(error: Reply, isOfScript: boolean): boolean;
 }
 
 /** A write that isn't batched: a transaction, a command that may have to wait, or one whose effects need a query. */
@@ -70,8 +71,10 @@ export class Reading implements ReplySink {
  * has run.
  */
 export class Applying implements ReplySink {
-  /** See `writesModuleValues` of the codec. */
-  hasModuleValues = false;
+  /** See `writesUncheckedValues` of the codec. */
+  hasUncheckedValues = false;
+  /** It is a single script, which can reply with any error. Its keys are copied then (`ReplicaCodec.findMissed`). */
+  isScript = false;
   #left: number;
   readonly #isSingle: boolean;
   #isRefused = false;
@@ -89,7 +92,7 @@ export class Applying implements ReplySink {
       this.#hasFailed = this.owner.refuses(reply);
       if (this.#hasFailed) this.owner.failed(this.task);
       // Other errors of a single effect are those that it also had at the primary.
-      this.#isRefused ||= !this.#isSingle || this.owner.isOutOfMemory(reply);
+      else if (this.owner.rejectsEffect(reply, this.isScript) || !this.#isSingle) this.#isRefused = true;
     }
     if (isLast && !this.#hasFailed) this.owner.applied(this.#isRefused, reply, this);
     return true;

@@ -18,6 +18,7 @@ import { type Reply, ReplyKind, type ReplySink } from "../../../core/reply.ts";
 import { KeyList, type Request } from "../../../core/request.ts";
 import { KeptEntries, withKeptEntries } from "./kept_entries.ts";
 import { readRecord, ReplicaJournal } from "./replica_journal.ts";
+import { reasonOf } from "./server_rights.ts";
 
 /** Sends commands of the journal itself. */
 export interface JournalLink {
@@ -108,6 +109,7 @@ export class Journal implements DatastoreStatus, ReplySink {
   /** The server can store records. */
   #isPossible = false;
   #hasWarned = false;
+  #hasWarnedOfLink = false;
   #wasOpened = false;
   readonly #keys = new KeyList();
   readonly #record = new ByteWriter(1024);
@@ -122,7 +124,9 @@ export class Journal implements DatastoreStatus, ReplySink {
     this.#link = link;
     const { codec, clock } = this.#parts;
     const identity = codec.readIdentity(await link.ask(codec.identityQuery)) ?? "";
-    const own = `${identity} ${codec.readLinkId(await link.ask(codec.linkQuery))}`;
+    const id = await link.ask(codec.linkQuery);
+    const own = id.kind === ReplyKind.Error ? identity : `${identity} ${codec.readLinkId(id)}`;
+    if (id.kind === ReplyKind.Error && !this.#checkClosing(id)) throw new Error(reasonOf(id));
     let problem = await this.#begin(link, identity, own);
     while (problem !== undefined && this.#parts.readOutage(problem) !== undefined) {
       await new Promise<void>((resolve) => void clock.after(RETRY_MS, resolve));
@@ -148,7 +152,10 @@ export class Journal implements DatastoreStatus, ReplySink {
     if (reply.kind === ReplyKind.Error) return reply;
     const [server, previous] = decode(codec.readFields(reply).get(LINK) ?? new Uint8Array(0)).split(" ");
     // What it still sends must not get into the data behind the records.
-    if (server === identity && previous !== undefined) await link.ask(codec.killCommand(previous));
+    if (server === identity && previous !== undefined) {
+      reply = await link.ask(codec.killCommand(previous));
+      if (reply.kind === ReplyKind.Error && !this.#checkClosing(reply)) return reply;
+    }
     const written = await this.#write(link, own);
     if (written.kind === ReplyKind.Error) return written;
     reply = await link.ask(codec.readCommand);
@@ -156,11 +163,29 @@ export class Journal implements DatastoreStatus, ReplySink {
     this.#stored = codec.readFields(reply);
     return undefined;
   }
+  /** Takes an error of the commands that close the previous connection. Returns false if it is worth another try. */
+  #checkClosing(error: Reply): boolean {
+    if (this.#parts.readOutage(error) !== undefined) return false;
+    if (this.#hasWarnedOfLink) return true;
+    this.#hasWarnedOfLink = true;
+    this.#parts.logger.warn(
+      "datastore {datastore} doesn't let this node close its previous connection: {reason}. If a connection breaks, " +
+        "and its last writes reach the datastore only after the next one is open, replicas can differ: " +
+        "`dynomite verify --repair` makes them equal",
+      { datastore: this.#parts.datastore, reason: reasonOf(error) },
+    );
+    return true;
+  }
   async #readLists(link: JournalLink): Promise<void> {
     const { codec } = this.#parts;
     for (const name of this.#stored.keys()) {
       if (name === LINK) continue;
-      const parts = codec.readEntries(await link.ask(codec.entriesQuery(Number(name))));
+      const reply = await link.ask(codec.entriesQuery(Number(name)));
+      if (reply.kind === ReplyKind.Error) {
+        if (this.#parts.readOutage(reply) !== undefined) throw new Error(reasonOf(reply));
+        this.#warn(reply);
+      }
+      const parts = codec.readEntries(reply);
       if (parts.length > 0) this.#storedLists.set(Number(name), parts);
     }
   }
@@ -184,7 +209,7 @@ export class Journal implements DatastoreStatus, ReplySink {
     this.#parts.logger.warn(
       "datastore {datastore} can't store how far its data is: {reason}. After each restart of this node or of the " +
         "datastore, all keys are copied from another replica",
-      { datastore: this.#parts.datastore, reason: decode(problem.bytes, problem.start + 1, problem.end).trim() },
+      { datastore: this.#parts.datastore, reason: reasonOf(problem) },
     );
   }
   /** The connection has ended, or couldn't be opened. */
@@ -192,8 +217,8 @@ export class Journal implements DatastoreStatus, ReplySink {
     this.isServing = false;
     this.#link = undefined;
   }
-  /** The server has refused a command of a replica because it can't serve: `LOADING ...`. */
-  refused(_error: Reply): void {
+  /** The connection can't be used any more: the server says `LOADING ...`, or has changed what the logs won't have. */
+  reopen(): void {
     if (!this.isServing) return;
     this.isServing = false;
     // A new connection waits until the server accepts writes, and reads what its data is then.
@@ -293,7 +318,7 @@ export class Journal implements DatastoreStatus, ReplySink {
     if (reply.kind !== ReplyKind.Error) return true;
     // The limit can be newer than the last check.
     this.hasMemoryLimit = true;
-    if (this.#parts.readOutage(reply) === undefined && !this.#parts.codec.isAbort(reply)) this.#warn(reply);
+    this.#checkWritten(reply);
     for (const replicaSet of this.#journals.keys()) this.logChanged(replicaSet);
     return true;
   }
@@ -362,6 +387,11 @@ export class Journal implements DatastoreStatus, ReplySink {
       if (kept !== undefined) this.#listChanged(replicaSet);
     }
     if (this.#stored.size + this.#journals.size > 0) return;
-    this.#link?.run(this.#parts.codec.deleteRequest).catch(() => {});
+    // If the connection ends first, the records stay, which is harmless.
+    this.#link?.run(this.#parts.codec.deleteRequest).then((reply) => this.#checkWritten(reply), () => {});
+  }
+  #checkWritten(reply: Reply): void {
+    if (reply.kind !== ReplyKind.Error || this.#parts.readOutage(reply) !== undefined) return;
+    if (!this.#parts.codec.isAbort(reply)) this.#warn(reply);
   }
 }

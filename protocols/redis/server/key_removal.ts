@@ -1,4 +1,4 @@
-/** Deletes all keys of a replica set from its Redis server, which may have others too. */
+/** Deletes all keys of a replica set one by one from a Redis server that has others too, or refuses FLUSHDB. */
 import type { KeyName } from "../../../core/effects/effect.ts";
 import type { Reply } from "../../../core/reply.ts";
 import type { Request } from "../../../core/request.ts";
@@ -8,8 +8,6 @@ export interface KeyRemovalParts {
   readonly codec: ReplicaCodec;
   /** Rejects if the server refuses the request. */
   run(request: Request): Promise<Reply>;
-  /** The server has no other keys. */
-  readonly isWhole: boolean;
   owns(key: KeyName): boolean;
 }
 
@@ -18,7 +16,6 @@ const KEYS_MAX = 1000;
 
 export async function removeKeys(parts: KeyRemovalParts, databases: readonly number[]): Promise<void> {
   const { codec } = parts;
-  if (parts.isWhole) return void await parts.run(codec.flushRequest(databases));
   for (const database of databases) {
     let cursor = SCAN_START;
     do {

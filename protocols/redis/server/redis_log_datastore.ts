@@ -7,7 +7,7 @@
  *
  * Another connection gets events about keys that the server deletes by itself.
  */
-import { decode } from "../../../core/lib/bytes.ts";
+import { Kinds } from "../../../core/node_state.ts";
 import type { ClientCommand, KeyName } from "../../../core/effects/effect.ts";
 import type { SessionEnd, UpstreamParts } from "../../../core/net/upstream_options.ts";
 import type { Credentials } from "../../../core/protocol.ts";
@@ -23,10 +23,13 @@ import type { Request } from "../../../core/request.ts";
 import { formatAddress } from "../../../core/system/transport.ts";
 import type { ServerHost } from "../../../core/storage/tcp_datastore.ts";
 import { DatastoreSubscription } from "../../../core/storage/datastore_subscription.ts";
+import type { RedisProtocol } from "../mod.ts";
+import { buildRequest } from "../wire/build_request.ts";
 import { Journal, type JournalCodec } from "./journal.ts";
 import { RecentOverwrites } from "./recent_overwrites.ts";
 import type { DeletedKey } from "./codec.ts";
 import { RedisReplica, type RedisReplicaParts } from "./redis_replica.ts";
+import { isRefusal, reasonOf, ServerRights } from "./server_rights.ts";
 import { WriteLink, type WriteLinkOptions, type WriteLinkOwner } from "./write_link.ts";
 
 const RETRY_MS = 100;
@@ -43,7 +46,8 @@ export interface RedisLogDatastoreOptions
   extends
     Omit<WriteLinkOptions, "handshake" | "replyFormat" | "createReplyParser">,
     Pick<ServerHost, "heardAt" | "worksElsewhere" | "ask">,
-    Pick<RedisReplicaParts, "protocol" | "codec" | "effects" | "scripts" | "databases"> {
+    Pick<RedisReplicaParts, "codec" | "effects" | "scripts" | "databases"> {
+  readonly protocol: RedisProtocol;
   readonly credentials: Credentials;
   /** Longest wait for a reply; 0 for no timeout. */
   readonly timeoutMs: number;
@@ -61,6 +65,9 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
   readonly #options: RedisLogDatastoreOptions;
   readonly #parts: UpstreamParts;
   readonly #link: WriteLink;
+  readonly #rights: ServerRights;
+  /** A script has failed to publish although the server seemed to allow it. */
+  #avoidsChannel = false;
   readonly #replicas = new Map<number, RedisReplica>();
   readonly #events: DatastoreSubscription<DeletedKey>;
   readonly #overwrites: RecentOverwrites;
@@ -72,6 +79,8 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
   #droppedReports = 0;
   #cancelUnlogged: (() => void) | undefined;
   #keyCount = 0;
+  /** Counts the connections that have ended. */
+  #endedConnections = 0;
   #hasWarned = false;
   #isClosed = false;
   #cancelRetry: (() => void) | undefined;
@@ -88,6 +97,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
       createReplyParser: codec.createReplyParser.bind(codec),
     };
     this.#link = new WriteLink(link, parts, this);
+    this.#rights = new ServerRights(options.protocol.table, parts.logger, formatAddress(options.address));
     this.#overwrites = new RecentOverwrites(() => parts.clock.wall());
     this.#events = new DatastoreSubscription({
       ...options,
@@ -128,10 +138,10 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
   }
 
   async inspect(replicaSet: number): Promise<DatastoreContent | undefined> {
-    const { ask, codec, journalCodec, databases } = this.#options;
-    const size = await ask(journalCodec.sizeRequest);
-    if (size?.kind !== ReplyKind.Value) return undefined;
-    if (codec.readSize(size, databases) === 0) return { hasKeys: false, hasLog: false };
+    const { ask, journalCodec } = this.#options;
+    const hasKeys = await this.#hasKeys();
+    if (hasKeys === undefined) return undefined;
+    if (!hasKeys) return { hasKeys: false, hasLog: false };
     const fields = await ask(journalCodec.readRequest);
     if (fields === undefined) return undefined;
     // A server that can't store a journal has none.
@@ -139,6 +149,20 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
       return { hasKeys: true, hasLog: journalCodec.readFields(fields).has(String(replicaSet)) };
     }
     return this.#options.protocol.readOutage(fields) === undefined ? { hasKeys: true, hasLog: false } : undefined;
+  }
+  /** Returns undefined if the server doesn't answer. */
+  async #hasKeys(): Promise<boolean | undefined> {
+    const { ask, codec, journalCodec, databases, protocol } = this.#options;
+    const size = await ask(journalCodec.sizeRequest);
+    if (size === undefined) return undefined;
+    if (size.kind === ReplyKind.Value) return codec.readSize(size, databases) > 0;
+    // The server refuses INFO.
+    for (let database = 0; database < databases; database++) {
+      const count = await ask(Object.assign(buildRequest(protocol.table.find("dbsize")!, "DBSIZE"), { database }));
+      if (count?.kind !== ReplyKind.Value) return undefined;
+      if (codec.readCount(count) > 0) return true;
+    }
+    return false;
   }
   recheck(): void {
     this.#link.reset();
@@ -183,7 +207,9 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
       link: this.#link,
       overwrites: this.#overwrites,
       keyCount: () => this.#keyCount,
+      rights: this.#rights,
       onUnlogged: () => this.#onUnlogged(),
+      onUntracked: (reason: string) => this.#onUntracked(reason),
     };
     const replica = new RedisReplica({ ...this.#options, ...this.#parts, ...own }, range);
     this.#replicas.set(range.replicaSet, replica);
@@ -211,6 +237,15 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
       this.#cancelUnlogged = undefined;
       this.onExpired?.();
     });
+  }
+  /** As after a restart of the server, the replicas continue where the journal says, and the rights are checked. */
+  #onUntracked(reason: string): void {
+    this.#parts.logger.error(
+      "datastore {datastore} ran a write, but didn't tell what it changed: {reason}. Its keys are copied again",
+      { datastore: formatAddress(this.#options.address), reason },
+    );
+    this.#avoidsChannel = true;
+    this.journal.reopen();
   }
   takeEvicted(): readonly KeyName[] {
     return [...this.#replicas.values()].flatMap((replica) => replica.takeEvicted());
@@ -241,9 +276,22 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
         const reply = await this.#link.run(request()).catch(() => undefined);
         if (reply?.kind === ReplyKind.Value) return reply;
       }
-      await new Promise<void>((resolve) => {
-        if (!this.#isClosed) this.#cancelRetry = this.#parts.clock.after(RETRY_MS, resolve);
-      });
+      await this.#pause();
+    }
+  }
+  #pause(): Promise<void> {
+    return new Promise((resolve) => {
+      if (!this.#isClosed) this.#cancelRetry = this.#parts.clock.after(RETRY_MS, resolve);
+    });
+  }
+  /** Asks again while the server is busy or loading, which doesn't tell what it allows. Rejects like `WriteLink.ask`. */
+  async #ask(command: Uint8Array): Promise<Reply> {
+    const connection = this.#endedConnections;
+    for (;;) {
+      const reply = await this.#link.ask(command);
+      if (reply.kind !== ReplyKind.Error || this.#options.protocol.readOutage(reply)?.kinds !== Kinds.All) return reply;
+      await this.#pause();
+      if (connection !== this.#endedConnections) throw new Error("the connection has ended");
     }
   }
 
@@ -254,10 +302,11 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
   async onOpening(): Promise<void> {
     this.#events.connectNow();
     const { codec } = this.#options;
-    codec.readPayloadVersion(await this.#link.ask(codec.payloadQuery));
+    codec.readPayloadVersion(await this.#ask(codec.payloadQuery));
+    await this.#checkRights();
     await this.#enableEvents();
     await this.#enableScripts();
-    codec.learnCalls(await this.#link.ask(codec.callQuery));
+    codec.learnCalls(await this.#ask(codec.callQuery));
     await this.#countKeys();
     await this.journal.opened(this.#link);
   }
@@ -273,15 +322,25 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
     this.#stopChecks = this.#parts.clock.every(CHECK_MS, () => {
       this.#logDroppedReports();
       this.#logUnstorableKeys();
-      this.#link.ask(this.#options.scripts.limitCommand).catch(() => {});
-      this.#enableEvents().then(() => this.journal.checkMemory(this.#link)).then(() => this.#countKeys()).catch(
-        () => {},
-      );
+      // It rejects only if the connection ends, and the next one is checked when it opens.
+      this.#checkSettings().catch(() => {});
       this.journal.renew();
     });
     this.onAnswers?.();
   }
+  async #checkSettings(): Promise<void> {
+    const { scripts } = this.#options;
+    if (scripts.canPublish && isRefusal(await this.#link.ask(scripts.limitCommand))) return this.journal.reopen();
+    if (!this.#rights.allowsAll) await this.#checkRights();
+    await this.#enableEvents();
+    await this.journal.checkMemory(this.#link);
+    await this.#countKeys();
+  }
+  #checkRights(): Promise<void> {
+    return this.#rights.check((command) => this.#link.ask(command));
+  }
   onDown({ kind, reason }: SessionEnd): void {
+    this.#endedConnections++;
     this.#stopChecks?.();
     if (this.#events.up && kind !== "reset") this.#linkProblem = reason;
     // The replicas find out what they have missed.
@@ -340,14 +399,16 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
   async #countKeys(): Promise<void> {
     const { codec, effects, databases } = this.#options;
     const size = await this.#link.ask(codec.sizeQuery);
+    if (size.kind === ReplyKind.Error) return;
     this.#keyCount = codec.readSize(size, databases);
     effects.learnKeyspace(size);
   }
   async #enableScripts(): Promise<void> {
     const { scripts } = this.#options;
-    const limit = await this.#link.ask(scripts.limitCommand);
-    const canPublish = limit.kind !== ReplyKind.Error &&
-      (await this.#link.ask(scripts.subscribeCommand)).kind !== ReplyKind.Error;
+    let canPublish = !this.#avoidsChannel;
+    for (const command of [scripts.publishCommand, scripts.limitCommand, scripts.subscribeCommand]) {
+      canPublish &&= (await this.#ask(command)).kind !== ReplyKind.Error;
+    }
     scripts.connected(canPublish);
   }
   /** Without events, the log learns of an expired key only when the replicas compare their data. */
@@ -356,12 +417,12 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
     const current = await this.#link.ask(codec.eventsQuery);
     const command = codec.eventsCommand(current);
     const reply = command === undefined ? current : await this.#link.ask(command);
-    if (reply.kind !== ReplyKind.Error || this.#hasWarned) return;
+    if (!isRefusal(reply) || this.#hasWarned) return;
     this.#hasWarned = true;
     this.#parts.logger.warn(
       "datastore {datastore} doesn't let this node set notify-keyspace-events: {reason}. Set it to Exe there, or " +
         "replicas can differ in keys that expire or are evicted",
-      { datastore: formatAddress(address), reason: decode(reply.bytes).trim() },
+      { datastore: formatAddress(address), reason: reasonOf(reply) },
     );
   }
 }

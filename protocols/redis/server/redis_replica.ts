@@ -39,6 +39,7 @@ import type { RecentOverwrites } from "./recent_overwrites.ts";
 import type { DeletedKey } from "./codec.ts";
 import { ReportedKeys } from "./reported_keys.ts";
 import { runScript, type ScriptParts, type ScriptReplica } from "./script_calls.ts";
+import { isDenied, reasonOf, refusalOf } from "./server_rights.ts";
 import { SlowApply } from "./slow_apply.ts";
 
 export interface RedisReplicaParts extends ScriptParts {
@@ -48,6 +49,8 @@ export interface RedisReplicaParts extends ScriptParts {
   keyCount(): number;
   /** There is something to log, and perhaps no command with which it will be logged. */
   onUnlogged(): void;
+  /** A write has changed data that the log won't have. The journal names its keys, or says that all may differ. */
+  onUntracked(reason: string): void;
 }
 
 const cannotSwap = "ERR SWAPDB needs racks whose nodes have equal tokens (option replication)";
@@ -76,7 +79,11 @@ export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica,
     this.parts = this.#parts = parts;
     this.#range = range;
     this.#parser = parts.protocol.createRequestParser({ maxRequestBytes: Infinity });
-    this.#copies = new KeyCopies({ ...parts, owns: (key) => this.owns(key), refuses: (error) => this.refuses(error) });
+    this.#copies = new KeyCopies({
+      ...parts,
+      owns: (key) => this.owns(key),
+      refuses: (error) => this.#refusesOwn(error),
+    });
     const { codec, clock, overwrites } = parts;
     this.#reported = new ReportedKeys({
       countKeys: (keys, counted) => this.#copies.countKeys(keys, counted),
@@ -84,7 +91,8 @@ export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica,
       deletionOf: (key) => codec.deletionOf(key),
       expiryOf: (effect) => codec.expiryOf(effect),
       keysOf: (effect) => parts.protocol.keysOfEffect!(effect),
-      findUnextended: (effects, reply) => codec.findUnextended(effects, reply),
+      runsScript: (effect) => codec.runsScript(effect),
+      findUnextended: (effects, reply) => codec.findMissed(effects, reply),
       onChanges: () => parts.onUnlogged(),
       onWrong: () => parts.journal.logChanged(range.replicaSet),
       now: () => clock.now(),
@@ -107,7 +115,7 @@ export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica,
   // ---- Commands
   execute(command: ClientCommand, task: ExecuteTask): void {
     if (this.#held !== undefined) return this.#hold(command, (copy) => this.execute(copy, task));
-    const { link, journal, codec, effects, clock } = this.#parts;
+    const { link, journal, codec, effects, clock, rights } = this.#parts;
     if (!link.isOpen) return task.failed();
     this.#reported.lead();
     const request = this.#parse(command);
@@ -131,12 +139,31 @@ export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica,
       return link.send(write, this, 0);
     }
     const needsState = needs === Needs.State;
+    if (needsState && !rights.allowsAll) {
+      const refusal = rights.queryRefusal(effects.queryFor(write));
+      if (refusal !== undefined) return this.refuse(refusal, task);
+    }
     journal.willChange(this.#range.replicaSet, write);
     if (needsState || write.command.byPrimary !== undefined) {
       return this.#executeSpecial(write, now, command.kind, needsState, task);
     }
     this.#batched.push(BatchedKind.Write, write, now, task);
     this.#send(write, this);
+  }
+  refuse(error: string, task: ExecuteTask): void {
+    const { link, codec, protocol } = this.#parts;
+    // The calls before it are answered first.
+    link.out.copy(protocol.peerProbe);
+    link.sent(false, {
+      onReply: () => {
+        task.executed(codec.statusReply(error), this.takeUnlogged());
+        return true;
+      },
+      onFailure: () => task.failed(),
+    }, 0);
+  }
+  loseTrack(reason: string): void {
+    this.#parts.onUntracked(reason);
   }
   #send(request: Request, sink: ReplySink): void {
     const { link, codec } = this.#parts;
@@ -215,6 +242,13 @@ export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica,
   executed({ write, now, kind, task }: Execution, reply: Reply, state: Reply | undefined): void {
     const { effects, protocol } = this.#parts;
     if (this.refuses(reply)) return this.failed(task);
+    if (state !== undefined && isDenied(state)) {
+      if (reply.kind === ReplyKind.Error && !effects.runsScript(write)) {
+        return this.#done(() => task.executed(reply, this.takeUnlogged()));
+      }
+      this.loseTrack(reasonOf(state));
+      return this.failed(task);
+    }
     let value = reply;
     if (write.command.byPrimary === "block") {
       value = new Reply();
@@ -245,11 +279,21 @@ export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica,
   refuses(reply: Reply): boolean {
     if (reply.kind !== ReplyKind.Error) return false;
     // Without memory it still runs some writes, and all reads.
-    if (this.#parts.protocol.readOutage(reply) === undefined || this.isOutOfMemory(reply)) return false;
-    this.#parts.journal.refused(reply);
+    if (this.#parts.protocol.readOutage(reply) === undefined || this.#isOutOfMemory(reply)) return false;
+    this.#parts.journal.reopen();
     return true;
   }
-  isOutOfMemory(error: Reply): boolean {
+  /** Like `refuses`, for a command of the node itself: no client gets the error, so a denial is logged. */
+  #refusesOwn(error: Reply): boolean {
+    if (isDenied(error)) this.#parts.rights.logDenied(error);
+    return this.refuses(error);
+  }
+  rejectsEffect(error: Reply, isOfScript: boolean): boolean {
+    if (isOfScript || !isDenied(error)) return this.#isOutOfMemory(error);
+    this.#parts.rights.logDenied(error);
+    return true;
+  }
+  #isOutOfMemory(error: Reply): boolean {
     return this.#parts.protocol.readOutage(error)?.failure.text.startsWith("OOM") === true;
   }
   #parse({ request: parsed, bytes, start, end, database, replyFormat }: SentRequest): Request {
@@ -322,11 +366,13 @@ export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica,
     const replyCount = codec.writeEffects(effects, link.out);
     const isLarge = effects.byteCount > LARGE_BYTES;
     const applying = new Applying(this, replyCount, isLarge ? new SlowApply(link, task) : task);
-    applying.hasModuleValues = codec.writesModuleValues;
+    applying.hasUncheckedValues = codec.writesUncheckedValues;
+    effects.rewind();
+    applying.isScript = replyCount === 1 && effects.next() && codec.runsScript(effects);
     link.sent(true, applying, 0, replyCount);
   }
-  applied(isRefused: boolean, reply: Reply, { task, hasModuleValues }: Applying): void {
-    if (hasModuleValues) this.#parts.codec.countRefused(reply);
+  applied(isRefused: boolean, reply: Reply, { task, hasUncheckedValues }: Applying): void {
+    if (hasUncheckedValues) this.#parts.codec.countRefused(reply);
     if (!isRefused) this.#reported.applied(reply);
     this.#done(() => task.applied(isRefused));
   }
@@ -385,11 +431,16 @@ export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica,
     const option = request.argCount > 1 ? request.arg(1) : undefined;
     const isValid = request.argCount < 3 && (option === undefined ||
       equalsIgnoreCase(option, 0, option.length, "sync") || equalsIgnoreCase(option, 0, option.length, "async"));
-    const error = databases === undefined ? cannotSwap : isValid ? undefined : syntaxError;
+    if (databases === undefined) return this.refuse(cannotSwap, task);
+    if (!isValid) return this.refuse(syntaxError, task);
+    let denial: Reply | undefined;
     this.inSteps(
-      () => databases === undefined || !isValid ? Promise.resolve() : this.#removeKeys(databases),
+      async () => {
+        if (this.#range.isWhole) denial = await this.#flush(databases);
+        else await this.#removeKeys(databases);
+      },
       () => {
-        const reply = codec.statusReply(error);
+        const reply = codec.statusReply(denial && refusalOf("FLUSHDB", reasonOf(denial)));
         const changes = this.takeUnlogged();
         effects.addEffects(request, clock.wall(), reply, undefined, changes);
         task.executed(reply, changes);
@@ -430,21 +481,30 @@ export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica,
   #flushedBy({ command: { name }, database }: Request): readonly number[] | undefined {
     return name === "flushdb" ? [database] : name === "flushall" ? this.#allDatabases : undefined;
   }
-  #removeKeys(databases: readonly number[], isIncluded?: (key: Uint8Array) => boolean): Promise<void> {
+  /** Returns the error of a server that denies FLUSHDB. */
+  async #flush(databases: readonly number[]): Promise<Reply | undefined> {
+    const { link, codec } = this.#parts;
+    this.#reported.clear();
+    const reply = await link.run(codec.flushRequest(databases));
+    if (isDenied(reply)) return reply;
+    this.#check(reply);
+    return undefined;
+  }
+  async #removeKeys(databases: readonly number[], isIncluded?: (key: Uint8Array) => boolean): Promise<void> {
+    if (this.#range.isWhole && isIncluded === undefined && await this.#flush(databases) === undefined) return;
     this.#reported.clear();
     const parts = {
       codec: this.#parts.codec,
-      isWhole: this.#range.isWhole && isIncluded === undefined,
-      run: this.#run.bind(this),
+      run: async (request: Request) => this.#check(await this.#parts.link.run(request)),
       owns: (name: KeyName) => this.owns(name) && isIncluded?.(encodeLatin1(name.key)) !== false,
     };
-    return removeKeys(parts, databases);
+    await removeKeys(parts, databases);
   }
 
-  async #run(request: Request): Promise<Reply> {
-    const reply = await this.#parts.link.run(request);
+  /** Throws if the reply to a command of the node itself is an error. */
+  #check(reply: Reply): Reply {
     if (reply.kind !== ReplyKind.Error) return reply;
-    this.refuses(reply);
+    this.#refusesOwn(reply);
     throw new Error(decode(reply.bytes));
   }
 

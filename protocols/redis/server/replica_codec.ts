@@ -3,6 +3,7 @@
  * keys, and hear which keys the server deletes by itself.
  */
 import {
+  type ByteRange,
   ByteWriter,
   concatBytes,
   decode,
@@ -35,7 +36,7 @@ import { readKeyspace } from "../keyspace.ts";
 import type { RedisProtocol } from "../mod.ts";
 import { callQuery, ModuleCalls } from "./module_calls.ts";
 import { integerAt, ReplyCursor } from "../wire/reply_cursor.ts";
-import { errorName } from "../wire/reply_parser.ts";
+import { isDenied } from "./server_rights.ts";
 import { Resp2Replies } from "../wire/resp2.ts";
 
 /** Events are published in the database's own channel: `__keyevent@0__:expired`. The message is the key. */
@@ -54,8 +55,8 @@ const PING = commandOf("PING");
 const SEVEN = ZERO + 7;
 /** First byte of the payloads of modules: RDB_TYPE_MODULE_2. */
 const MODULE_VALUE = 7;
-/** The error of a server that lacks the module, or doesn't read this version of its values. */
-const BAD_FORMAT = encode("ERR Bad data format");
+/** The errors of a server that lacks the module, or doesn't read this version of a value. */
+const UNREADABLE = /^ERR (?:Bad data format|DUMP payload version)/;
 const FIELD_EXPIRY = encode("$10\r\nHPEXPIREAT\r\n");
 /** Version of the payloads of Redis 7.4. Those of Valkey 9 have a higher one, and those of Valkey 8 a lower one. */
 const FIELD_EXPIRY_VERSION = 12;
@@ -98,7 +99,7 @@ export class RedisReplicaCodec {
   /** The newest payloads of DUMP that the server reads; 0 if it is unknown. */
   #payloadVersion = 0;
   #unstorableKeys = 0;
-  writesModuleValues = false;
+  writesUncheckedValues = false;
   /** That of the last event. */
   #channel = { name: NO_BYTES, database: 0, isEvicted: false };
 
@@ -152,8 +153,8 @@ export class RedisReplicaCodec {
     out.copy(PING);
   }
   readPayloadVersion(reply: Reply): void {
-    const { bytes, start, end } = this.#cursor.begin(reply);
-    this.#payloadVersion = this.#protocol.payloads?.versionOf(bytes.subarray(start, end)) ?? 0;
+    const { bytes, start, end, isError } = this.#cursor.begin(reply);
+    this.#payloadVersion = isError ? 0 : this.#protocol.payloads?.versionOf(bytes.subarray(start, end)) ?? 0;
   }
   toServer(write: Request): Request {
     if (write.command.name !== "restore" || write.argCount < 4 || this.#payloadVersion === 0) return write;
@@ -203,7 +204,7 @@ export class RedisReplicaCodec {
 
   readonly callQuery = callQuery;
   learnCalls(reply: Reply): void {
-    this.#moduleCalls.isAllowed = errorName(reply.bytes, reply.start, reply.end) !== "NOPERM";
+    this.#moduleCalls.isAllowed = !isDenied(reply);
   }
   toServerRequest(request: Request): Request {
     return isResp3(request.replyFormat) ? request : this.#moduleCalls.forResp2(request);
@@ -224,7 +225,7 @@ export class RedisReplicaCodec {
     let selectCount = 0;
     let database = 0;
     const deletions = effects.byteCount > MANY_BYTES ? this.#deletions : undefined;
-    this.writesModuleValues = false;
+    this.writesUncheckedValues = false;
     out.copy(MULTI);
     effects.rewind();
     while (effects.next()) {
@@ -266,10 +267,11 @@ export class RedisReplicaCodec {
     let deletions = 0;
     if (payload[0] === MODULE_VALUE) {
       // If the server refuses the value, the key is missing there, as with types that it lacks.
-      this.writesModuleValues = true;
+      this.writesUncheckedValues = true;
       out.copy(commandOf("DEL", key));
       deletions = 1;
     }
+    if (this.#payloadVersion === 0) this.writesUncheckedValues = true;
     const converted = this.#payloadVersion === 0
       ? payload
       : this.#protocol.payloads!.convert(payload, this.#payloadVersion);
@@ -287,23 +289,26 @@ export class RedisReplicaCodec {
   }
   countRefused(reply: Reply): void {
     const cursor = this.#cursor.begin(reply);
-    if (cursor.count < 0) return;
-    for (let left = cursor.count; left > 0; left--) {
-      cursor.next();
+    const isSingle = cursor.count < 0;
+    for (let left = isSingle ? 1 : cursor.count; left > 0; left--) {
+      if (!isSingle) cursor.next();
       const { bytes, start, end, isError } = cursor;
-      if (isError && equalBytes(bytes, start, end, BAD_FORMAT)) this.#unstorableKeys++;
+      if (isError && UNREADABLE.test(decode(bytes, start, end))) this.#unstorableKeys++;
       cursor.skip();
     }
   }
-  /**
-   * The keys whose expiry time these effects should have changed, but which didn't exist. `reply` is the last one to
-   * what `writeEffects` has written. Keys that a later effect replaces are left out.
-   */
-  findUnextended(effects: EffectList, reply: Reply): readonly KeyName[] {
+  runsScript({ bytes, start }: ByteRange): boolean {
+    let name = start + 2;
+    while (bytes[name] !== LF) name++;
+    // Behind `$4 CR LF` or `$5 CR LF`.
+    name += 5;
+    return equalsIgnoreCase(bytes, name, name + 4, "eval") || equalsIgnoreCase(bytes, name, name + 5, "fcall");
+  }
+  findMissed(effects: EffectList, reply: Reply): readonly KeyName[] {
     const found = new Map<string, KeyName>();
     const cursor = this.#cursor.begin(reply);
-    if (cursor.isError) return [];
-    const isSingle = cursor.count < 0;
+    // A single script can reply with an array, too.
+    const isSingle = cursor.count < 0 || isSingleEffect(effects);
     let selected = 0;
     const joinsDeletions = effects.byteCount > MANY_BYTES;
     /** Those in the command that the reply is for. */
@@ -318,7 +323,9 @@ export class RedisReplicaCodec {
       if (database !== selected) cursor.next();
       if (isModuleRestore(effects.bytes, effects.start)) cursor.next();
       selected = database;
-      const isMissing = kind === EffectKind.Expiry && cursor.bytes[cursor.start] === ZERO;
+      const isMissing = cursor.isError
+        ? this.runsScript(effects)
+        : kind === EffectKind.Expiry && cursor.bytes[cursor.start] === ZERO;
       const mayReplace = found.size > 0 && (kind === EffectKind.Overwrite || kind === EffectKind.Exact);
       if (isMissing || mayReplace) {
         effects.forEachKey((_, bytes, start, end) => {
@@ -471,6 +478,11 @@ export class RedisReplicaCodec {
   }
 }
 
+/** True if `writeEffects` writes no transaction for them. */
+function isSingleEffect(effects: EffectList): boolean {
+  effects.rewind();
+  return effects.next() && effects.database === 0 && !isModuleRestore(effects.bytes, effects.start) && !effects.next();
+}
 function isFieldExpiry(bytes: Uint8Array, start: number): boolean {
   // Behind `*6 CR LF`.
   return equalBytes(bytes, start + 4, start + 4 + FIELD_EXPIRY.length, FIELD_EXPIRY);

@@ -33,7 +33,9 @@ export interface ReportedKeysParts {
   expiryOf(effect: ByteRange): number;
   /** All keys that an effect reads or changes. */
   keysOf(effect: Effect): readonly KeyName[];
-  /** The keys whose expiry time these effects should have changed, but which didn't exist, as the reply says. */
+  /** See ReplicaCodec. */
+  runsScript?(effect: ByteRange): boolean;
+  /** See `ReplicaCodec.findMissed`. */
   findUnextended(effects: EffectList, reply: Reply): readonly KeyName[];
   /** There is something to log, and perhaps no command with which it will be logged. */
   onChanges(): void;
@@ -68,7 +70,7 @@ export class ReportedKeys {
   /** On a follower. */
   readonly #deleted: DeletedKeys;
   #evicted: KeyName[] = [];
-  /** The last effects that were sent, if they change expiry times. */
+  /** The last effects that were sent, if they change expiry times or run scripts. */
   readonly #sent = new EffectList();
   /** When the keys expire that the current effect replaces. */
   #expiresAt = 0;
@@ -233,23 +235,24 @@ export class ReportedKeys {
   /** They are sent to the server. */
   sent(effects: EffectList): void {
     const { overwrites } = this.#parts;
-    let extendsKeys = false;
+    let mayMiss = false;
     let derivesKeys = false;
     overwrites.begin();
     effects.rewind();
     while (effects.next()) {
+      if (effects.kind === EffectKind.Other && this.#parts.runsScript?.(effects)) mayMiss = true;
       if (effects.readsOtherKeys) derivesKeys = true;
       else if (effects.kind === EffectKind.Overwrite || effects.kind === EffectKind.Exact) {
         this.#expiresAt = this.#parts.expiryOf(effects);
         effects.forEachKey(this.#addOverwrite);
       } else if (effects.kind === EffectKind.Expiry) {
-        extendsKeys = true;
+        mayMiss = true;
         // It may expire soon.
         this.#expiresAt = 0;
         effects.forEachKey(this.#addOverwrite);
       }
     }
-    if (extendsKeys && !this.#isPrimary) this.#sent.store(effects);
+    if (mayMiss && !this.#isPrimary) this.#sent.store(effects);
     else if (!this.#sent.isEmpty) this.#sent.clear();
     if (this.#asked.size + this.#unlogged.size > 0) this.#noteChanges(effects);
     if (!this.#isPrimary) this.#deleted.sent(effects);

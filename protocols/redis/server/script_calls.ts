@@ -1,23 +1,26 @@
 /**
- * Runs scripts on the Redis server of a primary, and finds out what they have changed: see ScriptRecorder. While the
+ * Runs scripts on the Redis server of a primary, and finds out what they have changed: see script_recorder.ts. While the
  * changed keys of a watched script are copied, other commands wait, so that these values belong to its place in the log.
  */
 import type { KeyName } from "../../../core/effects/effect.ts";
-import { type ReplicaEffects, type ScriptRecorder, ScriptRun } from "../../../core/effects/effect_codec.ts";
+import { type ReplicaEffects, ScriptRun } from "../../../core/effects/effect_codec.ts";
 import type { EffectList } from "../../../core/effects/effect_list.ts";
 import type { ExecuteTask } from "../../../core/effects/replica_datastore.ts";
-import { Reply, type ReplySink } from "../../../core/reply.ts";
+import { Reply, ReplyKind, type ReplySink } from "../../../core/reply.ts";
 import type { Request } from "../../../core/request.ts";
 import type { Protocol } from "../../../core/protocol.ts";
 import type { Clock } from "../../../core/system/clock.ts";
 import type { ReplicaCodec } from "./codec.ts";
+import type { RedisScriptRecorder } from "./script_recorder.ts";
+import { reasonOf, refusalOf, type ServerRights } from "./server_rights.ts";
 import type { WriteLink } from "./write_link.ts";
 
 export interface ScriptParts {
   readonly link: WriteLink;
   readonly codec: ReplicaCodec;
   readonly effects: ReplicaEffects;
-  readonly scripts: ScriptRecorder;
+  readonly scripts: RedisScriptRecorder;
+  readonly rights: ServerRights;
   readonly protocol: Protocol;
   readonly clock: Pick<Clock, "wall" | "now">;
   /** Number of databases that clients can select. */
@@ -31,6 +34,10 @@ export interface ScriptReplica {
   /** Keys that the script doesn't declare can change, too. */
   willChangeAll(): void;
   refuses(reply: Reply): boolean;
+  /** Answers a write with an error, in its turn, instead of running it. */
+  refuse(error: string, task: ExecuteTask): void;
+  /** The server has changed data, and doesn't tell how. The call has to fail afterwards. */
+  loseTrack(reason: string): void;
   /** What the server has done by itself, and isn't logged yet. The effects follow it. */
   takeUnlogged(): EffectList;
   toClientReply(request: Request, reply: Reply): Reply;
@@ -42,19 +49,25 @@ export interface ScriptReplica {
 
 /** Keys whose values are copied at once. */
 const KEYS_MAX = 1000;
+const NO_SCRIPT = "NOSCRIPT No matching script. Please use EVAL.";
 
 /** Returns false for a script that runs like any other write. */
 export function runScript(replica: ScriptReplica, request: Request, task: ExecuteTask): boolean {
-  const { scripts, effects, clock, link, protocol } = replica.parts;
+  const { scripts, effects, clock, link, protocol, rights } = replica.parts;
   const run = scripts.runOf(request);
   if (run === ScriptRun.Plain) return false;
+  const refusal = rights.scriptRefusal;
+  if (refusal !== undefined) {
+    replica.refuse(refusal, task);
+    return true;
+  }
   const now = Math.floor(clock.wall());
   const write = effects.withAbsoluteTimes(request, now).copy();
   if (run === ScriptRun.Watched) runWatched(replica, write, task);
   else {
     replica.willChangeAll();
     const call = new RecordedCall(replica, write, now, task);
-    link.send(scripts.recordedForm(write, now), call, 0);
+    link.send(scripts.recordedForm(write, now, (command) => link.ask(command)), call, 0);
     link.out.copy(protocol.peerProbe);
     link.sent(false, call, 0);
   }
@@ -94,8 +107,10 @@ class RecordedCall implements ReplySink {
     }
     const { replica, write, task } = this;
     const { scripts } = replica.parts;
-    if (replica.refuses(this.#reply)) {
+    const unrecorded = scripts.findUnrecorded(this.#reply);
+    if (unrecorded !== undefined || replica.refuses(this.#reply)) {
       scripts.failed();
+      if (unrecorded !== undefined) replica.loseTrack(unrecorded);
       replica.failed(task);
     } else {
       const changes = replica.takeUnlogged();
@@ -120,10 +135,23 @@ function runWatched(replica: ScriptReplica, write: Request, task: ExecuteTask): 
   const copies: Reply[] = [];
   let keys: readonly KeyName[] = [];
   let changes: EffectList | undefined;
+  let refusal: string | undefined;
+  /** Takes a reply after the script has run. */
+  const check = (later: Reply) => {
+    if (later.kind !== ReplyKind.Error) return later;
+    replica.loseTrack(reasonOf(later));
+    throw new Error("the changes of a script are unknown");
+  };
   const watch = async () => {
-    [, reply] = await Promise.all([link.ask(scripts.watchCommand), link.run(write)]);
+    const watching = await link.ask(scripts.watchCommand);
+    if (replica.refuses(watching)) throw new Error("the server runs nothing");
+    if (watching.kind === ReplyKind.Error) {
+      refusal = scripts.isUnknownHash(write) ? NO_SCRIPT : refusalOf("CLIENT TRACKING", reasonOf(watching));
+      return;
+    }
+    reply = await link.run(write);
     // The server names the keys before this reply.
-    await link.ask(scripts.unwatchCommand);
+    check(await link.ask(scripts.unwatchCommand));
     if (replica.refuses(reply)) throw new Error("the server runs nothing");
     changes = replica.takeUnlogged();
     // The server names those that other replicas have changed meanwhile, too.
@@ -134,10 +162,11 @@ function runWatched(replica: ScriptReplica, write: Request, task: ExecuteTask): 
     const watched = link.watchedScript = link.watchedScript?.then(watch, watch) ?? watch();
     await watched.finally(() => link.watchedScript === watched && (link.watchedScript = undefined));
     for (let i = 0; i < keys.length; i += KEYS_MAX) {
-      copies.push(await link.run(codec.copyRequest(keys.slice(i, i + KEYS_MAX), undefined, 0)));
+      copies.push(check(await link.run(codec.copyRequest(keys.slice(i, i + KEYS_MAX), undefined, 0))));
     }
   };
   const answer = () => {
+    if (refusal !== undefined) return task.executed(codec.statusReply(refusal), replica.takeUnlogged());
     copies.forEach((copy, i) => {
       for (const value of codec.readCopies(keys.slice(i * KEYS_MAX, (i + 1) * KEYS_MAX), undefined, copy).values) {
         changes!.add(value);

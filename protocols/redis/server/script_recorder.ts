@@ -1,4 +1,11 @@
-/** Finds the effects of the scripts that a Redis server runs. See ScriptRecorder in core/effects/effect_codec.ts. */
+/**
+ * Finds the effects of the scripts that a Redis server runs: their texts don't tell what they change. There is one
+ * recorder for each server.
+ *
+ *     Recorded    send recordedForm(write), then any read     both replies have arrived: readRecorded
+ *     Watched     watchCommand                                the server has accepted it
+ *                 write, unwatchCommand                       both replies have arrived: takeWatched, and copy these keys
+ */
 import { ByteWriter, decode, decodeLatin1, encode, encodeLatin1 } from "../../../core/lib/bytes.ts";
 import type { KeyName } from "../../../core/effects/effect.ts";
 import { Needs, ScriptRun } from "../../../core/effects/effect_codec.ts";
@@ -12,25 +19,32 @@ import { CommandWriter } from "../wire/command_writer.ts";
 import { otherDatabaseOf } from "../databases.ts";
 import type { RedisEffects } from "../effects/effects.ts";
 import { Packed, PackedReader } from "../effects/message_pack.ts";
-import { type RecordedScript, ScriptWriter } from "../effects/recorded_script.ts";
+import { type RecordedScript, ScriptWriter, UNRECORDED } from "../effects/recorded_script.ts";
 import type { Script } from "../effects/scripts.ts";
 import type { LoggedEffects } from "../effects/logged_effects.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
-import { errorName } from "../wire/reply_parser.ts";
+import { isError } from "../wire/reply_parser.ts";
 import { FIRST_COMMAND, numberAt, readCommand } from "../transaction_codec.ts";
 
-/** Scripts that the server has in its recorded form. Redis 7.4 forgets those of EVAL when it has 500 newer ones. */
-const LOADED_MAX = 250;
+/** Recorded forms that are loaded into the server, which keeps them for good. Further ones are always sent as text. */
+const LOADED_MAX = 1_000;
 /** Where redis.call has raised an error: `user_script:5: ` */
 const PLACE = /:(\d+): $/;
 /** The end of an error: `script: 5332031c..., on @user_script:5.` */
 const LINE = /(on @user_script:)(\d+)(?=\.\r\n$)/;
+
+const HASH = /(?<=script: )[0-9a-f]{40}(?=, on @)/g;
+
+/** Sends a command in front of the script, and returns its reply. */
+type Ask = (command: Uint8Array) => Promise<Reply>;
 
 /** A write that the server runs in its recorded form. */
 interface Running {
   readonly write: Request;
   /** When it runs, wall clock ms. */
   readonly now: number;
+  /** It was sent as EVALSHA. */
+  readonly isByHash: boolean;
 }
 /** The messages of a script, oldest first: each is `bytes[start, end)` in `#messages`. */
 interface Message {
@@ -42,16 +56,25 @@ interface Message {
 export class RedisScriptRecorder {
   readonly watchCommand = commandOf("CLIENT", "TRACKING", "ON", "BCAST");
   readonly unwatchCommand = commandOf("CLIENT", "TRACKING", "OFF");
+  /**
+   * Lifts the server's limit for what a subscriber hasn't read. Scripts can make many messages, and other replies on the
+   * same connection can be large: the server would close it.
+   */
   readonly limitCommand = commandOf("CONFIG", "SET", "client-output-buffer-limit", "pubsub 0 0 0");
+  /** Fails if scripts may not publish in their channel. To be sent before `subscribeCommand`. */
+  readonly publishCommand: Uint8Array;
   readonly subscribeCommand: Uint8Array;
+  readonly #channel: string;
   readonly #table: CommandTable;
   readonly #codec: RedisEffects;
   readonly #effects: LoggedEffects;
-  readonly #writer: ScriptWriter;
-  readonly #recorded = new WeakMap<Script, RecordedScript>();
+  #writer: ScriptWriter;
+  #recorded = new WeakMap<Script, RecordedScript>();
   #canPublish = true;
-  /** Hashes of recorded forms, those that were used last at the end. */
-  readonly #loaded = new Set<string>();
+  /** Recorded forms that were sent as text. */
+  readonly #sent = new WeakSet<RecordedScript>();
+  /** By the hashes of the recorded forms that were sent with SCRIPT LOAD: true when the server has accepted them. */
+  #loaded = new Map<string, boolean>();
   readonly #running = new Deque<Running>();
   /** The effects of the oldest of them, so far. A script can make many: each message is read when it arrives. */
   readonly #found = new EffectList();
@@ -79,6 +102,8 @@ export class RedisScriptRecorder {
     this.#table = table;
     this.#codec = codec;
     this.#effects = effects;
+    this.#channel = channel;
+    this.publishCommand = commandOf("SPUBLISH", channel, "");
     this.subscribeCommand = commandOf("SSUBSCRIBE", channel);
     this.#writer = new ScriptWriter(table, channel);
     this.#out = new CommandWriter(table);
@@ -86,17 +111,24 @@ export class RedisScriptRecorder {
     this.#part = new Request(table.unknown);
   }
 
+  get canPublish(): boolean {
+    return this.#canPublish;
+  }
+  /** There is a new connection. `canPublish`: it is subscribed. If not, scripts return their messages. */
   connected(canPublish: boolean): void {
     this.#canPublish = canPublish;
-    this.#loaded.clear();
+    this.#writer = new ScriptWriter(this.#table, canPublish ? this.#channel : undefined);
+    this.#recorded = new WeakMap();
+    this.#loaded = new Map();
     while (this.#running.length > 0) this.#running.pop();
     this.#clear();
     this.#changed = new Set();
     this.#wasFlushed = false;
   }
+  /** Takes note of the code that a request loads (SCRIPT LOAD), or removes. */
   learn(request: Request): void {
     this.#codec.learn(request);
-    if (request.command.name === "script|flush") this.#loaded.clear();
+    if (request.command.name === "script|flush") this.#loaded = new Map();
   }
   #clear(): void {
     this.#found.clear();
@@ -106,26 +138,14 @@ export class RedisScriptRecorder {
     this.#index = [];
   }
 
+  /** Returns true if the message of the server, which is borrowed, was for this recorder. */
   onMessage(message: Reply): boolean {
     const cursor = this.#cursor.begin(message);
     const { count } = cursor;
     cursor.next();
     const kind = decodeLatin1(cursor.bytes, cursor.start, cursor.end);
     if (kind === "smessage" && count === 3) {
-      const { bytes, start, end } = cursor.next().next();
-      const run = this.#packed.begin(bytes, start, end);
-      run.next();
-      const running = this.#running.at(0);
-      if (running === undefined) return true;
-      if (running.write.command !== this.#table.transaction) {
-        this.#readMessage(run, running, this.#found);
-        return true;
-      }
-      const messages = this.#messages;
-      const offset = messages.length;
-      messages.copy(bytes, run.offset, end);
-      const number = Number(decodeLatin1(bytes, run.textStart, run.textEnd));
-      this.#index.push({ run: number, start: offset, end: messages.length });
+      this.#takeMessage(cursor.next().next());
       return true;
     }
     if (kind !== "invalidate") return false;
@@ -136,6 +156,20 @@ export class RedisScriptRecorder {
       this.#changed.add(decodeLatin1(cursor.bytes, cursor.start, cursor.end));
     }
     return true;
+  }
+
+  #takeMessage({ bytes, start, end }: ReplyCursor): void {
+    const running = this.#running.at(0);
+    // An empty one is that of `publishCommand`.
+    if (running === undefined || start === end) return;
+    const run = this.#packed.begin(bytes, start, end);
+    run.next();
+    if (running.write.command !== this.#table.transaction) return this.#readMessage(run, running, this.#found);
+    const messages = this.#messages;
+    const offset = messages.length;
+    messages.copy(bytes, run.offset, end);
+    const number = Number(decodeLatin1(bytes, run.textStart, run.textEnd));
+    this.#index.push({ run: number, start: offset, end: messages.length });
   }
 
   runOf(write: Request): ScriptRun {
@@ -155,41 +189,60 @@ export class RedisScriptRecorder {
     const script = this.#codec.scriptOf(write);
     const isSimple = script?.isSimple === true && !(script.usesHashes && this.#codec.expiresFields);
     if (isSimple) return ScriptRun.Plain;
-    const canRecord = this.#canPublish && script?.isRecordable === true && write.command.name !== "fcall";
+    const canRecord = script?.isRecordable === true && write.command.name !== "fcall";
     return canRecord ? ScriptRun.Recorded : ScriptRun.Watched;
   }
 
   // ---- Recorded scripts
-  recordedForm(write: Request, now: number): Request {
-    this.#running.push({ write, now });
+  /**
+   * Returns what is to be sent now, valid until the next call. `write` owns its bytes, and runs at `now`, wall clock ms.
+   * Either `readRecorded` or `failed` must follow, in the order of these calls.
+   */
+  recordedForm(write: Request, now: number, ask: Ask): Request {
+    const isTransaction = write.command === this.#table.transaction;
+    // A transaction has the texts: without one of its scripts, the server would still run the rest.
+    const isByHash = !isTransaction && this.#isLoaded(this.#recordedOf(write), ask);
+    this.#running.push({ write, now, isByHash });
     if (this.#running.length === 1) this.#database = write.database;
     const out = this.#out;
     out.clear();
-    if (write.command !== this.#table.transaction) {
-      this.#writeRecorded(write, 0, out);
+    if (!isTransaction) {
+      this.#writeRecorded(write, 0, isByHash, out);
       return out.finish(write);
     }
     const part = this.#part;
     let run = 0;
     for (let arg = FIRST_COMMAND; arg < write.argCount; run++) {
       arg = readCommand(this.#table, write, arg, part);
-      if (isScript(part) && hasValidKeys(part)) this.#writeRecorded(part, run, out);
+      if (isScript(part) && hasValidKeys(part)) this.#writeRecorded(part, run, false, out);
       else out.copy(part);
     }
     return out.finish(write, true);
   }
-  #writeRecorded(write: Request, run: number, out: CommandWriter): void {
-    const { text, hash } = this.#recordedOf(write);
-    if (this.#loaded.delete(hash)) {
-      out.begin("EVALSHA");
-      out.text(hash);
-    } else {
-      out.begin("EVAL");
-      out.bytes(text, 0, text.length);
-      const [oldest] = this.#loaded;
-      if (this.#loaded.size === LOADED_MAX) this.#loaded.delete(oldest!);
+  /**
+   * Redis 7.4 and Valkey evict the scripts of EVAL, but not those of SCRIPT LOAD. So a script is loaded when it runs for
+   * the second time, and only then named by its hash.
+   */
+  #isLoaded(recorded: RecordedScript, ask: Ask): boolean {
+    const { hash, loadedText } = recorded;
+    const loaded = this.#loaded;
+    const isLoaded = loaded.get(hash);
+    if (isLoaded !== undefined) return isLoaded;
+    if (this.#sent.has(recorded) && loaded.size < LOADED_MAX) {
+      loaded.set(hash, false);
+      ask(commandOf("SCRIPT", "LOAD", loadedText)).then(
+        ({ kind }) => loaded.set(hash, kind !== ReplyKind.Error),
+        () => loaded.delete(hash),
+      );
     }
-    this.#loaded.add(hash);
+    this.#sent.add(recorded);
+    return false;
+  }
+  #writeRecorded(write: Request, run: number, isByHash: boolean, out: CommandWriter): void {
+    const { text, hash } = this.#recordedOf(write);
+    out.begin(isByHash ? "EVALSHA" : "EVAL");
+    if (isByHash) out.text(hash);
+    else out.bytes(text, 0, text.length);
     out.copyArgs(write, 2);
     out.number(run);
   }
@@ -197,7 +250,7 @@ export class RedisScriptRecorder {
     const script = this.#codec.scriptOf(write)!;
     let recorded = this.#recorded.get(script);
     if (recorded === undefined || !this.#writer.isCurrent(recorded)) {
-      this.#recorded.set(script, recorded = this.#writer.write(script.text));
+      this.#recorded.set(script, recorded = this.#writer.write(script));
     }
     return recorded;
   }
@@ -206,12 +259,31 @@ export class RedisScriptRecorder {
     this.#running.shift();
     this.#clear();
   }
-  readRecorded(reply: Reply, out: EffectList): Reply | undefined {
+  /** Returns the error of a script in the oldest write that has changed something, and couldn't tell it. */
+  findUnrecorded(reply: Reply): string | undefined {
+    const cursor = this.#cursor.begin(reply);
+    const isTransaction = this.#running.at(0)!.write.command === this.#table.transaction;
+    for (let left = isTransaction ? cursor.count : 1; left > 0; left--) {
+      if (isTransaction) cursor.next();
+      const text = cursor.isError ? decode(cursor.bytes, cursor.start, cursor.end) : "";
+      if (text.includes(UNRECORDED)) return text;
+      if (isTransaction) cursor.skip();
+    }
+    return undefined;
+  }
+  /**
+   * Adds the effects of the oldest write, and returns its reply as the client gets it. Returns undefined if the server
+   * has forgotten the recorded form, and has run nothing.
+   */
+  readRecorded(sent: Reply, out: EffectList): Reply | undefined {
     const running = this.#running.at(0)!;
-    const { write } = running;
-    const { bytes, start, end, kind } = reply;
-    const isForgotten = kind === ReplyKind.Error && errorName(bytes, start, end) === "NOSCRIPT";
-    if (isForgotten) this.#loaded.clear();
+    const { write, isByHash } = running;
+    const reply = this.#canPublish ? sent : this.#takeReturned(write, sent);
+    const { kind } = reply;
+    // A script can return such an error itself.
+    const isForgotten = isByHash && this.#found.isEmpty && sent.kind === ReplyKind.Error &&
+      decode(sent.bytes, sent.start, sent.end).startsWith("-NOSCRIPT No matching script");
+    if (isForgotten) this.#loaded = new Map();
     let own: Reply | undefined = reply;
     if (write.command === this.#table.transaction) {
       if (kind !== ReplyKind.Error) this.#addParts(running, reply, out);
@@ -223,6 +295,36 @@ export class RedisScriptRecorder {
     }
     this.failed();
     return own;
+  }
+  /** Takes the messages out of the reply of scripts that return them. */
+  #takeReturned(write: Request, reply: Reply): Reply {
+    const cursor = new ReplyCursor().begin(reply);
+    // Nothing has run.
+    if (cursor.count < 0) return reply;
+    const out = new ByteWriter();
+    const copyFrom = (start: number) => {
+      cursor.skip();
+      out.copy(reply.bytes, start, cursor.offset);
+    };
+    const takeScript = () => {
+      const hasResult = cursor.count > 1;
+      for (let left = cursor.next().count; left > 0; left--) this.#takeMessage(cursor.next());
+      if (!hasResult) return out.ascii("_\r\n");
+      const { offset } = cursor;
+      cursor.next();
+      copyFrom(offset);
+    };
+    if (write.command !== this.#table.transaction) takeScript();
+    else {
+      out.ascii(`*${cursor.count}\r\n`);
+      for (let arg = FIRST_COMMAND; arg < write.argCount;) {
+        arg = readCommand(this.#table, write, arg, this.#part);
+        const { offset } = cursor;
+        if (!cursor.next().isError && isScript(this.#part)) takeScript();
+        else copyFrom(offset);
+      }
+    }
+    return new Reply().set(out.bytes, 0, out.length, isError(out.bytes, 0) ? ReplyKind.Error : ReplyKind.Value);
   }
   /** Adds the effects of a transaction's commands. */
   #addParts({ write: transaction, now }: Running, reply: Reply, out: EffectList): void {
@@ -244,7 +346,6 @@ export class RedisScriptRecorder {
       } else if (!isScript(part)) {
         this.#effects.addEffects(part, now, own, undefined, out);
       } else {
-        if (isError && errorName(own.bytes, own.start, own.end) === "NOSCRIPT") this.#loaded.clear();
         this.#database = database;
         for (const message of this.#index) {
           if (message.run !== run) continue;
@@ -256,7 +357,7 @@ export class RedisScriptRecorder {
   }
 
   /** Adds the effects of a command that a script has called. */
-  #readMessage(packed: PackedReader, { write: script, now }: Running, out: EffectList): void {
+  #readMessage(packed: PackedReader, { write: script, now }: Omit<Running, "isByHash">, out: EffectList): void {
     const command = this.#command;
     const reply = this.#partReply;
     reply.clear();
@@ -296,15 +397,20 @@ export class RedisScriptRecorder {
   }
   /** An error names the script and the line. */
   #explain(write: Request, reply: Reply, line: number): Reply {
-    const { hash, lastLine } = this.#recordedOf(write);
+    const { lastLine } = this.#recordedOf(write);
     const script = this.#codec.scriptOf(write)!;
-    const text = decodeLatin1(reply.bytes, reply.start, reply.end).replaceAll(hash, script.hash)
+    const text = decodeLatin1(reply.bytes, reply.start, reply.end).replace(HASH, script.hash)
       .replace(LINE, (whole, before, at) => Number(at) > lastLine ? `${before}${line || lineOfCall(script)}` : whole);
     const bytes = encodeLatin1(text);
     return new Reply().set(bytes, 0, bytes.length, ReplyKind.Error);
   }
 
   // ---- Watched scripts
+  /** True for EVALSHA of a script that this node hasn't seen. Clients then send its text. */
+  isUnknownHash(write: Request): boolean {
+    return write.command.name === "evalsha" && this.#codec.scriptOf(write) === undefined;
+  }
+  /** Returns the keys that the write has changed, and adds effects that come before their values. */
   takeWatched(write: Request, databases: number, out: EffectList): readonly KeyName[] {
     const used = this.#databasesOf(write, databases);
     const changed = this.#changed;

@@ -20,15 +20,19 @@ const effectOf = (kind: EffectKind, database: number, ...args: readonly string[]
   readsOtherKeys: false,
 });
 
-Deno.test("findUnextended() finds keys that had expired when their expiry time was to change", () => {
+Deno.test("findMissed() finds keys that had expired when their expiry time was to change", () => {
   const extend = (database: number, key: string) => effectOf(EffectKind.Expiry, database, "PEXPIREAT", key, "5");
   const find = (effects: readonly Effect[], reply: string, replyCount: number) => {
     const list = EffectList.of(effects);
     assertEquals(codec.writeEffects(list, new ByteWriter()), replyCount);
-    return codec.findUnextended(list, Reply.of(encode(reply))).map(({ database, key }) => `${database}:${key}`);
+    return codec.findMissed(list, Reply.of(encode(reply))).map(({ database, key }) => `${database}:${key}`);
   };
   assertEquals(find([extend(0, "a")], ":0\r\n", 1), ["0:a"]);
   assertEquals(find([extend(0, "a")], ":1\r\n", 1), []);
+  const call = { ...effectOf(EffectKind.Other, 0, "FCALL", "f", "1", "k"), keys: ["k"] };
+  assertEquals(find([call], "-ERR Function not found\r\n", 1), ["0:k"]);
+  assertEquals(find([call], "*0\r\n", 1), []);
+  assertEquals(find([call, extend(0, "a")], "*2\r\n-ERR Function not found\r\n:1\r\n", 4), ["0:k"]);
   assertEquals(find([extend(0, "a")], "-ERR no\r\n", 1), []);
   const several = [
     effectOf(EffectKind.Overwrite, 0, "SET", "x", "0"),
@@ -73,9 +77,13 @@ Deno.test("countRefused() counts the values of modules that the server doesn't s
     effectOf(EffectKind.Overwrite, 0, "RESTORE", key, "0", payload, "REPLACE", "ABSTTL");
   const write = (...effects: readonly Effect[]) => {
     const list = EffectList.of(effects);
-    return [list, own.writeEffects(list, new ByteWriter()), own.writesModuleValues] as const;
+    return [list, own.writeEffects(list, new ByteWriter()), own.writesUncheckedValues] as const;
   };
-  assertEquals(write(restore("plain", "\x00a")).slice(1), [1, false]);
+  assertEquals(write(effectOf(EffectKind.Overwrite, 0, "SET", "plain", "a")).slice(1), [1, false]);
+  // The version of the server is unknown.
+  assertEquals(write(restore("plain", "\x00a")).slice(1), [1, true]);
+  own.countRefused(Reply.of(encode("-ERR DUMP payload version or checksum are wrong\r\n")));
+  assertEquals(own.takeUnstorableKeys(), 1);
   const [list, replies, hasValues] = write(
     restore("a", "\x07a"),
     restore("b", "\x07b"),
@@ -85,7 +93,7 @@ Deno.test("countRefused() counts the values of modules that the server doesn't s
   const reply = Reply.of(encode("*5\r\n:0\r\n-ERR Bad data format\r\n:1\r\n+OK\r\n:0\r\n"));
   own.countRefused(reply);
   assertEquals([own.takeUnstorableKeys(), own.takeUnstorableKeys()], [1, 0]);
-  assertEquals(own.findUnextended(list, reply), [{ database: 0, key: "c" }]);
+  assertEquals(own.findMissed(list, reply), [{ database: 0, key: "c" }]);
 });
 
 Deno.test("readSize() counts the keys that clients can have", () => {

@@ -1,0 +1,152 @@
+/**
+ * Which of the commands that replication uses a server refuses. Managed servers rename some, and the node's user may
+ * lack the rights for others. Each is tried in a form that changes nothing.
+ */
+import { decode } from "../../../core/lib/bytes.ts";
+import { type Reply, ReplyKind } from "../../../core/reply.ts";
+import type { Request } from "../../../core/request.ts";
+import type { Logger } from "../../../core/system/logger.ts";
+import type { CommandTable } from "../commands/command_table.ts";
+import { readOutage } from "../failures.ts";
+import { FIRST_COMMAND, readCommand } from "../transaction_codec.ts";
+import { commandOf } from "../wire/build_request.ts";
+import { isError } from "../wire/reply_parser.ts";
+
+interface Probe {
+  readonly name: string;
+  readonly args: readonly string[];
+  /** The error of a server that allows the command. */
+  readonly error?: RegExp;
+  /** What follows if the server refuses it. */
+  readonly consequence: string;
+  /** Managed servers often refuse it, and replicas stay equal without it. */
+  readonly isOptional?: boolean;
+}
+
+const KEY = "dynomite:alive?";
+const NO_REPLICA = "This node can't keep a replica in it";
+const NO_SOURCE = "Its keys can't be copied to other replicas";
+const NO_QUERY = "Writes that are replicated with its help are refused, and so are most scripts";
+
+const probes: readonly Probe[] = [
+  { name: "DUMP", args: [KEY], consequence: `${NO_SOURCE}. ${NO_QUERY}` },
+  { name: "PEXPIRETIME", args: [KEY], consequence: `${NO_SOURCE}. ${NO_QUERY}` },
+  { name: "XLEN", args: [KEY], consequence: NO_QUERY },
+  { name: "HMGET", args: [KEY, ""], consequence: NO_QUERY },
+  { name: "SCAN", args: ["0", "COUNT", "1"], consequence: NO_SOURCE },
+  { name: "RESTORE", args: [KEY, "-1", ""], error: /Invalid TTL/, consequence: "It can't get keys of other replicas" },
+  { name: "UNLINK", args: [KEY], consequence: "Keys that it no longer owns can't be deleted" },
+  { name: "EXISTS", args: [KEY], consequence: "Replicas can differ in keys that expire or are evicted" },
+  {
+    name: "INFO",
+    args: ["keyspace"],
+    consequence: "This node doesn't know how many keys it has, nor whether fields of its hashes expire",
+  },
+  {
+    name: "CLIENT TRACKING",
+    args: ["OFF"],
+    consequence: "Most functions (FCALL) and scripts that load code are refused, because their changes can't be found",
+    isOptional: true,
+  },
+  // They are last: a server that refuses only EXEC would queue all further commands.
+  { name: "MULTI", args: [], consequence: NO_REPLICA },
+  { name: "EXEC", args: [], error: /without MULTI/, consequence: NO_REPLICA },
+];
+
+/** The commands with which a recorded script finds out what its own have done. */
+const SCRIPT_QUERIES = ["DUMP", "PEXPIRETIME", "XLEN", "HMGET"];
+
+/** The text of an error reply, without the arguments that the server quotes for an unknown command. */
+export function reasonOf({ bytes, start, end }: Reply): string {
+  return decode(bytes.subarray(start + 1, end)).replace(/, with args beginning with.*/s, "").trim();
+}
+
+/** True if the error says that the server lacks the command, or that the node's user may not run it. */
+export function isDenied(reply: Reply): boolean {
+  return isError(reply.bytes, reply.start) &&
+    /^(?:EXECABORT [^:]*: )?(?:NOPERM |ERR unknown (?:sub)?command)/i.test(reasonOf(reply));
+}
+
+/** True for any error but those of a server that can't serve for now. */
+export function isRefusal(reply: Reply): boolean {
+  return reply.kind === ReplyKind.Error && readOutage(reply) === undefined;
+}
+
+/** The error for a client whose write isn't run, because the server refuses a command that replication needs. */
+export function refusalOf(command: string, reason: string): string {
+  return `ERR Dynomite: The request can't be replicated, because the datastore refuses ${command}: ${reason}`;
+}
+
+export class ServerRights {
+  readonly #table: CommandTable;
+  readonly #logger: Logger;
+  readonly #datastore: string;
+  /** The server's errors, by the names of the commands. */
+  #refused: ReadonlyMap<string, string> = new Map();
+  #lastDenial = "";
+
+  /** `datastore` is the address of the server, for the log. */
+  constructor(table: CommandTable, logger: Logger, datastore: string) {
+    this.#table = table;
+    this.#logger = logger;
+    this.#datastore = datastore;
+  }
+
+  /** Tries all commands, and logs those that are newly refused. Rejects if the server can't keep a replica. */
+  async check(ask: (command: Uint8Array) => Promise<Reply>): Promise<void> {
+    const replies = await Promise.all(probes.map(({ name, args }) => ask(commandOf(...name.split(" "), ...args))));
+    const refused = new Map<string, string>();
+    probes.forEach(({ name, error, consequence, isOptional }, i) => {
+      const reply = replies[i]!;
+      // A server checks the name and the rights before it says that it is busy or full.
+      if (!isRefusal(reply)) return;
+      const reason = reasonOf(reply);
+      if (error?.test(reason) || /^(?:WRONGTYPE|CROSSSLOT) /.test(reason)) return;
+      refused.set(name, reason);
+      if (this.#refused.has(name)) return;
+      this.#logger[isOptional ? "warn" : "error"](
+        "datastore {datastore} refuses {command}: {reason}. {consequence}",
+        { datastore: this.#datastore, command: name, reason, consequence },
+      );
+    });
+    this.#refused = refused;
+    const reason = refused.get("MULTI") ?? refused.get("EXEC");
+    if (reason !== undefined) throw new Error(reason);
+  }
+  get allowsAll(): boolean {
+    return this.#refused.size === 0;
+  }
+
+  /** Returns the error for a request that needs the command; undefined if the server allows it. */
+  #refusal(command: string): string | undefined {
+    const reason = this.#refused.get(command);
+    return reason === undefined ? undefined : refusalOf(command, reason);
+  }
+  /** Like `#refusal`, for a script whose changes have to be found. */
+  get scriptRefusal(): string | undefined {
+    return this.allowsAll ? undefined : SCRIPT_QUERIES.map((name) => this.#refusal(name)).find(Boolean);
+  }
+  /** Like `#refusal`, for a command or a transaction of the node itself. */
+  queryRefusal(query: Request): string | undefined {
+    if (query.command !== this.#table.transaction) return this.#refusal(query.command.name.toUpperCase());
+    const part = query.copy();
+    for (let arg = FIRST_COMMAND; arg < query.argCount;) {
+      arg = readCommand(this.#table, query, arg, part);
+      const refusal = this.#refusal(part.command.name.toUpperCase());
+      if (refusal !== undefined) return refusal;
+    }
+    return undefined;
+  }
+
+  /** Logs that the server has denied a command of its replica, which tries it again and again. */
+  logDenied(error: Reply): void {
+    const reason = reasonOf(error);
+    if (reason === this.#lastDenial) return;
+    this.#lastDenial = reason;
+    this.#logger.error(
+      "datastore {datastore} refuses a command that replication needs: {reason}. A replica stays behind until it is " +
+        "allowed",
+      { datastore: this.#datastore, reason },
+    );
+  }
+}
