@@ -1,5 +1,7 @@
+import { dirname } from "node:path";
 import { equalBytes, NO_BYTES } from "../core/lib/bytes.ts";
 import { toUtf8 } from "../core/lib/text_encoding.ts";
+import { denoFileSystem } from "../core/system/deno_file_system.ts";
 import type { AclFile } from "../core/users.ts";
 import { storedName } from "./text_file.ts";
 
@@ -35,9 +37,14 @@ export function aclFile(path: string, worker?: number): AclFile {
   };
 }
 
-/** The new file replaces the old one at once, so that a crash leaves one of them. */
+/** The new file replaces the old one at once, so that a crash or a power failure leaves one of them. */
 function replaceFile(path: string, suffix: string, content: Uint8Array): void {
   const next = path + suffix;
   Deno.writeFileSync(next, content, { mode: 0o600 });
+  {
+    using file = denoFileSystem.open(next, "write");
+    file.flush();
+  }
   Deno.renameSync(next, path);
+  denoFileSystem.flushFolder(dirname(path));
 }
