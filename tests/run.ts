@@ -5,16 +5,15 @@
  * The versions of Redis and Valkey on this machine share the files with real servers: each file uses one of them, and
  * another one with `TURN=2 deno task test`. `REDIS_SERVER=valkey-server deno task test PATH` uses that version.
  *
- * Files with real servers use fixed ports and measure time. On Linux, as root, a few run at the same time, each group in
- * a network of its own; elsewhere they run one after the other. Others can make a test miss its times, so a file that
- * fails beside them runs again alone. That result counts, and the end of the output names both.
+ * Files with real servers use fixed ports. On Linux, as root, a few run at the same time, each group in a network of its
+ * own; elsewhere they run one after the other. Nothing is repeated: a failure, a hang and the time limit fail the run.
  *
  * Tests that need a program this machine lacks are skipped, and the command that installs it is printed. Under CI=true
  * such tests fail.
  */
 import { condaPackages, redisPackages } from "./support/conda_packages.ts";
 import { condaCommand, installCommand, isInstalled, packages } from "./support/real_servers.ts";
-import { failedFile, readFailures, readSummary, type Tally } from "./support/test_summary.ts";
+import { readFailures, readSummary, type Tally } from "./support/test_summary.ts";
 
 /** Where comments have examples. */
 const documented = ["mod.ts", "core", "conf", "gossip", "protocols"];
@@ -37,17 +36,29 @@ if (!Number.isSafeInteger(turn) || turn < 0) {
   console.error(`TURN: expected an integer from 0, got "${Deno.env.get("TURN")}"`);
   Deno.exit(1);
 }
-/** Under CI=true, the files that haven't begun by then are skipped, so that a slow machine reports the others in time. */
-const TIME_LIMIT_MS = 40 * 60_000;
-const REPEAT_LIMIT_MS = 45 * 60_000;
-const startedAt = Date.now();
-/** A group of files needs 2 min. */
-const GROUP_LIMIT_MS = 10 * 60_000;
+/** Under CI=true, whatever hasn't ended by then fails, so that a slow machine reports the other results in time. */
+const deadline = Deno.env.get("CI") === "true" ? Date.now() + 55 * 60_000 : Infinity;
+/** A group of files needs about 2 min. One that takes this long hangs. */
+const GROUP_LIMIT_MS = 15 * 60_000;
+
+const args = Deno.args.filter((arg) => arg !== "--");
+/** Options of `deno test`, such as --filter=TEXT. */
+const options = args.filter((arg) => arg.startsWith("-"));
+const paths = args.filter((arg) => !arg.startsWith("-")).map((path) => path.replace(/^\.\//, ""));
+/** In a whole run only the tests of the executable use it, so that the others test the sources. */
+const binary = Deno.env.get("DYNOMITE_BIN");
+if (paths.length === 0) Deno.env.delete("DYNOMITE_BIN");
 
 const servers: Suite = {
   name: "real servers and clients",
-  folders: ["tests/integration", "tests/frameworks", "tests/binary"],
+  folders: ["tests/integration", "tests/frameworks"],
   args: ["--config", "tests/deno.json", "-A"],
+};
+const executable: Suite = {
+  name: "the executable",
+  folders: ["tests/binary"],
+  args: servers.args,
+  env: binary === undefined ? {} : { DYNOMITE_BIN: binary },
 };
 /** These run a second time, with two workers in place of a single embedded node (support/test_workers.ts). */
 const onWorkers: Suite = {
@@ -67,31 +78,30 @@ const suites: readonly Suite[] = [
   { name: "simulated clusters", folders: ["tests/sim"], args: ["--config", "tests/deno.json", "-A", "--parallel"] },
   { name: "examples in comments", folders: documented, args: ["--doc", "-A", "--permit-no-files"] },
   { name: "the npm package", folders: ["tests/package"], args: ["--config", "tests/deno.json", "-A"] },
+  executable,
   servers,
 ];
 
 interface Result extends Tally {
-  /** The failed tests, a line each, and their files. */
-  readonly failures?: readonly string[];
-  readonly failedFiles?: readonly string[];
-  /** Tests that have failed beside others, and passed alone. */
-  readonly disturbed?: readonly string[];
+  /** What has failed, a line each. */
+  readonly failures: readonly string[];
 }
 
-/** Runs `deno test` and returns its counts. */
-async function run({ name, env }: Suite, args: readonly string[]): Promise<Result> {
-  console.log(`\n${name}: deno test ${args.join(" ")}`);
+/** Runs `deno test` with these arguments behind those of the suite. `prefix`: a program that starts it. */
+async function run(
+  { name, args, env }: Suite,
+  files: readonly string[],
+  prefix: readonly string[] = [],
+  limitMs = Infinity,
+): Promise<Result> {
+  const title = `${name}: deno test ${[...args, ...options, ...files].join(" ")}`;
+  limitMs = Math.min(limitMs, deadline - Date.now());
+  if (limitMs <= 0) return failure(`not started, because the time limit is over: ${title}`);
+  console.log(`\n${title}`);
   // `deno task check` checks the types of all files at once, which is much faster.
-  return (await runProgram([Deno.execPath(), "test", "--no-check", ...args], env))!;
-}
-/** Returns undefined if the program had to be killed after `limitMs`. */
-async function runProgram(
-  command: readonly string[],
-  env: Readonly<Record<string, string>> = {},
-  limitMs?: number,
-): Promise<Result | undefined> {
-  const child = new Deno.Command(command[0]!, {
-    args: command.slice(1),
+  const [program, ...words] = [...prefix, Deno.execPath(), "test", "--no-check", ...args, ...options, ...files];
+  const child = new Deno.Command(program!, {
+    args: words,
     env: { NO_COLOR: "1", ...env },
     stdin: "null",
     stdout: "piped",
@@ -99,36 +109,38 @@ async function runProgram(
   }).spawn();
   // Servers that it has started may keep its output open.
   const killed = new AbortController();
-  const timer = limitMs === undefined ? undefined : setTimeout(() => {
-    child.kill("SIGKILL");
+  const timer = limitMs === Infinity ? undefined : setTimeout(() => {
     killed.abort();
+    child.kill("SIGKILL");
   }, limitMs);
-  let output = "";
-  let file = "";
-  const failedFiles: string[] = [];
-  const print = (text: string) => {
-    console.log(text);
-    failedFiles.push(...text.split(/^(?=running )/m).flatMap((part) => failedFile(part) ?? []));
-  };
-  // The output of several programs is printed file by file.
-  const read = async () => {
-    for await (const text of child.stdout.pipeThrough(new TextDecoderStream(), killed)) {
-      output = (output + text).slice(-4096);
-      file += text;
-      const next = file.lastIndexOf("\nrunning ") + 1;
-      if (next > 0) print(file.slice(0, next - 1));
-      file = file.slice(next);
-    }
-  };
-  await read().catch((error) => {
-    if (!killed.signal.aborted) throw error;
-  });
-  print(file);
+  const output = await printByFile(child.stdout, killed.signal);
   const { success } = await child.status;
   clearTimeout(timer);
-  return killed.signal.aborted
-    ? undefined
-    : { ...readSummary(output, success), failures: readFailures(output), failedFiles };
+  if (killed.signal.aborted) return failure(`no end after ${Math.round(limitMs / 1000)} s: ${title}`);
+  const failures = readFailures(output);
+  return { ...readSummary(output, success), failures: success || failures.length > 0 ? failures : [title] };
+}
+function failure(line: string): Result {
+  return { passed: 0, failed: 1, skipped: 0, failures: [line] };
+}
+
+/** Prints the output of `deno test` file by file, because several run at the same time. Returns its end. */
+async function printByFile(stdout: ReadableStream<Uint8Array<ArrayBuffer>>, signal: AbortSignal): Promise<string> {
+  let output = "";
+  let file = "";
+  try {
+    for await (const text of stdout.pipeThrough(new TextDecoderStream(), { signal })) {
+      output = (output + text).slice(-16_384);
+      file += text;
+      const next = file.lastIndexOf("\nrunning ") + 1;
+      if (next > 0) console.log(file.slice(0, next - 1));
+      file = file.slice(next);
+    }
+  } catch (error) {
+    if (!signal.aborted) throw error;
+  }
+  console.log(file);
+  return output;
 }
 
 /** Runs the command behind it in a network of its own. */
@@ -140,7 +152,7 @@ function canIsolate(): boolean {
 }
 
 /** Runs the files of several folders in groups, each with another server of Redis or Valkey. */
-async function runInGroups({ name, folders, args }: Suite, options: readonly string[]): Promise<Result[]> {
+async function runInGroups(suite: Suite, folders: readonly string[]): Promise<Result[]> {
   const chosen = Deno.env.get("REDIS_SERVER");
   const programs = chosen === undefined
     ? ["redis-server", ...Object.keys(redisPackages)].filter(isInstalled)
@@ -154,41 +166,15 @@ async function runInGroups({ name, folders, args }: Suite, options: readonly str
     files: files.filter((_, i) => i % groupCount === group),
   }));
   const prefix = canIsolate() ? isolated : [];
-  const tallies: Result[] = [];
-  const failing: { readonly program: string; readonly result: Result }[] = [];
-  const runFiles = (program: string, files: readonly string[]) => {
-    const command = [...prefix, Deno.execPath(), "test", "--no-check", ...args, ...options, ...files];
-    return runProgram(command, { REDIS_SERVER: program }, GROUP_LIMIT_MS);
-  };
+  const results: Result[] = [];
   const runNext = async () => {
     for (let group = groups.shift(); group !== undefined; group = groups.shift()) {
-      if (Deno.env.get("CI") === "true" && Date.now() - startedAt > TIME_LIMIT_MS) {
-        console.log(`\nskipped, because this run takes too long: ${group.files.join(" ")}`);
-        tallies.push({ passed: 0, failed: 0, skipped: group.files.length });
-        continue;
-      }
-      console.log(`\n${name}, ${group.program}: deno test ${args.join(" ")} ${group.files.join(" ")}`);
-      let tally = await runFiles(group.program, group.files);
-      if (tally === undefined) {
-        console.log(
-          `\nno end after ${GROUP_LIMIT_MS / 60_000} min, so these files are repeated: ${group.files.join(" ")}`,
-        );
-        tally = await runFiles(group.program, group.files);
-      }
-      if (prefix.length > 0 && tally?.failedFiles?.length) failing.push({ program: group.program, result: tally });
-      else tallies.push(tally ?? { passed: 0, failed: group.files.length, skipped: 0 });
+      const withServer = { ...suite, name: `${suite.name}, ${group.program}`, env: { REDIS_SERVER: group.program } };
+      results.push(await run(withServer, group.files, prefix, GROUP_LIMIT_MS));
     }
   };
   await Promise.all(Array.from({ length: prefix.length > 0 ? AT_ONCE : 1 }, runNext));
-  for (const { program, result } of failing) {
-    const { passed, failed, skipped, failures = [], failedFiles = [] } = result;
-    // An uncaught error may belong to any file.
-    const isRepeated = Date.now() - startedAt < REPEAT_LIMIT_MS && !failures.some((line) => line.endsWith("error)"));
-    if (isRepeated) console.log(`\n${name}, ${program}, again and alone: ${failedFiles.join(" ")}`);
-    const alone = isRepeated ? await runFiles(program, failedFiles) : undefined;
-    tallies.push(alone?.failed === 0 ? { passed: passed + failed, failed: 0, skipped, disturbed: failures } : result);
-  }
-  return tallies;
+  return results;
 }
 
 /** What skipped tests need, a line each. */
@@ -199,15 +185,11 @@ function describeMissing(): string[] {
   for (const program of Object.keys(condaPackages)) {
     if (!isInstalled(program)) lines.push(`missing ${program}; to install: ${condaCommand(program)}`);
   }
-  if (!Deno.env.has("DYNOMITE_BIN")) lines.push("tests of the executable: set DYNOMITE_BIN=/path/to/dynomite");
+  if (binary === undefined) lines.push("tests of the executable: set DYNOMITE_BIN=/path/to/dynomite");
   if (!Deno.env.has("DYNOMITE_C")) lines.push("tests with C Dynomite: set DYNOMITE_C=/path/to/dynomite");
   return lines;
 }
 
-const args = Deno.args.filter((arg) => arg !== "--");
-/** Options of `deno test`, such as --filter=TEXT. */
-const options = args.filter((arg) => arg.startsWith("-"));
-const paths = args.filter((arg) => !arg.startsWith("-")).map((path) => path.replace(/^\.\//, ""));
 const tallies: Result[] = [];
 for (const suite of suites) {
   const { name, folders } = suite;
@@ -215,16 +197,16 @@ for (const suite of suites) {
     ? folders
     : paths.filter((path) => folders.some((folder) => path === folder || path.startsWith(`${folder}/`)));
   if (selected.length === 0) continue;
-  if (suite === servers && Deno.build.os === "windows") {
+  if ((suite === servers || suite === executable) && Deno.build.os === "windows") {
     console.log(`\n${name}: skipped, because they need Unix signals and sockets`);
     continue;
   }
   const areFolders = selected.every((path) => !path.endsWith(".ts"));
-  if (suite === servers && areFolders) tallies.push(...await runInGroups({ ...suite, folders: selected }, options));
-  else tallies.push(await run(suite, [...suite.args, ...options, ...selected]));
+  if (suite === servers && areFolders) tallies.push(...await runInGroups(suite, selected));
+  else tallies.push(await run(suite, selected));
 }
 if (paths.length === 0 && Deno.build.os === "linux") {
-  tallies.push(await run(onWorkers, [...onWorkers.args, ...options, ...onWorkers.folders]));
+  tallies.push(await run(onWorkers, onWorkers.folders, [], GROUP_LIMIT_MS));
 }
 if (tallies.length === 0) {
   console.error(
@@ -236,11 +218,6 @@ if (tallies.length === 0) {
 const count = (key: keyof Tally) => tallies.reduce((sum, tally) => sum + tally[key], 0);
 const [passed, failed, skipped] = [count("passed"), count("failed"), count("skipped")];
 if (skipped > 0) console.log(`\nSkipped tests need:\n  ${describeMissing().join("\n  ")}`);
-for (
-  const [key, title] of [["disturbed", "Failed beside other tests, passed alone"], ["failures", "Failed"]] as const
-) {
-  const lines = tallies.flatMap((tally) => tally[key] ?? []);
-  if (lines.length > 0) console.log(`\n${title}:\n  ${lines.join("\n  ")}`);
-}
+if (failed > 0) console.log(`\nFailed:\n  ${tallies.flatMap(({ failures }) => failures).join("\n  ")}`);
 console.log(`\n${passed} passed, ${failed} failed${skipped > 0 ? `, ${skipped} skipped` : ""}`);
 Deno.exit(failed > 0 || passed + skipped === 0 ? 1 : 0);

@@ -69,9 +69,14 @@ async function checkModule(nodes: readonly TestNode[]): Promise<void> {
   await until("no copy has the index", isGone);
 }
 
-const engines: readonly [name: string, needs: string, options: RedisOptions, check: typeof checkValkey][] = [
-  ["Valkey 9 runs commands that are new in it", "valkey-server", { program: "valkey-server" }, checkValkey],
-  ["Redis runs commands of a module", SEARCH_MODULE, { args: ["--loadmodule", SEARCH_MODULE] }, checkModule],
+const engines: readonly [name: string, needs: readonly string[], options: RedisOptions, check: typeof checkValkey][] = [
+  ["Valkey 9 runs commands that are new in it", ["valkey-server"], { program: "valkey-server" }, checkValkey],
+  [
+    "Redis runs commands of a module",
+    ["redis-server", SEARCH_MODULE],
+    { args: ["--loadmodule", SEARCH_MODULE] },
+    checkModule,
+  ],
 ];
 const layouts = { "one node": [1], "a rack of two nodes": [2], "three racks": [1, 1, 1] };
 async function withNodes(
@@ -88,7 +93,7 @@ async function withNodes(
 }
 for (const [does, needs, options, check] of engines) {
   for (const [name, racks] of Object.entries(layouts)) {
-    testWith([needs], `${name} in front of ${does}`, () => withNodes(racks, options, check));
+    testWith(needs, `${name} in front of ${does}`, () => withNodes(racks, options, check));
   }
 }
 

@@ -21,8 +21,3 @@ export function readFailures(output: string): string[] {
   const start = output.lastIndexOf("\n FAILURES ");
   return start < 0 ? [] : output.slice(start).split("\n").filter((line) => /=> \S+:\d+|\(uncaught error\)$/.test(line));
 }
-
-/** The path of a file if its part of the output, from `running 3 tests from ...` on, has a failed test. */
-export function failedFile(output: string): string | undefined {
-  return /(\.\.\.|^) FAILED \(/m.test(output) ? /^running \d+ tests? from (\S+)$/m.exec(output)?.[1] : undefined;
-}

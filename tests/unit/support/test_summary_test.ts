@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { failedFile, readFailures, readSummary } from "../../support/test_summary.ts";
+import { readFailures, readSummary } from "../../support/test_summary.ts";
 
 Deno.test("readSummary() reads the last line and ignores similar ones before it", () => {
   const output =
@@ -20,14 +20,4 @@ Deno.test("readFailures() returns the last list, without the errors before it", 
   }\n\nFAILED | 0 passed\n`;
   assertEquals(readFailures(output), failed);
   assertEquals(readFailures("ok | 9 passed | 0 failed (1s)\n"), []);
-});
-
-Deno.test("failedFile() names a file with a failed test, also behind a line about its duration", () => {
-  const outputs = [
-    "a ... ok (1s)\n\nFAILED | 1 passed | 1 failed (2s)",
-    "a ... FAILED (1s)",
-    "a ...'a' runs\n FAILED (1m)",
-  ];
-  const files = outputs.map((text) => failedFile(`running 2 tests from ./tests/a_test.ts\n${text}`));
-  assertEquals(files, [undefined, "./tests/a_test.ts", "./tests/a_test.ts"]);
 });
