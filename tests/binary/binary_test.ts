@@ -72,7 +72,7 @@ testInstalled(
     for (
       const fault of [
         ":2: lisen: unknown option",
-        ':3: timeout: expected an integer from 1 to 2147483647, got "soon"',
+        ':3: timeout: expected an integer from 1 to 2147483647, in ms or with a unit, such as 5s or 2m, got "soon"',
         " servers: missing",
       ]
     ) {
