@@ -6,13 +6,14 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { SeededRandom } from "../../core/system/random.ts";
 import { racks, show, SimCluster } from "../support/sim_cluster.ts";
+import { simRuns } from "../support/sim_seeds.ts";
 
 const blockedCount = (cluster: SimCluster, index: number) =>
   [...cluster.nodes[index]!.running.node.clients()].filter(({ replies }) => replies.isBlocked).length;
 
 Deno.test("where a key has several copies a blocking command is refused, and nothing is popped", async () => {
   for (const locations of [racks(2), [...racks(1), ...racks(1, 1, "dc2")]]) {
-    await using cluster = await SimCluster.start(locations);
+    await using cluster = await SimCluster.leaderless(locations);
     await cluster.call(0, "RPUSH", "k", "1");
     assertMatch(await cluster.call(0, "BLPOP", "k", "0"), /^-ERR Dynomite: .*keys with one copy/);
     assertEquals(await cluster.call(0, "LRANGE", "k", "0", "-1"), "[1]");
@@ -20,7 +21,7 @@ Deno.test("where a key has several copies a blocking command is refused, and not
 });
 
 Deno.test("a client that is blocked at another node outlasts the timeout, and holds up no other request", async () => {
-  await using cluster = await SimCluster.start(racks(1, 2), { conf: { timeoutMs: 1_000 } });
+  await using cluster = await SimCluster.leaderless(racks(1, 2), { conf: { timeoutMs: 1_000 } });
   const key = ["a", "b", "c", "d", "e"].find((name) => cluster.ownerOf(name) === 1)!;
   const client = await cluster.connect(0);
   let reply: string | undefined;
@@ -38,7 +39,7 @@ Deno.test("a client that is blocked at another node outlasts the timeout, and ho
 });
 
 Deno.test("a client is disconnected if the link to the node where it is blocked breaks, and loses no element", async () => {
-  await using cluster = await SimCluster.start(racks(1, 2));
+  await using cluster = await SimCluster.leaderless(racks(1, 2));
   const key = ["a", "b", "c", "d", "e"].find((name) => cluster.ownerOf(name) === 1)!;
   const client = await cluster.connect(0);
   client.send([["BLPOP", key, "0"]]);
@@ -61,7 +62,7 @@ Deno.test("an element is put back in order if the client disconnects while the r
     "BLMPOP 0 1 k LEFT COUNT 2": "RPUSH",
   };
   for (const [pop, push] of Object.entries(pops)) {
-    await using cluster = await SimCluster.start(racks(1, 2), { delayMs: 20 });
+    await using cluster = await SimCluster.leaderless(racks(1, 2), { delayMs: 20 });
     const key = ["a", "b", "c", "d", "e"].find((name) => cluster.ownerOf(name) === 1)!;
     const client = await cluster.connect(0);
     client.pipeline([pop.replace("k", key).split(" ")]).catch(() => {});
@@ -83,14 +84,15 @@ Deno.test("an element is put back in order if the client disconnects while the r
   }
 });
 
-const seeds = Number(Deno.env.get("DYNOMITE_SIM_SEEDS") ?? 3);
 const WORKERS = 12;
 const ELEMENTS = 300;
 
-for (let seed = 1; seed <= seeds; seed++) {
-  Deno.test(`each element goes to one worker while workers come and go, seed ${seed}`, async () => {
+for (const { seed, replication, name } of simRuns(3)) {
+  Deno.test(`each element goes to one worker while workers come and go: ${name}`, async () => {
     const random = new SeededRandom(seed);
-    await using cluster = await SimCluster.start(racks(1, 3), { seed, delayMs: 1, jitterMs: 5 });
+    // Without a log, this needs keys with one copy.
+    const locations = replication === "ordered" && seed % 3 > 0 ? racks(3) : racks(1, 3);
+    await using cluster = await SimCluster.start(locations, { seed, conf: { replication }, delayMs: 1, jitterMs: 5 });
     const received: string[] = [];
     let isDone = false;
     const sleep = (ms: number) => new Promise<void>((resolve) => cluster.clock.after(ms, resolve));

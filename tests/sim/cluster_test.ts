@@ -12,7 +12,7 @@ function byRack(values: readonly string[]): string[][] {
 }
 
 Deno.test("a write to any node runs once in every rack of every datacenter", async () => {
-  await using cluster = await SimCluster.start(locations);
+  await using cluster = await SimCluster.leaderless(locations);
   for (let i = 0; i < 40; i++) {
     assertEquals(await cluster.call(i % locations.length, "INCR", `n${i}`), "1");
     assertEquals(byRack(await cluster.engines("GET", `n${i}`)), [["1"], ["1"], ["1"], ["1"], ["1"]]);
@@ -24,7 +24,7 @@ Deno.test("a write to any node runs once in every rack of every datacenter", asy
 });
 
 Deno.test("a command with several keys is split by owner, and the replies are joined", async () => {
-  await using cluster = await SimCluster.start(locations);
+  await using cluster = await SimCluster.leaderless(locations);
   const keys = Array.from({ length: 50 }, (_, i) => `k${i}`);
   assertEquals(await cluster.call(1, "MSET", ...keys.flatMap((key, i) => [key, `v${i}`])), "OK");
   assertEquals(await cluster.call(7, "MGET", ...keys, "none"), `[${keys.map((_, i) => `v${i}`).join(" ")} nil]`);
@@ -42,7 +42,7 @@ Deno.test("racks with different tokens each have all keys", async () => {
     { datacenter: "dc1", rack: "b", tokens: [3_000_000_000] },
     ...evenTokens(3).map((token) => ({ datacenter: "dc1", rack: "c", tokens: [token + 5, token + 77] })),
   ];
-  await using cluster = await SimCluster.start(unequal);
+  await using cluster = await SimCluster.leaderless(unequal);
   const keys = Array.from({ length: 60 }, (_, i) => `key${i}`);
   assertEquals(await cluster.call(0, "MSET", ...keys.flatMap((key) => [key, key])), "OK");
   for (const node of unequal.keys()) assertEquals(await cluster.call(node, "MGET", ...keys), `[${keys.join(" ")}]`);
@@ -52,7 +52,7 @@ Deno.test("racks with different tokens each have all keys", async () => {
 });
 
 Deno.test("a command whose keys must have the same owner is refused if they don't", async () => {
-  await using cluster = await SimCluster.start(locations, { conf: { hashTag: "{}" } });
+  await using cluster = await SimCluster.leaderless(locations, { conf: { hashTag: "{}" } });
   const answers: string[] = [];
   for (let i = 0; i < 8; i++) answers.push(await cluster.call(0, "SINTER", "a", `b${i}`));
   assert(answers.some((answer) => answer.startsWith("-CROSSSLOT Dynomite: Keys in the request cannot span")));
@@ -69,8 +69,8 @@ Deno.test("a command whose keys must have the same owner is refused if they don'
 });
 
 Deno.test("SORT with key patterns is refused unless every node has all keys", async () => {
-  await using sharded = await SimCluster.start(racks(2, 2));
-  await using replicated = await SimCluster.start(racks(2));
+  await using sharded = await SimCluster.leaderless(racks(2, 2));
+  await using replicated = await SimCluster.leaderless(racks(2));
   for (const cluster of [sharded, replicated]) {
     await cluster.call(0, "RPUSH", "l", "1", "2");
     await cluster.call(0, "MSET", "w_1", "20", "w_2", "10");
@@ -86,7 +86,7 @@ Deno.test("SORT with key patterns is refused unless every node has all keys", as
 });
 
 Deno.test("a read without a key covers a whole rack, a write without a key every node", async () => {
-  await using cluster = await SimCluster.start(locations);
+  await using cluster = await SimCluster.leaderless(locations);
   for (let i = 0; i < 30; i++) await cluster.call(i % 8, "SET", `k${i}`, "v");
   for (const node of locations.keys()) {
     const client = await cluster.connect(node);
@@ -99,7 +99,7 @@ Deno.test("a read without a key covers a whole rack, a write without a key every
 });
 
 Deno.test("SCAN returns the keys of all nodes of a rack", async () => {
-  await using cluster = await SimCluster.start(racks(2, 3));
+  await using cluster = await SimCluster.leaderless(racks(2, 3));
   const keys = Array.from({ length: 500 }, (_, i) => `k${i}`);
   await cluster.call(0, "MSET", ...keys.flatMap((key) => [key, "v"]));
   const client = await cluster.connect(4);
@@ -122,7 +122,7 @@ Deno.test("SCAN returns the keys of all nodes of a rack", async () => {
 });
 
 Deno.test("replies arrive in the order of the requests, whichever nodes they come from", async () => {
-  await using cluster = await SimCluster.start(locations, { delayMs: 3 });
+  await using cluster = await SimCluster.leaderless(locations, { delayMs: 3 });
   const client = await cluster.connect(1);
   const commands = Array.from(
     { length: 400 },
@@ -134,7 +134,7 @@ Deno.test("replies arrive in the order of the requests, whichever nodes they com
 });
 
 Deno.test("a RESP3 client gets RESP3 types from other nodes", async () => {
-  await using cluster = await SimCluster.start(racks(1, 3));
+  await using cluster = await SimCluster.leaderless(racks(1, 3));
   const client = await cluster.connect(0);
   await client.pipeline([["HELLO", "3"]]);
   for (let i = 0; i < 6; i++) {

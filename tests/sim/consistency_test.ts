@@ -11,7 +11,7 @@ for (let count = 1; count <= 5; count++) {
   for (const level of [One, Quorum, SafeQuorum, EachSafeQuorum]) {
     const needed = level === One ? 1 : (count >> 1) + 1;
     Deno.test(`${names[level]} with ${count} racks needs ${needed} replicas`, async () => {
-      await using cluster = await SimCluster.start(racks(count), { conf: both(level) });
+      await using cluster = await SimCluster.leaderless(racks(count), { conf: both(level) });
       assertEquals(await cluster.call(0, "SET", "key", "a"), "OK");
       assertEquals(await cluster.call(0, "GET", "key"), "a");
       for (let down = 1; down < count; down++) {
@@ -31,7 +31,7 @@ for (let count = 1; count <= 5; count++) {
 }
 
 Deno.test("if no majority of replicas agrees, DC_QUORUM returns the first reply and DC_SAFE_QUORUM an error", async () => {
-  await using cluster = await SimCluster.start(racks(3));
+  await using cluster = await SimCluster.leaderless(racks(3));
   for (const [node, value] of ["x", "y", "z"].entries()) await cluster.engine(node, "SET", "all", value);
   for (const [node, value] of ["x", "same", "same"].entries()) await cluster.engine(node, "SET", "two", value);
   for (const [node, value] of ["v1", "V1", "v2"].entries()) await cluster.engine(node, "SET", "case", value);
@@ -50,7 +50,7 @@ Deno.test("if no majority of replicas agrees, DC_QUORUM returns the first reply 
 });
 
 Deno.test("replies without a defined order agree if they have the same elements", async () => {
-  await using cluster = await SimCluster.start(racks(3), { conf: both(SafeQuorum) });
+  await using cluster = await SimCluster.leaderless(racks(3), { conf: both(SafeQuorum) });
   const members = Array.from({ length: 30 }, (_, i) => `m${i}`);
   for (let node = 0; node < 3; node++) {
     const shuffled = members.map((_, i) => members[(i * (node * 2 + 7)) % 30]!).filter((m, i, all) =>
@@ -70,7 +70,7 @@ Deno.test("replies without a defined order agree if they have the same elements"
 
 Deno.test("DC_EACH_SAFE_QUORUM runs a write once on every replica of every datacenter", async () => {
   const locations = [...racks(3), ...racks(3, 1, "dc2"), ...racks(2, 1, "dc3")];
-  await using cluster = await SimCluster.start(locations, { conf: both(EachSafeQuorum) });
+  await using cluster = await SimCluster.leaderless(locations, { conf: both(EachSafeQuorum) });
   for (let i = 1; i <= 5; i++) assertEquals(await cluster.call(i % 8, "INCR", "n"), String(i));
   assertEquals(await cluster.engines("GET", "n"), new Array(8).fill("5"));
   assertEquals(await cluster.call(6, "GET", "n"), "5");
@@ -78,7 +78,7 @@ Deno.test("DC_EACH_SAFE_QUORUM runs a write once on every replica of every datac
 
 Deno.test("DC_EACH_SAFE_QUORUM fails at once if a datacenter has no majority, and names a failed node", async () => {
   const locations = [...racks(3), ...racks(3, 1, "dc2")];
-  await using cluster = await SimCluster.start(locations, { conf: both(EachSafeQuorum) });
+  await using cluster = await SimCluster.leaderless(locations, { conf: both(EachSafeQuorum) });
   await cluster.crash(4);
   assertEquals(await cluster.call(0, "SET", "k", "v"), "OK");
   await cluster.crash(5);
@@ -92,7 +92,7 @@ Deno.test("DC_EACH_SAFE_QUORUM fails at once if a datacenter has no majority, an
 
 Deno.test("DC_EACH_SAFE_QUORUM times out if a datacenter is frozen", async () => {
   const locations = [...racks(3), ...racks(3, 1, "dc2")];
-  await using cluster = await SimCluster.start(locations, { conf: { ...both(EachSafeQuorum), timeoutMs: 2000 } });
+  await using cluster = await SimCluster.leaderless(locations, { conf: { ...both(EachSafeQuorum), timeoutMs: 2000 } });
   for (const node of [3, 4, 5]) cluster.nodes[node]!.host.freeze();
   const before = cluster.clock.now();
   assertMatch(
@@ -105,7 +105,7 @@ Deno.test("DC_EACH_SAFE_QUORUM times out if a datacenter is frozen", async () =>
 
 Deno.test("DC_ONE uses the nearest other replica for reads and writes if the local rack's owner is down", async () => {
   // Some keys belong to node 1, which is in the rack of node 0.
-  await using cluster = await SimCluster.start(racks(3, 2));
+  await using cluster = await SimCluster.leaderless(racks(3, 2));
   const keys = Array.from({ length: 30 }, (_, i) => `k${i}`);
   await cluster.call(0, "MSET", ...keys.flatMap((key) => [key, "1"]));
   await cluster.crash(1);
@@ -119,7 +119,7 @@ Deno.test("DC_ONE uses the nearest other replica for reads and writes if the loc
 });
 
 Deno.test("DC_ONE retries reads on another replica if theirs crashes before it replies", async () => {
-  await using cluster = await SimCluster.start(racks(3, 2), { delayMs: 20 });
+  await using cluster = await SimCluster.leaderless(racks(3, 2), { delayMs: 20 });
   const keys = Array.from({ length: 30 }, (_, i) => `k${i}`);
   await cluster.call(0, "MSET", ...keys.flatMap((key) => [key, "1"]));
   const client = await cluster.connect(0);
@@ -133,7 +133,7 @@ Deno.test("DC_ONE retries reads on another replica if theirs crashes before it r
 });
 
 Deno.test("a write reaches a remote datacenter through another rack if the preferred one is down", async () => {
-  await using cluster = await SimCluster.start([...racks(3), ...racks(3, 1, "dc2")]);
+  await using cluster = await SimCluster.leaderless([...racks(3), ...racks(3, 1, "dc2")]);
   await cluster.crash(3);
   assertEquals(await cluster.call(0, "SET", "k", "v"), "OK");
   await cluster.clock.run(100);
@@ -142,7 +142,7 @@ Deno.test("a write reaches a remote datacenter through another rack if the prefe
 });
 
 Deno.test("a cluster reconnects to a restarted node", async () => {
-  await using cluster = await SimCluster.start(racks(3), { conf: both(Quorum) });
+  await using cluster = await SimCluster.leaderless(racks(3), { conf: both(Quorum) });
   await cluster.crash(1);
   await cluster.crash(2);
   assertMatch(await cluster.call(0, "SET", "k", "v"), /^-ERR Dynomite: write needs 2 of 3 racks/);
@@ -153,7 +153,7 @@ Deno.test("a cluster reconnects to a restarted node", async () => {
 });
 
 Deno.test("requests that time out at a peer don't close its link, and don't shift later replies", async () => {
-  await using cluster = await SimCluster.start(racks(1, 2), { conf: { timeoutMs: 1000 } });
+  await using cluster = await SimCluster.leaderless(racks(1, 2), { conf: { timeoutMs: 1000 } });
   const keys = Array.from({ length: 20 }, (_, i) => `k${i}`);
   await cluster.call(0, "MSET", ...keys.flatMap((key) => [key, key]));
   cluster.nodes[1]!.host.freeze();
@@ -171,7 +171,7 @@ Deno.test("requests that time out at a peer don't close its link, and don't shif
 
 Deno.test("two nodes that exchange large values don't deadlock when both are out of buffer memory", async () => {
   const conf = { bufferBudgetBytes: 1 << 20, maxRequestBytes: 1 << 19, timeoutMs: 20_000 };
-  await using cluster = await SimCluster.start(racks(1, 2), { conf, seed: 3 });
+  await using cluster = await SimCluster.leaderless(racks(1, 2), { conf, seed: 3 });
   const value = "v".repeat(200_000);
   const keys = Array.from({ length: 16 }, (_, i) => `k${i}`);
   const clients = await Promise.all([0, 1, 0, 1].map((node) => cluster.connect(node)));

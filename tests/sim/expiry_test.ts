@@ -20,7 +20,7 @@ const writes: readonly (readonly string[])[] = [
 
 for (const write of writes) {
   Deno.test(`copies that get ${write.slice(0, 4).join(" ")} at different times expire together`, async () => {
-    await using cluster = await SimCluster.start(locations, { delayMs: DELAY_MS });
+    await using cluster = await SimCluster.leaderless(locations, { delayMs: DELAY_MS });
     for (const node of locations.keys()) await cluster.engine(node, "SET", "old", "value");
     const key = write[1]!;
     const reply = await cluster.call(0, ...write);
@@ -44,14 +44,14 @@ Deno.test("a deferred write doesn't live longer", async () => {
 });
 
 Deno.test("clients get Redis' error for an invalid expiry time", async () => {
-  await using cluster = await SimCluster.start(racks(2));
+  await using cluster = await SimCluster.leaderless(racks(2));
   assertEquals(await cluster.call(0, "SET", "k", "v", "EX", "0"), "-ERR invalid expire time in 'set' command");
   assertEquals(await cluster.call(0, "SETEX", "k", "-1", "v"), "-ERR invalid expire time in 'setex' command");
   assertEquals(await cluster.call(0, "SET", "k", "v", "EX", "x"), "-ERR value is not an integer or out of range");
 });
 
 Deno.test("Memcached: copies that get a write at different times expire together", async () => {
-  await using cluster = await SimCluster.start(racks(2), { delayMs: 1500, conf: { dataStore: "memcached" } });
+  await using cluster = await SimCluster.leaderless(racks(2), { delayMs: 1500, conf: { dataStore: "memcached" } });
   const clients = [await connectMemcached(cluster, 0), await connectMemcached(cluster, 1)];
   const stored = ["a", "b", "c"].map((key) => `set ${key} 0 0 1\r\n1\r\n`).join("");
   const requests = `${stored}touch a 100\r\ngat 100 b\r\nmg c T100\r\nset d 0 100 1\r\n1\r\nms e 1 T100\r\n1\r\n`;

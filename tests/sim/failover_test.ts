@@ -20,7 +20,7 @@ import { SimClock } from "../support/sim_clock.ts";
 const quorum = { readConsistency: Consistency.Quorum, writeConsistency: Consistency.Quorum };
 
 Deno.test("a RESP3 client gets RESP3 types at DC_QUORUM, also if a peer was never connected", async () => {
-  await using cluster = await SimCluster.start(racks(3), { conf: quorum });
+  await using cluster = await SimCluster.leaderless(racks(3), { conf: quorum });
   await cluster.crash(0);
   await cluster.crash(2);
   await cluster.restart(0);
@@ -34,7 +34,7 @@ Deno.test("a RESP3 client gets RESP3 types at DC_QUORUM, also if a peer was neve
 });
 
 Deno.test("MGET, DEL and MSET fail if one of their nodes is down, and the error names it", async () => {
-  await using cluster = await SimCluster.start(racks(1, 3));
+  await using cluster = await SimCluster.leaderless(racks(1, 3));
   const keys = Array.from({ length: 30 }, (_, i) => `k${i}`);
   assertEquals(await cluster.call(0, "MSET", ...keys.flatMap((key) => [key, key])), "OK");
   await cluster.crash(1);
@@ -55,7 +55,7 @@ Deno.test("MGET, DEL and MSET fail if one of their nodes is down, and the error 
 });
 
 Deno.test("a command without a key uses the nearest complete rack, and names a failed node if there is none", async () => {
-  await using cluster = await SimCluster.start(racks(3, 2));
+  await using cluster = await SimCluster.leaderless(racks(3, 2));
   const keys = Array.from({ length: 40 }, (_, i) => `k${i}`);
   await cluster.call(0, "MSET", ...keys.flatMap((key) => [key, "v"]));
   await cluster.crash(1);
@@ -86,7 +86,7 @@ Deno.test("a command without a key uses the nearest complete rack, and names a f
 });
 
 Deno.test("a DC_ONE write returns the reply of another rack if the local one is frozen", async () => {
-  await using cluster = await SimCluster.start(racks(3, 2), { conf: { timeoutMs: 1000, autoEjectHosts: false } });
+  await using cluster = await SimCluster.leaderless(racks(3, 2), { conf: { timeoutMs: 1000, autoEjectHosts: false } });
   const keys = Array.from({ length: 20 }, (_, i) => `k${i}`);
   cluster.nodes[1]!.host.freeze();
   const client = await cluster.connect(0);
@@ -115,7 +115,7 @@ Deno.test("a DC_ONE write returns the reply of another rack if the local one is 
 });
 
 Deno.test("no request waits for an ejected peer, which is used again after its first byte", async () => {
-  await using cluster = await SimCluster.start(racks(3), { conf: { timeoutMs: 20_000, ...quorum } });
+  await using cluster = await SimCluster.leaderless(racks(3), { conf: { timeoutMs: 20_000, ...quorum } });
   const own = cluster.nodes[0]!.running.node;
   const frozen = own.peers.list()[0]!;
   const client = await cluster.connect(0);
@@ -138,7 +138,7 @@ Deno.test("no request waits for an ejected peer, which is used again after its f
 });
 
 Deno.test("reads with one key, several keys or none are retried on another replica if theirs is frozen", async () => {
-  await using cluster = await SimCluster.start(racks(2, 2));
+  await using cluster = await SimCluster.leaderless(racks(2, 2));
   const keys = Array.from({ length: 20 }, (_, i) => `key${i}`);
   await cluster.call(0, "MSET", ...keys.flatMap((key) => [key, key]));
   const client = await cluster.connect(0);
@@ -155,7 +155,7 @@ Deno.test("reads with one key, several keys or none are retried on another repli
 });
 
 Deno.test("a read that is retried late keeps its original deadline", async () => {
-  await using cluster = await SimCluster.start(racks(2, 2));
+  await using cluster = await SimCluster.leaderless(racks(2, 2));
   const key = Array.from({ length: 100 }, (_, i) => `key${i}`).find((name) => cluster.ownerOf(name) !== 0)!;
   const client = await cluster.connect(0);
   // Both owners freeze, and the nearer one crashes shortly before the timeout.
@@ -175,7 +175,7 @@ Deno.test("a read that is retried late keeps its original deadline", async () =>
 });
 
 Deno.test("links from an unreachable node are closed, idle ones are not", async () => {
-  await using cluster = await SimCluster.start(racks(3));
+  await using cluster = await SimCluster.leaderless(racks(3));
   const inboundLinks = () => cluster.nodes.map(({ running }) => running.node.peerStats.client_connections);
   const { connects } = cluster.network;
   await cluster.clock.run(200_000);
@@ -189,7 +189,7 @@ Deno.test("links from an unreachable node are closed, idle ones are not", async 
 });
 
 Deno.test("CONFIG SET changes the consistency levels of all clients that have not set their own", async () => {
-  await using cluster = await SimCluster.start(racks(3));
+  await using cluster = await SimCluster.leaderless(racks(3));
   await cluster.crash(1);
   await cluster.crash(2);
   const [client, ownLevel] = [await cluster.connect(0), await cluster.connect(0)];
@@ -279,7 +279,7 @@ Deno.test("a node starts if the host name of a seed is unknown, and follows late
 });
 
 Deno.test("a restarted node misses no write from then on, and says that it has lost its data", async () => {
-  await using cluster = await SimCluster.start(racks(3));
+  await using cluster = await SimCluster.leaderless(racks(3));
   assertEquals(await cluster.call(0, "SET", "old", "v"), "OK");
   await cluster.crash(1);
   // The others have ejected it, and try to connect every ten seconds.
@@ -293,7 +293,7 @@ Deno.test("a restarted node misses no write from then on, and says that it has l
 });
 
 Deno.test("a node with another hash than its peers doesn't start", async () => {
-  await using cluster = await SimCluster.start(racks(2));
+  await using cluster = await SimCluster.leaderless(racks(2));
   await assertRejects(
     () => cluster.reconfigure(1, { hash: "md5" }),
     Error,

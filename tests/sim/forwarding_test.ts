@@ -12,7 +12,7 @@ const own = { version: 2 };
 const locations = [...racks(2, 2), ...racks(2, 2, "dc2")];
 
 Deno.test("a request to execute runs only on the node that receives it, whatever that node owns", async () => {
-  await using cluster = await SimCluster.start(locations);
+  await using cluster = await SimCluster.leaderless(locations);
   for (const node of locations.keys()) {
     using link = await SimPeerLink.open(cluster, node);
     for (let i = 0; i < 8; i++) {
@@ -28,7 +28,7 @@ Deno.test("a request to execute runs only on the node that receives it, whatever
 });
 
 Deno.test("a request to forward runs once in each rack of the receiver's datacenter, and in no other datacenter", async () => {
-  await using cluster = await SimCluster.start(locations);
+  await using cluster = await SimCluster.leaderless(locations);
   for (const node of locations.keys()) {
     using link = await SimPeerLink.open(cluster, node);
     for (let i = 0; i < 8; i++) {
@@ -53,7 +53,7 @@ Deno.test("a request to forward runs once in each rack of the receiver's datacen
 });
 
 Deno.test("a forwarded request with several keys is split by the tokens of the receiver's datacenter", async () => {
-  await using cluster = await SimCluster.start(locations);
+  await using cluster = await SimCluster.leaderless(locations);
   using link = await SimPeerLink.open(cluster, 5);
   const keys = Array.from({ length: 10 }, (_, i) => `k${i}`);
   const words = ["mset", ...keys.flatMap((key) => [key, "v"])];
@@ -66,7 +66,7 @@ Deno.test("a forwarded request with several keys is split by the tokens of the r
 });
 
 Deno.test("a DC_ONE write reaches every rack of every datacenter", async () => {
-  await using cluster = await SimCluster.start([...racks(3), ...racks(2, 1, "dc2")]);
+  await using cluster = await SimCluster.leaderless([...racks(3), ...racks(2, 1, "dc2")]);
   for (let node = 0; node < 5; node++) {
     assertEquals(await cluster.call(node, "SET", `k${node}`, "v"), "OK");
     await cluster.clock.run(50);
@@ -77,7 +77,7 @@ Deno.test("a DC_ONE write reaches every rack of every datacenter", async () => {
 Deno.test("a node that listens on 0.0.0.0 recognises its own seed record", async () => {
   // By datacenter, rack and tokens, because it doesn't know its address.
   const everywhere = { kind: "tcp", host: "0.0.0.0", port: 8101 } as const;
-  await using cluster = await SimCluster.start(racks(1), { conf: { dynListen: everywhere } });
+  await using cluster = await SimCluster.leaderless(racks(1), { conf: { dynListen: everywhere } });
   const { node } = cluster.nodes[0]!.running;
   assertEquals([node.peers.list().length, node.topology.nodes.length], [0, 1]);
   assertEquals(await cluster.call(0, "SET", "k", "v"), "OK");

@@ -28,7 +28,7 @@ function sees(cluster: SimCluster, by: number, index: number): boolean {
 
 /** Every node has one seed, node 0. */
 function start(places: readonly NodeLocation[], options: SimClusterOptions): Promise<SimCluster> {
-  return SimCluster.start(places, { conf, delayMs: 1, seedsOf: (index) => index === 0 ? [] : [0], ...options });
+  return SimCluster.leaderless(places, { conf, delayMs: 1, seedsOf: (index) => index === 0 ? [] : [0], ...options });
 }
 const threeRacks: NodeLocation[] = ["rack1", "rack2", "rack3"].map((rack) => ({
   datacenter: "dc1",
@@ -202,7 +202,7 @@ Deno.test("a node with gossip doesn't start without an address that others can r
 
 Deno.test("a node without gossip keeps its configured peers and isn't marked as down", async () => {
   const seed = seedOf(8);
-  await using cluster = await SimCluster.start([threeRacks[0]!, threeRacks[1]!], { conf, delayMs: 1, seed });
+  await using cluster = await SimCluster.leaderless([threeRacks[0]!, threeRacks[1]!], { conf, delayMs: 1, seed });
   await cluster.add(threeRacks[2]!, [0, 1], { enableGossip: false });
   await cluster.clock.run(20 * INTERVAL_MS);
   // It knows them through dyn_seeds; they don't know it.

@@ -76,7 +76,7 @@ for (const seed of seeds) {
       hashTag: "{}",
       localPeerConnections: 1 + random.below(3),
     };
-    const cluster = await SimCluster.start(locations, {
+    const cluster = await SimCluster.leaderless(locations, {
       seed,
       conf,
       delayMs: random.below(4),
@@ -135,7 +135,7 @@ for (const seed of seeds) {
       localPeerConnections: 1 + random.below(3),
       autoEjectHosts: random.below(3) > 0,
     };
-    const cluster = await SimCluster.start(locations, {
+    const cluster = await SimCluster.leaderless(locations, {
       seed,
       conf,
       delayMs: random.below(3),
@@ -217,7 +217,7 @@ for (const seed of seeds) {
       localPeerConnections: 1 + random.below(2),
       autoEjectHosts: random.below(3) > 0,
     };
-    const cluster = await SimCluster.start(locations, {
+    const cluster = await SimCluster.leaderless(locations, {
       seed,
       conf,
       delayMs: random.below(3),

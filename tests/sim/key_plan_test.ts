@@ -8,7 +8,7 @@ const locations = [...racks(3), ...racks(2, 1, "dc2")];
 
 for (const replication of ["leaderless", "ordered"] as const) {
   Deno.test(`planKey() says where reads and writes go, and whether they fail (${replication})`, async () => {
-    await using cluster = await SimCluster.start(locations, { conf: { replication } });
+    await using cluster = await SimCluster.leaderless(locations, { conf: { replication } });
     const { node } = cluster.nodes[0]!.running;
     const plan = (access: Access) => {
       const { nodes, needed, failure } = node.insight.planKey(encode("k"), access);

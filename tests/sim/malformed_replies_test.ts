@@ -15,7 +15,7 @@ const LOST = /^-ERR Peer: Peer Node (closed the connection|is not connected) \(1
 async function setUp(): Promise<
   { cluster: SimCluster; peer: FakePeer; client: SimClient; keys: string[]; own: string }
 > {
-  const cluster = await SimCluster.start(racks(1, 2));
+  const cluster = await SimCluster.leaderless(racks(1, 2));
   await cluster.crash(1);
   const peer = new FakePeer(cluster.network, "10.0.0.2");
   const all = Array.from({ length: 40 }, (_, i) => `key${i}`);

@@ -48,7 +48,7 @@ const exceptions: Readonly<Record<string, { readonly answer: string | RegExp; re
 };
 
 Deno.test("a node reacts to malformed peer messages like C Dynomite or better, and keeps running", async (test) => {
-  await using cluster = await SimCluster.start(racks(1));
+  await using cluster = await SimCluster.leaderless(racks(1));
   await cluster.call(0, "SET", "probe", "pv");
   assertEquals(malformedRequests.length, 125);
   const names = malformedRequests.map(({ name }) => name);
@@ -72,7 +72,7 @@ Deno.test("a node reacts to malformed peer messages like C Dynomite or better, a
 });
 
 Deno.test("a node without a key logs an encrypted message and closes the link", async () => {
-  await using cluster = await SimCluster.start(racks(1));
+  await using cluster = await SimCluster.leaderless(racks(1));
   using link = await SimPeerLink.open(cluster, 0);
   await link.send(get(1));
   await link.send("   $2014$ 7 3 1 1 1 *1 d *24\r\nxxxxxxxxxxxxxxxxxxxxxxxx");
@@ -84,7 +84,7 @@ Deno.test("a node without a key logs an encrypted message and closes the link", 
 });
 
 Deno.test("a node doesn't allocate memory for a length that a peer only announces", async () => {
-  await using cluster = await SimCluster.start(racks(1));
+  await using cluster = await SimCluster.leaderless(racks(1));
   const { backpressure } = cluster.nodes[0]!.running.node.parts;
   for (const claim of ["$536870912", "$4294967295", "$99999999999999"]) {
     for (const announced of [24, 536_870_912, 2 ** 53]) {
@@ -102,7 +102,7 @@ Deno.test("a node doesn't allocate memory for a length that a peer only announce
 });
 
 Deno.test("a node skips junk at its peer port without buffering it", async () => {
-  await using cluster = await SimCluster.start(racks(1));
+  await using cluster = await SimCluster.leaderless(racks(1));
   await cluster.call(0, "SET", "probe", "pv");
   const { backpressure } = cluster.nodes[0]!.running.node.parts;
   const junk = ["j", " ", "$2014$ ", "   $2014$ 1 3 0 1 1 *2048 ", "9", "   $2014$ 7 6 0 1 1 *1 d *9\r\n"];

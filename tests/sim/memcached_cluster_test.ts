@@ -12,7 +12,7 @@ class Memcached implements AsyncDisposable {
 
   static async start(nodes: readonly NodeLocation[] = locations, options: SimClusterOptions = {}): Promise<Memcached> {
     return new Memcached(
-      await SimCluster.start(nodes, { ...options, conf: { dataStore: "memcached", ...options.conf } }),
+      await SimCluster.leaderless(nodes, { ...options, conf: { dataStore: "memcached", ...options.conf } }),
     );
   }
   connect(node: number): Promise<LineClient> {

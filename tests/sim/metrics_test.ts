@@ -9,7 +9,7 @@ const places = [...racks(2, 2), ...racks(1, 1, "dc2")];
 const keys = Array.from({ length: 20 }, (_, i) => `key${i}`);
 
 Deno.test("/metrics counts requests by class and outcome, and latencies by hop", async () => {
-  await using cluster = await SimCluster.start(places, { delayMs: 1 });
+  await using cluster = await SimCluster.leaderless(places, { delayMs: 1 });
   const { node } = cluster.nodes[0]!.running;
   parseMetrics(renderMetrics(node));
   const client = await cluster.connect(0);
@@ -41,7 +41,7 @@ Deno.test("/metrics counts requests by class and outcome, and latencies by hop",
 });
 
 Deno.test("/metrics has the counters and gauges of /info, in base units", async () => {
-  await using cluster = await SimCluster.start(places, { delayMs: 1 });
+  await using cluster = await SimCluster.leaderless(places, { delayMs: 1 });
   const { node } = cluster.nodes[0]!.running;
   await cluster.call(0, "MSET", ...keys.flatMap((key) => [key, "value"]));
   await cluster.crash(4);
@@ -69,7 +69,7 @@ Deno.test("/metrics has the counters and gauges of /info, in base units", async 
 });
 
 Deno.test("/metrics shows peers, states, the ring, and errors by reason", async () => {
-  await using cluster = await SimCluster.start(places, { delayMs: 1 });
+  await using cluster = await SimCluster.leaderless(places, { delayMs: 1 });
   const { node } = cluster.nodes[0]!.running;
   await cluster.crash(1);
   await cluster.clock.until(() => !node.peers.find("10.0.0.2:8101")!.up);

@@ -4,7 +4,7 @@ import type { NodeEvent } from "../../mod.ts";
 import { racks, SimCluster } from "../support/sim_cluster.ts";
 
 Deno.test("RunningNode.subscribe() reports a node that goes down, the writes it misses, and its return", async () => {
-  await using cluster = await SimCluster.start(racks(3));
+  await using cluster = await SimCluster.leaderless(racks(3));
   const events: NodeEvent[] = [];
   const end = cluster.nodes[0]!.running.subscribe((event) => events.push(event));
   const other = "10.0.0.2:8101";
@@ -29,7 +29,7 @@ Deno.test("RunningNode.subscribe() reports a node that goes down, the writes it 
 });
 
 Deno.test("RunningNode.subscribe() reports a node that joins by gossip, although another listener throws", async () => {
-  await using cluster = await SimCluster.start(racks(2), { conf: { enableGossip: true, gossipIntervalMs: 1000 } });
+  await using cluster = await SimCluster.leaderless(racks(2), { conf: { enableGossip: true, gossipIntervalMs: 1000 } });
   const events: NodeEvent[] = [];
   const { running } = cluster.nodes[0]!;
   running.subscribe(() => {

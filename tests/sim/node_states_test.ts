@@ -138,7 +138,7 @@ Deno.test("a deferred write doesn't count for a quorum: with two racks, DC_QUORU
 });
 
 Deno.test("a single node refuses and defers requests of its clients, up to the limit of the queue", async () => {
-  await using cluster = await SimCluster.start(racks(1), { conf: { timeoutMs: 500, maxHeldWrites: 3 } });
+  await using cluster = await SimCluster.leaderless(racks(1), { conf: { timeoutMs: 500, maxHeldWrites: 3 } });
   const node = nodeOf(cluster, 0);
   const client = await cluster.connect(0);
   assertEquals(node.setState("STANDBY"), undefined);
@@ -168,7 +168,7 @@ Deno.test("a single node refuses and defers requests of its clients, up to the l
 Deno.test("without gossip a node learns the state of a peer that refuses a request, and avoids it until it returns", async () => {
   // Node 1 is in the rack of node 0, which therefore prefers it.
   const locations = [...racks(1, 2), { datacenter: "dc1", rack: "rack2", tokens: [0] }];
-  await using cluster = await SimCluster.start(locations, { delayMs: 1 });
+  await using cluster = await SimCluster.leaderless(locations, { delayMs: 1 });
   await writeAndRead(cluster, 0, "first");
   const { stats } = nodeOf(cluster, 0);
   nodeOf(cluster, 1).setState("STANDBY");
@@ -250,10 +250,10 @@ Deno.test("reads without a key use a rack whose nodes all allow reads", async ()
 });
 
 Deno.test("JOINING ends at once for the first node, and after a few seconds if all seeds are down", async () => {
-  await using first = await SimCluster.start(racks(1), { conf: withGossip });
+  await using first = await SimCluster.leaderless(racks(1), { conf: withGossip });
   assertEquals(nodeOf(first, 0).state, "NORMAL");
   assert(!first.logger.lines.some((line) => line.includes("JOINING")));
-  await using cluster = await SimCluster.start(racks(2), { conf: withGossip, delayMs: 1, seedsOf: () => [0] });
+  await using cluster = await SimCluster.leaderless(racks(2), { conf: withGossip, delayMs: 1, seedsOf: () => [0] });
   await cluster.crash(0);
   const before = cluster.clock.now();
   await cluster.add({ datacenter: "dc1", rack: "rack3", tokens: [0] }, [0]);
@@ -290,7 +290,7 @@ Deno.test("a LEAVING node returns to the ring when it is set to NORMAL", async (
 
 Deno.test("node.setPeer() disables a peer, enables it, and resets its links", async () => {
   const [, half] = evenTokens(2);
-  await using cluster = await SimCluster.start(
+  await using cluster = await SimCluster.leaderless(
     [...racks(1, 2), { datacenter: "dc1", rack: "rack2", tokens: [half!] }],
     {
       delayMs: 1,
@@ -332,7 +332,7 @@ Deno.test("a C Dynomite peer gets the same replies in each state as from another
   const set = "*3\r\n$3\r\nSET\r\n$1\r\nx\r\n$1\r\n1\r\n";
   const refused = "-ERR Dynomite: Dynomite's current state does not allow this request\r\n";
   const reply = (id: number, payload: string) => message(id, 5, payload, { version: 2 });
-  await using cluster = await SimCluster.start(racks(1), { conf: { timeoutMs: 500 } });
+  await using cluster = await SimCluster.leaderless(racks(1), { conf: { timeoutMs: 500 } });
   const node = nodeOf(cluster, 0);
   using link = await SimPeerLink.open(cluster, 0);
   node.setState("STANDBY");
@@ -365,7 +365,7 @@ Deno.test("a C Dynomite peer gets the same replies in each state as from another
 });
 
 Deno.test("/peers shows the state of a peer that refuses every write, and what it missed, without gossip", async () => {
-  await using cluster = await SimCluster.start(racks(2), { delayMs: 1 });
+  await using cluster = await SimCluster.leaderless(racks(2), { delayMs: 1 });
   nodeOf(cluster, 1).setState("STANDBY");
   const client = await cluster.connect(0);
   for (const key of keys) assertEquals(await client.call("SET", key, "v"), "OK");

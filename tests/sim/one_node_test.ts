@@ -25,6 +25,7 @@ import { RecordingTracer } from "../support/recording_tracer.ts";
 import { RecordingLogger } from "../support/recording_logger.ts";
 import { settled } from "../support/settled.ts";
 import { SimClock } from "../support/sim_clock.ts";
+import { simRuns } from "../support/sim_seeds.ts";
 
 const listen: Address = { kind: "tcp", host: "127.0.0.1", port: 8102 };
 const TIMEOUT_MS = 5_000;
@@ -33,6 +34,7 @@ interface SetUp {
   readonly seed: number;
   readonly memoryBytes: number;
   readonly pendingMax: number;
+  readonly replication?: "ordered" | "leaderless";
   /** Size of a connection's pipes. Default: a random size of some KB. */
   readonly capacityBytes?: number;
 }
@@ -114,6 +116,7 @@ async function start({ seed, memoryBytes, pendingMax, ...setUp }: SetUp) {
       deferredWrites: { count: 1000, bytes: 1 << 20 },
       datacenter: "d",
       rack: "r",
+      logs: { areOffered: setUp.replication !== "leaderless", primaryTimeoutMs: 1000 },
     },
     {
       ...parts,
@@ -196,9 +199,9 @@ async function runUntil({ clock }: Running, condition: () => boolean, problem: (
   throw new Error(problem());
 }
 
-const seeds = Number(Deno.env.get("DYNOMITE_SIM_SEEDS") ?? 9);
 /** Nine seeds cover every combination of the memory limit and the limit of pending requests. */
-const setUps = Array.from({ length: seeds }, (_, seed): SetUp => ({
+const setUps = simRuns(9).map(({ seed, replication }): SetUp => ({
+  replication,
   seed,
   memoryBytes: [300_000, 1_000_000, 64_000_000][seed % 3]!,
   pendingMax: [3, 50, 1000][Math.floor(seed / 3) % 3]!,

@@ -153,7 +153,7 @@ testOrdered(
 Deno.test("while logs start, quorum requests work, no replica loses its keys, and deleted keys stay deleted", async () => {
   const folder = await Deno.makeTempDir();
   try {
-    await using cluster = await SimCluster.start(racks(3), { seed: 3, delayMs: 1, conf: quorum });
+    await using cluster = await SimCluster.leaderless(racks(3), { seed: 3, delayMs: 1, conf: quorum });
     const change = (index: number, replication: "ordered" | "leaderless") =>
       cluster.reconfigure(index, {
         replication,

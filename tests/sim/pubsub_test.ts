@@ -27,7 +27,7 @@ function closeAll(...clients: SimClient[]): void {
 }
 
 Deno.test("PUBLISH reaches the subscribers on all nodes of all datacenters, and returns their number", async () => {
-  await using cluster = await SimCluster.start(sixNodes);
+  await using cluster = await SimCluster.leaderless(sixNodes);
   const clients = await Promise.all(
     sixNodes.map((_, node) => subscriber(cluster, node, ["SUBSCRIBE", "news"], ["PSUBSCRIBE", "n*"])),
   );
@@ -48,7 +48,7 @@ Deno.test("PUBLISH reaches the subscribers on all nodes of all datacenters, and 
 });
 
 Deno.test("PUBSUB describes the subscriptions of the whole cluster", async () => {
-  await using cluster = await SimCluster.start(sixNodes);
+  await using cluster = await SimCluster.leaderless(sixNodes);
   const clients = await Promise.all([
     subscriber(cluster, 0, ["SUBSCRIBE", "a", "b"], ["PSUBSCRIBE", "x*", "y*"]),
     subscriber(cluster, 3, ["SUBSCRIBE", "b", "c"], ["PSUBSCRIBE", "y*", "z*"]),
@@ -66,7 +66,7 @@ Deno.test("PUBSUB describes the subscriptions of the whole cluster", async () =>
 });
 
 Deno.test("a message is sent only to the nodes that have subscribers for it", async () => {
-  await using cluster = await SimCluster.start(racks(3));
+  await using cluster = await SimCluster.leaderless(racks(3));
   const client = await subscriber(cluster, 1, ["SUBSCRIBE", "news"]);
   const requests = () => cluster.nodes.map(({ running }) => running.node.peerStats.client_requests);
   const before = requests();
@@ -84,7 +84,7 @@ Deno.test("a message is sent only to the nodes that have subscribers for it", as
 Deno.test("after the reply to SUBSCRIBE no message is missed, whichever node it is published on", async () => {
   for (const seed of [1, 2, 3]) {
     const random = new SeededRandom(seed);
-    await using cluster = await SimCluster.start(racks(3, 1), { seed, delayMs: 5, jitterMs: 50 });
+    await using cluster = await SimCluster.leaderless(racks(3, 1), { seed, delayMs: 5, jitterMs: 50 });
     const clients = await Promise.all([0, 1, 2].map((node) => cluster.connect(node)));
     const publishers = await Promise.all([0, 1, 2].map((node) => cluster.connect(node)));
     for (let i = 0; i < 60; i++) {
@@ -99,7 +99,7 @@ Deno.test("after the reply to SUBSCRIBE no message is missed, whichever node it 
 
 Deno.test("messages of one publisher arrive in order, over several links and between datacenters", async () => {
   const conf = { localPeerConnections: 3, remotePeerConnections: 2 };
-  await using cluster = await SimCluster.start(sixNodes, { conf, jitterMs: 20 });
+  await using cluster = await SimCluster.leaderless(sixNodes, { conf, jitterMs: 20 });
   const clients = await Promise.all([0, 1, 5].map((node) => subscriber(cluster, node, ["SUBSCRIBE", "news"])));
   const publishers = await Promise.all([2, 2, 4].map((node) => cluster.connect(node)));
   const numbers = Array.from({ length: 300 }, (_, i) => i);
@@ -117,7 +117,7 @@ Deno.test("messages of one publisher arrive in order, over several links and bet
 });
 
 Deno.test("a node that is down or unreachable counts no receiver, and gets messages again when it is back", async () => {
-  await using cluster = await SimCluster.start(racks(3), { conf: { timeoutMs: 1_000 } });
+  await using cluster = await SimCluster.leaderless(racks(3), { conf: { timeoutMs: 1_000 } });
   const near = await subscriber(cluster, 0, ["SUBSCRIBE", "news"]);
   const far = await subscriber(cluster, 1, ["SUBSCRIBE", "news"]);
   const publisher = await cluster.connect(0);
@@ -145,7 +145,7 @@ Deno.test("a node that is down or unreachable counts no receiver, and gets messa
 });
 
 Deno.test("a restarted publisher's node learns the subscriptions", async () => {
-  await using cluster = await SimCluster.start(racks(2));
+  await using cluster = await SimCluster.leaderless(racks(2));
   const client = await subscriber(cluster, 0, ["SUBSCRIBE", "news"], ["PSUBSCRIBE", "p*"], ["SSUBSCRIBE", "s"]);
   await cluster.crash(1);
   await cluster.restart(1);
@@ -161,7 +161,7 @@ Deno.test("a restarted publisher's node learns the subscriptions", async () => {
 });
 
 Deno.test("SUBSCRIBE waits a second for a frozen node, and the next ones don't", async () => {
-  await using cluster = await SimCluster.start(racks(3));
+  await using cluster = await SimCluster.leaderless(racks(3));
   cluster.nodes[2]!.host.freeze();
   const client = await cluster.connect(0);
   const times: number[] = [];
@@ -180,7 +180,7 @@ Deno.test("SUBSCRIBE waits a second for a frozen node, and the next ones don't",
 });
 
 Deno.test("a message doesn't overtake the replies to earlier requests of a RESP3 client", async () => {
-  await using cluster = await SimCluster.start(racks(1, 2), { delayMs: 50 });
+  await using cluster = await SimCluster.leaderless(racks(1, 2), { delayMs: 50 });
   const key = Array.from({ length: 20 }, (_, i) => `k${i}`).find((name) => cluster.ownerOf(name) === 1)!;
   const client = await subscriber(cluster, 0, ["HELLO", "3"], ["SUBSCRIBE", "news"]);
   const publisher = await cluster.connect(0);
@@ -198,7 +198,7 @@ Deno.test("a message doesn't overtake the replies to earlier requests of a RESP3
 });
 
 Deno.test("a blocked RESP3 client gets its messages", async () => {
-  await using cluster = await SimCluster.start(racks(1, 2), { delayMs: 50 });
+  await using cluster = await SimCluster.leaderless(racks(1, 2), { delayMs: 50 });
   const names = Array.from({ length: 20 }, (_, i) => `k${i}`);
   const [near, far] = [0, 1].map((node) => names.find((name) => cluster.ownerOf(name) === node)!);
   const publisher = await cluster.connect(0);
@@ -222,7 +222,7 @@ Deno.test("a blocked RESP3 client gets its messages", async () => {
 
 Deno.test("a subscriber that doesn't read is closed, and the others get all messages", async () => {
   const pubsub = { hardBytes: 2_000_000, softBytes: 200_000, softSeconds: 3 };
-  await using cluster = await SimCluster.start(racks(2), {
+  await using cluster = await SimCluster.leaderless(racks(2), {
     conf: { clientOutputLimits: { ...defaultOutputLimits, pubsub } },
   });
   const fast = await subscriber(cluster, 0, ["SUBSCRIBE", "news"]);
@@ -260,7 +260,7 @@ Deno.test("a subscriber that doesn't read is closed, and the others get all mess
 });
 
 Deno.test("PUBLISH in a transaction reaches all nodes, when the transaction is executed", async () => {
-  await using cluster = await SimCluster.start(racks(1, 2));
+  await using cluster = await SimCluster.leaderless(racks(1, 2));
   const clients = [await subscriber(cluster, 0, ["SUBSCRIBE", "a"]), await subscriber(cluster, 1, ["SUBSCRIBE", "a"])];
   const client = await cluster.connect(0);
   const replies = await client.pipeline([["MULTI"], ["SET", "k", "v"], ["PUBLISH", "a", "x y"], ["PUBSUB", "NUMPAT"]]);
@@ -277,7 +277,7 @@ Deno.test("PUBLISH in a transaction reaches all nodes, when the transaction is e
 });
 
 Deno.test("commands about subscribers reply the same in a transaction as without", async () => {
-  await using cluster = await SimCluster.start(racks(1, 3));
+  await using cluster = await SimCluster.leaderless(racks(1, 3));
   const clients = [
     await subscriber(cluster, 0, ["SUBSCRIBE", "a", "b"], ["PSUBSCRIBE", "x*"]),
     await subscriber(cluster, 1, ["SUBSCRIBE", "b"], ["PSUBSCRIBE", "x*", "y*"]),
@@ -306,7 +306,7 @@ Deno.test("commands about subscribers reply the same in a transaction as without
 });
 
 Deno.test("EXEC waits for a node with subscribers no longer than the timeout", async () => {
-  await using cluster = await SimCluster.start(racks(1, 2), { conf: { timeoutMs: 1_000 } });
+  await using cluster = await SimCluster.leaderless(racks(1, 2), { conf: { timeoutMs: 1_000 } });
   const clients = [await subscriber(cluster, 0, ["SUBSCRIBE", "a"]), await subscriber(cluster, 1, ["SUBSCRIBE", "a"])];
   const client = await cluster.connect(0);
   cluster.cut(0, 1);
@@ -318,14 +318,14 @@ Deno.test("EXEC waits for a node with subscribers no longer than the timeout", a
 });
 
 Deno.test("publish/subscribe works on a node in the state STANDBY", async () => {
-  await using cluster = await SimCluster.start(racks(2), { conf: { startState: "standby" } });
+  await using cluster = await SimCluster.leaderless(racks(2), { conf: { startState: "standby" } });
   const clients = [await subscriber(cluster, 0, ["SUBSCRIBE", "a"]), await subscriber(cluster, 1, ["SUBSCRIBE", "a"])];
   assertEquals([await cluster.call(0, "PUBLISH", "a", "x"), await cluster.call(1, "PUBLISH", "a", "x")], ["2", "2"]);
   closeAll(...clients);
 });
 
 Deno.test("a node of C Dynomite gets nothing about publish/subscribe", async () => {
-  await using cluster = await SimCluster.start(racks(3), { seedsOf: (index) => index === 2 ? [] : [0, 1, 2] });
+  await using cluster = await SimCluster.leaderless(racks(3), { seedsOf: (index) => index === 2 ? [] : [0, 1, 2] });
   await cluster.crash(2);
   using legacy = new FakePeer(cluster.network, "10.0.0.3");
   await cluster.clock.run(12_000);

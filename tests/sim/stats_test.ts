@@ -21,7 +21,7 @@ const options = { delayMs: 1 };
 const keys = Array.from({ length: 20 }, (_, i) => `key${i}`);
 
 Deno.test("/info counts client requests, requests to peers and to the datastore, and replies", async () => {
-  await using cluster = await SimCluster.start(places, options);
+  await using cluster = await SimCluster.leaderless(places, options);
   const client = await cluster.connect(0);
   await client.pipeline(keys.map((key) => ["SET", key, "value"]));
   await client.pipeline(keys.map((key) => ["GET", key]));
@@ -68,7 +68,7 @@ Deno.test("/info counts client requests, requests to peers and to the datastore,
 });
 
 Deno.test("/info measures each hop, and resets the windows every five minutes or on request", async () => {
-  await using cluster = await SimCluster.start(places, options);
+  await using cluster = await SimCluster.leaderless(places, options);
   const { node } = cluster.nodes[0]!.running;
   const client = await cluster.connect(0);
   const load = async () => {
@@ -111,7 +111,7 @@ Deno.test("/info measures each hop, and resets the windows every five minutes or
 });
 
 Deno.test("/info shows queues while requests are in flight", async () => {
-  await using cluster = await SimCluster.start(places, { delayMs: 50 });
+  await using cluster = await SimCluster.leaderless(places, { delayMs: 50 });
   const client = await cluster.connect(0);
   client.send(keys.map((key) => ["SET", key, "value"]));
   // The requests can arrive in several pieces.
@@ -129,7 +129,7 @@ Deno.test("/info shows queues while requests are in flight", async () => {
 
 Deno.test("/info counts error replies to clients and to peers separately, and writes that no rack accepted", async () => {
   const conf = { readConsistency: Consistency.SafeQuorum, writeConsistency: Consistency.SafeQuorum };
-  await using cluster = await SimCluster.start([...racks(2), ...racks(1, 1, "dc2")], { ...options, conf });
+  await using cluster = await SimCluster.leaderless([...racks(2), ...racks(1, 1, "dc2")], { ...options, conf });
   const client = await cluster.connect(0);
   assertEquals(cluster.nodes[1]!.running.node.setState("STANDBY"), undefined);
   assert((await client.call("GET", "k")).startsWith("-"));
@@ -149,7 +149,7 @@ Deno.test("/info counts error replies to clients and to peers separately, and wr
 });
 
 Deno.test("/info of a Memcached node counts reads and writes, but no Redis commands", async () => {
-  await using cluster = await SimCluster.start(racks(2), { conf: { dataStore: "memcached" } });
+  await using cluster = await SimCluster.leaderless(racks(2), { conf: { dataStore: "memcached" } });
   const client = new LineClient(await cluster.network.connect({ kind: "tcp", host: "10.0.0.1", port: 8102 }, 1000));
   // Probes from the other node count as requests.
   const { server: before } = infoOf(cluster, 0);

@@ -10,7 +10,7 @@ function describe(cluster: SimCluster, index: number, tokens?: readonly number[]
 }
 
 Deno.test("Node.changeTopology() uses the new ring for later requests, and keeps the replies to those in flight", async () => {
-  await using cluster = await SimCluster.start(racks(1, 3), { delayMs: 10 });
+  await using cluster = await SimCluster.leaderless(racks(1, 3), { delayMs: 10 });
   const { node } = cluster.nodes[0]!.running;
   const keys = Array.from({ length: 60 }, (_, i) => `k${i}`);
   const client = await cluster.connect(0);
@@ -36,7 +36,7 @@ Deno.test("Node.changeTopology() uses the new ring for later requests, and keeps
 });
 
 Deno.test("Node.changeTopology() connects to new nodes, and keeps the links of the others", async () => {
-  await using cluster = await SimCluster.start(racks(3));
+  await using cluster = await SimCluster.leaderless(racks(3));
   const { node } = cluster.nodes[0]!.running;
   const [self, two, three] = [0, 1, 2].map((index) => describe(cluster, index)) as [
     NodeDescription,
@@ -55,7 +55,7 @@ Deno.test("Node.changeTopology() connects to new nodes, and keeps the links of t
 
 /** One node has all keys of the rack, and the other one takes over those of the first node. */
 async function startMoving() {
-  const cluster = await SimCluster.start(racks(1, 2));
+  const cluster = await SimCluster.leaderless(racks(1, 2));
   const { node } = cluster.nodes[0]!.running;
   const key = ["a", "b", "c", "d", "e"].find((name) => cluster.ownerOf(name) === 0)!;
   let version = 1;

@@ -9,7 +9,7 @@ const seed = 5;
 async function start(places: ReturnType<typeof racks>, options: SimClusterOptions = {}, traceSampleEvery = 1) {
   const tracer = new RecordingTracer();
   const conf = { traceSampleEvery, ...options.conf };
-  const cluster = await SimCluster.start(places, { seed, tracer, ...options, conf });
+  const cluster = await SimCluster.leaderless(places, { seed, tracer, ...options, conf });
   return { tracer, cluster };
 }
 

@@ -5,8 +5,10 @@
  * `DYNOMITE_SIM_SEEDS=200` runs 200 seeds. The name of a test contains its seed.
  */
 import { assert, assertEquals, assertMatch } from "@std/assert";
+import { Consistency } from "../../core/consistency.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import { racks, show, SimCluster } from "../support/sim_cluster.ts";
+import { simRuns } from "../support/sim_seeds.ts";
 
 /** Sends all commands at once to a node, and returns the replies. */
 async function pipeline(cluster: SimCluster, index: number, ...lines: string[]): Promise<string[]> {
@@ -18,7 +20,7 @@ async function pipeline(cluster: SimCluster, index: number, ...lines: string[]):
 
 Deno.test("where a key has several copies a transaction is refused, and nothing of it is executed", async () => {
   for (const locations of [racks(2), [...racks(1), ...racks(1, 1, "dc2")]]) {
-    await using cluster = await SimCluster.start(locations);
+    await using cluster = await SimCluster.leaderless(locations);
     const replies = await pipeline(cluster, 0, "MULTI", "INCR n", "PING", "EXEC", "GET n", "WATCH n", "PING");
     assertMatch(replies[0]!, /^-ERR MULTI: transactions need one copy of each key/);
     assertEquals(replies.slice(3), [
@@ -31,7 +33,7 @@ Deno.test("where a key has several copies a transaction is refused, and nothing 
 });
 
 Deno.test("a transaction through another node is one request to the owner, which other nodes' clients can't interleave", async () => {
-  await using cluster = await SimCluster.start(racks(1, 2));
+  await using cluster = await SimCluster.leaderless(racks(1, 2));
   const key = ["a", "b", "c", "d", "e"].find((name) => cluster.ownerOf(name) === 1)!;
   const before = cluster.nodes[1]!.running.node.peerStats.client_requests;
   assertEquals(await pipeline(cluster, 0, "MULTI", `INCR ${key}`, "PING", `INCR ${key}`, "EXEC"), [
@@ -45,7 +47,7 @@ Deno.test("a transaction through another node is one request to the owner, which
 });
 
 Deno.test("the owner's state can refuse a transaction, and nothing of it is executed", async () => {
-  await using cluster = await SimCluster.start(racks(1, 2));
+  await using cluster = await SimCluster.leaderless(racks(1, 2));
   const key = ["a", "b", "c", "d", "e"].find((name) => cluster.ownerOf(name) === 1)!;
   const refusal = /^-LOADING Dynomite: Dynomite's current state does not allow this request/;
   cluster.nodes[1]!.running.node.setState("STANDBY");
@@ -65,7 +67,7 @@ Deno.test("the owner's state can refuse a transaction, and nothing of it is exec
 });
 
 Deno.test("queued commands count as memory for requests until EXEC, or until the client disconnects", async () => {
-  await using cluster = await SimCluster.start(racks(1));
+  await using cluster = await SimCluster.leaderless(racks(1));
   const { node } = cluster.nodes[0]!.running;
   const usedBytes = () => node.parts.backpressure.requests.usedBytes;
   const value = "x".repeat(100_000);
@@ -79,14 +81,16 @@ Deno.test("queued commands count as memory for requests until EXEC, or until the
   await cluster.clock.until(() => usedBytes() === 0);
 });
 
-const seeds = Number(Deno.env.get("DYNOMITE_SIM_SEEDS") ?? 3);
 const CLIENTS = 8;
 const ROUNDS = 25;
 
-for (let seed = 1; seed <= seeds; seed++) {
-  Deno.test(`counters that are increased with WATCH lose no increase, seed ${seed}`, async () => {
+for (const { seed, replication, name } of simRuns(3)) {
+  Deno.test(`counters that are increased with WATCH lose no increase: ${name}`, async () => {
     const random = new SeededRandom(seed);
-    await using cluster = await SimCluster.start(racks(1, 3), { seed, delayMs: 1, jitterMs: 5 });
+    // Without a log, this needs keys with one copy.
+    const locations = replication === "ordered" && seed % 3 > 0 ? racks(3) : racks(1, 3);
+    const conf = { replication, readConsistency: Consistency.Quorum, writeConsistency: Consistency.Quorum };
+    await using cluster = await SimCluster.start(locations, { seed, conf, delayMs: 1, jitterMs: 5 });
     const acknowledged = new Map<string, number>();
     const unknown = new Map<string, number>();
     const add = (counts: Map<string, number>, key: string) => counts.set(key, (counts.get(key) ?? 0) + 1);

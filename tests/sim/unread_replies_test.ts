@@ -9,7 +9,7 @@ const VALUE_BYTES = 20_000;
 
 Deno.test("clients that don't read their replies delay no other client of three racks at DC_QUORUM", async () => {
   const bufferBudgetBytes = 8 << 20;
-  await using cluster = await SimCluster.start(racks(3), {
+  await using cluster = await SimCluster.leaderless(racks(3), {
     conf: { readConsistency: Consistency.Quorum, writeConsistency: Consistency.Quorum, bufferBudgetBytes },
   });
   assertEquals(await cluster.call(0, "SET", "large", "x".repeat(VALUE_BYTES)), "OK");

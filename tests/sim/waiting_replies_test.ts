@@ -8,7 +8,7 @@ const VALUE_BYTES = 100 * 1024;
 const HEAP_LIMIT_BYTES = 64 * 1024 ** 2;
 
 Deno.test("large replies that wait for a frozen rack use a sixteenth of the deferred reply memory, and agree in the end", async () => {
-  await using cluster = await SimCluster.start(racks(2), {
+  await using cluster = await SimCluster.leaderless(racks(2), {
     conf: { readConsistency: Consistency.SafeQuorum },
     heapLimitBytes: HEAP_LIMIT_BYTES,
   });

@@ -1,7 +1,7 @@
 /**
  * The warm-up of a node with an empty engine while clients write: STANDBY, WRITES_ONLY, copying the data, RESUMING,
  * NORMAL. In the end no acknowledged write may be missing or applied twice, and the writes of each client must be in
- * order.
+ * order. With a log, the node gets its copy by itself.
  */
 import { assert, assertEquals } from "@std/assert";
 import { Consistency } from "../../core/consistency.ts";
@@ -9,9 +9,10 @@ import { SeededRandom } from "../../core/system/random.ts";
 import type { LineClient } from "../support/line_client.ts";
 import { racks, show, type SimClient, SimCluster } from "../support/sim_cluster.ts";
 import { callMemcached, connectMemcached } from "../support/sim_memcached.ts";
+import { simSeeds } from "../support/sim_seeds.ts";
 import { enter, nodeOf, startGossiping } from "../support/state_cluster.ts";
 
-const seeds = Array.from({ length: Number(Deno.env.get("DYNOMITE_SIM_SEEDS") ?? 2) }, (_, i) => 30_000 + i);
+const seeds = simSeeds(2);
 
 /** A client that writes numbered values to its own string and list. */
 class Writer {
@@ -78,7 +79,34 @@ async function copyRegisters(cluster: SimCluster, from: number, to: number, writ
 for (const seed of seeds) {
   for (const level of [Consistency.One, Consistency.Quorum]) {
     const conf = { readConsistency: level, writeConsistency: level };
-    Deno.test(`warm-up under load loses no acknowledged write and keeps the order: seed ${seed}, level ${level}`, async () => {
+    Deno.test(`warm-up under load loses no acknowledged write and keeps the order: ordered, seed ${seed}, level ${level}`, async () => {
+      await using cluster = await startGossiping(racks(3), { ...conf, replication: "ordered" }, seed);
+      await cluster.clock.until(() => cluster.nodes.every(({ running }) => running.node.logs.hasLogs));
+      const writers: Writer[] = [];
+      for (const [i, node] of [0, 0, 2].entries()) {
+        writers.push(new Writer(await cluster.connect(node), `w${i}`, seed + i));
+      }
+      await write(cluster, writers, 50);
+      await enter(cluster, 1, "STANDBY");
+      await write(cluster, writers, 50);
+      await cluster.reconfigure(1, { startState: "standby" });
+      for (const state of ["WRITES_ONLY", "RESUMING", "NORMAL"] as const) {
+        await write(cluster, writers, 100);
+        nodeOf(cluster, 1).setState(state);
+      }
+      await write(cluster, writers, 100);
+      await cluster.clock.until(() => writers.every(({ idle }) => idle) && nodeOf(cluster, 1).state === "NORMAL");
+      await cluster.clock.run(2_000);
+      for (const writer of writers) writer.close();
+      for (const { register, list, last, errors } of writers) {
+        const values = `[${Array.from({ length: last }, (_, i) => i + 1).join(" ")}]`;
+        assertEquals(errors, []);
+        assertEquals(await cluster.engines("GET", register), [0, 1, 2].map(() => String(last)));
+        assertEquals(await cluster.engines("LRANGE", list, "0", "-1"), [values, values, values]);
+      }
+    });
+
+    Deno.test(`warm-up under load loses no acknowledged write and keeps the order: leaderless, seed ${seed}, level ${level}`, async () => {
       await using cluster = await startGossiping(racks(3), conf, seed);
       const writers: Writer[] = [];
       for (const [i, node] of [0, 0, 1, 2].entries()) {

@@ -17,7 +17,7 @@ export async function startRedisCluster(
     i,
   ) => ({ kind: "tcp", host: `10.0.0.${i + 1}`, port: 6379, name: "redis" } as const));
   const located = locations.map((location, i) => ({ ...location, server: servers[i]! }));
-  const cluster = await SimCluster.start(located, { delayMs: 1, ...options });
+  const cluster = await SimCluster.leaderless(located, { delayMs: 1, ...options });
   const engines = servers.map((server) => new SimRedis(cluster.network, cluster.clock, server));
   await cluster.clock.until(() => cluster.nodes.every(({ running }) => running.node.dataStore.up));
   // The nodes have probed each other before their servers were up.

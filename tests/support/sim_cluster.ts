@@ -43,7 +43,7 @@ export function racks(count: number, nodes = 1, datacenter = "dc1"): NodeLocatio
 
 export interface SimClusterOptions {
   readonly seed?: number;
-  /** Unlike the defaults, it is without logs: most tests follow single requests to every replica. */
+  /** What differs from the default configuration. */
   readonly conf?: Partial<Conf>;
   /** Network delay. */
   readonly delayMs?: number;
@@ -106,6 +106,11 @@ export class SimCluster {
     await Promise.all(confs.map((conf, i) => cluster.#start(i, conf)));
     await cluster.clock.until(() => cluster.nodes.every(({ running }) => running.node.peers.list().every((p) => p.up)));
     return cluster;
+  }
+
+  /** `start` with `replication: leaderless`, for tests that follow single requests to every replica. */
+  static leaderless(locations: readonly NodeLocation[], options: SimClusterOptions = {}): Promise<SimCluster> {
+    return SimCluster.start(locations, { ...options, conf: { replication: "leaderless", ...options.conf } });
   }
 
   #startRedis(index: number): Conf["server"] {
@@ -233,7 +238,6 @@ function confOf(
   const host = hostOf(index);
   return {
     ...defaultConf(),
-    replication: "leaderless",
     listen: { kind: "tcp", host, port: 8102 },
     dynListen: { kind: "tcp", host, port: 8101 },
     ...location,

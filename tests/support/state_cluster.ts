@@ -17,7 +17,7 @@ export async function startGossiping(
   conf: Partial<Conf> = {},
   seed = 1,
 ): Promise<SimCluster> {
-  const cluster = await SimCluster.start(locations, { seed, delayMs: 1, conf: { ...withGossip, ...conf } });
+  const cluster = await SimCluster.leaderless(locations, { seed, delayMs: 1, conf: { ...withGossip, ...conf } });
   const all = [...locations.keys()];
   await cluster.clock.until(() => all.every((by) => all.every((of) => stateSeen(cluster, by, of) === "NORMAL")));
   // A state change is sent to all nodes at once only after they have exchanged messages.

@@ -5,7 +5,7 @@ import { parseMetrics } from "../../../support/prometheus_text.ts";
 import { racks, SimCluster } from "../../../support/sim_cluster.ts";
 
 Deno.test("renderMetrics() is valid, with each family once", async () => {
-  await using cluster = await SimCluster.start(racks(2));
+  await using cluster = await SimCluster.leaderless(racks(2));
   const families = parseMetrics(renderMetrics(cluster.nodes[0]!.running.node));
   assertEquals(tableMetrics.filter(({ name }) => !families.has(name)), []);
 });

@@ -1,0 +1,21 @@
+/** The seeds of random tests in the simulator. `DYNOMITE_SIM_SEEDS=200` runs 200 of them, `201-400` the next 200. */
+
+/** The values of the option replication, the default first. */
+const replications = ["ordered", "leaderless"] as const;
+
+/** `count`: how many run by default. */
+export function simSeeds(count: number): number[] {
+  const value = Deno.env.get("DYNOMITE_SIM_SEEDS") ?? String(count);
+  const [, first = "1", last] = /^(?:(\d+)-)?(\d+)$/.exec(value) ?? [];
+  if (last === undefined) {
+    throw new TypeError(`DYNOMITE_SIM_SEEDS: expected a count or a range such as 201-400, got "${value}"`);
+  }
+  return Array.from({ length: Number(last) - Number(first) + 1 }, (_, i) => Number(first) + i);
+}
+
+/** Each seed with each kind of replication. `name` ends the name of a test, so `--filter=ordered` selects one kind. */
+export function simRuns(count: number) {
+  return replications.flatMap((replication) =>
+    simSeeds(count).map((seed) => ({ seed, replication, name: `${replication}, seed ${seed}` }))
+  );
+}
