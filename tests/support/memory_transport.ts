@@ -69,7 +69,7 @@ export class MemoryNetwork implements Transport {
     const refusal = this.#refused.get(name);
     if (refusal !== undefined) throw new Error(refusal);
     const listener = this.#listeners.get(name);
-    if (listener === undefined) throw new Error(`connection refused: ${name}`);
+    if (listener === undefined) throw new Deno.errors.ConnectionRefused(`connection refused: ${name}`);
     const from = address.kind === "tcp" ? `${address.host}:${this.#nextPort++}` : address.path;
     const options = isLocal(address) ? { ...this.#options, delayMs: 0, jitterMs: 0 } : this.#options;
     const outbound = new Pipe(options);
@@ -214,7 +214,7 @@ export class MemoryConnection implements Connection {
 }
 
 /** How much of a read buffer is checked for changes. */
-const CHECKED_BYTES = 4096;
+const CHECKED_BYTES = 64;
 
 interface PendingRead {
   readonly into: Uint8Array;
@@ -350,7 +350,7 @@ class Pipe {
     }
     const count = this.#partialSize(Math.min(available, read.into.length));
     read.into.set(this.#bytes.subarray(0, count));
-    this.#bytes = this.#bytes.slice(count);
+    this.#bytes = this.#bytes.subarray(count);
     this.#arrived -= count;
     read.settle.resolve(count);
   }
