@@ -37,6 +37,8 @@ const nodeReplicas = looseObject({
   bytes_per_second: optional(number()),
   /** False if no primary is known that could tell what a replica lacks. The lag is 0 then. */
   lag_known: optional(boolean(), true),
+  /** False while the node lacks keys that it has lost or never had. Then it is no copy of them. */
+  complete: optional(boolean()),
 });
 
 const ringNode = looseObject({

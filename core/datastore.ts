@@ -63,6 +63,8 @@ export interface DataStore extends Replica {
   queues(): QueueGauges;
   /** Multiplies the configured timeout by `factor`. The embedded engine has no timeout. */
   scaleTimeout?(factor: number): void;
+  /** Its data ends with the process: the embedded engine without a file. */
+  readonly isVolatile?: boolean;
   /** Number of keys; the embedded engine alone knows it. */
   keyCount?(): number;
   /** Number of keys that were removed because they had expired; the embedded engine alone knows it. */

@@ -37,9 +37,14 @@ function threeDigits(value: number): string {
 }
 
 /** `5 NORMAL, 1 DOWN` */
-export function countStates(nodes: readonly { readonly state: string }[]): string {
+export function countStates(
+  nodes: readonly { readonly state: string; readonly replicas?: { readonly complete?: boolean | undefined } | null }[],
+): string {
   const counts = new Map<string, number>();
-  for (const { state } of nodes) counts.set(state, (counts.get(state) ?? 0) + 1);
+  for (const node of nodes) {
+    const state = node.state === "NORMAL" && node.replicas?.complete === false ? "incomplete" : node.state;
+    counts.set(state, (counts.get(state) ?? 0) + 1);
+  }
   const normalFirst = (state: string) => state === "NORMAL" ? -1 : 0;
   return [...counts].sort(([a, n], [b, m]) => normalFirst(a) - normalFirst(b) || m - n)
     .map(([state, nodes]) => `${count(nodes)} ${printable(state)}`).join(", ");

@@ -6,7 +6,7 @@
 x-node: &node
   image: dynomite:local
   restart: unless-stopped
-  stop_grace_period: 30s
+  stop_grace_period: 90s
   read_only: true
   tmpfs: [/tmp]
   cap_drop: [ALL]

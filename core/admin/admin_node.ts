@@ -158,6 +158,9 @@ export interface AdminNode extends NodeView {
     planKey(key: Uint8Array, access: Access): KeyPlan;
     /** What fails for clients now. */
     findClientProblems(): readonly ClientProblem[];
+    /** See node/readiness.ts. */
+    whyNotReady(): string | undefined;
+    whyNotSafeToStop(): string | undefined;
     /** What a node says of itself, by the `host:port` of its peer port. This node is one, too. */
     reportOf(address: string): NodeReport | undefined;
   };
@@ -170,8 +173,12 @@ export interface AdminNode extends NodeView {
   };
   /** Why the others don't reach this node; undefined if they do. */
   readonly reachability: { readonly problem: string | undefined };
-  /** Undefined while no replicas share a log. */
-  readonly logs: { report(): LogReport | undefined };
+  readonly logs: {
+    /** Undefined while no replicas share a log. */
+    report(): LogReport | undefined;
+    /** Whether the replicas of a node are complete; undefined if that isn't known. */
+    hasAllKeysAt(node: RingNode): boolean | undefined;
+  };
   readonly missedWrites: { totalOf(replica: string): number };
   /** What each client has used. */
   listClients(): readonly ClientUsageJson[];

@@ -1,5 +1,5 @@
 /** The ring as operators, Dyno clients and new nodes read it. */
-import type { Notice, TopologyBody } from "../admin_bodies.ts";
+import type { NodeReplicas, Notice, TopologyBody } from "../admin_bodies.ts";
 import type { ClientAddress } from "../client_view.ts";
 import type { DatacenterStatus } from "../datacenter_status.ts";
 import { Kinds, type NodeState } from "../node_state.ts";
@@ -31,6 +31,8 @@ export interface RingView {
   missedWritesOf(node: RingNode): number;
   /** Undefined while no replicas share a log. */
   readonly logs?: LogReport | undefined;
+  /** Its replicas are complete; undefined if that isn't known. */
+  hasAllKeysAt?(node: RingNode): boolean | undefined;
   /** What the node says of itself. */
   reportOf?(node: RingNode): NodeReport | undefined;
   readonly clientProblems?: readonly ClientProblem[];
@@ -60,6 +62,7 @@ export function ringOf(node: RingSource): RingView {
   return {
     topology,
     logs: node.logs.report(),
+    hasAllKeysAt: (one) => node.logs.hasAllKeysAt(one),
     change: node.ringChanges.notice,
     reportOf: (one) => node.insight.reportOf(addressOf(one)),
     get clientProblems() {
@@ -128,7 +131,7 @@ export function describeTopology(view: RingView, hash: string, hashTag: string |
         requests_per_second: view.reportOf?.(node)?.requests ?? null,
         errors_per_second: view.reportOf?.(node)?.errors ?? null,
         latency_99th: view.reportOf?.(node)?.p99 ?? null,
-        replicas: replicasOf?.(node.index) ?? null,
+        replicas: replicasOf === undefined ? null : describeReplicas(replicasOf(node.index), view.hasAllKeysAt?.(node)),
         self: node === topology.local,
         ...(node.worker === undefined ? {} : { worker: node.worker }),
       })),
@@ -151,6 +154,11 @@ export function describeTopology(view: RingView, hash: string, hashTag: string |
       cut_off: replicaSet.replicas.some(({ node }) => view.isCutOff?.(topology.nodes[node]!)),
     })) ?? null,
   };
+}
+
+/** A node of an earlier version doesn't say whether it has all keys, but its primaries report their copies. */
+function describeReplicas(replicas: NodeReplicas, hasAllKeys: boolean | undefined): NodeReplicas {
+  return { ...replicas, complete: hasAllKeys !== false && replicas.keys_copied === null };
 }
 
 export interface DynoEntry {

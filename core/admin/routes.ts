@@ -19,7 +19,7 @@ import {
   showTimeoutFactor,
   switchReadRepairs,
 } from "./settings.ts";
-import { setState, showReadiness, showState } from "./state.ts";
+import { setState, showCheck, showState } from "./state.ts";
 import { statsInfo } from "./stats_table.ts";
 import { serveFile, servePage } from "./ui/mod.ts";
 import { orderVerification, showVerification } from "./verify.ts";
@@ -68,10 +68,14 @@ export const routes: readonly Route[] = [
   {
     path: "/readyz",
     access: "anyone",
-    doc:
-      "Readiness: `OK` if the client port is open, the state is NORMAL and the datastore serves reads and writes; else " +
-      "503 and the reason.",
-    handle: ({ node }) => showReadiness(node),
+    doc: "Readiness: `OK` if the replicas of the node are complete and it serves all keys; else 503 and the reason.",
+    handle: ({ node }) => showCheck(node.insight.whyNotReady()),
+  },
+  {
+    path: "/safe_to_stop",
+    access: "anyone",
+    doc: "`OK` if the other nodes can serve all keys without this one; else 503 and the reason.",
+    handle: ({ node }) => showCheck(node.insight.whyNotSafeToStop()),
   },
   {
     path: "/cluster_describe",

@@ -3,7 +3,7 @@
  * access. The path decides which of them are asked:
  *
  *     statistics      all; their answers are merged (merged_stats.ts)
- *     /readyz         all; the first that isn't ready answers
+ *     a check         all; the first that fails it answers
  *     an order        all; a worker that is started again gets it, too
  *     all others      the first
  *     ?worker=N       that one alone
@@ -57,6 +57,8 @@ const ANSWER_MS = 5_000;
 /** Orders that one worker carries out for the machine. */
 const forOneWorker = /^\/(verify|reload|setloglevel|loglevel|ring\/remove)/;
 
+const checks = ["/readyz", "/safe_to_stop"];
+
 type Answer = PlainResponse & { readonly number: number };
 
 const jsonMerges: Readonly<Record<string, (bodies: never[]) => unknown>> = {
@@ -109,7 +111,7 @@ export class WorkersPort {
       return text("the client port is closed: the node is starting or stopping\n", 503);
     }
     const isOrder = found?.route.changes === true && !forOneWorker.test(path);
-    const isForAll = isOrder || path in jsonMerges || path === "/metrics" || path === "/readyz";
+    const isForAll = isOrder || path in jsonMerges || path === "/metrics" || checks.includes(path);
     const asked = isForAll ? running() : running().slice(0, 1);
     const answers = await this.#ask(asked, request);
     const [first] = answers;
@@ -117,7 +119,7 @@ export class WorkersPort {
     if (isOrder && answers.some(({ status }) => status === 200)) this.#remember(found!, request, asked);
     const refusal = answers.find(({ status }) => status !== 200);
     if (refusal !== undefined) return responseOf(refusal);
-    if (path === "/readyz" || isOrder) {
+    if (checks.includes(path) || isOrder) {
       const silent = asked.find(({ number }) => !answers.some((answer) => answer.number === number));
       if (silent !== undefined) return text(`worker ${silent.number} doesn't respond\n`, 503);
     }

@@ -15,7 +15,7 @@ import { SendFlags } from "../replica.ts";
 import type { ReplySink } from "../reply.ts";
 import type { Request } from "../request.ts";
 import type { QueueGauges } from "../stats/upstream_stats.ts";
-import { type Connection, formatAddress } from "../system/transport.ts";
+import { type Connection, formatAddress, isRefusal } from "../system/transport.ts";
 import { InFlightQueue, writeRequest } from "./in_flight_queue.ts";
 import { RateLimiter } from "./rate_limiter.ts";
 import { TransactionReplies } from "./transaction_replies.ts";
@@ -180,7 +180,11 @@ export class UpstreamConnection implements Link {
     try {
       connection = await transport.connect(address, CONNECT_TIMEOUT_MS);
     } catch (error) {
-      return { kind: "error", reason: `connect ${formatAddress(address)}: ${messageOf(error)}` };
+      return {
+        kind: "error",
+        reason: `connect ${formatAddress(address)}: ${messageOf(error)}`,
+        isRefused: isRefusal(error),
+      };
     }
     const session = this.session = new UpstreamSession(
       connection,

@@ -133,6 +133,8 @@ export function unreachable(source: FailureSource, name: string, problem: string
 
 /** Why a connection ended, or could not be opened. */
 export interface SessionEnd {
+  /** The attempt to connect was refused. */
+  readonly isRefused?: boolean;
   readonly kind:
     | "eof"
     | "error"

@@ -78,6 +78,8 @@ export class UpstreamPool implements UpstreamObserver {
   avoid: Kinds = Kinds.None;
   /** Why the last connection ended or request timed out; undefined if none did. */
   lastError: string | undefined;
+  /** The last attempt to connect was refused: the machine answers, and the server isn't running. */
+  isRefused = false;
   /** Monotonic ms at which the last byte arrived; -Infinity for never. */
   lastByteAt = -Infinity;
   /** Consecutive failures. */
@@ -295,6 +297,7 @@ export class UpstreamPool implements UpstreamObserver {
   }
   onUp(link: Link): void {
     const { logger, clock } = this.#parts;
+    this.isRefused = false;
     // The operating system accepts connections for a frozen process too. After failures only a reply counts.
     if (this.#failures === 0) this.onAlive();
     else link.probe(clock.now());
@@ -304,7 +307,8 @@ export class UpstreamPool implements UpstreamObserver {
     this.#failureIsLogged = false;
     this.#options.kind.onUp?.(link);
   }
-  onDown(link: Link, { kind, reason }: SessionEnd): void {
+  onDown(link: Link, { kind, reason, isRefused = false }: SessionEnd): void {
+    this.isRefused = isRefused;
     this.#options.kind.onDown?.(link);
     if (kind === "reset") return;
     if (kind === "unsupported") return this.#useOtherFormat(link, reason);

@@ -79,7 +79,7 @@ export class ClientAddresses {
     return { host, usesTls: is("tls") || is("clusterTls"), isClusterPort: is("cluster") || is("clusterTls") };
   }
 
-  /** Whether a node of the topology serves all requests, as far as this one knows. Its `/readyz` says the same. */
+  /** Whether a node of the topology serves all requests, as far as this one knows. Its replicas needn't be complete. */
   isReady(other: TopologyNode): boolean {
     const { topology: { local }, serving, state, dataStore, clientOutage, peers, datacenters, logs, options, clock } =
       this.#node;

@@ -3,7 +3,7 @@
  * decides which protocol, datastore, network and clock it gets; in tests that is the simulator.
  *
  *     start()  ports -> datastore -> peer port serves -> seeds -> links to peers -> gossip -> client port serves
- *     stop()   gossip -> client port (drained) -> peer port (drained) -> links to peers -> datastore
+ *     stop()   last copies -> gossip -> client port (drained) -> peer port (drained) -> links to peers -> datastore
  */
 import { findClientProblems } from "../coordinator/client_problems.ts";
 import { type KeyPlan, ownsKey, planKey } from "../coordinator/key_plan.ts";
@@ -42,6 +42,7 @@ import { KeyChanges } from "../pubsub/key_changes.ts";
 import { PubSub, subscriptionsBudget } from "../pubsub/pubsub.ts";
 import { Tracking } from "../pubsub/tracking.ts";
 import { Reachability } from "./reachability.ts";
+import { flushWrites, handOn, whyNotReady, whyNotSafeToStop } from "./readiness.ts";
 import { RequestGate } from "../request_gate.ts";
 import { findClientOutage } from "../coordinator/quorum/availability.ts";
 import type { Replication } from "../replication/replication.ts";
@@ -69,7 +70,7 @@ const REPORT_MS = 5_000;
 /** The client port opens when each peer was tried and logs have started, or after these times. */
 const PEERS_WAIT_MS = 1_000;
 const LOGS_WAIT_MS = 5_000;
-/** Maximum time that a leaving node, when it is stopped, waits for others to take its keys. */
+/** Maximum time that a stop waits for others to take the keys of a node that leaves, or has their last copy. */
 const HANDOVER_WAIT_MS = 60_000;
 const REPAIRED_KEYS_PER_SECOND = 20_000;
 
@@ -105,6 +106,8 @@ export class Node implements NodeView {
   readonly insight = {
     planKey: (key: Uint8Array, access: Access): KeyPlan => planKey(key, access, this),
     findClientProblems: (): readonly ClientProblem[] => findClientProblems(this),
+    whyNotReady: (): string | undefined => whyNotReady(this),
+    whyNotSafeToStop: (): string | undefined => whyNotSafeToStop(this),
     reportOf: (address: string): NodeReport | undefined =>
       this.peers.find(address)?.report ?? (address === this.peerAddress ? createOwnReport(this) : undefined),
   };
@@ -268,12 +271,14 @@ export class Node implements NodeView {
   async stop(): Promise<void> {
     const { patienceMs } = this.options;
     if (this.state === "LEAVING") await this.logs.handOver(HANDOVER_WAIT_MS);
+    await this.#handOn();
     this.#stopping = true;
     this.clientAddresses.reportChange();
     this.verifier.stop();
     this.parts.gossip?.stop();
     this.localStore.stop();
     await this.#clients?.close(patienceMs);
+    await flushWrites(this, patienceMs);
     for (const cancel of this.#timers) cancel();
     await this.logs.close();
     await this.#inboundPeers?.close(patienceMs);
@@ -284,9 +289,15 @@ export class Node implements NodeView {
 
   /** The first step of `stop`, for a worker: it goes on serving other nodes. */
   async drainClients(): Promise<void> {
+    await this.#handOn();
     this.#stopping = true;
     this.clientAddresses.reportChange();
     await this.#clients?.close(this.options.patienceMs);
+  }
+
+  /** The node serves its clients meanwhile. */
+  async #handOn(): Promise<void> {
+    if (!this.#stopping) await handOn(this, HANDOVER_WAIT_MS);
   }
 
   async #joinCluster(): Promise<void> {

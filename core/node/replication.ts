@@ -65,6 +65,7 @@ export function createReplication(options: NodeOptions, parts: NodeParts, owner:
     logger,
     datastore,
     isUp: (node) => peerOf(node)?.up === true,
+    refusesConnections: (node) => peerOf(node)?.pool.isRefused === true,
     isReady(node) {
       const peer = peerOf(node);
       return peer !== undefined && peer.up && !peer.legacy;

@@ -30,6 +30,11 @@ export class CopyPace {
   get rate(): number {
     return this.rateMax * this.#share;
   }
+  /** Copies go first from now on. */
+  removeLimit(): void {
+    this.rateMax = Infinity;
+    this.#freeAt = 0;
+  }
   /** Time to wait before bytes are sent after these, in ms. */
   delayAfter(bytes: number, now: number): number {
     this.#sentAt = now;

@@ -41,6 +41,7 @@ import { haveAllKeys, StrayKeys } from "./cluster/stray_keys.ts";
 import { LogReports, reportDiscarded, reportMode } from "./cluster/log_reports.ts";
 import { VoteReports } from "./cluster/vote_reports.ts";
 import type { LogRequestSink, WaitingCommand } from "./requests/pending_request.ts";
+import { hasAllKeys, hasCaughtUp, markEntries, type OtherReplicas, otherReplicasOf } from "./replica/completeness.ts";
 import { noLog } from "./requests/request_failures.ts";
 
 /** Interval of updates while the node starts. */
@@ -144,6 +145,7 @@ export class Replication {
       isComplete: () =>
         this.#runningLogs?.areComplete ?? (this.#isDatastoreStarted && this.#isFilled && datastore!.isServing),
       entered: () => this.#entered,
+      hasAllKeys: () => this.#runningLogs !== undefined && this.hasAllKeys,
       hasMerged: () => (this.hasLogs || this.#isPossible) && this.#isMerged,
       isFresh: () => this.#wasEmpty && parts.missedWrites() === 0,
       startedAt: this.#startedAt,
@@ -183,6 +185,45 @@ export class Replication {
     return this.#hasMerged || this.#parts.datastore?.isEmpty !== false;
   }
 
+  // ---- Complete copies
+  /** Its replicas are complete. Without logs nothing is copied, so this is false only while it may have to join some. */
+  get hasAllKeys(): boolean {
+    return this.#runningLogs?.replicas.every(hasAllKeys) ?? !this.#mayMissLogs;
+  }
+  /** Its replicas are complete, and get the writes of the others. */
+  get hasCaughtUp(): boolean {
+    return this.#runningLogs?.replicas.every(hasCaughtUp) ?? !this.#mayMissLogs;
+  }
+  /** It has started without logs, and the others may have some: none has said that it hasn't, and one may be running. */
+  get #mayMissLogs(): boolean {
+    if (!this.#options.offersLog || !this.#isPossible || this.#changes.mode.number > 0) return false;
+    const others = this.#changes.known.nodes.slice(1);
+    return !others.some((node) => this.#peers.announcementOf(node) !== undefined) && !this.#peers.hasOutsider &&
+      !others.every(this.#parts.refusesConnections);
+  }
+  /** What another node has said last about `hasAllKeys`; undefined if it has no logs, or its version doesn't say it. */
+  hasAllKeysAt(node: TopologyNode): boolean | undefined {
+    if (!this.hasLogs) return undefined;
+    return node.index === 0 ? this.hasAllKeys : this.#peers.announcementOf(node)?.hasAllKeys;
+  }
+  /** See RunningLogs. True without logs. */
+  canServe(needsMajority: boolean): boolean {
+    return this.#runningLogs?.canServe(needsMajority) !== false;
+  }
+  /** One for each replica of this node that has a log and a vote. `isOwnComplete`: this node has all its keys. */
+  get copies(): readonly (OtherReplicas & { readonly isOwnComplete: boolean })[] {
+    return (this.#runningLogs?.replicas ?? []).filter(({ isLearner }) => !isLearner).map((replica) => ({
+      ...otherReplicasOf(replica, this.#peers.hasAllKeys),
+      isOwnComplete: hasAllKeys(replica),
+    }));
+  }
+  /** Returns a test that is true when other nodes have the writes that this one has run so far. */
+  markWrites(): () => boolean {
+    const marks = (this.#runningLogs?.replicas ?? []).map(markEntries);
+    return () => marks.every((isReached) => isReached());
+  }
+
+  // ---- Requests
   /** Too many bytes of requests wait for their reply. */
   throttles(): boolean {
     return this.#runningLogs !== undefined && this.#runningLogs.requestBytes > this.#options.requestBytesMax / 2;

@@ -5,6 +5,7 @@ import type { Logger } from "../system/logger.ts";
 import type { Protocol } from "../protocol.ts";
 import type { Random } from "../system/random.ts";
 import type { LogDatastore } from "../effects/replica_datastore.ts";
+import type { TopologyNode } from "../ring/topology.ts";
 import type { LogTimings } from "./log_node.ts";
 import type { LogSizes } from "./log_sizes.ts";
 import type { LogPeersParts } from "./cluster/log_peers.ts";
@@ -32,6 +33,8 @@ export interface ReplicationParts
   readonly tick: Tick;
   readonly random: Random;
   readonly logger: Logger;
+  /** The machine of the node answers, and the node isn't running there. */
+  refusesConnections(node: TopologyNode): boolean;
   /** Keeps the entries that another datacenter lacks. */
   readonly archive?: LogArchive | undefined;
   /** Undefined if this node's datastore can't be replicated by a log. */

@@ -89,7 +89,7 @@ export class RunningLogs implements LogNode, Flushable {
   readonly #options: RunningLogsOptions;
   readonly #memory: LogMemory;
   readonly #replicaSets = new IdMap<LogCoordinator>();
-  #replicas: LogReplica[] = [];
+  readonly #replicas: LogReplica[] = [];
   #requestCount = 0;
   #datastoreRestarts: number;
   #isStopped = false;
@@ -168,6 +168,17 @@ export class RunningLogs implements LogNode, Flushable {
       const isKnown = replicaSet.remote.length === 0 || datacenters.streams.haveAll(log.version.ids);
       return primary.followers.replicated === log.end && isKnown;
     });
+  }
+  /** The replicas of this node. */
+  get replicas(): readonly LogReplica[] {
+    return this.#replicas;
+  }
+  /** Each replica set has a primary that requests reach. `needsMajority`: it must have been elected by one. */
+  canServe(needsMajority: boolean): boolean {
+    return [...this.#replicaSets.values()].every(({ known, replica, statuses }) =>
+      (known.live ?? known.relay) !== undefined &&
+      !(needsMajority && (replica?.isPrimary ? replica.log.epoch.isDegraded : statuses.isDegraded(known.peer)))
+    );
   }
   get hasPrimaries(): boolean {
     return [...this.#replicaSets.values()].every(({ known }) => known.live !== undefined);

@@ -94,6 +94,12 @@ export function addressError(option: string, address: string, cause: unknown): E
   return new Error(`${option} ${address}: ${text.replace(/ \(os error \d+\)$/, "").toLowerCase()}`, { cause });
 }
 
+/** True for the error of a connection attempt that has reached a machine on which nothing listens at that port. */
+export function isRefusal(error: unknown): boolean {
+  return error instanceof Error &&
+    (error.name === "ConnectionRefused" || Reflect.get(error, "code") === "ECONNREFUSED");
+}
+
 /** True for 127.0.0.0/8, its IPv4-mapped IPv6 forms, and ::1. */
 export function isLoopback(address: string): boolean {
   const plain = address.replace(/^::ffff:(?=\d+\.)/i, "");

@@ -36,8 +36,8 @@ const RETRY_MS_MAX = 10_000;
 /** How long a worker waits for its links to the others: when all have just started, and when some may be down. */
 const LINKS_WAIT_MS = 30_000;
 const RESTART_LINKS_WAIT_MS = 1_000;
-/** Added to twice `timeout`, which a worker may wait for its clients and peers. Then it is killed. */
-const STOP_ALLOWANCE_MS = 30_000;
+/** Added to twice `timeout`, which a worker may wait for its clients and peers. It may hand on its keys, too. */
+const STOP_ALLOWANCE_MS = 90_000;
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /** The options for which CONFIG SET has Redis' names, too. */

@@ -2,7 +2,6 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { ringOf } from "../../core/admin/cluster.ts";
 import { describePeers } from "../../core/admin/peers.ts";
-import { showReadiness } from "../../core/admin/state.ts";
 import { Consistency } from "../../core/consistency.ts";
 import { type RedisCluster, startRedisCluster } from "../support/redis_cluster.ts";
 import { racks } from "../support/sim_cluster.ts";
@@ -61,8 +60,8 @@ Deno.test("a client gets the error of the server if no replica can serve", async
   }
 });
 
-async function readiness(redis: RedisCluster, index: number): Promise<string> {
-  return (await showReadiness(nodeOf(redis.cluster, index)).text()).trimEnd();
+function readiness(redis: RedisCluster, index: number): string {
+  return nodeOf(redis.cluster, index).insight.whyNotReady() ?? "OK";
 }
 
 Deno.test("PING and /readyz fail while the server can't serve, also without other requests", async () => {
@@ -72,7 +71,7 @@ Deno.test("PING and /readyz fail while the server can't serve, also without othe
   const check = async (ping: string | RegExp, ready: string) => {
     await cluster.clock.run(2000);
     assertMatch(await client.call("PING"), typeof ping === "string" ? new RegExp(`^${ping}$`) : ping);
-    assertEquals((await readiness(redis, 0)).slice(0, ready.length), ready);
+    assertEquals(readiness(redis, 0).slice(0, ready.length), ready);
   };
   await check("PONG", "OK");
   for (const condition of Object.keys(refusals) as Condition[]) {
@@ -162,15 +161,15 @@ Deno.test("PING succeeds while other replicas answer for the server, and fails w
 Deno.test("a node that can't reach a quorum isn't ready", async () => {
   await using redis = await startRedisCluster(racks(3), { conf: quorum });
   const { cluster } = redis;
-  assertEquals(await readiness(redis, 0), "OK");
+  assertEquals(readiness(redis, 0), "OK");
   for (const other of [1, 2]) cluster.cut(0, other);
   await cluster.clock.run(60_000);
   assertMatch(
-    await readiness(redis, 0),
+    readiness(redis, 0),
     /^this node can't serve reads and writes: Dynomite: read needs 2 .*10\.0\.0\.2.*10\.0\.0\.3/,
   );
-  assertEquals(await readiness(redis, 1), "OK");
+  assertEquals(readiness(redis, 1), "OK");
   for (const other of [1, 2]) cluster.heal(0, other);
   await cluster.clock.run(20_000);
-  assertEquals(await readiness(redis, 0), "OK");
+  assertEquals(readiness(redis, 0), "OK");
 });

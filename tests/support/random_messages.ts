@@ -60,6 +60,7 @@ export class RandomMessages {
       hasMerged: this.flag(),
       hasRepaired: this.flag(),
       hasOutsider: this.flag(),
+      hasAllKeys: this.optional(() => this.flag()),
       ring: this.integer(),
       mode: { number: this.integer(), phase: Phase.Running, ring, ...this.flag() ? { next: ring } : {} },
       ready: this.integer(),

@@ -177,6 +177,15 @@ export class SimCluster {
     this.nodes[b]!.host.heal(hostOf(a));
   }
 
+  /** Waits until `/readyz` of every node says OK. */
+  async ready(limitMs = 60_000): Promise<void> {
+    const problems = () =>
+      this.nodes.flatMap(({ running }, i) => running.node.insight.whyNotReady()?.replace(/^/, `node ${i}: `) ?? []);
+    for (const end = this.clock.now() + limitMs; problems().length > 0; await this.clock.run(20)) {
+      if (this.clock.now() > end) throw new Error(`not ready: ${problems().join("; ")}`);
+    }
+  }
+
   /** Connects a client to a node. */
   async connect(index: number): Promise<SimClient> {
     const connection = await this.network.connect({ kind: "tcp", host: hostOf(index), port: 8102 }, 1000);

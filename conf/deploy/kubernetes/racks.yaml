@@ -18,7 +18,7 @@ spec:
       labels: { app.kubernetes.io/name: dynomite, dynomite-rack: rack1 }
     spec:
       automountServiceAccountToken: false
-      terminationGracePeriodSeconds: 60
+      terminationGracePeriodSeconds: 90
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
@@ -108,7 +108,7 @@ spec:
       labels: { app.kubernetes.io/name: dynomite, dynomite-rack: rack2 }
     spec:
       automountServiceAccountToken: false
-      terminationGracePeriodSeconds: 60
+      terminationGracePeriodSeconds: 90
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
@@ -198,7 +198,7 @@ spec:
       labels: { app.kubernetes.io/name: dynomite, dynomite-rack: rack3 }
     spec:
       automountServiceAccountToken: false
-      terminationGracePeriodSeconds: 60
+      terminationGracePeriodSeconds: 90
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532

@@ -1,11 +1,21 @@
 // @ts-check
 /** The replicas that share logs with those of other nodes (`replication: ordered`), as text. */
 import { count, plural, span } from "./format.js";
+import { serves } from "./node_states.js";
 
 /** @import { NodeReplicas, RingNode, TopologyBody } from "../../admin_bodies.ts" */
 
 /** Under load, entries are always on their way. */
 const NORMAL_LAG_MS = 100;
+
+/**
+ * True if the node is up, and has all of its keys.
+ *
+ * @param {RingNode} node
+ */
+export function isCopy({ state, replicas }) {
+  return serves(state) && replicas?.complete !== false;
+}
 
 /**
  * True if the node lacks writes that others have.
@@ -14,7 +24,7 @@ const NORMAL_LAG_MS = 100;
  */
 export function isBehind({ replicas }) {
   return replicas !== null && replicas !== undefined &&
-    (replicas.keys_copied !== null || replicas.lag_ms >= NORMAL_LAG_MS);
+    (replicas.complete === false || replicas.keys_copied !== null || replicas.lag_ms >= NORMAL_LAG_MS);
 }
 
 /**
@@ -22,10 +32,11 @@ export function isBehind({ replicas }) {
  *
  * @param {NodeReplicas} replicas
  */
-export function lagText({ lag_entries, lag_ms, keys_copied, keys_left, lag_known = true }) {
+export function lagText({ lag_entries, lag_ms, keys_copied, keys_left, lag_known = true, complete }) {
   if (keys_copied !== null) {
     return keys_left === null ? `keys; got ${count(keys_copied)}` : `${count(keys_left)} keys`;
   }
+  if (complete === false) return "its keys";
   if (lag_ms < NORMAL_LAG_MS) return lag_known ? "nothing" : "unknown";
   return `${count(lag_entries)} entries (${lag_ms < 1000 ? `${lag_ms} ms` : span(lag_ms / 1000)})`;
 }

@@ -6,6 +6,7 @@
  * A key belongs to the first token at or after its own, so the arc of a token starts at the previous token.
  */
 import { serves } from "./node_states.js";
+import { isCopy } from "./replicas.js";
 
 /** @import { RingDatacenter, RingNode, RingRack } from "../../admin_bodies.ts" */
 
@@ -67,7 +68,7 @@ export function mergeArcs(arcs, limit) {
 }
 
 /**
- * The number of copies of each key in a datacenter, and how many of them are up for every key.
+ * The number of copies of each key in a datacenter, and how many of them are up and complete for every key.
  *
  * @param {RingDatacenter} datacenter
  * @returns {{ total: number, min: number }}
@@ -75,7 +76,7 @@ export function mergeArcs(arcs, limit) {
 export function coverage(datacenter) {
   const rings = datacenter.racks.map((rack) =>
     rack.nodes
-      .flatMap((node) => node.tokens.map((token) => ({ token: Number(token), up: serves(node.state) })))
+      .flatMap((node) => node.tokens.map((token) => ({ token: Number(token), up: isCopy(node) })))
       .sort((a, b) => a.token - b.token)
   );
   const total = rings.length;

@@ -5,7 +5,7 @@ import { byId, element, setText, syncRows } from "./dom.js";
 import { bytes, count, duration, plural, rate, span, timeOfDay } from "./format.js";
 import { namer, nodeId } from "./node_id.js";
 import { serves } from "./node_states.js";
-import { logProblem } from "./replicas.js";
+import { isCopy, logProblem } from "./replicas.js";
 import { coverage } from "./ring_geometry.js";
 import { stateChip } from "./state_chip.js";
 
@@ -124,7 +124,9 @@ export function showHealth(topology) {
   const problem = logProblem(topology);
   const worst = topology.datacenters.map((datacenter) => ({ datacenter, ...coverage(datacenter) }))
     .reduce((a, b) => b.total - b.min > a.total - a.min ? b : a);
-  const sentence = isHealthy ? "All copies of all keys are up" : coverageText(topology, worst.datacenter.name, worst);
+  const sentence = nodes.every(isCopy)
+    ? "All copies of all keys are up"
+    : coverageText(topology, worst.datacenter.name, worst);
   tile("health", `${serving} of ${nodes.length} up`, problem === "" ? sentence : `${sentence}; ${problem}`);
   byId("health-tile").dataset.tone = isOut || worst.min === 0 ? "bad" : isHealthy && problem === "" ? "good" : "busy";
   showLegend(nodes.map((node) => node.state));

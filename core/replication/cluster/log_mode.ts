@@ -94,6 +94,8 @@ export interface Announcement {
   readonly isFresh: boolean | undefined;
   /** Undefined if it takes no part in handovers, as in earlier versions. */
   readonly handover: HandoverState | undefined;
+  /** See `Replication.hasAllKeys`. Earlier versions don't say it. */
+  readonly hasAllKeys: boolean | undefined;
 }
 
 const ringCodec = list(
@@ -124,6 +126,7 @@ const written = struct<WrittenAnnouncement>({
     idle: integer,
     entered: integer,
   })),
+  hasAllKeys: added(flag),
 });
 
 export const announcement: Codec<Announcement> = converted<Announcement, WrittenAnnouncement>(

@@ -211,6 +211,11 @@ export class LogPeers {
   announcementOf(node: TopologyNode): Announcement | undefined {
     return this.#announcements.get(this.numberOf(node));
   }
+  /** What the peer said last about its replicas; undefined if its version doesn't say it. */
+  readonly hasAllKeys = (peer: number): boolean | undefined => {
+    const said = this.#announcements.get(peer);
+    return said === undefined ? false : said.hasAllKeys;
+  };
   /** What the node has said, if it is up and connected. */
   presentAnnouncementOf(place: Place): Announcement | undefined {
     const node = this.#nodes.find((node) => isSamePlace(node, place));

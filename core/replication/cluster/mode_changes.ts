@@ -55,6 +55,8 @@ export interface ModeParts extends HandoverParts {
   /** See HandoverState. */
   isComplete(): boolean;
   entered(): number;
+  /** See Announcement. */
+  hasAllKeys(): boolean;
   hasMerged(): boolean;
   /** See Announcement. */
   isFresh(): boolean | undefined;
@@ -158,6 +160,7 @@ export class ModeChanges {
       mode: this.mode,
       ready: this.#change?.isReady ? this.#change.id : 0,
       isFresh: this.#parts.isFresh(),
+      hasAllKeys: this.#parts.hasAllKeys(),
       handover: !this.handsOver ? undefined : {
         isLeaving: this.#parts.isLeaving(),
         hasOwnKeys: this.handover.ownKeys.exist,

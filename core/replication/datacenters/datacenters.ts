@@ -81,6 +81,9 @@ export class Datacenters {
   /** What it had at some position of the log. It is told to the others when a majority has the log up to there. */
   #unconfirmed: { readonly position: number; readonly version: readonly EntryId[] } | undefined;
 
+  /** The replica has lost its data, and hasn't got it back from this datacenter or from the others. */
+  #hasLostData = false;
+
   constructor(replica: ExchangingReplica) {
     this.#replica = replica;
     this.streams = new LogStreams(replica);
@@ -98,6 +101,7 @@ export class Datacenters {
     this.#droppedSnapshots = new DroppedChanges(replica.log, snapshotsOf);
     this.copied = new CopiedKeys(replica);
     if (replica.replicaSet.remote.length === 0) return;
+    this.#hasLostData = !replica.log.isConsistent;
     replica.log.onLost = (entry, position) => {
       for (const dropped of [this.dropped, this.#droppedSnapshots]) dropped.add(entry, position, this.#isOwn(entry));
     };
@@ -122,6 +126,10 @@ export class Datacenters {
     this.copied.clear();
     this.conflicts.begin();
     this.#pull();
+  }
+  /** False for a primary that began without data, until it has what the other datacenters had then. */
+  get isFilled(): boolean {
+    return !this.#hasLostData;
   }
   /** Only this datacenter knows that these keys may differ from those of others. `names`: see `nameOf`. */
   settle(names: readonly string[]): void {
@@ -165,6 +173,8 @@ export class Datacenters {
   watch(): void {
     const { replicaSet: { remote }, log, node: { now, timings } } = this.#replica;
     if (remote.length === 0) return;
+    if (!log.isConsistent) this.#hasLostData = true;
+    else if (this.#hasLostData) this.#hasLostData = this.#replica.isPrimary && !this.streams.hasTheirEntries;
     if (this.#isAnyCut) {
       this.#cutAt = now;
       this.#cutEnd = log.end;

@@ -38,6 +38,8 @@ const NOTHING = new VersionVector();
 class LogStream {
   /** What the other log has, or was sent. */
   readonly has: VersionVector;
+  /** What it had when the stream began. */
+  readonly first: readonly EntryId[];
   /** What it said last that it has. */
   received: VersionVector;
   /** What it had when it logged the entries that this log still lacks, or earlier. */
@@ -62,6 +64,7 @@ class LogStream {
     readonly number: number,
     version: readonly EntryId[],
   ) {
+    this.first = version;
     this.has = new VersionVector(version);
     this.received = this.pending = new VersionVector(version);
   }
@@ -280,6 +283,14 @@ export class LogStreams {
     let last: LogStream | undefined;
     for (const stream of this.#streams.values()) if (stream.datacenter === datacenter) last = stream;
     return last;
+  }
+  /** This log has what each reachable datacenter had when its stream began. False if there is no stream. */
+  get hasTheirEntries(): boolean {
+    const { log, node, replicaSet: { remote } } = this.#replica;
+    return this.#streams.size > 0 &&
+      remote.every(({ peer, datacenter }) =>
+        this.#streamTo(datacenter)?.first.every((id) => log.has(id)) ?? node.isDown(peer)
+      );
   }
   /** Every other datacenter has a majority of its racks. */
   get haveMajorities(): boolean {

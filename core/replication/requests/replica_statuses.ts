@@ -52,6 +52,10 @@ export class ReplicaStatuses {
   hasRoom(peer: number): boolean {
     return this.#statuses.get(peer)?.lacksRoom !== true;
   }
+  /** The replica has said that it is the primary, and that no majority has elected it. */
+  isDegraded(peer: number | undefined): boolean {
+    return this.#statuses.get(peer ?? -1)?.primary?.isDegraded === true;
+  }
   /** The peer has a new connection. */
   forget(peer: number): void {
     this.#statuses.delete(peer);

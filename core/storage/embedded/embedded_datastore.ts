@@ -176,6 +176,9 @@ export class EmbeddedDataStore implements DataStore {
   get engine(): Engine {
     return this.#parts.engine;
   }
+  get isVolatile(): boolean {
+    return this.#parts.engine.file === undefined;
+  }
   get diskIsFull(): boolean {
     const { file } = this.#parts.engine;
     return file?.isFull === true && file.problem === undefined;

@@ -25,6 +25,7 @@ Deno.test("routes are open to anyone only if load balancers, monitoring or clien
     "/metrics",
     "/healthz",
     "/readyz",
+    "/safe_to_stop",
     "/cluster_describe",
     "/REST/v1/admin/cluster_describe",
     "/REST/v1/admin/get_seeds",

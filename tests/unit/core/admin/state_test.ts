@@ -1,39 +1,10 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
-import { setState, showReadiness, showState } from "../../../../core/admin/state.ts";
-import type { DataStore } from "../../../../core/datastore.ts";
-import { Kinds, type NodeState } from "../../../../core/node_state.ts";
-import type { Outage } from "../../../../core/outage.ts";
-import { Failure, FailureKind } from "../../../../core/reply.ts";
+import { setState, showCheck, showState } from "../../../../core/admin/state.ts";
+import type { NodeState } from "../../../../core/node_state.ts";
 
-Deno.test("showReadiness() returns 503 and the reason until the node serves all requests", async () => {
-  interface Node {
-    readonly serving?: boolean;
-    readonly state?: NodeState;
-    readonly up?: boolean;
-    readonly outage?: Outage;
-    readonly clientOutage?: Outage;
-  }
-  const show = async ({ serving = true, state = "NORMAL", up = true, outage, clientOutage }: Node) => {
-    const dataStore = { name: "127.0.0.1:6379", up, outage } as DataStore;
-    const response = showReadiness({ serving, state, dataStore, clientOutage });
-    return [response.status, await response.text()] as const;
-  };
-  const failure = new Failure(FailureKind.Unavailable, "Storage", "LOADING the dataset");
-  assertEquals(await show({}), [200, "OK\r\n"]);
-  for (
-    const [node, reason] of [
-      [{ serving: false }, "client port is closed"],
-      [{ state: "STANDBY" }, "STANDBY"],
-      [{ up: false }, "127.0.0.1:6379 is down"],
-      [{ outage: { kinds: Kinds.Writes, failure } }, "127.0.0.1:6379 can't serve writes: Storage: LOADING the dataset"],
-      [{ outage: { kinds: Kinds.All, failure } }, "127.0.0.1:6379 can't serve reads and writes: Storage: LOADING"],
-      [{ clientOutage: { kinds: Kinds.All, failure } }, "this node can't serve reads and writes: Storage: LOADING"],
-    ] as const
-  ) {
-    const [status, text] = await show(node);
-    assertEquals(status, 503);
-    assertStringIncludes(text, reason);
-  }
+Deno.test("showCheck() returns 503 and the problem, if there is one", async () => {
+  const [good, bad] = [showCheck(undefined), showCheck("it is down")];
+  assertEquals([good.status, await good.text(), bad.status, await bad.text()], [200, "OK\r\n", 503, "it is down\n"]);
 });
 
 Deno.test("showState() has C Dynomite's format", async () => {

@@ -32,6 +32,7 @@ const announcement = {
   hasMerged: true,
   hasRepaired: false,
   hasOutsider: false,
+  hasAllKeys: true,
   ring: 5,
   mode: { number: 3, phase: Phase.None, ring: [] },
   ready: 0,

@@ -1,0 +1,113 @@
+/**
+ * Two questions of operators and their programs: is this node ready, and can it be stopped now? A rolling restart that
+ * waits for either one never stops the last complete copy of a key. For a stop that comes all the same, see `handOn`.
+ */
+import { Consistency, majority } from "../consistency.ts";
+import type { DataStore } from "../datastore.ts";
+import type { NodeState } from "../node_state.ts";
+import type { ClientProblem, NodeView } from "../node_view.ts";
+import { describeOutage } from "../outage.ts";
+import type { Replica } from "../replica.ts";
+import type { Replication } from "../replication/replication.ts";
+import type { Topology } from "../ring/topology.ts";
+
+export interface ReadinessNode extends Pick<NodeView, "clientOutage" | "levels" | "clock" | "logger"> {
+  readonly serving: boolean;
+  readonly state: NodeState;
+  readonly dataStore: Pick<DataStore, "name" | "up" | "outage" | "keyCount" | "isVolatile">;
+  readonly insight: { findClientProblems(): readonly ClientProblem[] };
+  readonly coordinator: { readonly cluster: { readonly topology: Topology; readonly replicas: readonly Replica[] } };
+  readonly logs: Pick<Replication, "hasLogs" | "hasCaughtUp" | "canServe" | "copies" | "markWrites" | "copyPace">;
+}
+
+const CHECK_MS = 20;
+
+/** Why the node isn't ready; undefined if its replicas are complete and it serves requests for all keys. */
+export function whyNotReady(node: ReadinessNode): string | undefined {
+  const { serving, state, dataStore, clientOutage, logs } = node;
+  if (!serving) return "the client port is closed: the node is starting or stopping";
+  if (state !== "NORMAL") return `the state is ${state}; only a node in state NORMAL serves all requests`;
+  if (!dataStore.up) return `the datastore ${dataStore.name} is down`;
+  if (dataStore.outage !== undefined) return `the datastore ${dataStore.name} ${describeOutage(dataStore.outage)}`;
+  if (clientOutage !== undefined) return `this node ${describeOutage(clientOutage)}`;
+  const [problem] = node.insight.findClientProblems();
+  if (problem !== undefined) return `${problem.what} of some keys fail: ${problem.reason}`;
+  if (!logs.hasCaughtUp) {
+    return logs.hasLogs
+      ? "the replicas of this node are catching up"
+      : "no other node has answered yet, so this node may lack keys that they have";
+  }
+  if (!logs.canServe(false)) return "some keys have no primary";
+  return logs.canServe(needsMajority(node)) ? undefined : "some keys have no majority of complete replicas";
+}
+
+/** Why the node shouldn't be stopped now; undefined if the others can serve all its keys at its consistency levels. */
+export function whyNotSafeToStop(node: ReadinessNode): string | undefined {
+  const { logs, dataStore, coordinator: { cluster: { topology } } } = node;
+  const hasRemoteOnly = topology.localRacks.every(({ nodes }) => nodes.every((other) => other === topology.local));
+  for (const { complete, voters, total, isCompleteElsewhere } of logs.hasLogs ? logs.copies : copiesWithoutLogs(node)) {
+    // Without this node, its datacenter has no clients either.
+    if (hasRemoteOnly && isCompleteElsewhere) continue;
+    if (complete === 0) {
+      const result = dataStore.isVolatile && !isCompleteElsewhere ? "lost" : "unavailable";
+      return `no other node of this datacenter is up with a complete copy of some keys, so they would be ${result}`;
+    }
+    if (needsMajority(node) && voters < majority(total)) {
+      return `a quorum needs ${majority(total)} of ${total} replicas, and only ${voters} would be up and complete`;
+    }
+  }
+  const isLeaderless = !logs.hasLogs && topology.local.tokens.length > 0;
+  return isLeaderless && dataStore.isVolatile && dataStore.keyCount?.() !== 0
+    ? "its keys are in memory, and without a replicated log nothing copies them back after a restart"
+    : undefined;
+}
+/** Without a log, a replica that is up counts as complete. */
+function copiesWithoutLogs({ coordinator: { cluster: { topology, replicas } } }: ReadinessNode) {
+  const serves = (index: number) => index !== 0 && replicas[index]!.up && replicas[index]!.outage === undefined;
+  return topology.replicaSets.replicaSets.filter(({ local }) => local.includes(0)).map(({ local, remote }) => ({
+    complete: local.filter(serves).length,
+    voters: local.filter(serves).length,
+    total: local.length,
+    isCompleteElsewhere: remote.flat().some(serves),
+  }));
+}
+
+function needsMajority({ levels }: ReadinessNode): boolean {
+  return levels.read !== Consistency.One || levels.write !== Consistency.One;
+}
+
+/**
+ * To be called when the node is told to stop. If it has the last complete copy of keys in memory, it settles when another
+ * replica is complete, when none is up that could be, or after `limitMs`.
+ */
+export async function handOn(node: ReadinessNode, limitMs: number): Promise<void> {
+  const { logs, dataStore, logger } = node;
+  const lastCopies = () =>
+    logs.copies.filter(({ isOwnComplete, complete, isCompleteElsewhere }) =>
+      isOwnComplete && complete === 0 && !isCompleteElsewhere
+    );
+  if (!dataStore.isVolatile || dataStore.keyCount?.() === 0 || lastCopies().length === 0) return;
+  const isOver = () => !lastCopies().some(({ hasReceiver }) => hasReceiver);
+  if (!isOver()) {
+    logger.warn(
+      "this node has the last complete copy of its keys, in memory; it stops when another node has them, " +
+        "or after {seconds} s",
+      { seconds: limitMs / 1000 },
+    );
+    logs.copyPace.removeLimit();
+    await until(node, isOver, limitMs);
+  }
+  if (lastCopies().length === 0) logger.notice("another node has a complete copy now", {});
+  else logger.error("stopping with the last complete copy of some keys, which are in memory only and are lost", {});
+}
+
+/** To be called when the clients are closed. Settles when writes that only this node has in memory were sent on. */
+export async function flushWrites(node: ReadinessNode, limitMs: number): Promise<void> {
+  if (node.dataStore.isVolatile) await until(node, node.logs.markWrites(), limitMs);
+}
+
+async function until({ clock }: ReadinessNode, isDone: () => boolean, limitMs: number): Promise<void> {
+  for (const end = clock.now() + limitMs; !isDone() && clock.now() < end;) {
+    await new Promise<void>((resolve) => void clock.after(CHECK_MS, resolve));
+  }
+}

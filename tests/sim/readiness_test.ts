@@ -1,0 +1,136 @@
+/** Restarts of nodes that have their data in memory: when a node is ready, when it can be stopped, and how it stops. */
+import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import { describeRing } from "../../conf/commands/describe.ts";
+import type { Conf } from "../../conf/schema.ts";
+import { describeTopology, ringOf } from "../../core/admin/cluster.ts";
+import { coverage } from "../../core/admin/ui/ring_geometry.js";
+import { Consistency } from "../../core/consistency.ts";
+import { type NodeLocation, racks, show, SimCluster } from "../support/sim_cluster.ts";
+import { nodeOf } from "../support/state_cluster.ts";
+
+const KEYS = Array.from({ length: 200 }, (_, i) => `k${i}`);
+const quorum = { readConsistency: Consistency.Quorum, writeConsistency: Consistency.Quorum };
+
+/** A copy of its keys takes a few seconds. */
+async function startFilled(locations: readonly NodeLocation[], conf: Partial<Conf> = {}): Promise<SimCluster> {
+  const cluster = await SimCluster.start(locations, { delayMs: 1, conf: { copyRate: 10_000, ...conf } });
+  await cluster.ready();
+  const client = await cluster.connect(0);
+  await client.pipeline(KEYS.map((key) => ["SET", key, "v".repeat(100)]));
+  client.close();
+  await cluster.clock.run(1_000);
+  return cluster;
+}
+async function countKeys(cluster: SimCluster, index: number): Promise<number> {
+  const client = await cluster.connect(index);
+  const replies = await client.pipeline(KEYS.map((key) => ["EXISTS", key]));
+  client.close();
+  return replies.filter((reply) => show(reply) === "1").length;
+}
+async function restartEmpty(cluster: SimCluster, index: number): Promise<void> {
+  await cluster.crash(index);
+  await cluster.restart(index);
+}
+const whyNotSafe = (cluster: SimCluster, index: number) => nodeOf(cluster, index).insight.whyNotSafeToStop();
+
+const layouts: readonly [name: string, locations: NodeLocation[], conf: Partial<Conf>][] = [
+  ["three racks at dc_quorum", racks(3), quorum],
+  ["three racks of two nodes", racks(3, 2), {}],
+  ["two racks", racks(2), {}],
+  ["two datacenters of one node", [...racks(1), ...racks(1, 1, "dc2")], {}],
+];
+for (const [name, locations, conf] of layouts) {
+  Deno.test(`a rolling restart that waits until the node is ready keeps all keys: ${name}`, async () => {
+    await using cluster = await startFilled(locations, conf);
+    for (const index of locations.keys()) {
+      await restartEmpty(cluster, index);
+      await cluster.clock.until(() => nodeOf(cluster, index).insight.whyNotReady() === undefined);
+    }
+    await cluster.ready();
+    for (const index of locations.keys()) assertEquals(await countKeys(cluster, index), KEYS.length);
+  });
+
+  Deno.test(`a rolling restart that waits until the next node is safe to stop keeps all keys: ${name}`, async () => {
+    await using cluster = await startFilled(locations, conf);
+    for (const index of locations.keys()) {
+      await cluster.clock.until(() => whyNotSafe(cluster, index) === undefined);
+      await restartEmpty(cluster, index);
+    }
+    await cluster.ready();
+    for (const index of locations.keys()) assertEquals(await countKeys(cluster, index), KEYS.length);
+  });
+
+  Deno.test(`a rolling restart that waits for nothing keeps all keys, because they are handed on: ${name}`, async () => {
+    await using cluster = await startFilled(locations, conf);
+    for (const index of locations.keys()) await cluster.reconfigure(index, {});
+    await cluster.ready();
+    for (const index of locations.keys()) assertEquals(await countKeys(cluster, index), KEYS.length);
+    assert(cluster.logger.lines.some((line) => line.includes("has the last complete copy of its keys")));
+  });
+
+  Deno.test(`a whole cluster becomes ready in any order: ${name}`, async () => {
+    await using cluster = await SimCluster.start(locations, { delayMs: 1, conf });
+    for (const order of [[...locations.keys()], [...locations.keys()].reverse()]) {
+      for (const index of order) await cluster.crash(index);
+      for (const index of order) await cluster.restart(index);
+      await cluster.ready();
+    }
+  });
+}
+
+Deno.test("an empty node that reaches no other one is ready only if they aren't running", async () => {
+  await using cluster = await startFilled(racks(2));
+  await cluster.crash(1);
+  const peer = { kind: "tcp", host: "10.0.0.1", port: 8101 } as const;
+  cluster.network.refuse(peer, "no route to host");
+  cluster.nodes[0]!.host.cut("10.0.0.2");
+  await cluster.restart(1);
+  assertStringIncludes(nodeOf(cluster, 1).insight.whyNotReady()!, "no other node has answered yet");
+  await cluster.crash(0);
+  cluster.network.restore(peer);
+  await cluster.clock.until(() => nodeOf(cluster, 1).insight.whyNotReady() === undefined);
+});
+
+Deno.test("a node isn't ready while some keys have no replica", async () => {
+  await using cluster = await startFilled(racks(1, 2));
+  await cluster.crash(1);
+  await cluster.clock.run(500);
+  assertMatch(nodeOf(cluster, 0).insight.whyNotReady()!, /^reads of some keys fail: /);
+});
+
+Deno.test("a node isn't safe to stop if a quorum needs it, or if it has the only copy", async () => {
+  await using cluster = await startFilled(racks(3), quorum);
+  assertEquals([0, 1, 2].map((index) => whyNotSafe(cluster, index)), [undefined, undefined, undefined]);
+  await restartEmpty(cluster, 2);
+  assertEquals(whyNotSafe(cluster, 0), "a quorum needs 2 of 3 replicas, and only 1 would be up and complete");
+  assertEquals(whyNotSafe(cluster, 2), undefined);
+  await cluster.crash(1);
+  await cluster.clock.run(100);
+  assertMatch(whyNotSafe(cluster, 0)!, /^no other node .* would be lost$/);
+  await using single = await startFilled(racks(1, 2));
+  assertMatch(whyNotSafe(single, 0)!, /^no other node .* would be lost$/);
+  await using leaderless = await startFilled(racks(2), { replication: "leaderless" });
+  assertStringIncludes(whyNotSafe(leaderless, 0)!, "nothing copies them back");
+});
+
+Deno.test("a node with the last copy says so, and stops at once if no other one is up", async () => {
+  await using cluster = await startFilled(racks(2));
+  await cluster.crash(1);
+  await cluster.clock.run(100);
+  const before = cluster.clock.now();
+  await cluster.crash(0);
+  assert(cluster.clock.now() - before < 1_000);
+  assertEquals(cluster.logger.lines.filter((line) => line.includes("stopping with the last complete copy")).length, 1);
+});
+
+Deno.test("describe and the dashboard don't count an incomplete copy", async () => {
+  await using cluster = await startFilled(racks(3));
+  const topology = () => describeTopology(ringOf(nodeOf(cluster, 0)), "murmur", undefined);
+  await restartEmpty(cluster, 2);
+  assertStringIncludes(describeRing(topology())[0]!, "3 nodes: 2 NORMAL, 1 incomplete");
+  assertEquals(coverage(topology().datacenters[0]!), { total: 3, min: 2 });
+  await cluster.ready();
+  await cluster.clock.run(1_500);
+  assertStringIncludes(describeRing(topology())[0]!, "3 nodes: 3 NORMAL");
+  assertEquals(coverage(topology().datacenters[0]!), { total: 3, min: 3 });
+});
