@@ -134,3 +134,13 @@ Deno.test("describe and the dashboard don't count an incomplete copy", async () 
   assertStringIncludes(describeRing(topology())[0]!, "3 nodes: 3 NORMAL");
   assertEquals(coverage(topology().datacenters[0]!), { total: 3, min: 3 });
 });
+
+Deno.test("a datacenter that has lost its data gets back its own quorum writes", async () => {
+  await using cluster = await SimCluster.start([...racks(1), ...racks(1, 1, "dc2")], { delayMs: 1, conf: quorum });
+  await cluster.ready();
+  assertEquals(await cluster.call(1, "INCR", "n"), "1");
+  await cluster.clock.run(500);
+  await restartEmpty(cluster, 1);
+  await cluster.ready();
+  assertEquals(await cluster.engines("GET", "n"), ["1", "1"]);
+});

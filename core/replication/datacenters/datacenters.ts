@@ -293,7 +293,7 @@ export class Datacenters {
     const { log, catchUp, node: { rules } } = this.#replica;
     const missing = entries.filter(({ id }) => !rules.isKnown(log.has(id)));
     const lost = missing.filter((entry) => this.#isOwn(entry));
-    const own = rules.takesBack(log.epoch.isDegraded) ? catchUp.merge(lost) : [];
+    const own = rules.takesBack(log.epoch.isDegraded) ? catchUp.merge(lost, true) : [];
     const others = missing.filter((entry) => !this.#isOwn(entry));
     const merged = rules.keepsNewerChanges() ? this.changes.merge(others) : others;
     const once = withoutRepeated(log, merged, (names) => this.settle(names));

@@ -181,8 +181,11 @@ export class CatchUp {
     const { promised } = this.#replica.log;
     this.#replica.send(from, { type: "refused", epoch, promised, primary: undefined });
   }
-  /** What gets into the log for entries that this datacenter logged and this log lacks. */
-  merge(entries: readonly Entry[]): Entry[] {
+  /**
+   * What gets into the log for entries that this datacenter logged and this log lacks. `areFinal`: another datacenter has
+   * applied them, so they were committed, and are never discarded.
+   */
+  merge(entries: readonly Entry[], areFinal = false): Entry[] {
     const { log, replicaSet, node, datacenters } = this.#replica;
     const { rules, counters } = node;
     const discarded: EntryId[] = [];
@@ -190,7 +193,8 @@ export class CatchUp {
     entries = entries.filter(({ id, timestamp }) =>
       datacenterOf(id.epoch) === replicaSet.datacenter && timestamp !== STANDS_FOR_COPIES
     );
-    const changes = new ChangeIndex(log, entries.filter((entry) => !rules.isDiscarded(entry)));
+    const isDiscarded = (entry: Entry) => !areFinal && rules.isDiscarded(entry);
+    const changes = new ChangeIndex(log, entries.filter((entry) => !isDiscarded(entry)));
     const requests = new Set<string>();
     const isNew = ({ id }: Entry) => !rules.isKnown(log.has(id)) && rules.takesDivergent();
     const merged = entries.filter(isNew).map((entry) => {
@@ -201,7 +205,7 @@ export class CatchUp {
       if (request !== undefined) requests.add(textOf(request));
       // Other datacenters may have got it from the former primary: in another order, or in addition to its retry.
       if (entry.isRepliedEarly) datacenters.settle(entry.effects.flatMap(namesOf));
-      const isNoop = rules.isDiscarded(entry) || rules.isKnown(isDone);
+      const isNoop = isDiscarded(entry) || rules.isKnown(isDone);
       if (isNoop) {
         discarded.push(entry.id);
         return { ...entry, effects: [], operations: [], request: undefined, reply: NO_BYTES };
