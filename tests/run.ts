@@ -54,6 +54,7 @@ const servers: Suite = {
   folders: ["tests/integration", "tests/frameworks"],
   args: ["--config", "tests/deno.json", "-A"],
 };
+const upgrades: Suite = { name: "upgrades", folders: ["tests/upgrade"], args: servers.args };
 const executable: Suite = {
   name: "the executable",
   folders: ["tests/binary"],
@@ -78,6 +79,8 @@ const suites: readonly Suite[] = [
   { name: "simulated clusters", folders: ["tests/sim"], args: ["--config", "tests/deno.json", "-A", "--parallel"] },
   { name: "examples in comments", folders: documented, args: ["--doc", "-A", "--permit-no-files"] },
   { name: "the npm package", folders: ["tests/package"], args: ["--config", "tests/deno.json", "-A"] },
+  // Like the package, earlier builds need the registry, so they can't have a network of their own.
+  upgrades,
   executable,
   servers,
 ];
@@ -197,7 +200,7 @@ for (const suite of suites) {
     ? folders
     : paths.filter((path) => folders.some((folder) => path === folder || path.startsWith(`${folder}/`)));
   if (selected.length === 0) continue;
-  if ((suite === servers || suite === executable) && Deno.build.os === "windows") {
+  if ([servers, upgrades, executable].includes(suite) && Deno.build.os === "windows") {
     console.log(`\n${name}: skipped, because they need Unix signals and sockets`);
     continue;
   }

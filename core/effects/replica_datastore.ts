@@ -146,6 +146,8 @@ export interface LogDatastore extends DatastoreStatus {
    * changes nothing. Undefined if the datastore doesn't answer.
    */
   inspect(replicaSet: number): Promise<DatastoreContent | undefined>;
+  /** Begins or ends to refuse clients' writes that the embedded engine of `ProtocolLevel.First` couldn't apply. */
+  refuseLaterWrites?(isRefusing: boolean): void;
   /** An operator may have replaced the data. To be called before the replicas are used again. */
   recheck?(): void;
   /** Set by the node. Called when `findExpired` has new keys whose deletion should be logged soon. */

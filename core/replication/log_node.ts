@@ -118,6 +118,8 @@ export interface LogNode {
   /** The datastore is unreachable, silent, or refuses everything. */
   readonly isDatastoreDown: boolean;
   isDown(peer: number): boolean;
+  /** The peer has said that it has this `ProtocolLevel`, or a later one. */
+  understands(peer: number, level: number): boolean;
   /** Names a peer in errors. */
   describe(peer: number): Pick<Replica, "name" | "rack">;
   /** Bytes that wait for the peer. */

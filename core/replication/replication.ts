@@ -25,6 +25,7 @@ import { CopyReports } from "./cluster/copy_reports.ts";
 import { CopyPace } from "./copy_pace.ts";
 import { mergeKeys } from "./cluster/key_merge.ts";
 import { type LogInput, LogLinks } from "./messages/log_links.ts";
+import { ProtocolLevel } from "./messages/protocol_level.ts";
 import { describeRing, type Mode, Phase, ringId } from "./cluster/log_mode.ts";
 import { type InitialKeys, type LogReplicaSet, membersOf } from "./log_node.ts";
 import { LogPeers } from "./cluster/log_peers.ts";
@@ -386,6 +387,9 @@ export class Replication {
     this.#takeOverCopies();
     if (!(isWanted || this.#expectsHandover) || this.#startDatastore()) changes.decide();
     this.#announce();
+    this.#parts.datastore?.refuseLaterWrites?.(
+      this.#peers.numbers.some((peer) => this.#peers.levelOf(peer) === ProtocolLevel.First),
+    );
     if (this.#runningLogs !== undefined) this.#reportAndExpire(this.#runningLogs);
     this.#moveWaiting();
     this.#removeStrays();
@@ -567,6 +571,7 @@ export class Replication {
         existsCommand: (key) => ({ ...datastore!.existsCommand(key), kind: CommandKind.Read }),
       },
       describe: this.#peers.describe,
+      levelOf: this.#peers.levelOf,
       onDiscarded: (ids) => reportDiscarded(ids, this.#parts.logger),
       isError: (bytes, start, end) => protocol.isError(bytes, start, end),
       lateForm: (effect) => protocol.lateForm?.(effect) ?? effect,

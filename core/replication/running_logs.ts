@@ -61,6 +61,8 @@ export interface RunningLogsOptions {
   readonly rules?: LogRules;
   /** See LogNode. */
   describe?(peer: number): Pick<Replica, "name" | "rack">;
+  /** The `ProtocolLevel` that a peer has said. Default: all peers have this version. */
+  levelOf?(peer: number): number | undefined;
   onDiscarded?(ids: readonly EntryId[]): void;
 }
 
@@ -226,6 +228,9 @@ export class RunningLogs implements LogNode, Flushable {
       this.wake();
     }
     this.#replicaSets.get(replicaSet)!.batched.add(command, level, sink, target);
+  }
+  understands(peer: number, level: number): boolean {
+    return this.#options.levelOf === undefined || (this.#options.levelOf(peer) ?? 0) >= level;
   }
   describe(peer: number): Pick<Replica, "name" | "rack"> {
     return this.#options.describe?.(peer) ?? { name: `node ${peer}` };

@@ -111,10 +111,16 @@ export class ProcessCluster implements AsyncDisposable {
   async crash(index: number): Promise<void> {
     await this.nodes[index]!.program[Symbol.asyncDispose]();
   }
-  /** Starts a crashed node again, with the same configuration file. */
-  async restart(index: number): Promise<void> {
+  /** Ends a node with SIGTERM. */
+  async stop(index: number): Promise<void> {
+    const { program } = this.nodes[index]!;
+    program.kill("SIGTERM");
+    await program.ended();
+  }
+  /** Starts a node again that has ended, with the same configuration file. */
+  async restart(index: number, launch?: Launch): Promise<void> {
     const node = this.nodes[index]!;
-    node.program = await Program.start(["-c", node.confPath], this.#folder);
+    node.program = await Program.start(["-c", node.confPath], this.#folder, [], launch);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

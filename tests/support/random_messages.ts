@@ -61,6 +61,7 @@ export class RandomMessages {
       hasRepaired: this.flag(),
       hasOutsider: this.flag(),
       hasAllKeys: this.optional(() => this.flag()),
+      level: this.integer(),
       ring: this.integer(),
       mode: { number: this.integer(), phase: Phase.Running, ring, ...this.flag() ? { next: ring } : {} },
       ready: this.integer(),

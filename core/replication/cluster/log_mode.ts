@@ -29,6 +29,7 @@ import {
   type Topology,
   type TopologyNode,
 } from "../../ring/topology.ts";
+import { ProtocolLevel } from "../messages/protocol_level.ts";
 import { hash48, locationOf } from "./locations.ts";
 
 export const Phase = {
@@ -96,6 +97,8 @@ export interface Announcement {
   readonly handover: HandoverState | undefined;
   /** See `Replication.hasAllKeys`. Earlier versions don't say it. */
   readonly hasAllKeys: boolean | undefined;
+  /** Its `ProtocolLevel`, which may be a later one than this version knows. */
+  readonly level: number;
 }
 
 const ringCodec = list(
@@ -103,7 +106,10 @@ const ringCodec = list(
 );
 
 /** `Mode.next` is behind the fields of earlier versions. */
-interface WrittenAnnouncement extends Omit<Announcement, "mode"> {
+interface WrittenAnnouncement extends Omit<Announcement, "mode" | "level"> {
+  readonly level: number | undefined;
+  /** It takes no bytes: true if any follow. */
+  readonly hasMore: boolean;
   readonly mode: Omit<Mode, "next">;
   readonly next: Mode["next"];
 }
@@ -115,6 +121,7 @@ const written = struct<WrittenAnnouncement>({
   ring: integer,
   mode: struct<Omit<Mode, "next">>({ number: integer, phase: choice<Phase>(Phase.Running), ring: ringCodec }),
   ready: integer,
+  hasMore: { write() {}, read: (input) => input.offset < input.end },
   isFresh: added(flag),
   next: added(ringCodec),
   handover: added(struct<HandoverState>({
@@ -127,12 +134,18 @@ const written = struct<WrittenAnnouncement>({
     entered: integer,
   })),
   hasAllKeys: added(flag),
+  level: added(integer),
 });
 
 export const announcement: Codec<Announcement> = converted<Announcement, WrittenAnnouncement>(
   written,
-  (value) => ({ ...value, next: value.mode.next }),
-  ({ next, ...value }) => next === undefined ? value : { ...value, mode: { ...value.mode, next } },
+  (value) => ({ ...value, next: value.mode.next, hasMore: true }),
+  ({ next, hasMore, level, mode, ...value }) => ({
+    ...value,
+    mode: next === undefined ? mode : { ...mode, next },
+    // The two versions that don't say their level differ in the length of their announcements.
+    level: level ?? (hasMore ? ProtocolLevel.Snapshots : ProtocolLevel.First),
+  }),
 );
 
 /**

@@ -211,6 +211,8 @@ export class LogPeers {
   announcementOf(node: TopologyNode): Announcement | undefined {
     return this.#announcements.get(this.numberOf(node));
   }
+  /** The `ProtocolLevel` that the peer said last; undefined if it hasn't connected yet. */
+  readonly levelOf = (peer: number): number | undefined => this.#announcements.get(peer)?.level;
   /** What the peer said last about its replicas; undefined if its version doesn't say it. */
   readonly hasAllKeys = (peer: number): boolean | undefined => {
     const said = this.#announcements.get(peer);

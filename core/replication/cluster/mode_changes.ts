@@ -6,6 +6,7 @@ import type { Clock } from "../../system/clock.ts";
 import type { Logger } from "../../system/logger.ts";
 import { isSamePlace, type NodeDescription, type Place, sharesToken, type Topology } from "../../ring/topology.ts";
 import { addressOf } from "../../system/transport.ts";
+import { ProtocolLevel } from "../messages/protocol_level.ts";
 import { DIRECT, Handover, type HandoverParts, modeWith } from "./handover.ts";
 import {
   type Announcement,
@@ -160,6 +161,7 @@ export class ModeChanges {
       mode: this.mode,
       ready: this.#change?.isReady ? this.#change.id : 0,
       isFresh: this.#parts.isFresh(),
+      level: ProtocolLevel.Current,
       hasAllKeys: this.#parts.hasAllKeys(),
       handover: !this.handsOver ? undefined : {
         isLeaving: this.#parts.isLeaving(),

@@ -27,7 +27,7 @@ interface SettlingReplica extends SharedReplica {
   readonly datacenters: {
     readonly changes: Pick<RecentChanges, "hasOthers">;
     readonly copied: { includedIn(name: string): readonly EntryId[] };
-    readonly streams: { receivedFrom(datacenter: number): VersionVector };
+    readonly streams: { receivedFrom(datacenter: number): VersionVector; readonly takeSnapshots: boolean };
   };
 }
 
@@ -249,6 +249,8 @@ export class ConflictedKeys {
     for (const [name, time] of this.#notBefore) if (time <= now) this.#notBefore.delete(name);
     // Values may include entries that only a full epoch can confirm.
     if (this.#due.size === 0 || this.#isCopying || log.epoch.isDegraded) return;
+    // The keys stay due until the other datacenters have been upgraded.
+    if (!this.#replica.datacenters.streams.takeSnapshots) return;
     const names: string[] = [];
     for (const [name, time] of this.#due) {
       if (time <= now && names.push(name) === KEYS_AT_ONCE) break;

@@ -15,13 +15,15 @@ import { BacklogCounter } from "./datacenter_backlog.ts";
 import { type CopyingReplica, DatacenterCopy } from "./datacenter_copy.ts";
 import type { Primary } from "../replica/primary.ts";
 import { datacenterOf } from "../log_rules.ts";
-import { effectsForOthers, STANDS_FOR_COPIES } from "../log/merge.ts";
+import { effectsForOthers, isSnapshot, namesOf, STANDS_FOR_COPIES, withoutExact } from "../log/merge.ts";
 import type { Message } from "../messages/messages.ts";
+import { ProtocolLevel } from "../messages/protocol_level.ts";
 import type { StoredLog } from "../log/stored_log.ts";
 import { sharedEnd, VersionVector } from "../log/version_vector.ts";
 
 interface SendingReplica extends CopyingReplica {
   readonly primary: Pick<Primary, "followers" | "replies">;
+  readonly datacenters: CopyingReplica["datacenters"] & { settle(names: readonly string[]): void };
 }
 
 /** Entries of a third datacenter are forwarded if the log has had them for this time, ms, or up to twice as long. */
@@ -247,8 +249,11 @@ export class LogStreams {
     });
   }
   #send({ peer, epoch, number, has }: LogStream, entries: readonly Entry[]): void {
+    const takesSnapshots = this.#replica.node.understands(peer, ProtocolLevel.Snapshots);
     const missing = entries.filter(({ id }) => !has.has(id)).map((entry) => {
-      const effects = effectsForOthers(entry.effects);
+      const effects = takesSnapshots ? effectsForOthers(entry.effects) : withoutExact(entry.effects);
+      // The peer gets another snapshot when it has been upgraded.
+      if (!takesSnapshots) this.#replica.datacenters.settle(entry.effects.filter(isSnapshot).flatMap(namesOf));
       // What the replicas of this log apply doesn't concern others.
       return entry.operations === effects ? entry : { ...entry, effects, operations: effects };
     });
@@ -291,6 +296,10 @@ export class LogStreams {
       remote.every(({ peer, datacenter }) =>
         this.#streamTo(datacenter)?.first.every((id) => log.has(id)) ?? node.isDown(peer)
       );
+  }
+  /** No primary that pulls is of a version without snapshots. */
+  get takeSnapshots(): boolean {
+    return this.#streams.keys().every((peer) => this.#replica.node.understands(peer, ProtocolLevel.Snapshots));
   }
   /** Every other datacenter has a majority of its racks. */
   get haveMajorities(): boolean {

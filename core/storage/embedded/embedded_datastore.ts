@@ -57,6 +57,8 @@ export interface Executor {
   onScriptCommand?: ((request: Request) => void) | undefined;
   /** Gets the commands inside transactions and scripts. */
   recorder?: WriteRecorder | undefined;
+  /** See `LogDatastore.refuseLaterWrites`. */
+  refusesLaterWrites?: boolean;
   /** Set while clients cache keys: called with each key that has changed, or without one if any may have. */
   onChange?: ((key?: Uint8Array) => void) | undefined;
   readonly snapshots?: SnapshotService | undefined;

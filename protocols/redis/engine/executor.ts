@@ -23,6 +23,7 @@ import { embeddedVersion } from "../datastore_version.ts";
 import type { Snapshots } from "../snapshots/snapshots.ts";
 import { Call, type Handler } from "./call.ts";
 import { KeyspaceEvents } from "./keyspace_events.ts";
+import { refuseLaterWrite } from "./later_writes.ts";
 import { Scripts } from "./scripts/eval.ts";
 import { Functions } from "./scripts/functions.ts";
 import { RecordedReply } from "./scripts/recorded_reply.ts";
@@ -59,6 +60,7 @@ export class RedisExecutor implements Executor {
   /** Called with each command of a script, borrowed. */
   onScriptCommand: ((request: Request) => void) | undefined;
   recorder: WriteRecorder | undefined;
+  refusesLaterWrites = false;
   observer: WriteObserver | undefined;
   snapshots: Snapshots | undefined;
   /** Called with each key that has changed, or without one if any may have. */
@@ -275,6 +277,7 @@ export class RedisExecutor implements Executor {
     try {
       const handler = this.#handlers[request.command.id];
       if (handler === undefined) throw notSupported(request.command);
+      if (this.refusesLaterWrites) refuseLaterWrite(request);
       const isObserved = this.onChange !== undefined || this.#engine.settings.notifiedEvents !== "";
       if (isObserved) {
         call.events = undefined;

@@ -24,6 +24,9 @@ export class EmbeddedLogDatastore extends EngineLogs {
     const pause = (ms: number, run: () => void) => this.onPause === undefined ? run() : this.onPause(ms, run);
     return new EmbeddedReplica({ ...this.#parts, pause }, range);
   }
+  refuseLaterWrites(isRefusing: boolean): void {
+    this.#parts.executor.refusesLaterWrites = isRefusing;
+  }
   existsCommand({ database, key }: KeyName): ClientCommand {
     return toCommand(CommandKind.Write, database, this.#copies.command(EXISTS, encodeLatin1(key)));
   }

@@ -299,14 +299,17 @@ export class EmbeddedReplica extends EngineReplica {
       const copies = EffectList.of(effects.decode());
       return this.#held!.push(() => this.apply(copies, task));
     }
-    const { engine: { expiry, isFull } } = this.#parts;
+    const { engine: { expiry, isFull }, executor } = this.#parts;
+    const { refusesLaterWrites = false } = executor;
     expiry.mode = ExpiryMode.Ignore;
+    executor.refusesLaterWrites = false;
     try {
       if (isFull && this.#refuses(effects)) return task.applied(true);
       effects.rewind();
       while (effects.next()) this.#apply(this.#parseEffect(effects));
     } finally {
       expiry.mode = ExpiryMode.Hide;
+      executor.refusesLaterWrites = refusesLaterWrites;
     }
     task.applied(false);
   }

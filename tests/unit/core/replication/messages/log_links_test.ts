@@ -33,6 +33,7 @@ const announcement = {
   hasRepaired: false,
   hasOutsider: false,
   hasAllKeys: true,
+  level: 3,
   ring: 5,
   mode: { number: 3, phase: Phase.None, ring: [] },
   ready: 0,

@@ -1,0 +1,37 @@
+/** Earlier releases of the program, taken from the history of the repository. */
+import type { Launch } from "./program.ts";
+import { isInstalled, LOOPBACK_ADDRESSES, testWith } from "./real_servers.ts";
+
+const root = new URL("../../", import.meta.url).pathname;
+
+async function run(program: string, args: string[], cwd = root): Promise<void> {
+  const { success, stderr } = await new Deno.Command(program, { args, cwd, stdin: "null" }).output();
+  if (!success) throw new Error(`${program} ${args.join(" ")} failed: ${new TextDecoder().decode(stderr)}`);
+}
+
+/** A shallow clone and an archive of the sources lack it. */
+function hasCommit(commit: string): boolean {
+  const options = { args: ["cat-file", "-e", `${commit}^{commit}`], cwd: root, stderr: "null" } as const;
+  return isInstalled("git") && new Deno.Command("git", { ...options, args: [...options.args] }).outputSync().success;
+}
+
+/** `testWith` for a test that starts nodes of a release. `release` is how they are started. */
+export function testWithRelease(
+  commit: string,
+  needs: readonly string[],
+  name: string,
+  fn: (release: Launch) => Promise<void>,
+): void {
+  const history = hasCommit(commit) ? [] : [`the commit ${commit}`];
+  testWith([LOOPBACK_ADDRESSES, "tar", ...history, ...needs], name, async () => {
+    const folder = await Deno.makeTempDir({ prefix: `dynomite_${commit}_` });
+    try {
+      await run("git", ["archive", "--output", `${folder}/sources.tar`, commit, "--", ".", ":!tests"]);
+      await run("tar", ["xf", "sources.tar"], folder);
+      await run(Deno.execPath(), ["cache", "main.ts"], folder);
+      await fn({ program: [Deno.execPath(), "run", "-A", "--config", `${folder}/deno.json`, `${folder}/main.ts`] });
+    } finally {
+      await Deno.remove(folder, { recursive: true });
+    }
+  });
+}

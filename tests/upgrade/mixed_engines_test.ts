@@ -1,0 +1,93 @@
+/** The embedded engine of an earlier release applies what this version logs, and takes its copies of keys. */
+import { assertEquals, assertStringIncludes } from "@std/assert";
+import type { TopologyBody } from "../../core/admin_bodies.ts";
+import { SeededRandom } from "../../core/system/random.ts";
+import { allKeys, Choose } from "../support/generators/choose.ts";
+import { laterGenerators } from "../support/generators/later.ts";
+import { generators } from "../support/generators/mod.ts";
+import { ProcessCluster } from "../support/process_cluster.ts";
+import { until } from "../support/program.ts";
+import { testWithRelease } from "../support/releases.ts";
+import type { Arg, Args, RespClient } from "../support/resp_client.ts";
+import { showValue } from "../support/resp_value.ts";
+import { seed } from "../support/seed.ts";
+
+const readers: Readonly<Record<string, (key: Arg) => Args>> = {
+  string: (key) => ["GET", key],
+  list: (key) => ["LRANGE", key, 0, -1],
+  set: (key) => ["SORT_RO", key, "ALPHA"],
+  hash: (key) => ["HGETALL", key],
+  zset: (key) => ["ZRANGE", key, 0, -1, "WITHSCORES"],
+  stream: (key) => ["XRANGE", key, "-", "+"],
+};
+
+/** The keys of the client's own node. */
+async function contentsOf(client: RespClient): Promise<string[]> {
+  const named = (await client.call("KEYS", "*")).items!.map(({ text }) => text).filter((key) => /^\w+$/.test(key));
+  const contents = [];
+  for (const key of [...allKeys, ...named.sort()]) {
+    const { text: type } = await client.call("TYPE", key);
+    const [value, expiry] = await client.pipeline([readers[type]?.(key) ?? ["EXISTS", key], ["PEXPIRETIME", key]]);
+    const shown = type === "hash" ? value!.items!.map(showValue).sort().join() : showValue(value!);
+    contents.push(`${key} ${type} ${expiry!.text} ${shown}`);
+  }
+  return contents;
+}
+
+for (const commit of ["cffb1bb", "e9b09821"]) {
+  testWithRelease(commit, [], `a follower of ${commit} has the same data as its upgraded primary`, async (release) => {
+    await using cluster = await ProcessCluster.start(
+      [{ rack: "a", tokens: [0] }, { rack: "b", tokens: [0] }],
+      [],
+      release,
+    );
+    /** Returns the index of the primary, when the other node has all its keys. */
+    const untilHealthy = async () => {
+      let primary = -1;
+      await until("both replicas are complete", async () => {
+        const { placements, datacenters }: TopologyBody = JSON.parse((await cluster.fetch(0, "/topology")).body);
+        const nodes = datacenters[0]!.racks.flatMap(({ nodes }) => nodes);
+        primary = cluster.nodes.findIndex(({ host }) => placements?.[0]?.primary?.startsWith(`${host}:`));
+        return primary >= 0 && !placements![0]!.degraded &&
+          nodes.every(({ replicas }) => replicas!.keys_copied === null);
+      });
+      return primary;
+    };
+    // The preferred replica takes over again when it is back.
+    const primary = await untilHealthy();
+    await cluster.stop(primary);
+    await cluster.restart(primary);
+    await until("the upgraded node is the primary", async () => await untilHealthy() === primary);
+
+    using upgraded = await cluster.connect(primary);
+    const assertEqual = async (what: string) => {
+      using follower = await cluster.connect(1 - primary);
+      const mark = await upgraded.call("INCR", "mark:");
+      await until("the follower has all writes", async () => {
+        // Without a complete replica, its node would ask the primary.
+        const isLocal = (await upgraded.call("WAIT", 1, 100)).text === "1";
+        return isLocal && (await follower.call("GET", "mark:")).text === mark.text;
+      });
+      assertEquals(await contentsOf(follower), await contentsOf(upgraded), what);
+    };
+    const choose = new Choose(new SeededRandom(seed));
+    const { databases: _, ...ofKeys } = generators;
+    for (const [name, generate] of Object.entries({ ...ofKeys, ...laterGenerators })) {
+      await upgraded.pipeline(Array.from({ length: 500 }, () => generate(choose)));
+      await assertEqual(`after commands for ${name}`);
+    }
+    await upgraded.pipeline(
+      Object.values(ofKeys).flatMap((generate) => Array.from({ length: 50 }, () => generate(choose))),
+    );
+    await cluster.crash(1 - primary);
+    await cluster.restart(1 - primary, release);
+    await untilHealthy();
+    await assertEqual("after a copy of all keys");
+
+    const later = ["ARSET", "array:", 0, "a"];
+    if (commit === "cffb1bb") assertStringIncludes((await upgraded.call(...later)).text, "all nodes to be upgraded");
+    await cluster.stop(1 - primary);
+    await cluster.restart(1 - primary);
+    await until("later commands work", async () => (await upgraded.call(...later)).type !== "-");
+  });
+}

@@ -1,0 +1,180 @@
+/** Clusters of earlier releases are upgraded node by node, while clients write at `dc_quorum`. */
+import { assert, assertEquals } from "@std/assert";
+import type { TopologyBody } from "../../core/admin_bodies.ts";
+import { ProcessCluster, type ProcessLocation } from "../support/process_cluster.ts";
+import { type Launch, until } from "../support/program.ts";
+import { startRedis } from "../support/real_servers.ts";
+import { testWithRelease } from "../support/releases.ts";
+import type { Args, RespClient } from "../support/resp_client.ts";
+
+const QUORUM = ["read_consistency: dc_quorum", "write_consistency: dc_quorum"];
+const LISTS = 4;
+const PUSH_TWICE = "redis.call('RPUSH', KEYS[2], ARGV[1]) return redis.call('RPUSH', KEYS[1], ARGV[1])";
+
+type Datastore = "a file" | "Redis";
+
+/** `racks`: the datacenter of each rack, which has one node. */
+async function startCluster(
+  stack: AsyncDisposableStack,
+  racks: readonly string[],
+  datastore: Datastore,
+  release: Launch,
+) {
+  const locations = await Promise.all(racks.map(async (datacenter, i): Promise<ProcessLocation> => ({
+    datacenter,
+    rack: `r${i}`,
+    tokens: [0],
+    ...datastore === "Redis" ? { redisPort: stack.use(await startRedis()).port } : { isDurable: true },
+  })));
+  return stack.use(await ProcessCluster.start(locations, QUORUM, release));
+}
+
+/** Earlier releases are ready before their replicas are complete, so their primaries are asked, too. */
+async function untilHealthy(cluster: ProcessCluster, hasLogs: boolean): Promise<void> {
+  for (const index of cluster.nodes.keys()) {
+    await until(`node ${index} is healthy`, async () => {
+      if ((await cluster.fetch(index, "/readyz")).status !== 200) return false;
+      const { placements, datacenters }: TopologyBody = JSON.parse((await cluster.fetch(index, "/topology")).body);
+      const nodes = datacenters.flatMap(({ racks }) => racks).flatMap(({ nodes }) => nodes);
+      return nodes.every(({ state, replicas }) => state === "NORMAL" && (replicas?.keys_copied ?? null) === null) &&
+        (!hasLogs || placements?.every(({ primary, degraded }) => primary !== null && !degraded) === true);
+    });
+  }
+}
+
+/** A client of one node that writes until it is stopped. `commandOf` returns a write that stores `value`. */
+class Writer implements AsyncDisposable {
+  readonly acknowledged: string[] = [];
+  readonly #done: Promise<void>;
+  #isOn = true;
+
+  constructor(cluster: ProcessCluster, index: number, name: string, commandOf: (value: string, n: number) => Args) {
+    this.#done = this.#run(() => cluster.connect(index), name, commandOf);
+  }
+  async #run(connect: () => Promise<RespClient>, name: string, commandOf: (value: string, n: number) => Args) {
+    let client: RespClient | undefined;
+    for (let n = 0; this.#isOn; n++) {
+      try {
+        client ??= await connect();
+        if ((await client.call(...commandOf(`${name}.${n}`, n))).type !== "-") this.acknowledged.push(`${name}.${n}`);
+      } catch {
+        // Its node is being restarted.
+        client?.close();
+        client = undefined;
+      }
+      await new Promise((resolve) => setTimeout(resolve, client === undefined ? 50 : 2));
+    }
+    client?.close();
+  }
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#isOn = false;
+    await this.#done;
+  }
+}
+
+/** Upgrades the nodes in this order. Each mix of versions gets writes from every client. */
+async function upgrade(
+  cluster: ProcessCluster,
+  order: readonly number[],
+  writers: readonly Writer[],
+  hasLogs: boolean,
+) {
+  const letWrite = async () => {
+    const counts = writers.map(({ acknowledged }) => acknowledged.length);
+    await until(
+      "all clients write",
+      () => writers.every(({ acknowledged }, i) => acknowledged.length > counts[i]! + 150),
+    );
+  };
+  await letWrite();
+  for (const index of order) {
+    await cluster.stop(index);
+    await cluster.restart(index);
+    await untilHealthy(cluster, hasLogs || index === order.at(-1));
+    await letWrite();
+  }
+  for (const writer of writers) await writer[Symbol.asyncDispose]();
+}
+
+/** The lists of a node's own replica. */
+async function listsAt(cluster: ProcessCluster, index: number): Promise<string[][]> {
+  using client = await cluster.connect(index);
+  await client.call("DYNO_CONFIG:CONN_CONSISTENCY", "dc_one");
+  const keys = ["shared", "own"].flatMap((kind) => Array.from({ length: LISTS }, (_, i) => `${kind}${i}`));
+  const replies = await client.pipeline(keys.map((key) => ["LRANGE", key, 0, -1]));
+  return replies.map(({ items = [] }) => items.map(({ text }) => text));
+}
+
+const twoDatacenters = ["dc1", "dc1", "dc1", "dc2"];
+const cases: readonly [name: string, racks: readonly string[], order: readonly number[], datastore: Datastore][] = [
+  ["one datacenter", ["dc1", "dc1", "dc1"], [0, 1, 2], "a file"],
+  ["one datacenter", ["dc1", "dc1", "dc1"], [2, 1, 0], "Redis"],
+  ["two datacenters, the first one first", twoDatacenters, [0, 1, 2, 3], "Redis"],
+  ["two datacenters, the second one first", twoDatacenters, [3, 2, 1, 0], "a file"],
+];
+
+for (const commit of ["cffb1bb", "e9b09821"]) {
+  for (const [name, racks, order, datastore] of cases) {
+    const needs = datastore === "Redis" ? ["redis-server"] : [];
+    testWithRelease(
+      commit,
+      needs,
+      `an upgrade from ${commit} keeps all writes: ${name}, with ${datastore}`,
+      async (release) => {
+        await using stack = new AsyncDisposableStack();
+        const cluster = await startCluster(stack, racks, datastore, release);
+        await untilHealthy(cluster, true);
+        const last = racks.length - 1;
+        const push = (value: string, n: number) => ["RPUSH", `shared${n % LISTS}`, value];
+        const script = (
+          value: string,
+          n: number,
+        ) => ["EVAL", PUSH_TWICE, 2, `own${n % LISTS}`, `other${n % LISTS}`, value];
+        const writers = [
+          stack.use(new Writer(cluster, 0, "a", push)),
+          stack.use(new Writer(cluster, last, "b", push)),
+          stack.use(new Writer(cluster, last, "c", script)),
+        ];
+        await upgrade(cluster, order, writers, true);
+        let lists: string[][][] = [];
+        await until("all replicas are equal", async () => {
+          lists = await Promise.all(racks.map((_, index) => listsAt(cluster, index)));
+          return new Set(lists.map((one) => JSON.stringify(one))).size === 1;
+        });
+        const elements = lists[0]!.flat();
+        const present = new Set(elements);
+        assertEquals(writers.flatMap(({ acknowledged }) => acknowledged).filter((value) => !present.has(value)), []);
+        assertEquals(elements.length, present.size, "a write was done twice");
+      },
+    );
+  }
+}
+
+// This release has no logs. Its replicas can miss writes, so only writes of new keys are exact.
+for (const [name, racks, order, datastore] of cases.slice(0, 3)) {
+  const needs = datastore === "Redis" ? ["redis-server"] : [];
+  testWithRelease(
+    "cd91e55",
+    needs,
+    `an upgrade from cd91e55 keeps all keys: ${name}, with ${datastore}`,
+    async (release) => {
+      await using stack = new AsyncDisposableStack();
+      const cluster = await startCluster(stack, racks, datastore, release);
+      await untilHealthy(cluster, false);
+      const writers = [0, racks.length - 1].map((index) =>
+        stack.use(new Writer(cluster, index, `w${index}`, (value) => ["SET", value, 1]))
+      );
+      await upgrade(cluster, order, writers, false);
+      const keys = writers.flatMap(({ acknowledged }) => acknowledged);
+      assert(keys.length > 0);
+      for (const index of racks.keys()) {
+        using client = await cluster.connect(index);
+        await client.call("DYNO_CONFIG:CONN_CONSISTENCY", "dc_one");
+        await until(
+          `node ${index} has all keys`,
+          async () => (await client.call("EXISTS", ...keys)).text === `${keys.length}`,
+        );
+      }
+    },
+  );
+}
