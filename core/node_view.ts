@@ -119,6 +119,8 @@ export interface LogReport {
   readonly lagMs: number;
   /** The age of the oldest write that another datacenter lacks. */
   readonly datacenterLagMs: number;
+  /** The largest difference between the clock of this node and that of another one. */
+  readonly clockOffsetMs: number;
   readonly divergentMerged: number;
   readonly divergentDiscarded: number;
   readonly requestsRetried: number;

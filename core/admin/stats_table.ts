@@ -69,6 +69,12 @@ const logFields: readonly StatField[] = [
     (s) => s.logs?.datacenterLagMs ?? 0,
     "msec",
   ),
+  gauge(
+    "clock_offset",
+    "largest difference in msec between the clock of this node and that of another one",
+    (s) => s.logs?.clockOffsetMs ?? 0,
+    "msec",
+  ),
   logs.counter("divergentMerged", "# entries of a former primary that were merged", "divergent_merged"),
   logs.counter(
     "divergentDiscarded",

@@ -1,4 +1,5 @@
 import type { Flushable } from "../system/clock.ts";
+import type { ClockOffsets } from "./clock_offsets.ts";
 import type { CopyPace } from "./copy_pace.ts";
 import type { Effect, EntryId, KeyName } from "../effects/effect.ts";
 import type { HybridClock } from "./log/hybrid_clock.ts";
@@ -108,6 +109,7 @@ export interface LogNode {
   readonly rules: LogRules;
   readonly random: Random;
   readonly timestamps: HybridClock;
+  readonly clocks: Pick<ClockOffsets, "isFar">;
   readonly counters: LogCounters;
   readonly copyPace: CopyPace;
   readonly keys: KeyNames;

@@ -39,7 +39,7 @@ import { markAsJoining } from "./cluster/own_keys.ts";
 import { logRemovedKeys } from "./log/removed_keys.ts";
 import { MovedRequests } from "./cluster/moved_requests.ts";
 import { haveAllKeys, StrayKeys } from "./cluster/stray_keys.ts";
-import { LogReports, reportDiscarded, reportMode } from "./cluster/log_reports.ts";
+import { LogReports, reportClock, reportDiscarded, reportMode } from "./cluster/log_reports.ts";
 import { VoteReports } from "./cluster/vote_reports.ts";
 import type { LogRequestSink, WaitingCommand } from "./requests/pending_request.ts";
 import { hasAllKeys, hasCaughtUp, markEntries, type OtherReplicas, otherReplicasOf } from "./replica/completeness.ts";
@@ -573,6 +573,7 @@ export class Replication {
       describe: this.#peers.describe,
       levelOf: this.#peers.levelOf,
       onDiscarded: (ids) => reportDiscarded(ids, this.#parts.logger),
+      onClockChange: (peer, ms, isFar) => reportClock(this.#peers.describe(peer).name, ms, isFar, this.#parts.logger),
       isError: (bytes, start, end) => protocol.isError(bytes, start, end),
       lateForm: (effect) => protocol.lateForm?.(effect) ?? effect,
       keysOf: (effect) => protocol.keysOfEffect?.(effect) ?? [],

@@ -17,6 +17,7 @@ import type { Reply, ReplySink } from "../reply.ts";
 import type { RunningLogsLinks } from "./running_logs_links.ts";
 import type { KeyNames } from "./log/key_names.ts";
 import { LogCoordinator } from "./requests/log_coordinator.ts";
+import { ClockOffsets } from "./clock_offsets.ts";
 import { CopyPace } from "./copy_pace.ts";
 import { LogMemory } from "./log/log_memory.ts";
 import {
@@ -64,6 +65,8 @@ export interface RunningLogsOptions {
   /** The `ProtocolLevel` that a peer has said. Default: all peers have this version. */
   levelOf?(peer: number): number | undefined;
   onDiscarded?(ids: readonly EntryId[]): void;
+  /** See ClockOffsets. */
+  onClockChange?(peer: number, offsetMs: number, isFar: boolean): void;
 }
 
 /** Longest wait until the other nodes have been told of a pause. */
@@ -77,6 +80,7 @@ export class RunningLogs implements LogNode, Flushable {
   readonly rules: LogRules;
   readonly random: Random;
   readonly timestamps: HybridClock;
+  readonly clocks: ClockOffsets;
   readonly copyPace: CopyPace;
   readonly keys: KeyNames;
   readonly counters: LogCounters = createCounters();
@@ -122,6 +126,10 @@ export class RunningLogs implements LogNode, Flushable {
     this.rules = rules ?? new LogRules();
     this.random = random;
     this.timestamps = new HybridClock(clock);
+    this.clocks = new ClockOffsets((peer, offsetMs, isFar) => {
+      for (const replica of this.#replicas) replica.checkClock();
+      options.onClockChange?.(peer, offsetMs, isFar);
+    });
     this.#memory = new LogMemory(sizes.log, sizes.keyNames, options.archive);
     this.#datastoreRestarts = datastore.restarts;
     this.now = clock.now();
@@ -170,6 +178,10 @@ export class RunningLogs implements LogNode, Flushable {
       const isKnown = replicaSet.remote.length === 0 || datacenters.streams.haveAll(log.version.ids);
       return primary.followers.replicated === log.end && isKnown;
     });
+  }
+  /** The largest difference between this node's clock and that of a node that is up, ms. */
+  get clockOffsetMs(): number {
+    return this.clocks.maxOffset([...this.peers, ...this.#remotePeers].filter((peer) => !this.isDown(peer)));
   }
   /** The replicas of this node. */
   get replicas(): readonly LogReplica[] {
@@ -317,8 +329,11 @@ export class RunningLogs implements LogNode, Flushable {
     this.#trimLogs();
   }
   #sendHeartbeats(): void {
-    const heartbeat = { type: "heartbeat", isDatastoreDown: this.isDatastoreDown } as const;
-    for (const peer of [...this.peers, ...this.#remotePeers]) this.#options.links.sendHeartbeat(peer, heartbeat);
+    const { isDatastoreDown, timestamps: { wall } } = this;
+    for (const peer of [...this.peers, ...this.#remotePeers]) {
+      const clock = this.clocks.readingFor(peer, wall);
+      this.#options.links.sendHeartbeat(peer, { type: "heartbeat", isDatastoreDown, clock });
+    }
   }
 
   schedule(item: Flushable): void {
@@ -415,10 +430,11 @@ export class RunningLogs implements LogNode, Flushable {
   isTransferring(peer: number): boolean {
     return this.#transfers.has(peer);
   }
-  onHeartbeat(peer: number, { isDatastoreDown }: Heartbeat): void {
+  onHeartbeat(peer: number, { isDatastoreDown, clock }: Heartbeat): void {
     if (this.#isStopped) return;
     this.#heard(peer);
     this.#transfers.onMessage(peer);
+    if (clock !== undefined) this.clocks.receive(peer, clock, this.timestamps.wall);
     if (this.#states.setDatastore(peer, !isDatastoreDown, this.now)) this.#lost(peer);
     for (const coordinator of this.#replicaSets.values()) coordinator.statuses.consider(peer);
   }

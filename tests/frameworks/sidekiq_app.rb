@@ -124,7 +124,7 @@ def run_urgent_first(first, second)
   use second
   5.times { Record.set(queue: "later").perform_async("order", "later") }
   5.times { Record.set(queue: "urgent").perform_async("order", "urgent") }
-  command = ["sidekiq", "-r", __FILE__, "-c", "1", "-q", "urgent", "-q", "later"]
+  command = ["/usr/bin/sidekiq", "-r", __FILE__, "-c", "1", "-q", "urgent", "-q", "later"]
   worker = spawn({ "REDIS_URL" => first }, *command, out: File::NULL)
   wait { redis.llen("order") == 10 }
   Process.kill("KILL", worker)

@@ -57,8 +57,11 @@ class Nodes implements AsyncDisposable {
       const maps = await Promise.all(nodes.map(portsBySlots));
       ranges = maps[0]!;
       const masters = new Set(maps.map((map) => map.map(([master]) => master).join()));
+      // The first primary of a range steps down when the preferred replica has caught up.
       const hasPrimaries = nodes.every(({ running: { node: { logs } } }) =>
-        logs.report()?.replicaSets.every(({ primary }) => primary !== undefined) !== false
+        logs.report()?.replicaSets.every(({ primary, replicas }) =>
+          count === this.all.length ? primary === replicas[0]!.node : primary !== undefined
+        ) !== false
       );
       return hasPrimaries && masters.size === 1 && maps.every((map) => new Set(map.flat()).size === count);
     });

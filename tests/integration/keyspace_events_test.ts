@@ -99,7 +99,8 @@ Deno.test("the embedded engine sends notifications when fields expire, and with 
   using client = await RespClient.connect(node.port);
   await client.call("CONFIG", "SET", "notify-keyspace-events", "Khg");
   await subscriber.call("PSUBSCRIBE", "*");
-  await client.call("HSETEX", "h", "PX", 20, "FIELDS", 2, "a", 1, "b", 2);
+  // Fields whose time is over before the command has ended would be deleted by it, with other notifications.
+  await client.call("HSETEX", "h", "PX", 1000, "FIELDS", 2, "a", 1, "b", 2);
   const events = (await subscriber.replies(4)).map(({ items }) => items![3]!.text);
   assertEquals(events, ["hset", "hexpire", "hexpired", "del"]);
 });
@@ -112,7 +113,7 @@ async function checkEvents(...[first, second]: readonly (() => Promise<RespClien
   const subscribers = [await first!(), await second!()];
   for (const subscriber of subscribers) await subscriber.call("PSUBSCRIBE", "__key*__:*");
   const commands =
-    `SADD s a | SPOP s | INCRBYFLOAT f 0.5 | SET t 1 PX 20 | LPUSH l a b | LMOVE l m LEFT LEFT | DEL m l`;
+    `SADD s a | SPOP s | INCRBYFLOAT f 0.5 | SET t 1 PX 1000 | LPUSH l a b | LMOVE l m LEFT LEFT | DEL m l`;
   for (const [i, command] of commands.split(" | ").entries()) {
     const words = command.replace(/ (s|f|t|l|m)\b/g, " {e}$1").split(" ");
     await (i % 2 === 0 ? client : other).call(...words);

@@ -80,7 +80,13 @@ export class RandomMessages {
   nodeMessage(): NodeMessage {
     if (this.flag() && this.flag()) return { type: "leave" };
     if (this.flag()) return { type: "pause", ms: this.integer() };
-    if (this.flag()) return { type: "heartbeat", isDatastoreDown: this.flag() };
+    if (this.flag()) {
+      return {
+        type: "heartbeat",
+        isDatastoreDown: this.flag(),
+        clock: this.optional(() => ({ wall: this.integer(), receiverAheadMs: this.integer() })),
+      };
+    }
     if (this.flag()) return { type: "announcement", value: this.#announcement() };
     const replicaSets = this.list(() => ({
       replicaSet: this.integer(),
@@ -167,7 +173,7 @@ export class RandomMessages {
         isConsistent: this.flag(),
         epochs: this.list(this.epochStart),
       })),
-      lacksRoom: this.optional(() => this.flag()),
+      isUnfit: this.optional(() => this.flag()),
     }),
     request: () => ({
       type: "request",
@@ -231,7 +237,7 @@ export class RandomMessages {
         fullEpochEnd: this.integer(),
         end: this.integer(),
         acknowledged: this.optional(() => this.integer()),
-        lacksRoom: this.optional(() => this.flag()),
+        isUnfit: this.optional(() => this.flag()),
         isConsistent: this.optional(() => this.flag()),
       },
     }),

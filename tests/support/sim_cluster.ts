@@ -75,6 +75,8 @@ export class SimCluster {
   readonly started: RunningNode[] = [];
   /** By node, if they have Redis servers. */
   readonly servers: SimRedis[] = [];
+  /** By node: how far its wall clock is ahead, ms. */
+  readonly clockOffsets: number[] = [];
   readonly #seed: number;
   readonly #conf: Partial<Conf>;
   readonly #tracer: Tracer | undefined;
@@ -124,7 +126,12 @@ export class SimCluster {
     const starting = startNode(conf, {
       archive: new MemoryArchive(this.#archiveBytes),
       transport: host,
-      clock: this.clock,
+      clock: {
+        now: () => this.clock.now(),
+        wall: () => this.clock.wall() + (this.clockOffsets[index] ?? 0),
+        after: (ms, task) => this.clock.after(ms, task),
+        every: (ms, task) => this.clock.every(ms, task),
+      },
       // Another process has other random numbers.
       random: new SeededRandom(this.#seed + index + 1000 * this.started.length),
       logger: this.logger,

@@ -85,6 +85,13 @@ groups:
           summary: "A replica is {{ $value | humanizeDuration }} behind {{ $labels.instance }}"
           description: >-
             If the replica is up, its disk, memory or network can't keep up. dynomite describe shows which one it is.
+      - alert: DynomiteClockOffset
+        expr: dynomite_clock_offset_seconds > 0.5
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The clock of {{ $labels.instance }} is {{ $value | humanizeDuration }} from that of another node"
+          description: Keys and locks can expire at the wrong time. The log names the other node. Synchronize the clocks.
       - alert: DynomiteNoMajority
         expr: dynomite_placements_degraded > 0
         for: 1m

@@ -31,6 +31,7 @@ import type { CopyRate } from "../../node_view.ts";
 import { announcement } from "../cluster/log_mode.ts";
 import * as frequent from "./frequent_messages.ts";
 import type {
+  ClockReading,
   FollowerLag,
   LogSummary,
   Message,
@@ -62,7 +63,7 @@ type WrittenNodeMessage = Exclude<NodeMessage, Progress> | WrittenProgress;
 
 /** Messages about a node. Append only. */
 const nodeMessage: UnionCodec<WrittenNodeMessage> = union<WrittenNodeMessage>({
-  heartbeat: { isDatastoreDown: flag },
+  heartbeat: { isDatastoreDown: flag, clock: added(struct<ClockReading>({ wall: integer, receiverAheadMs: integer })) },
   progress: {
     led: optional(list(integer)),
     replicaSets: list(struct<ReplicaSetProgress>({
@@ -107,7 +108,7 @@ const message: UnionCodec<Message> = union<Message>({
     primary: optional(
       struct<PrimaryStatus>({ epoch: integer, isDegraded: flag, isConsistent: flag, epochs: list(epochStart) }),
     ),
-    lacksRoom: added(flag),
+    isUnfit: added(flag),
   },
   request: {
     id: requestId,
@@ -130,7 +131,7 @@ const message: UnionCodec<Message> = union<Message>({
       fullEpochEnd: integer,
       end: integer,
       acknowledged: optional(integer),
-      lacksRoom: added(flag),
+      isUnfit: added(flag),
       isConsistent: added(flag),
     }),
   },

@@ -24,7 +24,7 @@ export interface LogSummary {
   /** Only from the primary of `fullEpoch`: it has acknowledged nothing beyond this position at a quorum level. */
   readonly acknowledged: number | undefined;
   /** See LogReplica. Undefined counts as false. */
-  readonly lacksRoom: boolean | undefined;
+  readonly isUnfit: boolean | undefined;
   /** The replica has all keys, as its log has produced them. Undefined from an earlier version. */
   readonly isConsistent: boolean | undefined;
 }
@@ -48,11 +48,21 @@ export interface PrimaryStatus {
   readonly epochs: readonly EpochStart[];
 }
 
+/** See clock_offsets.ts. */
+export interface ClockReading {
+  /** The time of the sender, as `HybridClock.wall`. */
+  readonly wall: number;
+  /** The receiver's clock was ahead of the sender's by at least this much. */
+  readonly receiverAheadMs: number;
+}
+
 /** From every node to all others of its datacenter, ten times a second. It is about the node, not a replica set. */
 export interface Heartbeat {
   readonly type: "heartbeat";
   /** The sender's datastore is unreachable, silent, or refuses everything. */
   readonly isDatastoreDown: boolean;
+  /** Earlier versions don't send it. */
+  readonly clock: ClockReading | undefined;
 }
 
 /** A replica that lacks entries or keys. */
@@ -99,7 +109,7 @@ export type Message =
     /** Undefined if the sender isn't the primary. */
     readonly primary: PrimaryStatus | undefined;
     /** See LogReplica. Undefined counts as false. */
-    readonly lacksRoom: boolean | undefined;
+    readonly isUnfit: boolean | undefined;
   }
   | {
     readonly type: "request";

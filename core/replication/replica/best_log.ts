@@ -2,7 +2,7 @@ import type { LogSummary } from "../messages/messages.ts";
 
 /**
  * The replica whose log has every entry that may have been acknowledged at a quorum level. Among several: the one with
- * the longest log, then one with a vote, then one whose datastore has room, then the first in the replica set's order,
+ * the longest log, then one with a vote, then one with room and a right clock, then the first in the replica set's order,
  * which differs between replica sets and so spreads the primaries.
  *
  * A replica without a vote may have forgotten entries, but it can also be the only one that still has them. So its log
@@ -27,11 +27,11 @@ export function bestLog(
   );
   const required = current.find(({ acknowledged }) => acknowledged !== undefined)?.acknowledged ??
     Math.max(0, ...possible);
-  const rank = ([peer, { fullEpoch, fullEpochEnd, end, canVote, lacksRoom }]: [number, LogSummary]) => [
+  const rank = ([peer, { fullEpoch, fullEpochEnd, end, canVote, isUnfit }]: [number, LogSummary]) => [
     fullEpoch === newest ? Math.min(fullEpochEnd, required) : -1,
     end,
     canVote ? 1 : 0,
-    lacksRoom === true ? 0 : 1,
+    isUnfit === true ? 0 : 1,
     -replicas.indexOf(peer),
   ];
   return candidates.reduce((best, other) => isHigher(rank(other), rank(best)) ? other : best)[0];

@@ -27,7 +27,7 @@ export interface OtherReplicas {
   readonly total: number;
   /** A replica in another datacenter is up and complete. */
   readonly isCompleteElsewhere: boolean;
-  /** One is up, in any datacenter, and can take a copy. */
+  /** One is up, in any datacenter, so it can take a copy. */
   readonly hasReceiver: boolean;
 }
 
@@ -44,7 +44,7 @@ export function otherReplicasOf(
     voters: complete.filter((peer) => statuses.canVote(peer)).length,
     total: replicaSet.replicas.length,
     isCompleteElsewhere: remote.some((peer) => isComplete(peer) !== false),
-    hasReceiver: remote.length > 0 || local.some((peer) => statuses.hasRoom(peer)),
+    hasReceiver: local.length + remote.length > 0,
   };
 }
 

@@ -83,7 +83,7 @@ export class Election {
       fullEpochEnd: offersLog ? epochs[last + 1]?.start ?? end : 0,
       end,
       acknowledged: isPrimary && !epoch.isDegraded ? Math.max(primary.replies.acknowledged, epoch.start) : undefined,
-      lacksRoom: this.#replica.lacksRoom,
+      isUnfit: this.#replica.isUnfit,
       isConsistent: offersLog && log.isConsistent,
     };
   }

@@ -364,7 +364,7 @@ export class Followers {
     const follower = this.#find(peer);
     if (follower === undefined || !follower.canVote) return false;
     if (isUrgent ? follower.isBehind : follower.end !== this.#replica.log.end) return false;
-    if (!this.#replica.coordinator.statuses.hasRoom(peer)) return false;
+    if (!this.#replica.coordinator.statuses.isFit(peer)) return false;
     return follower.remembersRequests || !this.#replica.remembersRequests;
   }
 }

@@ -57,10 +57,11 @@ export class LogReplica implements SharedReplica {
 
   readonly role: Role = new Role();
   round = 0;
+  hasWrongClock = false;
   /** When its datastore last refused a write because its memory or disk is full. */
   #refusedAt = -Infinity;
   /** What others know. */
-  #saidToLackRoom = false;
+  #saidToBeUnfit = false;
   /** Peers that don't know the current status. */
   #statusIsDueTo: readonly number[] = [];
   #flushIsDue = false;
@@ -134,16 +135,22 @@ export class LogReplica implements SharedReplica {
   sendStatus(peer: number): void {
     const { promised, canVote, isConsistent, epochs, epoch: { epoch, isDegraded } } = this.log;
     const primary = this.isPrimary ? { epoch, isDegraded, isConsistent, epochs } : undefined;
-    const lacksRoom = this.#saidToLackRoom = this.lacksRoom;
-    this.send(peer, { type: "status", promised, canVote, primary, lacksRoom });
+    const isUnfit = this.#saidToBeUnfit = this.isUnfit;
+    this.send(peer, { type: "status", promised, canVote, primary, isUnfit });
   }
 
   noteFull(): void {
     this.#refusedAt = this.node.now;
-    if (!this.#saidToLackRoom) this.votesChanged();
+    if (!this.#saidToBeUnfit) this.votesChanged();
   }
-  get lacksRoom(): boolean {
-    return this.node.now - this.#refusedAt < FULL_TIMEOUTS * this.node.timings.primaryTimeout;
+  /** To be called when the clock of a peer has become far from this node's, or no longer is. */
+  checkClock(): void {
+    const near = this.peers.filter((peer) => !this.node.clocks.isFar(peer)).length;
+    this.hasWrongClock = near + 1 < this.majority;
+    if (this.#saidToBeUnfit !== this.isUnfit) this.votesChanged();
+  }
+  get isUnfit(): boolean {
+    return this.hasWrongClock || this.node.now - this.#refusedAt < FULL_TIMEOUTS * this.node.timings.primaryTimeout;
   }
   leaveEpoch(): void {
     if (this.isPrimary) {
@@ -161,7 +168,7 @@ export class LogReplica implements SharedReplica {
 
   /** Called every heartbeat interval. */
   tick(): void {
-    if (this.#saidToLackRoom && !this.lacksRoom) this.votesChanged();
+    if (this.#saidToBeUnfit && !this.isUnfit) this.votesChanged();
     this.reads.retry();
     this.coordinator.vote.retry();
     if (this.node.isDatastoreDown) return;

@@ -218,7 +218,8 @@ export class Primary {
   }
   get #mustWait(): boolean {
     const { election, log: { epoch, promised }, node: { rules } } = this.#replica;
-    return this.#roundToConfirm > 0 ||
+    // By a wrong clock, it would let keys expire early, or give them wrong expiry times.
+    return this.#roundToConfirm > 0 || (this.#replica.hasWrongClock && this.#hasSuccessor) ||
       rules.isSuperseded(election.isRunning, epoch.isDegraded, promised, epoch.epoch);
   }
 
@@ -330,9 +331,13 @@ export class Primary {
   }
   /** A replica with room is up, but can't take over yet: after an election, it has to join first. */
   get #awaitsSuccessor(): boolean {
+    const { node } = this.#replica;
+    return node.now - this.#begunAt < node.timings.outageWait && this.#hasSuccessor;
+  }
+  /** A replica is up that is fit to be the primary. */
+  get #hasSuccessor(): boolean {
     const { peers, node, coordinator: { statuses } } = this.#replica;
-    return node.now - this.#begunAt < node.timings.outageWait &&
-      peers.some((peer) => !node.isDown(peer) && statuses.canVote(peer) && statuses.hasRoom(peer));
+    return peers.some((peer) => !node.isDown(peer) && statuses.canVote(peer) && statuses.isFit(peer));
   }
   /**
    * A script can delete a million keys. The followers get them in several entries, so that other requests don't wait
@@ -439,13 +444,14 @@ export class Primary {
     this.#replica.scheduleFlush();
   }
 
-  /** Its epoch no longer fits the situation, or the preferred primary can take over. */
+  /** Its epoch no longer fits the situation, or a replica can take over that is preferred. */
   get needsElection(): boolean {
     const { log: { epoch, promised }, replicaSet, isPrimary } = this.#replica;
     if (!isPrimary) return false;
     if (promised > epoch.epoch) return true;
     // A majority is back, or gone.
     if (epoch.isDegraded ? this.followers.canElectFull : !this.followers.isMajorityUp) return true;
-    return this.followers.canTakeOver(replicaSet.replicas[0]!);
+    const successors = this.#replica.hasWrongClock ? this.#replica.peers : replicaSet.replicas.slice(0, 1);
+    return successors.some((peer) => this.followers.canTakeOver(peer));
   }
 }

@@ -25,8 +25,10 @@ export interface SharedReplica {
   round: number;
   /** The log reaches back far enough to tell if a request was done that is sent again. */
   readonly remembersRequests: boolean;
-  /** The datastore probably refuses writes that need room. Another replica should be the primary. */
-  readonly lacksRoom: boolean;
+  /** Its clock is far from those of a majority of the replicas (clock_offsets.ts). */
+  readonly hasWrongClock: boolean;
+  /** Another replica should be the primary: this one has a wrong clock, or its datastore probably has no room. */
+  readonly isUnfit: boolean;
 
   send(peer: number, message: Message): void;
   sendStatus(peer: number): void;
@@ -48,7 +50,7 @@ export interface SharedReplica {
 export interface ReplicaCoordinator {
   readonly known: KnownPrimary;
   /** What the other replicas have said last. */
-  readonly statuses: { canVote(peer: number): boolean; hasRoom(peer: number): boolean; consider(from: number): void };
+  readonly statuses: { canVote(peer: number): boolean; isFit(peer: number): boolean; consider(from: number): void };
   readonly vote: { retry(): void };
   /** Tells a node, maybe this one, what became of its request. */
   answer(to: number, id: RequestId, attempt: number, outcome: Outcome): void;

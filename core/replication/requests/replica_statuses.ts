@@ -48,9 +48,9 @@ export class ReplicaStatuses {
   canVote(peer: number): boolean {
     return this.#statuses.get(peer)?.canVote !== false;
   }
-  /** True unless the replica has said that its datastore is full. */
-  hasRoom(peer: number): boolean {
-    return this.#statuses.get(peer)?.lacksRoom !== true;
+  /** True unless the replica has said that another one should be the primary. */
+  isFit(peer: number): boolean {
+    return this.#statuses.get(peer)?.isUnfit !== true;
   }
   /** The replica has said that it is the primary, and that no majority has elected it. */
   isDegraded(peer: number | undefined): boolean {

@@ -86,7 +86,7 @@ Deno.test("LogLinks delivers what another node sends, with its number", async ()
   const input = b.links.openInput();
   assertEquals(receive(input, handshakeOf(a.links)), undefined);
   a.links.send(peer, 77, prepare);
-  a.links.sendHeartbeat(peer, { type: "heartbeat", isDatastoreDown: false });
+  a.links.sendHeartbeat(peer, { type: "heartbeat", isDatastoreDown: false, clock: undefined });
   a.links.announce(announcement);
   await settled();
   assertEquals(link.sent.length, 1);
@@ -143,11 +143,11 @@ Deno.test("LogLinks replaces the connection to a node that has been silent", () 
   const peer = links.numberOf("b");
   links.setLink(peer, link);
   for (let i = 0; i < 21; i++) {
-    links.sendHeartbeat(peer, { type: "heartbeat", isDatastoreDown: false });
+    links.sendHeartbeat(peer, { type: "heartbeat", isDatastoreDown: false, clock: undefined });
     clock.advance(100);
   }
   assertEquals(link.resets, []);
-  links.sendHeartbeat(peer, { type: "heartbeat", isDatastoreDown: false });
+  links.sendHeartbeat(peer, { type: "heartbeat", isDatastoreDown: false, clock: undefined });
   assertEquals(link.resets, ["the other node was silent for 2100 ms"]);
 });
 

@@ -86,7 +86,7 @@ Deno.test("readMessages() skips types and fields of later versions", () => {
   assertEquals(read(extended), read(known));
   assertEquals(read(unknown), []);
   out.clear();
-  writeNodeMessage({ type: "heartbeat", isDatastoreDown: true }, out);
+  writeNodeMessage({ type: "heartbeat", isDatastoreDown: true, clock: undefined }, out);
   const unknownHeartbeat = out.take();
   unknownHeartbeat[10] = 200;
   assertEquals(read(unknownHeartbeat), []);

@@ -7,9 +7,9 @@ const replicas = [7, 8, 9];
 /** The winner among replicas with these summaries. */
 function winnerOf(summaries: Readonly<Record<number, Partial<LogSummary>>>, majority = 2): number {
   const promises = Object.entries(summaries).map(([peer, summary]): [number, LogSummary] => {
-    const { fullEpoch = 1, end = 0, fullEpochEnd = end, canVote = true, acknowledged, lacksRoom } = summary;
+    const { fullEpoch = 1, end = 0, fullEpochEnd = end, canVote = true, acknowledged, isUnfit } = summary;
     const isConsistent = "isConsistent" in summary ? summary.isConsistent : true;
-    return [Number(peer), { canVote, fullEpoch, fullEpochEnd, end, acknowledged, lacksRoom, isConsistent }];
+    return [Number(peer), { canVote, fullEpoch, fullEpochEnd, end, acknowledged, isUnfit, isConsistent }];
   });
   return bestLog(new Map(promises), replicas, majority);
 }
@@ -19,8 +19,8 @@ Deno.test("bestLog() returns the replica with the longest log", () => {
 });
 
 Deno.test("bestLog() returns a replica whose datastore has room, if its log is as long", () => {
-  assertEquals(winnerOf({ 7: { end: 80, lacksRoom: true }, 8: { end: 80 }, 9: { end: 80 } }), 8);
-  assertEquals(winnerOf({ 7: { end: 81, lacksRoom: true }, 8: { end: 80 }, 9: { end: 80 } }), 7);
+  assertEquals(winnerOf({ 7: { end: 80, isUnfit: true }, 8: { end: 80 }, 9: { end: 80 } }), 8);
+  assertEquals(winnerOf({ 7: { end: 81, isUnfit: true }, 8: { end: 80 }, 9: { end: 80 } }), 7);
 });
 
 Deno.test("bestLog() returns the first of equal replicas in the order of the replica set", () => {
