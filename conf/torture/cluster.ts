@@ -7,12 +7,14 @@ import type { Consistency } from "../../core/consistency.ts";
 import { describeNode } from "../cluster/files.ts";
 import { ClusterError, planCluster } from "../cluster/plan.ts";
 import { AdminClient, AdminError } from "../commands/admin_client.ts";
+import { bytes } from "../commands/format.ts";
 import { nameOf } from "../demo/names.ts";
 import { isFree, portsOf } from "../demo/ports.ts";
 import { describeSample } from "../describe.ts";
 import { consistency } from "../value_types.ts";
 import { type LinkPair, Links } from "./links.ts";
 import { NodeProcess } from "./node_process.ts";
+import { failPower } from "./power_failure.ts";
 import type { Fault } from "./schedule.ts";
 
 const DATACENTERS = [{ name: "dc1", racks: 3, nodes: 1 }, { name: "dc2", racks: 3, nodes: 1 }];
@@ -21,6 +23,12 @@ const PORTS = { first: 10_000, last: 29_900, step: 100 };
 /** The ports of the nodes are ten apart; those of the proxies follow. */
 const LINK_PORTS_OFFSET = 60;
 const START_MS = 60_000;
+const STOP_MS = 60_000;
+/** How long a rack misses writes before a power failure: enough for the others to replace it as the primary. */
+const BEHIND_MS = 1_500;
+/** How long the racks that lack the last writes are alone after a power failure: enough for an election. */
+const ALONE_MS = 2_500;
+const DATA_FILE = "node.db";
 const POLL_MS = 50;
 const TIMEOUT_MS = 2_000;
 /** Replicas that are further behind lack too much for the others to lose their data. */
@@ -71,7 +79,7 @@ export class Cluster {
         { key: "listen", value: `{host}:${port}` },
         { key: "dyn_listen", value: `{host}:${port + 1}` },
         { key: "stats_listen", value: `{host}:${port + 2}` },
-        { key: "servers", value: `embedded:${folder}/node{n}/node.db` },
+        { key: "servers", value: `embedded:${folder}/node{n}/${DATA_FILE}` },
         { key: "read_consistency", value: consistency.format(level) },
         { key: "write_consistency", value: consistency.format(level) },
       ],
@@ -118,21 +126,26 @@ export class Cluster {
   async startMissing(): Promise<void> {
     await Promise.all(this.nodes.filter(({ process }) => !process.isRunning).map((node) => this.#start(node)));
   }
-  /** Returns when the node serves clients, or has ended. */
-  async #start(node: ClusterNode): Promise<void> {
+  /** Returns true when the node is ready; false if it has ended, or isn't ready in time. */
+  async #start(node: ClusterNode): Promise<boolean> {
+    await this.#launch(node);
+    return await this.#until(node, "/readyz");
+  }
+  /** Returns when the other nodes can connect to it. */
+  async #launch(node: ClusterNode): Promise<void> {
     if (this.#isStopped) return;
     node.process.start();
     await this.#until(node, "/healthz");
     if (node.process.isRunning) this.#links.setListening(node.index, true);
-    await this.#until(node, "/readyz");
   }
-  async #until(node: ClusterNode, path: string): Promise<void> {
+  async #until(node: ClusterNode, path: string): Promise<boolean> {
     const deadline = performance.now() + START_MS;
     while (node.process.isRunning && !this.#isStopped && performance.now() < deadline) {
       const response = await node.admin.get(path).catch(() => undefined);
-      if (response?.status === 200) return;
+      if (response?.status === 200) return true;
       await sleep(POLL_MS);
     }
+    return false;
   }
 
   /**
@@ -178,8 +191,18 @@ export class Cluster {
     return undefined;
   }
 
-  /** Begins a fault. Returns a function that ends it, and returns when the nodes are ready again. */
-  async begin(fault: Fault): Promise<() => Promise<void>> {
+  /**
+   * Begins a fault. Returns a function that ends it, and returns when the nodes are ready again. A rolling restart is
+   * over when this returns. `report` gets lines about what has happened.
+   *
+   * @throws {ClusterError} if a node of a rolling restart fails to stop, or to become ready.
+   */
+  async begin(fault: Fault, report: (line: string) => void): Promise<() => Promise<void>> {
+    if (fault.kind === "power") return await this.#failPower(fault.nodes, report);
+    if (fault.kind === "restart") {
+      for (const index of fault.nodes) await this.#restart(this.nodes[index]!, fault.deletesData);
+      return () => Promise.resolve();
+    }
     if (fault.kind === "kill") {
       return await this.#kill(fault.nodes.map((index) => this.nodes[index]!), fault.deletesData);
     }
@@ -208,6 +231,37 @@ export class Cluster {
       if (deletesData) await process.deleteData();
     }));
     return async () => void await Promise.all(nodes.map((node) => this.#start(node)));
+  }
+  async #failPower(indexes: readonly number[], report: (line: string) => void): Promise<() => Promise<void>> {
+    const [machine, behind, killed] = indexes.map((index) => this.nodes[index]) as [ClusterNode, ...ClusterNode[]];
+    const down = killed === undefined ? [machine] : [machine, killed];
+    // Unlike a cut, this doesn't deliver the bytes later.
+    const reconnect = behind &&
+      this.#links.add({ from: [behind.index], to: down.map(({ index }) => index), effect: "refuse" });
+    if (behind !== undefined) await sleep(BEHIND_MS);
+    const path = `${machine.process.files.data}/${DATA_FILE}`;
+    const lost = await failPower(path, async () => void await this.#kill(down, false));
+    reconnect?.();
+    report(`${machine.name} lost ${bytes(lost)} of its file that had not been flushed`);
+    return async () => {
+      await this.#launch(machine);
+      if (killed !== undefined) {
+        await sleep(ALONE_MS);
+        await this.#start(killed);
+      }
+      await this.#until(machine, "/readyz");
+    };
+  }
+  /** Like an operator's script, it relies on `/readyz` alone to know that the next node may follow. */
+  async #restart(node: ClusterNode, deletesData: boolean): Promise<void> {
+    const { name, index, process } = node;
+    const problem = await process.terminate(STOP_MS);
+    this.#links.setListening(index, false);
+    if (deletesData && !this.#isStopped) await process.deleteData();
+    const isReady = await this.#start(node);
+    if (this.#isStopped || (isReady && problem === undefined)) return;
+    const text = problem ?? `did not become ready within ${START_MS / 1000} s of its start`;
+    throw new ClusterError(`the rolling restart ended early: ${name} ${text}; see ${process.files.log}`);
   }
   /** The other nodes of its datacenter have everything, so this one can lose its data. */
   async canLoseData(index: number): Promise<boolean> {

@@ -61,8 +61,11 @@ const flags: readonly FlagRow[] = [
 export const torture: LocalCommand<TortureFlags> = {
   isLocal: true,
   flags,
-  details: "It starts two datacenters of three racks on this machine, kills and freezes nodes, cuts the network " +
-    "between them, and checks every acknowledged write and every copy. Exits with 0 if all are right, otherwise with 1.",
+  details:
+    "It starts two datacenters of three racks on this machine, kills, freezes and restarts nodes, and cuts their " +
+    "power and the network between them. It checks every acknowledged write and every copy, and that registers, locks " +
+    "and transactions are linearizable; --level dc_one shows what a violation looks like. Exits with 0 if the " +
+    "guarantees of the level have held, otherwise with 1.",
   async run({ keep, ...given }) {
     const { minutes, clients, level } = { ...defaults, ...given };
     const seed = given.seed ?? crypto.getRandomValues(new Uint32Array(1))[0]!;

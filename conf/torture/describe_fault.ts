@@ -11,6 +11,16 @@ export function describeFault(fault: Fault, names: readonly string[], durationMs
       : [`all nodes of ${groupOf(fault.nodes, names)}`, "they restart", "their"];
     return `killed ${who}${fault.deletesData ? ` and deleted ${its} data` : ""}; ${it} in ${time}`;
   }
+  if (fault.kind === "power") {
+    const [machine, behind, killed] = fault.nodes.map((node) => names[node]);
+    return behind === undefined
+      ? `cut the power of ${machine}; it restarts in ${time}`
+      : `cut the power of ${machine} and killed ${killed} while ${behind} was behind; they restart in ${time}`;
+  }
+  if (fault.kind === "restart") {
+    const how = fault.deletesData ? "each without its data" : "with their data";
+    return `restarting the nodes of ${groupOf(fault.nodes, names)} one after the other, ${how}`;
+  }
   if (fault.kind === "freeze") return `froze ${groupOf(fault.nodes, names)} for ${time}`;
   const [from, to] = [groupOf(fault.from, names), groupOf(fault.to, names)];
   switch (fault.kind) {

@@ -18,6 +18,18 @@ export async function canFreeze(): Promise<boolean> {
   }
 }
 
+function signal(child: Deno.ChildProcess, name: Deno.Signal): void {
+  try {
+    child.kill(name);
+  } catch {
+    // It has just ended.
+  }
+}
+
+function describeEnd({ code, signal }: Deno.CommandStatus): string {
+  return signal ?? `exit code ${code}`;
+}
+
 export interface NodeFiles {
   readonly conf: string;
   readonly log: string;
@@ -27,9 +39,10 @@ export interface NodeFiles {
 
 export class NodeProcess {
   readonly files: NodeFiles;
-  /** Called if the process ends without `kill`. */
+  /** Called if the process ends without `kill` or `terminate`. */
   readonly #onEnd: (reason: string) => void;
   #child: Deno.ChildProcess | undefined;
+  #terminating: Deno.ChildProcess | undefined;
   #finished: Promise<unknown> = Promise.resolve();
   #guard: Deno.ChildProcess | undefined;
 
@@ -57,28 +70,44 @@ export class NodeProcess {
     this.#finished = Promise.all([this.#keepLog(child.stderr), this.#watch(child)]);
   }
   async #keepLog(from: ReadableStream<Uint8Array>): Promise<void> {
-    const file = await Deno.open(this.files.log, { append: true, create: true });
-    await from.pipeTo(file.writable);
+    // The stream of a file would hold the lines back until the process ends.
+    for await (const chunk of from) await Deno.writeFile(this.files.log, chunk, { append: true });
   }
   async #watch(child: Deno.ChildProcess): Promise<void> {
-    const { code, signal } = await child.status;
-    if (this.#child !== child) return;
+    const status = await child.status;
+    if (this.#child !== child || this.#terminating === child) return;
     this.#child = undefined;
-    this.#onEnd(signal ?? `exit code ${code}`);
+    this.#onEnd(describeEnd(status));
   }
 
   /** Ends the process with SIGKILL, and returns when it has ended. */
   async kill(): Promise<void> {
     const child = this.#child;
     this.#child = undefined;
-    try {
-      child?.kill("SIGKILL");
-    } catch {
-      // It has just ended.
-    }
+    if (child !== undefined) signal(child, "SIGKILL");
     await this.#finished;
     await child?.stdin.close().catch(() => {});
     await this.thaw();
+  }
+
+  /** Asks the process to stop, and returns when it has ended. After `limitMs` it is killed. Returns what went wrong. */
+  async terminate(limitMs: number): Promise<string | undefined> {
+    const child = this.#child;
+    if (child === undefined) return undefined;
+    this.#terminating = child;
+    let isLate = false;
+    const timer = setTimeout(() => {
+      isLate = true;
+      void this.kill();
+    }, limitMs);
+    // On Windows, every signal ends a process at once.
+    if (Deno.build.os === "windows") await child.stdin.close();
+    else signal(child, "SIGTERM");
+    const status = await child.status;
+    clearTimeout(timer);
+    await this.kill();
+    if (isLate) return `was still running ${limitMs / 1000} s after SIGTERM`;
+    return status.success ? undefined : `ended with ${describeEnd(status)} after SIGTERM`;
   }
 
   /** A frozen process can't notice that its parent has ended, so a shell waits for that, and continues it. */

@@ -71,7 +71,7 @@ export function describeResults(results: Results): readonly string[] {
     ["histories", describeHistories(linearizability)],
     ["copies", describeCopies(results)],
     ["longest wait", `${wait("healthy")} in a datacenter without a fault of its own`],
-    ["", `${wait("degraded")} with one of three racks down, ${wait("down")} with all of them down`],
+    ["", `${wait("degraded")} with one of three racks down, ${wait("down")} with more of them down`],
     ["", `(clients try another node after ${formatSeconds(REQUEST_MS_MAX)})`],
   ];
   const width = Math.max(...rows.map(([name]) => name.length));
@@ -112,9 +112,14 @@ function describeViolation({ keys, operations }: Violation): readonly string[] {
 }
 
 function describeFaults(faults: readonly Fault[]): string {
-  const [kills, freezes] = ["kill", "freeze"].map((kind) => faults.filter((fault) => fault.kind === kind).length);
-  const cuts = faults.length - kills! - freezes!;
-  return `${faults.length}: ${amount(kills!, "kill")}, ${amount(freezes!, "freeze")}, ${cuts} in the network`;
+  const of = (...kinds: Fault["kind"][]) => faults.filter(({ kind }) => kinds.includes(kind)).length;
+  return `${faults.length}: ` + [
+    amount(of("kill"), "kill"),
+    amount(of("freeze"), "freeze"),
+    `${of("cut", "refuse", "slow")} in the network`,
+    amount(of("power"), "power failure"),
+    amount(of("restart"), "rolling restart"),
+  ].join(", ");
 }
 
 /** Copies with the same finding count once. */

@@ -19,7 +19,7 @@ import { type Outcome, outcomeOf } from "./ledger.ts";
 import { canFreeze } from "./node_process.ts";
 import type { Results } from "./report.ts";
 import { ErrorReply, type Reply } from "./resp.ts";
-import { type Fault, planFaults, type ScheduledFault } from "./schedule.ts";
+import { destroysData, type Fault, keepingData, planFaults, type ScheduledFault } from "./schedule.ts";
 import { REQUEST_MS_MAX, Waits } from "./waits.ts";
 import { type ClientWorkload, Workload } from "./workload.ts";
 
@@ -48,7 +48,7 @@ const RECOVERY_MS_MAX = 60_000;
 /** Maximum time for the recovery, however much progress the cluster makes. */
 const PROGRESS_MS_MAX = 600_000;
 const VERIFY_PAUSE_MS = 250;
-/** How long a node may keep its data until the others have a copy. Then it is killed without deleting its data. */
+/** How long a fault that destroys data waits until all racks have a copy. Then it happens without destroying any. */
 const COPIES_MS_MAX = 10_000;
 
 /** What users type to run a command of this program. */
@@ -61,6 +61,8 @@ export class Torture {
   readonly #histories = new Histories(() => this.#now());
   readonly #waits = new Waits();
   readonly #counts: Record<Outcome | "reads", number> = { acknowledged: 0, unknown: 0, refused: 0, reads: 0 };
+  /** The faults that have begun. */
+  readonly #faults: Fault[] = [];
   readonly #failures: string[] = [];
   /** Aborted by `stop`: ends every pause. */
   readonly #stopped = new AbortController();
@@ -109,7 +111,7 @@ export class Torture {
         this.#isWriting = false;
       }
       await inFlight;
-      return this.#isStopped ? undefined : await this.#audit(cluster, faults.flat().map(({ fault }) => fault));
+      return this.#isStopped ? undefined : await this.#audit(cluster);
     } finally {
       await this.stop();
     }
@@ -156,7 +158,9 @@ export class Torture {
   }
   #onEnd(node: ClusterNode, reason: string): void {
     if (this.#isStopped) return;
-    const text = `${node.name} ended by itself: ${reason}; see ${node.process.files.log}`;
+    this.#fail(`${node.name} ended by itself: ${reason}; see ${node.process.files.log}`);
+  }
+  #fail(text: string): void {
     this.#failures.push(text);
     this.#report(text);
   }
@@ -166,20 +170,25 @@ export class Torture {
     const names = cluster.nodes.map(({ name }) => name);
     for (const { startMs, endMs, fault: planned } of sequence) {
       await this.#sleepUntil(startMs);
-      const deletesData = planned.kind === "kill" && planned.deletesData && await this.#canLoseData(planned.nodes[0]!);
+      const failed = "nodes" in planned ? planned.nodes : planned.from.length === 1 ? planned.from : [];
+      const fault = destroysData(planned) && !await this.#canLoseData(failed[0]!) ? keepingData(planned) : planned;
       if (this.#isStopped) return;
-      const fault = planned.kind === "kill" ? { ...planned, deletesData } : planned;
+      this.#faults.push(fault);
       this.#report(describeFault(fault, names, endMs - startMs));
-      const failed = "nodes" in fault ? fault.nodes : fault.from.length === 1 ? fault.from : [];
       const recovered = failed.length === 0 ? undefined : this.#waits.begin(
         cluster.nodes[failed[0]!]!.datacenter,
-        failed.length === 1 ? "degraded" : "down",
+        failed.length === 1 || fault.kind === "restart" ? "degraded" : "down",
         this.#now(),
       );
-      const end = await cluster.begin(fault);
-      await this.#sleep(endMs - startMs);
-      if (this.#isStopped) return;
-      await end();
+      try {
+        const end = await cluster.begin(fault, (line) => this.#report(line));
+        if (fault.kind !== "restart") await this.#sleep(endMs - startMs);
+        if (this.#isStopped) return;
+        await end();
+      } catch (error) {
+        if (!(error instanceof ClusterError)) throw error;
+        this.#fail(error.message);
+      }
       if (recovered !== undefined) void this.#awaitRecovery(failed[0]!, recovered);
     }
   }
@@ -259,7 +268,7 @@ export class Torture {
     return outcome;
   }
 
-  async #audit(cluster: Cluster, faults: readonly Fault[]): Promise<Results | undefined> {
+  async #audit(cluster: Cluster): Promise<Results | undefined> {
     this.#printProgress();
     this.#report("all faults have ended and the clients have stopped; waiting until all copies are equal");
     const { equalAfterMs, verification } = await this.#awaitEqualCopies(cluster);
@@ -269,7 +278,7 @@ export class Torture {
     if (this.#isStopped) return undefined;
     return {
       level: this.#options.level,
-      faults,
+      faults: this.#faults,
       ...this.#counts,
       jobsTaken: this.#workload.jobsTaken,
       linearizability: this.#histories.finish(),

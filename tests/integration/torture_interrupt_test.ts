@@ -7,7 +7,7 @@ Deno.test("dynomite torture ends all nodes when it is interrupted, also a frozen
   const [program, ...args] = ownCommand;
   const child = new Deno.Command(program!, {
     // Its first fault freezes a node.
-    args: [...args, "torture", "--seed", "51"],
+    args: [...args, "torture", "--seed", "17"],
     env: { ...ownEnvironment, TMPDIR: temporary },
     stdin: "null",
     stdout: "piped",

@@ -37,7 +37,7 @@ Deno.test("describeResults() names the key, what is wrong and the nodes", () => 
   const text = describeResults(results({ findings: [lost] })).join("\n");
   assertStringIncludes(text, "12,345 acknowledged: 2 lost, 0 counted twice");
   assertStringIncludes(text, "feed:3 lacks dc1.1-7 (2 in all); on dc1 rack1");
-  assertStringIncludes(text, "2: 0 kills, 1 freeze, 1 in the network");
+  assertStringIncludes(text, "2: 0 kills, 1 freeze, 1 in the network, 0 power failures, 0 rolling restarts");
 });
 
 Deno.test("describeVerdict() doesn't claim at dc_one that no write was lost", () => {
