@@ -97,7 +97,7 @@ export interface Credentials {
   readonly database?: number;
 }
 
-/** Reads and writes the cursor of a scan (Merge.Cursor). */
+/** Reads and writes the cursor of a scan (Merge.Cursor, `Command.cursorArg`). */
 export interface ScanCodec {
   /** The cursor of a request; undefined if it is invalid. */
   readCursor(request: Request): bigint | undefined;

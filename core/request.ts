@@ -113,8 +113,10 @@ export interface Command {
   readonly unordered: boolean;
   /** Equal replicas can reply differently (random picks, times, cursors), so only one gets the request. */
   readonly nondeterministic?: boolean;
-  /** A read whose reply only the primary of a log understands later: it has a CAS value. */
+  /** A read whose reply only the same replica understands later: it has a CAS value, or the cursor of a server. */
   readonly readsAtPrimary?: boolean;
+  /** The index of the argument that is a datastore's cursor (ScanCodec). Such a scan may return an element twice. */
+  readonly cursorArg?: number | undefined;
   /**
    * Only the primary of its keys executes it (coordinator/quorum/key_primary.ts):
    * - `transaction`: a whole transaction, which `TransactionCodec` reads.

@@ -9,6 +9,7 @@ import { hasPrimaries } from "./quorum/key_primary.ts";
 import type { ReplicaSet } from "../ring/replica_set.ts";
 import type { Rack, Topology } from "../ring/topology.ts";
 import { RackReplica } from "./rack_replica.ts";
+import { type ScannedRack, scannedRacksOf } from "./scan.ts";
 
 export interface ClusterView {
   readonly topology: Topology;
@@ -18,6 +19,8 @@ export interface ClusterView {
   readonly racks: readonly Replica[];
   /** Nodes of each of `racks`, in the order of their lowest tokens. */
   readonly rackNodes: readonly (readonly number[])[];
+  /** Each of `racks` as scans visit it. */
+  readonly scannedRacks: readonly ScannedRack[];
   /** Keys have different owners, or will have: a rack has several nodes, each with a part of the keys. */
   readonly partitioned: boolean;
   /** Every key has a primary. */
@@ -46,15 +49,15 @@ export function createClusterView(
       .map((rack) => racks.push({ ...rack, nodes: rack.nodes.filter(({ tokens }) => tokens.length > 0) }) - 1);
   const local = add(topology.localRacks);
   const remote = topology.remoteRacks.map(add).filter(({ length }) => length > 0);
+  const scannedRacks = scannedRacksOf(racks);
   return {
     topology,
     replicas,
     racks: racks.map(({ name, datacenter, nodes }) =>
       new RackReplica(`${datacenter}/${name}`, nodes.map((node) => replicas[node.index]!), protocol, memory)
     ),
-    rackNodes: racks.map(({ nodes }) =>
-      [...nodes].sort((a, b) => Math.min(...a.tokens) - Math.min(...b.tokens)).map((node) => node.index)
-    ),
+    rackNodes: scannedRacks.map(({ nodes }) => nodes),
+    scannedRacks,
     partitioned: topology.replicaSets.sole === undefined,
     hasPrimaries: hasPrimaries(topology),
     logs,

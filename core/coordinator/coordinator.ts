@@ -41,7 +41,7 @@ import { ReadRetries, type RetryTimes } from "./read_retries.ts";
 import { RequestOrder } from "./request_order.ts";
 import type { RequestTracing } from "./request_tracing.ts";
 import { ResponseHandler, type ResponseHandlerParts } from "./response_handler.ts";
-import { ScanReplySink } from "./scan.ts";
+import { ScanCall, type SendStep } from "./scan.ts";
 import type { Relay } from "./subscriber_answers.ts";
 import { TransactionReply } from "./transaction_reply.ts";
 
@@ -429,18 +429,13 @@ export class Coordinator implements RequestSink {
   }
 
   /** Sends a SCAN to the node that its cursor names. */
-  #scan(request: Request, plan: Plan, sink: ReplySink, target: number): void {
-    const { protocol } = this.#parts;
-    const { node, cursor } = plan.scan!;
-    const part = this.#part;
-    const out = this.#scratch;
-    out.clear();
-    protocol.scan!.writeCursor(request, cursor, part, out);
-    this.#describePart(request, part, out);
-    const reply = new ScanReplySink(protocol, plan.scan!, sink);
-    if (plan.readers.length > 0) this.#sendLatest(part, plan.level, plan.readers, reply, target);
-    else plan.replicas[node]!.send(part, reply, target, SendFlags.None);
-    this.#shrinkScratch();
+  #scan(request: Request, { scan, awaitsLatest, level, replicas }: Plan, sink: ReplySink, target: number): void {
+    const send: SendStep = (part, node, call) => {
+      const replica = replicas[node]!;
+      if (awaitsLatest) this.#sendLatest(part, level, [{ replica, nodes: [node] }], call, 0);
+      else replica.send(part, call, 0, SendFlags.None);
+    };
+    new ScanCall(this.#parts.protocol.scan!, request, scan, send, sink, target).send();
   }
   #sendLatest(request: Request, level: Consistency, readers: readonly Reader[], sink: ReplySink, target: number): void {
     new LatestRead(this.#parts.logs!, request, level, readers, sink, target).send();

@@ -32,7 +32,7 @@ import type { Partitioner, ReplicaSet } from "../ring/replica_set.ts";
 import type { Session } from "../session.ts";
 import type { ClusterView } from "./cluster_view.ts";
 import type { Reader } from "./latest_read.ts";
-import { type ScanStep, scanStep } from "./scan.ts";
+import { type ScanStep, scanSteps } from "./scan.ts";
 
 export const Action = {
   /** This node answers the request itself. */
@@ -43,7 +43,7 @@ export const Action = {
   Several: 2,
   /** Each of `replicaSets` gets a request with its keys, which is planned with `planPart`. */
   Split: 3,
-  /** The node of `scan` gets the request with its own cursor. */
+  /** The node of the first of `scan` gets the request with its own cursor; if it fails, that of the next one. */
   Scan: 4,
   /** The request fails with `failure`. */
   Refuse: 5,
@@ -78,8 +78,10 @@ export class Plan {
   readonly keys: KeyList = new KeyList();
   partOf: Int32Array<ArrayBuffer> = new Int32Array(16);
   readonly replicaSets: ReplicaSet[] = [];
-  scan: ScanStep | undefined;
-  /** Latest. Scan: the node, if its replica sets have logs. */
+  scan: readonly ScanStep[] = [];
+  /** Scan: a node has to get the latest writes of its logs first. */
+  awaitsLatest = false;
+  /** Latest. */
   readers: readonly Reader[] = [];
   /** Log: its id. */
   log = 0;
@@ -124,7 +126,9 @@ export class Planner {
   planPart(part: Request, replicaSet: ReplicaSet, session: Session, cluster: ClusterView, plan: Plan): void {
     if (cluster.logs.length > 0) return this.#planLog(part, cluster.logs[replicaSet.id]!, session, cluster, plan);
     const reach = part.scope === Scope.Datacenter ? Reach.Datacenter : Reach.Cluster;
-    this.#planReplicas(part, replicaSet, cluster.replicas, reach, session, plan);
+    const { cursorArg, readsAtPrimary } = part.command;
+    const ordered = cursorArg !== undefined && readsAtPrimary === true ? byRackName(replicaSet, cluster) : replicaSet;
+    this.#planReplicas(part, ordered, cluster.replicas, reach, session, plan);
   }
 
   #replicaSetOf(request: Request, arg: number, { topology: { replicaSets } }: ClusterView): ReplicaSet {
@@ -307,12 +311,11 @@ export class Planner {
     const cursor = this.#protocol.scan?.readCursor(request);
     // The datastore refuses a cursor that isn't a number.
     if (cursor === undefined) return this.#planLocal(request, cluster, plan);
-    plan.scan = scanStep(cursor, cluster.racks, cluster.rackNodes);
-    if (plan.scan === undefined) return plan.refuse(unknownCursor);
-    const { node } = plan.scan;
+    plan.scan = scanSteps(cursor, cluster, request.command.cursorArg !== undefined);
+    if (plan.scan.length === 0) return plan.refuse(unknownCursor);
     plan.action = Action.Scan;
     plan.replicas = cluster.replicas;
-    plan.readers = cluster.logs.length > 0 ? [{ replica: cluster.replicas[node]!, nodes: [node] }] : [];
+    plan.awaitsLatest = cluster.logs.length > 0;
   }
 }
 
@@ -323,6 +326,12 @@ export class Planner {
 export function readsRack({ routing, merge, isPlaceholder }: Command, { logs }: ClusterView): boolean {
   if (logs.length !== 1) return logs.length > 0;
   return routing !== Routing.AllNodes || merge === Merge.Cursor || isPlaceholder === true;
+}
+
+/** Orders the replicas as all nodes of the datacenter do, so that a cursor gets back to the server that made it. */
+function byRackName(replicaSet: ReplicaSet, { topology: { nodes } }: ClusterView): ReplicaSet {
+  const local = replicaSet.local.toSorted((a, b) => nodes[a]!.rack < nodes[b]!.rack ? -1 : 1);
+  return { ...replicaSet, local, nearest: [...local, ...replicaSet.nearest.filter((node) => !local.includes(node))] };
 }
 
 /** Scripts aren't data. */

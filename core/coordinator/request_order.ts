@@ -71,8 +71,8 @@ export class RequestOrder {
   }
 
   /** To be called after it was sent: remembers a read that later writes could overtake. */
-  sent(request: Request, { action, level, readers }: Plan, replies: ReplyQueue, number: number): void {
-    if (action === Action.Latest || (action === Action.Scan && readers.length > 0)) {
+  sent(request: Request, { action, level, awaitsLatest }: Plan, replies: ReplyQueue, number: number): void {
+    if (action === Action.Latest || (action === Action.Scan && awaitsLatest)) {
       return this.sentToRack(replies, number);
     }
     if (action !== Action.Log || !isOutOfOrder(request, level) || !replies.isUnanswered(number)) return;

@@ -9,6 +9,7 @@
  */
 import { createHash } from "node:crypto";
 import { Consistency } from "../consistency.ts";
+import { withCursor } from "../cursors.ts";
 import { ByteWriter } from "../lib/bytes.ts";
 import type { LogReport, NodeView } from "../node_view.ts";
 import { locationOf } from "../replication/cluster/locations.ts";
@@ -153,7 +154,13 @@ export class ClusterClients implements ClusterClientsView, RequestSink {
     const empty = this.#codec.emptyReplyOf(request.command);
     const map = empty && this.#mapFor(client);
     if (map === undefined) return coordinator.submit(request, client);
-    if (map.isAligned) return coordinator.submit(Object.assign(request.copy(), { scope: Scope.Node }), client);
+    if (map.isAligned) {
+      const { scan } = this.#node.parts.protocol;
+      const cursor = request.command.cursorArg === undefined ? undefined : scan!.readCursor(request);
+      // In this form, the cursor of the reply names its server.
+      const share = cursor === undefined ? request.copy() : withCursor(scan!, request, cursor);
+      return coordinator.submit(Object.assign(share, { scope: Scope.Node, quiet: request.quiet }), client);
+    }
     if ((map.ranges[0]?.master ?? SELF) === SELF) return coordinator.submit(request, client);
     client.replies.onReply(client.replies.push(request.quiet), Reply.of(empty!));
   }

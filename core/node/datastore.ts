@@ -49,7 +49,7 @@ export function openDataStore(
   const databases = databasesOf(conf);
   const connect = () => parts.transport.connect(server, CONNECT_TIMEOUT_MS);
   const access = { credentials, replyBytesMax, databases, configuredDatabases: conf.databases, connect };
-  const { replication, snapshots } = forServer(access, parts);
+  const { replication, snapshots, cursors } = forServer(access, parts);
   const datastore = new TcpDataStore(
     server.name,
     {
@@ -73,5 +73,6 @@ export function openDataStore(
     replication,
   );
   datastore.snapshots = snapshots;
+  datastore.cursors = cursors;
   return datastore;
 }

@@ -6,7 +6,7 @@ import type { Connection } from "../system/transport.ts";
 import type { Random } from "../system/random.ts";
 import type { EmbeddedParts } from "./embedded/embedded_datastore.ts";
 import type { Engine } from "./embedded/engine.ts";
-import type { ReplicationOptions } from "./tcp_datastore.ts";
+import type { CursorTags, ReplicationOptions } from "./tcp_datastore.ts";
 
 export type DatastoreParts = UpstreamParts & { readonly random: Random };
 
@@ -30,9 +30,9 @@ export interface NodeProtocol {
   readonly protocol: Protocol;
   /** Creates the parts that run the protocol's commands on the embedded engine. */
   forEngine(engine: Engine, parts: DatastoreParts): Pick<EmbeddedParts, "executor" | "replication">;
-  /** Creates the parts that keep replicas in a server, and take its snapshots. */
+  /** Creates the parts that keep replicas in a server, take its snapshots, and tag its cursors. */
   forServer(
     server: ServerAccess,
     parts: DatastoreParts,
-  ): { readonly replication: ReplicationOptions; readonly snapshots?: SnapshotService };
+  ): { readonly replication: ReplicationOptions; readonly snapshots?: SnapshotService; readonly cursors?: CursorTags };
 }

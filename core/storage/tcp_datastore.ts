@@ -44,6 +44,14 @@ export interface ReplicationOptions {
   open(host: ServerHost): ServerReplicas;
 }
 
+/** Keeps a server from getting the cursors of another process. */
+export interface CursorTags {
+  /** Takes a request with `Command.cursorArg`. Returns it for the server, and a sink that tags the reply for `sink`. */
+  adapt(request: Request, sink: ReplySink): readonly [Request, ReplySink];
+  /** The server may be another process from now on. */
+  renew(): void;
+}
+
 /** A server that is silent for longer is asked no more before the node starts. */
 const CLUSTER_QUERY_MS = 1_000;
 /** In this time a node gets to know if others use logs, so that it takes part in them. */
@@ -64,6 +72,7 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
   onMessage: ((message: Request) => void) | undefined;
   onChanges: ((changes: Request) => void) | undefined;
   snapshots: SnapshotService | undefined;
+  cursors: CursorTags | undefined;
   readonly reportChanges: ((isWanted: boolean) => void) | undefined;
   #changes: DatastoreSubscription | undefined;
   readonly #preconnects: boolean;
@@ -74,7 +83,8 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
   #cancelForget: (() => void) | undefined;
   /** Number of slow requests without a reply. */
   #slowRequests = 0;
-  #isSendingSlow = false;
+  /** The next request has been through `intercept`. */
+  #isResending = false;
 
   /**
    * `name` is that of the configuration. `subscription`: for a datastore that publishes messages. `replication`: for
@@ -217,6 +227,11 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
   }
 
   protected override intercept(request: Request, sink: ReplySink, target: number, flags: number): boolean {
+    if (this.#isResending) return this.#isResending = false;
+    if (request.command.cursorArg !== undefined && this.cursors !== undefined) {
+      this.#resend(...this.cursors.adapt(request, sink), target, flags);
+      return true;
+    }
     if (request.command.interrupts === true) {
       this.#interrupt(request, sink, target, flags);
       return true;
@@ -226,11 +241,9 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
       return true;
     }
     if (request.command.ignoresDatabase === true) this.#scripts?.learn(request);
-    if (request.command.mayTakeLong === true && this.logDatastore?.isStarted === true && !this.#isSendingSlow) {
+    if (request.command.mayTakeLong === true && this.logDatastore?.isStarted === true) {
       this.#slowRequests++;
-      this.#isSendingSlow = true;
-      this.send(request, new SlowReply(sink, () => this.#slowRequests--), target, flags);
-      this.#isSendingSlow = false;
+      this.#resend(request, new SlowReply(sink, () => this.#slowRequests--), target, flags);
       return true;
     }
     const { expiresFrom } = request.command;
@@ -242,6 +255,11 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
     this.send(converted, sink, target, flags);
     this.#askForSupport();
     return true;
+  }
+
+  #resend(request: Request, sink: ReplySink, target: number, flags: number): void {
+    this.#isResending = true;
+    this.send(request, sink, target, flags);
   }
 
   /** The request that it ends blocks the link of its client, and can have made the pool eject the datastore. */
@@ -281,6 +299,8 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
 
   /** The server may be replaced by another version. */
   override onDown(link: Link, end: SessionEnd): void {
+    // The other kinds say nothing about the server's process.
+    if (end.kind !== "reset" && end.kind !== "unsupported" && end.kind !== "missing") this.cursors?.renew();
     this.#isKnown = false;
     this.#hasAsked = false;
     this.#convertsTimes = this.#expiry?.supportQuery !== undefined;

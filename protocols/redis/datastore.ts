@@ -11,6 +11,7 @@ import { RedisJournalCodec } from "./server/journal_codec.ts";
 import { RedisLogDatastore } from "./server/redis_log_datastore.ts";
 import { RedisReplicaCodec, scriptChannel } from "./server/replica_codec.ts";
 import { RedisScriptRecorder } from "./server/script_recorder.ts";
+import { ServerCursors } from "./server/server_cursors.ts";
 import { EngineSnapshot } from "./snapshots/engine_snapshot.ts";
 import { ServerSnapshot } from "./snapshots/server_snapshot.ts";
 import { Snapshots } from "./snapshots/snapshots.ts";
@@ -35,6 +36,7 @@ export function createRedis(): NodeProtocol {
       };
     },
     forServer({ credentials, replyBytesMax, databases, configuredDatabases, connect }, parts) {
+      table.scanAtOneReplica();
       const database = credentials.database ?? 0;
       const effects = new LoggedEffects(table, protocol.effects);
       const scripts = new RedisScriptRecorder(table, protocol.effects, effects, scriptChannel(database));
@@ -43,6 +45,7 @@ export function createRedis(): NodeProtocol {
       const options = { credentials, replyBytesMax, databases, protocol, codec, journalCodec, effects, scripts };
       return {
         replication: { scripts, open: (host) => new RedisLogDatastore({ ...host, ...options }, parts) },
+        cursors: new ServerCursors(parts.random),
         snapshots: new Snapshots(snapshotCommand, () => new ServerSnapshot(connect, credentials, databases), parts),
       };
     },

@@ -1,7 +1,10 @@
 /**
- * The cursor of SCAN: a decimal 64-bit integer, the first argument of the request and the first element of the reply.
+ * The cursor of a scan: a decimal 64-bit integer, an argument of the request and the first element of the reply.
+ *
+ * A node writes it with a leading zero, which all servers accept. That tells the next node that it may add a tag
+ * (server/server_cursors.ts): earlier versions leave no room for one below 2^53.
  */
-import { type ByteWriter, CR, decode } from "../../core/lib/bytes.ts";
+import { type ByteWriter, CR, decode, ZERO } from "../../core/lib/bytes.ts";
 import type { ScanCodec } from "../../core/protocol.ts";
 import type { Reply } from "../../core/reply.ts";
 import type { Request } from "../../core/request.ts";
@@ -9,18 +12,30 @@ import { writeRequest } from "./wire/build_request.ts";
 
 const CURSOR_MAX = 2n ** 64n - 1n;
 
+function cursorArgOf({ command }: Request): number {
+  return command.cursorArg ?? 1;
+}
+
+/** True if the cursor was written by `writeCursor`. */
+export function acceptsTag(request: Request): boolean {
+  const start = request.argStart(cursorArgOf(request));
+  return request.bytes[start] === ZERO && request.argEnd(cursorArgOf(request)) > start + 1;
+}
+
 function readCursor(request: Request): bigint | undefined {
-  const text = decode(request.arg(1));
-  if (!/^\d{1,20}$/.test(text)) return undefined;
+  const text = decode(request.arg(cursorArgOf(request)));
+  if (!/^0?\d{1,20}$/.test(text)) return undefined;
   const cursor = BigInt(text);
   return cursor > CURSOR_MAX ? undefined : cursor;
 }
 
 function writeCursor(request: Request, cursor: bigint, target: Request, out: ByteWriter): void {
-  const words = Array.from({ length: request.argCount }, (_, arg) => arg === 1 ? String(cursor) : request.arg(arg));
+  // Only a datastore's cursor can have a tag.
+  const text = request.command.cursorArg === undefined ? String(cursor) : `0${cursor}`;
+  const words = Array.from({ length: request.argCount }, (_, i) => i === cursorArgOf(request) ? text : request.arg(i));
   writeRequest(words, target, out);
   target.command = request.command;
-  target.keyArg = 0;
+  target.keyArg = request.keyArg;
   target.cutStart = target.cutEnd = 0;
   target.quiet = 0;
 }

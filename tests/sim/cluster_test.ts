@@ -114,10 +114,8 @@ Deno.test("SCAN returns the keys of all nodes of a rack", async () => {
   } while (cursor !== "0");
   assertEquals(found.size, 500);
   assertEquals(await client.call("SCAN", "nonsense"), "-ERR invalid cursor");
-  assertEquals(
-    await client.call("SCAN", "4095"),
-    "-ERR Dynomite: The cursor names no node of this cluster; start again with 0",
-  );
+  // A cursor that names no node starts the scan again.
+  assertEquals(await client.call("SCAN", "8192"), await client.call("SCAN", "0"));
   client.close();
 });
 

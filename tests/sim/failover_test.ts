@@ -80,7 +80,10 @@ Deno.test("a command without a key uses the nearest complete rack, and names a f
     await client.call("DBSIZE"),
     /^-LOADING Dynomite: .* dc1\/rack1 lacks the keys of 10\.0\.0\.2:8101, which is down/,
   );
+  // A scan takes the part of a lost node from another rack.
+  assertEquals(await scan(), keys.toSorted().join());
   assertMatch(await client.call("FLUSHALL"), /^-ERR Dynomite: .*10\.0\.0\.[236]/);
+  await cluster.crash(3);
   assertMatch(await scan(), /^-LOADING Peer: .*10\.0\.0\.2/);
   client.close();
 });

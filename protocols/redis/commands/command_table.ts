@@ -171,6 +171,13 @@ export class CommandTable {
     this.#findCategories();
   }
 
+  /** To be called if the datastore is a server, whose cursors no other replica can continue. */
+  scanAtOneReplica(): void {
+    for (const row of this.#rows) {
+      if (row.cursorArg !== undefined && row.routing === Routing.Owner) Object.assign(row, { readsAtPrimary: true });
+    }
+  }
+
   /** The categories of access control, such as `string` and `dangerous`. */
   get categories(): ReadonlySet<string> {
     return this.#categories;
@@ -336,7 +343,7 @@ function buildRow(
     ? Access.Write
     : Access.Read;
   const interrupts = routing === Routing.AllNodes && metadata.flags.includes("allow_busy");
-  const { mayTakeLong = false, expiresFrom } = row;
+  const { mayTakeLong = false, expiresFrom, cursorArg } = row;
   const ignoresDatabase = container.ignoresDatabase ?? false;
   const spec = metadata.key_specs?.[0];
   const firstKey = spec?.begin_search.type === "index" && spec.find_keys.type === "range"
@@ -350,6 +357,8 @@ function buildRow(
     merge: row.split ?? row.allNodes ?? row.subscribers ?? Merge.None,
     unordered: row.unordered ?? false,
     nondeterministic: metadata.tips?.includes("nondeterministic_output") ?? false,
+    readsAtPrimary: false,
+    cursorArg,
     byPrimary: name === "watch" ? "watch" : isBlockingRow ? "block" : undefined,
     denyOom: metadata.flags.includes("denyoom"),
     isDeniedInScripts: metadata.flags.includes("noscript"),
@@ -366,7 +375,8 @@ function buildRow(
     interrupts,
     scripts: row.scripts,
     ignoresDatabase,
-    isIntercepted: interrupts || ignoresDatabase || mayTakeLong || expiresFrom !== undefined || name === SNAPSHOT,
+    isIntercepted: interrupts || ignoresDatabase || mayTakeLong || expiresFrom !== undefined ||
+      cursorArg !== undefined || name === SNAPSHOT,
     mayTakeLong,
     isPlaceholder: false,
     isLearned: false,

@@ -17,6 +17,7 @@ type CommandFields = Pick<
   | "ignoresDatabase"
   | "isBrief"
   | "mayTakeLong"
+  | "cursorArg"
   | "publishesTo"
   | "refusal"
   | "scripts"

@@ -29,6 +29,7 @@ import { Journal, type JournalCodec } from "./journal.ts";
 import { RecentOverwrites } from "./recent_overwrites.ts";
 import type { DeletedKey } from "./codec.ts";
 import { RedisReplica, type RedisReplicaParts } from "./redis_replica.ts";
+import { ServerCursors } from "./server_cursors.ts";
 import { isRefusal, reasonOf, ServerRights } from "./server_rights.ts";
 import { WriteLink, type WriteLinkOptions, type WriteLinkOwner } from "./write_link.ts";
 
@@ -66,6 +67,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
   readonly #parts: UpstreamParts;
   readonly #link: WriteLink;
   readonly #rights: ServerRights;
+  readonly #cursors: ServerCursors;
   /** A script has failed to publish although the server seemed to allow it. */
   #avoidsChannel = false;
   readonly #replicas = new Map<number, RedisReplica>();
@@ -98,6 +100,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
     };
     this.#link = new WriteLink(link, parts, this);
     this.#rights = new ServerRights(options.protocol.table, parts.logger, formatAddress(options.address));
+    this.#cursors = new ServerCursors(parts.random);
     this.#overwrites = new RecentOverwrites(() => parts.clock.wall());
     this.#events = new DatastoreSubscription({
       ...options,
@@ -208,6 +211,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
       overwrites: this.#overwrites,
       keyCount: () => this.#keyCount,
       rights: this.#rights,
+      cursors: this.#cursors,
       onUnlogged: () => this.#onUnlogged(),
       onUntracked: (reason: string) => this.#onUntracked(reason),
     };
@@ -341,6 +345,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
   }
   onDown({ kind, reason }: SessionEnd): void {
     this.#endedConnections++;
+    this.#cursors.renew();
     this.#stopChecks?.();
     if (this.#events.up && kind !== "reset") this.#linkProblem = reason;
     // The replicas find out what they have missed.

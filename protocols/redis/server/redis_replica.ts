@@ -39,11 +39,13 @@ import type { RecentOverwrites } from "./recent_overwrites.ts";
 import type { DeletedKey } from "./codec.ts";
 import { ReportedKeys } from "./reported_keys.ts";
 import { runScript, type ScriptParts, type ScriptReplica } from "./script_calls.ts";
+import type { ServerCursors } from "./server_cursors.ts";
 import { isDenied, reasonOf, refusalOf } from "./server_rights.ts";
 import { SlowApply } from "./slow_apply.ts";
 
 export interface RedisReplicaParts extends ScriptParts {
   readonly journal: Journal;
+  readonly cursors: ServerCursors;
   readonly overwrites: RecentOverwrites;
   /** Number of keys in the server, as it was a moment ago. */
   keyCount(): number;
@@ -195,7 +197,8 @@ export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica,
       return this.#send(request, new Reading(this, request.copy(), task, isAtPrimary));
     }
     this.#batched.push(isAtPrimary ? BatchedKind.ReadAtPrimary : BatchedKind.Read, request, 0, task);
-    this.#send(request, this);
+    if (request.command.cursorArg === undefined) this.#send(request, this);
+    else this.#send(...this.#parts.cursors.adapt(request, this));
   }
   #hold(command: ClientCommand, run: (copy: ClientCommand) => void): void {
     this.#held!.push(run.bind(undefined, copyCommand(command)));

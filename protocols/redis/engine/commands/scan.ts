@@ -25,7 +25,10 @@ interface ScanOptions {
 
 const UINT64_MAX = 18446744073709551615n;
 
-/** Reads a cursor as C's strtoul does. A cursor that no reply contained is clamped. */
+/** The cursors of this engine are below this. Those of servers have a tag above it (server/server_cursors.ts). */
+const CURSOR_LIMIT = 2n ** 31n;
+
+/** Reads a cursor as C's strtoul does. With one that this engine can't have made, the scan starts again. */
 function readCursor(call: Call, index: number): number {
   // strtoul stops at a zero byte, and an empty text is 0.
   const text = asciiText(call.arg(index)).split("\0", 1)[0]!;
@@ -33,8 +36,7 @@ function readCursor(call: Call, index: number): number {
   if (!/^[+-]?\d+$/.test(text)) throw new CommandError("ERR invalid cursor");
   const value = BigInt(text.replace(/^[+-]/, ""));
   if (value > UINT64_MAX) throw new CommandError("ERR invalid cursor");
-  if (text.startsWith("-") && value !== 0n) return Number.MAX_SAFE_INTEGER;
-  return value > BigInt(Number.MAX_SAFE_INTEGER) ? Number.MAX_SAFE_INTEGER : Number(value);
+  return text.startsWith("-") || value >= CURSOR_LIMIT ? 0 : Number(value);
 }
 
 /** Reads the options from argument `first` on. `scanned`: the type of the key; undefined for SCAN. */

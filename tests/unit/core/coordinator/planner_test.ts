@@ -3,6 +3,7 @@ import { assertEquals, assertMatch } from "@std/assert";
 import { Consistency } from "../../../../core/consistency.ts";
 import { createClusterView } from "../../../../core/coordinator/cluster_view.ts";
 import { Action, Plan, Planner } from "../../../../core/coordinator/planner.ts";
+import { nextCursor, scanSteps } from "../../../../core/coordinator/scan.ts";
 import { Kinds } from "../../../../core/node_state.ts";
 import { type Replica, SendFlags } from "../../../../core/replica.ts";
 import { NO_VOTE } from "../../../../core/coordinator/quorum/replica_plan.ts";
@@ -89,7 +90,7 @@ function planned(words: string, options: Options = {}): string {
     case Action.EachRack:
       return `each rack ${plan.several.nodes.subarray(0, plan.several.count).join(" ")}`;
     case Action.Scan:
-      return `scan node ${plan.scan!.node} from ${plan.scan!.cursor}`;
+      return `scan node ${plan.scan[0]!.node} from ${plan.scan[0]!.cursor}`;
     default:
       return `refuse: ${plan.failure.text}`;
   }
@@ -196,10 +197,15 @@ Deno.test("Planner.plan() sends commands without a key to whole racks", () => {
 
 Deno.test("Planner.plan() sends a SCAN to the node that its cursor names", () => {
   const topology = partitioned;
+  const up = ({ nodes }: typeof topology) => nodes.map(({ name }) => ({ name, up: true, send() {} }));
   assertEquals(planned("SCAN 0", { topology }), "scan node 0 from 0");
   assertEquals(planned("SCAN 0", { topology, down: [1] }), "scan node 2 from 0");
-  assertEquals(planned(`SCAN ${(7 << 18) + 1}`, { topology }), "scan node 1 from 7");
-  assertMatch(planned("SCAN 9", { topology }), /^refuse: The cursor names no node/);
+  const [step] = scanSteps(0n, createClusterView(topology, up(topology), protocol, replyMemory()), true);
+  const cursor = nextCursor({ ...step!, nodeInRack: 1 }, 7n);
+  assertEquals(planned(`SCAN ${cursor}`, { topology }), "scan node 1 from 7");
+  assertEquals(planned(`SCAN ${cursor}`, { topology, down: [1] }), "scan node 3 from 0");
+  assertEquals(planned("SCAN 8192", { topology }), "scan node 0 from 0");
+  assertMatch(planned("DYNO_SNAPSHOT 8192 1", { topology }), /^refuse: The cursor names no node/);
   assertEquals(planned("SCAN x", { topology }), "one 0 of 0");
 });
 

@@ -1,51 +1,71 @@
-import { assertEquals } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
 import fc from "fast-check";
-import { nextCursor, scanStep } from "../../../../core/coordinator/scan.ts";
-import type { Replica } from "../../../../core/replica.ts";
+import { createClusterView } from "../../../../core/coordinator/cluster_view.ts";
+import { nextCursor, scanSteps } from "../../../../core/coordinator/scan.ts";
+import { buildTopology } from "../../../../core/ring/topology.ts";
+import { RedisProtocol } from "../../../../protocols/redis/mod.ts";
+import { replyMemory } from "../../../support/reply_memory.ts";
 
-const rack = (up: boolean): Replica => ({ name: "rack", up, send() {} });
+const protocol = new RedisProtocol();
 
-/** Scans to the end: each node returns its cursors in `pages`. Returns the nodes with the cursors that they got. */
-function scan(
-  racks: readonly Replica[],
-  rackNodes: readonly (readonly number[])[],
-  pages: ReadonlyMap<number, bigint[]>,
-) {
-  const steps: string[] = [];
-  let cursor = 0n;
-  do {
-    const step = scanStep(cursor, racks, rackNodes)!;
-    steps.push(`${step.node}:${step.cursor}`);
-    const own = pages.get(step.node)!;
-    const at = step.cursor === 0n ? -1 : own.indexOf(step.cursor);
-    cursor = nextCursor(step, own[at + 1] ?? 0n);
-  } while (cursor !== 0n);
-  return steps;
+/** The cluster as its first node sees it. The node `b2` is in rack b and has the token 2. */
+function clusterOf(names: readonly string[], down: readonly string[] = []) {
+  const nodes = names.map((name) => {
+    return { name, host: name, port: 8101, datacenter: "dc1", rack: name[0]!, tokens: [Number(name.slice(1))] };
+  });
+  const topology = buildTopology(1, nodes[0]!, nodes.slice(1));
+  const replicas = names.map((name) => ({ name, up: !down.includes(name), send() {} }));
+  return createClusterView(topology, replicas, protocol, replyMemory());
+}
+function stepsAt(cursor: bigint, names: readonly string[], down: readonly string[] = [], mayRepeat = true): string[] {
+  return scanSteps(cursor, clusterOf(names, down), mayRepeat).map(({ node, cursor }) => `${names[node]}:${cursor}`);
+}
+/** The cursor with which the second node of the first node's rack continues at 7. */
+function cursorOfSecond(names: readonly string[]): bigint {
+  const cluster = clusterOf(names);
+  const second = nextCursor(scanSteps(0n, cluster, true)[0]!, 0n);
+  return nextCursor(scanSteps(second, cluster, true)[0]!, 7n);
 }
 
-Deno.test("scanStep() and nextCursor() visit one node after the other, each with its own cursors", () => {
-  const pages = new Map([[4, [17n, 2n ** 40n]], [2, []], [9, [5n]]]);
-  assertEquals(scan([rack(true)], [[4, 2, 9]], pages), ["4:0", "4:17", `4:${2n ** 40n}`, "2:0", "9:0", "9:5"]);
+const names = ["a1", "a2", "b1", "b2", "c1", "c2", "c3"];
+
+Deno.test("scanSteps() starts in the nearest rack that is up", () => {
+  assertEquals(stepsAt(0n, names)[0], "a1:0");
+  assertEquals(stepsAt(0n, names, ["a2"])[0], "b1:0");
 });
 
-Deno.test("scanStep() starts in the nearest rack that is up, and stays there", () => {
-  const racks = [rack(false), rack(true)];
-  const step = scanStep(0n, racks, [[0], [5, 6]])!;
-  assertEquals(step.node, 5);
-  assertEquals(scanStep(nextCursor(step, 3n), [rack(true), rack(true)], [[0], [5, 6]])!.node, 5);
+Deno.test("scanSteps() lets another rack repeat the part of a node, or all parts if its tokens differ", () => {
+  const cursor = cursorOfSecond(names);
+  assertEquals(stepsAt(cursor, names), ["a2:7", "b2:0", "c1:0"]);
+  assertEquals(stepsAt(cursor, names, ["a2", "b1", "c3"]), ["b2:0"]);
+  assertEquals(stepsAt(cursor, names, ["a2", "b2", "c3"]), ["a2:7"]);
+  assertEquals(stepsAt(cursor, names, ["a2"], false), ["a2:7"]);
 });
 
-Deno.test("scanStep() returns undefined for a cursor that names no node", () => {
-  assertEquals(scanStep(7n, [rack(true)], [[1, 2]]), undefined);
-  assertEquals(scanStep(1n << 12n, [rack(true)], [[1, 2]]), undefined);
+Deno.test("scanSteps() starts again after the ring has changed, unless nothing may be repeated", () => {
+  const cursor = cursorOfSecond(names);
+  assertEquals(stepsAt(cursor, [...names, "a0"])[0], "a0:0");
+  assertEquals(stepsAt(cursor, [...names, "a0"], [], false), []);
 });
 
-Deno.test("A scan visits every node of the rack from start to end, whatever the cursors", () => {
-  const page = fc.uniqueArray(fc.bigInt({ min: 1n, max: 2n ** 45n }), { maxLength: 5 });
-  fc.assert(fc.property(fc.array(page, { minLength: 1, maxLength: 6 }), (all) => {
-    const nodes = all.map((_, i) => 10 + i);
-    const pages = new Map(all.map((own, i) => [10 + i, own]));
-    const expected = all.flatMap((own, i) => [0n, ...own].map((cursor) => `${10 + i}:${cursor}`));
-    assertEquals(scan([rack(true)], [nodes], pages), expected);
-  }));
+Deno.test("A scan visits every node of one rack from start to end, whichever nodes get its cursors", () => {
+  const page = fc.uniqueArray(fc.bigInt({ min: 1n, max: 2n ** 40n - 1n }), { maxLength: 5 });
+  const views = names.map((_, i) => [...names.slice(i), ...names.slice(0, i)]);
+  const clusters = views.map((view) => clusterOf(view));
+  const entries = fc.array(fc.nat(names.length - 1), { minLength: 1 });
+  const property = fc.property(fc.tuple(page, page, page), entries, (pages, entries) => {
+    const visited: string[] = [];
+    let cursor = 0n;
+    do {
+      const entry = entries[visited.length % entries.length]!;
+      const step = scanSteps(cursor, clusters[entry]!, true)[0]!;
+      visited.push(`${views[entry]![step.node]}:${step.cursor}`);
+      const own = pages[step.nodeInRack]!;
+      cursor = nextCursor(step, own[own.indexOf(step.cursor) + 1] ?? 0n);
+      assert(cursor < 2n ** 53n);
+    } while (cursor !== 0n);
+    const rack = names.filter((name) => name[0] === names[entries[0]!]![0]);
+    assertEquals(visited, rack.flatMap((name, i) => [0n, ...pages[i]!].map((own) => `${name}:${own}`)));
+  });
+  fc.assert(property, { seed: 1 });
 });

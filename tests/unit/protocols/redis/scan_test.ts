@@ -21,12 +21,12 @@ Deno.test("scanCodec.writeCursor() writes the same request with another cursor",
   const out = new ByteWriter();
   scanCodec.writeCursor(request, 2n ** 63n, target, out);
   const text =
-    "*6\r\n$4\r\nSCAN\r\n$19\r\n9223372036854775808\r\n$5\r\nMATCH\r\n$4\r\na*\r\n\r\n$5\r\nCOUNT\r\n$1\r\n7\r\n";
+    "*6\r\n$4\r\nSCAN\r\n$20\r\n09223372036854775808\r\n$5\r\nMATCH\r\n$4\r\na*\r\n\r\n$5\r\nCOUNT\r\n$1\r\n7\r\n";
   assertEquals(decode(out.bytes, 0, out.length), text);
   target.bytes = out.bytes;
   assertEquals([target.start, target.end, target.argCount], [0, text.length, 6]);
   const args = Array.from({ length: 6 }, (_, i) => decode(target.arg(i)));
-  assertEquals(args, ["SCAN", "9223372036854775808", "MATCH", "a*\r\n", "COUNT", "7"]);
+  assertEquals(args, ["SCAN", "09223372036854775808", "MATCH", "a*\r\n", "COUNT", "7"]);
 });
 
 Deno.test("scanCodec.writeReply() replaces only the cursor, at any offset", () => {

@@ -1,0 +1,34 @@
+/** A scan of the embedded engine misses no key when nodes restart. */
+import { assert, assertEquals } from "@std/assert";
+import { racks, show, SimCluster } from "../support/sim_cluster.ts";
+
+const keys = Array.from({ length: 3000 }, (_, i) => `k${i}`);
+const options = { conf: { replication: "ordered" }, delayMs: 5 } as const;
+
+/** Scans a quarter of the keys at the first node, calls `change`, and continues at the node `next`. Counts the keys. */
+async function scanAround(cluster: SimCluster, change: () => Promise<void>, next: number): Promise<number> {
+  assertEquals(await cluster.call(0, "MSET", ...keys.flatMap((key) => [key, "v"])), "OK");
+  const found = new Set<string>();
+  let cursor = "0";
+  const scan = async (node: number, count: number) => {
+    const client = await cluster.connect(node);
+    let isDone = false;
+    for (let calls = 0; !isDone && found.size < count; calls++) {
+      assert(calls < 1000, "the scan ends");
+      const { items } = (await client.pipeline([["SCAN", cursor, "COUNT", 400]]))[0]!;
+      if (items === undefined) continue;
+      cursor = show(items[0]!);
+      for (const key of items[1]!.items!) found.add(show(key));
+      isDone = cursor === "0";
+    }
+  };
+  await scan(0, keys.length / 4);
+  await change();
+  await scan(next, Infinity);
+  return found.size;
+}
+
+Deno.test("SCAN continues in another rack when its node is lost", async () => {
+  await using cluster = await SimCluster.start(racks(3, 2), options);
+  assertEquals(await scanAround(cluster, () => cluster.crash(0), 3), keys.length);
+});
