@@ -9,7 +9,7 @@
  * - a replica with a vote only if nothing is missing that was acknowledged;
  * - the vote of the replica with `full`, and after an orderly stop.
  *
- * `DYNOMITE_SIM_SEEDS=2000` runs 2,000 seeds.
+ * `DYNOMITE_SIM_SEEDS=2000` runs 2,000 seeds, from `DYNOMITE_SIM_FIRST_SEED` on.
  */
 import { assert, assertEquals, assertGreater } from "@std/assert";
 import type { ReplicaState } from "../../core/effects/replica_datastore.ts";
@@ -23,10 +23,12 @@ import { RedisExecutor } from "../../protocols/redis/engine/executor.ts";
 import { RedisProtocol } from "../../protocols/redis/mod.ts";
 import { ReplyFormat, RespWriter } from "../../protocols/redis/wire/encode.ts";
 import { redisRequest } from "../support/redis_request.ts";
+import { settled } from "../support/settled.ts";
 import { SimClock } from "../support/sim_clock.ts";
 import { ProcessEnded, SimDisk } from "../support/sim_disk.ts";
 
 const SEEDS = Number(Deno.env.get("DYNOMITE_SIM_SEEDS") ?? 40);
+const FIRST_SEED = Number(Deno.env.get("DYNOMITE_SIM_FIRST_SEED") ?? 1);
 const ACTIONS = 36;
 const PATH = "/node.db";
 const REPLICA_SET = 7;
@@ -216,16 +218,17 @@ class Run {
       // The flush in the background ends.
       for (let i = 0; i < 4; i++) await Promise.resolve();
     }
-    if (this.#level === "normal" && fault === this.#fault) this.#flushed = this.#acknowledged;
+    if (this.#level !== "off" && fault === this.#fault) this.#flushed = this.#acknowledged;
   }
   #tick(change: () => void): void {
     change();
     const index = this.#history.push(textOf(this.#model)) - 1;
+    const { hasChanges } = this.#engine;
     this.#engine.commit();
     if (this.#hasEnded || this.#engine.file!.isBehind) return;
     this.#acknowledged = index;
     if (this.#level !== "full") return;
-    this.#flushed = index;
+    if (hasChanges) this.#flushed = index;
     this.#keepsVote = this.#hasVote;
   }
   #change(): void {
@@ -294,7 +297,7 @@ class Run {
 
 Deno.test(`the engine's file has what it must after a power failure at any step (${SEEDS} seeds)`, async () => {
   const steps = new Map<string, number>();
-  for (let seed = 1; seed <= SEEDS; seed++) {
+  for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
     try {
       await new Run(seed, steps).run();
     } catch (error) {
@@ -349,4 +352,17 @@ Deno.test("batches that a start has cut off don't come back with the next power 
   for (let i = 0; i < 20; i++) {
     assertEquals(modelOf(open(disk.afterPowerFailure(0.5))).libraries.behind, undefined);
   }
+});
+
+Deno.test("writes from before a change to data_store_sync: full are flushed, also if no others follow", async () => {
+  const disk = new SimDisk(new SeededRandom(1));
+  const open = ({ files }: SimDisk) =>
+    new Engine({ files, path: PATH, synchronous: "normal", clock: new SimClock(), random: new SeededRandom(1) });
+  const engine = open(disk);
+  engine.libraries.put("library", encode("code"));
+  engine.commit();
+  engine.file!.synchronous = "full";
+  engine.maintain();
+  await settled();
+  assertEquals(modelOf(open(disk.afterPowerFailure(0))).libraries, { library: "code" });
 });

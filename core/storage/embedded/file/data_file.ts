@@ -293,7 +293,9 @@ export class DataFile {
     }
     this.#completeReserve();
     const isComplete = this.lastBytes > this.#segmentBytes && this.#segments.length < SEGMENTS_MAX;
-    if (isComplete || this.synchronous === "normal") this.#syncInBackground(isComplete);
+    // With `full`, batches from before a change of the option may be left.
+    const isDue = this.synchronous === "full" ? this.#last.synced < this.#last.size : this.synchronous === "normal";
+    if (isComplete || isDue) this.#syncInBackground(isComplete);
   }
   /** Begins another segment when most of the last one is on the disk, so that this doesn't take long. */
   async #syncInBackground(isComplete: boolean): Promise<void> {
