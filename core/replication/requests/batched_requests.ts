@@ -7,7 +7,8 @@
  *
  * One that fails, is lost, or gets no reply in time is taken out: it is sent again like any other request
  * (log_coordinator.ts). Until those have their replies, later ones wait here, also for another primary: the commands
- * that a client sends without waiting must run in their order.
+ * that a client sends without waiting must run in their order. While another replica relays them (relay.ts), all are
+ * taken out in this way: those that have arrived during one round trip leave together.
  */
 import { BinaryReader } from "../../lib/binary_codec.ts";
 import { ByteQueue } from "../../lib/byte_queue.ts";
@@ -44,9 +45,10 @@ export interface TakenRequest {
 interface BatchOwner {
   readonly replica: LogReplica | undefined;
   readonly batchedTarget: number | undefined;
-  readonly retriedBatched: number;
+  readonly awaitsElection: boolean;
+  readonly orderedCount: number;
   send(to: number, message: Message): void;
-  resendBatched(request: TakenRequest): void;
+  sendAlone(request: TakenRequest): void;
   onRequest(from: number, request: LogRequest): void;
   onRequests(from: number, message: Requests): void;
   onLateReply(from: number, number: number, reply: Uint8Array, message: Replies): void;
@@ -92,6 +94,11 @@ export class BatchedRequests implements Flushable {
     this.#ends = ring.moved(this.#ends, new Float64Array(capacity));
   }
 
+  /** The number of the next request. */
+  get nextNumber(): number {
+    return this.#first + this.#ring.count;
+  }
+
   /** Copies the command. It is sent at the end of the tick, or runs at once if this node is the primary. */
   add(command: ClientCommand, level: Consistency, sink: ReplySink, target: number): void {
     const node = this.#node;
@@ -126,7 +133,7 @@ export class BatchedRequests implements Flushable {
   }
   /** True if no earlier request can run after those that `target` gets now. */
   #mayFollow(target: number): boolean {
-    if (this.#coordinator.retriedBatched > 0 || (this.#sentCount > 0 && this.#sentTo !== target)) return false;
+    if (this.#coordinator.orderedCount > 0 || (this.#sentCount > 0 && this.#sentTo !== target)) return false;
     this.#sentTo = target;
     return true;
   }
@@ -140,19 +147,17 @@ export class BatchedRequests implements Flushable {
     const count = this.#unsentCount;
     if (count === 0) return;
     const ring = this.#ring;
-    const { self, batchedOrigin, isDatastoreDown, sizes } = this.#node;
+    const { self, batchedOrigin, sizes } = this.#node;
     const coordinator = this.#coordinator;
     const target = coordinator.batchedTarget;
-    if (target === undefined && coordinator.replica !== undefined && !isDatastoreDown) {
-      return coordinator.replica.election.start();
-    }
-    if (target !== undefined && !this.#mayFollow(target)) return;
-    this.#unsentCount = 0;
-    const first = this.#first + ring.count - count;
     if (target === undefined) {
-      for (let i = 0; i < count; i++) coordinator.resendBatched(this.take(first + i)!);
+      if (coordinator.awaitsElection) return coordinator.replica!.election.start();
+      if (this.#mayFollow(UNSENT)) { for (const request of this.takeUnsent()) coordinator.sendAlone(request); }
       return;
     }
+    if (!this.#mayFollow(target)) return;
+    this.#unsentCount = 0;
+    const first = this.#first + ring.count - count;
     for (let i = ring.count - count; i < ring.count; i++) this.#peers[ring.indexAt(i)] = target;
     this.#sentCount += count;
     const { out } = this.#bytes;
@@ -177,13 +182,11 @@ export class BatchedRequests implements Flushable {
     }
   }
 
-  /** Another request is about to be sent, which must not overtake those that wait for others. */
-  sendAll(): void {
-    this.sendNew();
-    if (this.#coordinator.batchedTarget === undefined) return;
-    while (this.#unsentCount > 0) {
-      this.#coordinator.resendBatched(this.take(this.#first + this.#ring.count - this.#unsentCount)!);
-    }
+  /** Takes out the requests that weren't sent. */
+  takeUnsent(): TakenRequest[] {
+    const taken: TakenRequest[] = [];
+    while (this.#unsentCount > 0) taken.push(this.take(this.nextNumber - this.#unsentCount)!);
+    return taken;
   }
 
   /** Passes on replies, which are borrowed. */

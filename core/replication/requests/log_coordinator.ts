@@ -1,6 +1,9 @@
 /**
  * Routes clients' requests to the primary of their replica set. A request that got lost is sent again, and another
- * replica relays it if this node can't reach the primary.
+ * replica relays it if this node can't reach the primary (relay.ts).
+ *
+ * The commands that a client sends without waiting must run in their order. On one link they do. So a request is
+ * deferred while an earlier one is on another route, or has been refused.
  */
 import { BinaryReader } from "../../lib/binary_codec.ts";
 import { copyRange, NO_BYTES } from "../../lib/bytes.ts";
@@ -18,8 +21,8 @@ import { BatchedReply } from "./batched_reply.ts";
 import { BatchedRequest } from "./batched_request.ts";
 import { BatchedRequests, type TakenRequest } from "./batched_requests.ts";
 import { ReplicaStatuses } from "./replica_statuses.ts";
-import { Relay } from "./relay.ts";
-import { failureOf, forgotten, noLog, type Refusal, stopped } from "./request_failures.ts";
+import { Relay, relayTimeout } from "./relay.ts";
+import { cutOff, failureOf, forgotten, noLog, type Refusal, stopped } from "./request_failures.ts";
 
 type Replies = Message & { type: "replies" };
 
@@ -39,10 +42,16 @@ export class LogCoordinator {
   readonly vote: OwnVote;
   readonly #pending = new Map<number | string, PendingRequest>();
   readonly batched: BatchedRequests;
-  /** Number of batched requests that are sent again. Later ones wait for them. */
-  retriedBatched = 0;
-  /** Those that were refused. They are sent together. */
-  #refusedBatched = 0;
+  /** Number of requests that later ones mustn't overtake (`PendingRequest.isOrdered`). */
+  orderedCount = 0;
+  /** How many of them are deferred. */
+  #deferredCount = 0;
+  /** The node that the last of them was sent to. */
+  #orderedTarget: number | undefined;
+  /** The requests that this node relays for others. */
+  readonly #relayed: Relay;
+  /** `known.relay`, from the moment when the requests on the lost link were sent there. */
+  #relayPeer: number | undefined;
   /** The batched request that is being received. */
   readonly #request = new BatchedRequest();
   /** The last write that this node acknowledged to a client. Its reads at `dc_one` include it. */
@@ -59,6 +68,7 @@ export class LogCoordinator {
     this.#replicaSet = replicaSet;
     this.known = new KnownPrimary(node);
     this.vote = new OwnVote(node, this);
+    this.#relayed = new Relay(node, this);
     this.batched = new BatchedRequests(node, this);
     this.statuses = new ReplicaStatuses(node, this);
     this.#upAt = node.now;
@@ -77,8 +87,17 @@ export class LogCoordinator {
     const isLocalRead = command.kind === CommandKind.Read && level === Consistency.One;
     const id = this.#node.nextRequestId();
     const pending = new PendingRequest(id, command, level, sink, isLocalRead, this.#node, reader);
-    if (reader === undefined && isLocalRead && this.replica !== undefined && !this.#node.isDatastoreDown) {
-      this.replica.reads.read(command, this.lastWrite, {
+    const { replica } = this;
+    // Without a link to the primary, this node's replica would wait in vain for the entries that it lacks.
+    if (isLocalRead && replica !== undefined && this.#relay !== undefined && !this.readsHere) {
+      if (reader === this.#node.self) {
+        sink.failed(cutOff);
+        return id;
+      }
+      pending.isLocalRead = reader !== undefined;
+      this.#accept(pending);
+    } else if (reader === undefined && isLocalRead && replica !== undefined && !this.#node.isDatastoreDown) {
+      replica.reads.read(command, this.lastWrite, {
         replied: (reply) => sink.replied(reply, undefined),
         failed: () => {
           pending.isLocalRead = false;
@@ -104,11 +123,45 @@ export class LogCoordinator {
     pending.deadline = this.#node.now + this.#node.timings.requestTimeout;
     // If the primary doesn't know that it waits, another attempt may still arrive.
     pending.isRetry ||= !pending.isBlocked;
-    this.#send(pending);
+    if (!pending.isDeferred) this.#send(pending);
   }
+  /** Sends a new request behind all earlier ones. */
   #accept(pending: PendingRequest): void {
+    const { batched } = this;
+    pending.order = batched.nextNumber - 0.5;
+    batched.sendNew();
+    if (pending.isLocalRead) {
+      this.#add(pending);
+      return this.#send(pending);
+    }
+    const target = this.batchedTarget;
+    const mustWait = this.orderedCount > 0 &&
+      (this.#deferredCount > 0 || this.#orderedTarget !== (target ?? this.#relay));
+    for (const request of batched.takeUnsent()) {
+      if (mustWait) this.#defer(this.#adopt(request));
+      else this.sendAlone(request);
+    }
     this.#add(pending);
-    this.#send(pending);
+    if (mustWait || target === undefined) this.#keepOrder(pending);
+    if (mustWait) this.#defer(pending);
+    else this.#send(pending);
+  }
+  #keepOrder(pending: PendingRequest): void {
+    if (pending.isOrdered) return;
+    pending.isOrdered = true;
+    this.orderedCount++;
+  }
+  #defer(pending: PendingRequest): void {
+    if (!pending.isDeferred) this.#deferredCount++;
+    pending.isDeferred = true;
+  }
+  /** Later requests needn't wait for this one any more. */
+  #release(pending: PendingRequest): void {
+    if (!pending.isOrdered) return;
+    if (pending.isDeferred) this.#deferredCount--;
+    pending.isOrdered = pending.isDeferred = false;
+    if (--this.orderedCount === 0) this.batched.resume();
+    else this.#sendDeferred();
   }
   #add(pending: PendingRequest): void {
     this.#pending.set(this.#keyOf(pending.id), pending);
@@ -118,10 +171,7 @@ export class LogCoordinator {
   #remove(key: number | string, pending: PendingRequest): void {
     this.#pending.delete(key);
     this.#free(pending);
-    if (!pending.wasBatched) return;
-    if (pending.isRefused) this.#refusedBatched--;
-    if (--this.retriedBatched === 0) this.batched.resume();
-    else this.#resendRefused();
+    this.#release(pending);
   }
   #free(pending: PendingRequest): void {
     this.#node.requestBytes -= pending.bytes;
@@ -141,24 +191,21 @@ export class LogCoordinator {
     pending.attempt = peer === undefined ? 0 : 1;
     pending.sentAt = sentAt;
     pending.deadline = sentAt + this.#node.timings.requestTimeout;
-    pending.wasBatched = true;
-    this.retriedBatched++;
+    pending.order = id.number;
+    this.#keepOrder(pending);
     this.#add(pending);
     return pending;
   }
-  /** Sends a batched request that has no target. */
-  resendBatched(request: TakenRequest): void {
+  /** Sends a batched request in a message of its own. */
+  sendAlone(request: TakenRequest): void {
     this.#send(this.#adopt(request));
   }
-  /** Requests of this node have numbers of their own. */
+  /** Batched requests are numbered separately. */
   #keyOf(id: RequestId): number | string {
     return id.origin === this.#node.origin ? id.number : textOf(id);
   }
 
   #send(pending: PendingRequest): void {
-    // Earlier requests of the same client go first.
-    if (pending.wasBatched) this.batched.sendNew();
-    else this.batched.sendAll();
     const { now } = this.#node;
     const isSilent = !pending.isBlocked && this.#silenceSince(pending.sentAt) > this.#retryAfter;
     pending.isBlocked = false;
@@ -166,6 +213,7 @@ export class LogCoordinator {
     pending.target = undefined;
     pending.sentAt = now;
     pending.attempt++;
+    if (pending.isOrdered) this.#orderedTarget = undefined;
     if (pending.isLocalRead) this.#sendRead(pending);
     else this.#route(pending, silent);
   }
@@ -195,16 +243,28 @@ export class LogCoordinator {
       target = replicas.find((peer) => peer !== silent && peer !== node.self && !node.isDown(peer)) ?? silent;
       isRelayed = target !== silent;
     } else if (known.live === undefined) {
-      isRelayed = known.relay !== undefined && !node.isDown(known.relay);
-      target = isRelayed ? known.relay : undefined;
-      if (target === undefined && replica !== undefined && !node.isDatastoreDown) return replica.election.start();
+      if (this.awaitsElection) return replica!.election.start();
+      target = this.#relay;
+      isRelayed = target !== undefined;
       target ??= replicas.find((peer) => peer !== node.self && !node.isDown(peer));
     }
     if (target === undefined) return;
     pending.target = target;
+    if (pending.isOrdered) this.#orderedTarget = target;
+    if (isRelayed) pending.relayedAt = node.now;
     const request = { type: "request", id, attempt, level, isRetry, isRelayed, command } as const;
     if (target === node.self) replica!.primary.execute(target, request);
     else node.send(target, this.#replicaSet, request);
+  }
+  /** The replica that relays all requests, because this node can't reach the primary. */
+  get #relay(): number | undefined {
+    const peer = this.#relayPeer;
+    return peer === undefined || this.batchedTarget !== undefined || this.#node.isDown(peer) ? undefined : peer;
+  }
+  /** True if requests wait until this node's replica has found a primary, or a relay. */
+  get awaitsElection(): boolean {
+    return this.replica !== undefined && !this.#node.isDatastoreDown && this.batchedTarget === undefined &&
+      this.#relay === undefined;
   }
   /** A request without a reply is sent again after this time, ms. */
   get #retryAfter(): number {
@@ -222,30 +282,52 @@ export class LogCoordinator {
   /** The time for which they have waited doesn't count. */
   onBusy(): void {
     this.#busyAt = this.#node.now;
+    this.#relayed.onBusy();
   }
   /** Sends requests again whose node is lost, silent or no longer the primary. Gives up those past their deadline. */
   resend(isLost: (peer: number) => boolean = () => false): void {
-    if (this.known.peer !== undefined && this.#node.isTransferring(this.known.peer)) this.onBusy();
-    this.batched.sendNew();
-    for (const request of this.batched.takeOverdue(this.#retryAfter, this.#silenceSince, isLost)) this.#adopt(request);
-    const { now, self, timings } = this.#node;
-    if (this.#replicaSet.replicas.some((replica) => !this.#node.isDown(replica))) this.#upAt = now;
-    if (this.#pending.size === 0) return;
+    const { known } = this;
+    const node = this.#node;
+    const { now, timings } = node;
+    if (known.live !== undefined) known.relay = undefined;
+    const relay = this.#relayPeer = known.relay;
+    const peer = relay ?? known.peer;
+    if (peer !== undefined && node.isTransferring(peer)) this.onBusy();
+    this.#relayed.dropLost(isLost);
+    const isGone = (peer: number) => isLost(peer) || (relay !== undefined && node.isDown(peer));
+    for (const request of this.batched.takeOverdue(this.#retryAfter, this.#silenceSince, isGone)) this.#adopt(request);
+    if (this.#replicaSet.replicas.some((replica) => !node.isDown(replica))) this.#upAt = now;
     const isOutage = now - this.#upAt > timings.outageWait;
-    for (const [key, pending] of [...this.#pending]) {
+    const lost: PendingRequest[] = [];
+    for (const [key, pending] of this.#pending.size === 0 ? [] : [...this.#pending]) {
       const { target } = pending;
-      const isSilent = !pending.isBlocked && this.#silenceSince(pending.sentAt) > this.#retryAfter;
       if (
         this.#silenceSince(pending.deadline - timings.requestTimeout) > timings.requestTimeout ||
         (isOutage && target === undefined)
       ) this.#fail(key, pending);
-      else if (pending.isRefused) continue;
-      else if (
-        target === undefined || (target !== self && (isLost(target) || isSilent))
-      ) {
+      else if (pending.isDeferred) continue;
+      else if (target === undefined || (target !== node.self && (isGone(target) || this.#isOverdue(pending)))) {
         pending.isRetry ||= target !== undefined;
-        this.#send(pending);
+        if (!pending.isLocalRead && !pending.isBlocked) this.#keepOrder(pending);
+        lost.push(pending);
       }
+    }
+    this.#sendInOrder(lost);
+    this.batched.sendNew();
+  }
+  #isOverdue({ isBlocked, sentAt, relayedAt }: PendingRequest): boolean {
+    if (!isBlocked) return this.#silenceSince(sentAt) > this.#retryAfter;
+    // As long as a relay knows a blocked request, it may cancel it. One that still waits keeps its place.
+    const { now, timings } = this.#node;
+    return now - sentAt > this.#retryAfter && sentAt - relayedAt < relayTimeout(timings);
+  }
+  #sendInOrder(requests: PendingRequest[]): void {
+    requests.sort((a, b) => a.order - b.order);
+    // To send one can end an election, which sends all of them.
+    const attempts = requests.map(({ attempt }) => attempt);
+    for (const [i, pending] of requests.entries()) {
+      const isDue = pending.attempt === attempts[i] && !pending.isDeferred;
+      if (isDue && this.#pending.has(this.#keyOf(pending.id))) this.#send(pending);
     }
   }
 
@@ -264,7 +346,7 @@ export class LogCoordinator {
     const taken: WaitingCommand[] = [];
     for (const [key, pending] of this.#pending) {
       const { id, command, level, sink } = pending;
-      if (!isBlocking(command.kind) || id.origin !== this.#node.origin) continue;
+      if (!isBlocking(command.kind)) continue;
       this.#remove(key, pending);
       taken.push({ id, command: { ...command, kind: CommandKind.Block }, level, sink });
     }
@@ -305,14 +387,9 @@ export class LogCoordinator {
     const { replica, known } = this;
     if (replica === undefined) return;
     if (replica.isPrimary) return replica.primary.execute(from, request);
-    const { id, attempt, command, level } = request;
     if (known.live === undefined) replica.election.start();
-    else if (request.isRelayed && !this.#pending.has(this.#keyOf(id))) {
-      const pending = new PendingRequest(id, command, level, new Relay(this, from, id, attempt), false, this.#node);
-      pending.isRetry = true;
-      return this.#accept(pending);
-    }
-    this.answer(from, id, attempt, { type: "refused" });
+    else if (request.isRelayed) return this.#relayed.forward(from, known.live, request);
+    this.answer(from, request.id, request.attempt, { type: "refused" });
   }
   onRead(from: number, { id, attempt, after, command }: Message & { type: "read" }): void {
     const failed = () => this.answer(from, id, attempt, RETRY);
@@ -353,13 +430,21 @@ export class LogCoordinator {
   onLateReply(from: number, number: number, reply: Uint8Array, { origin, entry }: Replies): void {
     this.#complete(from, { origin, number }, 1, { type: "done", reply, entry, missingVote: undefined });
   }
-  onReply(from: number, { id, attempt, outcome, primary }: Message & { type: "reply" }): void {
+  onReply(from: number, message: Message & { type: "reply" }): void {
+    const { id, attempt, outcome, primary } = message;
+    const { known } = this;
+    const { origin, batchedOrigin, isDatastoreDown } = this.#node;
+    if (id.origin !== origin && id.origin !== batchedOrigin) return this.#relayed.onReply(from, message);
     const peer = primary === undefined ? undefined : this.#replicaSet.replicas[primary];
-    if (outcome.type !== "done" && this.replica === undefined && peer !== undefined && peer !== from) {
-      this.known.peer = peer;
-      this.known.relay = from;
-    }
+    // A node whose replica works learns this from its elections.
+    const hasReplica = this.replica !== undefined && !isDatastoreDown;
+    const isHint = outcome.type !== "done" && !hasReplica && peer !== undefined && peer !== from;
+    if (isHint) {
+      known.peer = peer;
+      known.relay = from;
+    } else if (peer === undefined && from === known.relay) known.relay = this.#relayPeer = undefined;
     this.#complete(from, id, attempt, outcome);
+    if (isHint && known.live === undefined && this.#relayPeer !== from) this.resend();
   }
 
   #complete(from: number, id: RequestId, attempt: number, outcome: Outcome): void {
@@ -367,7 +452,7 @@ export class LogCoordinator {
     const pending = this.#pending.get(key) ?? this.#takeBatched(id, from);
     if (pending === undefined || pending.target !== from) return;
     // Otherwise a long pipeline that was sent again would be sent once more, and so on, before its turn has come.
-    if (outcome.type === "done" && pending.wasBatched) this.#repliedAt = this.#node.now;
+    if (outcome.type === "done" && pending.isOrdered) this.#repliedAt = this.#node.now;
     if (!this.#node.rules.isLatestAttempt(attempt, pending.attempt)) return;
     if (outcome.type === "done") {
       const latest = pending.attempt;
@@ -380,6 +465,7 @@ export class LogCoordinator {
     } else if (outcome.type === "waiting") {
       pending.isBlocked = true;
       this.#free(pending);
+      this.#release(pending);
       pending.command = { ...pending.command, kind: CommandKind.BlockAgain };
       pending.sink.waits?.();
     } else if (outcome.type === "unknown") {
@@ -410,25 +496,23 @@ export class LogCoordinator {
     // The replica lacks the entry that the read must follow. The primary has it.
     pending.isLocalRead = pending.reader !== undefined;
     pending.target = undefined;
-    if (pending.wasBatched) {
-      pending.isRefused = true;
-      this.#refusedBatched++;
-      return this.#resendRefused();
+    if (pending.isOrdered) {
+      this.#defer(pending);
+      return this.#sendDeferred();
     }
     this.#node.after(RETRY_DELAY, () => {
-      if (pending.target === undefined && this.#pending.has(key)) this.#send(pending);
+      if (pending.target === undefined && !pending.isDeferred && this.#pending.has(key)) this.#send(pending);
     });
   }
-  /** Sends the refused requests again when all those before them have replies, so that they keep their order. */
-  #resendRefused(): void {
-    if (this.#refusedBatched === 0 || this.#refusedBatched < this.retriedBatched) return;
+  /** Sends the deferred requests when all others have replies, so that they keep their order. */
+  #sendDeferred(): void {
+    if (this.#deferredCount === 0 || this.#deferredCount < this.orderedCount) return;
     this.#node.after(RETRY_DELAY, () => {
-      if (this.#refusedBatched === 0 || this.#refusedBatched < this.retriedBatched) return;
-      const refused = [...this.#pending.values()].filter(({ isRefused }) => isRefused);
-      refused.sort((a, b) => a.id.number - b.id.number);
-      this.#refusedBatched = 0;
-      for (const pending of refused) pending.isRefused = false;
-      for (const pending of refused) this.#send(pending);
+      if (this.#deferredCount === 0 || this.#deferredCount < this.orderedCount) return;
+      const deferred = [...this.#pending.values()].filter(({ isDeferred }) => isDeferred);
+      this.#deferredCount = 0;
+      for (const pending of deferred) pending.isDeferred = false;
+      this.#sendInOrder(deferred);
     });
   }
 }

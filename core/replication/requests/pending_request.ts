@@ -33,10 +33,14 @@ export class PendingRequest {
   deadline: number;
   /** It waits at the primary (`CommandKind.Block`). */
   isBlocked = false;
-  /** Later batched requests wait for it. */
-  wasBatched = false;
-  /** It was refused, and is sent again together with the others that were batched. */
-  isRefused = false;
+  /** Later requests mustn't overtake it: it is sent again, relayed, or waits for a primary. */
+  isOrdered = false;
+  /** Only if `isOrdered`: it waits until the earlier ones have replies, and is sent with the others that wait. */
+  isDeferred = false;
+  /** Its place among the requests of this node: the number of a batched one, or a fraction between two such numbers. */
+  order = 0;
+  /** When it was last sent to a relay. */
+  relayedAt = -Infinity;
   /** Its part of `LogNode.requestBytes`. */
   bytes = 0;
 

@@ -1,20 +1,96 @@
-import type { EntryId } from "../../effects/effect.ts";
+/**
+ * Relays requests for nodes that can't reach the primary:
+ *
+ *     coordinator --request, isRelayed--> this replica --request--> primary
+ *                 <--------reply---------              <--reply---
+ *
+ * Each attempt is passed on once, in the order of arrival, and each outcome is passed back. Only the coordinator
+ * retries, so it keeps the order of its requests as it does on a direct link.
+ */
+import { NO_BYTES } from "../../lib/bytes.ts";
+import { CommandKind, isBlocking } from "../../effects/effect.ts";
 import type { RequestId } from "../../effects/log_entry.ts";
-import type { Outcome } from "../messages/messages.ts";
-import type { LogRequestSink } from "./pending_request.ts";
+import { textOf } from "../log/entry_log.ts";
+import type { LogNode, LogTimings } from "../log_node.ts";
+import type { LogRequest, Message, Outcome } from "../messages/messages.ts";
+import type { OwnVote } from "./own_vote.ts";
 
-/** Sends the outcome of a relayed request back to the node that asked for it. */
-export class Relay implements LogRequestSink {
-  constructor(
-    readonly coordinator: { answer(to: number, id: RequestId, attempt: number, outcome: Outcome): void },
-    readonly from: number,
-    readonly id: RequestId,
-    readonly attempt: number,
-  ) {}
-  replied(reply: Uint8Array, entry: EntryId | undefined): void {
-    this.coordinator.answer(this.from, this.id, this.attempt, { type: "done", reply, entry, missingVote: undefined });
+interface RelayOwner {
+  readonly vote: Pick<OwnVote, "wait">;
+  send(to: number, message: Message): void;
+  answer(to: number, id: RequestId, attempt: number, outcome: Outcome): void;
+}
+
+interface RelayedRequest {
+  readonly coordinator: number;
+  readonly primary: number;
+  /** It has no bytes of a command unless it can block. */
+  readonly request: LogRequest;
+  readonly sentAt: number;
+}
+
+const RETRY: Outcome = { type: "retry" };
+
+/** A relay forgets a request after this time, ms. By then its coordinator has sent it again, or counts as down. */
+export function relayTimeout({ requestTimeout, primaryTimeout }: LogTimings): number {
+  return requestTimeout + 2 * primaryTimeout;
+}
+
+export class Relay {
+  readonly #node: LogNode;
+  readonly #owner: RelayOwner;
+  /** The latest attempts, by request id. */
+  readonly #requests = new Map<string, RelayedRequest>();
+  /** When the primary last said that the requests have to wait. */
+  #busyAt = -Infinity;
+
+  constructor(node: LogNode, owner: RelayOwner) {
+    this.#node = node;
+    this.#owner = owner;
   }
-  failed(): void {
-    this.coordinator.answer(this.from, this.id, this.attempt, { type: "retry" });
+
+  forward(coordinator: number, primary: number, request: LogRequest): void {
+    const direct = { ...request, isRelayed: false };
+    const { id, command } = request;
+    const kept = isBlocking(command.kind) ? direct : { ...direct, command: { ...command, bytes: NO_BYTES } };
+    this.#requests.set(textOf(id), { coordinator, primary, request: kept, sentAt: this.#node.now });
+    this.#owner.send(primary, direct);
+  }
+
+  onReply(from: number, { id, attempt, outcome }: Message & { type: "reply" }): void {
+    const name = textOf(id);
+    const relayed = this.#requests.get(name);
+    if (relayed?.primary !== from || relayed.request.attempt !== attempt) return;
+    if (outcome.type !== "waiting") this.#requests.delete(name);
+    const answer = (outcome: Outcome) => this.#owner.answer(relayed.coordinator, id, attempt, outcome);
+    if (outcome.type !== "done") return answer(outcome);
+    // The primary counts on the vote of the replica that it replies to.
+    this.#owner.vote.wait(
+      outcome.missingVote,
+      () => answer({ ...outcome, missingVote: undefined }),
+      () => answer(RETRY),
+    );
+  }
+  onBusy(): void {
+    if (this.#requests.size === 0 || this.#node.now - this.#busyAt < this.#node.timings.heartbeatInterval / 2) return;
+    this.#busyAt = this.#node.now;
+    const coordinators = new Set(this.#requests.values().map(({ coordinator }) => coordinator));
+    for (const coordinator of coordinators) this.#owner.send(coordinator, { type: "busy" });
+  }
+
+  /** Gives back the requests whose coordinator or primary is lost, and those that are too old. */
+  dropLost(isLost: (peer: number) => boolean): void {
+    const { now, timings } = this.#node;
+    for (const [name, { coordinator, primary, request, sentAt }] of this.#requests) {
+      const isOld = now - Math.max(sentAt, this.#busyAt) > relayTimeout(timings);
+      if (!isOld && !isLost(primary) && !isLost(coordinator)) continue;
+      this.#requests.delete(name);
+      // Otherwise it would take an element that reaches no client.
+      if (isBlocking(request.command.kind) && isLost(coordinator)) {
+        const command = { ...request.command, kind: CommandKind.Cancel, awaited: [] };
+        this.#owner.send(primary, { ...request, isRetry: false, command });
+      }
+      this.#owner.answer(coordinator, request.id, request.attempt, RETRY);
+    }
   }
 }

@@ -15,6 +15,11 @@ export const forgotten = new Failure(
   "Dynomite",
   "The reply was lost, and the log is too short to tell whether the write was done",
 );
+export const cutOff = new Failure(
+  FailureKind.NotConnected,
+  "Dynomite",
+  "This node's replica lacks the latest writes, because it can't reach the primary",
+);
 export const stopped = new Failure(
   FailureKind.Disconnected,
   "Dynomite",
