@@ -88,7 +88,7 @@ export interface WatchedKeys {
 export const EffectKind = {
   /** Gives its keys values that don't depend on the previous ones, or deletes them: SET, DEL, RESTORE. */
   Overwrite: 0,
-  /** Gives the same result in any order with others of this kind: INCRBY, SADD, PFADD. */
+  /** Gives the same result in any order with others of this kind that belong to the same sum: INCRBY, SADD, PFADD. */
   Commutative: 1,
   /** Adds `elements` to a collection from which clients take them: RPUSH, ZADD. */
   Add: 2,
@@ -120,7 +120,11 @@ export interface Effect {
   readonly database: number;
   /** Each key that it may change, in latin-1. */
   readonly keys: readonly string[];
-  /** The elements of an `Add`, a `Remove` or a snapshot, in latin-1; otherwise empty. */
+  /**
+   * The elements of an `Add`, a `Remove` or a snapshot, in latin-1. For `Commutative`, the name of its sum, unless that
+   * is empty. An `Other` names a sum if it adds to one whose order matters, such as that of floats. For `Expiry`,
+   * the new time in ms since 1970 or `Infinity`, if other datacenters need it.
+   */
   readonly elements: readonly string[];
   /** The result also depends on other keys, or on several of its own: RENAME, SUNIONSTORE, EVAL. */
   readonly readsOtherKeys: boolean;

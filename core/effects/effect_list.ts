@@ -21,8 +21,8 @@
  * while (effects.next()) assertEquals(effects.bytes.slice(effects.start, effects.end), request);
  * ```
  */
-import { BinaryReader, flag, integer } from "../lib/binary_codec.ts";
-import { ByteWriter, NO_BYTES } from "../lib/bytes.ts";
+import { BinaryReader, flag, integer, latin1 } from "../lib/binary_codec.ts";
+import { ByteWriter, decodeLatin1, NO_BYTES } from "../lib/bytes.ts";
 import { type Effect, EffectKind } from "./effect.ts";
 import { effect } from "./log_codec.ts";
 import type { KeyList, Request } from "../request.ts";
@@ -207,6 +207,16 @@ export class EffectList {
     this.#offset = next;
     return count > 0;
   }
+  /** The first element in latin-1; empty if there is none. */
+  get firstElement(): string {
+    const next = this.#offset;
+    this.#offset = this.#keys;
+    this.#skipTexts();
+    const length = this.#integer() === 0 ? 0 : this.#integer();
+    const start = this.#offset;
+    this.#offset = next;
+    return length === 0 ? "" : decodeLatin1(this.bytes, start, start + length);
+  }
   /** Calls `visit` with each key `bytes[start, end)` of the effect that `next` has found. */
   forEachKey(visit: (database: number, bytes: Uint8Array, start: number, end: number) => void): void {
     const next = this.#offset;
@@ -236,13 +246,13 @@ export class EffectList {
   }
 }
 
-/** Writes a request that is an effect in its binary form. `keys` and `elements` are arguments of it. */
+/** Writes a request that is an effect in its binary form. `keys` and `elements` are arguments of it, or one text. */
 export function writeEffect(
   kind: EffectKind,
   request: Request,
   database: number,
   keys: KeyList,
-  elements: KeyList,
+  elements: KeyList | string,
   readsOtherKeys: boolean,
   out: ByteWriter,
 ): void {
@@ -252,7 +262,10 @@ export function writeEffect(
   out.copy(bytes, start, end);
   integer.write(database, out);
   writeArgs(request, keys, out);
-  writeArgs(request, elements, out);
+  if (typeof elements === "string") {
+    integer.write(1, out);
+    latin1.write(elements, out);
+  } else writeArgs(request, elements, out);
   flag.write(readsOtherKeys, out);
 }
 /** Writes some arguments in latin-1, as `Effect` has them. */

@@ -569,6 +569,7 @@ export class Replication {
           return { keys: keys.filter(({ key }) => this.#logOf(encodeLatin1(key)) === replicaSet), cursor: next };
         },
         existsCommand: (key) => ({ ...datastore!.existsCommand(key), kind: CommandKind.Read }),
+        deleteCommand: (key) => datastore!.deleteCommand?.(key),
       },
       describe: this.#peers.describe,
       levelOf: this.#peers.levelOf,

@@ -19,7 +19,7 @@ import type { SharedReplica } from "../replica/shared.ts";
 import type { Primary } from "../replica/primary.ts";
 import type { RecentChanges } from "./recent_changes.ts";
 import { datacenterOf, FIRST_DATACENTER } from "../log_rules.ts";
-import { isOrdered, isSnapshot, namesOf, SNAPSHOT_REQUEST } from "../log/merge.ts";
+import { isOrdered, isSnapshot, namesOf, SNAPSHOT_REQUEST, sumOf } from "../log/merge.ts";
 import { VersionVector } from "../log/version_vector.ts";
 
 interface SettlingReplica extends SharedReplica {
@@ -53,9 +53,11 @@ interface Found {
   readonly isMixed: boolean;
   /** The order matters for one of them. */
   readonly hasOrdered: boolean;
+  /** The name of the sum of the oldest change. */
+  readonly sum: string;
 }
 /** A snapshot follows. */
-const SETTLED: Found = { epoch: -1, isMixed: false, hasOrdered: false };
+const SETTLED: Found = { epoch: -1, isMixed: false, hasOrdered: false, sum: "" };
 
 interface Snapshot {
   readonly value: Effect;
@@ -111,7 +113,11 @@ export class ConflictedKeys {
       if (isTaken) { for (const name of operations.flatMap(namesOf)) found.set(name, SETTLED); }
       const isOwn = datacenter === replicaSet.datacenter;
       const isDivergent = isOwn && !log.isFirstAt(id, position);
+      let hasExpired = true;
       for (const effect of effects) {
+        // The keys that a server has deleted by itself come first.
+        hasExpired &&= effect.kind === EffectKind.Exact;
+        const needsOrder = isOrdered(effect) || hasExpired;
         for (const name of namesOf(effect)) {
           const later = found.get(name);
           if (later === SETTLED) continue;
@@ -129,13 +135,14 @@ export class ConflictedKeys {
             found.set(name, SETTLED);
           } else if (isDivergent || (effect.readsOtherKeys && !isOwn && log.end - position < DERIVED_MAX)) {
             this.settle(name);
-          } else if (isOrdered(effect) || effect.kind === EffectKind.Commutative) {
+          } else if (needsOrder || effect.kind === EffectKind.Commutative) {
             const isOvertaken = later !== undefined && later.epoch < id.epoch;
             const isMixed = later !== undefined &&
               (later.isMixed || isOvertaken || datacenterOf(later.epoch) !== datacenter);
-            const hasOrdered = isOrdered(effect) || later?.hasOrdered === true;
+            const sum = sumOf(effect);
+            const hasOrdered = needsOrder || (later !== undefined && (later.hasOrdered || later.sum !== sum));
             if (isMixed && hasOrdered) this.add(name);
-            found.set(name, { epoch: id.epoch, isMixed, hasOrdered });
+            found.set(name, { epoch: id.epoch, isMixed, hasOrdered, sum });
           }
         }
       }

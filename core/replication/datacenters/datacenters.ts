@@ -95,6 +95,7 @@ export class Datacenters {
       onUnnoticed: (name) => this.conflicts.settle(name),
       lateForm: (effect) => replica.node.lateForm(effect),
       keysOf: (effect) => replica.node.keysOf(effect),
+      deleteCommand: (key) => replica.node.keys.deleteCommand?.(key),
       now: () => replica.node.now,
     });
     this.dropped = new DroppedChanges(replica.log, changesOf);

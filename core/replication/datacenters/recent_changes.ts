@@ -1,14 +1,25 @@
-import { decodeLatin1 } from "../../lib/bytes.ts";
+import { decodeLatin1, equalBytes } from "../../lib/bytes.ts";
 import { type Effect, EffectKind, type EntryId, type KeyName } from "../../effects/effect.ts";
 import { DerivedKeys } from "../../effects/derived_keys.ts";
 import type { EffectList } from "../../effects/effect_list.ts";
 import type { Entry } from "../../effects/log_entry.ts";
 import { nameOf } from "../log/entry_log.ts";
-import { TIMESTAMPS_PER_MS } from "../log/hybrid_clock.ts";
+import type { KeyNames } from "../log/key_names.ts";
+import { TIMESTAMPS_PER_MS, wallTimeOf } from "../log/hybrid_clock.ts";
 import { isNewer, KeyChanges, NEVER, newer, type Time, timeOf } from "../log/key_changes.ts";
 import type { LogNode, LogReplicaSet } from "../log_node.ts";
 import { datacenterOf } from "../log_rules.ts";
-import { type Change, changesAllKeys, isOrdered, isSnapshot, namesOf, withNewer, withoutExact } from "../log/merge.ts";
+import {
+  type Change,
+  changesAllKeys,
+  isOrdered,
+  isSnapshot,
+  mayNameSum,
+  namesOf,
+  sumOf,
+  withNewer,
+  withoutExact,
+} from "../log/merge.ts";
 import type { StoredLog } from "../log/stored_log.ts";
 import { sharedEnd, type VersionVector } from "../log/version_vector.ts";
 
@@ -18,7 +29,7 @@ const NAMES_MAX = 300_000;
 const SKEW_MS = 10_000;
 const SKEW = SKEW_MS * TIMESTAMPS_PER_MS;
 
-export interface RecentChangesParts extends Pick<LogNode, "lateForm" | "keysOf"> {
+export interface RecentChangesParts extends Pick<LogNode, "lateForm" | "keysOf">, Pick<KeyNames, "deleteCommand"> {
   now(): number;
   /** What a datacenter has told about its log last. */
   receivedFrom(datacenter: number): VersionVector;
@@ -133,7 +144,16 @@ export class RecentChanges {
       entry.effects.some((effect) =>
         isOrdered(effect) && namesOf(effect).some((name) => this.#hasOtherWriter(name, entry))
       );
-    return mayBeLate ? operations.map((effect) => this.#parts.lateForm(effect)) : operations;
+    if (!mayBeLate) return operations;
+    return operations.map((effect) => this.#parts.lateForm(this.#inSumOfKey(effect, conflicts)));
+  }
+  /** An increment joins the sum with which it is in conflict, so that INCR also counts if the value has become a float. */
+  #inSumOfKey(effect: Effect, conflicts: ReadonlySet<string>): Effect {
+    if (effect.kind !== EffectKind.Commutative || conflicts.size === 0) return effect;
+    const name = namesOf(effect)[0]!;
+    const { orderedSum, overwritten = NEVER } = this.#keys.get(name) ?? {};
+    const joins = conflicts.has(name) && orderedSum !== undefined && !isNewer(overwritten, orderedSum.time);
+    return joins ? { ...effect, elements: [orderedSum.name] } : effect;
   }
   /**
    * True if another primary than that of the entry may have changed the key lately. Even if that one knew of it, the
@@ -148,9 +168,12 @@ export class RecentChanges {
   #checkOvertaken(effect: Effect, entry: Entry): void {
     const { epoch } = entry.id;
     for (const name of effect.kind === EffectKind.Overwrite ? [] : namesOf(effect)) {
-      const { changed = NEVER, ordered = [] } = this.#keys.get(name) ?? {};
+      const changes = this.#keys.get(name);
+      if (changes === undefined) continue;
+      const { changed, ordered } = changes;
       const isOvertaken = changed.epoch > epoch && datacenterOf(changed.epoch) === datacenterOf(epoch);
-      if (isOvertaken && (isOrdered(effect) || ordered.length > 0)) this.#settle(name, entry);
+      const isFree = effect.kind === EffectKind.Exact || changes.commutes(effect.kind, sumOf(effect));
+      if (isOvertaken && (!isFree || ordered.length > 0)) this.#settle(name, entry);
     }
   }
   /** A key that is derived from others (`SUNIONSTORE d s`) can differ if these did at that time. */
@@ -163,7 +186,7 @@ export class RecentChanges {
     this.#derived.add([effect]);
     this.#derivedEpoch = Math.max(this.#derivedEpoch, entry.id.epoch);
     const isKnown = this.#knownBy(entry);
-    const mayDiffer = ({ key }: KeyName) => {
+    const mayDiffer = ({ database, key }: KeyName) => {
       const changes = this.#keys.get(nameOf(database, key));
       if (changes === undefined) return false;
       const { mixedAt, overwrites, sums, ordered, knownOverwrites, knownSums, knownOrdered } = changes;
@@ -172,7 +195,10 @@ export class RecentChanges {
       return mixedAt >= entry.timestamp - SKEW || !areKnown(overwrites, knownOverwrites) ||
         !areKnown(sums, knownSums) || !areKnown(ordered, knownOrdered);
     };
-    if (this.#parts.keysOf(effect).some(mayDiffer)) { for (const key of keys) settle({ database, key }); }
+    // What MOVE and COPY read and change in another database is named by the next effect.
+    const next = entry.effects[entry.effects.indexOf(effect) + 1];
+    const others = next === undefined || next.database === database ? [] : keysIn(next);
+    if ([...this.#parts.keysOf(effect), ...others].some(mayDiffer)) [...keysIn(effect), ...others].forEach(settle);
   }
   #settle(name: string, { timestamp }: Entry): void {
     this.#parts.onUnnoticed(name);
@@ -242,8 +268,11 @@ export class RecentChanges {
     return namesOf(effect).some((name) => {
       const changes = this.#keys.get(name);
       if (changes === undefined) return false;
-      return !this.#areKnown(changes.ordered, changes.knownOrdered, datacenter, isKnown) ||
-        (kind !== EffectKind.Commutative && !this.#areKnown(changes.sums, changes.knownSums, datacenter, isKnown));
+      const areKnown = (positions: number[], known: number[]) => this.#areKnown(positions, known, datacenter, isKnown);
+      if (!areKnown(changes.ordered, changes.knownOrdered)) return true;
+      // An increment that was exact in its datacenter needn't be so for a value that it didn't know.
+      const isExact = changes.commutes(kind, sumOf(effect)) && areKnown(changes.overwrites, changes.knownOverwrites);
+      return !isExact && !areKnown(changes.sums, changes.knownSums);
     });
   }
   /** Tells which entries the other datacenter certainly had when it logged this one. */
@@ -292,25 +321,54 @@ export class RecentChanges {
     this.#last = newer(this.#last, time);
     for (const effect of entry.effects) {
       if (changesAllKeys(effect)) this.#flushed = newer(this.#flushed, time);
-      if (!isSnapshot(effect)) { for (const name of namesOf(effect)) this.#addKey(name, effect.kind, time, 0); }
+      if (isSnapshot(effect)) continue;
+      for (const name of namesOf(effect)) this.#addKey(name, effect.kind, sumOf(effect), time, 0);
     }
   }
   readonly #addLogged = (effects: EffectList, timestamp: number, epoch: number, position: number): void => {
     const time = { timestamp, epoch };
     this.#last = newer(this.#last, time);
+    let isAtFront = true;
     while (effects.next()) {
       const { kind } = effects;
+      isAtFront &&= kind === EffectKind.Exact;
       if (!effects.hasKeys) this.#flushed = newer(this.#flushed, time);
+      else if (isAtFront && !effects.hasElements) this.#addExpired(effects, time, position);
       else if (kind !== EffectKind.Exact || !effects.hasElements) {
-        effects.forEachKey((database, bytes, start, end) =>
-          this.#addKey(nameOf(database, decodeLatin1(bytes, start, end)), kind, time, position)
-        );
+        const sum = mayNameSum(kind) ? effects.firstElement : "";
+        const expiresAt = kind === EffectKind.Expiry ? Number(effects.firstElement) : undefined;
+        effects.forEachKey((database, bytes, start, end) => {
+          const changes = this.#addKey(nameOf(database, decodeLatin1(bytes, start, end)), kind, sum, time, position);
+          if (expiresAt !== undefined) changes.expiresAt = expiresAt;
+        });
       }
     }
   };
+  /**
+   * An entry begins with what is left of keys that a server has deleted by itself. Other datacenters don't get that, and
+   * a change of theirs that arrives late creates the key again. So the order matters.
+   */
+  #addExpired(effects: EffectList, time: Time, position: number): void {
+    effects.forEachKey((database, bytes, start, end) => {
+      const key = decodeLatin1(bytes, start, end);
+      const name = nameOf(database, key);
+      const changes = this.#keys.get(name);
+      // The server may only notice the expiry when it gets such a change. That has then created the key again, or has
+      // failed to extend its life.
+      if (changes?.isOnlyOf(time.epoch, time.timestamp - SKEW) === false) {
+        const deletion = this.#parts.deleteCommand?.({ database, key });
+        const isCreated = deletion !== undefined &&
+          !equalBytes(deletion.bytes, deletion.start, deletion.end, effects.bytes, effects.start, effects.end);
+        if (isCreated || changes.expiresAt > wallTimeOf(time.timestamp)) this.#parts.onUnnoticed(name);
+      }
+      this.#addKey(name, EffectKind.Other, "", time, position).expiresAt = 0;
+    });
+  }
   /** `position`: 0 if the log doesn't have the change yet. */
-  #addKey(name: string, kind: EffectKind, time: Time, position: number): void {
-    this.#changesOf(name).add(kind, time, position, this.#log.oldest);
+  #addKey(name: string, kind: EffectKind, sum: string, time: Time, position: number): KeyChanges {
+    const changes = this.#changesOf(name);
+    changes.add(kind, sum, time, position, this.#log.oldest);
+    return changes;
   }
   #changesOf(name: string): KeyChanges {
     let changes = this.#keys.get(name);
@@ -343,6 +401,10 @@ export class RecentChanges {
     this.#begin(Math.max(log.oldest, Math.min(after, 2 * this.#after - log.end)));
     this.advance();
   }
+}
+
+function keysIn({ database, keys }: Effect): KeyName[] {
+  return keys.map((key) => ({ database, key }));
 }
 
 /** When the entries overwrite each key for the last time: they are applied at once, so no client sees what was before. */

@@ -4,6 +4,11 @@ import type { Clock } from "../../system/clock.ts";
 const START = Date.UTC(2025, 0, 1);
 export const TIMESTAMPS_PER_MS = 2 ** 13;
 
+/** The time of a timestamp, ms since 1970. */
+export function wallTimeOf(timestamp: number): number {
+  return START + timestamp / TIMESTAMPS_PER_MS;
+}
+
 /**
  * A hybrid logical clock (Kulkarni et al., "Logical physical clocks", 2014). Its timestamps follow the wall clock, and
  * are later than all that it has seen: 40 bits of milliseconds, then a counter of 13 bits.

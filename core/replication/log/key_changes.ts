@@ -28,6 +28,12 @@ export class KeyChanges {
   readonly overwrites: number[] = [];
   /** They give the same result in any order with each other. */
   readonly sums: number[] = [];
+  /** The name of the sum that the last of them belongs to. */
+  sum: string | undefined;
+  /** The last change that added to a sum whose order matters. */
+  orderedSum: { readonly name: string; readonly time: Time } | undefined;
+  /** The time that the last `EffectKind.Expiry` has set, ms since 1970; 0 if it is unknown, or overwritten. */
+  expiresAt = 0;
   /** Changes whose order matters. */
   readonly ordered: number[] = [];
   /** Those of them that remove elements. */
@@ -46,18 +52,26 @@ export class KeyChanges {
     return this.#epoch === epoch && this.mixedAt < since;
   }
 
-  /** `position`: 0 if the log doesn't have it yet. The log has no entries up to `after`. */
-  add(kind: EffectKind, time: Time, position: number, after: number): void {
+  /** True if a change gives the same result in any order with `sums`. */
+  commutes(kind: EffectKind, sum: string): boolean {
+    return kind === EffectKind.Commutative && (this.sum ?? sum) === sum;
+  }
+
+  /** `sum`: see `sumOf`. `position`: 0 if the log doesn't have it yet. The log has no entries up to `after`. */
+  add(kind: EffectKind, sum: string, time: Time, position: number, after: number): void {
     this.changed = newer(this.changed, time);
     if ((this.#epoch ?? time.epoch) !== time.epoch) this.mixedAt = this.changed.timestamp;
     this.#epoch = time.epoch;
     if (kind === EffectKind.Overwrite) this.overwritten = newer(this.overwritten, time);
+    if (kind === EffectKind.Overwrite) this.expiresAt = 0;
+    if (kind === EffectKind.Other && sum !== "") this.orderedSum = { name: sum, time };
     if (position === 0 || kind === EffectKind.Exact) return;
     const positions = kind === EffectKind.Overwrite
       ? this.overwrites
-      : kind === EffectKind.Commutative
+      : this.commutes(kind, sum)
       ? this.sums
       : this.ordered;
+    if (kind === EffectKind.Commutative) this.sum = sum;
     addPosition(positions, position, after);
     if (kind === EffectKind.Remove) addPosition(this.removals, position, after);
   }

@@ -7,6 +7,8 @@ export interface KeyNames {
   scan(replicaSet: number, cursor: string | undefined, count: number): KeyPage | Promise<KeyPage>;
   /** A read that replies with the integer 1 if the key exists. */
   existsCommand(key: KeyName): ClientCommand;
+  /** A write that deletes the key; undefined unless the datastore deletes keys by itself. */
+  deleteCommand?(key: KeyName): ClientCommand | undefined;
 }
 
 const EXISTS = /^:1/;

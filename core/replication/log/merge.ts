@@ -81,6 +81,13 @@ export function isSnapshot({ kind, elements }: Effect): boolean {
 export function isOrdered({ kind }: Effect): boolean {
   return kind !== EffectKind.Overwrite && kind !== EffectKind.Commutative && kind !== EffectKind.Exact;
 }
+/** The name of the sum that an effect adds to; empty if it has no name, or adds to none. */
+export function sumOf({ kind, elements }: Effect): string {
+  return mayNameSum(kind) ? elements[0] ?? "" : "";
+}
+export function mayNameSum(kind: EffectKind): boolean {
+  return kind === EffectKind.Commutative || kind === EffectKind.Other;
+}
 /** What an entry does to data that has also changed otherwise. */
 export function withoutExact(effects: readonly Effect[]): readonly Effect[] {
   return effects.some(({ kind }) => kind === EffectKind.Exact)

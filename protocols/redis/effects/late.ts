@@ -3,11 +3,12 @@ import { assert } from "../../../core/lib/assert.ts";
 import { KeyList, type Request } from "../../../core/request.ts";
 import { findKeys } from "../commands/multi_key.ts";
 import { decodeLatin1, equalsIgnoreCase } from "../../../core/lib/bytes.ts";
-import type { Effect, KeyName } from "../../../core/effects/effect.ts";
+import { type Effect, EffectKind, type KeyName } from "../../../core/effects/effect.ts";
 import { commandOf } from "../wire/build_request.ts";
 import type { CommandTable } from "../commands/command_table.ts";
 import { RedisRequestParser } from "../wire/request_parser.ts";
 import { idArgOf } from "./streams.ts";
+import { asFloatIncrement, FLOAT_SUM } from "./sums.ts";
 
 /** Redis refuses an ID that isn't above the last one of the stream. Then the entry gets the next one. */
 const ADD = `
@@ -34,7 +35,12 @@ export class LateEffects {
 
   /** See `Protocol.lateForm`. */
   readonly lateForm = (effect: Effect): Effect => {
-    const { bytes } = effect;
+    const { bytes, kind, elements } = effect;
+    // Redis refuses INCR if the value isn't an integer.
+    if (kind === EffectKind.Commutative && elements[0] === FLOAT_SUM) {
+      const args = asFloatIncrement(this.#parse(effect)!);
+      return args === undefined ? effect : { ...effect, bytes: commandOf(...args) };
+    }
     const name = bytes.indexOf(0x0a, bytes.indexOf(0x0a) + 1) + 1;
     if (!equalsIgnoreCase(bytes, name, name + 4, "xadd") || bytes[name + 4] !== 0x0d) return effect;
     const request = this.#parse(effect);

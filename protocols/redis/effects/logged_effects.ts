@@ -10,7 +10,7 @@ import { flag, integer } from "../../../core/lib/binary_codec.ts";
 import { type ByteWriter, decodeLatin1, digitsOf, encode } from "../../../core/lib/bytes.ts";
 import { EffectKind } from "../../../core/effects/effect.ts";
 import { type EffectList, writeEffect } from "../../../core/effects/effect_list.ts";
-import type { Needs } from "../../../core/effects/effect_codec.ts";
+import { Needs } from "../../../core/effects/effect_codec.ts";
 import { Access, KeyList, Request, Routing } from "../../../core/request.ts";
 import type { Reply } from "../../../core/reply.ts";
 import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
@@ -18,6 +18,7 @@ import { CommandWriter } from "../wire/command_writer.ts";
 import { otherDatabaseOf } from "../databases.ts";
 import type { RedisEffects } from "./effects.ts";
 import { findKeys, findWrittenKeys } from "../commands/multi_key.ts";
+import { FLOAT_SUM, increments, isInexact, sums } from "./sums.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
 import { FIRST_COMMAND, readCommand } from "../transaction_codec.ts";
 import { ARRAY } from "../wire/type_bytes.ts";
@@ -59,13 +60,18 @@ export class LoggedEffects {
   readonly #keys = new KeyList();
   readonly #elements = new KeyList();
   readonly #reply = new ReplyCursor();
+  /** The replies to the commands of a transaction. */
+  readonly #replies = new ReplyCursor();
   /** The commands that are their own effect, by `Command.id`. */
   readonly #own: (OwnEffect | undefined)[];
+  /** The same if there are other datacenters: then the effect of an increment depends on its result. */
+  readonly #ownIfShared: (OwnEffect | undefined)[];
   readonly #hincrbyId: number;
 
   constructor(table: CommandTable, codec: RedisEffects) {
     this.#table = table;
     this.#own = table.rows.map(ownEffectOf);
+    this.#ownIfShared = table.rows.map((row) => increments.has(row.name) ? undefined : ownEffectOf(row));
     this.#hincrbyId = table.find(HINCRBY)!.id;
     this.#codec = codec;
     this.#out = new CommandWriter(table);
@@ -93,7 +99,7 @@ export class LoggedEffects {
   needsOf(write: Request): Needs {
     const needs = this.#codec.needsOf(write);
     this.#checkFields();
-    return needs;
+    return needs === Needs.Nothing && this.logsAbsent && increments.has(write.command.name) ? Needs.Reply : needs;
   }
   learnKeyspace(reply: Reply): void {
     this.#codec.learnKeyspace(reply);
@@ -107,7 +113,7 @@ export class LoggedEffects {
   }
 
   isOwnEffect({ command: { id }, argCount }: Request): boolean {
-    const own = this.#own[id];
+    const own = (this.logsAbsent ? this.#ownIfShared : this.#own)[id];
     return own !== undefined && (own.argCount === 0 || own.argCount === argCount);
   }
   writeOwnEffect(write: Request, out: ByteWriter): void {
@@ -140,6 +146,7 @@ export class LoggedEffects {
       else if (moves.has(name)) this.#addMove(effect, reply, out);
       else this.#add(effect, effect.database, out);
     } else this.#addParts(effect, out);
+    if (this.logsAbsent) this.#markInexact(write, reply, out);
     if (state === undefined) return;
     const exact = command.row.remote === "increment"
       ? this.#codec.effectOf(write, nowMs, reply, state)
@@ -147,6 +154,24 @@ export class LoggedEffects {
       ? this.#codec.fieldsOf(write, state)
       : undefined;
     if (exact !== undefined) this.#addExact(exact, out);
+  }
+
+  /** Adds TOUCH for each inexact increment. That changes nothing, but tells other datacenters that the order matters. */
+  #markInexact(write: Request, reply: Reply, out: EffectList): void {
+    let { database } = write;
+    if (write.command !== this.#table.transaction) {
+      if (isInexact(write, this.#reply.begin(reply))) this.#addWithArgs("TOUCH", write, 1, 1, database, out);
+      return;
+    }
+    const part = this.#part;
+    const replies = this.#replies.begin(reply);
+    for (let arg = FIRST_COMMAND; arg < write.argCount;) {
+      arg = readCommand(this.#table, write, arg, part);
+      const own = this.#reply.beginAt(reply.bytes, replies.offset);
+      replies.next().skip();
+      if (part.command.name === "select" && !own.isError) database = Number(textOf(part, 1));
+      else if (isInexact(part, own)) this.#addWithArgs("TOUCH", part, 1, 1, database, out);
+    }
   }
 
   #addParts(effect: Request, out: EffectList): void {
@@ -166,6 +191,8 @@ export class LoggedEffects {
     for (let arg = FIRST_COMMAND; arg < effect.argCount;) {
       arg = readCommand(this.#table, effect, arg, part);
       if (part.command.name === "select") database = Number(textOf(part, 1));
+      // In another datacenter, an increment that arrives after its field has expired would create one that stays.
+      else if (this.logsAbsent && part.command.name === "hpexpireat") this.#describe(part, database, effects);
       else this.#describe(part, database, effects, EffectKind.Exact);
     }
   }
@@ -244,8 +271,10 @@ export class LoggedEffects {
     let kind = exact ?? (effect.command as RedisCommand).row.kind ?? EffectKind.Other;
     const hasOptions = kind === EffectKind.Add && elements.count === 0;
     const keepsTime = kind === EffectKind.Overwrite && name === "set" && effect.argCount === KEEPTTL_ARGS;
-    if (hasOptions || keepsTime) kind = EffectKind.Other;
-    writeEffect(kind, effect, database, keys, elements, readCount > 1, out.out);
+    const sum = kind === EffectKind.Commutative && this.logsAbsent ? sums.get(name) : undefined;
+    if (hasOptions || keepsTime || sum === FLOAT_SUM) kind = EffectKind.Other;
+    const time = kind === EffectKind.Expiry && this.logsAbsent ? expiryOf(effect) : undefined;
+    writeEffect(kind, effect, database, keys, sum ?? time ?? elements, readCount > 1 || name === "move", out.out);
     out.added();
   }
 }
@@ -299,6 +328,11 @@ function findElements(effect: Request, elements: KeyList): void {
 }
 function addArgs({ argCount }: Request, first: number, step: number, args: KeyList): void {
   for (let arg = first; arg < argCount; arg += step) args.add(arg);
+}
+
+/** The time of PEXPIREAT or PERSIST. */
+function expiryOf(effect: Request): string {
+  return effect.command.name === "persist" ? "Infinity" : textOf(effect, 2);
 }
 
 /** An argument in latin-1. */

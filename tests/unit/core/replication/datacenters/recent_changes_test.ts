@@ -1,10 +1,10 @@
 import { assertEquals } from "@std/assert";
-import type { Effect, EntryId } from "../../../../../core/effects/effect.ts";
+import { CommandKind, type Effect, EffectKind, type EntryId } from "../../../../../core/effects/effect.ts";
 import { LogMemory } from "../../../../../core/replication/log/log_memory.ts";
 import { StoredLog } from "../../../../../core/replication/log/stored_log.ts";
 import { RecentChanges } from "../../../../../core/replication/datacenters/recent_changes.ts";
 import { VersionVector } from "../../../../../core/replication/log/version_vector.ts";
-import { entryAt, increment, overwrite, push, remove } from "../../../../support/log_entries.ts";
+import { effect, entryAt, increment, overwrite, push, remove } from "../../../../support/log_entries.ts";
 import { MemoryDatastore } from "../../../../support/memory_datastore.ts";
 
 const replicaSet = { id: 1, replicas: [0], datacenter: 0, remote: [{ peer: 1, datacenter: 1 }] };
@@ -78,6 +78,43 @@ Deno.test("RecentChanges.merge() tells which keys changed at the same time, if t
   merge([[50, push("q", "x")]], [60, push("q", "y")]);
   assertEquals(conflicts, []);
   known = [];
+});
+
+Deno.test("RecentChanges.merge() finds no conflict only between changes of the same sum", () => {
+  const add = (sum: string) => effect(EffectKind.Commutative, "k", sum);
+  merge([[50, add("s")]], [60, add("s")]);
+  assertEquals(conflicts, []);
+  merge([[50, add("s")]], [60, increment("k")]);
+  assertEquals(conflicts, ["0:k"]);
+  // The other datacenter doesn't know the value that both increments meet here.
+  merge([[40, overwrite("k")], [50, increment("k")]], [60, increment("k")]);
+  assertEquals(conflicts, ["0:k"]);
+});
+
+Deno.test("RecentChanges.advance() reports a key that has expired when another datacenter's change created it", () => {
+  const log = new StoredLog(new MemoryDatastore(), new LogMemory(1e9, 1e9));
+  const deletionOf = (key: string) => effect(EffectKind.Exact, key);
+  const unnoticed: string[] = [];
+  const changes = new RecentChanges(log, replicaSet, {
+    receivedFrom: () => new VersionVector([]),
+    onConflict: () => {},
+    onSnapshot: () => {},
+    lateForm: (effect) => effect,
+    keysOf: () => [],
+    onUnnoticed: (name) => void unnoticed.push(name),
+    now: () => 0,
+    deleteCommand({ key }) {
+      const { bytes } = deletionOf(key);
+      const rest = { database: 0, replyFormat: 0, awaited: [], watched: undefined };
+      return { kind: CommandKind.Write, bytes, start: 0, end: bytes.length, ...rest };
+    },
+  });
+  const valueOf = (key: string) => ({ ...overwrite(key), kind: EffectKind.Exact });
+  log.append(entryAt(1, [increment("created"), increment("gone")], { id: { epoch: 64, position: 1 } }));
+  log.append(entryAt(2, [increment("own")]));
+  log.append(entryAt(3, [valueOf("created"), deletionOf("gone"), valueOf("own")]));
+  changes.advance();
+  assertEquals(unnoticed, ["0:created"]);
 });
 
 Deno.test("RecentChanges.hasOthers() is false for a key whose changes the other datacenter has", () => {
