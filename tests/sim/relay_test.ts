@@ -71,6 +71,7 @@ for (const [levelName, level] of levels) {
         await cluster.clock.run(700);
       }
       assertEquals(await client.call("DBSIZE"), "2");
+      if (hasReplica) assertEquals(await client.call("SCAN", 0, "MATCH", "*n", "COUNT", 100), "[0 [{k}n]]");
       cluster.heal(primary, node);
       await cluster.clock.run(SETTLED);
       assertEquals(await timeOf(cluster, () => client.call("INCR", "{k}n")), directMs);
