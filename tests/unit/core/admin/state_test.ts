@@ -1,6 +1,5 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import { setState, showCheck, showState } from "../../../../core/admin/state.ts";
-import type { NodeState } from "../../../../core/node_state.ts";
 
 Deno.test("showCheck() returns 503 and the problem, if there is one", async () => {
   const [good, bad] = [showCheck(undefined), showCheck("it is down")];
