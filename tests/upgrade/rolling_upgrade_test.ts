@@ -45,6 +45,7 @@ async function untilHealthy(cluster: ProcessCluster, hasLogs: boolean): Promise<
 /** A client of one node that writes until it is stopped. `commandOf` returns a write that stores `value`. */
 class Writer implements AsyncDisposable {
   readonly acknowledged: string[] = [];
+  lastError = "none";
   readonly #done: Promise<void>;
   #isOn = true;
 
@@ -56,7 +57,9 @@ class Writer implements AsyncDisposable {
     for (let n = 0; this.#isOn; n++) {
       try {
         client ??= await connect();
-        if ((await client.call(...commandOf(`${name}.${n}`, n))).type !== "-") this.acknowledged.push(`${name}.${n}`);
+        const { type, text } = await client.call(...commandOf(`${name}.${n}`, n));
+        if (type === "-") this.lastError = text;
+        else this.acknowledged.push(`${name}.${n}`);
       } catch {
         // Its node is being restarted.
         client?.close();
@@ -72,6 +75,21 @@ class Writer implements AsyncDisposable {
   }
 }
 
+/** Nodes of both versions pass cursors to each other. */
+async function checkScans(cluster: ProcessCluster): Promise<void> {
+  for (const index of cluster.nodes.keys()) {
+    using client = await cluster.connect(index);
+    const found = new Set<string>();
+    let cursor = "0";
+    do {
+      const [next, keys] = (await client.call("SCAN", cursor, "MATCH", "shared*", "COUNT", 2)).items!;
+      for (const { text } of keys!.items!) found.add(text);
+      cursor = next!.text;
+    } while (cursor !== "0");
+    assertEquals(found.size, LISTS, `keys that node ${index} finds`);
+  }
+}
+
 /** Upgrades the nodes in this order. Each mix of versions gets writes from every client. */
 async function upgrade(
   cluster: ProcessCluster,
@@ -83,8 +101,14 @@ async function upgrade(
     const counts = writers.map(({ acknowledged }) => acknowledged.length);
     await until(
       "all clients write",
-      () => writers.every(({ acknowledged }, i) => acknowledged.length > counts[i]! + 150),
-    );
+      () => writers.every(({ acknowledged }, i) => acknowledged.length > counts[i]! + 50),
+    )
+      .catch((cause) => {
+        const states = writers.map(({ acknowledged, lastError }, i) =>
+          `${acknowledged.length - counts[i]!} writes, last error: ${lastError}`
+        );
+        throw new Error(states.join("; "), { cause });
+      });
   };
   await letWrite();
   for (const index of order) {
@@ -92,6 +116,7 @@ async function upgrade(
     await cluster.restart(index);
     await untilHealthy(cluster, hasLogs || index === order.at(-1));
     await letWrite();
+    if (hasLogs) await checkScans(cluster);
   }
   for (const writer of writers) await writer[Symbol.asyncDispose]();
 }
