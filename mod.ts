@@ -39,6 +39,7 @@ import { type Clock, SystemClock, Tick } from "./core/system/clock.ts";
 import { ArchiveFile } from "./core/system/archive_file.ts";
 import type { DataStore } from "./core/datastore.ts";
 import { DescriptorReserve } from "./core/system/descriptor_reserve.ts";
+import type { FileSystem } from "./core/system/file_system.ts";
 import type { LogArchive } from "./core/system/log_archive.ts";
 import {
   formatMessage,
@@ -118,6 +119,12 @@ export interface Overrides {
   readonly seeds?: SeedsProvider;
   /** Keeps writes that another datacenter lacks, if they don't fit in memory. Default: a temporary file. */
   readonly archive?: LogArchive;
+  /**
+   * Has the file of the embedded engine. Default: the files of this machine.
+   *
+   * @internal
+   */
+  readonly files?: FileSystem | undefined;
   /** Internal: set in the process of a worker. */
   readonly worker?: WorkerRole;
 }
@@ -268,7 +275,7 @@ export async function startNode(machine: Conf, overrides: Overrides = {}): Promi
   const descriptors = new DescriptorReserve(transport, clock, logger);
   const parts = { transport, clock, random, tick, backpressure, descriptors, logger };
   const storeParts = { ...parts, transport: networks.datastore, logger: withFields(logger, { category: "datastore" }) };
-  const dataStore = overrides.dataStore ?? openDataStore(conf, nodeProtocol, storeParts);
+  const dataStore = overrides.dataStore ?? openDataStore(conf, nodeProtocol, storeParts, overrides.files);
   const ownArchive = overrides.archive === undefined
     ? openArchive(conf, withFields(logger, { category: "log" }))
     : undefined;

@@ -6,6 +6,7 @@ import { REQUEST_HEAD_BYTES } from "../protocol.ts";
 import { EmbeddedDataStore, Engine } from "../storage/embedded/mod.ts";
 import type { NodeProtocol } from "../storage/node_protocol.ts";
 import { datastoreLinks, TcpDataStore } from "../storage/tcp_datastore.ts";
+import type { FileSystem } from "../system/file_system.ts";
 import type { NodeParts } from "./options.ts";
 
 /** Number of databases that clients can select. */
@@ -21,12 +22,14 @@ export function openDataStore(
   conf: Conf,
   { protocol, forEngine, forServer }: NodeProtocol,
   parts: Omit<NodeParts, "protocol" | "peerCodec" | "dataStore" | "processInfo" | "tracer">,
+  files?: FileSystem,
 ): DataStore {
   const { server } = conf;
   if (server.kind === "embedded") {
     const { clock, tick, random, logger, backpressure } = parts;
     const replyBytesMax = Math.max(backpressure.limitBytes, conf.maxRequestBytes + REQUEST_HEAD_BYTES);
     const engine = new Engine({
+      files,
       path: server.path ?? ":memory:",
       synchronous: conf.dataStoreSync,
       databases: databasesOf(conf),

@@ -9,7 +9,7 @@
  * - a replica with a vote only if nothing is missing that was acknowledged;
  * - the vote of the replica with `full`, and after an orderly stop.
  *
- * `DYNOMITE_SIM_SEEDS=2000` runs 2,000 seeds, from `DYNOMITE_SIM_FIRST_SEED` on.
+ * `DYNOMITE_SIM_SEEDS=2000` runs 2,000 seeds.
  */
 import { assert, assertEquals, assertGreater } from "@std/assert";
 import type { ReplicaState } from "../../core/effects/replica_datastore.ts";
@@ -26,9 +26,9 @@ import { redisRequest } from "../support/redis_request.ts";
 import { settled } from "../support/settled.ts";
 import { SimClock } from "../support/sim_clock.ts";
 import { ProcessEnded, SimDisk } from "../support/sim_disk.ts";
+import { simSeeds } from "../support/sim_seeds.ts";
 
-const SEEDS = Number(Deno.env.get("DYNOMITE_SIM_SEEDS") ?? 40);
-const FIRST_SEED = Number(Deno.env.get("DYNOMITE_SIM_FIRST_SEED") ?? 1);
+const SEEDS = simSeeds(40);
 const ACTIONS = 36;
 const PATH = "/node.db";
 const REPLICA_SET = 7;
@@ -295,9 +295,9 @@ class Run {
   }
 }
 
-Deno.test(`the engine's file has what it must after a power failure at any step (${SEEDS} seeds)`, async () => {
+Deno.test(`the engine's file has what it must after a power failure at any step (${SEEDS.length} seeds)`, async () => {
   const steps = new Map<string, number>();
-  for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
+  for (const seed of SEEDS) {
     try {
       await new Run(seed, steps).run();
     } catch (error) {

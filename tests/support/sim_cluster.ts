@@ -22,10 +22,14 @@ import { parseReply, type RespReply } from "./resp_value.ts";
 import { redisRequest } from "./redis_request.ts";
 import { settled } from "./settled.ts";
 import { SimClock } from "./sim_clock.ts";
+import { SimDisk } from "./sim_disk.ts";
 import { SimHost } from "./sim_host.ts";
 import { SimRedis } from "./sim_redis.ts";
 
 export { evenTokens };
+
+/** The path of a node's file on its simulated disk. */
+export const DATA_FILE = "/node.db";
 
 export interface NodeLocation {
   readonly datacenter: string;
@@ -56,6 +60,8 @@ export interface SimClusterOptions {
   readonly archiveBytes?: number;
   /** Each node has a Redis server, which outlives it. Default: the embedded engine. */
   readonly hasRedis?: boolean;
+  /** Each node has its data in a file, on a simulated disk. Default: in memory. */
+  readonly hasDisks?: boolean;
   /** Indexes of the seeds of node `index`. Default: all nodes. */
   readonly seedsOf?: (index: number) => readonly number[];
 }
@@ -77,6 +83,8 @@ export class SimCluster {
   readonly servers: SimRedis[] = [];
   /** By node: how far its wall clock is ahead, ms. */
   readonly clockOffsets: number[] = [];
+  /** By node, if they have files. */
+  readonly disks: SimDisk[] = [];
   readonly #seed: number;
   readonly #conf: Partial<Conf>;
   readonly #tracer: Tracer | undefined;
@@ -103,6 +111,7 @@ export class SimCluster {
     const seedsOf = options.seedsOf ?? (() => locations.map((_, i) => i));
     const confs = locations.map((location, i) => {
       const conf = confOf(i, location, seedsOf(i), locations, options.conf);
+      if (options.hasDisks === true) return { ...conf, server: cluster.#addDisk(i) };
       return options.hasRedis === true ? { ...conf, server: cluster.#startRedis(i) } : conf;
     });
     await Promise.all(confs.map((conf, i) => cluster.#start(i, conf)));
@@ -120,11 +129,16 @@ export class SimCluster {
     this.servers.push(new SimRedis(this.network, this.clock, server));
     return server;
   }
+  #addDisk(index: number): Conf["server"] {
+    this.disks[index] = new SimDisk(new SeededRandom(this.#seed + 100 * index));
+    return { kind: "embedded", path: DATA_FILE, name: "embedded" };
+  }
   async #start(index: number, conf: Conf): Promise<void> {
     const host = new SimHost(hostOf(index), this.network);
     const heapLimitBytes = this.#heapLimitBytes;
     const starting = startNode(conf, {
       archive: new MemoryArchive(this.#archiveBytes),
+      files: this.disks[index]?.files,
       transport: host,
       clock: {
         now: () => this.clock.now(),
@@ -151,17 +165,26 @@ export class SimCluster {
   async add(location: NodeLocation, seeds: readonly number[], conf: Partial<Conf> = {}): Promise<void> {
     const index = this.nodes.length;
     const locations = this.nodes.map((node) => node.conf);
-    const server = this.servers.length > 0 ? { server: this.#startRedis(index) } : {};
+    const server = this.servers.length > 0
+      ? { server: this.#startRedis(index) }
+      : this.disks.length > 0
+      ? { server: this.#addDisk(index) }
+      : {};
     await this.#start(index, confOf(index, location, seeds, locations, { ...this.#conf, ...server, ...conf }));
   }
 
-  /** Like kill -9: the node's data is lost. */
+  /** Like kill -9: the node's data is lost, unless it is in a file. */
   async crash(index: number): Promise<void> {
     const { host, running } = this.nodes[index]!;
     host.crash();
+    this.disks[index]?.kill();
     await this.#stop(running);
   }
-  /** Starts a crashed node again, without data. */
+  /** Like SIGTERM. */
+  async stop(index: number): Promise<void> {
+    await this.#stop(this.nodes[index]!.running);
+  }
+  /** Starts a node again that has crashed or stopped. */
   async restart(index: number): Promise<void> {
     await this.#start(index, this.nodes[index]!.conf);
   }
