@@ -5,6 +5,7 @@
  * - Without faults, every reply equals that of a single engine, and every rack ends with the same data.
  * - At DC_QUORUM, while a minority of racks crashes, freezes and is partitioned, clients of the other nodes get no
  *   error and no acknowledged write is lost.
+ *   With a log, that includes the writes of clients of failing nodes, and all racks end with the same data.
  * - At DC_ONE, clients get no error while one replica of each key is running.
  * - Every request gets one reply, in order and in time. After the end no timer or buffer memory is left.
  *
@@ -20,12 +21,17 @@ import { Worker } from "../support/cluster_worker.ts";
 import { contentsOf, sortedContents } from "../support/contents.ts";
 import { EmbeddedRedis } from "../support/embedded_redis.ts";
 import { type NodeLocation, SimCluster } from "../support/sim_cluster.ts";
+import { simRuns } from "../support/sim_seeds.ts";
 
-const seeds = Array.from({ length: Number(Deno.env.get("DYNOMITE_SIM_SEEDS") ?? 5) }, (_, seed) => seed + 1);
+const runs = simRuns(5);
 const levels = [Consistency.One, Consistency.Quorum, Consistency.SafeQuorum, Consistency.EachSafeQuorum];
-const TIMEOUT_MS = 1_000;
+/** With a log, a request may have to wait for a failover, so it has the default timeout. */
+const timeoutsMs = { ordered: 5_000, leaderless: 1_000 };
 /** How much longer than the timeout a reply may take: the round trip to a peer, and the interval of timeout checks. */
 const ALLOWANCE_MS = 400;
+
+/** A large cluster takes seconds to simulate. So most seeds have a small one, and thousands can be run. */
+const isLarge = (seed: number) => seed <= 3 || seed % 50 === 0;
 
 /** A datacenter whose racks have `nodes` nodes each, with random tokens. */
 function datacenter(name: string, nodes: readonly number[], random: Random): NodeLocation[] {
@@ -52,6 +58,30 @@ function randomLocations(random: Random): NodeLocation[] {
   return [...datacenter("dc1", dc1, random), ...datacenter("dc2", dc2, random)];
 }
 
+/** The keys and values of each rack. */
+async function contentsOfRacks(cluster: SimCluster) {
+  const racks = new Map<string, Map<string, string>>();
+  for (const [node, { conf: { datacenter, rack } }] of cluster.nodes.entries()) {
+    const name = `${datacenter}/${rack}`;
+    const contents = racks.get(name) ?? new Map<string, string>();
+    racks.set(name, contents);
+    for (const [key, value] of await contentsOf((...args) => cluster.engine(node, ...args))) {
+      assert(!contents.has(key), `${key} is on two nodes of ${name}`);
+      contents.set(key, value);
+    }
+  }
+  return [...racks].map(([name, contents]) => [name, sortedContents(contents)] as const);
+}
+
+/** Waits until each node has caught up, and checks that all racks have the same data. */
+async function assertEqualRacks(cluster: SimCluster): Promise<void> {
+  await cluster.ready();
+  // Other datacenters get the writes later.
+  await cluster.clock.run(2_000);
+  const [first, ...others] = await contentsOfRacks(cluster);
+  for (const [rack, contents] of others) assertEquals(contents, first![1], rack);
+}
+
 /** Stops the cluster and checks that nothing is left. */
 async function stopAll(cluster: SimCluster): Promise<void> {
   await cluster[Symbol.asyncDispose]();
@@ -65,18 +95,19 @@ async function stopAll(cluster: SimCluster): Promise<void> {
   assertEquals(cluster.clock.timerCount, 0, "a timer is left");
 }
 
-for (const seed of seeds) {
-  Deno.test(`without faults a cluster replies like a single engine, and all racks have the same data: seed ${seed}`, async () => {
+for (const { seed, replication, name } of runs) {
+  Deno.test(`without faults a cluster replies like a single engine, and all racks have the same data: ${name}`, async () => {
     const random = new SeededRandom(seed);
     const locations = randomLocations(random);
     const level = levels[random.below(levels.length)]!;
     const conf = {
+      replication,
       readConsistency: level,
       writeConsistency: level,
       hashTag: "{}",
       localPeerConnections: 1 + random.below(3),
     };
-    const cluster = await SimCluster.leaderless(locations, {
+    const cluster = await SimCluster.start(locations, {
       seed,
       conf,
       delayMs: random.below(4),
@@ -100,42 +131,35 @@ for (const seed of seeds) {
     await cluster.clock.until(() => {
       for (const worker of workers) worker.checkReplies();
       return workers.every(({ inFlight }) => inFlight.length === 0);
-    }, TIMEOUT_MS);
+    }, timeoutsMs[replication]);
     await cluster.clock.run(500);
     const expected = await contentsOf((...args) => Promise.resolve(model.args(...args)));
-    const racks = new Map<string, Map<string, string>>();
-    for (const [node, { datacenter, rack }] of locations.entries()) {
-      const name = `${datacenter}/${rack}`;
-      const contents = racks.get(name) ?? new Map<string, string>();
-      racks.set(name, contents);
-      for (const [key, value] of await contentsOf((...args) => cluster.engine(node, ...args))) {
-        assert(!contents.has(key), `${key} is on two nodes of ${name}`);
-        contents.set(key, value);
-      }
+    for (const [rack, contents] of await contentsOfRacks(cluster)) {
+      assertEquals(contents, sortedContents(expected), rack);
     }
-    for (const [name, contents] of racks) assertEquals(sortedContents(contents), sortedContents(expected), name);
     for (const { client } of workers) client.close();
     await stopAll(cluster);
   });
 }
 
-for (const seed of seeds) {
-  Deno.test(`at DC_QUORUM a cluster loses no acknowledged write while a minority of racks fails: seed ${seed}`, async () => {
+for (const { seed, replication, name } of runs) {
+  Deno.test(`at DC_QUORUM a cluster loses no acknowledged write while a minority of racks fails: ${name}`, async () => {
     const random = new SeededRandom(seed * 7919);
-    const rackCount = random.below(2) === 0 ? 3 : 5;
-    const nodes = Array.from({ length: rackCount }, () => 1 + random.below(rackCount === 3 ? 2 : 1));
+    const rackCount = random.below(2) === 0 || !isLarge(seed) ? 3 : 5;
+    const nodes = Array.from({ length: rackCount }, () => 1 + random.below(rackCount === 3 && isLarge(seed) ? 2 : 1));
     const locations = [
       ...datacenter("dc1", nodes, random),
-      ...datacenter("dc2", random.below(2) === 0 ? [] : [1, 1], random),
+      ...datacenter("dc2", random.below(2) === 0 || !isLarge(seed) ? [] : [1, 1], random),
     ];
     const conf = {
+      replication,
       readConsistency: Consistency.Quorum,
       writeConsistency: Consistency.Quorum,
-      timeoutMs: TIMEOUT_MS,
+      timeoutMs: timeoutsMs[replication],
       localPeerConnections: 1 + random.below(3),
       autoEjectHosts: random.below(3) > 0,
     };
-    const cluster = await SimCluster.leaderless(locations, {
+    const cluster = await SimCluster.start(locations, {
       seed,
       conf,
       delayMs: random.below(3),
@@ -158,7 +182,7 @@ for (const seed of seeds) {
     for (let i = 0; i < 2; i++) await addWorker(failing[random.below(failing.length)]!, `f${i}`);
     // The clients of healthy nodes, which must not get errors.
     const strict = workers.filter(({ ledger }) => ledger.errors === undefined);
-    for (let step = 0; step < 60; step++) {
+    for (let step = 0; step < (isLarge(seed) ? 60 : 25); step++) {
       for (const { worker, ledger } of workers) {
         if (random.below(2) === 0 || worker.inFlight.length > 200) continue;
         worker.send(Array.from({ length: 1 + random.below(12) }, () => ledger.next(random)));
@@ -167,7 +191,10 @@ for (const seed of seeds) {
       for (const { worker } of workers) worker.checkReplies();
       if (random.below(3) === 0) await faults.inject();
       const node = healthy[random.below(healthy.length)]!;
-      await writeOrder.check(node, strict.flatMap(({ ledger }) => [...ledger.sent.keys()]));
+      // With a log, a failover may undo writes that weren't acknowledged.
+      if (replication === "leaderless") {
+        await writeOrder.check(node, strict.flatMap(({ ledger }) => [...ledger.sent.keys()]));
+      }
     }
     await faults.repairAll();
     await cluster.clock.until(() => {
@@ -175,15 +202,18 @@ for (const seed of seeds) {
       return strict.every(({ worker }) => worker.inFlight.length === 0);
     });
     for (const { worker } of strict) {
-      assert(worker.slowestMs <= TIMEOUT_MS + ALLOWANCE_MS, `a reply took ${worker.slowestMs} ms`);
+      assert(worker.slowestMs <= timeoutsMs[replication] + ALLOWANCE_MS, `a reply took ${worker.slowestMs} ms`);
     }
     // All nodes reconnect on their own.
     await cluster.clock.until(
       () => cluster.nodes.every(({ running }) => running.node.peers.list().every((peer) => peer.up)),
       20_000,
     );
-    await cluster.clock.run(TIMEOUT_MS);
-    for (const { ledger } of strict) {
+    if (replication === "ordered") await assertEqualRacks(cluster);
+    else await cluster.clock.run(timeoutsMs[replication]);
+    const isExact = ({ worker }: { worker: Worker }) =>
+      replication === "ordered" ? locations[worker.node]!.datacenter === "dc1" : healthy.includes(worker.node);
+    for (const { ledger } of workers.filter(isExact)) {
       for (const [register, acknowledged] of ledger.acknowledged) {
         const value = await cluster.call(healthy[random.below(healthy.length)]!, "GET", register);
         const isCurrent = ledger.isCurrent(register, value, acknowledged);
@@ -207,17 +237,18 @@ for (const seed of seeds) {
 /** Accepts no error, but old values: replicas may have missed writes. Matches nothing. */
 const NO_ERROR = /^(?!)/;
 
-for (const seed of seeds) {
-  Deno.test(`at DC_ONE clients get no error while a replica of each key is running: seed ${seed}`, async () => {
+for (const { seed, replication, name } of runs) {
+  Deno.test(`at DC_ONE clients get no error while a replica of each key is running: ${name}`, async () => {
     const random = new SeededRandom(seed * 104729);
     // Clients use the first node of each rack. The second nodes of two racks fail.
     const locations = datacenter("dc1", [2, 2, 2], random);
     const conf = {
-      timeoutMs: TIMEOUT_MS,
+      replication,
+      timeoutMs: timeoutsMs[replication],
       localPeerConnections: 1 + random.below(2),
       autoEjectHosts: random.below(3) > 0,
     };
-    const cluster = await SimCluster.leaderless(locations, {
+    const cluster = await SimCluster.start(locations, {
       seed,
       conf,
       delayMs: random.below(3),
@@ -246,8 +277,9 @@ for (const seed of seeds) {
       return workers.every(({ worker }) => worker.inFlight.length === 0);
     });
     for (const { worker } of workers) {
-      assert(worker.slowestMs <= TIMEOUT_MS + ALLOWANCE_MS, `a reply took ${worker.slowestMs} ms`);
+      assert(worker.slowestMs <= timeoutsMs[replication] + ALLOWANCE_MS, `a reply took ${worker.slowestMs} ms`);
     }
+    if (replication === "ordered") await assertEqualRacks(cluster);
     for (const { ledger } of workers) {
       for (const [counter, count] of ledger.increments) {
         const values = (await cluster.engines("GET", counter)).filter((value) => value !== "nil").map(Number);
