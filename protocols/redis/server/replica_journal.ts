@@ -20,7 +20,7 @@ import type { KeyName } from "../../../core/effects/effect.ts";
 import type { EffectList } from "../../../core/effects/effect_list.ts";
 import { entryId, epochStart, keyName, logBase } from "../../../core/effects/log_codec.ts";
 import type { EpochStart, LogBase } from "../../../core/effects/log_entry.ts";
-import type { LogPosition, StoredReplica } from "../../../core/effects/replica_datastore.ts";
+import { type LogPosition, type StoredReplica, WITHOUT_VOTE } from "../../../core/effects/replica_datastore.ts";
 import { RingBuffer } from "../../../core/lib/ring_buffer.ts";
 
 /** The version of the format. Records of other versions are ignored. */
@@ -196,9 +196,7 @@ export function readRecord(bytes: Uint8Array, previous?: ReplicaJournal): Stored
   const state = {
     // It may have promised more since then, and has forgotten it.
     promised: epochs.at(-1)!.epoch,
-    candidateFor: -1,
-    knowsPromises: false,
-    canVote: false,
+    ...WITHOUT_VOTE,
     isConsistent: true,
     isCopying: false,
     lateEntries: 0,
