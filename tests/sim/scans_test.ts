@@ -32,3 +32,11 @@ Deno.test("SCAN continues in another rack when its node is lost", async () => {
   await using cluster = await SimCluster.start(racks(3, 2), options);
   assertEquals(await scanAround(cluster, () => cluster.crash(0), 3), keys.length);
 });
+
+for (const next of [0, 3]) {
+  Deno.test(`SCAN misses no key when its node restarts empty, and node ${next} gets the cursor`, async () => {
+    await using cluster = await SimCluster.start(racks(3, 2), options);
+    const restart = () => cluster.crash(0).then(() => cluster.restart(0));
+    assertEquals(await scanAround(cluster, restart, next), keys.length);
+  });
+}

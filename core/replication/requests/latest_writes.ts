@@ -51,10 +51,8 @@ export function awaitLatestWrites(
 
 function awaitLog(coordinator: LogCoordinator, reader: number, level: Consistency, done: Done): void {
   const replied = () => done(undefined);
-  const check = () => {
-    if (coordinator.lastWrite === undefined) return done(undefined);
-    coordinator.submit(checkEnd, Consistency.One, { replied, failed: done }, reader);
-  };
+  // Also without a write to wait for: the reader may still be getting its first copy.
+  const check = () => void coordinator.submit(checkEnd, Consistency.One, { replied, failed: done }, reader);
   // The coordinator remembers the end.
   if (level === Consistency.One) check();
   else coordinator.submit(readEnd, level, { replied: check, failed: done });
