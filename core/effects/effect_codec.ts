@@ -23,7 +23,6 @@
  * The same effects, applied in the same order, lead to equal data. Applying one twice may not: INCR counts twice.
  */
 import type { ByteWriter } from "../lib/bytes.ts";
-import type { KeyName } from "./effect.ts";
 import type { EffectList } from "./effect_list.ts";
 import type { Reply } from "../reply.ts";
 import type { Request } from "../request.ts";
@@ -116,45 +115,3 @@ export const ScriptRun = {
   Watched: 2,
 } as const;
 export type ScriptRun = typeof ScriptRun[keyof typeof ScriptRun];
-
-/**
- * Finds the effects of scripts on a server, which runs them itself: their texts don't tell what they change. There is
- * one for each server.
- *
- *     Recorded    send recordedForm(write), then any read     both replies have arrived: readRecorded
- *     Watched     watchCommand, write                         the reply has arrived
- *                 unwatchCommand                              the reply has arrived: takeWatched, and copy these keys
- */
-export interface ScriptRecorder {
-  /**
-   * Lifts the server's limit for what a subscriber hasn't read. Scripts can make many messages, and other replies on the
-   * same connection can be large: the server would close it.
-   */
-  readonly limitCommand: Uint8Array;
-  /** Subscribes to the messages of recorded scripts. */
-  readonly subscribeCommand: Uint8Array;
-  /** There is a new connection. `canPublish`: the server has accepted both commands. If not, scripts are watched. */
-  connected(canPublish: boolean): void;
-  /** Takes note of the code that a request loads (SCRIPT LOAD), or removes. */
-  learn(request: Request): void;
-  /** Returns true if the message of the server, which is borrowed, was for this recorder. */
-  onMessage(message: Reply): boolean;
-
-  runOf(write: Request): ScriptRun;
-  /**
-   * Returns what is to be sent now, valid until the next call. `write` owns its bytes. `nowMs`: when it runs. Either
-   * `readRecorded` or `failed` must follow, in the order of these calls.
-   */
-  recordedForm(write: Request, nowMs: number): Request;
-  /**
-   * Adds the effects of the oldest write, and returns its reply as the client gets it. Returns undefined if the server
-   * has forgotten the recorded form, and has run nothing.
-   */
-  readRecorded(reply: Reply, out: EffectList): Reply | undefined;
-  failed(): void;
-
-  readonly watchCommand: Uint8Array;
-  readonly unwatchCommand: Uint8Array;
-  /** Returns the keys that the write has changed, and adds effects that come before their values. */
-  takeWatched(write: Request, databases: number, out: EffectList): readonly KeyName[];
-}

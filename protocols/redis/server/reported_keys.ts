@@ -35,8 +35,8 @@ export interface ReportedKeysParts {
   keysOf(effect: Effect): readonly KeyName[];
   /** See ReplicaCodec. */
   runsScript?(effect: ByteRange): boolean;
-  /** See `ReplicaCodec.findMissed`. */
-  findUnextended(effects: EffectList, reply: Reply): readonly KeyName[];
+  /** See ReplicaCodec. */
+  findMissed(effects: EffectList, reply: Reply): readonly KeyName[];
   /** There is something to log, and perhaps no command with which it will be logged. */
   onChanges(): void;
   /** `wrongKeys` has changed. */
@@ -275,7 +275,7 @@ export class ReportedKeys {
   /** The server has applied them, with this reply. */
   applied(reply: Reply): void {
     if (this.#sent.isEmpty) return;
-    for (const key of this.#parts.findUnextended(this.#sent, reply)) this.#deleted.addWrong(key);
+    for (const key of this.#parts.findMissed(this.#sent, reply)) this.#deleted.addWrong(key);
     this.#sent.clear();
   }
 }

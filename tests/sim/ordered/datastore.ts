@@ -250,7 +250,7 @@ export class SimDatastore implements ReplicaDatastore, Flushable {
       deletionOf: ({ key }) => copyOf(new Map(), key),
       expiryOf: ({ bytes, start, end }) => expiryOf(bytes.slice(start, end)),
       keysOf: (effect) => keysOfEffect(effect).map((key) => ({ database: 0, key })),
-      findUnextended: (_, { bytes }) => JSON.parse(decode(bytes)) as KeyName[],
+      findMissed: (_, { bytes }) => JSON.parse(decode(bytes)) as KeyName[],
       onChanges,
       onWrong: () => this.#onLogChanged(),
       now,

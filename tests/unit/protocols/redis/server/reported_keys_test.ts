@@ -32,7 +32,7 @@ class Test {
     deletionOf: ({ key }) => this.#deletion(key),
     expiryOf: () => this.expiresAt,
     keysOf: ({ keys }) => [...keys, "source"].map((key) => keyOf(key)),
-    findUnextended: () => this.unextended,
+    findMissed: () => this.unextended,
     onChanges: () => {},
     onWrong: () => {},
     now: () => this.now,
