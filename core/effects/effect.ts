@@ -2,6 +2,7 @@
  * Commands and effects, as the log of a replica set has them. The primary runs a client's command and logs its effects,
  * which give the same result on every equal copy: `SET k v NX` that won is logged as `SET k v`.
  */
+import { NO_BYTES } from "../lib/bytes.ts";
 import type { Request } from "../request.ts";
 
 /** The epoch and position at which an entry was first logged. It never changes. */
@@ -68,6 +69,11 @@ export interface ClientCommand {
   readonly awaited: readonly KeyName[];
   /** A transaction isn't run if one of these keys has changed. */
   readonly watched: WatchedKeys | undefined;
+}
+
+/** A command that is about the log. The datastore doesn't get it. */
+export function emptyCommand(kind: CommandKind): ClientCommand {
+  return { kind, bytes: NO_BYTES, start: 0, end: 0, database: 0, replyFormat: 0, awaited: [], watched: undefined };
 }
 
 /** Returns a command that owns its bytes. */

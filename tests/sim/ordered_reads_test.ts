@@ -1,5 +1,5 @@
 /** Every read command sees the writes that were acknowledged before it, whatever node its client uses. */
-import { assertEquals, assertNotEquals } from "@std/assert";
+import { assert, assertEquals, assertNotEquals } from "@std/assert";
 import { Consistency } from "../../core/consistency.ts";
 import { Access, Routing } from "../../core/request.ts";
 import { CommandTable } from "../../protocols/redis/commands/command_table.ts";
@@ -109,3 +109,20 @@ for (const [name, level] of [["dc_one", Consistency.One], ["dc_quorum", Consiste
     });
   }
 }
+
+testOrdered("reads at dc_one don't wait for a write that was lost with its primary", async (start) => {
+  await using cluster = await start(racks(3, 2));
+  const replicas = [0, 1, 2, 3, 4, 5].filter((index) => index % 2 === cluster.ownerOf("k") % 2);
+  const primary = replicas.find((index) => cluster.nodes[index]!.running.node.logs.report()!.replicaSetsLed > 0)!;
+  const others = replicas.filter((index) => index !== primary);
+  const coordinator = others[0]! ^ 1;
+  for (const other of others) cluster.cut(primary, other);
+  assertEquals(await cluster.call(coordinator, "SET", "k", "lost"), "OK");
+  await cluster.crash(primary);
+  await cluster.clock.run(2_000);
+  assertEquals(await cluster.call(coordinator, "GET", "k"), "nil");
+  await cluster.clock.run(100);
+  const before = cluster.clock.now();
+  assertEquals(await cluster.call(coordinator, "GET", "k"), "nil");
+  assert(cluster.clock.now() - before < 20, `the read took ${cluster.clock.now() - before} ms`);
+});

@@ -2,21 +2,15 @@
  * Lets nodes catch up before they answer a read without a key, such as SCAN. The primary of each log says where it
  * ends, and the replica that will answer says when it has everything up to there.
  */
-import { NO_BYTES } from "../../lib/bytes.ts";
 import { Consistency } from "../../consistency.ts";
-import { type ClientCommand, CommandKind } from "../../effects/effect.ts";
+import { CommandKind, emptyCommand } from "../../effects/effect.ts";
 import type { Failure } from "../../reply.ts";
 import type { Topology, TopologyNode } from "../../ring/topology.ts";
 import type { RunningLogs } from "../running_logs.ts";
 import type { LogCoordinator } from "./log_coordinator.ts";
 
-/** These have no bytes: the datastore doesn't get them. */
 const readEnd = emptyCommand(CommandKind.Watch);
 const checkEnd = emptyCommand(CommandKind.Read);
-
-function emptyCommand(kind: CommandKind): ClientCommand {
-  return { kind, bytes: NO_BYTES, start: 0, end: 0, database: 0, replyFormat: 0, awaited: [], watched: undefined };
-}
 
 /** A failure is undefined if there is none. */
 type Done = (failure: Failure | undefined) => void;

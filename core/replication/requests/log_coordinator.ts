@@ -8,7 +8,7 @@
 import { BinaryReader } from "../../lib/binary_codec.ts";
 import { copyRange, NO_BYTES } from "../../lib/bytes.ts";
 import { Consistency } from "../../consistency.ts";
-import { type ClientCommand, CommandKind, type EntryId, isBlocking } from "../../effects/effect.ts";
+import { type ClientCommand, CommandKind, emptyCommand, type EntryId, isBlocking } from "../../effects/effect.ts";
 import type { RequestId } from "../../effects/log_entry.ts";
 import { textOf } from "../log/entry_log.ts";
 import { KnownPrimary } from "../replica/known_primary.ts";
@@ -56,6 +56,8 @@ export class LogCoordinator {
   readonly #request = new BatchedRequest();
   /** The last write that this node acknowledged to a client. Its reads at `dc_one` include it. */
   lastWrite: EntryId | undefined;
+  /** The primary has been asked for a later one. */
+  #isReplacing = false;
   /** When a replica was last up. */
   #upAt: number;
   /** When the primary last said that the requests of this node have to wait. */
@@ -101,6 +103,7 @@ export class LogCoordinator {
         replied: (reply) => sink.replied(reply, undefined),
         failed: () => {
           pending.isLocalRead = false;
+          this.#replaceLostWrite();
           this.#accept(pending);
         },
       });
@@ -490,10 +493,22 @@ export class LogCoordinator {
     const isOlder = last !== undefined && entry?.epoch === last.epoch && entry.position < last.position;
     if (entry !== undefined && !isOlder) this.lastWrite = entry;
   }
+  /**
+   * A write of a former primary may never arrive, and every read would wait for it. The end of the current primary's log
+   * takes its place: a replica that has reached it answers like the primary.
+   */
+  #replaceLostWrite(): void {
+    const { lastWrite, known } = this;
+    if (lastWrite === undefined || lastWrite.epoch === known.epoch || this.#isReplacing) return;
+    this.#isReplacing = true;
+    const done = () => void (this.#isReplacing = false);
+    this.submit(emptyCommand(CommandKind.Watch), Consistency.One, { replied: done, failed: done });
+  }
   #retryLater(key: number | string, pending: PendingRequest, mayBeDone = true): void {
     pending.isRetry ||= mayBeDone;
     if (pending.reader !== undefined && pending.attempt === READ_ATTEMPTS) return this.#fail(key, pending);
     // The replica lacks the entry that the read must follow. The primary has it.
+    if (pending.isLocalRead) this.#replaceLostWrite();
     pending.isLocalRead = pending.reader !== undefined;
     pending.target = undefined;
     if (pending.isOrdered) {
