@@ -243,6 +243,7 @@ export const BUG_TESTS: readonly BugTest[] = [
   },
   {
     name: "always-reply-early",
+    isRare: true,
     description: "the primary leaves the last vote to the coordinator even if there is a majority without it",
     rules: { repliesEarly: (hasMajority, isFollower) => isFollower || !hasMajority },
     settings: { ...datastoreFaults, level: Consistency.Quorum },
