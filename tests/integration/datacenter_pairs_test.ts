@@ -73,7 +73,6 @@ testWith(
   "an increment that reaches another datacenter after its key or field has expired leaves equal copies",
   () =>
     withDatacenters({ program: "redis-server-7.4" }, async (cluster, one, other) => {
-      await run(other, ["SET first 1"]);
       await run(one, ["HSET h f 1 stays 1", "HPEXPIRE h 2000 FIELDS 1 f", "SET n 1 PX 2000", "SET ready 1"]);
       await until("the keys have arrived", async () => (await other.call("GET", "ready")).text === "1");
       cluster.nodes[1]!.program.kill("SIGSTOP");

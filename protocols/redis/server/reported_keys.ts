@@ -196,7 +196,8 @@ export class ReportedKeys {
     this.#ask();
     for (const { key } of this.#unlogged.values()) return key;
     for (const key of this.#deleted.missing) return key;
-    return undefined;
+    // A primary that has only applied the writes of other datacenters counts as a follower until its first command.
+    return this.#deleted.wrong[0];
   }
   /** The log has these effects of a command, some of which read several keys. */
   noteDerived(effects: readonly Effect[]): void {
