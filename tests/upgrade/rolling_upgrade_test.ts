@@ -45,6 +45,7 @@ async function untilHealthy(cluster: ProcessCluster, hasLogs: boolean): Promise<
 /** A client of one node that writes until it is stopped. `commandOf` returns a write that stores `value`. */
 class Writer implements AsyncDisposable {
   readonly acknowledged: string[] = [];
+  attempts = 0;
   lastError = "none";
   readonly #done: Promise<void>;
   #isOn = true;
@@ -57,6 +58,7 @@ class Writer implements AsyncDisposable {
     for (let n = 0; this.#isOn; n++) {
       try {
         client ??= await connect();
+        this.attempts++;
         const { type, text } = await client.call(...commandOf(`${name}.${n}`, n));
         if (type === "-") this.lastError = text;
         else this.acknowledged.push(`${name}.${n}`);
@@ -160,7 +162,8 @@ for (const commit of ["cffb1bb", "e9b09821"]) {
           stack.use(new Writer(cluster, last, "b", push)),
           stack.use(new Writer(cluster, last, "c", script)),
         ];
-        await upgrade(cluster, order, writers, true);
+        const counters = [0, last].map((index) => stack.use(new Writer(cluster, index, "n", () => ["INCR", "n"])));
+        await upgrade(cluster, order, [...writers, ...counters], true);
         let lists: string[][][] = [];
         await until("all replicas are equal", async () => {
           lists = await Promise.all(racks.map((_, index) => listsAt(cluster, index)));
@@ -170,6 +173,15 @@ for (const commit of ["cffb1bb", "e9b09821"]) {
         const present = new Set(elements);
         assertEquals(writers.flatMap(({ acknowledged }) => acknowledged).filter((value) => !present.has(value)), []);
         assertEquals(elements.length, present.size, "a write was done twice");
+        const [min, max] = [(c: Writer) => c.acknowledged.length, (c: Writer) => c.attempts].map((countOf) =>
+          countOf(counters[0]!) + countOf(counters[1]!)
+        );
+        for (const index of racks.keys()) {
+          using client = await cluster.connect(index);
+          const count = async () => Number((await client.call("GET", "n")).text);
+          await until(`node ${index} has ${min} increments`, async () => await count() >= min!);
+          assert(await count() <= max!, "an increment was done twice");
+        }
       },
     );
   }
