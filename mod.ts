@@ -61,18 +61,18 @@ import {
   currentTracer,
   type FormerTracer,
   type SeedsProvider,
-} from "./core/node/former_names.ts";
-import { gossipHost, openGossip } from "./core/node/gossip.ts";
+} from "./conf/setup/former_names.ts";
+import { gossipHost, openGossip } from "./conf/setup/gossip.ts";
 import { Node } from "./core/node/node.ts";
-import { openNetworks } from "./core/node/networks.ts";
-import { databasesOf, DATASTORE_REPLY_BYTES_MAX, openDataStore } from "./core/node/datastore.ts";
+import { openNetworks } from "./conf/setup/networks.ts";
+import { databasesOf, DATASTORE_REPLY_BYTES_MAX, openDataStore } from "./conf/setup/datastore.ts";
 import type { NodeOptions } from "./core/node/options.ts";
 import { withPeerPlaces } from "./core/node/peer_places.ts";
-import { Reloader } from "./core/node/reload.ts";
+import { Reloader } from "./conf/setup/reload.ts";
 import type { ClientPortName } from "./core/node/ports.ts";
 import type { WorkerRole } from "./core/node/workers.ts";
 import { describeWorkers, digestRackWorkers } from "./core/ring/worker_tokens.ts";
-import { refuseDividedFile } from "./core/workers/file_layout.ts";
+import { refuseDividedFile } from "./conf/setup/file_layout.ts";
 import { type NodeState, stateByPath } from "./core/node_state.ts";
 import type { ProcessInfo } from "./core/system/process_info.ts";
 import { type Random, systemRandom } from "./core/system/random.ts";

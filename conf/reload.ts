@@ -1,4 +1,4 @@
-/** What a configuration that was read again changes in a running node. core/node/reload.ts applies it. */
+/** What a configuration that was read again changes in a running node. conf/setup/reload.ts applies it. */
 import { formatField } from "./describe.ts";
 import { type Conf, type ConfField, optionRows, options } from "./schema.ts";
 

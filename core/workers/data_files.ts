@@ -17,7 +17,15 @@ import { denoFileSystem } from "../system/deno_file_system.ts";
 import type { FileSystem } from "../system/file_system.ts";
 import { type Logger, messageOf } from "../system/logger.ts";
 import { divideKeys } from "./divide_keys.ts";
-import { folderOf, isDivided, type Layout, layoutPath, readLayout, workerPaths, writeLayout } from "./file_layout.ts";
+import {
+  folderOf,
+  isDivided,
+  type Layout,
+  layoutPath,
+  readLayout,
+  workerPaths,
+  writeLayout,
+} from "../../conf/setup/file_layout.ts";
 
 export interface DataFiles {
   /** The datastore of each worker; undefined if each uses `Conf.server`. */

@@ -20,7 +20,7 @@ import { AdminServer } from "../admin/admin_server.ts";
 import type { Reload } from "../admin/router.ts";
 import { type AskedWorker, WorkersPort } from "../admin/workers_port.ts";
 import { DenoTransport } from "../net/deno_transport.ts";
-import { type NodeNetworks, openNetworks } from "../node/networks.ts";
+import { type NodeNetworks, openNetworks } from "../../conf/setup/networks.ts";
 import { SystemClock } from "../system/clock.ts";
 import { denoProcess } from "../system/deno_process.ts";
 import { DescriptorReserve } from "../system/descriptor_reserve.ts";

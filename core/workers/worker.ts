@@ -6,7 +6,7 @@ import { type RunningNode, startNode } from "../../mod.ts";
 import { type Responder, responderOf } from "../admin/admin_server.ts";
 import { respondPlainly } from "../admin/workers_port.ts";
 import { decode, encodeLatin1 } from "../lib/bytes.ts";
-import { gossipHost } from "../node/gossip.ts";
+import { gossipHost } from "../../conf/setup/gossip.ts";
 import type { Node } from "../node/node.ts";
 import type { WorkerRole } from "../node/workers.ts";
 import { denoProcess } from "../system/deno_process.ts";

@@ -1,12 +1,12 @@
 /** The networks of a node: which of its ports and connections use TLS, and with which certificates. */
-import { type CertificateFiles, readCertificateFiles } from "../../conf/certificate_files.ts";
-import type { Conf } from "../../conf/schema.ts";
-import { messageOf, withFields } from "../system/logger.ts";
-import { findOwnRefusal } from "../net/own_handshake.ts";
-import { Tls } from "../net/tls.ts";
-import { TlsTransport } from "../net/tls_transport.ts";
+import { type CertificateFiles, readCertificateFiles } from "../certificate_files.ts";
+import type { Conf } from "../schema.ts";
+import { messageOf, withFields } from "../../core/system/logger.ts";
+import { findOwnRefusal } from "../../core/net/own_handshake.ts";
+import { Tls } from "../../core/net/tls.ts";
+import { TlsTransport } from "../../core/net/tls_transport.ts";
 import { openPeerNetwork, type PeerNetworkParts } from "./peer_network.ts";
-import type { Transport } from "../system/transport.ts";
+import type { Transport } from "../../core/system/transport.ts";
 
 export interface NodeNetworks {
   /** The transport of `listen_tls`. */

@@ -1,13 +1,13 @@
 /** Applies a configuration that was read again (conf/reload.ts) to a running node. */
-import { describeConf } from "../../conf/describe.ts";
-import { type LiveField, planReload, type Reloaded } from "../../conf/reload.ts";
-import type { Conf } from "../../conf/schema.ts";
-import { workerConf } from "../../conf/worker_conf.ts";
-import type { NodeDescription } from "../ring/topology.ts";
-import { EmbeddedDataStore, type Engine } from "../storage/embedded/mod.ts";
-import { messageOf } from "../system/logger.ts";
+import { describeConf } from "../describe.ts";
+import { type LiveField, planReload, type Reloaded } from "../reload.ts";
+import type { Conf } from "../schema.ts";
+import { workerConf } from "../worker_conf.ts";
+import type { NodeDescription } from "../../core/ring/topology.ts";
+import { EmbeddedDataStore, type Engine } from "../../core/storage/embedded/mod.ts";
+import { messageOf } from "../../core/system/logger.ts";
 import type { NodeNetworks } from "./networks.ts";
-import type { Node } from "./node.ts";
+import type { Node } from "../../core/node/node.ts";
 
 export interface ReloadedParts {
   readonly node: Node;

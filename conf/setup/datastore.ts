@@ -1,13 +1,13 @@
 /** Opens the datastore of a node, which the option `servers` names. */
-import type { Conf } from "../../conf/schema.ts";
-import type { DataStore } from "../datastore.ts";
-import { CONNECT_TIMEOUT_MS } from "../net/upstream_connection.ts";
-import { REQUEST_HEAD_BYTES } from "../protocol.ts";
-import { EmbeddedDataStore, Engine } from "../storage/embedded/mod.ts";
-import type { NodeProtocol } from "../storage/node_protocol.ts";
-import { datastoreLinks, TcpDataStore } from "../storage/tcp_datastore.ts";
-import type { FileSystem } from "../system/file_system.ts";
-import type { NodeParts } from "./options.ts";
+import type { Conf } from "../schema.ts";
+import type { DataStore } from "../../core/datastore.ts";
+import { CONNECT_TIMEOUT_MS } from "../../core/net/upstream_connection.ts";
+import { REQUEST_HEAD_BYTES } from "../../core/protocol.ts";
+import { EmbeddedDataStore, Engine } from "../../core/storage/embedded/mod.ts";
+import type { NodeProtocol } from "../../core/storage/node_protocol.ts";
+import { datastoreLinks, TcpDataStore } from "../../core/storage/tcp_datastore.ts";
+import type { FileSystem } from "../../core/system/file_system.ts";
+import type { NodeParts } from "../../core/node/options.ts";
 
 /** Number of databases that clients can select. */
 export function databasesOf({ dataStore, datastoreDatabase, databases }: Conf): number {

@@ -1,18 +1,18 @@
 /** Decides how nodes connect to each other: in clear text, with TLS, or as C Dynomite does (net/peer_transport.ts). */
-import { readSharedKey } from "../../conf/certificate_files.ts";
-import type { Conf } from "../../conf/schema.ts";
+import { readSharedKey } from "../certificate_files.ts";
+import type { Conf } from "../schema.ts";
 import { DnodeEncryption } from "../../protocols/dnode/encryption.ts";
 import { SharedKey } from "../../protocols/dnode/cipher.ts";
-import { deriveIdentity } from "../system/certificate.ts";
-import { isSecured, type Location } from "../link_security.ts";
-import { type Logger, messageOf, withFields } from "../system/logger.ts";
-import { findOwnRefusal } from "../net/own_handshake.ts";
-import { PeerTransport } from "../net/peer_transport.ts";
-import { Tls } from "../net/tls.ts";
-import { TlsTransport } from "../net/tls_transport.ts";
+import { deriveIdentity } from "../../core/system/certificate.ts";
+import { isSecured, type Location } from "../../core/link_security.ts";
+import { type Logger, messageOf, withFields } from "../../core/system/logger.ts";
+import { findOwnRefusal } from "../../core/net/own_handshake.ts";
+import { PeerTransport } from "../../core/net/peer_transport.ts";
+import { Tls } from "../../core/net/tls.ts";
+import { TlsTransport } from "../../core/net/tls_transport.ts";
 import { DATASTORE_REPLY_BYTES_MAX } from "./datastore.ts";
-import { type Protocol, REQUEST_HEAD_BYTES } from "../protocol.ts";
-import type { Transport } from "../system/transport.ts";
+import { type Protocol, REQUEST_HEAD_BYTES } from "../../core/protocol.ts";
+import type { Transport } from "../../core/system/transport.ts";
 
 export interface PeerNetworkParts {
   readonly transport: Transport;

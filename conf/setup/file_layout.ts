@@ -6,11 +6,11 @@
  *     node.db-workers/3/2.db
  */
 import { array, boolean, type InferOutput, integer, minValue, number, object, parse, pipe, string } from "valibot";
-import type { DataStoreAddress } from "../../conf/value_types.ts";
-import { decode, encode } from "../lib/bytes.ts";
-import { denoFileSystem } from "../system/deno_file_system.ts";
-import type { FileSystem } from "../system/file_system.ts";
-import { messageOf } from "../system/logger.ts";
+import type { DataStoreAddress } from "../value_types.ts";
+import { decode, encode } from "../../core/lib/bytes.ts";
+import { denoFileSystem } from "../../core/system/deno_file_system.ts";
+import type { FileSystem } from "../../core/system/file_system.ts";
+import { messageOf } from "../../core/system/logger.ts";
 
 const layoutSchema = object({
   generation: pipe(number(), integer(), minValue(1)),

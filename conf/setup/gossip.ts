@@ -1,10 +1,10 @@
 /** Connects gossip to a node. */
-import type { Conf } from "../../conf/schema.ts";
+import type { Conf } from "../schema.ts";
 import { Gossip, type GossipOptions, type GossipParts } from "../../gossip/mod.ts";
 import { namesFromEnvironment, readEnvironment } from "../../gossip/seeds/mod.ts";
-import { buildTopology } from "../ring/topology.ts";
-import { addressOf } from "../system/transport.ts";
-import type { Node } from "./node.ts";
+import { buildTopology } from "../../core/ring/topology.ts";
+import { addressOf } from "../../core/system/transport.ts";
+import type { Node } from "../../core/node/node.ts";
 
 /** The public name of this host that gossip announces, if the environment variables have one. */
 export function gossipHost({ enableGossip, env }: Conf): string | undefined {
