@@ -1,6 +1,6 @@
 /**
  * The program: parses the flags, reads the configuration, starts a node, and stops it on a signal. Commands such as
- * `dynomite top` are in conf/commands.
+ * `dynomite top` are in conf/cli/status.
  *
  * Exit codes: 0 after a clean stop, printed output or a valid configuration (`-t`); 1 for invalid flags or
  * configuration and a failed start, with the reason on stderr; 130 and 143 after another SIGINT or SIGTERM.
@@ -8,20 +8,20 @@
 import type { DatacenterLayout } from "./conf/cluster/layout.ts";
 import { ClusterError } from "./conf/cluster/plan.ts";
 import { readHosts, writeCluster } from "./conf/cluster/write.ts";
-import { isCommand, runCommand } from "./conf/commands/mod.ts";
+import { isCommand, runCommand } from "./conf/cli/mod.ts";
 import { ConfError } from "./conf/conf_error.ts";
 import { describeBriefly, describeUsage, shortUsage } from "./conf/describe.ts";
-import { FlagError, type Flags, parseFlags } from "./conf/flags.ts";
+import { FlagError, type Flags, parseFlags } from "./conf/cli/flags.ts";
 import { loadConf, loadDefaultConf } from "./conf/load.ts";
-import { fileOutput, Log, type LogOutput, noOutput, stderrOutput } from "./conf/log.ts";
+import { fileOutput, Log, type LogOutput, noOutput, stderrOutput } from "./conf/cli/process/log.ts";
 import { findOpenPorts } from "./conf/open_ports.ts";
 import type { ParsedConf } from "./conf/parse.ts";
-import { type BoundAddresses, startBanner } from "./conf/process/banner.ts";
-import { programCommit } from "./conf/process/commit.ts";
-import { reportReady, startDaemon } from "./conf/process/daemon.ts";
-import { choosePorts } from "./conf/process/free_ports.ts";
-import { PidFile } from "./conf/process/pid_file.ts";
-import { handleSignals, refuseDebugger, systemSignals } from "./conf/process/signals.ts";
+import { type BoundAddresses, startBanner } from "./conf/cli/process/banner.ts";
+import { programCommit } from "./conf/cli/process/commit.ts";
+import { reportReady, startDaemon } from "./conf/cli/process/daemon.ts";
+import { choosePorts } from "./conf/cli/process/free_ports.ts";
+import { PidFile } from "./conf/cli/process/pid_file.ts";
+import { handleSignals, refuseDebugger, systemSignals } from "./conf/cli/process/signals.ts";
 import { describeReload } from "./conf/reload.ts";
 import { summarizeRing } from "./conf/ring_summary.ts";
 import type { Values } from "./conf/schema.ts";
@@ -29,9 +29,9 @@ import { describeStats } from "./core/admin/stats_table.ts";
 import { type Logger, messageOf } from "./core/system/logger.ts";
 import { evenTokens } from "./core/ring/even_tokens.ts";
 import { seedVariables } from "./gossip/seeds/mod.ts";
-import { openDataFiles } from "./core/workers/data_files.ts";
-import { Supervisor } from "./core/workers/supervisor.ts";
-import { Worker } from "./core/workers/worker.ts";
+import { openDataFiles } from "./conf/cli/workers/data_files.ts";
+import { Supervisor } from "./conf/cli/workers/supervisor.ts";
+import { Worker } from "./conf/cli/workers/worker.ts";
 import { type Conf, type RunningNode, startNode, version } from "./mod.ts";
 
 /** A node, or the supervisor of several workers. */

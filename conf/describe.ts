@@ -3,8 +3,8 @@
  * settings that CONFIG GET returns.
  */
 import type { Setting } from "../core/node_view.ts";
-import { commands } from "./commands/command.ts";
-import { describeCommonFlags, describeFlags } from "./flags.ts";
+import { commands } from "./cli/shared/command.ts";
+import { describeCommonFlags, describeFlags } from "./cli/flags.ts";
 import { groups, type Option } from "./option.ts";
 import { type Conf, optionRows } from "./schema.ts";
 import { wrap } from "./wrap.ts";

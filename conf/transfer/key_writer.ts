@@ -12,7 +12,7 @@ import type { Client } from "./client/client.ts";
 import { type Command, elementsOf, ErrorReply, textOf } from "./client/resp.ts";
 import { describeKey, TransferError } from "./errors.ts";
 import { KeyReader, type ReadKey, sum } from "./keys.ts";
-import type { Progress } from "./progress.ts";
+import type { Progress } from "../cli/shared/progress.ts";
 import { liveValueOf } from "./values.ts";
 
 const BATCH_KEYS = 1000;

@@ -1,4 +1,4 @@
-/** A node that is one of the workers of a machine (core/workers/supervisor.ts), and its links to the others. */
+/** A node that is one of the workers of a machine (conf/cli/workers/supervisor.ts), and its links to the others. */
 import { decodeLatin1 } from "../lib/bytes.ts";
 import type { Peer } from "../net/peer.ts";
 import type { WorkersView } from "../node_view.ts";

@@ -1,6 +1,6 @@
 /** `dynomite top`, `describe` and `healthcheck` against real nodes: output, exit codes and use of the terminal. */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
-import { commands } from "../../conf/commands/command.ts";
+import { commands } from "../../conf/cli/shared/command.ts";
 import { freePort, ownCommand, Program, runProgram, until } from "../support/program.ts";
 import { PseudoTerminal } from "../support/pseudo_terminal.ts";
 import { LOOPBACK_ADDRESSES, testWith } from "../support/real_servers.ts";

@@ -24,11 +24,11 @@ const rules: Readonly<Record<string, readonly string[]>> = {
   "protocols": [...base, "core/stats", "core/pubsub", "core/net", "core/storage"],
   "gossip": [...base, "core/ring"],
   "conf/transfer": [...base, "conf", "core/storage", "protocols"],
-  "conf/torture": [...base, "conf", "core/storage"],
-  "conf": [...base, "core/ring", "conf/transfer", "conf/torture"],
+  "conf/cli/torture": [...base, "conf", "core/storage"],
+  "conf": [...base, "core/ring", "conf/transfer", "conf/cli/torture"],
 };
 /** They connect the parts, or write documents about them. */
-const exempt = ["core/node/", "core/workers/", "conf/write_docs.ts"];
+const exempt = ["core/node/", "conf/cli/workers/", "conf/cli/docs/write_docs.ts"];
 /** Where the program meets the machine. Everything else runs in the simulator. */
 const edges = [
   "core/net/deno_transport.ts",
@@ -37,7 +37,7 @@ const edges = [
   "core/system/file_lock.ts",
   "core/system/deno_file_system.ts",
   "core/admin/",
-  "core/workers/",
+  "conf/cli/workers/",
   "gossip/seeds/",
   "conf/",
 ];

@@ -4,7 +4,7 @@
  * replica_file_test.ts.
  */
 import { assert, assertEquals, assertStringIncludes, assertThrows } from "@std/assert";
-import { describeFlags } from "../../conf/flags.ts";
+import { describeFlags } from "../../conf/cli/flags.ts";
 import { findOption } from "../../conf/schema.ts";
 import * as dynomite from "../../mod.ts";
 import releases from "../fixtures/releases.json" with { type: "json" };

@@ -1,6 +1,6 @@
 import { Buffer } from "node:buffer";
 import { assertEquals, assertRejects } from "@std/assert";
-import { changeSeedsFile } from "../../conf/ring/seeds_file.ts";
+import { changeSeedsFile } from "../../conf/cli/ring/seeds_file.ts";
 
 const [kept, removed, added] = [1, 2, 3].map((node) => `10.0.0.${node}:8101:rack1:dc1:${node}`);
 

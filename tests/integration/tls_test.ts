@@ -1,7 +1,7 @@
 /** TLS for clients (`listen_tls`), for the stats port, and to the datastore. */
 import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { Redis } from "ioredis6";
-import { AdminClient } from "../../conf/commands/admin_client.ts";
+import { AdminClient } from "../../conf/cli/shared/admin_client.ts";
 import { decode, encode } from "../../core/lib/bytes.ts";
 import { CertificateFolder, TestAuthority } from "../support/certificates.ts";
 import { freePort } from "../support/program.ts";

@@ -1,7 +1,7 @@
 /** The clients and the checker of `dynomite torture`, with three simulated racks that are cut off one after another. */
 import { assert, assertEquals } from "@std/assert";
-import { Histories, type HistoryResults } from "../../conf/torture/histories.ts";
-import { encodeCommand, parseReply, type Reply } from "../../conf/torture/resp.ts";
+import { Histories, type HistoryResults } from "../../conf/cli/torture/histories.ts";
+import { encodeCommand, parseReply, type Reply } from "../../conf/cli/torture/resp.ts";
 import { Consistency } from "../../core/consistency.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import type { Connection } from "../../core/system/transport.ts";

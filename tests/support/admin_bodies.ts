@@ -1,7 +1,7 @@
 /** Responses of the stats ports of a cluster with two datacenters and one node down, and a client that returns them. */
 import { type GenericSchema, type InferOutput, parse } from "valibot";
-import { AdminError, type TcpAddress } from "../../conf/commands/admin_client.ts";
-import type { StatsClient } from "../../conf/commands/top/sampler.ts";
+import { AdminError, type TcpAddress } from "../../conf/cli/shared/admin_client.ts";
+import type { StatsClient } from "../../conf/cli/status/top/sampler.ts";
 import type { OwnerBody, PeersBody, TopologyBody } from "../../core/admin_bodies.ts";
 
 function ringNode(host: string, tokens: readonly string[], ownership: number, state = "NORMAL", self = false) {

@@ -5,7 +5,7 @@ import contributing from "../../CONTRIBUTING.md" with { type: "text" };
 import security from "../../SECURITY.md" with { type: "text" };
 import conf from "../../conf/README.md" with { type: "text" };
 import deploy from "../../conf/deploy/README.md" with { type: "text" };
-import ring from "../../conf/ring/README.md" with { type: "text" };
+import ring from "../../conf/cli/ring/README.md" with { type: "text" };
 import transfer from "../../conf/transfer/README.md" with { type: "text" };
 import core from "../../core/README.md" with { type: "text" };
 import admin from "../../core/admin/README.md" with { type: "text" };
@@ -25,7 +25,7 @@ export const documents: Readonly<Record<string, string>> = {
   "SECURITY.md": security,
   "conf/README.md": conf,
   "conf/deploy/README.md": deploy,
-  "conf/ring/README.md": ring,
+  "conf/cli/ring/README.md": ring,
   "conf/transfer/README.md": transfer,
   "core/README.md": core,
   "core/admin/README.md": admin,

@@ -2,7 +2,7 @@
  * Starts the program as users do: the executable that DYNOMITE_BIN names, or `deno run main.ts` with the flags of `deno
  * task start`.
  */
-import { startEnvironment, startFlags } from "../../conf/process/start_task.ts";
+import { startEnvironment, startFlags } from "../../conf/cli/process/start_task.ts";
 
 export { until } from "./until.ts";
 

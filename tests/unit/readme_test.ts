@@ -6,10 +6,10 @@ import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import results from "../bench/results.md" with { type: "text" };
 import { headlinesOf, summaryOf } from "../bench/write_readme.ts";
 import { replaceMarked } from "../../conf/describe.ts";
-import { isCommand } from "../../conf/commands/mod.ts";
-import { parseFlags } from "../../conf/flags.ts";
+import { isCommand } from "../../conf/cli/mod.ts";
+import { parseFlags } from "../../conf/cli/flags.ts";
 import { parseConf } from "../../conf/parse.ts";
-import { samples } from "../../conf/samples.ts";
+import { samples } from "../../conf/cli/docs/samples.ts";
 import denoJson from "../../deno.json" with { type: "json" };
 import { anchorsOf, blocksOf, documents, examplesOf, linksOf, programArguments } from "../support/documents.ts";
 

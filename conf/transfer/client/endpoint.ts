@@ -1,6 +1,6 @@
 /** Where a server is, and how to log in to it. */
 import { formatAddress } from "../../../core/system/transport.ts";
-import { FlagError } from "../../getopt.ts";
+import { FlagError } from "../../cli/shared/getopt.ts";
 
 export interface Endpoint {
   readonly host: string;

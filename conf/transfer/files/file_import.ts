@@ -7,7 +7,7 @@
  */
 import { decode } from "../../../core/lib/bytes.ts";
 import type { Entry } from "../../../protocols/redis/engine/dump/rdb_file.ts";
-import { amount } from "../../commands/format.ts";
+import { amount } from "../../cli/shared/format.ts";
 import { describeReadError } from "../../text_file.ts";
 import { compareKeys, type Comparison } from "../comparison.ts";
 import { describeKey, TransferError } from "../errors.ts";

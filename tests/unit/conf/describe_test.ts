@@ -8,7 +8,7 @@ import {
   updateReadme,
 } from "../../../conf/describe.ts";
 import { parseConf } from "../../../conf/parse.ts";
-import { samples } from "../../../conf/samples.ts";
+import { samples } from "../../../conf/cli/docs/samples.ts";
 import { groups } from "../../../conf/option.ts";
 import { optionRows } from "../../../conf/schema.ts";
 import allOptionsText from "../../../conf/all_options.yml" with { type: "text" };

@@ -9,7 +9,7 @@ import { PersistentVolumeClaim } from "kubernetes-models/v1/PersistentVolumeClai
 import { Service } from "kubernetes-models/v1/Service";
 import { clusterFiles } from "../../../conf/cluster/files.ts";
 import { planCluster } from "../../../conf/cluster/plan.ts";
-import { parseFlags } from "../../../conf/flags.ts";
+import { parseFlags } from "../../../conf/cli/flags.ts";
 import { parseConf } from "../../../conf/parse.ts";
 import denoJson from "../../../deno.json" with { type: "json" };
 import {

@@ -1,6 +1,6 @@
 /** The systemd unit uses existing flags and limits. tests/integration/deploy_test.ts checks it with systemd. */
 import { assert, assertEquals } from "@std/assert";
-import { parseFlags } from "../../../conf/flags.ts";
+import { parseFlags } from "../../../conf/cli/flags.ts";
 import unit from "../../../conf/deploy/dynomite.service" with { type: "text" };
 
 const settings = unit.split("\n").filter((line) => /^\w+=/.test(line)).map((line) => {

@@ -1,5 +1,5 @@
 import { assertEquals, assertRejects, assertThrows } from "@std/assert";
-import { FlagError } from "../../../../conf/getopt.ts";
+import { FlagError } from "../../../../conf/cli/shared/getopt.ts";
 import { parseUrl } from "../../../../conf/transfer/client/endpoint.ts";
 import { Input } from "../../../../conf/transfer/client/input.ts";
 import { BadResp, encodeCommands, ErrorReply, type Reply, RespParser } from "../../../../conf/transfer/client/resp.ts";

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { describeStep } from "../../../../conf/transfer/progress.ts";
+import { describeStep } from "../../../../conf/cli/shared/progress.ts";
 import { findDifference } from "../../../../conf/transfer/values.ts";
 import { encode, encodeLatin1 } from "../../../../core/lib/bytes.ts";
 import { type Entry, entryOf } from "../../../../protocols/redis/engine/dump/rdb_file.ts";

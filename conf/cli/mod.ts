@@ -1,0 +1,53 @@
+/** Runs the commands, such as `dynomite top`. */
+import { ConfError } from "../conf_error.ts";
+import { FlagError } from "./shared/getopt.ts";
+import { ring } from "./ring/command.ts";
+import { torture } from "./torture/command.ts";
+import { backupCommand } from "./transfer/backup_command.ts";
+import { isSystemError, TransferError } from "../transfer/errors.ts";
+import { importCommand, restoreCommand } from "./transfer/import_command.ts";
+import { AdminError } from "./shared/admin_client.ts";
+import { connect, describeCommand, readCommand } from "./shared/arguments.ts";
+import { type Command, type CommandName, commands, type LocalCommand } from "./shared/command.ts";
+import { describe } from "./status/describe.ts";
+import { healthcheck } from "./status/healthcheck.ts";
+import { top } from "./status/top/mod.ts";
+import { verify } from "./status/verify.ts";
+
+const implementations: Readonly<Record<CommandName, Command | LocalCommand>> = {
+  top,
+  describe,
+  verify,
+  import: importCommand,
+  backup: backupCommand,
+  restore: restoreCommand,
+  ring,
+  healthcheck,
+  torture,
+};
+
+export function isCommand(name: string | undefined): name is CommandName {
+  return commands.some((command) => command.name === name);
+}
+
+/** Runs a command and returns the exit code of the process: 1 if it fails, with the reason on stderr. */
+export async function runCommand(name: CommandName, args: readonly string[]): Promise<number> {
+  const fail = (text: string) => console.error(`dynomite ${name}: ${text}`);
+  const command = implementations[name];
+  try {
+    const given = readCommand(args, command);
+    if (given.help) {
+      console.log(describeCommand(name, command));
+      return 0;
+    }
+    return command.isLocal ? await command.run(given) : await command.run(given, await connect(given));
+  } catch (error) {
+    if (error instanceof FlagError) fail(`${error.message}\nTry 'dynomite ${name} --help'.`);
+    else if (error instanceof AdminError || error instanceof TransferError || isSystemError(error)) fail(error.message);
+    else if (error instanceof ConfError) {
+      console.error(error.message);
+      fail(`can't use configuration file '${error.source}'; pass the node as host:port, or another file with -c`);
+    } else throw error;
+    return 1;
+  }
+}

@@ -1,0 +1,45 @@
+/**
+ * `--port` without a configuration file starts another node beside those on this machine. They may have its other
+ * ports, too. No other node knows these, so it takes the next free ones.
+ */
+import type { Address } from "../../../core/system/transport.ts";
+import type { Conf } from "../../conf.ts";
+
+const TRIES = 100;
+
+export interface ChosenPorts {
+  /** Only those that were taken. */
+  readonly addresses: Partial<Pick<Conf, "dynListen" | "statsListen">>;
+  /** Lines for the log. */
+  readonly notices: readonly string[];
+}
+
+/** `keepsStats`: the user has chosen the stats port. */
+export function choosePorts(conf: Conf, keepsStats: boolean): ChosenPorts {
+  const addresses: { dynListen?: Address; statsListen?: Address } = {};
+  const notices: string[] = [];
+  const hasPeers = conf.dynSeeds.length > 0 || conf.enableGossip || conf.dynSeedProvider !== "simple_provider";
+  const portOf = (address: Address | undefined) => address?.kind === "tcp" ? address.port : undefined;
+  const own = [conf.listen, conf.listenTls, conf.dynListen, conf.statsListen].map(portOf);
+  for (const [field, key] of [["dynListen", "dyn_listen"], ["statsListen", "stats_listen"]] as const) {
+    const address = conf[field];
+    if (address?.kind !== "tcp" || (field === "dynListen" ? hasPeers : keepsStats)) continue;
+    if (!isTaken(address.host, address.port)) continue;
+    const port = Array.from({ length: TRIES }, (_, i) => address.port + 1 + i)
+      .find((port) => !own.includes(port) && !isTaken(address.host, port));
+    if (port === undefined) continue;
+    own.push(port);
+    addresses[field] = { ...address, port };
+    notices.push(`${key}: port ${address.port} is in use; using ${port}`);
+  }
+  return { addresses, notices };
+}
+
+function isTaken(hostname: string, port: number): boolean {
+  try {
+    Deno.listen({ hostname, port }).close();
+    return false;
+  } catch (error) {
+    return error instanceof Deno.errors.AddrInUse;
+  }
+}

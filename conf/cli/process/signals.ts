@@ -1,0 +1,122 @@
+/**
+ * Signal handlers:
+ *
+ *     SIGINT, SIGTERM    answer the requests in flight, then exit with 0; another one, at least a second later, exits
+ *                        immediately (130, 143)
+ *     SIGHUP             reopen the log file, for log rotation, and read the configuration again
+ *     SIGTTIN, SIGTTOU   raise or lower the log level
+ *     SIGUSR1, SIGUSR2   only logged
+ */
+import inspector from "node:inspector";
+import { type Clock, SystemClock } from "../../../core/system/clock.ts";
+import { messageOf } from "../../../core/system/logger.ts";
+import type { Log } from "./log.ts";
+
+export interface SignalSource {
+  add(signal: Deno.Signal, handler: () => void): void;
+  remove(signal: Deno.Signal, handler: () => void): void;
+}
+
+export const systemSignals: SignalSource = {
+  add: (signal, handler) => ifSupported(() => Deno.addSignalListener(signal, handler)),
+  remove: (signal, handler) => ifSupported(() => Deno.removeSignalListener(signal, handler)),
+};
+
+/** Windows has few signals; Deno throws a TypeError for the others. */
+function ifSupported(act: () => void): void {
+  try {
+    act();
+  } catch (error) {
+    if (Deno.build.os !== "windows" || !(error instanceof TypeError)) throw error;
+  }
+}
+
+const CLOSING_MS = 2_000;
+
+/**
+ * On SIGUSR1, `deno run` opens a port for a debugger, through which any user of the machine could control the process.
+ * It has no switch against that, so the port is closed at once. The runtime may see the signal after this handler, so
+ * that is repeated for a while. The executable opens no such port.
+ */
+export function refuseDebugger(source: SignalSource = systemSignals): void {
+  if (Deno.build.standalone) return;
+  source.add("SIGUSR1", () => {
+    inspector.close();
+    const timer = setInterval(() => inspector.close(), 1);
+    Deno.unrefTimer(timer);
+    Deno.unrefTimer(setTimeout(() => clearInterval(timer), CLOSING_MS));
+  });
+}
+
+export interface SignalActions {
+  /** Starts a graceful stop. Called once. `code` is the exit code if the node hasn't started yet. */
+  stop(code: number): void;
+  /** Reads the configuration again. */
+  reload(): void;
+  /** Exits immediately. */
+  exit(code: number): void;
+}
+
+/** The numbers on Linux, for the log and exit codes. */
+const numbers = { SIGHUP: 1, SIGINT: 2, SIGUSR1: 10, SIGUSR2: 12, SIGTERM: 15, SIGTTIN: 21, SIGTTOU: 22 } as const;
+type HandledSignal = keyof typeof numbers;
+
+/** Ctrl-C reaches a node under `deno task` twice: from the terminal, and from the task. */
+const REPEATED_MS = 1_000;
+
+/** Installs the handlers and returns a function that removes them. */
+export function handleSignals(
+  source: SignalSource,
+  log: SignalLog,
+  actions: SignalActions,
+  clock: Pick<Clock, "now"> = new SystemClock(),
+): () => void {
+  /** Time of the first signal. */
+  let stoppedAt: number | undefined;
+  const logSignal = (signal: HandledSignal, action: string) =>
+    log.notice("signal {number} ({signal}) received: {action}", { number: numbers[signal], signal, action });
+
+  const stop = (signal: "SIGINT" | "SIGTERM") => () => {
+    const code = 128 + numbers[signal];
+    if (stoppedAt !== undefined) {
+      if (clock.now() - stoppedAt < REPEATED_MS) return;
+      logSignal(signal, "exiting immediately");
+      return actions.exit(code);
+    }
+    stoppedAt = clock.now();
+    logSignal(signal, "stopping");
+    actions.stop(code);
+  };
+  const changeLevel = (signal: "SIGTTIN" | "SIGTTOU", by: number) => () => {
+    log.level += by;
+    logSignal(signal, `log level is now ${log.level}`);
+  };
+  const reload = () => {
+    actions.reload();
+    try {
+      logSignal("SIGHUP", log.reopen() ? "log file reopened" : "there is no log file to reopen");
+    } catch (error) {
+      log.error("signal {number} ({signal}) received: can't reopen the log file, still using the old one: {reason}", {
+        number: numbers.SIGHUP,
+        signal: "SIGHUP",
+        reason: messageOf(error),
+      });
+    }
+  };
+  const handlers: Record<HandledSignal, () => void> = {
+    SIGINT: stop("SIGINT"),
+    SIGTERM: stop("SIGTERM"),
+    SIGTTIN: changeLevel("SIGTTIN", 1),
+    SIGTTOU: changeLevel("SIGTTOU", -1),
+    SIGUSR1: () => logSignal("SIGUSR1", "ignored"),
+    SIGUSR2: () => logSignal("SIGUSR2", "ignored"),
+    SIGHUP: reload,
+  };
+  const entries = Object.entries(handlers) as [HandledSignal, () => void][];
+  for (const [signal, handler] of entries) source.add(signal, handler);
+  return () => {
+    for (const [signal, handler] of entries) source.remove(signal, handler);
+  };
+}
+
+export type SignalLog = Pick<Log, "level" | "reopen" | "notice" | "error">;

@@ -1,0 +1,38 @@
+/** Changes the records of a seeds file (gossip/README.md), and keeps all else as it is. */
+import { AdminError } from "../shared/admin_client.ts";
+import { decodeText } from "../../../core/lib/text_encoding.ts";
+import { messageOf } from "../../../core/system/logger.ts";
+
+/** A record stands for its address: the file may have the tokens in another order. */
+export function changeSeeds(text: string, removed: readonly string[], added: readonly string[]): string {
+  const addressOf = (record: string) => /^(?:\[.*\]|[^:]*):\d+/.exec(record.trim())?.[0].toLowerCase();
+  const addresses = new Set([...removed, ...added].map(addressOf));
+  const lines = text.split(/(?<=\n)/).flatMap((line) => {
+    const [, list, rest] = /^([^#\r\n]*)(.*)$/s.exec(line)!;
+    const records = list!.split("|");
+    const kept = records.filter((record) => !addresses.has(addressOf(record)));
+    return kept.length === records.length ? line : kept.some((record) => record.trim()) ? kept.join("|") + rest : [];
+  });
+  const kept = lines.join("");
+  return `${kept}${kept === "" || kept.endsWith("\n") ? "" : "\n"}${added.map((record) => `${record}\n`).join("")}`;
+}
+
+/** Replaces the file in one step, so that nodes never read half of it. The new one is UTF-8. */
+export async function changeSeedsFile(
+  path: string,
+  removed: readonly string[],
+  added: readonly string[],
+): Promise<void> {
+  try {
+    const real = await Deno.realPath(path);
+    const next = `${real}.next`;
+    const text = decodeText(await Deno.readFile(real));
+    if (text === undefined) throw new Error("expected UTF-8 or UTF-16");
+    await Deno.writeTextFile(next, changeSeeds(text, removed, added));
+    const { mode } = await Deno.stat(real);
+    if (mode !== null && Deno.build.os !== "windows") await Deno.chmod(next, mode & 0o777);
+    await Deno.rename(next, real);
+  } catch (error) {
+    throw new AdminError(`--seeds-file: can't change ${path}: ${messageOf(error)}`);
+  }
+}

@@ -1,0 +1,138 @@
+/**
+ * An HTTP client for the stats port of a node. Uses node:http because `fetch` sends requests to the proxy in
+ * HTTP_PROXY, even those to loopback addresses.
+ */
+import { type IncomingMessage, request } from "node:http";
+import { request as secureRequest } from "node:https";
+import { type GenericSchema, type InferOutput, safeParse } from "valibot";
+import { messageOf } from "../../../core/system/logger.ts";
+import { type Address, formatAddress } from "../../../core/system/transport.ts";
+
+export type TcpAddress = Extract<Address, { kind: "tcp" }>;
+
+/** A request that got no response, or an unexpected one. The message names the node. */
+export class AdminError extends Error {
+  override name = "AdminError";
+}
+
+export interface AdminResponse {
+  readonly status: number;
+  readonly body: string;
+}
+
+/** Enough for a cluster of thousands of nodes with many tokens. */
+const MAX_BODY_BYTES = 64 * 1024 * 1024;
+
+/** How to check the certificate of a node whose stats port speaks HTTPS (`stats_tls`). */
+export interface HttpsOptions {
+  /** The authorities to trust, in PEM format. */
+  readonly ca: string;
+  /** The certificate may be for another host: the node is reached over a loopback address. */
+  readonly anyHost: boolean;
+}
+
+export interface AdminClientOptions {
+  readonly token?: string | undefined;
+  readonly timeoutMs: number;
+  /** Undefined: HTTP. */
+  readonly https?: HttpsOptions | undefined;
+}
+
+export class AdminClient {
+  readonly address: TcpAddress;
+  /** `host:port`. */
+  readonly name: string;
+  readonly #token: string | undefined;
+  readonly #timeoutMs: number;
+  readonly #https: HttpsOptions | undefined;
+
+  constructor(address: TcpAddress, { token, timeoutMs, https }: AdminClientOptions) {
+    this.#https = https;
+    this.address = address;
+    this.name = formatAddress(address);
+    this.#token = token;
+    this.#timeoutMs = timeoutMs;
+  }
+
+  /** A client for another node, which doesn't get the token. */
+  forNode(address: TcpAddress, maxTimeoutMs: number): AdminClient {
+    const https = this.#https && { ...this.#https, anyHost: false };
+    return new AdminClient(address, { timeoutMs: Math.min(maxTimeoutMs, this.#timeoutMs), https });
+  }
+
+  /** Returns a response with any status. Throws an AdminError if there is none. */
+  async get(path: string): Promise<AdminResponse> {
+    const signal = AbortSignal.timeout(this.#timeoutMs);
+    try {
+      return await this.#request(path, signal);
+    } catch (error) {
+      const reason = signal.aborted ? `no response within ${this.#timeoutMs} ms` : describeFailure(error);
+      throw new AdminError(`can't reach ${this.name}: ${reason}`);
+    }
+  }
+
+  /** The body of a response with status 200. Throws an AdminError for any other. */
+  async getText(path: string): Promise<string> {
+    const { status, body } = await this.get(path);
+    if (status === 200) return body;
+    const what = `${this.name}${withoutQuery(path)}`;
+    if (status === 401) {
+      throw new AdminError(
+        `${what} requires the admin_token of the node: set DYNOMITE_ADMIN_TOKEN, or use -c or --token`,
+      );
+    }
+    throw new AdminError(`${what} failed with status ${status}: ${body.trim().split("\n")[0] ?? ""}`);
+  }
+
+  /** The JSON body of a response with status 200. Throws an AdminError for any other, and if `schema` doesn't match. */
+  async getObject<S extends GenericSchema>(path: string, schema: S): Promise<InferOutput<S>> {
+    const body = await this.getText(path);
+    const what = `${this.name}${withoutQuery(path)}`;
+    let parsed: unknown;
+    try {
+      parsed = JSON.parse(body);
+    } catch {
+      throw new AdminError(`${what}: expected JSON, got other text; is this the stats port of a node?`);
+    }
+    const result = safeParse(schema, parsed);
+    if (result.success) return result.output;
+    throw new AdminError(`${what}: unexpected response: ${result.issues[0].message}`);
+  }
+
+  #request(path: string, signal: AbortSignal): Promise<AdminResponse> {
+    const { host, port } = this.address;
+    const headers = this.#token === undefined ? {} : { authorization: `Bearer ${this.#token}` };
+    return new Promise((resolve, reject) => {
+      const options = { host, port, path, headers, agent: false, signal } as const;
+      const onResponse = (response: IncomingMessage) => {
+        readBody(response).then((body) => resolve({ status: response.statusCode ?? 0, body }), reject);
+      };
+      const { ca, anyHost } = this.#https ?? {};
+      const sent = this.#https === undefined
+        ? request(options, onResponse)
+        : secureRequest({ ...options, ca, ...(anyHost ? { checkServerIdentity: () => undefined } : {}) }, onResponse);
+      sent.on("error", reject);
+      sent.end();
+    });
+  }
+}
+
+async function readBody(response: IncomingMessage): Promise<string> {
+  const chunks: Uint8Array[] = [];
+  let bytes = 0;
+  for await (const chunk of response as AsyncIterable<Uint8Array>) {
+    bytes += chunk.length;
+    if (bytes > MAX_BODY_BYTES) throw new Error(`the response exceeds ${MAX_BODY_BYTES} bytes`);
+    chunks.push(chunk);
+  }
+  return new TextDecoder().decode(await new Blob(chunks as Uint8Array<ArrayBuffer>[]).arrayBuffer());
+}
+
+function withoutQuery(path: string): string {
+  return path.replace(/\?.*$/, "");
+}
+
+function describeFailure(error: unknown): string {
+  const code = error instanceof Error && "code" in error ? error.code : undefined;
+  return code === "ECONNREFUSED" ? "connection refused" : messageOf(error);
+}

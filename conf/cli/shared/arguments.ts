@@ -1,0 +1,157 @@
+/** The arguments that all commands share: the node to query, by address or by its configuration file, and its token. */
+import { describeFlagRows, FlagError, type FlagRow, readArguments, textArgument } from "./getopt.ts";
+import { loadConf, loadDefaultConf } from "../../load.ts";
+import { describeReadError } from "../../text_file.ts";
+import { integer, Problem, tcpAddress } from "../../value_types.ts";
+import { wrap } from "../../wrap.ts";
+import { AdminClient, type TcpAddress } from "./admin_client.ts";
+import { type Command, type CommandName, commands, type LocalCommand } from "./command.ts";
+
+export interface CommonArguments {
+  readonly help?: true;
+  /** See `Command.operands`. */
+  readonly operands?: readonly string[];
+  /** The stats port of the node; by default that of the configuration. */
+  readonly address: TcpAddress | undefined;
+  /** The address begins with https://. */
+  readonly isSecure: boolean;
+  readonly caFile?: string;
+  readonly confFile?: string;
+  readonly token?: string;
+  readonly timeoutMs?: number;
+}
+
+/** The environment variable that holds the token. */
+export const tokenVariable = "DYNOMITE_ADMIN_TOKEN";
+
+const DEFAULT_TIMEOUT_MS = 2_000;
+const HELP_WIDTH = 100;
+
+const helpFlag: FlagRow = { short: "h", long: "help", field: "help", doc: "show this help" };
+const commonFlags: readonly FlagRow[] = [
+  helpFlag,
+  {
+    short: "c",
+    long: "conf-file",
+    field: "confFile",
+    argument: textArgument("a file name"),
+    doc: "query the node of this configuration file: stats_listen is its address and admin_token its token",
+  },
+  {
+    long: "token",
+    field: "token",
+    argument: textArgument("a token"),
+    doc: `the admin_token of the node. Other users can see it in the list of processes: prefer ${tokenVariable} or -c`,
+  },
+  {
+    long: "ca-file",
+    field: "caFile",
+    argument: textArgument("a file name"),
+    doc: "certificates of the authorities to trust, if the stats port speaks HTTPS (default: tls_ca_file with -c)",
+  },
+  {
+    long: "timeout",
+    field: "timeoutMs",
+    argument: { shown: "MS", type: integer(1, 3_600_000) },
+    doc: `milliseconds to wait for a response (default: ${DEFAULT_TIMEOUT_MS})`,
+  },
+];
+
+type Described = Pick<Command | LocalCommand, "isLocal" | "flags" | "details"> & Pick<Command, "operands">;
+
+function flagsOf({ flags, isLocal }: Described): readonly FlagRow[] {
+  return [...flags, ...isLocal ? [helpFlag] : commonFlags];
+}
+
+/**
+ * Parses the arguments after the name of a command.
+ *
+ * @throws {FlagError} if one is invalid.
+ */
+export function readCommand(args: readonly string[], command: Described): CommonArguments {
+  let address: TcpAddress | undefined;
+  let isSecure = false;
+  const names = command.operands ?? [];
+  const operands: string[] = [];
+  const { values } = readArguments(flagsOf(command), args, (argument) => {
+    if (command.isLocal) throw new FlagError(`unexpected argument "${argument}"; expected only options`);
+    if (operands.length < names.length) return void operands.push(argument);
+    if (address !== undefined) throw new FlagError(`unexpected argument "${argument}"; expected one address`);
+    address = parseAddress(argument);
+    isSecure = argument.startsWith("https://");
+  });
+  const missing = names.find((_, i) => !operands[i]);
+  if (missing !== undefined && !values.help) throw new FlagError(`expected ${missing}`);
+  return { ...values, ...names.length === 0 ? {} : { operands }, address, isSecure };
+}
+
+/** Accepts `host:port` and URLs, as copied from a browser. */
+function parseAddress(text: string): TcpAddress {
+  const address = tcpAddress.parse(text.replace(/^https?:\/\//, "").replace(/\/.*$/, ""));
+  if (address instanceof Problem) throw new FlagError(`address: ${address.text}`);
+  return address as TcpAddress;
+}
+
+/**
+ * The client for the node that the arguments name. Without an address and `-c` it is the node of the default
+ * configuration.
+ *
+ * @throws {ConfError} if the configuration is needed and invalid.
+ */
+export async function connect(given: CommonArguments): Promise<AdminClient> {
+  const { address, isSecure, confFile, caFile, token, timeoutMs } = given;
+  const options = { token: token ?? environmentToken(), timeoutMs: timeoutMs ?? DEFAULT_TIMEOUT_MS };
+  const httpsWith = async (path: string | undefined, anyHost: boolean) => {
+    if (path === undefined) throw new FlagError("the stats port speaks HTTPS: expected --ca-file");
+    return { ca: await readCaFile(path), anyHost };
+  };
+  if (address !== undefined && confFile === undefined) {
+    return new AdminClient(address, { ...options, https: isSecure ? await httpsWith(caFile, false) : undefined });
+  }
+  const { conf } = confFile === undefined ? await loadDefaultConf() : await loadConf(confFile);
+  const https = conf.statsTls ? await httpsWith(caFile ?? conf.tlsCaFile, address === undefined) : undefined;
+  const own = reachable(conf.statsListen as TcpAddress);
+  return new AdminClient(address ?? own, { ...options, token: options.token ?? conf.adminToken, https });
+}
+
+async function readCaFile(path: string): Promise<string> {
+  return await Deno.readTextFile(path).catch((error) => {
+    throw new FlagError(`certificates ${path}: ${describeReadError(error)}`);
+  });
+}
+
+function environmentToken(): string | undefined {
+  try {
+    return Deno.env.get(tokenVariable) || undefined;
+  } catch (error) {
+    // Started without the permission to read it.
+    if (error instanceof Deno.errors.NotCapable) return undefined;
+    throw error;
+  }
+}
+
+/** The address by which this machine reaches a listener: a loopback address if it listens on all interfaces. */
+export function reachable(address: TcpAddress): TcpAddress {
+  if (address.host === "0.0.0.0") return { ...address, host: "127.0.0.1" };
+  return address.host === "::" ? { ...address, host: "::1" } : address;
+}
+
+/** The text of `dynomite NAME --help`. */
+export function describeCommand(name: CommandName, command: Described): string {
+  const { details } = command;
+  const { usage, doc } = commands.find((command) => command.name === name)!;
+  const rows = describeFlagRows(flagsOf(command));
+  const width = Math.max(...rows.map((row) => row.usage.length));
+  const indent = " ".repeat(width + 5);
+  const text = `${doc[0]!.toUpperCase()}${doc.slice(1)}.${details === undefined ? "" : ` ${details}`}`;
+  return [
+    `Usage: dynomite ${name} ${usage}`,
+    "",
+    ...wrap(text, HELP_WIDTH),
+    "",
+    "Options:",
+    ...rows.map((row) =>
+      `  ${row.usage.padEnd(width)} : ${wrap(row.doc, HELP_WIDTH - indent.length).join(`\n${indent}`)}`
+    ),
+  ].join("\n");
+}

@@ -1,0 +1,76 @@
+/** The commands, `dynomite NAME ...`: their names and help, and what a command implements. */
+import type { FlagRow } from "./getopt.ts";
+import type { AdminClient } from "./admin_client.ts";
+
+export const commands = [
+  {
+    name: "top",
+    usage: "[host:port] [--interval=seconds] [--once]",
+    doc: "show a live table of the cluster: node states, throughput, latency, errors, queues and memory",
+  },
+  {
+    name: "describe",
+    usage: "[host:port] [--key=key] [--json]",
+    doc: "print the nodes of the cluster with their tokens and states, or the nodes that hold a key",
+  },
+  {
+    name: "verify",
+    usage: "[host:port] [--repair] [--rate=keys]",
+    doc: "compare all copies of all keys, and print how many differ",
+  },
+  {
+    name: "import",
+    usage: "SOURCE [host:port] [--once] [--verify] [--max-rate=RATE]",
+    doc: "copy keys from a Redis server or from its files, while clients use the cluster",
+  },
+  {
+    name: "backup",
+    usage: "FILE [host:port] [--max-rate=RATE]",
+    doc: "save all keys of the cluster to an RDB file",
+  },
+  {
+    name: "restore",
+    usage: "FILE [host:port] [--on-conflict=keep|replace] [--verify]",
+    doc: "write the keys of a backup to the cluster",
+  },
+  {
+    name: "ring",
+    usage: "plan add|replace|remove|rebalance [host:port] [--apply]",
+    doc: "change the nodes of a rack: choose tokens, print which keys move, and move them",
+  },
+  {
+    name: "healthcheck",
+    usage: "[host:port] [--live]",
+    doc: "exit with 0 if the node is ready for clients, otherwise with 1 and the reason",
+  },
+  {
+    name: "torture",
+    usage: "[--minutes=N] [--seed=N] [--clients=N] [--level=LEVEL] [--keep]",
+    doc: "test a cluster on this machine: kill nodes and cut links while clients write, then look for lost writes",
+  },
+] as const;
+
+export type CommandName = typeof commands[number]["name"];
+
+/** Queries a running node. `Flags` has the fields that `flags` fill in. */
+export interface Command<Flags = unknown> {
+  readonly isLocal?: false;
+  /** The names of the arguments in front of the address, such as `FILE`. */
+  readonly operands?: readonly string[];
+  readonly flags: readonly FlagRow[];
+  /** Shown by `--help` below the command's `doc`. */
+  readonly details?: string;
+  /**
+   * Returns the exit code.
+   *
+   * @throws {AdminError} if the node doesn't respond as expected.
+   */
+  run(given: Partial<Flags>, client: AdminClient): Promise<number>;
+}
+
+/** Doesn't query a node, so it takes no address. */
+export interface LocalCommand<Flags = unknown> extends Pick<Command, "flags" | "details"> {
+  readonly isLocal: true;
+  /** Returns the exit code. */
+  run(given: Partial<Flags>): Promise<number>;
+}

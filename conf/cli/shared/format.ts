@@ -1,0 +1,65 @@
+/** Values as text for a terminal. */
+import { count } from "../../../core/lib/amounts.ts";
+import { formatAddress } from "../../../core/system/transport.ts";
+import { printable } from "./text_table.ts";
+
+export { amount, count, duration } from "../../../core/lib/amounts.ts";
+
+/** A count per second, with a decimal below ten. */
+export function rate(value: number): string {
+  return value > 0 && value < 9.95 ? value.toFixed(1) : count(value);
+}
+
+/** `870 us`, `1.23 ms`, `45.6 ms`, `2.50 s` */
+export function microseconds(value: number): string {
+  if (value < 1000) return `${Math.round(value)} us`;
+  if (value < 1_000_000) return `${threeDigits(value / 1000)} ms`;
+  return `${threeDigits(value / 1_000_000)} s`;
+}
+
+/** `640 B`, `12.3 KB`, `96.0 MB`, in units of 1024. */
+export function bytes(value: number): string {
+  let size = value;
+  for (const unit of ["B", "KB", "MB", "GB"]) {
+    if (size < 1000 || unit === "GB") return unit === "B" ? `${Math.round(size)} B` : `${threeDigits(size)} ${unit}`;
+    size /= 1024;
+  }
+  throw new Error("unreachable: GB has no upper limit");
+}
+
+/** `0.50%`; a small value never looks like 0. */
+export function percent(value: number): string {
+  return value > 0 && value < 0.01 ? "<0.01%" : `${value.toFixed(2)}%`;
+}
+
+function threeDigits(value: number): string {
+  return value < 10 ? value.toFixed(2) : value < 100 ? value.toFixed(1) : value.toFixed(0);
+}
+
+/** `5 NORMAL, 1 DOWN` */
+export function countStates(
+  nodes: readonly { readonly state: string; readonly replicas?: { readonly complete?: boolean | undefined } | null }[],
+): string {
+  const counts = new Map<string, number>();
+  for (const node of nodes) {
+    const state = node.state === "NORMAL" && node.replicas?.complete === false ? "incomplete" : node.state;
+    counts.set(state, (counts.get(state) ?? 0) + 1);
+  }
+  const normalFirst = (state: string) => state === "NORMAL" ? -1 : 0;
+  return [...counts].sort(([a, n], [b, m]) => normalFirst(a) - normalFirst(b) || m - n)
+    .map(([state, nodes]) => `${count(nodes)} ${printable(state)}`).join(", ");
+}
+
+interface NamedNode {
+  readonly name: string;
+  readonly host: string;
+  /** 0 if other nodes can't connect to it. */
+  readonly port: number;
+}
+
+/** `host:port`, after the name if that is neither the host nor the address. */
+export function nodeName({ name, host, port }: NamedNode): string {
+  if (port === 0) return name;
+  const address = formatAddress({ kind: "tcp", host, port });
+  return name === host || name === address ? address : `${name} ${address}`;
+}

@@ -1,0 +1,113 @@
+/** What a transfer prints on stderr while it runs, and its speed limit. */
+import { encode } from "../../../core/lib/bytes.ts";
+import { amount, bytes, count, duration } from "./format.ts";
+import { printable } from "./text_table.ts";
+import { sleep } from "../../transfer/client/client.ts";
+
+const CLEAR_LINE = "\r\x1b[K";
+const TERMINAL_INTERVAL_MS = 250;
+/** Without a terminal, each report is a line of its own. */
+const LOG_INTERVAL_MS = 10_000;
+/** A transfer that was slower than its limit makes up for this much time at most. */
+const BURST_MS = 100;
+
+/** A limit per second. */
+export interface Rate {
+  readonly unit: "keys" | "bytes";
+  readonly perSecond: number;
+}
+
+export interface Step {
+  readonly name: string;
+  readonly keys: number;
+  /** 0 if it isn't known. */
+  readonly total: number;
+  readonly bytes: number;
+  readonly elapsedMs: number;
+}
+
+/** `importing: 12,300 of 50,000 keys, 40.0 MB, 4,100 keys/s, 13.3 MB/s, 9.2 s left` */
+export function describeStep({ name, keys, total, bytes: size, elapsedMs }: Step, skipped = 0): string {
+  const perSecond = (value: number) => value * 1000 / Math.max(1, elapsedMs);
+  const done = keys + skipped;
+  return `${name}: ` + [
+    total > done ? `${count(done)} of ${amount(total, "key")}` : amount(done, "key"),
+    bytes(size),
+    `${count(perSecond(keys))} keys/s`,
+    `${bytes(perSecond(size))}/s`,
+    ...total > done && keys > 0 ? [`${duration((total - done) * elapsedMs / keys)} left`] : [],
+  ].join(", ");
+}
+
+export class Progress implements Disposable {
+  /** The keys of the current step, and those of them that need no work. */
+  total = 0;
+  skipped = 0;
+  /** Returns what the line ends with. */
+  detail: () => string | undefined = () => undefined;
+  #step = { name: "", keys: 0, bytes: 0, since: 0 };
+  readonly #isTerminal = Deno.stderr.isTerminal();
+  readonly #timer = setInterval(() => this.#show(), this.#isTerminal ? TERMINAL_INTERVAL_MS : LOG_INTERVAL_MS);
+  readonly #limit: Rate | undefined;
+  #freeAt = 0;
+
+  constructor(limit?: Rate) {
+    this.#limit = limit;
+  }
+
+  begin(name: string, total = 0): void {
+    this.#step = { name, keys: 0, bytes: 0, since: performance.now() };
+    this.total = total;
+    this.skipped = 0;
+  }
+  add(keys: number, bytes: number): void {
+    this.#step.keys += keys;
+    this.#step.bytes += bytes;
+  }
+  /** The size of a batch that the limit allows several times a second. */
+  get batchLimit(): { readonly keys: number; readonly bytes: number } {
+    const { unit = "keys", perSecond = Infinity } = this.#limit ?? {};
+    return { keys: Infinity, bytes: Infinity, [unit]: Math.ceil(perSecond / 10) };
+  }
+  /** Does `add` and `throttle`. */
+  pace(keys: number, bytes: number): Promise<void> {
+    this.add(keys, bytes);
+    return this.throttle(keys, bytes);
+  }
+  /** Waits for as long as the limit demands. */
+  async throttle(keys: number, bytes: number): Promise<void> {
+    if (this.#limit === undefined) return;
+    const { unit, perSecond } = this.#limit;
+    const now = performance.now();
+    this.#freeAt = Math.max(this.#freeAt, now - BURST_MS) + 1000 * (unit === "keys" ? keys : bytes) / perSecond;
+    if (this.#freeAt > now) await sleep(this.#freeAt - now);
+  }
+
+  readonly notice = (text: string): void => {
+    this.#clear();
+    console.error(printable(text));
+  };
+  /** Prints a line of the result. */
+  print(text: string): void {
+    this.#clear();
+    console.log(printable(text));
+  }
+
+  [Symbol.dispose](): void {
+    clearInterval(this.#timer);
+    this.#clear();
+  }
+
+  #show(): void {
+    const { name, since, keys } = this.#step;
+    if (name === "") return;
+    const step = describeStep({ ...this.#step, total: this.total, elapsedMs: performance.now() - since }, this.skipped);
+    const line = [keys === 0 ? name : step, this.detail()].filter(Boolean).join(", ");
+    if (!this.#isTerminal) return console.error(line);
+    // Without wrapping, so that the line is replaced in a narrow terminal too.
+    Deno.stderr.writeSync(encode(`${CLEAR_LINE}\x1b[?7l${line}\x1b[?7h`));
+  }
+  #clear(): void {
+    if (this.#isTerminal) Deno.stderr.writeSync(encode(CLEAR_LINE));
+  }
+}

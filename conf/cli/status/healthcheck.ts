@@ -1,0 +1,29 @@
+/** `dynomite healthcheck`: for containers, whose images have no shell or curl, and for scripts. */
+import { FlagError } from "../shared/getopt.ts";
+import { AdminError } from "../shared/admin_client.ts";
+import type { Command } from "../shared/command.ts";
+
+export const healthcheck: Command<{ live: true; safeToStop: true }> = {
+  flags: [
+    { long: "live", field: "live", doc: "check only that the process responds (/healthz instead of /readyz)" },
+    {
+      long: "safe-to-stop",
+      field: "safeToStop",
+      doc: "check that the other nodes can serve all keys without this one (/safe_to_stop)",
+    },
+  ],
+  async run({ live, safeToStop }, client) {
+    if (live && safeToStop) throw new FlagError("expected --live or --safe-to-stop, got both");
+    const [path, state] = live
+      ? ["/healthz", "alive"]
+      : safeToStop
+      ? ["/safe_to_stop", "safe to stop"]
+      : ["/readyz", "ready"];
+    const { status, body } = await client.get(path);
+    if (status !== 200) {
+      throw new AdminError(`${client.name} is not ${state}: ${body.trim().split("\n")[0]} (status ${status})`);
+    }
+    console.log(`${client.name} is ${state}`);
+    return 0;
+  },
+};

@@ -1,0 +1,108 @@
+/**
+ * `dynomite top`: a table of the cluster that is updated until q or Ctrl-C. With --once, or if stdout isn't a terminal, it takes
+ * two samples, prints one table and exits.
+ */
+import { integer, mismatch, type ValueType } from "../../../value_types.ts";
+import { AdminError } from "../../shared/admin_client.ts";
+import type { Command } from "../../shared/command.ts";
+import { renderPage } from "./page.ts";
+import { type ClusterSample, ClusterSampler } from "./sampler.ts";
+import { Screen } from "./screen.ts";
+
+const DEFAULT_INTERVAL_MS = 2_000;
+
+/** A number of seconds, with fractions, as milliseconds. */
+export function seconds(min: number, max: number): ValueType<number> {
+  const expected = `a number of seconds from ${min} to ${max}`;
+  return {
+    expected,
+    parse(text) {
+      const value = /^\d+(\.\d+)?$/.test(text) ? Number(text) : NaN;
+      return value >= min && value <= max ? Math.round(value * 1000) : mismatch(expected, text);
+    },
+    format: (milliseconds) => String(milliseconds / 1000),
+  };
+}
+
+export const top: Command<{ intervalMs: number; once: true; statsPort: number }> = {
+  flags: [
+    {
+      short: "i",
+      long: "interval",
+      field: "intervalMs",
+      argument: { shown: "S", type: seconds(0.1, 3600) },
+      doc: `seconds between updates (default: ${DEFAULT_INTERVAL_MS / 1000})`,
+    },
+    {
+      short: "1",
+      long: "once",
+      field: "once",
+      doc: "print the table once and exit; the default if stdout isn't a terminal",
+    },
+    {
+      long: "stats-port",
+      field: "statsPort",
+      argument: { shown: "N", type: integer(1, 65535) },
+      doc: "stats port of the other nodes (default: as far from their peer port as on the queried node)",
+    },
+  ],
+  details:
+    "Press q or Ctrl-C to quit. Rates cover the time since the last update. Nodes whose stats port can't be reached " +
+    "are shown without statistics.",
+  async run({ intervalMs = DEFAULT_INTERVAL_MS, once, statsPort }, client) {
+    const sampler = new ClusterSampler(client, { statsPort, now: () => performance.now() });
+    const first = await sampler.sample();
+    if (!once && Deno.stdout.isTerminal()) {
+      await showLive(sampler, first, intervalMs);
+    } else {
+      await new Promise((resolve) => setTimeout(resolve, intervalMs));
+      const frame = { time: timeOfDay(), hint: "", problem: "" };
+      const page = renderPage(await sampler.sample(), frame, { columns: Infinity, rows: Infinity });
+      console.log(page.map(({ text }) => text).join("\n"));
+    }
+    return 0;
+  },
+};
+
+/** Returns when the user quits. */
+async function showLive(sampler: ClusterSampler, first: ClusterSample, intervalMs: number): Promise<void> {
+  let sample = first;
+  let problem = "";
+  const draw = () => {
+    const frame = { time: timeOfDay(), hint: `updated every ${intervalMs / 1000} s; press q to quit`, problem };
+    screen.draw(renderPage(sample, frame, screen.size));
+  };
+  const screen = new Screen(draw);
+  let cancelTimer = () => {};
+  try {
+    let running = true;
+    void screen.closed.then(() => running = false);
+    while (running) {
+      draw();
+      await Promise.race([
+        screen.closed,
+        new Promise<void>((resolve) => {
+          const timer = setTimeout(resolve, intervalMs);
+          cancelTimer = () => clearTimeout(timer);
+        }),
+      ]);
+      cancelTimer();
+      if (!running) break;
+      try {
+        sample = await Promise.race([sampler.sample(), screen.closed.then(() => sample)]);
+        problem = "";
+      } catch (error) {
+        if (!(error instanceof AdminError)) throw error;
+        problem = error.message;
+      }
+    }
+  } finally {
+    cancelTimer();
+    screen.restore();
+  }
+}
+
+function timeOfDay(): string {
+  const now = new Date();
+  return [now.getHours(), now.getMinutes(), now.getSeconds()].map((part) => String(part).padStart(2, "0")).join(":");
+}

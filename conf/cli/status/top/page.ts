@@ -1,0 +1,182 @@
+/** Renders a sample of the cluster as the lines of a page. */
+import { bytes, count, countStates, duration, microseconds, nodeName, percent, rate } from "../../shared/format.ts";
+import { describeLag } from "../../shared/replicas.ts";
+import { type Column, formatTable, printable, truncate } from "../../shared/text_table.ts";
+import { errorPercent } from "./counters.ts";
+import type { ClusterSample, NodeSample, PeerSample } from "./sampler.ts";
+
+/** Infinity: no limit. */
+export interface PageSize {
+  readonly columns: number;
+  readonly rows: number;
+}
+
+export interface PageLine {
+  readonly text: string;
+  readonly style: "plain" | "title" | "alert" | "dim";
+}
+
+export interface PageFrame {
+  /** The wall clock time. */
+  readonly time: string;
+  /** The last line; none if empty. */
+  readonly hint: string;
+  /** Why the latest sample failed; empty if it didn't. */
+  readonly problem: string;
+}
+
+/** Lines reserved for the table of peers if both tables don't fit, but at most half of the page. */
+const MIN_PEER_ROWS = 4;
+const REASON_WIDTH = 40;
+
+export function renderPage(sample: ClusterSample, frame: PageFrame, { columns, rows }: PageSize): PageLine[] {
+  const { time, hint, problem } = frame;
+  const head = [
+    styled(headline(sample, time), "title"),
+    problem === "" ? styled(summary(sample), "plain") : styled(printable(problem), "alert"),
+  ];
+  if (sample.note !== undefined) head.push(styled(printable(`other nodes are not shown: ${sample.note}`), "alert"));
+  head.push(...sample.notices.map(({ text, problem }) => styled(printable(text), problem ? "alert" : "plain")));
+  const foot = hint === "" ? [] : [styled(hint, "dim")];
+  // Two blank lines and two lines of titles.
+  const room = rows - head.length - foot.length - 4;
+  const minPeerRoom = Math.min(MIN_PEER_ROWS, Math.floor(room / 2));
+  const peerRoom = Math.min(sample.peers.length, Math.max(minPeerRoom, room - sample.nodes.length));
+  const isOrdered = sample.nodes.some(({ node }) => node.replicas !== null);
+  const hasReasons = sample.nodes.some(({ node }) => node.problem !== null);
+  const nodeTable = [...nodeColumns, ...isOrdered ? replicaColumns : []].flatMap((column) =>
+    column === stateColumn && hasReasons ? [column, reasonColumn] : [column]
+  );
+  const nodes = renderTable(nodeTable, sample.nodes, isNodeAlert, room - peerRoom, columns, "nodes");
+  const peerTable = isOrdered ? peerColumns.filter((column) => column !== missedColumn) : peerColumns;
+  const peers = renderTable(peerTable, sample.peers, ({ peer }) => isBad(peer.state), peerRoom, columns, "peers");
+  const body = sample.peers.length === 0 ? nodes : [...nodes, styled("", "plain"), ...peers];
+  const lines = [...head, styled("", "plain"), ...body, ...foot];
+  return lines.slice(0, rows).map((line) => ({ ...line, text: truncate(line.text, columns) }));
+}
+
+function styled(text: string, style: PageLine["style"]): PageLine {
+  return { text, style };
+}
+
+function headline({ source, version, nodes }: ClusterSample, time: string): string {
+  const self = nodes.find(({ node }) => node.self);
+  const uptime = self?.counters === undefined ? "" : `, up ${duration(self.counters.uptimeSeconds * 1000)}`;
+  return printable(`dynomite ${version}  ${source}${uptime}  ${time}`);
+}
+
+function summary({ nodes }: ClusterSample): string {
+  const reachable = nodes.filter(({ counters }) => counters !== undefined);
+  const rates = reachable.flatMap(({ rates }) => rates === undefined ? [] : [rates]);
+  const total = {
+    readsPerSecond: rates.reduce((sum, { readsPerSecond }) => sum + readsPerSecond, 0),
+    writesPerSecond: rates.reduce((sum, { writesPerSecond }) => sum + writesPerSecond, 0),
+    errorsPerSecond: rates.reduce((sum, { errorsPerSecond }) => sum + errorsPerSecond, 0),
+  };
+  const maxP99 = Math.max(0, ...reachable.map(({ counters }) => counters?.p99 ?? 0));
+  const parts = [
+    `${count(nodes.length)} ${nodes.length === 1 ? "node" : "nodes"}: ${countStates(nodes.map(({ node }) => node))}`,
+    `${rate(total.readsPerSecond + total.writesPerSecond)} requests/s`,
+    `${percent(errorPercent(total))} errors`,
+    `highest p99 ${maxP99 === 0 ? NONE : microseconds(maxP99)}`,
+  ];
+  if (reachable.length < nodes.length) parts.push(`statistics of ${count(reachable.length)} nodes`);
+  return parts.join("  ");
+}
+
+const NONE = "-";
+
+function ifKnown<T>(value: T | null | undefined, format: (value: T) => string): string {
+  return value === undefined || value === null ? NONE : format(value);
+}
+
+/** A column of numbers. */
+function numeric<Row>(title: string, dropOrder: number, cell: (row: Row) => string): Column<Row> {
+  return { title, cell, alignRight: true, minWidth: 7, dropOrder };
+}
+
+const stateColumn: Column<NodeSample> = { title: "STATE", cell: ({ node }) => node.state };
+/** Without a limit, a long text would take the place of other columns. */
+const reasonColumn: Column<NodeSample> = {
+  title: "REASON",
+  // The row has the address.
+  cell: ({ node }) => truncate(printable(node.problem ?? "").replace(/^connect \S+: /, ""), REASON_WIDTH),
+  dropOrder: 1,
+};
+const nodeColumns: readonly Column<NodeSample>[] = [
+  { title: "NODE", cell: ({ node }) => `${node.self ? "*" : " "}${nodeName(node)}` },
+  { title: "DC", cell: ({ datacenter }) => datacenter, dropOrder: 4 },
+  { title: "RACK", cell: ({ rack }) => rack, dropOrder: 3 },
+  stateColumn,
+  numeric("REQ/S", 0, ({ rates }) => ifKnown(rates, (rates) => rate(rates.readsPerSecond + rates.writesPerSecond))),
+  numeric("READ/S", 6, ({ rates }) => ifKnown(rates?.readsPerSecond, rate)),
+  numeric("WRITE/S", 6, ({ rates }) => ifKnown(rates?.writesPerSecond, rate)),
+  numeric("ERRORS", 0, ({ rates }) => ifKnown(rates, (rates) => percent(errorPercent(rates)))),
+  numeric("P50", 2, ({ counters }) => ifKnown(counters?.p50, microseconds)),
+  numeric("P99", 0, ({ counters }) => ifKnown(counters?.p99, microseconds)),
+  numeric("CLIENTS", 5, ({ counters }) => ifKnown(counters?.clients, count)),
+  numeric("STORE QUEUE", 1, ({ counters }) => ifKnown(counters?.datastoreQueue, count)),
+  numeric("PEER QUEUE", 1, ({ counters }) => ifKnown(counters?.peerQueue, count)),
+  numeric("MEMORY", 2, ({ counters }) => ifKnown(counters?.memoryBytes, bytes)),
+];
+
+/** With `replication: ordered`. */
+const replicaColumns: readonly Column<NodeSample>[] = [
+  numeric("PRIMARY OF", 2, ({ node: { replicas } }) => ifKnown(replicas?.primaries, count)),
+  {
+    title: "REPLICAS",
+    cell: ({ node: { replicas } }) =>
+      ifKnown(replicas, (replicas) => describeLag(replicas) || (replicas.lag_known ? "up to date" : "unknown")),
+  },
+];
+function isNodeAlert({ node: { state, replicas } }: NodeSample): boolean {
+  return isBad(state) || (replicas !== null && describeLag(replicas) !== "");
+}
+function isBad(state: string): boolean {
+  return state !== "NORMAL" && state !== "?";
+}
+
+/** With `replication: leaderless`. */
+const missedColumn = numeric<PeerSample>("MISSED", 1, ({ peer }) => count(peer.missed_writes));
+
+const peerColumns: readonly Column<PeerSample>[] = [
+  { title: "PEER", cell: ({ peer }) => ` ${nodeName(peer)}` },
+  { title: "DC", cell: ({ peer }) => peer.datacenter, dropOrder: 5 },
+  { title: "RACK", cell: ({ peer }) => peer.rack, dropOrder: 4 },
+  { title: "STATE", cell: ({ peer }) => peer.state },
+  numeric("PHI", 3, ({ peer }) => ifKnown(peer.phi, (phi) => phi.toFixed(1))),
+  numeric("LAST SEEN", 2, ({ peer }) => ifKnown(peer.last_heard_ms_ago, (ago) => `${duration(ago)} ago`)),
+  numeric("LINKS", 1, ({ peer: { links } }) => `${links.filter((link) => link.connected).length}/${links.length}`),
+  numeric("REQ/S", 1, ({ requestsPerSecond }) => ifKnown(requestsPerSecond, rate)),
+  numeric("TIMEOUT/S", 3, ({ timeoutsPerSecond }) => ifKnown(timeoutsPerSecond, rate)),
+  numeric("QUEUE", 0, ({ peer }) => count(sumOf(peer.links, (link) => link.in_queue + link.out_queue))),
+  numeric("UNSENT", 2, ({ peer }) => bytes(sumOf(peer.links, (link) => link.in_queue_bytes))),
+  missedColumn,
+  { title: "LAST ERROR", cell: ({ peer }) => peer.last_error ?? "" },
+];
+
+function sumOf<T>(items: readonly T[], value: (item: T) => number): number {
+  return items.reduce((sum, item) => sum + value(item), 0);
+}
+
+/** The titles and at most `maxRows` lines. Rows that `isAlert` is true for stand out, and come first if not all fit. */
+function renderTable<Row>(
+  columns: readonly Column<Row>[],
+  rows: readonly Row[],
+  isAlert: (row: Row) => boolean,
+  maxRows: number,
+  width: number,
+  noun: string,
+): PageLine[] {
+  const fits = rows.length <= maxRows;
+  const shown = fits
+    ? rows
+    : [...rows].sort((a, b) => Number(isAlert(b)) - Number(isAlert(a))).slice(0, Math.max(0, maxRows - 1));
+  const [titles, ...lines] = formatTable(columns, shown, width);
+  const more = fits ? [] : [styled(` and ${count(rows.length - shown.length)} more ${noun}`, "dim")];
+  return [
+    styled(titles!, "title"),
+    ...lines.map((line, i) => styled(line, isAlert(shown[i]!) ? "alert" : "plain")),
+    ...more,
+  ];
+}

@@ -1,0 +1,106 @@
+/** `dynomite verify`: compares all copies of the cluster, and repairs them with --repair. A node does the work. */
+import { type VerifyBody, verifyBody } from "../../../core/admin_bodies.ts";
+import { integer } from "../../value_types.ts";
+import { AdminError } from "../shared/admin_client.ts";
+import type { Command } from "../shared/command.ts";
+import { amount, count } from "../shared/format.ts";
+import { type Column, formatTable } from "../shared/text_table.ts";
+
+const POLL_MS = 500;
+const DEFAULT_RATE = 2000;
+const CLEAR_LINE = "\r\x1b[K";
+
+export const verify: Command<{ repair: true; rate: number; json: true }> = {
+  flags: [
+    {
+      long: "repair",
+      field: "repair",
+      doc:
+        "make the copies equal. With replication: ordered, the value of the key's primary counts; otherwise that of " +
+        "most copies",
+    },
+    {
+      long: "rate",
+      field: "rate",
+      argument: { shown: "N", type: integer(1, 1_000_000) },
+      doc: `keys to compare per second (default: ${DEFAULT_RATE}). Large values count as several keys`,
+    },
+    { long: "json", field: "json", doc: "print the result as JSON" },
+  ],
+  details: "Clients can use the cluster meanwhile. Exits with 0 if all copies are equal, otherwise with 1.",
+  async run({ repair, rate = DEFAULT_RATE, json }, client) {
+    await client.getText(`/verify/${repair ? "repair" : "start"}?rate=${rate}`);
+    const stop = () => void client.get("/verify/stop").catch(() => {}).then(() => Deno.exit(130));
+    Deno.addSignalListener("SIGINT", stop);
+    const isTerminal = Deno.stderr.isTerminal();
+    const print = (text: string) => isTerminal && Deno.stderr.writeSync(new TextEncoder().encode(CLEAR_LINE + text));
+    try {
+      let body = await client.getObject("/verify", verifyBody);
+      while (body.state === "running") {
+        print(describeProgress(body));
+        await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+        body = await client.getObject("/verify", verifyBody);
+      }
+      print("");
+      if (json) console.log(JSON.stringify(body, null, 1));
+      else console.log(describeResult(body).join("\n"));
+      if (body.state === "stopped") throw new AdminError(`stopped: ${body.problem ?? "by an operator"}`);
+      return body.different_keys === body.repaired_keys && body.missing_nodes.length === 0 ? 0 : 1;
+    } finally {
+      Deno.removeSignalListener("SIGINT", stop);
+    }
+  },
+};
+
+export function describeProgress({ scanned_keys, total_keys, compared_keys, different_keys }: VerifyBody): string {
+  const percent = Math.min(99, Math.floor(100 * scanned_keys / Math.max(1, total_keys)));
+  return `${percent}%  ${amount(compared_keys, "key")} compared, ${count(different_keys)} differ`;
+}
+
+/**
+ * ```text
+ * 2 of 12,345 keys differ
+ *
+ * KEY        dc1/rack1  dc1/rack2  dc1/rack3
+ * user:1001  A          A          B
+ * cart:7     A          A          missing
+ * ```
+ */
+export function describeResult(body: VerifyBody): string[] {
+  const { compared_keys: compared, different_keys: different, repaired_keys: repaired, examples } = body;
+  const lines = [
+    different === 0
+      ? `all copies of ${amount(compared, "key")} are equal`
+      : `${count(different)} of ${amount(compared, "key")} ${body.repairs ? "differed" : "differ"}` +
+        (body.repairs ? `, ${count(repaired)} ${repaired === 1 ? "was" : "were"} repaired` : ""),
+  ];
+  if (body.changing_keys > 0) lines.push(`${amount(body.changing_keys, "key")} changed too often to be compared`);
+  for (const { node, datacenter, rack, reason } of body.missing_nodes) {
+    lines.push(`not compared: ${node} in ${datacenter}/${rack}: ${reason}`);
+  }
+  if (examples.length > 0) {
+    lines.push("", ...formatTable(columnsFor(examples), examples));
+    if (different > examples.length) lines.push(`and ${count(different - examples.length)} more`);
+  }
+  return lines;
+}
+
+type Example = VerifyBody["examples"][number];
+
+/** A column for each rack. Equal copies have the same letter. */
+function columnsFor(examples: readonly Example[]): readonly Column<Example>[] {
+  const placeOf = ({ datacenter, rack }: Example["copies"][number]) => `${datacenter}/${rack}`;
+  const places = [...new Set(examples.flatMap(({ copies }) => copies.map(placeOf)))].sort();
+  return [
+    { title: "KEY", cell: ({ key, database }) => database === 0 ? key : `${key} (database ${database})` },
+    ...places.map((place) => ({
+      title: place,
+      cell({ copies }: Example) {
+        const copy = copies.find((copy) => placeOf(copy) === place);
+        if (copy === undefined) return "not compared";
+        return copy.group === null ? "missing" : String.fromCharCode(65 + copy.group % 26);
+      },
+    })),
+    { title: "", cell: ({ problem }) => problem ?? "" },
+  ];
+}

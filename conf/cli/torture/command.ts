@@ -1,0 +1,111 @@
+/** `dynomite torture`: its flags, and what it prints. */
+import { Consistency } from "../../../core/consistency.ts";
+import { ClusterError } from "../../cluster/plan.ts";
+import type { LocalCommand } from "../shared/command.ts";
+import { type FlagRow, numberArgument } from "../shared/getopt.ts";
+import { consistency, integer } from "../../value_types.ts";
+import { formatSeconds } from "./format_time.ts";
+import { describeResults, describeVerdict, hasPassed } from "./report.ts";
+import { startCommand, Torture } from "./torture.ts";
+
+export interface TortureFlags {
+  readonly minutes: number;
+  readonly seed: number;
+  readonly clients: number;
+  readonly level: Consistency;
+  readonly keep: true;
+}
+
+const defaults = { minutes: 1, clients: 24, level: Consistency.Quorum };
+const SEED_MAX = 2 ** 32 - 1;
+
+const flags: readonly FlagRow[] = [
+  {
+    short: "m",
+    long: "minutes",
+    field: "minutes",
+    argument: numberArgument(integer(1, 60)),
+    doc: `how long nodes and links fail (default: ${defaults.minutes})`,
+  },
+  {
+    short: "s",
+    long: "seed",
+    field: "seed",
+    argument: numberArgument(integer(0, SEED_MAX)),
+    doc:
+      "which faults happen when (default: random; it is printed). What the nodes do meanwhile depends on the machine",
+  },
+  {
+    long: "clients",
+    field: "clients",
+    argument: numberArgument(integer(2, 200)),
+    doc: `clients, half of them in each datacenter (default: ${defaults.clients})`,
+  },
+  {
+    short: "l",
+    long: "level",
+    field: "level",
+    argument: { shown: "LEVEL", type: consistency },
+    doc: `consistency level of reads and writes (default: ${
+      consistency.format(defaults.level)
+    }): ${consistency.expected}`,
+  },
+  {
+    short: "k",
+    long: "keep",
+    field: "keep",
+    doc: "keep the logs and data of the nodes; after a failure they are always kept",
+  },
+];
+
+export const torture: LocalCommand<TortureFlags> = {
+  isLocal: true,
+  flags,
+  details:
+    "It starts two datacenters of three racks on this machine, kills, freezes and restarts nodes, and cuts their " +
+    "power and the network between them. It checks every acknowledged write and every copy, and that registers, locks " +
+    "and transactions are linearizable; --level dc_one shows what a violation looks like. Exits with 0 if the " +
+    "guarantees of the level have held, otherwise with 1.",
+  async run({ keep, ...given }) {
+    const { minutes, clients, level } = { ...defaults, ...given };
+    const seed = given.seed ?? crypto.getRandomValues(new Uint32Array(1))[0]!;
+    const folder = await Deno.makeTempDir({ prefix: "dynomite_torture_" });
+    const run = new Torture(
+      { durationMs: minutes * 60_000, seed, clients, level, folder },
+      (line) => console.log(line),
+    );
+    let isInterrupted = false;
+    const stop = () => {
+      isInterrupted = true;
+      void run.stop();
+    };
+    const signals = Deno.build.os === "windows" ? ["SIGINT"] as const : ["SIGINT", "SIGTERM", "SIGHUP"] as const;
+    for (const signal of signals) Deno.addSignalListener(signal, stop);
+    let hasFailed = true;
+    try {
+      console.log(`seed ${seed}: starting 6 nodes in 2 datacenters, ${clients} clients, ${consistency.format(level)}`);
+      const startedAt = performance.now();
+      const results = await run.run();
+      if (results === undefined) {
+        console.log("interrupted; all nodes are stopped");
+        hasFailed = false;
+        return 130;
+      }
+      hasFailed = !hasPassed(results);
+      const time = formatSeconds(performance.now() - startedAt);
+      console.log(["", `${describeVerdict(results)} (${time})`, "", ...describeResults(results)].join("\n"));
+      const options = `--minutes ${minutes} --seed ${seed} --clients ${clients} --level ${consistency.format(level)}`;
+      if (hasFailed) console.log(`\nto repeat the faults: ${startCommand} torture ${options}`);
+      return hasFailed ? 1 : 0;
+    } catch (error) {
+      if (isInterrupted) return 130;
+      if (!(error instanceof ClusterError)) throw error;
+      console.error(`dynomite torture: ${error.message}`);
+      return 1;
+    } finally {
+      for (const signal of signals) Deno.removeSignalListener(signal, stop);
+      if (hasFailed || keep) console.log(`\nlogs and data of the nodes: ${folder}`);
+      else await Deno.remove(folder, { recursive: true });
+    }
+  },
+};

@@ -1,0 +1,139 @@
+/**
+ * One node of the cluster that is tortured: a process of this program, which is killed, frozen and started again. Its
+ * stdin is a pipe, so it stops when this process ends, even by `kill -9`.
+ */
+import { startEnvironment, startFlags, unstableFlags } from "../process/start_task.ts";
+
+/** The npm package has bundles in place of the sources. */
+const program = import.meta.url.endsWith(".ts") ? new URL("../../../main.ts", import.meta.url).href : Deno.mainModule;
+
+/** Freezing takes signals and a shell, which Windows and small containers lack. */
+export async function canFreeze(): Promise<boolean> {
+  if (Deno.build.os === "windows") return false;
+  try {
+    return (await new Deno.Command("sh", { args: ["-c", ":"] }).output()).success;
+  } catch (error) {
+    if (error instanceof Deno.errors.NotFound) return false;
+    throw error;
+  }
+}
+
+function signal(child: Deno.ChildProcess, name: Deno.Signal): void {
+  try {
+    child.kill(name);
+  } catch {
+    // It has just ended.
+  }
+}
+
+function describeEnd({ code, signal }: Deno.CommandStatus): string {
+  return signal ?? `exit code ${code}`;
+}
+
+export interface NodeFiles {
+  readonly conf: string;
+  readonly log: string;
+  /** The folder of the embedded engine's files. */
+  readonly data: string;
+}
+
+export class NodeProcess {
+  readonly files: NodeFiles;
+  /** Called if the process ends without `kill` or `terminate`. */
+  readonly #onEnd: (reason: string) => void;
+  #child: Deno.ChildProcess | undefined;
+  #terminating: Deno.ChildProcess | undefined;
+  #finished: Promise<unknown> = Promise.resolve();
+  #guard: Deno.ChildProcess | undefined;
+
+  constructor(files: NodeFiles, onEnd: (reason: string) => void) {
+    this.files = files;
+    this.#onEnd = onEnd;
+  }
+
+  get isRunning(): boolean {
+    return this.#child !== undefined;
+  }
+
+  start(): void {
+    const runtime = Deno.build.standalone ? [] : ["run", "--no-prompt", ...unstableFlags, ...startFlags, program];
+    const child = new Deno.Command(Deno.execPath(), {
+      args: [...runtime, "-c", this.files.conf, "--stop-with-stdin"],
+      env: startEnvironment,
+      // A process group of its own: Ctrl-C in the terminal reaches only the parent, which then ends its nodes.
+      detached: true,
+      stdin: "piped",
+      stdout: "null",
+      stderr: "piped",
+    }).spawn();
+    this.#child = child;
+    this.#finished = Promise.all([this.#keepLog(child.stderr), this.#watch(child)]);
+  }
+  async #keepLog(from: ReadableStream<Uint8Array>): Promise<void> {
+    // The stream of a file would hold the lines back until the process ends.
+    for await (const chunk of from) await Deno.writeFile(this.files.log, chunk, { append: true });
+  }
+  async #watch(child: Deno.ChildProcess): Promise<void> {
+    const status = await child.status;
+    if (this.#child !== child || this.#terminating === child) return;
+    this.#child = undefined;
+    this.#onEnd(describeEnd(status));
+  }
+
+  /** Ends the process with SIGKILL, and returns when it has ended. */
+  async kill(): Promise<void> {
+    const child = this.#child;
+    this.#child = undefined;
+    if (child !== undefined) signal(child, "SIGKILL");
+    await this.#finished;
+    await child?.stdin.close().catch(() => {});
+    await this.thaw();
+  }
+
+  /** Asks the process to stop, and returns when it has ended. After `limitMs` it is killed. Returns what went wrong. */
+  async terminate(limitMs: number): Promise<string | undefined> {
+    const child = this.#child;
+    if (child === undefined) return undefined;
+    this.#terminating = child;
+    let isLate = false;
+    const timer = setTimeout(() => {
+      isLate = true;
+      void this.kill();
+    }, limitMs);
+    // On Windows, every signal ends a process at once.
+    if (Deno.build.os === "windows") await child.stdin.close();
+    else signal(child, "SIGTERM");
+    const status = await child.status;
+    clearTimeout(timer);
+    await this.kill();
+    if (isLate) return `was still running ${limitMs / 1000} s after SIGTERM`;
+    return status.success ? undefined : `ended with ${describeEnd(status)} after SIGTERM`;
+  }
+
+  /** A frozen process can't notice that its parent has ended, so a shell waits for that, and continues it. */
+  freeze(): void {
+    const child = this.#child;
+    if (child === undefined) return;
+    this.#guard = new Deno.Command("sh", {
+      args: ["-c", 'read -r _; kill -CONT "$1"', "sh", String(child.pid)],
+      detached: true,
+      stdin: "piped",
+      stdout: "null",
+      stderr: "null",
+    }).spawn();
+    child.kill("SIGSTOP");
+  }
+  /** Continues a frozen process. */
+  async thaw(): Promise<void> {
+    const guard = this.#guard;
+    this.#guard = undefined;
+    await guard?.stdin.close();
+    await guard?.status;
+  }
+
+  /** Only while it doesn't run. */
+  async deleteData(): Promise<void> {
+    await Deno.remove(this.files.data, { recursive: true });
+    await Deno.mkdir(this.files.data);
+  }
+}

@@ -1,0 +1,57 @@
+/**
+ * A power failure of a node's machine: the process is killed, and the file of its engine loses what wasn't flushed.
+ * Each batch of the file says how much was on the disk when it was written (segment.ts); the file is cut there.
+ */
+import { FIXED_BYTES, readFixed } from "../../../core/lib/binary_codec.ts";
+import { Segment } from "../../../core/storage/embedded/file/segment.ts";
+import { denoFileSystem } from "../../../core/system/deno_file_system.ts";
+
+const POLL_MS = 5;
+const WRITE_MS_MAX = 1_000;
+
+/**
+ * Calls `kill`, which ends the process that writes the file at `path`, and cuts the file. Returns the bytes that it lost.
+ *
+ * The engine also flushes when it begins or deletes a segment, and only the next batch says so. To cut the file then
+ * would remove what a disk keeps. So nothing is lost unless a batch was written since the header last changed.
+ */
+export async function failPower(path: string, kill: () => Promise<void>): Promise<number> {
+  const before = inspect(path);
+  const deadline = performance.now() + WRITE_MS_MAX;
+  while (inspect(path)?.fileBytes === before?.fileBytes && performance.now() < deadline) {
+    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+  }
+  await kill();
+  const after = inspect(path);
+  if (before === undefined || after?.number !== before.number || after.first !== before.first) return 0;
+  const { flushedBytes, size } = readBatches(path);
+  if (size <= before.fileBytes) return 0;
+  await Deno.truncate(path, flushedBytes);
+  return after.fileBytes - flushedBytes;
+}
+
+/** Returns undefined while the name passes from one segment to the next. */
+function inspect(path: string): Pick<Segment, "number" | "first" | "fileBytes"> | undefined {
+  try {
+    const segment = Segment.open(denoFileSystem, path);
+    const { number, first, fileBytes } = segment;
+    segment.close();
+    return { number, first, fileBytes };
+  } catch (error) {
+    if (error instanceof Deno.errors.NotFound) return undefined;
+    throw error;
+  }
+}
+
+/** `size` is the end of the last whole batch. */
+function readBatches(path: string): { readonly flushedBytes: number; readonly size: number } {
+  const segment = Segment.open(denoFileSystem, path);
+  try {
+    let flushedBytes = segment.size;
+    // `synced` is the last field in front of the changes of a batch.
+    segment.read((bytes, start) => flushedBytes = Math.max(flushedBytes, readFixed(bytes, start - FIXED_BYTES)), true);
+    return { flushedBytes, size: segment.size };
+  } finally {
+    segment.close();
+  }
+}

@@ -1,0 +1,137 @@
+/** The report at the end of a run. */
+import type { VerifyBody } from "../../../core/admin_bodies.ts";
+import { Consistency } from "../../../core/consistency.ts";
+import { describeResult } from "../status/verify.ts";
+import { amount, count } from "../shared/format.ts";
+import { consistency } from "../../value_types.ts";
+import { type CopyFinding, isAllowed } from "./audit.ts";
+import { formatExactTime, formatSeconds } from "./format_time.ts";
+import type { HistoryResults, Violation } from "./histories.ts";
+import type { Fault } from "./schedule.ts";
+import { REQUEST_MS_MAX, type Waits } from "./waits.ts";
+
+export interface Results {
+  readonly level: Consistency;
+  readonly faults: readonly Fault[];
+  readonly acknowledged: number;
+  readonly unknown: number;
+  readonly refused: number;
+  readonly reads: number;
+  readonly jobsTaken: number;
+  readonly linearizability: HistoryResults;
+  readonly waits: Pick<Waits, "longest">;
+  readonly keys: number;
+  readonly copies: number;
+  /** From the end of the last fault and write until all copies were equal, ms; undefined if they never were. */
+  readonly equalAfterMs: number | undefined;
+  /** The last comparison by a node; undefined if none was possible. */
+  readonly verification: VerifyBody | undefined;
+  readonly findings: readonly CopyFinding[];
+  /** Nodes that ended by themselves, with the reason, and other failures of the cluster. */
+  readonly failures: readonly string[];
+}
+
+const EXAMPLES_MAX = 20;
+
+export function hasPassed({ level, findings, failures, equalAfterMs, linearizability }: Results): boolean {
+  if (linearizability.violations > 0 && level !== Consistency.One) return false;
+  return equalAfterMs !== undefined && failures.length === 0 && findings.every((finding) => isAllowed(finding, level));
+}
+
+/** One line. */
+export function describeVerdict(results: Results): string {
+  if (!hasPassed(results)) return "FAILED: see below what is wrong";
+  if (results.linearizability.violations > 0) return "passed: all copies are equal, but dc_one was not linearizable";
+  const lost = results.findings.length === 0 ? "no acknowledged write was lost, and " : "";
+  return `passed: ${lost}all copies are equal`;
+}
+
+/** Without the verdict, a line for each thing that was checked, and what is wrong. */
+export function describeResults(results: Results): readonly string[] {
+  const { level, waits, findings, failures, verification, equalAfterMs, linearizability } = results;
+  const isJob = ({ key }: CopyFinding) => key.startsWith("jobs:");
+  const sum = (kind: CopyFinding["kind"], ofJobs = false) =>
+    sumOf(findings.filter((finding) => finding.kind === kind && (kind !== "repeated" || isJob(finding) === ofJobs)));
+  const wait = (condition: Parameters<Waits["longest"]>[0]) => {
+    const ms = waits.longest(condition);
+    return ms === undefined ? "-" : formatSeconds(ms);
+  };
+  const rows: readonly (readonly [string, string])[] = [
+    ["faults", describeFaults(results.faults)],
+    [
+      "writes",
+      `${count(results.acknowledged)} acknowledged: ${count(sum("lost"))} lost, ${
+        count(sum("repeated"))
+      } counted twice`,
+    ],
+    ["", `${count(results.unknown)} without an answer: these may have been done or not`],
+    ["", `${count(results.refused)} refused: ${count(sum("unexpected"))} done nevertheless`],
+    ["reads", `${count(results.reads)}: ${count(sum("stale"))} returned an old value`],
+    ["jobs", `${count(results.jobsTaken)} taken from queues: ${count(sum("repeated", true))} given twice`],
+    ["histories", describeHistories(linearizability)],
+    ["copies", describeCopies(results)],
+    ["longest wait", `${wait("healthy")} in a datacenter without a fault of its own`],
+    ["", `${wait("degraded")} with one of three racks down, ${wait("down")} with more of them down`],
+    ["", `(clients try another node after ${formatSeconds(REQUEST_MS_MAX)})`],
+  ];
+  const width = Math.max(...rows.map(([name]) => name.length));
+  const lines = rows.map(([name, text]) => `  ${name.padEnd(width)}  ${text}`);
+  const wrong = findings.filter((finding) => !isAllowed(finding, level));
+  if (wrong.length < findings.length) {
+    lines.push("", `${consistency.format(level)} allows lost writes and repeated numbers when a node fails.`);
+  }
+  if (failures.length > 0) lines.push("", ...failures);
+  // It also finds what reads don't show, such as other expiry times.
+  const isExplained = equalAfterMs !== undefined || findings.some(({ kind }) => kind === "different");
+  if (!isExplained && verification !== undefined) lines.push("", ...describeResult(verification));
+  if (wrong.length > 0) {
+    lines.push("", `${amount(wrong.length, "finding")}:`);
+    for (const { key, text, nodes, count: number } of wrong.slice(0, EXAMPLES_MAX)) {
+      const more = number > 1 ? ` (${count(number)} in all)` : "";
+      lines.push(`  ${key} ${text}${more}${nodes.length < results.copies ? `; on ${nodes.join(", ")}` : ""}`);
+    }
+    if (wrong.length > EXAMPLES_MAX) lines.push(`  and ${count(wrong.length - EXAMPLES_MAX)} more`);
+  }
+  return [...lines, ...linearizability.examples.flatMap(describeViolation)];
+}
+
+function describeHistories({ histories, operations, violations }: HistoryResults): string {
+  const all = `${count(histories)} of registers, locks and transactions, with ${amount(operations, "operation")}`;
+  return `${all}: ${count(violations)} not linearizable`;
+}
+
+function describeViolation({ keys, operations }: Violation): readonly string[] {
+  return [
+    "",
+    `not linearizable: ${keys.join(", ")}; no order of these operations explains their replies:`,
+    ...operations.map(({ startMs, endMs, node, text }) => {
+      const end = endMs === Infinity ? "unknown" : formatExactTime(endMs);
+      return `  ${formatExactTime(startMs).padStart(9)} to ${end.padEnd(9)}  ${node}  ${text}`;
+    }),
+  ];
+}
+
+function describeFaults(faults: readonly Fault[]): string {
+  const of = (...kinds: Fault["kind"][]) => faults.filter(({ kind }) => kinds.includes(kind)).length;
+  return `${faults.length}: ` + [
+    amount(of("kill"), "kill"),
+    amount(of("freeze"), "freeze"),
+    `${of("cut", "refuse", "slow")} in the network`,
+    amount(of("power"), "power failure"),
+    amount(of("restart"), "rolling restart"),
+  ].join(", ");
+}
+
+/** Copies with the same finding count once. */
+function sumOf(findings: readonly CopyFinding[]): number {
+  const byKey = new Map<string, number>();
+  for (const { key, count } of findings) byKey.set(key, Math.max(count, byKey.get(key) ?? 0));
+  return [...byKey.values()].reduce((sum, count) => sum + count, 0);
+}
+
+function describeCopies({ keys, copies, equalAfterMs }: Results): string {
+  const all = `${copies} of each of ${amount(keys, "key")}`;
+  return equalAfterMs === undefined
+    ? `${all}: not equal`
+    : `${all}: equal ${formatSeconds(equalAfterMs)} after the last fault`;
+}

@@ -1,0 +1,364 @@
+/**
+ * One run:
+ *
+ *     start the cluster -> clients write while nodes and links fail -> everything works again -> audit
+ */
+import type { VerifyBody } from "../../../core/admin_bodies.ts";
+import type { Consistency } from "../../../core/consistency.ts";
+import { SeededRandom } from "../../../core/system/random.ts";
+import { ClusterError } from "../../cluster/plan.ts";
+import { AdminError } from "../shared/admin_client.ts";
+import { amount, count } from "../shared/format.ts";
+import { auditKey, type CopyFinding } from "./audit.ts";
+import { Client, ConnectionLost } from "./client.ts";
+import { Cluster, type ClusterNode } from "./cluster.ts";
+import { describeFault } from "./describe_fault.ts";
+import { formatTime } from "./format_time.ts";
+import { Histories } from "./histories.ts";
+import { type Outcome, outcomeOf } from "./ledger.ts";
+import { canFreeze } from "./node_process.ts";
+import type { Results } from "./report.ts";
+import { ErrorReply, type Reply } from "./resp.ts";
+import { destroysData, type Fault, keepingData, planFaults, type ScheduledFault } from "./schedule.ts";
+import { REQUEST_MS_MAX, Waits } from "./waits.ts";
+import { type ClientWorkload, Workload } from "./workload.ts";
+
+export interface TortureOptions {
+  readonly durationMs: number;
+  readonly seed: number;
+  /** The number of clients in both datacenters together. */
+  readonly clients: number;
+  readonly level: Consistency;
+  /** Gets the configurations, data and logs of the nodes. */
+  readonly folder: string;
+  /** Default: those of the seed. */
+  readonly faults?: readonly (readonly ScheduledFault[])[];
+}
+
+/** Between two requests of a client. It limits how much the nodes have to store, and a ledger to remember. */
+const PAUSE_MS = 10;
+const RETRY_MS = 50;
+/** The share of the clients' requests that belong to histories. */
+const HISTORY_SHARE = 1 / 3;
+/** A node's reader waits this long for a reply: less than `primary_timeout`, so it asks again during a failover. */
+const READER_MS_MAX = 300;
+const PROGRESS_MS = 10_000;
+/** How long the cluster may make no progress after the last fault. */
+const RECOVERY_MS_MAX = 60_000;
+/** Maximum time for the recovery, however much progress the cluster makes. */
+const PROGRESS_MS_MAX = 600_000;
+const VERIFY_PAUSE_MS = 250;
+/** How long a fault that destroys data waits until all racks have a copy. Then it happens without destroying any. */
+const COPIES_MS_MAX = 10_000;
+
+/** What users type to run a command of this program. */
+export const startCommand = Deno.build.standalone ? "dynomite" : "npx -y deno task start";
+
+export class Torture {
+  readonly #options: TortureOptions;
+  readonly #print: (line: string) => void;
+  readonly #workload = new Workload();
+  readonly #histories = new Histories(() => this.#now());
+  readonly #waits = new Waits();
+  readonly #counts: Record<Outcome | "reads", number> = { acknowledged: 0, unknown: 0, refused: 0, reads: 0 };
+  /** The faults that have begun. */
+  readonly #faults: Fault[] = [];
+  readonly #failures: string[] = [];
+  /** Aborted by `stop`: ends every pause. */
+  readonly #stopped = new AbortController();
+  #cluster: Cluster | undefined;
+  #startedAt = performance.now();
+  #isWriting = true;
+
+  constructor(options: TortureOptions, print: (line: string) => void) {
+    this.#options = options;
+    this.#print = print;
+  }
+
+  /**
+   * Returns undefined after `stop`. No process is left in any case.
+   *
+   * @throws {ClusterError} if the cluster fails to start.
+   */
+  async run(): Promise<Results | undefined> {
+    const { folder, level, seed, durationMs, clients } = this.#options;
+    const cluster = this.#cluster = await Cluster.create(folder, level, (node, reason) => this.#onEnd(node, reason));
+    try {
+      if (this.#isStopped) return undefined;
+      await cluster.start();
+      if (this.#isStopped) return undefined;
+      const { statsPort } = cluster.nodes[0]!;
+      this.#print(`the cluster is ready; to watch it: ${startCommand} top 127.0.0.1:${statsPort}`);
+      this.#startedAt = performance.now();
+      const random = new SeededRandom(seed);
+      const faults = this.#options.faults ??
+        planFaults(random, { durationMs, datacenters: cluster.datacenters, canFreeze: await canFreeze() });
+      const writers = Array.from(
+        { length: clients },
+        (_, i) => this.#runClient(i, new SeededRandom(random.below(2 ** 32))),
+      );
+      const readers = cluster.nodes.map((node) => this.#runReader(node, new SeededRandom(random.below(2 ** 32))));
+      const progress = setInterval(() => this.#printProgress(), PROGRESS_MS);
+      const inFlight = Promise.all([...writers, ...readers]);
+      try {
+        await Promise.race([
+          Promise.all([...faults.map((sequence) => this.#runFaults(sequence)), this.#sleepUntil(durationMs)]),
+          // Rejects at once if a client has an unexpected error.
+          inFlight,
+        ]);
+      } finally {
+        clearInterval(progress);
+        this.#isWriting = false;
+      }
+      await inFlight;
+      return this.#isStopped ? undefined : await this.#audit(cluster);
+    } finally {
+      await this.stop();
+    }
+  }
+
+  /** Ends all nodes. */
+  async stop(): Promise<void> {
+    this.#stopped.abort();
+    this.#isWriting = false;
+    await this.#cluster?.stop();
+  }
+  get #isStopped(): boolean {
+    return this.#stopped.signal.aborted;
+  }
+
+  /** Since the first write, ms. */
+  #now(): number {
+    return performance.now() - this.#startedAt;
+  }
+  /** Returns early after `stop`. */
+  #sleep(ms: number): Promise<void> {
+    const { signal } = this.#stopped;
+    if (signal.aborted || ms <= 0) return Promise.resolve();
+    return new Promise((resolve) => {
+      const end = () => {
+        clearTimeout(timer);
+        signal.removeEventListener("abort", end);
+        resolve();
+      };
+      const timer = setTimeout(end, ms);
+      signal.addEventListener("abort", end);
+    });
+  }
+  #sleepUntil(ms: number): Promise<void> {
+    return this.#sleep(ms - this.#now());
+  }
+
+  #report(text: string): void {
+    this.#print(`${formatTime(this.#now()).padStart(5)}  ${text}`);
+  }
+  #printProgress(): void {
+    const { acknowledged, unknown } = this.#counts;
+    this.#report(`${amount(acknowledged, "write")} acknowledged, ${count(unknown)} without an answer`);
+  }
+  #onEnd(node: ClusterNode, reason: string): void {
+    if (this.#isStopped) return;
+    this.#fail(`${node.name} ended by itself: ${reason}; see ${node.process.files.log}`);
+  }
+  #fail(text: string): void {
+    this.#failures.push(text);
+    this.#report(text);
+  }
+
+  async #runFaults(sequence: readonly ScheduledFault[]): Promise<void> {
+    const cluster = this.#cluster!;
+    const names = cluster.nodes.map(({ name }) => name);
+    for (const { startMs, endMs, fault: planned } of sequence) {
+      await this.#sleepUntil(startMs);
+      const failed = "nodes" in planned ? planned.nodes : planned.from.length === 1 ? planned.from : [];
+      const fault = destroysData(planned) && !await this.#canLoseData(failed[0]!) ? keepingData(planned) : planned;
+      if (this.#isStopped) return;
+      this.#faults.push(fault);
+      this.#report(describeFault(fault, names, endMs - startMs));
+      const recovered = failed.length === 0 ? undefined : this.#waits.begin(
+        cluster.nodes[failed[0]!]!.datacenter,
+        failed.length === 1 || fault.kind === "restart" ? "degraded" : "down",
+        this.#now(),
+      );
+      try {
+        const end = await cluster.begin(fault, (line) => this.#report(line));
+        if (fault.kind !== "restart") await this.#sleep(endMs - startMs);
+        if (this.#isStopped) return;
+        await end();
+      } catch (error) {
+        if (!(error instanceof ClusterError)) throw error;
+        this.#fail(error.message);
+      }
+      if (recovered !== undefined) void this.#awaitRecovery(failed[0]!, recovered);
+    }
+  }
+  /** Waits for a moment until the other racks have everything; returns false if they don't. */
+  async #canLoseData(node: number): Promise<boolean> {
+    const deadline = this.#now() + COPIES_MS_MAX;
+    while (!this.#isStopped && this.#now() < deadline) {
+      if (await this.#cluster!.canLoseData(node)) return true;
+      await this.#sleep(VERIFY_PAUSE_MS);
+    }
+    return false;
+  }
+  /** A datacenter counts as healthy again when all its racks have everything. */
+  async #awaitRecovery(node: number, recovered: (endMs: number) => void): Promise<void> {
+    while (!this.#isStopped && !await this.#cluster!.canLoseData(node)) await this.#sleep(VERIFY_PAUSE_MS);
+    recovered(this.#now());
+  }
+
+  async #runClient(index: number, random: SeededRandom): Promise<void> {
+    const cluster = this.#cluster!;
+    const nodes = cluster.datacenters[index % cluster.datacenters.length]!.map((node) => cluster.nodes[node]!);
+    const { datacenter } = nodes[0]!;
+    const workload = this.#workload.createClient(datacenter, `${datacenter}.${index + 1}`, random);
+    let next = Math.floor(index / cluster.datacenters.length);
+    let client: Client | undefined;
+    /** When the client first tried the request that hasn't succeeded yet. */
+    let waitingSince: number | undefined;
+    while (this.#isWriting) {
+      const startMs = waitingSince ??= this.#now();
+      const node = nodes[next % nodes.length]!;
+      client ??= await connect(node);
+      let outcome: Outcome | undefined;
+      if (client !== undefined) {
+        if (random.next() < HISTORY_SHARE) outcome = await this.#addToHistory(client, node, random, false);
+        outcome ??= await this.#request(client, workload);
+      }
+      if (outcome === "acknowledged") {
+        this.#waits.add(datacenter, startMs, this.#now());
+        waitingSince = undefined;
+        await this.#sleep(PAUSE_MS);
+      } else {
+        client?.close();
+        client = undefined;
+        next++;
+        await this.#sleep(RETRY_MS);
+      }
+    }
+    client?.close();
+  }
+  /**
+   * Reads the keys of histories from one node, whatever happens to it. The other clients leave a node that fails, so
+   * they would never see the old values of a primary that has been replaced without knowing it.
+   */
+  async #runReader(node: ClusterNode, random: SeededRandom): Promise<void> {
+    while (this.#isWriting) {
+      const client = await connect(node);
+      while (client !== undefined && this.#isWriting) {
+        const outcome = await this.#addToHistory(client, node, random, true);
+        if (outcome !== undefined && outcome !== "acknowledged") break;
+        await this.#sleep(RETRY_MS);
+      }
+      client?.close();
+      await this.#sleep(RETRY_MS);
+    }
+  }
+  #addToHistory(client: Client, node: ClusterNode, random: SeededRandom, onlyReads: boolean) {
+    const send = (command: readonly string[]) => call(client, command, onlyReads ? READER_MS_MAX : REQUEST_MS_MAX);
+    return this.#histories.run({ datacenter: node.datacenter, node: node.name, onlyReads, random, send });
+  }
+  async #request(client: Client, workload: ClientWorkload): Promise<Outcome> {
+    const { command, isWrite, settle } = workload.next();
+    const reply = await call(client, command, REQUEST_MS_MAX);
+    const outcome = outcomeOf(reply);
+    settle(outcome, outcome === "acknowledged" ? reply : undefined, this.#now());
+    if (isWrite) this.#counts[outcome]++;
+    else if (outcome === "acknowledged") this.#counts.reads++;
+    return outcome;
+  }
+
+  async #audit(cluster: Cluster): Promise<Results | undefined> {
+    this.#printProgress();
+    this.#report("all faults have ended and the clients have stopped; waiting until all copies are equal");
+    const { equalAfterMs, verification } = await this.#awaitEqualCopies(cluster);
+    const { keys } = this.#workload;
+    this.#report(`reading ${amount(keys.length, "key")} from each of ${cluster.nodes.length} nodes`);
+    const findings = await this.#readAll(cluster);
+    if (this.#isStopped) return undefined;
+    return {
+      level: this.#options.level,
+      faults: this.#faults,
+      ...this.#counts,
+      jobsTaken: this.#workload.jobsTaken,
+      linearizability: this.#histories.finish(),
+      waits: this.#waits,
+      keys: keys.length,
+      copies: cluster.nodes.length,
+      equalAfterMs,
+      verification,
+      findings,
+      failures: this.#failures,
+    };
+  }
+
+  async #awaitEqualCopies(cluster: Cluster): Promise<Pick<Results, "equalAfterMs" | "verification">> {
+    const start = performance.now();
+    let verification: VerifyBody | undefined;
+    try {
+      await cluster.startMissing();
+      await cluster.awaitReplicas(RECOVERY_MS_MAX);
+    } catch (error) {
+      if (!(error instanceof ClusterError)) throw error;
+      this.#failures.push(error.message);
+    }
+    let progress = { different: Infinity, elapsedMs: 0 };
+    while (!this.#isStopped) {
+      const elapsedMs = performance.now() - start;
+      try {
+        verification = await cluster.verify();
+        const { state, different_keys: different, changing_keys: changing, missing_nodes: missing } = verification;
+        if (state === "finished" && different + changing + missing.length === 0) {
+          return { equalAfterMs: elapsedMs, verification };
+        }
+        if (different !== progress.different || changing > 0) {
+          progress = { different, elapsedMs: performance.now() - start };
+        }
+      } catch (error) {
+        if (!(error instanceof AdminError)) throw error;
+      }
+      if (elapsedMs > Math.min(progress.elapsedMs + RECOVERY_MS_MAX, PROGRESS_MS_MAX)) break;
+      await this.#sleep(VERIFY_PAUSE_MS);
+    }
+    return { equalAfterMs: undefined, verification };
+  }
+
+  /** Reads each key from the copy of each node. */
+  async #readAll(cluster: Cluster): Promise<readonly CopyFinding[]> {
+    const readers = await Promise.all(cluster.nodes.map(async (node) => {
+      const client = await connect(node);
+      const reply = await client?.call(["DYNO_CONFIG:CONN_CONSISTENCY", "dc_one"], RECOVERY_MS_MAX);
+      return { name: node.name, client: reply === "OK" ? client : undefined };
+    }));
+    const findings: CopyFinding[] = [];
+    for (const key of this.#workload.keys) {
+      if (this.#isStopped) break;
+      const copies = await Promise.all(readers.map(async ({ name, client }): Promise<[string, Reply]> => {
+        const value = client && await call(client, key.command, RECOVERY_MS_MAX);
+        return [name, value ?? (value === null ? null : new ErrorReply("the node doesn't answer"))];
+      }));
+      findings.push(...auditKey(key, new Map(copies)));
+    }
+    for (const { client } of readers) client?.close();
+    return findings;
+  }
+}
+
+async function connect(node: ClusterNode): Promise<Client | undefined> {
+  try {
+    return await Client.connect(node.clientPort);
+  } catch (error) {
+    if (error instanceof ConnectionLost) return undefined;
+    throw error;
+  }
+}
+
+/** Returns undefined if the connection is lost, or no reply arrives in time. */
+async function call(client: Client, command: readonly string[], timeoutMs: number): Promise<Reply | undefined> {
+  try {
+    return await client.call(command, timeoutMs);
+  } catch (error) {
+    if (error instanceof ConnectionLost) return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,296 @@
+/**
+ * What the clients do: commands that applications use, to keys that both datacenters change at the same time, and to
+ * some that the documentation allows in one datacenter only. Each datacenter promises what
+ * core/replication/README.md says. histories.ts has further keys, which are checked for linearizability.
+ *
+ *     key            command          clients of                 checked
+ *     visits:N       INCR             both datacenters           the sum
+ *     tags:N         SADD             both datacenters           all elements
+ *     feed:N         RPUSH            both datacenters           all elements, once
+ *     events:N       XADD             both datacenters           all messages, once
+ *     profile:N      HSET             both, a field for each     the last value of each field
+ *     session:C:N    SET, GET         one client                 the last value, and every value read
+ *     tickets:DC     INCR             one datacenter             no number is given twice
+ *     jobs:DC        RPUSH, LPOP      one datacenter             no job is lost or given twice
+ */
+import type { Random } from "../../../core/system/random.ts";
+import {
+  CounterLedger,
+  ElementLedger,
+  type Finding,
+  Findings,
+  type Outcome,
+  QueueLedger,
+  RegisterLedger,
+  TicketLedger,
+} from "./ledger.ts";
+import { type Reply, textsOf } from "./resp.ts";
+
+export interface Operation {
+  readonly command: readonly string[];
+  readonly isWrite: boolean;
+  /** To be called once. `reply` is undefined unless the outcome is `acknowledged`; `now`: ms since the start. */
+  settle(outcome: Outcome, reply: Reply | undefined, now: number): void;
+}
+
+/** A key at the end of the run. */
+export interface WrittenKey {
+  readonly key: string;
+  /** Reads the whole value. */
+  readonly command: readonly string[];
+  /** Returns what is wrong with one copy. */
+  audit(value: Reply): readonly Finding[];
+}
+
+/** Keys of a kind that are written at the same time. */
+const KEYS = 8;
+/** A set, list or stream with as many elements is followed by a new one, so that values stay small. */
+const ELEMENTS_MAX = 300;
+const SESSIONS = 4;
+
+type CollectionKind = "tags" | "feed" | "events";
+const collections: Readonly<Record<CollectionKind, (key: string, element: string) => readonly string[]>> = {
+  tags: (key, element) => ["SADD", key, element],
+  feed: (key, element) => ["RPUSH", key, element],
+  events: (key, element) => ["XADD", key, "*", "message", element],
+};
+const readers: Readonly<Record<CollectionKind, (key: string) => readonly string[]>> = {
+  tags: (key) => ["SMEMBERS", key],
+  feed: (key) => ["LRANGE", key, "0", "-1"],
+  events: (key) => ["XRANGE", key, "-", "+"],
+};
+
+/** The keys of all clients. */
+export class Workload {
+  readonly #counters = new Map<string, CounterLedger>();
+  readonly #collections = new Map<string, { readonly kind: CollectionKind; readonly ledger: ElementLedger }>();
+  /** The collection of each kind and slot that is written now. */
+  readonly #current = new Map<string, string>();
+  /** Fields of hashes by name. */
+  readonly #hashes = new Map<string, Map<string, RegisterLedger>>();
+  readonly #sessions = new Map<string, { readonly ledger: RegisterLedger; readonly findings: Findings }>();
+  readonly #tickets = new Map<string, TicketLedger>();
+  readonly #queues = new Map<string, QueueLedger>();
+
+  /** A client of a datacenter; `name` is unique, such as `dc1.3`. */
+  createClient(datacenter: string, name: string, random: Random): ClientWorkload {
+    return new ClientWorkload(this, datacenter, name, random);
+  }
+
+  counter(key: string): CounterLedger {
+    return getOrAdd(this.#counters, key, () => new CounterLedger());
+  }
+  tickets(key: string): TicketLedger {
+    return getOrAdd(this.#tickets, key, () => new TicketLedger(key));
+  }
+  queue(key: string): QueueLedger {
+    return getOrAdd(this.#queues, key, () => new QueueLedger(key));
+  }
+  field(key: string, field: string): RegisterLedger {
+    return getOrAdd(getOrAdd(this.#hashes, key, () => new Map()), field, () => new RegisterLedger());
+  }
+  session(key: string): { readonly ledger: RegisterLedger; readonly findings: Findings } {
+    return getOrAdd(this.#sessions, key, () => ({ ledger: new RegisterLedger(), findings: new Findings(key) }));
+  }
+  /** The collection to write to; a new one if the last one is full. */
+  collection(kind: CollectionKind, slot: number): [key: string, ledger: ElementLedger] {
+    const current = this.#current.get(`${kind}:${slot}`);
+    const found = current === undefined ? undefined : this.#collections.get(current);
+    if (found !== undefined && found.ledger.size < ELEMENTS_MAX) return [current!, found.ledger];
+    const key = `${kind}:${this.#collections.size + 1}`;
+    const ledger = new ElementLedger();
+    this.#collections.set(key, { kind, ledger });
+    this.#current.set(`${kind}:${slot}`, key);
+    return [key, ledger];
+  }
+
+  /** Jobs that were taken from queues. */
+  get jobsTaken(): number {
+    return [...this.#queues.values()].reduce((sum, queue) => sum + queue.taken, 0);
+  }
+
+  get keys(): readonly WrittenKey[] {
+    const numberOf = (value: Reply) => Number(value ?? 0);
+    return [
+      ...[...this.#counters].map(([key, ledger]) => ({
+        key,
+        command: ["GET", key],
+        audit: (value: Reply) => ledger.audit(key, numberOf(value)),
+      })),
+      ...[...this.#collections].map(([key, { kind, ledger }]) => ({
+        key,
+        command: readers[kind](key),
+        audit: (value: Reply) => ledger.audit(key, kind === "events" ? messagesOf(value) : textsOf(value)),
+      })),
+      ...[...this.#hashes].map(([key, fields]) => ({
+        key,
+        command: ["HGETALL", key],
+        audit: (value: Reply) => auditHash(key, fields, textsOf(value)),
+      })),
+      ...[...this.#sessions].map(([key, { ledger, findings }]) => ({
+        key,
+        command: ["GET", key],
+        audit: (value: Reply) => [...findings.list, ...ledger.audit(key, value === null ? undefined : String(value))],
+      })),
+      ...[...this.#tickets].map(([key, ledger]) => ({
+        key,
+        command: ["GET", key],
+        audit: (value: Reply) => ledger.audit(numberOf(value)),
+      })),
+      ...[...this.#queues].map(([key, ledger]) => ({
+        key,
+        command: ["LRANGE", key, "0", "-1"],
+        audit: (value: Reply) => ledger.audit(textsOf(value)),
+      })),
+    ];
+  }
+}
+
+function getOrAdd<T>(map: Map<string, T>, key: string, create: () => T): T {
+  let value = map.get(key);
+  if (value === undefined) map.set(key, value = create());
+  return value;
+}
+
+/** The elements of `XRANGE` with messages of one field. */
+function messagesOf(value: Reply): readonly string[] {
+  return Array.isArray(value) ? value.map((message) => textsOf((message as Reply[])[1]!)[1]!) : [];
+}
+
+function auditHash(
+  key: string,
+  fields: ReadonlyMap<string, RegisterLedger>,
+  pairs: readonly string[],
+): readonly Finding[] {
+  const values = new Map<string, string>();
+  for (let i = 0; i < pairs.length; i += 2) values.set(pairs[i]!, pairs[i + 1]!);
+  const all = new Findings(key);
+  for (const [field, ledger] of fields) {
+    for (const { kind, text } of ledger.audit(key, values.get(field), `field ${field} `)) all.add(kind, text);
+  }
+  for (const field of values.keys()) if (!fields.has(field)) all.add("unexpected", `has the unknown field ${field}`);
+  return all.list;
+}
+
+type Action = (client: ClientWorkload) => Operation;
+
+/** Chosen with equal probability. */
+const actions: readonly Action[] = [
+  (client) => client.visit(),
+  (client) => client.insert("tags"),
+  (client) => client.insert("feed"),
+  (client) => client.insert("events"),
+  (client) => client.changeProfile(),
+  (client) => client.useSession(),
+  (client) => client.drawTicket(),
+  (client) => client.useQueue(),
+];
+
+/** Chooses the commands of one client. It has at most one operation in flight. */
+export class ClientWorkload {
+  readonly #workload: Workload;
+  readonly #datacenter: string;
+  readonly #name: string;
+  readonly #random: Random;
+  /** Counts the values that it has written. */
+  #version = 0;
+  /** Count the unknown outcomes: the next writes go to other fields and keys. */
+  #fieldNumber = 1;
+  readonly #sessionNumbers = Array.from({ length: SESSIONS }, () => 1);
+  #takesJob = false;
+
+  constructor(workload: Workload, datacenter: string, name: string, random: Random) {
+    this.#workload = workload;
+    this.#datacenter = datacenter;
+    this.#name = name;
+    this.#random = random;
+  }
+
+  next(): Operation {
+    return actions[this.#random.below(actions.length)]!(this);
+  }
+
+  visit(): Operation {
+    const key = `visits:${this.#random.below(KEYS) + 1}`;
+    const ledger = this.#workload.counter(key);
+    return { command: ["INCR", key], isWrite: true, settle: (outcome) => ledger.add(outcome) };
+  }
+
+  insert(kind: CollectionKind): Operation {
+    const [key, ledger] = this.#workload.collection(kind, this.#random.below(KEYS));
+    const element = ledger.send(this.#name);
+    return {
+      command: collections[kind](key, element),
+      isWrite: true,
+      settle: (outcome, _, now) => ledger.settle(element, outcome, now),
+    };
+  }
+
+  changeProfile(): Operation {
+    const key = `profile:${this.#random.below(KEYS) + 1}`;
+    const field = `${this.#name}:${this.#fieldNumber}`;
+    const ledger = this.#workload.field(key, field);
+    const value = String(++this.#version);
+    return {
+      command: ["HSET", key, field, value],
+      isWrite: true,
+      settle: (outcome, _, now) => {
+        ledger.settle(value, outcome, now);
+        if (outcome === "unknown") this.#fieldNumber++;
+      },
+    };
+  }
+
+  /** Every second use of a session reads what this client has written before, perhaps through another node. */
+  useSession(): Operation {
+    const index = this.#random.below(SESSIONS);
+    const key = `session:${this.#name}:${index + 1}.${this.#sessionNumbers[index]}`;
+    const { ledger, findings } = this.#workload.session(key);
+    if (ledger.value !== undefined && this.#random.below(2) === 0) {
+      const expected = ledger.value;
+      return {
+        command: ["GET", key],
+        isWrite: false,
+        settle: (outcome, reply) => {
+          if (outcome !== "acknowledged" || reply === expected) return;
+          findings.add("stale", `was read as ${reply ?? "missing"}; expected ${expected}`);
+        },
+      };
+    }
+    const value = String(++this.#version);
+    return {
+      command: ["SET", key, value],
+      isWrite: true,
+      settle: (outcome, _, now) => {
+        ledger.settle(value, outcome, now);
+        if (!ledger.isCertain) this.#sessionNumbers[index]!++;
+      },
+    };
+  }
+
+  drawTicket(): Operation {
+    const key = `tickets:${this.#datacenter}`;
+    const ledger = this.#workload.tickets(key);
+    return {
+      command: ["INCR", key],
+      isWrite: true,
+      settle: (outcome, reply, now) => ledger.add(typeof reply === "number" ? reply : undefined, outcome, now),
+    };
+  }
+
+  /** Puts a job into the queue, and next time takes one. */
+  useQueue(): Operation {
+    const key = `jobs:${this.#datacenter}`;
+    const ledger = this.#workload.queue(key);
+    this.#takesJob = !this.#takesJob;
+    if (this.#takesJob) {
+      const job = ledger.send(this.#name);
+      return { command: ["RPUSH", key, job], isWrite: true, settle: (outcome) => ledger.settle(job, outcome) };
+    }
+    return {
+      command: ["LPOP", key],
+      isWrite: true,
+      settle: (outcome, reply, now) => ledger.take(typeof reply === "string" ? reply : undefined, outcome, now),
+    };
+  }
+}

@@ -1,0 +1,62 @@
+/** `dynomite backup`. */
+import { type TopologyBody, topologyBody } from "../../../core/admin_bodies.ts";
+import { type AdminClient, AdminError } from "../shared/admin_client.ts";
+import type { Command } from "../shared/command.ts";
+import { amount, nodeName } from "../shared/format.ts";
+import { writeBackup } from "../../transfer/backup.ts";
+import { localNodesOf } from "./cluster.ts";
+import { TransferError, Unavailable } from "../../transfer/errors.ts";
+import { openSession, type SessionFlags, sessionFlags } from "./session.ts";
+
+/** A replica that is further behind lacks keys that the backup should have. */
+const LAG_MS_MAX = 5000;
+
+export const backupCommand: Command<SessionFlags & { readonly scan: true }> = {
+  operands: ["FILE"],
+  flags: [
+    { long: "scan", field: "scan", doc: "read the keys one by one, so that no Redis server has to fork" },
+    ...sessionFlags,
+  ],
+  details: "Clients can use the cluster meanwhile. The keys of each node are saved as they were at one moment. FILE " +
+    "is replaced only by a complete backup.",
+  async run(given, admin) {
+    const path = given.operands![0]!;
+    const existing = await Deno.stat(path).catch(() => undefined);
+    if (existing?.isFile === false) throw new TransferError(`${path} exists and isn't a regular file`);
+    using session = await openSession(given, admin);
+    const { client, progress, retries } = session;
+    const keys = await writeBackup(path, {
+      client,
+      progress,
+      scanReason: given.scan ? "--scan" : findScanReason(await admin.getObject("/topology", topologyBody)),
+      whileComplete: (read) =>
+        retries.run(async () => {
+          const ring = await completeRing(admin);
+          const result = await read();
+          if (await completeRing(admin) !== ring) throw new Unavailable("the ring has changed");
+          return result;
+        }),
+    });
+    progress.print(`saved ${amount(keys, "key")} to ${path}`);
+    return 0;
+  },
+};
+
+/** Without a log, one rack may lack writes. Then each key is read from a majority. */
+function findScanReason(topology: TopologyBody): string | undefined {
+  const racks = new Set(localNodesOf(topology).map(({ rack }) => rack));
+  return topology.placements === null && racks.size > 1 ? "the racks have no common log" : undefined;
+}
+
+/** Describes the ring. Throws `Unavailable` while a node that serves lacks keys, which the backup would miss. */
+async function completeRing(admin: AdminClient): Promise<string> {
+  const topology = await admin.getObject("/topology", topologyBody).catch((error) => {
+    throw error instanceof AdminError ? new Unavailable(error.message) : error;
+  });
+  const nodes = localNodesOf(topology);
+  const behind = nodes.find(({ state, replicas }) =>
+    state === "NORMAL" && replicas !== null && (replicas.keys_copied !== null || replicas.lag_ms > LAG_MS_MAX)
+  );
+  if (behind !== undefined) throw new Unavailable(`${nodeName(behind)} is catching up`);
+  return nodes.map(({ rack, tokens }) => `${rack} ${tokens}`).sort().join();
+}

@@ -1,0 +1,86 @@
+/** Finds the client ports of a cluster through the stats port of one node. */
+import { array, looseObject, string } from "valibot";
+import { type RingNode, type TopologyBody, topologyBody } from "../../../core/admin_bodies.ts";
+import { isLocal } from "../../../core/system/transport.ts";
+import type { AdminClient } from "../shared/admin_client.ts";
+import { TransferError } from "../../transfer/errors.ts";
+import { Client, type Retries } from "../../transfer/client/client.ts";
+import { Connection } from "../../transfer/client/connection.ts";
+import { type Endpoint, nameOf } from "../../transfer/client/endpoint.ts";
+
+const tokenMapBody = array(
+  looseObject({
+    token: string(),
+    hostname: string(),
+    rack: string(),
+    dc: string(),
+    port: string(),
+    secure_port: string(),
+  }),
+);
+
+export interface ClusterAccess extends Omit<Endpoint, "host" | "port"> {
+  /** The client ports; by default, the node names them. */
+  readonly addresses: readonly Pick<Endpoint, "host" | "port">[] | undefined;
+  /** The consistency level of all requests. */
+  readonly level: string;
+}
+
+export interface Cluster {
+  /** Goes on at another node when one fails. */
+  readonly client: Client;
+  /** The same through each of its nodes. */
+  readonly identity: string;
+}
+
+export interface LocalNode extends RingNode {
+  readonly rack: string;
+  readonly datacenter: string;
+}
+
+/** The nodes of the queried node's datacenter, itself first. */
+export function localNodesOf({ datacenters }: TopologyBody): LocalNode[] {
+  const nodes = datacenters.flatMap(({ name: datacenter, racks }) =>
+    racks.flatMap(({ name: rack, nodes }) => nodes.map((node) => ({ ...node, rack, datacenter })))
+  ).sort((a, b) => Number(b.self) - Number(a.self));
+  return nodes.filter(({ datacenter }) => datacenter === nodes[0]!.datacenter);
+}
+
+const isWildcard = (host: string) => host === "0.0.0.0" || host === "::";
+const isOwnMachine = (host: string) => isWildcard(host) || isLocal({ kind: "tcp", host, port: 0 });
+
+async function findAddresses(admin: AdminClient, nodes: readonly LocalNode[], usesTls: boolean) {
+  const map = await admin.getObject("/REST/v1/admin/cluster_describe", tokenMapBody);
+  const queried = admin.address.host;
+  return nodes.filter(({ self, state }) => self || state === "NORMAL").flatMap(({ self, datacenter, rack, tokens }) => {
+    const entry = map.find((entry) => entry.dc === datacenter && entry.rack === rack && tokens.includes(entry.token));
+    const port = Number((usesTls ? entry?.secure_port : entry?.port) ?? 0);
+    if (entry === undefined || port === 0) return [];
+    // A loopback address of another machine would lead to whatever listens there on this one.
+    const isUsable = !isOwnMachine(entry.hostname) || (isOwnMachine(queried) && !isWildcard(entry.hostname));
+    return isUsable ? [{ host: entry.hostname, port }] : self ? [{ host: queried, port }] : [];
+  });
+}
+
+/** Throws if no node accepts a client now. */
+export async function connectCluster(admin: AdminClient, access: ClusterAccess, retries: Retries): Promise<Cluster> {
+  const nodes = localNodesOf(await admin.getObject("/topology", topologyBody));
+  const addresses = access.addresses ?? await findAddresses(admin, nodes, access.usesTls);
+  if (addresses.length === 0) {
+    throw new TransferError(`${admin.name} names no TCP port for clients; pass one with --clients`);
+  }
+  const open = async (index: number) => {
+    const connection = await Connection.open({ ...access, ...addresses[index % addresses.length]! });
+    await connection.expect(["DYNO_CONFIG:CONN_CONSISTENCY", access.level]);
+    return connection;
+  };
+  await open(0).then((connection) => connection.close(), (error) => {
+    if (!(error instanceof TransferError)) throw error;
+    throw new TransferError(`${error.message}\nSee --clients, --tls, --user and --password-file for the client port.`);
+  });
+  const client: Client = new Client("the cluster", () => open(client.generation), retries);
+  const places = nodes.map((node) => `${nameOf(node)} ${node.datacenter} ${node.rack} ${node.tokens}`).sort();
+  // The ring of a single machine can look like that of any other.
+  const isOneMachine = nodes.length === 1 || nodes.every(({ host }) => host === "localhost");
+  return { client, identity: isOneMachine ? nameOf(addresses[0]!) : places.join() };
+}

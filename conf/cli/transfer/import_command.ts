@@ -1,0 +1,226 @@
+/** `dynomite import` and `dynomite restore`. */
+import type { AdminClient } from "../shared/admin_client.ts";
+import type { Command } from "../shared/command.ts";
+import { amount, count } from "../shared/format.ts";
+import { FlagError, type FlagRow, numberArgument, textArgument } from "../shared/getopt.ts";
+import { integer, oneOf } from "../../value_types.ts";
+import { isUrl, nameOf, parseUrl } from "../../transfer/client/endpoint.ts";
+import { Comparison, withRest } from "../../transfer/comparison.ts";
+import { TransferError, Unfollowable } from "../../transfer/errors.ts";
+import { findFiles, importFiles } from "../../transfer/files/file_import.ts";
+import { isRdbFile } from "../../transfer/files/rdb_reader.ts";
+import type { Job } from "../../transfer/job.ts";
+import { KeyWriter } from "../../transfer/key_writer.ts";
+import { countKeys, Selection, sum } from "../../transfer/keys.ts";
+import { importLive } from "../../transfer/live/live_import.ts";
+import { findServers } from "../../transfer/live/servers.ts";
+import { openSession, readFlagFile, type SessionFlags, sessionFlags } from "./session.ts";
+import { ImportState, nothingSaved } from "../../transfer/state.ts";
+
+interface ImportFlags extends SessionFlags {
+  readonly match: string;
+  readonly databases: readonly number[];
+  readonly onConflict: "keep" | "replace";
+  readonly dryRun: true;
+  readonly verify: true;
+  readonly stateDir: string;
+  readonly once: true;
+  readonly scan: true;
+  readonly sourcePasswordFile: string;
+  readonly sourceCaFile: string;
+}
+
+const fileArgument = textArgument("a file name");
+const flagsWith = (conflictDefault: string): readonly FlagRow[] => [
+  {
+    long: "match",
+    field: "match",
+    argument: { ...textArgument("a pattern"), shown: "PATTERN" },
+    doc: "only the keys that match, as in SCAN",
+  },
+  {
+    long: "db",
+    field: "databases",
+    argument: numberArgument(integer(0, 2 ** 31 - 1)),
+    repeated: true,
+    doc: "only the keys of this database; can be repeated",
+  },
+  {
+    long: "on-conflict",
+    field: "onConflict",
+    argument: { shown: "WHAT", type: oneOf(["keep", "replace"]) },
+    doc: `keep or replace the keys that the cluster has (default: ${conflictDefault})`,
+  },
+  { long: "dry-run", field: "dryRun", doc: "read and count the keys, and write nothing" },
+  { long: "verify", field: "verify", doc: "compare both sides at the end, and print the keys that differ" },
+  {
+    long: "state-dir",
+    field: "stateDir",
+    argument: textArgument("a folder"),
+    doc: "where to keep what is needed to resume (default: the current folder)",
+  },
+  ...sessionFlags,
+];
+const liveFlags: readonly FlagRow[] = [
+  { long: "once", field: "once", doc: "end when the cluster has caught up with the server" },
+  { long: "scan", field: "scan", doc: "use SCAN also if the server takes a replica" },
+  {
+    long: "source-password-file",
+    field: "sourcePasswordFile",
+    argument: fileArgument,
+    doc: "a file with the server's password",
+  },
+  {
+    long: "source-ca-file",
+    field: "sourceCaFile",
+    argument: fileArgument,
+    doc: "the authorities to trust for rediss://",
+  },
+];
+
+export const importCommand: Command<ImportFlags> = {
+  operands: ["SOURCE"],
+  flags: [...liveFlags, ...flagsWith("replace")],
+  details: "SOURCE is an RDB file, an append-only file or folder, a file for redis-cli --pipe, redis://host:port, " +
+    "rediss://host:port or redis+sentinel://host:port/master. A server is followed until Ctrl-C. After an " +
+    "interruption, the same command resumes. Exits with 1 if a key can't be written, or differs.",
+  async run(given, admin) {
+    return await runImport(
+      given,
+      admin,
+      await (isUrl(given.operands![0]!) ? liveSource : fileSource)(given),
+      "imported",
+    );
+  },
+};
+
+export const restoreCommand: Command<ImportFlags> = {
+  operands: ["FILE"],
+  flags: flagsWith("refuse a cluster that has keys"),
+  details: "The whole file is checked first. After an interruption, the same command resumes. Exits with 1 if a key " +
+    "can't be written, or differs.",
+  async run(given, admin) {
+    const path = given.operands![0]!;
+    const source = await fileSource(given);
+    if ((await Deno.stat(path)).isDirectory || !await isRdbFile(path)) {
+      throw new TransferError(`${path}: expected an RDB file; dynomite import reads other sources`);
+    }
+    return await runImport(given, admin, { ...source, needsEmptyCluster: given.onConflict === undefined }, "restored");
+  },
+};
+
+interface Source {
+  /** Tells it from other sources, and from another content of the same files. */
+  readonly identity: unknown;
+  readonly databases: readonly number[] | undefined;
+  readonly needsEmptyCluster?: boolean;
+  /** `untilInterrupt` settles at the next Ctrl-C, which then doesn't end the process. */
+  run(job: Job, untilInterrupt: () => Promise<void>): Promise<void>;
+}
+
+async function fileSource(given: Partial<ImportFlags>): Promise<Source> {
+  const misplaced = liveFlags.find(({ field }) => field! in given);
+  if (misplaced !== undefined) throw new FlagError(`--${misplaced.long} is for a server, not for a file`);
+  const files = await findFiles(given.operands![0]!);
+  return { identity: files, databases: given.databases, run: (job) => importFiles(files, job) };
+}
+
+async function liveSource(given: Partial<ImportFlags>): Promise<Source> {
+  const { once, dryRun, scan, onConflict } = given;
+  const url = parseUrl(given.operands![0]!);
+  const keeps = onConflict === "keep";
+  if (keeps && !once && !dryRun) throw new FlagError("--on-conflict keep can't follow changes; add --once");
+  if (url.database !== undefined && given.databases !== undefined) {
+    throw new FlagError("expected --db or a database in the URL, got both");
+  }
+  const [password, ca] = [await readFlagFile(given.sourcePasswordFile), await readFlagFile(given.sourceCaFile)];
+  if (ca !== undefined && !url.endpoints[0]!.usesTls) {
+    throw new FlagError("--source-ca-file needs a URL with rediss://");
+  }
+  const endpoints = url.endpoints.map((endpoint) => ({ ...endpoint, ca, password: password ?? endpoint.password }));
+  const servers = await findServers({ ...url, endpoints });
+  const scanReason = dryRun ? "--dry-run" : keeps ? "--on-conflict keep" : scan ? "--scan" : undefined;
+  return {
+    identity: [endpoints.map(nameOf), servers.map(({ name }) => name), scanReason],
+    databases: url.database === undefined ? given.databases : [url.database],
+    run: (job, untilInterrupt) =>
+      importLive(servers, job, {
+        scanReason: scanReason && `because of ${scanReason}`,
+        followsChanges: !dryRun && !keeps,
+        untilEnd: once || dryRun ? undefined : () => {
+          const end = untilInterrupt();
+          job.progress.notice("caught up; following changes. Stop the clients of the source, then press Ctrl-C");
+          return end;
+        },
+      }),
+  };
+}
+
+async function runImport(
+  given: Partial<ImportFlags>,
+  admin: AdminClient,
+  source: Source,
+  verb: string,
+): Promise<number> {
+  const { match, onConflict, dryRun: isDryRun = false, verify, stateDir = "." } = given;
+  if (isDryRun && verify) throw new FlagError("expected --dry-run or --verify, got both");
+  using session = await openSession(given, admin);
+  const { client, progress, retries } = session;
+  const identity = [source.identity, session.identity, match, source.databases, onConflict];
+  using state = isDryRun ? undefined : new ImportState(stateDir, identity);
+  const existing = sum((await countKeys(client)).values());
+  // The cluster has lost what was written before.
+  if (state !== undefined && existing === 0) state.saved = nothingSaved();
+  if (source.needsEmptyCluster && existing > 0 && state?.saved.hasBegun === false) {
+    throw new TransferError(
+      `the cluster has ${amount(existing, "key")}; add --on-conflict replace or --on-conflict keep`,
+    );
+  }
+  const failures = state?.saved.failures ?? {};
+  const writer = await KeyWriter.of(client, { keepsExisting: onConflict === "keep", isDryRun, progress, failures });
+  const comparison = verify ? new Comparison() : undefined;
+  const job = { writer, selection: new Selection(match, source.databases), progress, retries, state, comparison };
+
+  let onInterrupt: (() => void) | undefined;
+  const exit = (code: number) => {
+    state?.[Symbol.dispose]();
+    progress.notice(`interrupted${state?.saved.hasBegun ? "; the same command resumes" : ""}`);
+    Deno.exit(code);
+  };
+  Deno.addSignalListener("SIGINT", () => {
+    (onInterrupt ?? (() => exit(130)))();
+    onInterrupt = undefined;
+  });
+  if (Deno.build.os !== "windows") Deno.addSignalListener("SIGTERM", () => exit(143));
+  try {
+    await source.run(job, () => new Promise((resolve) => onInterrupt = resolve));
+  } catch (error) {
+    if (error instanceof Unfollowable) state?.remove();
+    throw error;
+  }
+  state?.remove();
+  const lines = describeResult(isDryRun ? `would have ${verb}` : verb, writer.counts, failures);
+  for (const line of [...lines, ...comparison?.describe() ?? []]) progress.print(line);
+  return Object.keys(failures).length + (comparison?.different ?? 0) > 0 ? 1 : 0;
+}
+
+function describeResult(verb: string, counts: KeyWriter["counts"], failures: Record<string, string>): string[] {
+  const { written, changes, libraries, kept, expired, withoutFieldExpiry } = counts;
+  const failed = Object.entries(failures).map(([name, reason]) => `  ${name}: ${reason}`);
+  const ifAny = (number: number, text: string) => number > 0 ? [text] : [];
+  return [
+    [
+      `${verb} ${amount(written, "key")}`,
+      ...ifAny(changes, amount(changes, "change")),
+      ...ifAny(libraries, `${count(libraries)} ${libraries === 1 ? "library" : "libraries"}`),
+    ].join(", "),
+    ...ifAny(kept, `kept ${amount(kept, "key")} of the cluster`),
+    ...ifAny(expired, `skipped ${amount(expired, "expired key")}`),
+    ...ifAny(
+      withoutFieldExpiry,
+      `fields don't expire in this datastore, so those of ${amount(withoutFieldExpiry, "key")} stay`,
+    ),
+    ...ifAny(failed.length, `not ${verb.split(" ").at(-1)}: ${count(failed.length)}`),
+    ...withRest(failed, failed.length),
+  ];
+}

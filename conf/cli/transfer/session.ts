@@ -1,0 +1,97 @@
+/** The flags that import, backup and restore share, and what they open with them. */
+import { consistencyNames } from "../../../core/consistency.ts";
+import type { AdminClient, TcpAddress } from "../shared/admin_client.ts";
+import type { CommonArguments } from "../shared/arguments.ts";
+import { FlagError, type FlagRow, numberArgument, textArgument } from "../shared/getopt.ts";
+import { loadConf } from "../../load.ts";
+import { describeReadError } from "../../text_file.ts";
+import { byteSize, integer, mismatch, oneOf, Problem, tcpAddress, type ValueType } from "../../value_types.ts";
+import { Retries } from "../../transfer/client/client.ts";
+import { type Cluster, connectCluster } from "./cluster.ts";
+import { Progress, type Rate } from "../shared/progress.ts";
+
+const DEFAULT_RETRY_SECONDS = 300;
+const DEFAULT_LEVEL = "dc_quorum";
+
+export interface SessionFlags extends CommonArguments {
+  readonly maxRate: Rate;
+  readonly level: string;
+  readonly retrySeconds: number;
+  readonly clients: readonly TcpAddress[];
+  readonly usesTls: true;
+  readonly user: string;
+  readonly passwordFile: string;
+}
+
+const rate: ValueType<Rate> = {
+  expected: "a number of keys, or a size with the unit kb, mb or gb",
+  parse(text) {
+    const perSecond = byteSize(1, Number.MAX_SAFE_INTEGER).parse(text);
+    if (perSecond instanceof Problem) return mismatch(rate.expected, text);
+    return { unit: /^\d+$/.test(text) ? "keys" : "bytes", perSecond };
+  },
+  format: ({ perSecond }) => String(perSecond),
+};
+
+export const sessionFlags: readonly FlagRow[] = [
+  {
+    long: "max-rate",
+    field: "maxRate",
+    argument: { shown: "RATE", type: rate },
+    doc: "limit per second: a number of keys, such as 5000, or a size, such as 20mb (default: none)",
+  },
+  {
+    long: "level",
+    field: "level",
+    argument: { shown: "LEVEL", type: oneOf(consistencyNames) },
+    doc: `the consistency level of its requests (default: ${DEFAULT_LEVEL})`,
+  },
+  {
+    long: "retry",
+    field: "retrySeconds",
+    argument: numberArgument(integer(0, 86_400)),
+    doc: `seconds to wait for a server or a node that has become unavailable (default: ${DEFAULT_RETRY_SECONDS})`,
+  },
+  {
+    long: "clients",
+    field: "clients",
+    argument: { shown: "ADDRESS", type: tcpAddress },
+    repeated: true,
+    doc: "host:port of a node's client port; can be repeated (default: those that the node names)",
+  },
+  { long: "tls", field: "usesTls", doc: "use TLS on the client port. --ca-file names the authorities" },
+  { long: "user", field: "user", argument: textArgument("a name"), doc: "the user for the client port" },
+  {
+    long: "password-file",
+    field: "passwordFile",
+    argument: textArgument("a file name"),
+    doc: "a file with the password for the client port (default: requirepass with -c)",
+  },
+];
+
+/** The content of a file that a flag names, without a last line break. */
+export async function readFlagFile(path: string | undefined): Promise<string | undefined> {
+  if (path === undefined) return undefined;
+  const text = await Deno.readTextFile(path).catch((error) => {
+    throw new FlagError(`can't read ${path}: ${describeReadError(error)}`);
+  });
+  return text.replace(/\r?\n$/, "");
+}
+
+export interface Session extends Cluster, Disposable {
+  readonly progress: Progress;
+  readonly retries: Retries;
+}
+
+export async function openSession(given: Partial<SessionFlags>, admin: AdminClient): Promise<Session> {
+  const { confFile, clients: addresses, level = DEFAULT_LEVEL, retrySeconds = DEFAULT_RETRY_SECONDS, user } = given;
+  const conf = confFile === undefined ? undefined : (await loadConf(confFile)).conf;
+  const usesTls = given.usesTls === true;
+  const password = await readFlagFile(given.passwordFile) ?? conf?.requirepass;
+  if (user !== undefined && password === undefined) throw new FlagError("--user needs --password-file");
+  const ca = usesTls ? await readFlagFile(given.caFile ?? conf?.tlsCaFile) : undefined;
+  const progress = new Progress(given.maxRate);
+  const retries = new Retries(1000 * retrySeconds, progress.notice);
+  const cluster = await connectCluster(admin, { addresses, level, usesTls, ca, user, password }, retries);
+  return { ...cluster, progress, retries, [Symbol.dispose]: () => progress[Symbol.dispose]() };
+}

@@ -1,0 +1,150 @@
+/**
+ * Gives each worker its data file (file_layout.ts). If the number of workers, their tokens or the hash have changed, the
+ * keys are redistributed before the workers start:
+ *
+ *     copy the keys to the next generation -> flush it -> replace layout.json -> delete the old files
+ *
+ * The process can end at any point: the old files count until layout.json is replaced, and the next start deletes what
+ * it doesn't name. The generation of a single worker is then renamed to `node.db`.
+ */
+import { basename, dirname } from "node:path";
+import type { Conf } from "../../schema.ts";
+import type { DataStoreAddress } from "../../value_types.ts";
+import { ownWorkers } from "../../worker_conf.ts";
+import { describeHashing } from "../../../core/node_report.ts";
+import { AllocatedFile } from "../../../core/storage/embedded/file/allocated_file.ts";
+import { denoFileSystem } from "../../../core/system/deno_file_system.ts";
+import type { FileSystem } from "../../../core/system/file_system.ts";
+import { type Logger, messageOf } from "../../../core/system/logger.ts";
+import { divideKeys } from "./divide_keys.ts";
+import {
+  folderOf,
+  isDivided,
+  type Layout,
+  layoutPath,
+  readLayout,
+  workerPaths,
+  writeLayout,
+} from "../../setup/file_layout.ts";
+
+export interface DataFiles {
+  /** The datastore of each worker; undefined if each uses `Conf.server`. */
+  readonly servers: readonly DataStoreAddress[] | undefined;
+  /** Lets other processes use the files. */
+  readonly close: () => void;
+}
+
+/** Throws, with the data unchanged, if the files can't be used or divided. */
+export function openDataFiles(conf: Conf, logger: Logger, files: FileSystem = denoFileSystem): DataFiles {
+  const { server, workers } = conf;
+  const path = server.kind === "embedded" ? server.path : undefined;
+  if (path === undefined || (workers === 1 && !isDivided(files, path))) {
+    return { servers: conf.workerServers, close() {} };
+  }
+  let lock: AllocatedFile | undefined;
+  try {
+    if (files.stat(folderOf(path)) === undefined) files.createFolder(folderOf(path));
+    lock = new AllocatedFile(files, `${folderOf(path)}/lock`);
+    if (!lock.tryLock()) throw new Error("it is in use by another process");
+    const layout = arrange(files, path, conf, logger);
+    const servers = layout && workerPaths(path, layout).map((path) => ({ ...server, path }));
+    return { servers, close: () => lock!.close() };
+  } catch (error) {
+    lock?.close();
+    throw new Error(`cannot use the data file ${path}: ${messageOf(error)}`, { cause: error });
+  }
+}
+
+/** Returns undefined if the data is in the file itself. */
+function arrange(files: FileSystem, path: string, conf: Conf, logger: Logger): Layout | undefined {
+  const before = finishChange(files, path, readLayout(files, path));
+  if (before === undefined && conf.workers === 1) return undefined;
+  const hasFile = hasData(files, path);
+  const sources = before === undefined ? (hasFile ? [path] : []) : workerPaths(path, before);
+  if (before !== undefined) {
+    if (hasFile) throw new Error(`both it and ${folderOf(path)} have data: move one of them away`);
+    const missing = sources.find((source) => filesOf(files, source).length === 0);
+    // Other racks can fill the file again.
+    if (missing !== undefined && !sharesLogs(conf)) {
+      throw new Error(`${missing} is missing: restore it, or create an empty file to go on without its keys`);
+    }
+  }
+  const tokens = ownWorkers(conf).map(({ tokens }) => [...tokens].sort((a, b) => a - b));
+  const hashing = describeHashing({ ...conf, hashTag: conf.hash === "redis_slots" ? "{}" : conf.hashTag });
+  if (before?.hashing === hashing && JSON.stringify(before.tokens) === JSON.stringify(tokens)) return before;
+  if (sources.length > 0 && sharesLogs(conf)) {
+    const was = sources.length === conf.workers ? "other tokens or another hash" : `workers: ${sources.length}`;
+    throw new Error(
+      `it was written with ${was}, and its keys can't be redistributed while it shares logs with other racks. Start as ` +
+        "before, or stop all nodes and start them once with replication: leaderless",
+    );
+  }
+  const layout = { generation: (before?.generation ?? 0) + 1, tokens, hashing, replacesFile: before === undefined };
+  const generation = `${folderOf(path)}/${layout.generation}`;
+  files.createFolder(generation);
+  try {
+    const targets = workerPaths(path, layout);
+    if (sources.length > 0) divideKeys(files, sources, targets, tokens, conf, logger);
+    else for (const target of targets) files.open(target, "create").close();
+    for (const name of files.list(generation)) {
+      using file = files.open(`${generation}/${name}`, "write");
+      file.flush();
+    }
+    for (const folder of [generation, folderOf(path), dirname(path)]) files.flushFolder(folder);
+  } catch (error) {
+    files.removeFolder(generation);
+    throw error;
+  }
+  writeLayout(files, path, layout);
+  return finishChange(files, path, layout);
+}
+
+/** Does what is left of the last change. Returns the layout after that. */
+function finishChange(files: FileSystem, path: string, layout: Layout | undefined): Layout | undefined {
+  const folder = folderOf(path);
+  // A process that was killed may have left a layout whose name isn't on the disk yet.
+  files.flushFolder(folder);
+  const unused = files.list(folder).filter((name) => /^\d+$/.test(name) && +name !== layout?.generation);
+  // Without a layout, only a copy of the file itself is known to be unfinished.
+  if (layout === undefined && !hasData(files, path) && unused.some((name) => wasUsed(files, `${folder}/${name}`))) {
+    throw new Error(`${layoutPath(path)} is missing: restore it, or move ${folder} away`);
+  }
+  for (const name of unused) files.removeFolder(`${folder}/${name}`);
+  if (layout === undefined) return undefined;
+  if (layout.replacesFile) {
+    for (const file of filesOf(files, path)) files.remove(file);
+    files.flushFolder(dirname(path));
+    writeLayout(files, path, layout = { ...layout, replacesFile: false });
+  }
+  if (layout.tokens.length > 1) return layout;
+  const [only] = workerPaths(path, layout) as [string];
+  for (const file of filesOf(files, only)) files.rename(file, path + file.slice(only.length));
+  files.flushFolder(dirname(path));
+  files.remove(layoutPath(path));
+  files.flushFolder(folder);
+  files.removeFolder(dirname(only));
+  return undefined;
+}
+
+function wasUsed(files: FileSystem, generation: string): boolean {
+  return files.list(generation).some((name) => files.stat(`${generation}/${name}`)?.size !== 0);
+}
+function hasData(files: FileSystem, path: string): boolean {
+  return filesOf(files, path).some((file) => !file.endsWith("-reserve") && files.stat(file)?.size !== 0);
+}
+
+/** The segments of a data file, and its reserve. */
+function filesOf(files: FileSystem, path: string): string[] {
+  const prefix = basename(path);
+  return files.list(dirname(path)).filter((name) => name.startsWith(prefix))
+    .map((name) => name.slice(prefix.length)).filter((rest) => /^(|\.[1-9]\d*|\.next|-reserve)$/.test(rest))
+    .map((rest) => path + rest);
+}
+
+/** The files then also have the state of logs, which belongs to the former workers. */
+function sharesLogs(conf: Conf): boolean {
+  const { replication, enableGossip, dynSeedProvider, dynSeeds, rack, datacenter } = conf;
+  if (replication !== "ordered") return false;
+  return enableGossip || dynSeedProvider !== "simple_provider" ||
+    dynSeeds.some((seed) => seed.rack !== rack || seed.datacenter !== datacenter);
+}

@@ -1,0 +1,139 @@
+/** Copies the keys of data files to those of other workers. */
+import type { Conf } from "../../schema.ts";
+import { hashByName } from "../../../core/ring/hash/mod.ts";
+import { Partitioner } from "../../../core/ring/replica_set.ts";
+import { Ring } from "../../../core/ring/ring.ts";
+import type { Dataset } from "../../../core/storage/embedded/dataset.ts";
+import { Engine } from "../../../core/storage/embedded/engine.ts";
+import { KeyType } from "../../../core/storage/embedded/schema.ts";
+import { readValue, writeValue } from "../../../core/storage/embedded/values.ts";
+import { SystemClock } from "../../../core/system/clock.ts";
+import type { FileSystem } from "../../../core/system/file_system.ts";
+import type { Logger } from "../../../core/system/logger.ts";
+import { systemRandom } from "../../../core/system/random.ts";
+
+const MB = 1 << 20;
+/** A new file is written in batches of this size. */
+const BATCH_BYTES = MB;
+/** One of its segments ends at this size, or at this part of the file. */
+const SEGMENT_BYTES_MIN = 16 * MB;
+const SEGMENT_PART = 1 / 16;
+const KEYS_PER_STEP = 100;
+const LOG_PERIOD_MS = 5_000;
+/** The limit of the option databases: a file may have more than clients can select now. */
+const DATABASES_MAX = 1024;
+
+/**
+ * Creates the files `targets`, for workers with `tokens`. The keys of `sources` stay as they are. A key of another
+ * machine's range is kept, by the worker with the next token. Throws if a file can't be read or written.
+ */
+export function divideKeys(
+  fileSystem: FileSystem,
+  sources: readonly string[],
+  targets: readonly string[],
+  tokens: readonly (readonly number[])[],
+  conf: Conf,
+  logger: Logger,
+): void {
+  const clock = new SystemClock();
+  const open = (path: string, shares: number) =>
+    new Engine({
+      files: fileSystem,
+      path,
+      synchronous: "off",
+      databases: DATABASES_MAX,
+      // Without an eviction policy, values that don't fit stay in the files.
+      maxMemoryBytes: Math.ceil(conf.maxMemoryBytes / shares),
+      clock,
+      random: systemRandom(),
+      logger,
+    });
+  const hashTag = conf.hash === "redis_slots" ? "{}" : conf.hashTag;
+  const partitioner = new Partitioner(hashByName[conf.hash], hashTag, conf.hashTagPrefixes);
+  const ring = new Ring(tokens.flatMap((own, node) => own.map((token) => ({ token, node }))));
+  const startedAt = clock.now();
+  let loggedAt = startedAt;
+  let count = 0;
+  const files: NewFile[] = [];
+  try {
+    for (const path of targets) files.push(new NewFile(open(path, 2 * targets.length)));
+    for (const path of sources) {
+      const source = open(path, 2);
+      try {
+        for (const { engine } of files) copyRest(source, engine);
+        for (const dataset of source.datasets) {
+          let cursor = 0;
+          do {
+            const keys: Uint8Array[] = [];
+            cursor = dataset.keyspace.scan(cursor, KEYS_PER_STEP, (key) => keys.push(key.slice()));
+            for (const key of keys) {
+              const file = files[ring.owner(partitioner.tokenOf(key, 0, key.length))]!;
+              if (copyKey(key, source, dataset, file.engine)) count++;
+              file.writeBatch();
+            }
+            source.eviction.makeRoom();
+            source.commit();
+            if (clock.now() - loggedAt < LOG_PERIOD_MS) continue;
+            loggedAt = clock.now();
+            logger.notice("dividing the data among the workers: {count} keys so far", { count });
+          } while (cursor !== 0);
+        }
+      } finally {
+        source.close();
+      }
+    }
+    for (const { engine } of files) engine.commit();
+  } finally {
+    for (const { engine } of files) engine.close();
+  }
+  const seconds = ((clock.now() - startedAt) / 1000).toFixed(1);
+  const fields = { count, before: sources.length, workers: targets.length, seconds };
+  logger.notice("redistributed {count} keys, from {before} to {workers} workers, in {seconds} s", fields);
+}
+
+class NewFile {
+  readonly engine: Engine;
+  #bytes = 0;
+  #segmentStart = 0;
+
+  constructor(engine: Engine) {
+    this.engine = engine;
+  }
+
+  /** Writes the changes if they fill a batch. */
+  writeBatch(): void {
+    const { engine } = this;
+    engine.eviction.makeRoom();
+    if (engine.changes.out.length < BATCH_BYTES) return;
+    this.#bytes += engine.changes.out.length;
+    engine.commit();
+    if (this.#bytes - this.#segmentStart < Math.max(SEGMENT_BYTES_MIN, this.#bytes * SEGMENT_PART)) return;
+    this.#segmentStart = this.#bytes;
+    // It only begins a segment here: the compaction would run in `maintain`.
+    engine.file!.compact();
+  }
+}
+
+/** Returns false if the key has expired, or the target has it already. */
+function copyKey(key: Uint8Array, source: Engine, from: Dataset, target: Engine): boolean {
+  const to = target.dataset(from.number);
+  if (to.keyspace.peek(key) !== 0 || from.keyspace.peek(key) === 0) return false;
+  const { type, expiresAt } = from.keyspace;
+  if (type !== KeyType.Item) writeValue(to, key, readValue(from), expiresAt);
+  else {
+    const { items } = source;
+    if (items.load(key) === 0) return false;
+    target.items.restore(key, items.value, items.flags, items.marks, items.cas);
+    if (expiresAt !== 0) to.keyspace.setExpiry(to.keyspace.peek(key), expiresAt);
+  }
+  return true;
+}
+
+/** What every worker has: the libraries of functions, and the CAS values that Memcached clients have seen. */
+function copyRest(source: Engine, target: Engine): void {
+  for (const [name, code] of source.libraries.entries()) target.libraries.put(name, code);
+  source.items.flushIfDue();
+  const [from, to] = [source.items.metadata, target.items.metadata];
+  target.items.restoreMetadata(Math.max(from.casLimit, to.casLimit), Math.max(from.flushAt, to.flushAt));
+  target.items.record();
+}

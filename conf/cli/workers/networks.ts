@@ -1,0 +1,98 @@
+/** The networks of a worker: ports that it shares with the other workers, and unix sockets to reach these. */
+import { DenoTransport } from "../../../core/net/deno_transport.ts";
+import { JoinedListener } from "../../../core/net/joined_listener.ts";
+import {
+  type Address,
+  addressError,
+  type Connection,
+  type Descriptor,
+  formatAddress,
+  type Listener,
+  type Transport,
+} from "../../../core/system/transport.ts";
+
+/**
+ * Binds the ports for clients only at `open`. The kernel gives a share of the new connections to every socket on a
+ * port, so they would wait for a worker that is still reading its file. And one that was started again must first get
+ * the password that CONFIG SET has set.
+ */
+export class SharedPorts extends DenoTransport {
+  /** The ports for clients, and whether each is shared. */
+  readonly #isShared: ReadonlyMap<string, boolean>;
+  readonly #opens: (() => void)[] = [];
+
+  /** `clusterOffset`: this worker alone has the ports of `shared` plus that number. */
+  constructor(shared: readonly Address[], clusterOffset: number | undefined) {
+    super();
+    const own = clusterOffset === undefined
+      ? []
+      : shared.flatMap((address) => address.kind === "tcp" ? { ...address, port: address.port + clusterOffset } : []);
+    this.#isShared = new Map([...shared, ...own].map((address) => [formatAddress(address), shared.includes(address)]));
+  }
+
+  override listen(address: Address, options?: { readonly backlog?: number }): Listener {
+    const isShared = this.#isShared.get(formatAddress(address));
+    if (isShared === undefined) return super.listen(address, options);
+    const opened = Promise.withResolvers<void>();
+    let listener: Listener | undefined;
+    let isClosed = false;
+    this.#opens.push(() => {
+      try {
+        if (!isClosed) listener = super.listen(address, { ...options, isShared });
+      } catch (error) {
+        throw addressError(isShared ? "listen" : "redis_cluster_port_offset", formatAddress(address), error);
+      }
+      opened.resolve();
+    });
+    return {
+      address,
+      async accept() {
+        await opened.promise;
+        if (listener === undefined) throw new Error("the listener is closed");
+        return await listener.accept();
+      },
+      close() {
+        isClosed = true;
+        listener?.close();
+        opened.resolve();
+      },
+    };
+  }
+
+  /** Throws if a port can't be bound. */
+  open(): void {
+    for (const open of this.#opens.splice(0)) open();
+  }
+}
+
+/** The network between nodes. The workers of a machine use unix sockets, which need no encryption. */
+export class WorkerLinks implements Transport {
+  readonly #local = new DenoTransport();
+  readonly #sockets: ReadonlyMap<string, Address>;
+  readonly #own: Address;
+  readonly #machines: Transport | undefined;
+
+  /**
+   * `sockets` has each worker by its `host:port`; `own` is that of this one. `machines` is undefined if there are no
+   * other machines.
+   */
+  constructor(sockets: ReadonlyMap<string, Address>, own: string, machines: Transport | undefined) {
+    this.#sockets = sockets;
+    this.#own = sockets.get(own)!;
+    this.#machines = machines;
+  }
+
+  async listen(address: Address, options?: { readonly backlog?: number }): Promise<Listener> {
+    const port = await this.#machines?.listen(address, options);
+    const socket = this.#local.listen(this.#own);
+    if (port !== undefined) return new JoinedListener([port, socket]);
+    return { address, accept: () => socket.accept(), close: () => socket.close() };
+  }
+  connect(address: Address, timeoutMs: number): Promise<Connection> {
+    const socket = this.#sockets.get(formatAddress(address));
+    return socket === undefined ? this.#machines!.connect(address, timeoutMs) : this.#local.connect(socket, timeoutMs);
+  }
+  holdDescriptor(): Descriptor | undefined {
+    return this.#local.holdDescriptor();
+  }
+}

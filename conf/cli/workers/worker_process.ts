@@ -1,0 +1,51 @@
+/** A worker as its supervisor sees it: a child process, which ends when its stdin does. */
+import { runtimeArguments } from "../process/daemon.ts";
+import { startFlags } from "../process/start_task.ts";
+import { seedVariables } from "../../../gossip/seeds/mod.ts";
+import type { SupervisorCalls, WorkerCalls } from "./calls.ts";
+import { Channel } from "./channel.ts";
+
+/** The arguments of this program's executable that start a worker. */
+export async function workerArguments(): Promise<string[]> {
+  const v8Flags = startFlags.filter((flag) => flag.startsWith("--v8-flags"));
+  return [...await runtimeArguments(seedVariables, v8Flags), "--worker-child"];
+}
+
+export class WorkerProcess {
+  /** From 1. */
+  readonly number: number;
+  readonly channel: Channel<WorkerCalls>;
+  /** How it has ended: `SIGKILL`, `code 1`. */
+  readonly ended: Promise<string>;
+  /** `running` from the moment when it was told to open its ports. */
+  state: "starting" | "running" | "ended" = "starting";
+  /** One of its clients has sent MONITOR. */
+  hasMonitors = false;
+  readonly #child: Deno.ChildProcess;
+
+  /** Throws if the process can't be created. */
+  constructor(number: number, args: readonly string[], callsOf: (worker: WorkerProcess) => SupervisorCalls) {
+    this.number = number;
+    const command = new Deno.Command(Deno.execPath(), { args: [...args], stdin: "piped", stdout: "piped" });
+    const child = this.#child = command.spawn();
+    const writer = child.stdin.getWriter();
+    this.channel = new Channel((bytes) => writer.write(bytes));
+    this.ended = this.channel.serve(child.stdout, callsOf(this)).catch(() => this.kill()).then(async () => {
+      this.state = "ended";
+      const { code, signal } = await child.status;
+      await writer.close().catch(() => {});
+      return signal ?? `code ${code}`;
+    });
+  }
+
+  get pid(): number {
+    return this.#child.pid;
+  }
+  kill(): void {
+    try {
+      this.#child.kill("SIGKILL");
+    } catch {
+      // It has already ended.
+    }
+  }
+}

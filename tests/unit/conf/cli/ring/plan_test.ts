@@ -1,0 +1,103 @@
+import { assertEquals, assertThrows } from "@std/assert";
+import { AdminError } from "../../../../../conf/cli/shared/admin_client.ts";
+import { FlagError } from "../../../../../conf/cli/shared/getopt.ts";
+import { changeOf } from "../../../../../conf/cli/ring/command.ts";
+import { type Change, planChange } from "../../../../../conf/cli/ring/plan.ts";
+import { describePlan } from "../../../../../conf/cli/ring/plan_text.ts";
+import { changeSeeds } from "../../../../../conf/cli/ring/seeds_file.ts";
+import type { RingBody, RingNode, TopologyBody } from "../../../../../core/admin_bodies.ts";
+
+/** Each rack is a list of tokens; the host of a node is its rack and index. `changed` is for the first node. */
+function topologyOf(racks: Record<string, readonly number[]>, changed: Partial<RingNode> = {}): TopologyBody {
+  const nodesOf = (rack: string, tokens: readonly number[]) =>
+    tokens.map((token, i) => ({
+      ...{ host: `${rack}${i}`, port: 1, tokens: [`${token}`], state: "NORMAL", replicas: null },
+      ...rack === "a" && i === 0 ? changed : {},
+    }));
+  const all = Object.entries(racks).map(([name, tokens]) => ({ name, nodes: nodesOf(name, tokens) }));
+  return { datacenters: [{ name: "dc", racks: all }], notices: [] } as unknown as TopologyBody;
+}
+const stepsOf = (topology: TopologyBody, change: Change) =>
+  planChange(topology, change).steps.map(({ leaving, joining, after }) => [leaving, joining, after.get(joining!)]);
+
+Deno.test("planChange() keeps the ranges of a rack with workers", () => {
+  const withWorkers = (racks: Record<string, readonly number[]>) => {
+    const topology = topologyOf(racks, { worker: 1 });
+    const nodes = topology.datacenters[0]!.racks[0]!.nodes as RingNode[];
+    nodes.push({ ...nodes[0]!, port: 2, worker: 2, tokens: ["77"] });
+    return topology;
+  };
+  const three = withWorkers({ a: [100], b: [0], c: [0] });
+  assertEquals(stepsOf(three, { type: "replace", leaving: "a0:1", joining: "x:1" }), [["a0:1", "x:1", [100]]]);
+  assertEquals(stepsOf(three, { type: "remove", leaving: "a0:1" }), [["a0:1", undefined, undefined]]);
+  assertEquals(stepsOf(three, { type: "add", rack: "d", joining: "x:1" }), [[undefined, "x:1", [0]]]);
+  const problem = "the ranges of a can't change";
+  assertThrows(() => planChange(three, { type: "add", rack: "a", joining: "x:1" }), AdminError, problem);
+  assertThrows(
+    () => planChange(withWorkers({ a: [100, 0] }), { type: "remove", leaving: "a1:1" }),
+    AdminError,
+    problem,
+  );
+});
+
+Deno.test("planChange() stops a node of the ring only if a majority is left, or if it is down", () => {
+  const replace = { type: "replace", leaving: "a0:1", joining: "x:1" } as const;
+  const last = 2 ** 32 - 1;
+  assertEquals(stepsOf(topologyOf({ a: [last, 0], b: [0] }), replace), [
+    [undefined, "x:1", [1]],
+    ["a0:1", undefined, undefined],
+  ]);
+  assertEquals(stepsOf(topologyOf({ a: [5], b: [0] }, { state: "DOWN" }), replace), [["a0:1", "x:1", [5]]]);
+  assertEquals(stepsOf(topologyOf({ a: [5], b: [0], c: [0] }), replace), [["a0:1", "x:1", [5]]]);
+});
+
+Deno.test("describePlan() names the keys that move, the node to restart, and the seeds to change", () => {
+  const ring: RingBody = {
+    ...{ self: "b0:1", gossip: false, seed_provider: "file_provider", seed_file: "/etc/seeds", problem: null },
+    size: { keys: 1000, bytes: 4 * 2 ** 20 },
+  };
+  const plan = planChange(topologyOf({ a: [0, 2 ** 30], b: [0], c: [0] }), { type: "rebalance", rack: "dc/a" });
+  assertEquals(describePlan(plan, ring), [
+    "tokens 1073741825 to 2147483648 (25.00%, about 250 keys, 1.00 MB): from a0:1 to a1:1",
+    "In /etc/seeds of each node:",
+    "  remove a1:1:a:dc:1073741824",
+    "  add a1:1:a:dc:1073741824,2147483648",
+    "Restart a1:1 with:",
+    "  tokens: 1073741824,2147483648",
+    "",
+    "Then dc/a has 50.00% at a0:1, 50.00% at a1:1.",
+  ]);
+});
+
+Deno.test("planChange() refuses what is impossible now", () => {
+  const refuses = (topology: TopologyBody, change: Change, message: string) =>
+    assertThrows(() => planChange(topology, change), AdminError, message);
+  const two = { a: [0], b: [0] };
+  const remove = (leaving: string) => ({ type: "remove", leaving }) as const;
+  refuses(topologyOf({ a: [0] }), remove("a0:1"), "a0:1 is the last node");
+  refuses(topologyOf(two, { state: "DOWN" }), remove("b0:1"), "a0:1 is DOWN");
+  refuses(topologyOf(two, { replicas: { keys_copied: 0 } } as RingNode), remove("b0:1"), "a0:1 is copying keys");
+  refuses(topologyOf(two), remove("x:1"), "x:1 isn't in the ring");
+  refuses(topologyOf(two), { type: "rebalance", rack: "c" }, "expected one of dc/a, dc/b");
+  refuses(topologyOf(two), { type: "add", rack: "c:d", joining: "x:1" }, "expected one of dc/a, dc/b");
+  refuses(topologyOf(two), { type: "add", rack: "a", joining: "b0:1" }, "b0:1 is in the ring already");
+  const notices = [{ about: "ring", name: null, state: "moving", problem: false, text: "it moves" }];
+  refuses({ ...topologyOf(two), notices }, remove("b0:1"), "another change isn't done: it moves");
+});
+
+Deno.test("changeOf() demands the flags of the change, and no other", () => {
+  const node = { kind: "tcp", host: "a", port: 1 } as const;
+  assertEquals(changeOf({ operands: ["plan", "remove"], node }), { type: "remove", leaving: "a:1" });
+  assertThrows(() => changeOf({ operands: ["plan", "add"], rack: "a" }), FlagError, "expected --new and --rack");
+  assertThrows(() => changeOf({ operands: ["plan", "rebalance"], rack: "a", node }), FlagError, "and no other");
+  assertThrows(() => changeOf({ operands: ["apply", "add"] }), FlagError, "expected plan with add");
+  assertThrows(() => changeOf({ operands: ["plan", "remove"], node, loseKeys: true }), FlagError, "need --apply");
+});
+
+Deno.test("changeSeeds() keeps comments and the other records", () => {
+  const text = "# a:1 was first\na:1:r:d:0 # old\nb:1:r:d:5|[::1]:1:r:d:9,7 # two\r\n\na:10:r:d:3";
+  assertEquals(
+    changeSeeds(text, ["a:1:r:d:0", "[::1]:1:r:d:7,9"], ["c:1:r:d:4"]),
+    "# a:1 was first\nb:1:r:d:5# two\r\n\na:10:r:d:3\nc:1:r:d:4\n",
+  );
+});

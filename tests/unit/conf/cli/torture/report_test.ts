@@ -1,0 +1,83 @@
+import { assertEquals, assertStringIncludes } from "@std/assert";
+import { Consistency } from "../../../../../core/consistency.ts";
+import { describeResults, describeVerdict, hasPassed, type Results } from "../../../../../conf/cli/torture/report.ts";
+import { Waits } from "../../../../../conf/cli/torture/waits.ts";
+
+const lost = { key: "feed:3", kind: "lost", count: 2, text: "lacks dc1.1-7", nodes: ["dc1 rack1"] } as const;
+
+function results(changes: Partial<Results> = {}): Results {
+  return {
+    level: Consistency.Quorum,
+    faults: [{ kind: "freeze", nodes: [0] }, { kind: "refuse", from: [0], to: [1] }],
+    acknowledged: 12_345,
+    unknown: 6,
+    refused: 0,
+    reads: 700,
+    jobsTaken: 80,
+    linearizability: { histories: 5, operations: 1_000, violations: 0, examples: [] },
+    waits: new Waits(),
+    keys: 90,
+    copies: 6,
+    equalAfterMs: 2_100,
+    verification: undefined,
+    findings: [],
+    failures: [],
+    ...changes,
+  };
+}
+
+Deno.test("hasPassed() fails for a lost write, for copies that differ, and for a node that ended", () => {
+  assertEquals(hasPassed(results()), true);
+  assertEquals(hasPassed(results({ findings: [lost] })), false);
+  assertEquals(hasPassed(results({ equalAfterMs: undefined })), false);
+  assertEquals(hasPassed(results({ failures: ["dc1 rack1 ended by itself"] })), false);
+});
+
+Deno.test("describeResults() names the key, what is wrong and the nodes", () => {
+  const text = describeResults(results({ findings: [lost] })).join("\n");
+  assertStringIncludes(text, "12,345 acknowledged: 2 lost, 0 counted twice");
+  assertStringIncludes(text, "feed:3 lacks dc1.1-7 (2 in all); on dc1 rack1");
+  assertStringIncludes(text, "2: 0 kills, 1 freeze, 1 in the network, 0 power failures, 0 rolling restarts");
+});
+
+Deno.test("describeVerdict() doesn't claim at dc_one that no write was lost", () => {
+  const one = results({ level: Consistency.One, findings: [lost] });
+  assertEquals(describeVerdict(one), "passed: all copies are equal");
+  assertStringIncludes(describeResults(one).join("\n"), "dc_one allows lost writes");
+  assertEquals(describeVerdict(results()), "passed: no acknowledged write was lost, and all copies are equal");
+});
+
+Deno.test("a history that isn't linearizable fails every level but dc_one, and is shown at all", () => {
+  const operations = [
+    { startMs: 61_005.5, endMs: Infinity, node: "dc1 rack1", text: "SET r v1 -> no reply", reads: {}, writes: {} },
+    { startMs: 62_000, endMs: 62_040, node: "dc1 rack2", text: "GET r -> v0", reads: {}, writes: {} },
+  ];
+  const linearizability = { histories: 5, operations: 1_000, violations: 2, examples: [{ keys: ["r"], operations }] };
+  for (const level of Object.values(Consistency)) {
+    const found = results({ level, linearizability });
+    assertEquals(hasPassed(found), level === Consistency.One);
+    const lines = describeResults(found);
+    assertStringIncludes(lines.join("\n"), "with 1,000 operations: 2 not linearizable");
+    assertEquals(lines.slice(-3), [
+      "not linearizable: r; no order of these operations explains their replies:",
+      "   1:01.005 to unknown    dc1 rack1  SET r v1 -> no reply",
+      "   1:02.000 to 1:02.040   dc1 rack2  GET r -> v0",
+    ]);
+  }
+  assertEquals(
+    describeVerdict(results({ level: Consistency.One, linearizability })),
+    "passed: all copies are equal, but dc_one was not linearizable",
+  );
+});
+
+Deno.test("Waits separates the time of healthy datacenters", () => {
+  const waits = new Waits();
+  const end = waits.begin("dc1", "degraded", 1_000);
+  waits.add("dc1", 900, 2_500);
+  waits.add("dc2", 900, 1_000);
+  end(3_000);
+  waits.begin("dc1", "down", 5_000)(6_000);
+  waits.add("dc1", 3_100, 3_150);
+  waits.add("dc1", 2_900, 5_500);
+  assertEquals(["healthy", "degraded", "down"].map((it) => waits.longest(it as "healthy")), [100, 1_600, 2_600]);
+});
