@@ -4,7 +4,7 @@ import { FlagError } from "./shared/getopt.ts";
 import { ring } from "./ring/command.ts";
 import { torture } from "./torture/command.ts";
 import { backupCommand } from "./transfer/backup_command.ts";
-import { isSystemError, TransferError } from "../transfer/errors.ts";
+import { isSystemError, TransferError } from "../../protocols/redis/client/errors.ts";
 import { importCommand, restoreCommand } from "./transfer/import_command.ts";
 import { AdminError } from "./shared/admin_client.ts";
 import { connect, describeCommand, readCommand } from "./shared/arguments.ts";

@@ -1,7 +1,7 @@
 /** `dynomite backup` and `dynomite restore` with real processes. */
 import { assertEquals, assertMatch } from "@std/assert";
 import { decode, encode } from "../../core/lib/bytes.ts";
-import { NameList } from "../../conf/transfer/backup_sources.ts";
+import { NameList } from "../../protocols/redis/transfer/backup_sources.ts";
 import { ProcessCluster } from "../support/process_cluster.ts";
 import { LOOPBACK_ADDRESSES, REDIS_7_0, startRedis, testWith } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";

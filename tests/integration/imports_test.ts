@@ -23,9 +23,9 @@ const rules: Readonly<Record<string, readonly string[]>> = {
   "core/admin": [...base, "core/stats"],
   "protocols": [...base, "core/stats", "core/pubsub", "core/net", "core/storage"],
   "gossip": [...base, "core/ring"],
-  "conf/transfer": [...base, "conf", "core/storage", "protocols"],
+  "protocols/redis/transfer": [...base, "conf", "core/storage", "protocols"],
   "conf/cli/torture": [...base, "conf", "core/storage"],
-  "conf": [...base, "core/ring", "conf/transfer", "conf/cli/torture"],
+  "conf": [...base, "core/ring", "protocols/redis/transfer", "conf/cli/torture"],
 };
 /** They connect the parts, or write documents about them. */
 const exempt = ["core/node/", "conf/cli/workers/", "conf/cli/docs/write_docs.ts"];

@@ -6,7 +6,7 @@ import security from "../../SECURITY.md" with { type: "text" };
 import conf from "../../conf/README.md" with { type: "text" };
 import deploy from "../../conf/deploy/README.md" with { type: "text" };
 import ring from "../../conf/cli/ring/README.md" with { type: "text" };
-import transfer from "../../conf/transfer/README.md" with { type: "text" };
+import transfer from "../../conf/cli/transfer/README.md" with { type: "text" };
 import core from "../../core/README.md" with { type: "text" };
 import admin from "../../core/admin/README.md" with { type: "text" };
 import replication from "../../core/replication/README.md" with { type: "text" };
@@ -26,7 +26,7 @@ export const documents: Readonly<Record<string, string>> = {
   "conf/README.md": conf,
   "conf/deploy/README.md": deploy,
   "conf/cli/ring/README.md": ring,
-  "conf/transfer/README.md": transfer,
+  "conf/cli/transfer/README.md": transfer,
   "core/README.md": core,
   "core/admin/README.md": admin,
   "core/replication/README.md": replication,

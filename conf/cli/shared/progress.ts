@@ -2,7 +2,7 @@
 import { encode } from "../../../core/lib/bytes.ts";
 import { amount, bytes, count, duration } from "./format.ts";
 import { printable } from "./text_table.ts";
-import { sleep } from "../../transfer/client/client.ts";
+import { sleep } from "../../../protocols/redis/client/client.ts";
 
 const CLEAR_LINE = "\r\x1b[K";
 const TERMINAL_INTERVAL_MS = 250;

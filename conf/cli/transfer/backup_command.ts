@@ -3,9 +3,9 @@ import { type TopologyBody, topologyBody } from "../../../core/admin_bodies.ts";
 import { type AdminClient, AdminError } from "../shared/admin_client.ts";
 import type { Command } from "../shared/command.ts";
 import { amount, nodeName } from "../shared/format.ts";
-import { writeBackup } from "../../transfer/backup.ts";
+import { writeBackup } from "../../../protocols/redis/transfer/backup.ts";
 import { localNodesOf } from "./cluster.ts";
-import { TransferError, Unavailable } from "../../transfer/errors.ts";
+import { TransferError, Unavailable } from "../../../protocols/redis/client/errors.ts";
 import { openSession, type SessionFlags, sessionFlags } from "./session.ts";
 
 /** A replica that is further behind lacks keys that the backup should have. */

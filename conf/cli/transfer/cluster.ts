@@ -3,10 +3,10 @@ import { array, looseObject, string } from "valibot";
 import { type RingNode, type TopologyBody, topologyBody } from "../../../core/admin_bodies.ts";
 import { isLocal } from "../../../core/system/transport.ts";
 import type { AdminClient } from "../shared/admin_client.ts";
-import { TransferError } from "../../transfer/errors.ts";
-import { Client, type Retries } from "../../transfer/client/client.ts";
-import { Connection } from "../../transfer/client/connection.ts";
-import { type Endpoint, nameOf } from "../../transfer/client/endpoint.ts";
+import { TransferError } from "../../../protocols/redis/client/errors.ts";
+import { Client, type Retries } from "../../../protocols/redis/client/client.ts";
+import { Connection } from "../../../protocols/redis/client/connection.ts";
+import { type Endpoint, nameOf } from "../../../protocols/redis/client/endpoint.ts";
 
 const tokenMapBody = array(
   looseObject({

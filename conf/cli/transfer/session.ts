@@ -6,7 +6,7 @@ import { FlagError, type FlagRow, numberArgument, textArgument } from "../shared
 import { loadConf } from "../../load.ts";
 import { describeReadError } from "../../text_file.ts";
 import { byteSize, integer, mismatch, oneOf, Problem, tcpAddress, type ValueType } from "../../value_types.ts";
-import { Retries } from "../../transfer/client/client.ts";
+import { Retries } from "../../../protocols/redis/client/client.ts";
 import { type Cluster, connectCluster } from "./cluster.ts";
 import { Progress, type Rate } from "../shared/progress.ts";
 

@@ -1,0 +1,114 @@
+/** A connection to a Redis server or a node. */
+import { messageOf } from "../../../core/system/logger.ts";
+import { TransferError, Unavailable } from "./errors.ts";
+import { type Endpoint, nameOf } from "./endpoint.ts";
+import { Input } from "./input.ts";
+import { BadResp, type Command, encodeCommands, ErrorReply, type Reply, RespParser } from "./resp.ts";
+
+const CONNECT_MS_MAX = 10_000;
+/** How long a read waits before the connection counts as lost. It is Redis' default of `repl-timeout`. */
+const SILENCE_MS_MAX = 60_000;
+/** Errors of Redis and of nodes whose cause is usually temporary. */
+const TEMPORARY =
+  /^(LOADING|BUSY|TRYAGAIN|MASTERDOWN|NOMASTERLINK|CLUSTERDOWN|READONLY|NOREPLICAS|ERR (Dynomite|Peer|Storage):) /;
+
+export function isTemporary(reply: Reply | undefined): boolean {
+  return reply instanceof ErrorReply && TEMPORARY.test(reply.text);
+}
+
+function connectSocket({ host: hostname, port, usesTls, ca }: Endpoint): Promise<Deno.Conn> {
+  return Deno.connect({ hostname, port, signal: AbortSignal.timeout(CONNECT_MS_MAX) }).then<Deno.Conn>((socket) => {
+    socket.setNoDelay(true);
+    return usesTls ? Deno.startTls(socket, { hostname, caCerts: ca === undefined ? [] : [ca] }) : socket;
+  });
+}
+
+/** Its methods throw `Unavailable` when the connection is lost. */
+export class Connection implements Disposable {
+  readonly name: string;
+  readonly input: Input;
+  readonly #socket: Deno.Conn;
+  readonly #parser: RespParser;
+  #writing: Promise<unknown> = Promise.resolve();
+  #reading: Promise<unknown> = Promise.resolve();
+  /** Why it was closed. */
+  #problem: string | undefined;
+
+  private constructor(name: string, socket: Deno.Conn) {
+    this.name = name;
+    this.#socket = socket;
+    this.input = new Input({ read: (buffer) => this.#read(buffer) });
+    this.#parser = new RespParser(this.input);
+  }
+
+  /** Connects and logs in. */
+  static async open(endpoint: Endpoint): Promise<Connection> {
+    const name = nameOf(endpoint);
+    const socket = await connectSocket(endpoint).catch((error) => {
+      const reason = error instanceof Deno.errors.ConnectionRefused ? "connection refused" : messageOf(error);
+      throw new Unavailable(`can't reach ${name}: ${reason}`);
+    });
+    const connection = new Connection(name, socket);
+    const { user, password } = endpoint;
+    if (password !== undefined) await connection.expect(["AUTH", ...user === undefined ? [] : [user], password]);
+    return connection;
+  }
+
+  /** Returns the replies. Calls can overlap; they are answered in order. */
+  call(commands: readonly Command[]): Promise<Reply[]> {
+    this.send(commands);
+    const replies = this.#reading.then(() => this.receive(commands.length));
+    this.#reading = replies.catch(() => {});
+    return replies;
+  }
+  /** Returns the reply to a command that must not fail. If it does, closes the connection and throws. */
+  async expect(command: Command): Promise<Reply> {
+    const [reply] = await this.call([command]);
+    if (!(reply instanceof ErrorReply)) return reply!;
+    this.close();
+    throw new (isTemporary(reply) ? Unavailable : TransferError)(`${this.name} refused ${command[0]}: ${reply.text}`);
+  }
+
+  /** A failure shows when the connection is read. */
+  send(commands: readonly Command[]): void {
+    const bytes = encodeCommands(commands);
+    this.#writing = this.#writing.then(async () => {
+      for (let sent = 0; sent < bytes.length;) sent += await this.#socket.write(bytes.subarray(sent));
+    }).catch((error) => this.close(messageOf(error)));
+  }
+  async receive(count: number): Promise<Reply[]> {
+    const replies: Reply[] = [];
+    try {
+      while (replies.length < count) {
+        const reply = this.#parser.next();
+        if (reply === undefined) await this.input.fill();
+        else replies.push(reply);
+      }
+    } catch (error) {
+      throw error instanceof BadResp ? new TransferError(`${this.name}: ${error.message}`) : error;
+    }
+    return replies;
+  }
+
+  close(reason = "closed"): void {
+    if (this.#problem !== undefined) return;
+    this.#problem = reason;
+    try {
+      this.#socket.close();
+    } catch {
+      // A failed TLS handshake has closed it.
+    }
+  }
+  [Symbol.dispose](): void {
+    this.close();
+  }
+
+  async #read(buffer: Uint8Array): Promise<number> {
+    const timer = setTimeout(() => this.close(`silent for ${SILENCE_MS_MAX / 1000} s`), SILENCE_MS_MAX);
+    const count = await this.#socket.read(buffer).catch((error) => this.close(messageOf(error)));
+    clearTimeout(timer);
+    if (typeof count === "number") return count;
+    this.close("closed by the server");
+    throw new Unavailable(`lost the connection to ${this.name}: ${this.#problem}`);
+  }
+}

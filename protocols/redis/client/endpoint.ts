@@ -1,0 +1,64 @@
+/** Where a server is, and how to log in to it. */
+import { formatAddress } from "../../../core/system/transport.ts";
+import { FlagError } from "../../../conf/cli/shared/getopt.ts";
+
+export interface Endpoint {
+  readonly host: string;
+  readonly port: number;
+  readonly usesTls: boolean;
+  /** The authorities to trust besides the usual ones, in PEM format. */
+  readonly ca?: string | undefined;
+  readonly user?: string | undefined;
+  readonly password?: string | undefined;
+}
+
+export interface ServerUrl {
+  /** One server, or the sentinels. */
+  readonly endpoints: readonly Endpoint[];
+  /** The name of the master at the sentinels. */
+  readonly master: string | undefined;
+  readonly database: number | undefined;
+}
+
+const REDIS_PORT = 6379;
+const SENTINEL_PORT = 26379;
+const EXPECTED = "expected redis://[user:password@]host[:port][/database], the same with rediss://, or " +
+  "redis+sentinel://[user:password@]host[:port][,host[:port]...]/master";
+
+export function nameOf({ host, port }: Pick<Endpoint, "host" | "port">): string {
+  return formatAddress({ kind: "tcp", host, port });
+}
+
+export function isUrl(text: string): boolean {
+  return /^[a-z][a-z+]+:\/\//i.test(text);
+}
+
+/** Throws a FlagError, which doesn't repeat the URL: it may have a password. */
+export function parseUrl(text: string): ServerUrl {
+  const invalid = (reason: string) => new FlagError(`invalid URL (${reason}); ${EXPECTED}`);
+  const match = /^redis(s?)(\+sentinel)?:\/\/(?:(.*)@)?([^/@?]+)(?:\/([^?]*))?$/.exec(text);
+  if (match === null) throw invalid("unknown scheme, no host, or a query");
+  const [, tls, sentinel, login, hosts, path = ""] = match;
+  const unescape = (part: string | undefined) => {
+    try {
+      return part ? decodeURIComponent(part) : undefined;
+    } catch {
+      throw invalid("write % as %25");
+    }
+  };
+  // As for redis-cli, a single word is the password.
+  const [, user, password] = /^(?:([^:]*):)?(.*)$/.exec(login ?? "")!.map(unescape);
+  const endpoints = hosts!.split(",").map((address) => {
+    const [, ipv6, name, digits] = /^(?:\[(.+)\]|([^:]+))(?::(\d+))?$/.exec(address) ?? [];
+    const [host, port] = [ipv6 ?? name, Number(digits ?? (sentinel ? SENTINEL_PORT : REDIS_PORT))];
+    if (host === undefined || port < 1 || port > 65535) throw invalid("bad host or port");
+    return { host, port, usesTls: tls !== "", user, password };
+  });
+  if (sentinel !== undefined) {
+    if (path === "") throw invalid("no name of a master");
+    return { endpoints, master: unescape(path), database: undefined };
+  }
+  if (endpoints.length > 1) throw invalid("several hosts");
+  if (!/^\d{0,9}$/.test(path)) throw invalid("the database isn't a number");
+  return { endpoints, master: undefined, database: path === "" ? undefined : Number(path) };
+}

@@ -1,0 +1,29 @@
+/** How an import, a backup or a restore fails. */
+import { decodeLatin1 } from "../../../core/lib/bytes.ts";
+
+/** Ends the command. The message names the cause. */
+export class TransferError extends Error {
+  override name = "TransferError";
+}
+
+/** A server is unreachable or can't serve now. A retry may succeed. */
+export class Unavailable extends TransferError {}
+
+/** The source has changed in a way that an import can't follow, so there is nothing to resume. */
+export class Unfollowable extends TransferError {}
+
+export const SLOTS_MOVED = "slots of the source were moved during the import; start it again when they stay";
+
+const SHOWN_BYTES = 100;
+
+/** A key for a message, quoted like redis-cli does it. */
+export function describeKey(database: number, key: Uint8Array): string {
+  const text = decodeLatin1(key.subarray(0, SHOWN_BYTES)).replaceAll(/["\\]/g, "\\$&")
+    .replaceAll(/[^ -~]/g, (byte) => `\\x${byte.charCodeAt(0).toString(16).padStart(2, "0")}`);
+  return `"${text}"${key.length > SHOWN_BYTES ? "..." : ""}${database === 0 ? "" : ` (database ${database})`}`;
+}
+
+/** True for an error of the operating system, such as a full disk. Its message names the call and the file. */
+export function isSystemError(error: unknown): error is Error {
+  return error instanceof Error && (/\(os error \d+\)/.test(error.message) || error instanceof Deno.errors.NotCapable);
+}

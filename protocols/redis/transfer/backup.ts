@@ -1,0 +1,147 @@
+/** Writes all keys of a cluster to an RDB file. The file gets its name when it is complete and on the disk. */
+import { tryLock } from "../../../core/system/file_lock.ts";
+import { ByteWriter } from "../../../core/lib/bytes.ts";
+import { convertPayload, firstVersionOf, portablePayload, reads } from "../engine/dump/conversion.ts";
+import { extendCrc64 } from "../engine/dump/crc64.ts";
+import { writeString } from "../engine/dump/encoding.ts";
+import { readLibraries } from "../engine/dump/libraries.ts";
+import { Type, VALKEY_VERSION, VERSION } from "../engine/dump/payload.ts";
+import {
+  type Entry,
+  entryOf,
+  headerOf,
+  Opcode,
+  payloadOf,
+  writeDatabase,
+  writeEntry,
+  writeFact,
+} from "../engine/dump/rdb_file.ts";
+import { NoSnapshot, readOneByOne, readSnapshots, type SourceParts } from "./backup_sources.ts";
+import { Input, writeAll } from "../client/input.ts";
+import { describeKey, TransferError } from "../client/errors.ts";
+
+export interface BackupParts extends SourceParts {
+  /** Why the keys are read one by one; undefined to take snapshots. */
+  readonly scanReason: string | undefined;
+}
+
+/** The first attempt can fail because a node or its server restarts. */
+const SNAPSHOT_ATTEMPTS = 2;
+
+/** Returns the number of keys. */
+export async function writeBackup(path: string, parts: BackupParts): Promise<number> {
+  const partial = `${path}.partial`;
+  using file = await Deno.open(partial, { create: true, read: true, write: true, mode: 0o600 });
+  if (!tryLock(file)) throw new TransferError(`another backup is writing ${partial}`);
+  const folder = `${partial}-keys`;
+  try {
+    const writer = await writeKeys(file, folder, parts);
+    await writer.finish();
+    await Deno.rename(partial, path);
+    await syncFolderOf(path);
+    return writer.keys;
+  } catch (error) {
+    await Deno.remove(partial).catch(() => {});
+    throw error;
+  } finally {
+    await Deno.remove(folder, { recursive: true }).catch(() => {});
+  }
+}
+
+async function writeKeys(file: Deno.FsFile, folder: string, parts: BackupParts): Promise<RdbWriter> {
+  const { client, progress, whileComplete } = parts;
+  const write = async (source: AsyncIterable<readonly Entry[]>) => {
+    await file.truncate();
+    await file.seek(0, Deno.SeekMode.Start);
+    const writer = new RdbWriter(file, readLibraries(await client.expect(0, ["FUNCTION", "DUMP"]) as Uint8Array));
+    for await (const entries of source) await progress.pace(entries.length, writer.write(entries));
+    return writer;
+  };
+  let { scanReason } = parts;
+  for (let attempt = 1; scanReason === undefined; attempt++) {
+    try {
+      return await whileComplete(() => write(readSnapshots(parts)));
+    } catch (error) {
+      if (!(error instanceof NoSnapshot)) throw error;
+      if (attempt === SNAPSHOT_ATTEMPTS) scanReason = error.message;
+    }
+  }
+  progress.notice(`reading the keys one by one, so they aren't of one moment: ${scanReason}`);
+  return write(readOneByOne(folder, parts));
+}
+
+async function syncFolderOf(path: string): Promise<void> {
+  if (Deno.build.os === "windows") return;
+  using folder = await Deno.open(path.replace(/[^/]*$/, "") || ".");
+  await folder.sync();
+}
+
+/** Writes a file in the oldest version that can hold its values: that of Redis 7.0, if possible. */
+class RdbWriter {
+  keys = 0;
+  readonly #file: Deno.FsFile;
+  readonly #out = new ByteWriter();
+  #version: number = VERSION;
+  #database = -1;
+
+  constructor(file: Deno.FsFile, libraries: readonly Uint8Array[]) {
+    this.#file = file;
+    const out = this.#out;
+    out.copy(headerOf(VERSION));
+    writeFact("ctime", String(Math.floor(Date.now() / 1000)), out);
+    for (const code of libraries) {
+      out.byte(Opcode.Library);
+      writeString(code, out);
+    }
+  }
+
+  /** Returns the number of bytes. */
+  write(entries: readonly Entry[]): number {
+    for (const entry of entries) {
+      if (entry.database !== this.#database) writeDatabase(this.#database = entry.database, this.#out);
+      const isOld = entry.type < Type.SetListpack && entry.type !== Type.Module;
+      writeEntry(isOld ? entry : this.#fit(entry), this.#out);
+    }
+    this.keys += entries.length;
+    return this.#flush();
+  }
+
+  /** Converts the value, or raises the version of the file. */
+  #fit(entry: Entry): Entry {
+    const { database, key, expiresAt } = entry;
+    let payload = portablePayload(payloadOf(entry));
+    const version = firstVersionOf(payload);
+    if (reads(version, this.#version)) this.#version = version;
+    else if (!reads(this.#version, version)) {
+      // The nodes have servers of both Redis and Valkey.
+      const converted = convertPayload(payload, this.#version);
+      const other = this.#version === VALKEY_VERSION ? "Valkey" : "Redis";
+      if (converted === undefined) {
+        throw new TransferError(`${describeKey(database, key)} and the values of ${other} don't fit into one file`);
+      }
+      payload = converted;
+    }
+    return entryOf(database, key, payload, expiresAt);
+  }
+
+  async finish(): Promise<void> {
+    const file = this.#file;
+    this.#out.byte(Opcode.End);
+    this.#flush();
+    // The version is known only now, and the checksum covers it.
+    await file.seek(0, Deno.SeekMode.Start);
+    writeAll(file, headerOf(this.#version));
+    await file.seek(0, Deno.SeekMode.Start);
+    const checksum = new Uint8Array(8);
+    for (const input = new Input(file); await input.fill();) extendCrc64(checksum, input.take(Infinity));
+    writeAll(file, checksum);
+    await file.sync();
+  }
+
+  #flush(): number {
+    const { bytes, length } = this.#out;
+    writeAll(this.#file, bytes.subarray(0, length));
+    this.#out.clear();
+    return length;
+  }
+}

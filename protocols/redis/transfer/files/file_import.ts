@@ -1,0 +1,197 @@
+/**
+ * Imports a file or a folder. All of it is read and checked before the first key is written.
+ *
+ *     RDB file or base ---- keys that no command uses ----------------------> cluster
+ *                      '--- the other keys ---> Replay <--- commands         ^
+ *                                                 '------- resulting keys ---'
+ */
+import { decode } from "../../../../core/lib/bytes.ts";
+import type { Entry } from "../../engine/dump/rdb_file.ts";
+import { amount } from "../../../../conf/cli/shared/format.ts";
+import { describeReadError } from "../../../../conf/text_file.ts";
+import { compareKeys, type Comparison } from "../comparison.ts";
+import { describeKey, TransferError } from "../../client/errors.ts";
+import type { Job } from "../job.ts";
+import { sizeOf } from "../key_writer.ts";
+import { idOf, Selection, sum } from "../keys.ts";
+import { readCommands, readManifest } from "./command_reader.ts";
+import { isRdbFile, RdbFile } from "./rdb_reader.ts";
+import { Replay } from "./replay.ts";
+
+/** If commands use more keys, all keys of the base are loaded for them. */
+const USED_KEYS_MAX = 4_000_000;
+
+export interface SourceFile {
+  readonly path: string;
+  readonly size: number;
+  readonly modifiedAt: number | undefined;
+}
+
+/** The files that `path` stands for, in the order in which they are read. */
+export async function findFiles(path: string): Promise<SourceFile[]> {
+  const stat = (path: string) =>
+    Deno.stat(path).catch((error) => {
+      throw new TransferError(`can't read ${path}: ${describeReadError(error)}`);
+    });
+  const info = await stat(path);
+  if (info.isDirectory) return await findFiles(`${path}/${await chooseIn(path)}`);
+  if (!info.isFile) throw new TransferError(`${path}: expected a file or a folder; a pipe can't be read twice`);
+  const folder = path.replace(/[^/\\]*$/, "");
+  const paths = path.endsWith(".manifest")
+    ? readManifest(path, await Deno.readFile(path)).map((name) => folder + name)
+    : [path];
+  if (paths.length === 0) throw new TransferError(`${path} lists no file`);
+  return await Promise.all(paths.map(async (path) => {
+    const { size, mtime } = await stat(path);
+    return { path, size, modifiedAt: mtime?.getTime() };
+  }));
+}
+
+async function chooseIn(folder: string): Promise<string> {
+  const names = (await Array.fromAsync(Deno.readDir(folder))).map(({ name }) => name).sort();
+  const manifests = names.filter((name) => name.endsWith(".manifest"));
+  const found = manifests.length > 0 ? manifests : names.filter((name) => /\.(rdb|aof)$|^appendonlydir$/.test(name));
+  if (found.length === 1) return found[0]!;
+  throw new TransferError(
+    found.length === 0
+      ? `${folder}: expected a manifest, an appendonlydir, or a file named *.rdb or *.aof`
+      : `${folder} has several sources: ${found.join(", ")}; name one of them`,
+  );
+}
+
+/** The keys of the files. */
+interface Content {
+  readonly keys: number;
+  readonly libraries: readonly Uint8Array[];
+  /** False if the order of the keys can differ in another run. */
+  readonly isResumable: boolean;
+  entries(skipped: number): AsyncIterable<readonly Entry[]>;
+}
+
+export async function importFiles(files: readonly SourceFile[], job: Job): Promise<void> {
+  const { writer, progress, state, selection, comparison } = job;
+  progress.begin("reading");
+  const content = await readContent(files, job);
+  const skipped = content.isResumable ? state?.saved.fileKeys ?? 0 : 0;
+  if (skipped > 0) progress.notice(`resuming after ${amount(skipped, "key")}`);
+  progress.begin("writing", content.keys);
+  progress.skipped = skipped;
+  state?.begin();
+  if (selection.isAll) await writer.writeLibraries(content.libraries);
+  await writer.writeAll(content.entries(skipped), (keys) => {
+    if (state !== undefined && content.isResumable) state.saved.fileKeys += keys;
+  });
+  if (comparison !== undefined) await compare(content, comparison, job);
+}
+
+async function compare(content: Content, comparison: Comparison, { writer, progress }: Job): Promise<void> {
+  progress.begin("comparing", content.keys);
+  for await (const chunk of content.entries(0)) {
+    for (const [database, entries] of Map.groupBy(chunk, ({ database }) => database)) {
+      const keys = entries.map((entry) => ({ key: entry.key, entry }));
+      for (const [i, difference] of (await compareKeys(writer.limits.reader, database, keys, true)).entries()) {
+        if (difference !== undefined) comparison.addDifference(database, keys[i]!.key, difference);
+      }
+    }
+    comparison.compared += chunk.length;
+    await progress.pace(chunk.length, sizeOf(chunk));
+  }
+}
+
+async function readContent(files: readonly SourceFile[], job: Job): Promise<Content> {
+  const { selection, writer, progress } = job;
+  const first = files[0]!;
+  const base = await isRdbFile(first.path) ? await RdbFile.check(first.path, selection) : undefined;
+  const parts = files.map(({ path, size }, i) => ({ path, size, start: i === 0 ? base?.end ?? 0 : 0 }))
+    .filter(({ size, start }) => start < size);
+  if (base !== undefined && parts.length === 0) {
+    base.announce(job);
+    const { libraries } = base.records;
+    return { keys: sum(base.keys.values()), libraries, isResumable: true, entries: (skipped) => base.entries(skipped) };
+  }
+  const replay = new Replay();
+  const isUsed = base === undefined ? () => true : await findUsedKeys(parts, replay);
+  const keys = new Map<number, number>();
+  if (base !== undefined) {
+    base.reportModules(job);
+    // A command can read a key that isn't selected, and write one that is.
+    for await (const entries of base.entries(0, new Selection())) {
+      for (const entry of entries) {
+        if (isUsed(entry)) load(entry, replay, base.path);
+        else if (selection.has(entry.database, entry.key)) {
+          keys.set(entry.database, (keys.get(entry.database) ?? 0) + 1);
+        }
+      }
+    }
+    for (const code of base.records.libraries) {
+      const error = replay.addLibrary(code);
+      if (error !== undefined) throw new TransferError(`${base.path}: can't load a library: ${error}`);
+    }
+  }
+  for (const part of parts) await runCommands(part, part === parts.at(-1), replay, progress);
+  const replayed = replay.count(selection);
+  for (const database of [...keys.keys(), ...replayed.keys()]) writer.checkDatabase(database);
+  return {
+    keys: sum(keys.values()) + sum(replayed.values()),
+    libraries: replay.libraries,
+    isResumable: false,
+    async *entries() {
+      for await (const entries of base?.entries() ?? []) yield entries.filter((entry) => !isUsed(entry));
+      yield* replay.entries(selection);
+    },
+  };
+}
+
+/** The commands of a file begin at `start`. */
+interface Part {
+  readonly path: string;
+  readonly size: number;
+  readonly start: number;
+}
+
+const LIVE_HINT = "import from a running server, or from its RDB file";
+
+async function findUsedKeys(parts: readonly Part[], replay: Replay): Promise<(entry: Entry) => boolean> {
+  const used = new Set<string>();
+  for (const { path, start } of parts) {
+    let database = 0;
+    for await (const commands of readCommands(path, start, () => {})) {
+      for (const command of commands) {
+        if (command.name === "select") database = Number(decode(command.args.at(-1)!));
+        const keys = replay.keysOf(command);
+        if (keys === undefined || used.size > USED_KEYS_MAX) return () => true;
+        for (const key of keys) used.add(idOf(database, key));
+      }
+    }
+  }
+  return ({ database, key }) => used.has(idOf(database, key));
+}
+
+function load(entry: Entry, replay: Replay, path: string): void {
+  const error = replay.add(entry);
+  if (error === undefined) return;
+  const key = describeKey(entry.database, entry.key);
+  throw new TransferError(`${path}: can't run later commands with ${key}: ${error}; ${LIVE_HINT}`);
+}
+
+async function runCommands(part: Part, isLast: boolean, replay: Replay, progress: Job["progress"]): Promise<void> {
+  const { path, size, start } = part;
+  const onIncomplete = (position: number) => {
+    const what = `${path} ends within the command or transaction at byte ${position}`;
+    if (!isLast || position === 0) {
+      throw new TransferError(isLast ? `${what}, its first` : `${what}, and other files follow`);
+    }
+    progress.notice(`${what}; skipped its ${amount(size - position, "byte")}`);
+  };
+  replay.database = 0;
+  for await (const commands of readCommands(path, start, onIncomplete)) {
+    for (const command of commands) {
+      const error = replay.run(command);
+      if (error === undefined) continue;
+      throw new TransferError(
+        `${path}, byte ${command.position}: ${describeKey(0, command.args[0]!)} failed: ${error}`,
+      );
+    }
+    progress.add(commands.length, sum(commands.flatMap(({ args }) => args.map(({ length }) => length))));
+  }
+}

@@ -1,0 +1,106 @@
+/** Reads an RDB file with as much memory as its largest value needs. */
+import { equalBytes, NO_BYTES } from "../../../../core/lib/bytes.ts";
+import { extendCrc64 } from "../../engine/dump/crc64.ts";
+import { PayloadReader } from "../../engine/dump/encoding.ts";
+import { BadPayload } from "../../engine/dump/listpack.ts";
+import { CHECKSUM_VERSION, type Entry, HEADER_BYTES, RdbParser, versionOfFile } from "../../engine/dump/rdb_file.ts";
+import { Input } from "../../client/input.ts";
+import { TransferError } from "../../client/errors.ts";
+import type { Job } from "../job.ts";
+import type { Selection } from "../keys.ts";
+
+/** No datastore takes a larger value, so a damaged length is the more likely cause. */
+const RECORD_BYTES_MAX = 1024 * 1024 * 1024;
+
+export async function isRdbFile(path: string): Promise<boolean> {
+  using file = await Deno.open(path);
+  const input = new Input(file);
+  await input.need(HEADER_BYTES);
+  return versionOfFile(input.unread) !== undefined;
+}
+
+/** A file that is whole, and whose checksum is right. */
+export class RdbFile {
+  /** The number of selected keys in each database. */
+  readonly keys = new Map<number, number>();
+  /** What the file has besides keys. */
+  records!: Pick<RdbParser, "libraries" | "facts" | "modules">;
+  /** Where it ends. In an append-only file, commands follow. */
+  end = 0;
+  readonly #selection: Selection;
+
+  private constructor(readonly path: string, selection: Selection) {
+    this.#selection = selection;
+  }
+
+  /** Reads the whole file once. Throws a TransferError if it is damaged. */
+  static async check(path: string, selection: Selection): Promise<RdbFile> {
+    const file = new RdbFile(path, selection);
+    for await (const entries of file.#read(selection, new Uint8Array(8))) {
+      for (const { database } of entries) file.keys.set(database, (file.keys.get(database) ?? 0) + 1);
+    }
+    return file;
+  }
+
+  /** Yields the selected keys, without the first `skipped` ones. */
+  async *entries(skipped = 0, selection: Selection = this.#selection): AsyncGenerator<Entry[]> {
+    for await (const entries of this.#read(selection)) {
+      yield entries.slice(Math.max(0, skipped));
+      skipped -= entries.length;
+    }
+  }
+
+  /** Checks that the cluster has its databases, and reports what can't be imported. */
+  announce(job: Job): void {
+    for (const database of this.keys.keys()) job.writer.checkDatabase(database);
+    this.reportModules(job);
+  }
+  reportModules({ progress }: Job): void {
+    const { modules } = this.records;
+    if (modules.size === 0) return;
+    progress.notice(`not imported: data of modules outside of keys, such as indexes (${[...modules].join(", ")})`);
+  }
+
+  async *#read(selection: Selection, checksum?: Uint8Array): AsyncGenerator<Entry[]> {
+    using file = await Deno.open(this.path);
+    const input = new Input(file);
+    const fail = (reason: string) => new TransferError(`${this.path}: ${reason}`);
+    const incomplete = () => fail(`the file is incomplete: it ends within the record at byte ${input.position}`);
+    const consume = (count: number) => {
+      const bytes = input.take(count);
+      if (checksum !== undefined) extendCrc64(checksum, bytes);
+    };
+    await input.need(HEADER_BYTES);
+    const version = versionOfFile(input.unread);
+    if (version === undefined) throw fail("expected an RDB file, which begins with REDIS or VALKEY");
+    let reader = new PayloadReader(NO_BYTES);
+    try {
+      const parser = this.records = new RdbParser(version);
+      for (consume(HEADER_BYTES);;) {
+        reader = new PayloadReader(input.unread);
+        const entries = [...parser.readWhole(reader)].filter(({ database, key }) => selection.has(database, key));
+        consume(reader.offset);
+        reader.offset = 0;
+        yield entries;
+        if (parser.hasEnded) break;
+        const { length } = input.unread;
+        if (length >= RECORD_BYTES_MAX) throw new BadPayload("a value of more than 1 GB");
+        // A large value is parsed again whenever twice as much of it is there.
+        if (!await input.need(2 * length + 1) && input.unread.length === length) throw incomplete();
+      }
+    } catch (error) {
+      throw error instanceof BadPayload
+        ? fail(`can't read ${error.message}, at byte ${input.position + reader.offset}`)
+        : error;
+    }
+    if (version >= CHECKSUM_VERSION) {
+      if (!await input.need(8)) throw incomplete();
+      const stored = input.take(8);
+      // Zeros mean `rdbchecksum no`.
+      if (checksum !== undefined && stored.some(Boolean) && !equalBytes(stored, 0, 8, checksum)) {
+        throw fail("the file is damaged: its checksum is wrong");
+      }
+    }
+    this.end = input.position;
+  }
+}

@@ -1,0 +1,135 @@
+/**
+ * Runs the commands of a file in an embedded engine of this process. The import then copies the resulting keys. So a
+ * command can combine keys of different nodes, and a retry can't count an increment twice.
+ */
+import { ByteWriter, decode, MINUS } from "../../../../core/lib/bytes.ts";
+import { KeyList } from "../../../../core/request.ts";
+import { ExpiryMode } from "../../../../core/storage/embedded/expiry.ts";
+import { Engine } from "../../../../core/storage/embedded/mod.ts";
+import { readValue } from "../../../../core/storage/embedded/values.ts";
+import { SystemClock } from "../../../../core/system/clock.ts";
+import { SeededRandom } from "../../../../core/system/random.ts";
+import type { RedisCommand } from "../../commands/command_table.ts";
+import { readLibraries } from "../../engine/dump/libraries.ts";
+import { writePayload } from "../../engine/dump/payload.ts";
+import { type Entry, entryOf, payloadOf } from "../../engine/dump/rdb_file.ts";
+import { RedisExecutor } from "../../engine/executor.ts";
+import { RedisProtocol } from "../../mod.ts";
+import { resolvedRequest } from "../../wire/build_request.ts";
+import { ReplyFormat, RespWriter } from "../../wire/encode.ts";
+import type { Command } from "../../client/resp.ts";
+import type { Selection } from "../keys.ts";
+import type { FileCommand } from "./command_reader.ts";
+
+/** More than any server is configured with. */
+const DATABASES = 65_536;
+const CHUNK_KEYS = 1000;
+const CHUNK_BYTES = 1024 * 1024;
+/** Commands that can change keys that they don't name, or in another database. */
+const unbounded = new Set(["flushall", "flushdb", "swapdb", "eval", "evalsha", "fcall", "move", "copy", "sort"]);
+/** Commands that change no key. */
+const ignored = new Set(["ping", "echo", "publish", "spublish"]);
+
+/** True if the command has a time that is relative to now. Redis writes none of these to its own files. */
+function needsClock({ name, args }: FileCommand): boolean {
+  const has = (from: number, word: RegExp) => args.slice(from).some((arg) => arg.length < 8 && word.test(decode(arg)));
+  if (/^(set|h?getex|hsetex|msetex|increx)$/.test(name)) return has(name === "set" ? 3 : 2, /^[ep]x$/i);
+  if (name === "restore") return decode(args[2] ?? args[0]!) !== "0" && !has(4, /^absttl$/i);
+  if (name === "xadd") return has(2, /^\*$/);
+  return /^(h?p?expire|p?setex|eval|evalsha|fcall|xreadgroup|xautoclaim)$/.test(name);
+}
+
+export class Replay {
+  database = 0;
+  readonly #protocol = new RedisProtocol();
+  readonly #engine = new Engine({
+    path: ":memory:",
+    clock: new SystemClock(),
+    random: new SeededRandom(1),
+    databases: DATABASES,
+  });
+  readonly #executor = new RedisExecutor(
+    this.#engine,
+    this.#protocol,
+    new RespWriter(new ByteWriter(), ReplyFormat.Resp2),
+  );
+  readonly #reply = new ByteWriter();
+
+  /** The keys that a command reads or writes; undefined if it may use others too. */
+  keysOf({ name, args }: FileCommand): Uint8Array[] | undefined {
+    if (unbounded.has(name)) return undefined;
+    const keys = new KeyList();
+    this.#protocol.findKeys(resolvedRequest(this.#protocol.table, args), keys);
+    return [...keys.args.subarray(0, keys.count)].map((arg) => args[arg]!);
+  }
+
+  /** Each of these returns the error, if there is one. */
+  run(command: FileCommand): string | undefined {
+    const { name, args } = command;
+    if (ignored.has(name)) return undefined;
+    if (name !== "select") return this.#execute(this.database, args, needsClock(command));
+    const number = args.length === 2 ? decode(args[1]!) : "";
+    if (!/^\d+$/.test(number) || Number(number) >= DATABASES) return "ERR invalid DB index";
+    this.database = Number(number);
+  }
+  add(entry: Entry): string | undefined {
+    const { database, key, expiresAt } = entry;
+    return this.#execute(database, ["RESTORE", key, String(expiresAt), payloadOf(entry), "ABSTTL"]);
+  }
+  addLibrary(code: Uint8Array): string | undefined {
+    return this.#execute(0, ["FUNCTION", "LOAD", code]);
+  }
+
+  get libraries(): Uint8Array[] {
+    this.#execute(0, ["FUNCTION", "DUMP"]);
+    const reply = this.#reply.take();
+    return readLibraries(reply.subarray(reply.indexOf(10) + 1, -2));
+  }
+
+  /** The number of selected keys in each database. */
+  count(selection: Selection): Map<number, number> {
+    this.#engine.expiry.mode = ExpiryMode.Ignore;
+    return new Map(this.#engine.datasets.flatMap(({ number, keyspace }) => {
+      let count = 0;
+      for (const key of keyspace.keys()) if (selection.has(number, key)) count++;
+      return count === 0 ? [] : [[number, count]];
+    }));
+  }
+
+  *entries(selection: Selection): Generator<Entry[]> {
+    this.#engine.expiry.mode = ExpiryMode.Ignore;
+    for (const dataset of this.#engine.datasets) {
+      const { number, keyspace } = dataset;
+      let [chunk, bytes]: [Entry[], number] = [[], 0];
+      for (const name of keyspace.keys()) {
+        const key = name.slice();
+        if (!selection.has(number, key) || keyspace.find(key) === 0) continue;
+        const { expiresAt } = keyspace;
+        const payload = new ByteWriter();
+        writePayload(readValue(dataset), payload);
+        chunk.push(entryOf(number, key, payload.bytes.subarray(0, payload.length), expiresAt));
+        if ((bytes += payload.length) < CHUNK_BYTES && chunk.length < CHUNK_KEYS) continue;
+        yield chunk;
+        [chunk, bytes] = [[], 0];
+      }
+      yield chunk;
+    }
+  }
+
+  #execute(database: number, command: Command, usesClock = false): string | undefined {
+    // As when Redis loads its files, no key expires: a later command may extend its time.
+    this.#engine.expiry.mode = usesClock ? ExpiryMode.Remove : ExpiryMode.Ignore;
+    const request = resolvedRequest(this.#protocol.table, command);
+    const { row } = request.command as RedisCommand;
+    if (request.command === this.#protocol.table.wrongArity) return "wrong number of arguments";
+    if (row.run === undefined && !/^(eval|fcall|script\||function\|)/.test(request.command.name)) {
+      return "only the embedded engine's commands for data can be read from a file";
+    }
+    request.database = database;
+    const reply = this.#reply;
+    reply.reset();
+    this.#executor.execute(request, ReplyFormat.Resp2, reply);
+    this.#engine.maintain();
+    return reply.bytes[0] === MINUS ? decode(reply.bytes, 1, reply.length - 2) : undefined;
+  }
+}

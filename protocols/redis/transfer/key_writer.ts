@@ -1,0 +1,239 @@
+/** Writes keys to the cluster, each with one command that can be repeated. */
+import { randomUUID } from "node:crypto";
+import { amount } from "../../../core/lib/amounts.ts";
+import { ByteWriter } from "../../../core/lib/bytes.ts";
+import { convertPayload, hasExpiringFields, portablePayload } from "../engine/dump/conversion.ts";
+import { PayloadReader } from "../engine/dump/encoding.ts";
+import { BadPayload } from "../engine/dump/listpack.ts";
+import { FIELD_EXPIRY_VERSION, Type, VALKEY_VERSION, writePayload } from "../engine/dump/payload.ts";
+import { type Entry, payloadOf } from "../engine/dump/rdb_file.ts";
+import { byteSize, formatBytes, Problem } from "../../../conf/value_types.ts";
+import type { Client } from "../client/client.ts";
+import { type Command, elementsOf, ErrorReply, textOf } from "../client/resp.ts";
+import { describeKey, TransferError } from "../client/errors.ts";
+import { KeyReader, type ReadKey, sum } from "./keys.ts";
+import type { Progress } from "../../../conf/cli/shared/progress.ts";
+import { liveValueOf } from "./values.ts";
+
+const BATCH_KEYS = 1000;
+const BATCH_BYTES = 1024 * 1024;
+/** Batches on their way at a time. */
+const BATCHES_MAX = 4;
+/** More keys that can't be written end the import. */
+const FAILURES_MAX = 1000;
+/** A request may exceed `max_request_bytes` by 64 KB. This leaves room for the rest of the command. */
+const KEY_ROOM = 63 * 1024;
+
+export interface WriterOptions {
+  /** Keys that the cluster has stay as they are. */
+  readonly keepsExisting: boolean;
+  /** Keys are counted, but not written. */
+  readonly isDryRun: boolean;
+  readonly progress: Progress;
+  /** The reason for each key that couldn't be written. The writer adds to it. */
+  readonly failures: Record<string, string>;
+}
+
+/** What the cluster accepts. */
+interface Limits {
+  readonly databases: number;
+  readonly valueBytes: number;
+  readonly reader: KeyReader;
+}
+
+export class KeyWriter {
+  readonly counts = { written: 0, changes: 0, kept: 0, expired: 0, withoutFieldExpiry: 0, libraries: 0 };
+  readonly #options: WriterOptions;
+  /** The datastore lets the fields of a hash expire. Undefined until there is such a hash. */
+  #hasFieldExpiry: boolean | undefined;
+
+  private constructor(readonly client: Client, readonly limits: Limits, options: WriterOptions) {
+    this.#options = options;
+  }
+
+  static async of(client: Client, options: WriterOptions): Promise<KeyWriter> {
+    const setting = async (name: string) => {
+      const value = byteSize(1, Infinity).parse(textOf(elementsOf(await client.probe(["CONFIG", "GET", name]))[1]));
+      return value instanceof Problem ? Infinity : value;
+    };
+    return new KeyWriter(client, {
+      databases: await setting("databases"),
+      valueBytes: await setting("max_request_bytes"),
+      reader: await KeyReader.of(client),
+    }, options);
+  }
+
+  /** Throws if the cluster lacks the database. */
+  checkDatabase(database: number): void {
+    const { databases } = this.limits;
+    if (database < databases) return;
+    throw new TransferError(
+      `the source has keys in database ${database}, and the cluster has ${amount(databases, "database")}; ` +
+        "raise its option databases, or select others with --db",
+    );
+  }
+
+  /**
+   * Writes keys that differ from each other, several batches at a time. `onDone` gets the number of keys that are done
+   * since its last call, in the order of `chunks`.
+   */
+  async writeAll(chunks: AsyncIterable<readonly Entry[]>, onDone: (keys: number) => void = () => {}): Promise<void> {
+    const pending: Promise<number>[] = [];
+    try {
+      for await (const chunk of chunks) {
+        for (const batch of this.#batchesOf(chunk)) {
+          if (pending.length === BATCHES_MAX) onDone(await pending.shift()!);
+          await this.#options.progress.pace(batch.length, sizeOf(batch));
+          const done = this.#write(batch, "written").then(() => batch.length);
+          // It is awaited in its turn.
+          done.catch(() => {});
+          pending.push(done);
+        }
+      }
+      for (const done of pending) onDone(await done);
+    } finally {
+      // A batch that is still retried must not follow newer values of its keys.
+      await Promise.allSettled(pending);
+    }
+  }
+
+  /** Makes the keys of the cluster like those that were read: a key that doesn't exist is deleted. `counter` counts them. */
+  async copy(database: number, read: readonly ReadKey[], counter: "written" | "changes"): Promise<void> {
+    const { keepsExisting, isDryRun, progress } = this.#options;
+    const now = Date.now();
+    const isLive = ({ entry }: ReadKey) => entry !== undefined && !hasExpired(entry, now);
+    for (const batch of this.#batchesOf(read.filter(isLive).map(({ entry }) => entry!))) {
+      if (counter === "written") progress.add(batch.length, sizeOf(batch));
+      await progress.throttle(batch.length, sizeOf(batch));
+      await this.#write(batch, counter);
+    }
+    const deletions = read.filter((key) => !isLive(key)).map(({ key }) => ["DEL", key]);
+    if (deletions.length === 0 || keepsExisting || isDryRun) return;
+    this.checkDatabase(database);
+    await this.client.run(database, deletions);
+    this.counts.changes += deletions.length;
+  }
+
+  async writeLibraries(codes: readonly Uint8Array[]): Promise<void> {
+    const { keepsExisting, isDryRun } = this.#options;
+    for (const code of codes) {
+      const load = ["FUNCTION", "LOAD", ...keepsExisting ? [] : ["REPLACE"], code];
+      const [reply] = isDryRun ? [] : await this.client.run(0, [load]);
+      if (!(reply instanceof ErrorReply)) this.counts.libraries++;
+      else if (!reply.text.includes("already exists") || !keepsExisting) {
+        this.fail(`the library ${describeKey(0, code.subarray(0, Math.max(0, code.indexOf(10))))}`, reply.text);
+      }
+    }
+  }
+
+  /** Each batch has the keys of one database. */
+  *#batchesOf(entries: readonly Entry[]): Generator<Entry[]> {
+    const limit = this.#options.progress.batchLimit;
+    const [keysMax, bytesMax] = [Math.min(BATCH_KEYS, limit.keys), Math.min(BATCH_BYTES, limit.bytes)];
+    let batch: Entry[] = [];
+    let bytes = 0;
+    for (const entry of entries) {
+      if (batch.length >= keysMax || bytes >= bytesMax || entry.database !== (batch[0] ?? entry).database) {
+        yield batch;
+        [batch, bytes] = [[], 0];
+      }
+      batch.push(entry);
+      bytes += entry.key.length + entry.body.length;
+    }
+    if (batch.length > 0) yield batch;
+  }
+
+  async #write(batch: readonly Entry[], counter: "written" | "changes"): Promise<void> {
+    const { counts } = this;
+    const { database } = batch[0]!;
+    this.checkDatabase(database);
+    if (batch.some(({ type }) => hasExpiringFields(type))) {
+      this.#hasFieldExpiry ??=
+        await this.client.probe(["HPEXPIRETIME", randomUUID(), "FIELDS", "1", "any"]) !== undefined;
+    }
+    const now = Date.now();
+    const [entries, commands]: [Entry[], Command[]] = [[], []];
+    for (const entry of batch) {
+      const command = this.#commandFor(entry, now);
+      if (command === undefined) continue;
+      entries.push(entry);
+      commands.push(command);
+    }
+    if (this.#options.isDryRun || commands.length === 0) return void (counts[counter] += commands.length);
+    for (let [i, reply] of (await this.client.run(database, commands)).entries()) {
+      const entry = entries[i]!;
+      if (reply instanceof ErrorReply && hasExpiringFields(entry.type) && reply.text.includes("payload version")) {
+        // Redis and Valkey each have their own type for such a hash.
+        const other = entry.type === Type.ValkeyHash ? FIELD_EXPIRY_VERSION : VALKEY_VERSION;
+        const payload = convertPayload(payloadOf(entry), other)!;
+        reply = (await this.client.run(database, [this.#restore(entry, payload)]))[0]!;
+      }
+      if (reply === "OK") counts[counter]++;
+      else if (reply === null || textOf(reply).startsWith("BUSYKEY")) counts.kept++;
+      else this.fail(describeKey(database, entry.key), explain(entry, textOf(reply)));
+    }
+  }
+
+  /** Undefined if the key isn't written. */
+  #commandFor(entry: Entry, now: number): Command | undefined {
+    const { key, type, body, expiresAt, database } = entry;
+    try {
+      const value = hasExpired(entry, now)
+        ? undefined
+        : type === Type.String
+        ? new PayloadReader(body).string()
+        : this.#payloadFor(entry, now);
+      if (value === undefined) return void this.counts.expired++;
+      const { valueBytes } = this.limits;
+      if (Math.max(value.length, key.length) > valueBytes || value.length + key.length > valueBytes + KEY_ROOM) {
+        const reason = `it has ${amount(value.length + key.length, "byte")}; max_request_bytes is ${
+          formatBytes(valueBytes)
+        }`;
+        return void this.fail(describeKey(database, key), reason);
+      }
+      if (type !== Type.String) return this.#restore(entry, value);
+      const command = expiresAt === 0 ? ["SET", key, value] : ["SET", key, value, "PXAT", String(expiresAt)];
+      return this.#options.keepsExisting ? [...command, "NX"] : command;
+    } catch (error) {
+      if (!(error instanceof BadPayload)) throw error;
+      return void this.fail(describeKey(database, key), `its value is damaged: ${error.message}`);
+    }
+  }
+  /** Undefined if all fields of a hash have expired. */
+  #payloadFor(entry: Entry, now: number): Uint8Array | undefined {
+    if (!hasExpiringFields(entry.type)) return portablePayload(payloadOf(entry));
+    const value = liveValueOf(entry, now);
+    if (value.elements.length === 0) return undefined;
+    if (this.#hasFieldExpiry) return payloadOf(entry);
+    if (value.fieldExpiries!.some((time) => time !== 0)) this.counts.withoutFieldExpiry++;
+    const out = new ByteWriter();
+    writePayload({ ...value, fieldExpiries: undefined }, out);
+    return out.take();
+  }
+  #restore({ key, expiresAt }: Entry, payload: Uint8Array): Command {
+    return ["RESTORE", key, String(expiresAt), payload, "ABSTTL", ...this.#options.keepsExisting ? [] : ["REPLACE"]];
+  }
+
+  /** Notes what can't be imported. Throws if that is too much. */
+  fail(name: string, reason: string): void {
+    const { failures } = this.#options;
+    failures[name] = reason;
+    if (Object.keys(failures).length <= FAILURES_MAX) return;
+    throw new TransferError(
+      `more than ${amount(FAILURES_MAX, "key")} can't be written; the last is ${name}: ${reason}`,
+    );
+  }
+}
+
+function hasExpired({ expiresAt }: Entry, now: number): boolean {
+  return expiresAt !== 0 && expiresAt <= now;
+}
+
+export function sizeOf(entries: readonly Entry[]): number {
+  return sum(entries.map(({ key, body }) => key.length + body.length));
+}
+
+function explain({ type }: Entry, error: string): string {
+  if (type === Type.Module) return `the datastore lacks the module of this value (${error})`;
+  return type === Type.Array ? `arrays need Redis 8.8 or the embedded engine (${error})` : error;
+}

@@ -1,0 +1,137 @@
+/**
+ * Writes a server's changes to the cluster, so that each counts exactly once.
+ *
+ * A command is repeated at the cluster if the copy of its key is known to be as the server had it before. In every
+ * doubt, the key is copied instead: after a failure, after a restart of the import, and for commands that combine keys.
+ * The key is read together with the server's offset of replication, and its commands up to that offset are skipped.
+ */
+import { decode } from "../../../../core/lib/bytes.ts";
+import { type Client, sleep } from "../../client/client.ts";
+import { type Command, elementsOf, ErrorReply } from "../../client/resp.ts";
+import { Unavailable } from "../../client/errors.ts";
+import type { Job } from "../job.ts";
+import { idOf, type KeyReader, librariesOf, sum } from "../keys.ts";
+import { type Change, changesOf } from "./changes.ts";
+
+/** With more keys that are ahead of the changes, all keys count as such. */
+const COPIED_KEYS_MAX = 1_000_000;
+/** Commands without a reply may still be on their way between the nodes. They must not follow the copy of their key. */
+const SETTLE_MS = 1000;
+
+export interface StreamCommand {
+  readonly args: readonly Uint8Array[];
+  /** The offset of replication behind it. */
+  readonly offset: number;
+}
+
+export class ChangeWriter {
+  /** The one that the commands so far have selected. */
+  database: number;
+  readonly #job: Job;
+  readonly #source: KeyReader;
+  /** Keys that commands up to this offset change are copied. */
+  #uncertainUntil = 0;
+  /** The offset at which each key was copied, and the highest of them. */
+  readonly #copiedAt = new Map<string, number>();
+  #lastCopy = 0;
+
+  constructor(job: Job, source: KeyReader, database: number) {
+    this.#job = job;
+    this.#source = source;
+    this.database = database;
+  }
+
+  /** The cluster may have some of the changes up to `offset`, or may have let their keys expire. */
+  doubtUntil(offset: number): void {
+    this.#uncertainUntil = Math.max(this.#uncertainUntil, offset);
+  }
+  /** Another server has taken over, whose commands can differ from the last ones of the former. */
+  forgetCopies(): void {
+    this.doubtUntil(this.#lastCopy);
+    this.#copiedAt.clear();
+  }
+
+  /** When it returns, the cluster has these changes. */
+  async write(commands: readonly StreamCommand[]): Promise<void> {
+    const { selection, writer } = this.#job;
+    const [repeated, stale] = [[] as Change[], new Map<string, Change>()];
+    for (const { changes, offset } of await this.#interpret(commands)) {
+      for (const change of changes) {
+        if (!selection.has(change.database, change.key)) continue;
+        writer.checkDatabase(change.database);
+        const id = idOf(change.database, change.key);
+        if (offset <= (this.#copiedAt.get(id) ?? -1)) continue;
+        const isCertain = offset > this.#uncertainUntil && !stale.has(id);
+        if (isCertain && change.command !== undefined && sizeOf(change.command) <= writer.limits.valueBytes) {
+          repeated.push(change);
+        } else stale.set(id, change);
+      }
+    }
+    for (const [database, changes] of Map.groupBy(repeated, ({ database }) => database)) {
+      for (const change of await this.#repeat(database, changes)) stale.set(idOf(database, change.key), change);
+    }
+    if (commands.at(-1)!.offset >= this.#lastCopy) this.#copiedAt.clear();
+    else if (this.#copiedAt.size > COPIED_KEYS_MAX) this.forgetCopies();
+    for (const [database, changes] of Map.groupBy(stale.values(), ({ database }) => database)) {
+      for await (const read of this.#source.read(database, changes.map(({ key }) => key), true)) {
+        await writer.copy(database, read, "changes");
+        for (const { key, offset } of read) this.#copiedAt.set(idOf(database, key), offset);
+        this.#lastCopy = Math.max(this.#lastCopy, read.at(-1)!.offset);
+      }
+    }
+  }
+
+  async #interpret(commands: readonly StreamCommand[]): Promise<{ changes: readonly Change[]; offset: number }[]> {
+    const { client } = this.#source;
+    const result: { changes: readonly Change[]; offset: number }[] = [];
+    const unknown: { args: Command; database: number; index: number }[] = [];
+    for (const { args, offset } of commands) {
+      const name = decode(args[0]!).toLowerCase();
+      if (name === "select") this.database = Number(decode(args[1]!));
+      else if (name === "function") await this.#writeLibraries(client, args);
+      else {
+        const changes = changesOf(name, args, this.database);
+        if (changes === undefined) unknown.push({ args, database: this.database, index: result.length });
+        result.push({ changes: changes ?? [], offset });
+      }
+    }
+    if (unknown.length === 0) return result;
+    const replies = await client.run(0, unknown.map(({ args }) => ["COMMAND", "GETKEYS", ...args]));
+    for (const [i, { args, database, index }] of unknown.entries()) {
+      const keys = elementsOf(replies[i]) as Uint8Array[];
+      if (keys.length === 0) this.#job.writer.fail(`the command ${decode(args[0] as Uint8Array)}`, "it names no key");
+      result[index]!.changes = keys.map((key) => ({ database, key }));
+    }
+    return result;
+  }
+
+  async #writeLibraries(source: Client, args: readonly Uint8Array[]): Promise<void> {
+    const { selection, writer } = this.#job;
+    if (!selection.isAll) return;
+    if (decode(args[1]!).toLowerCase() === "delete") await writer.client.run(0, [args]);
+    await writer.writeLibraries(await librariesOf(source));
+  }
+
+  /** Returns the changes that may have failed. */
+  async #repeat(database: number, changes: readonly Change[]): Promise<readonly Change[]> {
+    const { writer, progress } = this.#job;
+    const commands = changes.map(({ command }) => command!);
+    await progress.throttle(commands.length, sum(commands.map(sizeOf)));
+    try {
+      const replies = await writer.client.send(database, commands);
+      writer.counts.changes += commands.length;
+      return changes.filter(({ mustChange }, i) =>
+        replies[i] instanceof ErrorReply || (mustChange && replies[i] === 0)
+      );
+    } catch (error) {
+      if (!(error instanceof Unavailable)) throw error;
+      progress.notice(`${error.message}; copying the keys of the last changes again`);
+      await sleep(SETTLE_MS);
+      return changes;
+    }
+  }
+}
+
+function sizeOf(command: Command): number {
+  return command.reduce((bytes, { length }) => bytes + length, 0);
+}

@@ -1,0 +1,104 @@
+/** Imports from running servers, and follows their changes until the operator ends it. */
+import { randomUUID } from "node:crypto";
+import { amount, bytes } from "../../../../conf/cli/shared/format.ts";
+import { type Client, sleep } from "../../client/client.ts";
+import { Connection } from "../../client/connection.ts";
+import { TransferError } from "../../client/errors.ts";
+import type { Job } from "../job.ts";
+import { sum } from "../keys.ts";
+import type { Follower } from "./follower.ts";
+import { compareServer, findExtraKeys } from "./live_comparison.ts";
+import { ReplicaFollower } from "./replica_follower.ts";
+import { Refused } from "./replica_link.ts";
+import { findMissingEvents, ScanFollower } from "./scan_follower.ts";
+import type { SourceServer } from "./servers.ts";
+
+/** Enough keys to have one at nearly every node of a rack. */
+const PROBE_KEYS = 200;
+const PROBE_LIFE_MS = 60_000;
+/** Until the replicas that didn't acknowledge a write have it. */
+const PROBE_WAIT_MS = 100;
+
+export interface LiveOptions {
+  /** Why SCAN has to be used; undefined to try PSYNC first. */
+  readonly scanReason: string | undefined;
+  /** False to copy each key once, with SCAN. */
+  readonly followsChanges: boolean;
+  /** Called when the cluster has caught up. The import ends when it settles; without it, at once. */
+  readonly untilEnd: (() => Promise<void>) | undefined;
+}
+
+export async function importLive(servers: readonly SourceServer[], job: Job, options: LiveOptions): Promise<void> {
+  const { progress, comparison, state, writer } = job;
+  if (state !== undefined) await refuseOwnDatastore(servers, writer.client);
+  progress.begin("writing");
+  const followers = await Promise.all(servers.map((server) => openFollower(server, job, options)));
+  progress.detail = () => `${amount(writer.counts.changes, "change")}, ${describeBacklog(followers)}`;
+  const catchUp = () => Promise.all(followers.map((follower) => follower.catchUp()));
+  const finish = async () => {
+    await catchUp();
+    if (options.untilEnd !== undefined) {
+      progress.begin("following");
+      await options.untilEnd();
+      await catchUp();
+    }
+    if (comparison === undefined) return;
+    progress.begin("comparing");
+    await Promise.all(followers.map((follower) => compareServer(follower, job, comparison)));
+    progress.begin("looking for keys that only the cluster has");
+    await findExtraKeys(followers, job, comparison);
+    await catchUp();
+  };
+  await Promise.race([finish(), ...followers.map((follower) => follower.run())]);
+}
+
+function describeBacklog(followers: readonly Follower[]): string {
+  const keys = sum(followers.map(({ backlog }) => backlog.keys));
+  return `${
+    keys > 0 ? amount(keys, "key") : bytes(sum(followers.map(({ backlog }) => backlog.bytes)))
+  } behind the source`;
+}
+
+async function openFollower(server: SourceServer, job: Job, options: LiveOptions): Promise<Follower> {
+  const { progress, state } = job;
+  let reason = options.scanReason;
+  if (reason === undefined) {
+    try {
+      const follower = await ReplicaFollower.open(server, job, state!);
+      progress.print(`${server.name}: importing as a replica (PSYNC)`);
+      return follower;
+    } catch (error) {
+      if (!(error instanceof Refused)) throw error;
+      reason = error.message;
+    }
+  }
+  const follower = new ScanFollower(server, job);
+  const missing = options.followsChanges ? await findMissingEvents(follower.client, progress.notice) : undefined;
+  if (missing !== undefined && options.untilEnd !== undefined) {
+    throw new TransferError(`${reason}; and SCAN can't follow changes: ${missing}. Set that, or use --once`);
+  }
+  follower.followsChanges = options.followsChanges && missing === undefined;
+  progress.print(
+    `${server.name}: importing with SCAN${follower.followsChanges ? " and keyspace notifications" : ""}: ${reason}`,
+  );
+  if (missing !== undefined) progress.notice(`changes during the import are missed: ${missing}`);
+  return follower;
+}
+
+/** An import from a part of the cluster itself would get its own writes back, and repeat them forever. */
+async function refuseOwnDatastore(servers: readonly SourceServer[], cluster: Client): Promise<void> {
+  const keys = Array.from({ length: PROBE_KEYS }, () => `${randomUUID()}:dynomite-import`);
+  await cluster.run(0, keys.map((key) => ["SET", key, "", "PX", String(PROBE_LIFE_MS)]));
+  try {
+    await sleep(PROBE_WAIT_MS);
+    for (const server of servers) {
+      using connection = await Connection.open(await server.locate());
+      if (!(await connection.call(keys.map((key) => ["EXISTS", key]))).includes(1)) continue;
+      throw new TransferError(
+        `${connection.name} is a node or a datastore of the cluster itself; expected another server`,
+      );
+    }
+  } finally {
+    await cluster.run(0, keys.map((key) => ["DEL", key]));
+  }
+}

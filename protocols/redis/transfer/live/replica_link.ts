@@ -1,0 +1,124 @@
+/**
+ * The connection on which a server treats this program as its replica (`replication.c` of Redis):
+ *
+ *     REPLCONF capa eof, capa psync2  -->
+ *     PSYNC id offset                 -->
+ *                                     <--  +CONTINUE [new id]        or   +FULLRESYNC id offset
+ *                                     <--                                 $length, or $EOF:mark, and the snapshot
+ *                                     <--  commands, without end
+ *     REPLCONF ACK offset             -->  a few times per second
+ *
+ * While it prepares a snapshot, the server sends empty lines.
+ */
+import { decode, equalBytes, LF } from "../../../../core/lib/bytes.ts";
+import { sleep } from "../../client/client.ts";
+import { Connection, isTemporary } from "../../client/connection.ts";
+import type { Endpoint } from "../../client/endpoint.ts";
+import { writeAll } from "../../client/input.ts";
+import { ErrorReply } from "../../client/resp.ts";
+import { TransferError, Unavailable } from "../../client/errors.ts";
+import type { Spool } from "./spool.ts";
+
+/** After a snapshot with a mark, the server sends nothing until it gets an acknowledgement. */
+const ACK_INTERVAL_MS = 200;
+const LINE_BYTES_MAX = 4096;
+
+/** The server doesn't let this program be its replica. The message says why. */
+export class Refused extends TransferError {}
+
+/** A place in the history of a server. */
+export interface StreamPosition {
+  readonly id: string;
+  readonly offset: number;
+}
+
+async function readLine({ input, name }: Connection): Promise<string> {
+  for (;;) {
+    const length = input.unread.indexOf(LF) + 1;
+    if (length === 0 && input.unread.length > LINE_BYTES_MAX) {
+      throw new TransferError(`${name}: invalid reply to PSYNC`);
+    }
+    if (length === 0) await input.fill();
+    else if (length === 1) input.take(1);
+    else return decode(input.take(length)).trimEnd();
+  }
+}
+
+export class ReplicaLink {
+  /** `start`: where its changes begin. `hasSnapshot`: all keys come first. */
+  private constructor(
+    readonly endpoint: Endpoint,
+    readonly connection: Connection,
+    readonly start: StreamPosition,
+    readonly hasSnapshot: boolean,
+  ) {}
+
+  /** Asks for the changes behind `known`. */
+  static async open(endpoint: Endpoint, known: StreamPosition | undefined): Promise<ReplicaLink> {
+    const connection = await Connection.open(endpoint);
+    try {
+      // Changed keys are read together with the offset that ROLE tells. Older servers lack the capabilities.
+      const [role] = await connection.call([["ROLE"], ["REPLCONF", "capa", "eof", "capa", "psync2"]]);
+      if (role instanceof ErrorReply) throw failure(connection, "ROLE", role);
+      connection.send([known === undefined ? ["PSYNC", "?", "-1"] : ["PSYNC", known.id, String(known.offset + 1)]]);
+      const line = await readLine(connection);
+      const [word, id, offset] = line.split(" ");
+      if (word === "+FULLRESYNC") {
+        return new ReplicaLink(endpoint, connection, { id: id!, offset: Number(offset) }, true);
+      }
+      if (word !== "+CONTINUE" || known === undefined) {
+        throw failure(connection, "PSYNC", new ErrorReply(line.slice(1)));
+      }
+      return new ReplicaLink(endpoint, connection, { id: id ?? known.id, offset: known.offset }, false);
+    } catch (error) {
+      connection.close();
+      throw error;
+    }
+  }
+
+  /** Writes the snapshot to a file. `onBytes` gets the size of each part. */
+  async receiveSnapshot(path: string, onBytes: (count: number) => void): Promise<void> {
+    const { input, name } = this.connection;
+    const line = await readLine(this.connection);
+    const [, markText, digits] = /^\$(?:EOF:(.{40})|(\d+))$/.exec(line) ?? [];
+    if (markText === undefined && digits === undefined) throw new Unavailable(`${name} sent no snapshot: ${line}`);
+    using file = await Deno.open(path, { create: true, write: true, truncate: true });
+    const store = (count: number) => {
+      const bytes = input.take(count);
+      writeAll(file, bytes);
+      onBytes(bytes.length);
+      return bytes.length;
+    };
+    if (markText === undefined) {
+      for (let left = Number(digits); (left -= store(left)) > 0;) await input.fill();
+    } else {
+      const mark = new TextEncoder().encode(markText);
+      for (;; await input.fill()) {
+        store(Math.max(0, input.unread.length - mark.length));
+        if (equalBytes(input.bytes, input.start, input.end, mark)) break;
+      }
+      input.take(mark.length);
+    }
+    await file.sync();
+  }
+
+  /** Stores the changes until the connection is lost. */
+  async receiveChanges(spool: Spool): Promise<never> {
+    const { connection } = this;
+    const acknowledge = () => connection.send([["REPLCONF", "ACK", String(spool.end)]]);
+    const timer = setInterval(acknowledge, ACK_INTERVAL_MS);
+    try {
+      for (acknowledge();; await connection.input.fill()) {
+        spool.append(connection.input.take(Infinity));
+        while (spool.isFull) await sleep(ACK_INTERVAL_MS);
+      }
+    } finally {
+      clearInterval(timer);
+    }
+  }
+}
+
+function failure({ name }: Connection, command: string, reply: ErrorReply): TransferError {
+  const text = `${name} refused ${command}: ${reply.text}`;
+  return isTemporary(reply) ? new Unavailable(text) : new Refused(text);
+}

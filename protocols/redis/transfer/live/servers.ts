@@ -1,0 +1,86 @@
+/** Finds the servers behind a URL: one server, the master that sentinels name, or the masters of a Redis Cluster. */
+import { Connection } from "../../client/connection.ts";
+import { type Endpoint, nameOf, type ServerUrl } from "../../client/endpoint.ts";
+import { elementsOf, ErrorReply, textOf } from "../../client/resp.ts";
+import { SLOTS_MOVED, TransferError, Unavailable, Unfollowable } from "../../client/errors.ts";
+
+const SLOTS = 16_384;
+
+/** A part of the source with a replication of its own. */
+export interface SourceServer {
+  /** Stays the same after a failover. */
+  readonly name: string;
+  /** Returns its current address. Throws `Unavailable` if that isn't known now. */
+  locate(): Promise<Endpoint>;
+}
+
+export async function findServers({ endpoints, master }: ServerUrl): Promise<SourceServer[]> {
+  if (master !== undefined) {
+    return [{
+      name: master,
+      locate: () => askAny(endpoints, (one) => askSentinel(one, master)),
+    }];
+  }
+  const endpoint = endpoints[0]!;
+  using connection = await Connection.open(endpoint);
+  const info = textOf(await connection.expect(["INFO"]));
+  if (/^(redis|server)_mode:sentinel/m.test(info)) {
+    throw new TransferError(`${connection.name} is a sentinel; use redis+sentinel://${connection.name}/MASTER`);
+  }
+  // A node of Dynomite serves all keys, also if it speaks to cluster clients.
+  const isCluster = /^cluster_enabled:1/m.test(info) && !/^dynomite_version:/m.test(info);
+  if (!isCluster) return [{ name: connection.name, locate: () => Promise.resolve(endpoint) }];
+  const { masters, nodes } = await readSlots(endpoint);
+  return [...masters.keys()].map((slots) => ({
+    name: `slots ${slots.replace(/,.*/, ",...")}`,
+    async locate() {
+      const found = (await askAny([endpoint, ...nodes], readSlots)).masters.get(slots);
+      if (found !== undefined) return found;
+      throw new Unfollowable(SLOTS_MOVED);
+    },
+  }));
+}
+
+/** The answer of the first server that is available. */
+async function askAny<T>(endpoints: readonly Endpoint[], ask: (endpoint: Endpoint) => Promise<T>): Promise<T> {
+  try {
+    return await ask(endpoints[0]!);
+  } catch (error) {
+    if (!(error instanceof Unavailable) || endpoints.length === 1) throw error;
+    return await askAny(endpoints.slice(1), ask);
+  }
+}
+
+/** The login of the URL is that of the master. A sentinel gets it if it demands one. */
+async function askSentinel(sentinel: Endpoint, master: string): Promise<Endpoint> {
+  const question = ["SENTINEL", "get-master-addr-by-name", master];
+  using anonymous = await Connection.open({ ...sentinel, password: undefined });
+  let [reply] = await anonymous.call([question]);
+  if (reply instanceof ErrorReply) {
+    using connection = await Connection.open(sentinel);
+    reply = await connection.expect(question);
+  }
+  const [host, port] = elementsOf(reply).map(textOf);
+  if (host === undefined) throw new TransferError(`the sentinel ${nameOf(sentinel)} knows no master "${master}"`);
+  return { ...sentinel, host, port: Number(port) };
+}
+
+/** `masters`: by their slots, such as `0-5460`. */
+async function readSlots(endpoint: Endpoint): Promise<{ masters: Map<string, Endpoint>; nodes: Endpoint[] }> {
+  using connection = await Connection.open(endpoint);
+  const ranges = elementsOf(await connection.expect(["CLUSTER", "SLOTS"])).map((range) => {
+    const [first, last, ...owners] = elementsOf(range);
+    const nodes = owners.map(elementsOf).map(([host, port]) => (
+      // Without a host, it is the one that was asked.
+      { ...endpoint, host: textOf(host) || endpoint.host, port: Number(port) }
+    ));
+    return { first: Number(first), last: Number(last), nodes };
+  }).sort((a, b) => a.first - b.first);
+  const served = ranges.reduce((sum, { first, last }) => sum + last - first + 1, 0);
+  if (served < SLOTS) throw new Unavailable(`${connection.name} knows masters for only ${served} of ${SLOTS} slots`);
+  const groups = [...Map.groupBy(ranges, ({ nodes }) => nameOf(nodes[0]!)).values()];
+  return {
+    masters: new Map(groups.map((own) => [own.map(({ first, last }) => `${first}-${last}`).join(), own[0]!.nodes[0]!])),
+    nodes: groups.flatMap((own) => own[0]!.nodes),
+  };
+}
