@@ -34,8 +34,8 @@ import { LogRules } from "./log_rules.ts";
 import { checkSizes, type LogSizes } from "./log_sizes.ts";
 import type { LogRequestSink, WaitingCommand } from "./requests/pending_request.ts";
 import type { Heartbeat, Message } from "./messages/messages.ts";
-import { PeerStates } from "./cluster/peer_states.ts";
-import { Transfers } from "./cluster/transfers.ts";
+import { PeerStates } from "./messages/peer_states.ts";
+import { Transfers } from "./messages/large_messages.ts";
 
 export interface RunningLogsOptions {
   readonly clock: Pick<Clock, "now" | "wall" | "after">;

@@ -6,7 +6,7 @@ import type { RunningLogs } from "../running_logs.ts";
 import type { LogHandshake, LogLinks, PeerLink, PeerObserver } from "../messages/log_links.ts";
 import type { Announcement } from "./log_mode.ts";
 import { identityOf, locationOf } from "./locations.ts";
-import type { LogReports } from "./log_reports.ts";
+import type { LogReports } from "../reports/log_reports.ts";
 
 /** A connection to another node (net/log_link.ts). */
 export interface StartedLink extends PeerLink {

@@ -8,7 +8,7 @@ import type { SharedReplica } from "./shared.ts";
 import type { LogSizes } from "../log_sizes.ts";
 import type { LogRequest, Message } from "../messages/messages.ts";
 import { BatchedRequest } from "../requests/batched_request.ts";
-import { IDLE_BYTES } from "../cluster/transfers.ts";
+import { IDLE_BYTES } from "../messages/large_messages.ts";
 
 type Append = Message & { type: "append" };
 

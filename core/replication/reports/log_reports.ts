@@ -4,13 +4,13 @@ import type { Logger } from "../../system/logger.ts";
 import type { LogReport, ReplicaSetReport } from "../../node_view.ts";
 import { isSamePlace, type Topology, type TopologyNode } from "../../ring/topology.ts";
 import { addressOf } from "../../system/transport.ts";
-import { type Mode, Phase, ringId } from "./log_mode.ts";
+import { type Mode, Phase, ringId } from "../cluster/log_mode.ts";
 import { membersOf } from "../log_node.ts";
 import type { RunningLogs } from "../running_logs.ts";
 import type { CopyReports } from "./copy_reports.ts";
 import type { Progress, ReplicaSetProgress } from "../messages/messages.ts";
 import { progressOf } from "./progress.ts";
-import type { VoteReports } from "./vote_reports.ts";
+import type { VoteReports } from "../cluster/vote_reports.ts";
 
 /** Ids in one line of the log. */
 const IDS_SHOWN = 20;

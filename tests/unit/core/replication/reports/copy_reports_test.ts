@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { CopyReports } from "../../../../../core/replication/cluster/copy_reports.ts";
+import { CopyReports } from "../../../../../core/replication/reports/copy_reports.ts";
 import { RecordingLogger } from "../../../../support/recording_logger.ts";
 
 Deno.test("CopyReports says that a replica has all keys only if the copy wasn't interrupted", () => {

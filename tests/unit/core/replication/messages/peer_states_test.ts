@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { PeerStates } from "../../../../../core/replication/cluster/peer_states.ts";
+import { PeerStates } from "../../../../../core/replication/messages/peer_states.ts";
 
 Deno.test("a node that has said that it will be silent counts as up until then", () => {
   const states = new PeerStates(1000);
