@@ -10,7 +10,7 @@ import { ClusterError } from "./conf/cluster/plan.ts";
 import { readHosts, writeCluster } from "./conf/cluster/write.ts";
 import { isCommand, runCommand } from "./conf/cli/mod.ts";
 import { ConfError } from "./conf/conf_error.ts";
-import { describeBriefly, describeUsage, shortUsage } from "./conf/describe.ts";
+import { describeBriefly, describeUsage, shortUsage } from "./conf/cli/help.ts";
 import { FlagError, type Flags, parseFlags } from "./conf/cli/flags.ts";
 import { loadConf, loadDefaultConf } from "./conf/load.ts";
 import { fileOutput, Log, type LogOutput, noOutput, stderrOutput } from "./conf/cli/process/log.ts";

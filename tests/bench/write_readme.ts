@@ -3,7 +3,7 @@
  *
  *     deno run --allow-read --allow-write tests/bench/write_readme.ts
  */
-import { replaceMarked } from "../../conf/describe.ts";
+import { replaceMarked } from "../../conf/cli/docs/tables.ts";
 
 interface Summary {
   readonly benchmark: string;

@@ -5,7 +5,7 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import results from "../bench/results.md" with { type: "text" };
 import { headlinesOf, summaryOf } from "../bench/write_readme.ts";
-import { replaceMarked } from "../../conf/describe.ts";
+import { replaceMarked } from "../../conf/cli/docs/tables.ts";
 import { isCommand } from "../../conf/cli/mod.ts";
 import { parseFlags } from "../../conf/cli/flags.ts";
 import { parseConf } from "../../conf/parse.ts";

@@ -4,7 +4,8 @@
  */
 import { describeRoutes, routes } from "../../../core/admin/routes.ts";
 import { describeCommands } from "./describe_commands.ts";
-import { describeSample, replaceMarked, updateReadme } from "../../describe.ts";
+import { describeSample } from "../../describe.ts";
+import { replaceMarked, updateReadme } from "./tables.ts";
 import { describeConfType } from "./describe_type.ts";
 import { samples } from "./samples.ts";
 

@@ -1,12 +1,7 @@
 import { assert, assertEquals, assertStringIncludes, assertThrows } from "@std/assert";
-import {
-  describeBriefly,
-  describeConf,
-  describeOptionsMarkdown,
-  describeSample,
-  describeUsage,
-  updateReadme,
-} from "../../../conf/describe.ts";
+import { describeConf, describeSample } from "../../../conf/describe.ts";
+import { describeOptionsMarkdown, updateReadme } from "../../../conf/cli/docs/tables.ts";
+import { describeBriefly, describeUsage } from "../../../conf/cli/help.ts";
 import { parseConf } from "../../../conf/parse.ts";
 import { samples } from "../../../conf/cli/docs/samples.ts";
 import { groups } from "../../../conf/option.ts";

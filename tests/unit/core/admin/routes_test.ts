@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import { replaceMarked } from "../../../../conf/describe.ts";
+import { replaceMarked } from "../../../../conf/cli/docs/tables.ts";
 import readmeText from "../../../../core/admin/README.md" with { type: "text" };
 import { describeRoutes, routes } from "../../../../core/admin/routes.ts";
 

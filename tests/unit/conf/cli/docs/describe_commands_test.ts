@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { replaceMarked } from "../../../../../conf/describe.ts";
+import { replaceMarked } from "../../../../../conf/cli/docs/tables.ts";
 import readme from "../../../../../protocols/README.md" with { type: "text" };
 import { describeCommands } from "../../../../../conf/cli/docs/describe_commands.ts";
 

@@ -1,0 +1,57 @@
+/** The tables of options and flags in the manual. */
+import { unitOf } from "../../describe.ts";
+import { groups } from "../../option.ts";
+import { optionRows } from "../../schema.ts";
+import { describeFlags } from "../flags.ts";
+
+/** The options as Markdown tables, one per group. */
+export function describeOptionsMarkdown(): string {
+  const tables = groups.map((group) => {
+    const rows = optionRows.filter(([, option]) => option.group === group).map(([, option]) => {
+      const { default: value, required } = option;
+      const shown = required ? "required" : value === undefined ? "" : `\`${value}\`${unitOf(option)}`;
+      return [`\`${option.key}\``, shown, cell(option.doc), cell(option.type.expected)];
+    });
+    return `### ${group}\n\n${markdownTable(["option", "default", "description", "values"], rows)}`;
+  });
+  return unformatted(tables.join("\n\n"));
+}
+
+/** The flags as a Markdown table. */
+export function describeFlagsMarkdown(): string {
+  const rows = describeFlags().map(({ usage, doc }) => [`\`${usage.trim()}\``, cell(doc)]);
+  return unformatted(markdownTable(["flag", "description"], rows));
+}
+
+function markdownTable(columns: readonly string[], rows: readonly (readonly string[])[]): string {
+  const lines = [columns, columns.map(() => "---"), ...rows];
+  return lines.map((cells) => `| ${cells.join(" | ")} |`).join("\n");
+}
+
+function cell(text: string): string {
+  return text.replaceAll("|", "\\|");
+}
+
+/** Keeps the formatter from padding the columns to the width of the longest cell. */
+function unformatted(markdown: string): string {
+  return `<!-- deno-fmt-ignore-start -->\n\n${markdown}\n\n<!-- deno-fmt-ignore-end -->\n`;
+}
+
+/**
+ * `readme` with current tables of options and flags.
+ *
+ * @throws {Error} when a marker is missing.
+ */
+export function updateReadme(readme: string): string {
+  const withOptions = replaceMarked(readme, "options", describeOptionsMarkdown());
+  return replaceMarked(withOptions, "flags", describeFlagsMarkdown());
+}
+
+/** `text` with `content` between the markers of this name. Throws when one is missing. */
+export function replaceMarked(text: string, name: string, content: string): string {
+  const [beginMark, endMark] = [`<!-- ${name}:begin -->`, `<!-- ${name}:end -->`];
+  const begin = text.indexOf(beginMark);
+  const end = text.indexOf(endMark);
+  if (begin < 0 || end < begin) throw new Error(`expected ${beginMark} and ${endMark} in the document`);
+  return `${text.slice(0, begin + beginMark.length)}\n\n${content}\n${text.slice(end)}`;
+}
