@@ -8,7 +8,8 @@ import { type Address, formatAddress } from "../core/system/transport.ts";
 import { checkTls } from "./check_tls.ts";
 import type { ConfProblem } from "./conf_error.ts";
 import { type ConfField, options, type Values } from "./schema.ts";
-import { AUTO, canSharePorts, formatBytes, type SeedAddress } from "./value_types.ts";
+import { AUTO, canSharePorts, type SeedAddress } from "./value_types.ts";
+import { formatBytes } from "../core/lib/amounts.ts";
 
 /** The text and line of an option, with one item for a scalar. */
 export interface WrittenValue {

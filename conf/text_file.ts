@@ -1,6 +1,6 @@
 /** Reads the files that options and flags name. */
+import { describeReadError } from "../core/system/read_error.ts";
 import { decodeText } from "../core/lib/text_encoding.ts";
-import { messageOf } from "../core/system/logger.ts";
 
 /** Throws an error that says why the file can't be read, without its path. */
 export async function readTextFile(path: string): Promise<string> {
@@ -34,14 +34,4 @@ function exists(path: string): boolean {
   } catch {
     return false;
   }
-}
-
-/** Why a file can't be read. */
-export function describeReadError(error: unknown): string {
-  if (error instanceof Deno.errors.NotFound) return "file not found";
-  if (error instanceof Deno.errors.PermissionDenied) return "can't read the file: permission denied";
-  if (error instanceof Deno.errors.NotCapable && error.message.includes("--allow-read")) {
-    return "can't read the file: started without --allow-read for it";
-  }
-  return `can't read the file: ${messageOf(error)}`;
 }

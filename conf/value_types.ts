@@ -3,6 +3,7 @@
  * knows nothing of options, lines or files: schema.ts is the table of options, parse.ts reads files. Flags use the same
  * types, so `-m 5` and `mbuf_size: 5` fail with the same words.
  */
+import { formatBytes, parseBytes } from "../core/lib/amounts.ts";
 import { Consistency, consistencyNames, parseConsistency } from "../core/consistency.ts";
 import {
   defaultOutputLimits,
@@ -116,16 +117,6 @@ export function duration(min: number, max: number, unit: "ms" | "µs" = "ms"): V
   };
 }
 
-const byteUnits = [["gb", 1024 ** 3], ["mb", 1024 ** 2], ["kb", 1024], ["b", 1]] as const;
-
-/** `67108864` as `64mb`: in the largest unit that divides it. */
-export function formatBytes(bytes: number): string {
-  for (const [name, factor] of byteUnits) {
-    if (factor > 1 && bytes >= factor && bytes % factor === 0) return `${bytes / factor}${name}`;
-  }
-  return String(bytes);
-}
-
 /** A number of bytes, or a number with the unit kb, mb or gb (powers of 1024) in any case. */
 export function byteSize(min: number, max: number): ValueType<number> {
   const expected = `a size from ${formatBytes(min)} to ${formatBytes(max)}, in bytes or with the unit kb, mb or gb`;
@@ -133,9 +124,7 @@ export function byteSize(min: number, max: number): ValueType<number> {
     expected,
     typeName: "number",
     parse(text) {
-      const [, digits, unit] = /^([0-9]+)\s?([a-z]*)$/.exec(text.toLowerCase()) ?? [];
-      const factor = unit === "" ? 1 : byteUnits.find(([name]) => name === unit)?.[1];
-      const value = Number(digits) * (factor ?? NaN);
+      const value = parseBytes(text);
       return value >= min && value <= max ? value : mismatch(expected, text);
     },
     format: formatBytes,

@@ -4,6 +4,7 @@ import { FlagError } from "./shared/getopt.ts";
 import { ring } from "./ring/command.ts";
 import { torture } from "./torture/command.ts";
 import { backupCommand } from "./transfer/backup_command.ts";
+import { UrlError } from "../../protocols/redis/client/endpoint.ts";
 import { isSystemError, TransferError } from "../../protocols/redis/client/errors.ts";
 import { importCommand, restoreCommand } from "./transfer/import_command.ts";
 import { AdminError } from "./shared/admin_client.ts";
@@ -42,9 +43,11 @@ export async function runCommand(name: CommandName, args: readonly string[]): Pr
     }
     return command.isLocal ? await command.run(given) : await command.run(given, await connect(given));
   } catch (error) {
-    if (error instanceof FlagError) fail(`${error.message}\nTry 'dynomite ${name} --help'.`);
-    else if (error instanceof AdminError || error instanceof TransferError || isSystemError(error)) fail(error.message);
-    else if (error instanceof ConfError) {
+    if (error instanceof FlagError || error instanceof UrlError) {
+      fail(`${error.message}\nTry 'dynomite ${name} --help'.`);
+    } else if (error instanceof AdminError || error instanceof TransferError || isSystemError(error)) {
+      fail(error.message);
+    } else if (error instanceof ConfError) {
       console.error(error.message);
       fail(`can't use configuration file '${error.source}'; pass the node as host:port, or another file with -c`);
     } else throw error;

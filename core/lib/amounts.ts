@@ -1,4 +1,4 @@
-/** Numbers and times as people read them. */
+/** Numbers, sizes and times as people read them. */
 
 /** `12,345` */
 export function count(value: number): string {
@@ -18,4 +18,36 @@ export function duration(milliseconds: number): string {
   if (seconds < 3600) return `${Math.floor(seconds / 60)} m ${Math.floor(seconds % 60)} s`;
   if (seconds < 86_400) return `${Math.floor(seconds / 3600)} h ${Math.floor((seconds % 3600) / 60)} m`;
   return `${Math.floor(seconds / 86_400)} d ${Math.floor((seconds % 86_400) / 3600)} h`;
+}
+
+/** `640 B`, `12.3 KB`, `96.0 MB`, in units of 1024. */
+export function bytes(value: number): string {
+  let size = value;
+  for (const unit of ["B", "KB", "MB", "GB"]) {
+    if (size < 1000 || unit === "GB") return unit === "B" ? `${Math.round(size)} B` : `${threeDigits(size)} ${unit}`;
+    size /= 1024;
+  }
+  throw new Error("unreachable: GB has no upper limit");
+}
+
+/** `1.23`, `45.6`, `789` */
+export function threeDigits(value: number): string {
+  return value < 10 ? value.toFixed(2) : value < 100 ? value.toFixed(1) : value.toFixed(0);
+}
+
+const byteUnits = [["gb", 1024 ** 3], ["mb", 1024 ** 2], ["kb", 1024], ["b", 1]] as const;
+
+/** `67108864` as `64mb`: in the largest unit that divides it. */
+export function formatBytes(bytes: number): string {
+  for (const [name, factor] of byteUnits) {
+    if (factor > 1 && bytes >= factor && bytes % factor === 0) return `${bytes / factor}${name}`;
+  }
+  return String(bytes);
+}
+
+/** Reads an integer with an optional unit: b, kb, mb or gb (powers of 1024), in any case. NaN for anything else. */
+export function parseBytes(text: string): number {
+  const [, digits, unit] = /^([0-9]+)\s?([a-z]*)$/.exec(text.toLowerCase()) ?? [];
+  const factor = unit === "" ? 1 : byteUnits.find(([name]) => name === unit)?.[1];
+  return Number(digits) * (factor ?? NaN);
 }

@@ -1,7 +1,7 @@
 /** The arguments that all commands share: the node to query, by address or by its configuration file, and its token. */
 import { describeFlagRows, FlagError, type FlagRow, readArguments, textArgument } from "./getopt.ts";
 import { loadConf, loadDefaultConf } from "../../load.ts";
-import { describeReadError } from "../../text_file.ts";
+import { describeReadError } from "../../../core/system/read_error.ts";
 import { integer, Problem, tcpAddress } from "../../value_types.ts";
 import { wrap } from "../../wrap.ts";
 import { AdminClient, type TcpAddress } from "./admin_client.ts";

@@ -1,9 +1,9 @@
 /** Values as text for a terminal. */
-import { count } from "../../../core/lib/amounts.ts";
+import { count, threeDigits } from "../../../core/lib/amounts.ts";
 import { formatAddress } from "../../../core/system/transport.ts";
 import { printable } from "./text_table.ts";
 
-export { amount, count, duration } from "../../../core/lib/amounts.ts";
+export { amount, bytes, count, duration } from "../../../core/lib/amounts.ts";
 
 /** A count per second, with a decimal below ten. */
 export function rate(value: number): string {
@@ -17,23 +17,9 @@ export function microseconds(value: number): string {
   return `${threeDigits(value / 1_000_000)} s`;
 }
 
-/** `640 B`, `12.3 KB`, `96.0 MB`, in units of 1024. */
-export function bytes(value: number): string {
-  let size = value;
-  for (const unit of ["B", "KB", "MB", "GB"]) {
-    if (size < 1000 || unit === "GB") return unit === "B" ? `${Math.round(size)} B` : `${threeDigits(size)} ${unit}`;
-    size /= 1024;
-  }
-  throw new Error("unreachable: GB has no upper limit");
-}
-
 /** `0.50%`; a small value never looks like 0. */
 export function percent(value: number): string {
   return value > 0 && value < 0.01 ? "<0.01%" : `${value.toFixed(2)}%`;
-}
-
-function threeDigits(value: number): string {
-  return value < 10 ? value.toFixed(2) : value < 100 ? value.toFixed(1) : value.toFixed(0);
 }
 
 /** `5 NORMAL, 1 DOWN` */

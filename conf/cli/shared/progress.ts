@@ -3,6 +3,7 @@ import { encode } from "../../../core/lib/bytes.ts";
 import { amount, bytes, count, duration } from "./format.ts";
 import { printable } from "./text_table.ts";
 import { sleep } from "../../../protocols/redis/client/client.ts";
+import type { Progress as TransferProgress } from "../../../protocols/redis/transfer/progress.ts";
 
 const CLEAR_LINE = "\r\x1b[K";
 const TERMINAL_INTERVAL_MS = 250;
@@ -39,11 +40,9 @@ export function describeStep({ name, keys, total, bytes: size, elapsedMs }: Step
   ].join(", ");
 }
 
-export class Progress implements Disposable {
-  /** The keys of the current step, and those of them that need no work. */
+export class Progress implements TransferProgress, Disposable {
   total = 0;
   skipped = 0;
-  /** Returns what the line ends with. */
   detail: () => string | undefined = () => undefined;
   #step = { name: "", keys: 0, bytes: 0, since: 0 };
   readonly #isTerminal = Deno.stderr.isTerminal();
@@ -64,17 +63,14 @@ export class Progress implements Disposable {
     this.#step.keys += keys;
     this.#step.bytes += bytes;
   }
-  /** The size of a batch that the limit allows several times a second. */
   get batchLimit(): { readonly keys: number; readonly bytes: number } {
     const { unit = "keys", perSecond = Infinity } = this.#limit ?? {};
     return { keys: Infinity, bytes: Infinity, [unit]: Math.ceil(perSecond / 10) };
   }
-  /** Does `add` and `throttle`. */
   pace(keys: number, bytes: number): Promise<void> {
     this.add(keys, bytes);
     return this.throttle(keys, bytes);
   }
-  /** Waits for as long as the limit demands. */
   async throttle(keys: number, bytes: number): Promise<void> {
     if (this.#limit === undefined) return;
     const { unit, perSecond } = this.#limit;
@@ -87,7 +83,6 @@ export class Progress implements Disposable {
     this.#clear();
     console.error(printable(text));
   };
-  /** Prints a line of the result. */
   print(text: string): void {
     this.#clear();
     console.log(printable(text));

@@ -4,7 +4,7 @@ import type { AdminClient, TcpAddress } from "../shared/admin_client.ts";
 import type { CommonArguments } from "../shared/arguments.ts";
 import { FlagError, type FlagRow, numberArgument, textArgument } from "../shared/getopt.ts";
 import { loadConf } from "../../load.ts";
-import { describeReadError } from "../../text_file.ts";
+import { describeReadError } from "../../../core/system/read_error.ts";
 import { byteSize, integer, mismatch, oneOf, Problem, tcpAddress, type ValueType } from "../../value_types.ts";
 import { Retries } from "../../../protocols/redis/client/client.ts";
 import { type Cluster, connectCluster } from "./cluster.ts";

@@ -1,6 +1,5 @@
 /** Where a server is, and how to log in to it. */
 import { formatAddress } from "../../../core/system/transport.ts";
-import { FlagError } from "../../../conf/cli/shared/getopt.ts";
 
 export interface Endpoint {
   readonly host: string;
@@ -33,9 +32,12 @@ export function isUrl(text: string): boolean {
   return /^[a-z][a-z+]+:\/\//i.test(text);
 }
 
-/** Throws a FlagError, which doesn't repeat the URL: it may have a password. */
+/** Its message doesn't repeat the URL, which may have a password. */
+export class UrlError extends Error {}
+
+/** @throws {UrlError} */
 export function parseUrl(text: string): ServerUrl {
-  const invalid = (reason: string) => new FlagError(`invalid URL (${reason}); ${EXPECTED}`);
+  const invalid = (reason: string) => new UrlError(`invalid URL (${reason}); ${EXPECTED}`);
   const match = /^redis(s?)(\+sentinel)?:\/\/(?:(.*)@)?([^/@?]+)(?:\/([^?]*))?$/.exec(text);
   if (match === null) throw invalid("unknown scheme, no host, or a query");
   const [, tls, sentinel, login, hosts, path = ""] = match;

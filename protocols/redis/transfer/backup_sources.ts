@@ -8,7 +8,7 @@ import { type Client, sleep } from "../client/client.ts";
 import { elementsOf, ErrorReply, textOf } from "../client/resp.ts";
 import { TransferError } from "../client/errors.ts";
 import { countKeys, KeyReader, scanKeys, sum } from "./keys.ts";
-import type { Progress } from "../../../conf/cli/shared/progress.ts";
+import type { Progress } from "./progress.ts";
 
 /** Keys in one part of a snapshot. */
 const PART_KEYS = 2000;

@@ -3,7 +3,7 @@ import type { Retries } from "../client/client.ts";
 import type { Comparison } from "./comparison.ts";
 import type { KeyWriter } from "./key_writer.ts";
 import type { Selection } from "./keys.ts";
-import type { Progress } from "../../../conf/cli/shared/progress.ts";
+import type { Progress } from "./progress.ts";
 import type { ImportState } from "./state.ts";
 
 export interface Job {

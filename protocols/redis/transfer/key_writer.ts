@@ -1,18 +1,17 @@
 /** Writes keys to the cluster, each with one command that can be repeated. */
 import { randomUUID } from "node:crypto";
-import { amount } from "../../../core/lib/amounts.ts";
+import { amount, formatBytes, parseBytes } from "../../../core/lib/amounts.ts";
 import { ByteWriter } from "../../../core/lib/bytes.ts";
 import { convertPayload, hasExpiringFields, portablePayload } from "../engine/dump/conversion.ts";
 import { PayloadReader } from "../engine/dump/encoding.ts";
 import { BadPayload } from "../engine/dump/listpack.ts";
 import { FIELD_EXPIRY_VERSION, Type, VALKEY_VERSION, writePayload } from "../engine/dump/payload.ts";
 import { type Entry, payloadOf } from "../engine/dump/rdb_file.ts";
-import { byteSize, formatBytes, Problem } from "../../../conf/value_types.ts";
 import type { Client } from "../client/client.ts";
 import { type Command, elementsOf, ErrorReply, textOf } from "../client/resp.ts";
 import { describeKey, TransferError } from "../client/errors.ts";
 import { KeyReader, type ReadKey, sum } from "./keys.ts";
-import type { Progress } from "../../../conf/cli/shared/progress.ts";
+import type { Progress } from "./progress.ts";
 import { liveValueOf } from "./values.ts";
 
 const BATCH_KEYS = 1000;
@@ -53,8 +52,8 @@ export class KeyWriter {
 
   static async of(client: Client, options: WriterOptions): Promise<KeyWriter> {
     const setting = async (name: string) => {
-      const value = byteSize(1, Infinity).parse(textOf(elementsOf(await client.probe(["CONFIG", "GET", name]))[1]));
-      return value instanceof Problem ? Infinity : value;
+      const value = parseBytes(textOf(elementsOf(await client.probe(["CONFIG", "GET", name]))[1]));
+      return value >= 1 ? value : Infinity;
     };
     return new KeyWriter(client, {
       databases: await setting("databases"),

@@ -7,8 +7,8 @@
  */
 import { decode } from "../../../../core/lib/bytes.ts";
 import type { Entry } from "../../engine/dump/rdb_file.ts";
-import { amount } from "../../../../conf/cli/shared/format.ts";
-import { describeReadError } from "../../../../conf/text_file.ts";
+import { amount } from "../../../../core/lib/amounts.ts";
+import { describeReadError } from "../../../../core/system/read_error.ts";
 import { compareKeys, type Comparison } from "../comparison.ts";
 import { describeKey, TransferError } from "../../client/errors.ts";
 import type { Job } from "../job.ts";

@@ -1,6 +1,6 @@
 /** Imports from running servers, and follows their changes until the operator ends it. */
 import { randomUUID } from "node:crypto";
-import { amount, bytes } from "../../../../conf/cli/shared/format.ts";
+import { amount, bytes } from "../../../../core/lib/amounts.ts";
 import { type Client, sleep } from "../../client/client.ts";
 import { Connection } from "../../client/connection.ts";
 import { TransferError } from "../../client/errors.ts";

@@ -1,6 +1,5 @@
 import { assertEquals, assertRejects, assertThrows } from "@std/assert";
-import { FlagError } from "../../../../../conf/cli/shared/getopt.ts";
-import { parseUrl } from "../../../../../protocols/redis/client/endpoint.ts";
+import { parseUrl, UrlError } from "../../../../../protocols/redis/client/endpoint.ts";
 import { Input } from "../../../../../protocols/redis/client/input.ts";
 import {
   BadResp,
@@ -65,8 +64,8 @@ Deno.test("parseUrl() reads logins, databases and sentinels", () => {
 
 Deno.test("parseUrl() explains an invalid URL without its password", () => {
   for (const rest of ["a:0", "a,b", "a/x", "a?db=1", "a:b"]) {
-    const { message } = assertThrows(() => parseUrl(`redis://:secret@${rest}`), FlagError, "expected redis://");
+    const { message } = assertThrows(() => parseUrl(`redis://:secret@${rest}`), UrlError, "expected redis://");
     assertEquals(message.includes("secret"), false);
   }
-  for (const url of ["http://a", "redis+sentinel://a", "redis://%@a"]) assertThrows(() => parseUrl(url), FlagError);
+  for (const url of ["http://a", "redis+sentinel://a", "redis://%@a"]) assertThrows(() => parseUrl(url), UrlError);
 });
