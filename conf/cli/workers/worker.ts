@@ -2,7 +2,8 @@
 import { lineWriter } from "../process/log.ts";
 import { refuseDebugger } from "../process/signals.ts";
 import { areWorkersAlone, ownWorkers, workerConf } from "../../worker_conf.ts";
-import { type RunningNode, startNode } from "../../../mod.ts";
+import type { RunningNode } from "../../setup/running_node.ts";
+import { startNode } from "../../setup/start_node.ts";
 import { type Responder, responderOf } from "../../../core/admin/admin_server.ts";
 import { respondPlainly } from "../../../core/admin/workers_port.ts";
 import { decode, encodeLatin1 } from "../../../core/lib/bytes.ts";

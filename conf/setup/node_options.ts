@@ -1,0 +1,83 @@
+/** The options of a node, from its configuration. */
+import { aclFile } from "../acl_file.ts";
+import { describeConf } from "../describe.ts";
+import type { Conf } from "../schema.ts";
+import { machinesOf } from "../worker_conf.ts";
+import { databasesOf, DATASTORE_REPLY_BYTES_MAX } from "./datastore.ts";
+import type { NodeOptions } from "../../core/node/options.ts";
+import type { WorkerRole } from "../../core/node/workers.ts";
+import { describeWorkers } from "../../core/ring/worker_tokens.ts";
+import { stateByPath } from "../../core/node_state.ts";
+import type { Topology } from "../../core/ring/topology.ts";
+import denoJson from "../../deno.json" with { type: "json" };
+
+/** This program's version. */
+export const version: string = denoJson.version;
+
+/** Added to `timeout` for requests to peers, so that a peer can report the timeout of its own datastore. */
+const LOCAL_ALLOWANCE_MS = 200;
+const REMOTE_ALLOWANCE_MS = 1_000;
+/** C Dynomite's. */
+const PEER_RETRY_MS_MAX = 10_000;
+
+/** `conf` is that of the node; it differs from that of its `machine` in a cluster with workers. */
+export function nodeOptions(
+  conf: Conf,
+  topology: Topology,
+  machine: Conf,
+  worker: WorkerRole | undefined,
+): NodeOptions {
+  return {
+    version,
+    poolName: conf.poolName,
+    listen: conf.listen,
+    listenTls: conf.listenTls,
+    dynListen: conf.dynListen,
+    backlog: conf.backlog,
+    clientsMax: conf.clientConnections,
+    clientIdleMsMax: conf.clientIdleTimeoutMs,
+    clientPendingMax: conf.maxClientPending,
+    outputLimits: conf.clientOutputLimits,
+    maxRequestBytes: conf.maxRequestBytes,
+    databases: databasesOf(conf),
+    announcedListen: conf.announcedListen,
+    announcedListenTls: conf.announcedListenTls,
+    redisCluster: conf.redisCluster ? { portOffset: conf.redisClusterPortOffset } : undefined,
+    sentinelMasters: conf.sentinelMasters,
+    allowsDebug: conf.enableDebugCommand,
+    patienceMs: Math.max(1000, conf.timeoutMs),
+    password: conf.requirepass,
+    aclFile: conf.aclFile === undefined ? undefined : aclFile(conf.aclFile, worker?.number),
+    levels: { read: conf.readConsistency, write: conf.writeConsistency },
+    slowLog: { slowerThanUs: conf.slowlogSlowerThanUs, lengthMax: conf.slowlogLengthMax },
+    hotKeys: { sampleEvery: conf.hotkeysSampleEvery },
+    traceSampleEvery: conf.traceSampleEvery,
+    hash: conf.hash,
+    hashTag: conf.hash === "redis_slots" ? "{}" : conf.hashTag,
+    hashTagPrefixes: conf.hashTagPrefixes,
+    topology,
+    peers: {
+      localConnections: conf.localPeerConnections,
+      remoteConnections: conf.remotePeerConnections,
+      localTimeoutMs: conf.timeoutMs + LOCAL_ALLOWANCE_MS,
+      remoteTimeoutMs: conf.timeoutMs + REMOTE_ALLOWANCE_MS,
+      retryMsMax: PEER_RETRY_MS_MAX,
+      pendingMax: conf.maxLinkPending,
+      remoteRatePerSecond: conf.connMsgRate,
+      autoEject: conf.autoEjectHosts,
+      failureMax: conf.serverFailureLimit,
+      replyBytesMax: Math.max(conf.maxRequestBytes, DATASTORE_REPLY_BYTES_MAX),
+    },
+    datacenter: conf.datacenter,
+    rack: conf.rack,
+    logs: {
+      areOffered: conf.replication === "ordered",
+      primaryTimeoutMs: conf.primaryTimeoutMs,
+      copyRate: conf.copyRate,
+    },
+    startState: stateByPath[conf.startState]!,
+    deferredWrites: { count: conf.maxHeldWrites, bytes: conf.maxHeldBytes },
+    configuration: describeConf(machine),
+    workerLayout: describeWorkers(machinesOf(machine)),
+  };
+}

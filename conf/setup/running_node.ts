@@ -1,0 +1,104 @@
+/** What a program passes to `startNode`, and what it gets. */
+import type { Reloaded } from "../reload.ts";
+import type { Conf } from "../schema.ts";
+import type { Clock } from "../../core/system/clock.ts";
+import type { DataStore } from "../../core/datastore.ts";
+import type { FileSystem } from "../../core/system/file_system.ts";
+import type { LogArchive } from "../../core/system/log_archive.ts";
+import type { Logger, LogLevelControl } from "../../core/system/logger.ts";
+import type { NodeEvent } from "../../core/node/events.ts";
+import type { FormerTracer, SeedsProvider } from "./former_names.ts";
+import { Node } from "../../core/node/node.ts";
+import type { WorkerRole } from "../../core/node/workers.ts";
+import type { NodeState } from "../../core/node_state.ts";
+import type { ProcessInfo } from "../../core/system/process_info.ts";
+import type { Random } from "../../core/system/random.ts";
+import type { Tracer } from "../../core/tracer.ts";
+import type { Transport } from "../../core/system/transport.ts";
+
+/** Replacements for parts that depend on the machine. */
+export interface Overrides {
+  /**
+   * Gets each line as a text with `{placeholders}` and their values, which `formatMessage` combines. Repeated lines are
+   * counted instead of logged. By default there is no log.
+   */
+  readonly logger?: Logger;
+  /** Lets the stats port change the level of `logger`. */
+  readonly logLevel?: LogLevelControl;
+  /** What `POST /reload` does: it returns the text of the response, or throws. See `RunningNode.reload`. */
+  readonly reload?: () => Promise<string>;
+  /** Default: the sockets of this machine. */
+  readonly transport?: Transport;
+  /** Default: a `SystemClock`. */
+  readonly clock?: Clock;
+  /** Default: numbers with a random seed. */
+  readonly random?: Random;
+  /** What statistics say about the process. */
+  readonly processInfo?: ProcessInfo;
+  /** @deprecated Use `processInfo`. */
+  readonly facts?: Omit<ProcessInfo, "runId">;
+  /** Default: OpenTelemetry. */
+  readonly tracer?: Tracer | FormerTracer;
+  /** Set to false for a node without a stats port. */
+  readonly servesStats?: boolean;
+  /** Used instead of the configured datastore. */
+  readonly dataStore?: DataStore;
+  /** Used instead of the configured `dyn_seed_provider`. */
+  readonly seeds?: SeedsProvider;
+  /** Keeps writes that another datacenter lacks, if they don't fit in memory. Default: a temporary file. */
+  readonly archive?: LogArchive;
+  /**
+   * Has the file of the embedded engine. Default: the files of this machine.
+   *
+   * @internal
+   */
+  readonly files?: FileSystem | undefined;
+  /** Internal: set in the process of a worker. */
+  readonly worker?: WorkerRole;
+}
+
+/** A node that `startNode` has started. */
+export interface RunningNode {
+  /**
+   * `host:port` or the path of a unix socket, with the real port if the configuration has port 0. `stats` is "" without
+   * a stats port.
+   */
+  readonly addresses: {
+    readonly listen: string;
+    readonly listenTls: string | undefined;
+    /** The ports to which clients of Redis Cluster are sent, without and with TLS. */
+    readonly cluster: string | undefined;
+    readonly clusterTls: string | undefined;
+    readonly dynListen: string | undefined;
+    readonly stats: string;
+  };
+  /** The internals. They can change with any release. */
+  readonly node: Node;
+  /**
+   * Calls `listener` within half a second of each event from now on: the ring or a node's state changed, writes were
+   * missed. Returns a function that ends the subscription. An error thrown by a listener is logged.
+   */
+  subscribe(listener: (event: NodeEvent) => void): () => void;
+  /** Puts the node in a state, as `/state/<name>` does. Throws if an operator can't set it. */
+  setState(state: NodeState): void;
+  /** The configuration that is in force. What clients change with CONFIG SET isn't in it. */
+  readonly conf: Conf;
+  /**
+   * Applies the options of `conf` that have changed, and can while a node runs. Reads the certificates again, and the ACL
+   * file if it has changed. Throws if one of these files can't be used; then nothing changes.
+   */
+  reload(conf: Conf): Promise<Reloaded>;
+  /** Reads the files of certificates again. Open connections stay. */
+  reloadCertificates(): Promise<void>;
+  /** Accepts no new client, sends the replies that are due, then closes everything. Can be called repeatedly. */
+  stop(): Promise<void>;
+  /**
+   * Removes the node from the ring for good; then stops it. With `replication: ordered`, other nodes get its keys
+   * first. Otherwise they aren't moved, and it leaves the ring only with gossip.
+   */
+  leave(): Promise<void>;
+  /** Settles when the node has stopped. */
+  readonly finished: Promise<void>;
+  /** Same as `stop`. */
+  [Symbol.asyncDispose](): Promise<void>;
+}

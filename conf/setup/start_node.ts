@@ -1,0 +1,250 @@
+/** Turns a configuration into a running node. All parts are wired here. */
+import { dirname } from "node:path";
+import type { Conf } from "../schema.ts";
+import { describeSelf, parseSeed } from "../own_node.ts";
+import { AUTO } from "../value_types.ts";
+import { machinesOf, workerConf } from "../worker_conf.ts";
+import { AdminServer, responderOf } from "../../core/admin/admin_server.ts";
+import { SystemClock, Tick } from "../../core/system/clock.ts";
+import { ArchiveFile } from "../../core/system/archive_file.ts";
+import { DescriptorReserve } from "../../core/system/descriptor_reserve.ts";
+import { type Logger, silentLogger, withFields } from "../../core/system/logger.ts";
+import { RemoteOutages } from "../../core/node/remote_outages.ts";
+import { RepeatLimiter } from "../../core/system/repeat_limiter.ts";
+import { denoProcess } from "../../core/system/deno_process.ts";
+import { Backpressure, defaultBufferBudget, deferredRepliesBudget } from "../../core/net/backpressure.ts";
+import { DenoTransport } from "../../core/net/deno_transport.ts";
+import { currentProcess, currentProvider, currentTracer } from "./former_names.ts";
+import { gossipHost, openGossip } from "./gossip.ts";
+import { Node } from "../../core/node/node.ts";
+import { openNetworks } from "./networks.ts";
+import { openDataStore } from "./datastore.ts";
+import { withPeerPlaces } from "../../core/node/peer_places.ts";
+import { Reloader } from "./reload.ts";
+import type { ClientPortName } from "../../core/node/ports.ts";
+import { digestRackWorkers } from "../../core/ring/worker_tokens.ts";
+import { refuseDividedFile } from "./file_layout.ts";
+import { systemRandom } from "../../core/system/random.ts";
+import { buildTopology, isContact, type NodeDescription } from "../../core/ring/topology.ts";
+import { addressOf, formatAddress } from "../../core/system/transport.ts";
+import { openSeeds } from "../../gossip/seeds/mod.ts";
+import { DnodeCodec } from "../../protocols/dnode/mod.ts";
+import { protocols } from "../../protocols/mod.ts";
+import { openTelemetry } from "../../core/telemetry/mod.ts";
+import { nodeOptions, version } from "./node_options.ts";
+import type { Overrides, RunningNode } from "./running_node.ts";
+
+/**
+ * Starts one node. Returns when it accepts clients. Throws, with nothing left open, if an address can't be bound or the
+ * file of the embedded engine can't be opened. An unreachable Redis or Memcached server is not an error: connecting is
+ * retried. Only the program can start several `workers`.
+ */
+export async function startNode(machine: Conf, overrides: Overrides = {}): Promise<RunningNode> {
+  const { worker } = overrides;
+  if (machine.workers > 1 && worker === undefined) {
+    throw new Error(`workers: expected 1 for a node inside a program, got ${machine.workers}`);
+  }
+  const conf = workerConf(machine, worker?.number ?? 1);
+  const siblings = worker?.nodes.toSpliced(worker.number - 1, 1) ?? [];
+  if (overrides.dataStore === undefined) refuseDividedFile(conf.server);
+  const clock = overrides.clock ?? new SystemClock();
+  const random = overrides.random ?? systemRandom();
+  /** Set when the node is created. */
+  let ring: Pick<Node, "latestTopology"> | undefined = undefined;
+  const locate = (address: string) =>
+    [...ring?.latestTopology.nodes ?? [], ...conf.dynSeeds].find((other) => addressOf(other) === address);
+  const logger = new RepeatLimiter(withPeerPlaces(overrides.logger ?? silentLogger, locate), clock);
+  const remoteOutages = new RemoteOutages(logger, clock, conf.datacenter);
+  const transport = overrides.transport ?? new DenoTransport();
+  const nodeProtocol = protocols[conf.dataStore]!();
+  const { protocol } = nodeProtocol;
+  const networks = await openNetworks(conf, {
+    transport,
+    protocol,
+    logger,
+    locate,
+  });
+  const tick = new Tick(clock);
+  const self = worker === undefined ? describeSelf(conf) : { ...describeSelf(conf), worker: worker.number };
+  const seeds = openSeeds(
+    {
+      provider: conf.dynSeedProvider,
+      file: conf.dynSeedFile,
+      environment: conf.env,
+      self: describeSelf(machine),
+      dynSeeds: conf.dynSeeds,
+      intervalMs: conf.gossipIntervalMs,
+      parse: (record) => parseSeed(record, conf.enableGossip),
+      hasGossip: conf.enableGossip,
+    },
+    { clock, random, logger: withFields(logger, { category: "seeds" }) },
+    overrides.seeds && currentProvider(overrides.seeds),
+  );
+  // The machine's name is meaningless on a simulated network.
+  const publicHost = overrides.transport === undefined || worker !== undefined ? gossipHost(conf) : undefined;
+  const rackWorkers = digestRackWorkers(machinesOf(machine));
+  const gossip = conf.enableGossip
+    ? openGossip(conf, { self: { ...self, host: publicHost ?? self.host }, siblings, rackWorkers, version }, {
+      clock,
+      random,
+      logger: withFields(remoteOutages, { category: "gossip" }),
+    }, () => node)
+    : undefined;
+  const hasPeers = siblings.length + conf.dynSeeds.length > 0 || conf.enableGossip || seeds !== undefined;
+  const processInfo = overrides.processInfo ?? currentProcess(overrides.facts, denoProcess());
+  const machineBudgetBytes = conf.bufferBudgetBytes === AUTO
+    ? defaultBufferBudget(processInfo.heapLimitBytes, conf.maxRequestBytes)
+    : conf.bufferBudgetBytes;
+  const bufferBudgetBytes = worker === undefined
+    ? machineBudgetBytes
+    : Math.max(conf.maxRequestBytes, Math.ceil(machineBudgetBytes / conf.workers));
+  const deferredReplyBytes = deferredRepliesBudget(processInfo.heapLimitBytes, bufferBudgetBytes);
+  const backpressure = new Backpressure(bufferBudgetBytes, hasPeers, deferredReplyBytes);
+  const descriptors = new DescriptorReserve(transport, clock, logger);
+  const parts = { transport, clock, random, tick, backpressure, descriptors, logger };
+  const storeParts = { ...parts, transport: networks.datastore, logger: withFields(logger, { category: "datastore" }) };
+  const dataStore = overrides.dataStore ?? openDataStore(conf, nodeProtocol, storeParts, overrides.files);
+  const ownArchive = overrides.archive === undefined
+    ? openArchive(conf, withFields(logger, { category: "log" }))
+    : undefined;
+  const node: Node = new Node(
+    nodeOptions(conf, buildTopology(1, self, [...siblings, ...conf.dynSeeds]), machine, worker),
+    {
+      ...parts,
+      worker,
+      archive: overrides.archive ?? ownArchive,
+      remoteOutages,
+      auditLogger: overrides.logger,
+      transport: worker?.peerNetwork(networks.peers) ?? networks.peers,
+      clientNetworks: { plain: transport, tls: networks.tlsClients },
+      protocol,
+      peerCodec: new DnodeCodec(),
+      dataStore,
+      processInfo,
+      tracer: currentTracer(
+        overrides.tracer ?? openTelemetry({ version, rack: conf.rack, datacenter: conf.datacenter }),
+      ),
+      gossip,
+    },
+  );
+  ring = node;
+  node.watchClients(conf);
+  const useSeeds = (nodes: readonly NodeDescription[]) => {
+    if (gossip !== undefined) return gossip.updateSeeds(nodes);
+    const members = nodes.filter((node) => !isContact(node));
+    node.changeTopology(buildTopology(node.latestTopology.version + 1, self, members));
+  };
+  const reloader = new Reloader(machine, { node, networks, useSeeds: overrides.seeds ? undefined : useSeeds });
+  const { statsListen } = conf;
+  const admin = statsListen?.kind === "tcp" && overrides.servesStats !== false
+    ? new AdminServer(
+      statsListen,
+      responderOf(node, {
+        host: statsListen.host,
+        token: () => reloader.conf.adminToken,
+        logLevel: overrides.logLevel,
+        reload: overrides.reload,
+      }),
+      { ...parts, transport: networks.stats },
+    )
+    : undefined;
+  try {
+    loadUsers(node, conf.aclFile);
+    await node.start({
+      onListening: () => admin?.start(),
+      async findNodes() {
+        if (seeds === undefined) return undefined;
+        await seeds.poll();
+        gossip?.resetSeeds(seeds.peers);
+        const members = [...siblings, ...seeds.peers].filter((node) => !isContact(node));
+        return [buildTopology(node.latestTopology.version + 1, self, members), seeds.peers.filter(isContact)];
+      },
+    });
+  } catch (error) {
+    await admin?.close();
+    descriptors.close();
+    remoteOutages.close();
+    logger.close();
+    throw error;
+  }
+  seeds?.start(useSeeds);
+  const stopParts = async () => {
+    await seeds?.close();
+    await node.stop();
+    await admin?.close();
+    ownArchive?.close();
+    descriptors.close();
+    remoteOutages.close();
+    logger.close();
+  };
+  let stopping: Promise<void> | undefined;
+  let finish: () => void;
+  const finished = new Promise<void>((resolve) => finish = resolve);
+  const stop = () => stopping ??= stopParts().finally(() => finish());
+  const addressOfPort = (name: ClientPortName) => {
+    const address = node.clientPort!.addresses[name];
+    return address && formatAddress(address);
+  };
+  return {
+    addresses: {
+      listen: formatAddress(node.listenAddress),
+      listenTls: addressOfPort("tls"),
+      cluster: addressOfPort("cluster"),
+      clusterTls: addressOfPort("clusterTls"),
+      dynListen: node.peerAddress,
+      stats: admin?.address ?? "",
+    },
+    node,
+    subscribe: (listener) => node.subscribe(listener),
+    setState(state) {
+      const problem = node.setState(state);
+      if (problem !== undefined) throw new Error(problem);
+    },
+    get conf() {
+      return reloader.conf;
+    },
+    reload: (next) => reloader.reload(next),
+    reloadCertificates: () => networks.reload(),
+    stop,
+    async leave() {
+      // Until the others know, they still send requests.
+      if (node.setState("LEAVING") === undefined) await new Promise<void>((resolve) => clock.after(LEAVE_MS, resolve));
+      await node.logs.handOver(Infinity);
+      await stop();
+    },
+    finished,
+    [Symbol.asyncDispose]: stop,
+  };
+}
+
+/** Writes for a datacenter that can't be reached. */
+const ARCHIVE_BYTES_MAX = 2 ** 30;
+
+/** It is beside the file of the embedded engine, or among the system's temporary files. */
+function openArchive({ server }: Conf, logger: Logger): ArchiveFile {
+  const path = server?.kind === "embedded" ? server.path : undefined;
+  return new ArchiveFile(ARCHIVE_BYTES_MAX, path && dirname(path), logger);
+}
+
+/** Throws if the ACL file can't be read, or has an error. */
+function loadUsers({ users, sharedUsers, options, dataStore, logger }: Node, path: string | undefined): void {
+  if (options.aclFile === undefined) return;
+  if (users === undefined) throw new Error("aclfile: requires data_store: redis");
+  // Only a server can have commands that this program doesn't know.
+  const errors = users.load(options.aclFile.read(), dataStore.keyCount === undefined);
+  if (errors.length > 0) throw new Error(`aclfile ${path}: ${errors.join("; ")}`);
+  try {
+    sharedUsers.restore();
+  } catch (error) {
+    throw new Error(`${path}.changes: ${(error as Error).message}`);
+  }
+  if (users.unknownNames.length === 0) return;
+  logger.warn("aclfile {path}: rules about unknown commands apply only if the datastore has them: {names}", {
+    category: "clients",
+    path,
+    names: users.unknownNames.join(", "),
+  });
+}
+
+/** Time for gossip to tell all others that this node leaves. */
+const LEAVE_MS = 1_000;
