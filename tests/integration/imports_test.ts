@@ -5,7 +5,14 @@ const root = new URL("../../", import.meta.url);
 
 /** What every folder above the contracts may import. `core/*` are the files directly in core/. */
 const base = ["core/lib", "core/system", "core/effects", "core/*"];
-/** The folders that each folder may import, besides its own. */
+const belowNode = [
+  ...base,
+  ...["stats", "pubsub", "ring", "replication", "coordinator", "verify", "net", "storage"].map((name) =>
+    `core/${name}`
+  ),
+];
+const belowSetup = [...belowNode, "core/node", "core/admin", "core/telemetry", "protocols", "gossip", "conf"];
+/** The folders that each folder may import, besides its own. A file belongs to the first one that contains it. */
 const rules: Readonly<Record<string, readonly string[]>> = {
   "core/lib": [],
   "core/system": ["core/lib"],
@@ -21,23 +28,26 @@ const rules: Readonly<Record<string, readonly string[]>> = {
   "core/net": [...base, "core/stats", "core/pubsub"],
   "core/storage": [...base, "core/stats", "core/net"],
   "core/admin": [...base, "core/stats"],
-  "protocols": [...base, "core/stats", "core/pubsub", "core/net", "core/storage"],
+  "core/node": belowNode,
   "gossip": [...base, "core/ring"],
-  "protocols/redis/transfer": [...base, "conf", "core/storage", "protocols"],
-  "conf/cli/torture": [...base, "conf", "core/storage"],
-  "conf": [...base, "core/ring", "protocols/redis/transfer", "conf/cli/torture"],
+  "protocols/redis/client": [...base, "protocols"],
+  "protocols/redis/transfer": [...base, "core/storage", "protocols", "protocols/redis/client"],
+  "protocols": [...base, "core/stats", "core/pubsub", "core/net", "core/storage"],
+  "conf/cli": [...belowSetup, "conf/setup", "protocols/redis/client", "protocols/redis/transfer"],
+  "conf/setup": belowSetup,
+  "conf": [...base, "core/ring"],
 };
-/** They connect the parts, or write documents about them. */
-const exempt = ["core/node/", "conf/cli/workers/", "conf/cli/docs/write_docs.ts"];
 /** Where the program meets the machine. Everything else runs in the simulator. */
 const edges = [
   "core/net/deno_transport.ts",
   "core/system/deno_process.ts",
   "core/system/archive_file.ts",
   "core/system/file_lock.ts",
+  "core/system/read_error.ts",
   "core/system/deno_file_system.ts",
   "core/admin/",
-  "conf/cli/workers/",
+  "protocols/redis/client/",
+  "protocols/redis/transfer/",
   "gossip/seeds/",
   "conf/",
 ];
@@ -79,8 +89,7 @@ function folderOf(path: string): string {
 
 function isAllowed({ from, to, typeOnly }: Import): boolean {
   const [source, target] = [folderOf(from), folderOf(to)];
-  if (exempt.some((path) => from.startsWith(path))) return target !== "core/admin" || !from.startsWith("core/node/");
-  if (source === "protocols" && target === "protocols") {
+  if (source.startsWith("protocols") && target === "protocols") {
     const protocolOf = (path: string) => path.split("/").length > 2 ? path.split("/")[1] : undefined;
     return protocolOf(from) === undefined || protocolOf(from) === protocolOf(to) || protocolOf(to) === undefined;
   }
