@@ -24,7 +24,7 @@ COPY --from=build --chown=65532:65532 /out/data /var/lib/dynomite
 COPY conf/deploy/container.yml /etc/dynomite/dynomite.yml
 # Limits the heap to half of the container's memory, and buffers to half of the heap.
 ENV DENO_USE_CGROUPS=1
-# Keeps latency even with more than 128 busy clients (see Sizing in conf/deploy/README.md).
+# Keeps latency even with more than 128 busy clients (see docs/operate/sizing.md).
 ENV DENO_TOKIO_MAX_IO_EVENTS_PER_TICK=128
 USER 65532:65532
 WORKDIR /var/lib/dynomite

@@ -125,7 +125,7 @@ dyn_o_mite:
 
   # What a read returns. dc_one: the value of the nearest replica. dc_quorum: the latest value; a
   # majority of the racks in the local datacenter has to be up. dc_safe_quorum and
-  # dc_each_safe_quorum: the same with replication: ordered; see core/replication/README.md for
+  # dc_each_safe_quorum: the same with replication: ordered; see docs/concepts/leaderless.md for
   # leaderless. Raise it to read the latest writes; lower it for shorter latency and to keep reading
   # while racks are down.
   #read_consistency: dc_one
@@ -142,7 +142,7 @@ dyn_o_mite:
   # Memcached 1.6 on all nodes; otherwise, and with nodes of C Dynomite, replication is leaderless.
   # That is also the default in front of a Memcached server. leaderless: the node that a client is
   # connected to sends each write to every rack in parallel. That saves a round trip, but replicas can
-  # differ afterwards. core/replication/README.md explains how to change it.
+  # differ afterwards. docs/concepts/leaderless.md explains how to change it.
   #replication: ordered
 
   # If true, a read that finds different replies repairs the stale replicas. Not implemented yet.
@@ -256,7 +256,7 @@ dyn_o_mite:
 
   # Token for the stats port, sent as Authorization: Bearer TOKEN. It is required for paths that
   # change the node or show details. If it isn't set, only clients on this machine can use these
-  # paths. core/admin/README.md lists them.
+  # paths. docs/reference/http.md lists them.
   #admin_token:
 
   # ---- Encryption ----
@@ -313,8 +313,8 @@ dyn_o_mite:
 
   # Where the node finds peers besides dyn_seeds, at startup and while it runs. simple_provider:
   # nowhere. florida_provider: an HTTP service. dns_provider: TXT, A or AAAA records. file_provider:
-  # the file dyn_seed_file. Environment variables configure the first two services; gossip/README.md
-  # lists them.
+  # the file dyn_seed_file. Environment variables configure the first two services;
+  # docs/operate/discovery.md lists them.
   #dyn_seed_provider: simple_provider
 
   # File for file_provider, with lines as in dyn_seeds, or one line with | between the nodes. The node
@@ -323,7 +323,7 @@ dyn_o_mite:
 
   # State of the node after startup, until an operator changes it on the stats port. Use standby for a
   # node whose datastore is empty or stale, so that no client reads from it before the data is copied.
-  # core/admin/README.md describes the states.
+  # docs/operate/failures.md describes the states.
   #start_state: normal
 
   # Connections to each peer in the same datacenter. Raise it only if one connection can't carry the

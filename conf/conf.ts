@@ -154,7 +154,7 @@ export type Conf = {
   /**
    * `read_consistency`: What a read returns. dc_one: the value of the nearest replica. dc_quorum: the latest value; a
    * majority of the racks in the local datacenter has to be up. dc_safe_quorum and dc_each_safe_quorum: the same with
-   * replication: ordered; see core/replication/README.md for leaderless. Raise it to read the latest writes; lower it
+   * replication: ordered; see docs/concepts/leaderless.md for leaderless. Raise it to read the latest writes; lower it
    * for shorter latency and to keep reading while racks are down.
    */
   readonly readConsistency: Consistency;
@@ -170,7 +170,7 @@ export type Conf = {
    * order and sends them to the others, so replicas agree. It needs the embedded engine, Redis 7.0 or Memcached 1.6 on
    * all nodes; otherwise, and with nodes of C Dynomite, replication is leaderless. That is also the default in front of
    * a Memcached server. leaderless: the node that a client is connected to sends each write to every rack in parallel.
-   * That saves a round trip, but replicas can differ afterwards. core/replication/README.md explains how to change it.
+   * That saves a round trip, but replicas can differ afterwards. docs/concepts/leaderless.md explains how to change it.
    */
   readonly replication: "leaderless" | "ordered";
   /**
@@ -296,7 +296,7 @@ export type Conf = {
   readonly enableDebugCommand: boolean;
   /**
    * `admin_token`: Token for the stats port, sent as Authorization: Bearer TOKEN. It is required for paths that change
-   * the node or show details. If it isn't set, only clients on this machine can use these paths. core/admin/README.md
+   * the node or show details. If it isn't set, only clients on this machine can use these paths. docs/reference/http.md
    * lists them.
    */
   readonly adminToken: string | undefined;
@@ -359,7 +359,7 @@ export type Conf = {
   /**
    * `dyn_seed_provider`: Where the node finds peers besides dyn_seeds, at startup and while it runs. simple_provider:
    * nowhere. florida_provider: an HTTP service. dns_provider: TXT, A or AAAA records. file_provider: the file
-   * dyn_seed_file. Environment variables configure the first two services; gossip/README.md lists them.
+   * dyn_seed_file. Environment variables configure the first two services; docs/operate/discovery.md lists them.
    */
   readonly dynSeedProvider: "simple_provider" | "florida_provider" | "dns_provider" | "file_provider";
   /**
@@ -370,7 +370,7 @@ export type Conf = {
   /**
    * `start_state`: State of the node after startup, until an operator changes it on the stats port. Use standby for a
    * node whose datastore is empty or stale, so that no client reads from it before the data is copied.
-   * core/admin/README.md describes the states.
+   * docs/operate/failures.md describes the states.
    */
   readonly startState: "normal" | "standby" | "writes_only";
   /**

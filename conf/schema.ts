@@ -1,5 +1,5 @@
 /**
- * Every configuration option, in one table. The `Conf` type, the parser, `--help`, the tables of conf/README.md, the
+ * Every configuration option, in one table. The `Conf` type, the parser, `--help`, the tables of docs/reference/options.md, the
  * annotated sample file and CONFIG GET are derived from it. So a new option is added here only, and `deno task docs`
  * writes the rest.
  *
@@ -259,7 +259,7 @@ export const options = {
     doc:
       "What a read returns. dc_one: the value of the nearest replica. dc_quorum: the latest value; a majority of the " +
       "racks in the local datacenter has to be up. dc_safe_quorum and dc_each_safe_quorum: the same with replication: " +
-      "ordered; see core/replication/README.md for leaderless. Raise it to read the latest writes; lower it for " +
+      "ordered; see docs/concepts/leaderless.md for leaderless. Raise it to read the latest writes; lower it for " +
       "shorter latency and to keep reading while racks are down.",
   }),
   writeConsistency: scalar(consistency, {
@@ -282,7 +282,7 @@ export const options = {
       "nodes; otherwise, and with nodes of C Dynomite, replication is leaderless. That is also the default in front " +
       "of a Memcached server. leaderless: the node that a client is " +
       "connected to sends each write to every rack in parallel. That saves a round trip, but replicas can differ " +
-      "afterwards. core/replication/README.md explains how to change it.",
+      "afterwards. docs/concepts/leaderless.md explains how to change it.",
   }),
   primaryTimeoutMs: scalar(duration(100, 60_000), {
     key: "primary_timeout",
@@ -469,7 +469,7 @@ export const options = {
     secret: true,
     doc: "Token for the stats port, sent as Authorization: Bearer TOKEN. It is required for paths that change the " +
       "node or show details. If it isn't set, only clients on this machine can use these paths. " +
-      "core/admin/README.md lists them.",
+      "docs/reference/http.md lists them.",
   }),
   tlsCertFile: scalar(text, {
     key: "tls_cert_file",
@@ -559,7 +559,7 @@ export const options = {
     default: "simple_provider",
     doc: "Where the node finds peers besides dyn_seeds, at startup and while it runs. simple_provider: nowhere. " +
       "florida_provider: an HTTP service. dns_provider: TXT, A or AAAA records. file_provider: the file " +
-      "dyn_seed_file. Environment variables configure the first two services; gossip/README.md lists them.",
+      "dyn_seed_file. Environment variables configure the first two services; docs/operate/discovery.md lists them.",
   }),
   dynSeedFile: scalar(text, {
     key: "dyn_seed_file",
@@ -573,7 +573,7 @@ export const options = {
     default: "normal",
     doc: "State of the node after startup, until an operator changes it on the stats port. Use standby for a node " +
       "whose datastore is empty or stale, so that no client reads from it before the data is copied. " +
-      "core/admin/README.md describes the states.",
+      "docs/operate/failures.md describes the states.",
   }),
   localPeerConnections: scalar(integer(1, 255), {
     key: "local_peer_connections",

@@ -33,7 +33,7 @@ function row(code: number, refuses: Kinds, avoid: Kinds, defersWrites = false): 
   return { code, refuses, avoid, defersWrites };
 }
 
-/** The state of a node; core/admin/README.md says what each one allows. */
+/** The state of a node; docs/operate/failures.md says what each one allows. */
 export type NodeState = "JOINING" | "NORMAL" | "STANDBY" | "WRITES_ONLY" | "RESUMING" | "DOWN" | "LEAVING";
 
 export const nodeStates: Readonly<Record<NodeState, StateRow>> = {

@@ -30,7 +30,7 @@ export interface Route {
   readonly access: Access;
   /** Changes the node. GET is accepted besides POST, because scripts written for C Dynomite use it. */
   readonly changes?: true;
-  /** One sentence, for the table in README.md. */
+  /** One sentence, for the table in docs/reference/http.md. */
   readonly doc: string;
   readonly handle: (call: AdminCall) => Response | Promise<Response>;
 }

@@ -1,4 +1,4 @@
-/** The table of paths of the stats port. `/help`, the 404 response and the table in README.md are generated from it. */
+/** The table of paths of the stats port. `/help`, the 404 response and the table in docs/reference/http.md are generated from it. */
 import type { Access } from "./access.ts";
 import type { RingNode } from "./admin_node.ts";
 import { describeCluster, describeTopology, dynoTokenMap, ringOf, showSeeds } from "./cluster.ts";

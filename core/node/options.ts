@@ -26,7 +26,7 @@ import type { DeferredWriteLimits } from "../storage/deferred_writes.ts";
 import type { Tracer } from "../tracer.ts";
 import type { Address, Transport } from "../system/transport.ts";
 
-/** Options of the same name in the configuration are explained in conf/README.md. */
+/** Options of the same name in the configuration are explained in docs/reference/options.md. */
 export interface NodeOptions extends FixedOptions {
   readonly version: string;
   /** Name of the pool in the configuration; also the key of its object in the stats JSON. */

@@ -1,5 +1,5 @@
 /**
- * Copies the results in results.md to the READMEs: all summary tables to the one beside it, four rows to the main one.
+ * Copies the results in results.md to the documents: all summary tables to the manual, four rows to the README.
  *
  *     deno run --allow-read --allow-write tests/bench/write_readme.ts
  */
@@ -19,7 +19,7 @@ function summariesIn(results: string): readonly Summary[] {
   });
 }
 
-/** For tests/bench/README.md: how the results were measured, and the summary table of each benchmark. */
+/** For docs/reference/benchmarks.md: how the results were measured, and the summary table of each benchmark. */
 export function summaryOf(results: string): string {
   const circumstances = results.split("\n\n")[1]!;
   const tables = summariesIn(results).map(({ benchmark, table }) => `\`${benchmark}\`:\n\n${table}`);
@@ -66,7 +66,12 @@ export function headlinesOf(results: string): string {
 
 if (import.meta.main) {
   const results = await Deno.readTextFile(new URL("results.md", import.meta.url));
-  for (const [path, content] of [["README.md", summaryOf(results)], ["../../README.md", headlinesOf(results)]]) {
+  for (
+    const [path, content] of [["../../docs/reference/benchmarks.md", summaryOf(results)], [
+      "../../README.md",
+      headlinesOf(results),
+    ]]
+  ) {
     const readme = new URL(path!, import.meta.url);
     await Deno.writeTextFile(readme, replaceMarked(await Deno.readTextFile(readme), "benchmarks", content!));
   }

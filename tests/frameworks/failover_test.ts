@@ -1,5 +1,5 @@
 /**
- * The rows of "Connect your application" in conf/README.md, on three racks of two nodes: all applications use the same
+ * The rows of "Connect your application" in docs/clients/connect.md, on three racks of two nodes: all applications use the same
  * node, which is then killed. Each prints its longest pause, which depends on the machine.
  */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
@@ -43,9 +43,11 @@ async function findMaster(cluster: ProcessCluster): Promise<number> {
   return cluster.nodes.findIndex(({ host }) => host === masters[0]!.split(",")[1]);
 }
 
-/** Starts HAProxy with the configuration that conf/README.md shows. It prefers the first node. */
+/** Starts HAProxy with the configuration that docs/clients/connect.md shows. It prefers the first node. */
 function startBalancer(nodes: readonly Node[], folder: string) {
-  const { blocks } = sectionsOf(documents["conf/README.md"]!).find(({ heading }) => heading === "Load balancer")!;
+  const { blocks } = sectionsOf(documents["docs/clients/connect.md"]!).find(({ heading }) =>
+    heading === "Load balancer"
+  )!;
   const lines = blocks[0]!.text.split("\n").filter((line) => !/^\s*server /.test(line));
   const shown = /^\s*server .*$/m.exec(blocks[0]!.text)![0];
   const servers = nodes.map(({ host, port, statsPort }, i) =>

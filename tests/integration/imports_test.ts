@@ -1,4 +1,4 @@
-/** The import rules of core/README.md, checked against the program. */
+/** The import rules of docs/internals/architecture.md, checked against the program. */
 import { assert, assertEquals } from "@std/assert";
 
 const root = new URL("../../", import.meta.url);

@@ -1,5 +1,5 @@
 /**
- * Replaces the nodes of a C Dynomite ring one by one while a client writes, with the commands in conf/deploy/README.md.
+ * Replaces the nodes of a C Dynomite ring one by one while a client writes, with the commands in docs/operate/from-c-dynomite.md.
  * Needs `DYNOMITE_C=/path/to/dynomite` (tested with commit 2046b05).
  */
 import { assert, assertEquals } from "@std/assert";
@@ -10,7 +10,7 @@ import { until } from "../support/program.ts";
 import { testWithOriginal } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";
 
-const steps = sectionsOf(documents["conf/deploy/README.md"]!)
+const steps = sectionsOf(documents["docs/operate/from-c-dynomite.md"]!)
   .filter(({ heading }) => heading === "Replace the nodes one by one")
   .flatMap(({ blocks }) => examplesOf(blocks));
 

@@ -1,6 +1,6 @@
 /**
  * Two datacenters write the same key while they can't reach each other: each command against each other one of its
- * type. Afterwards both have the same value. The outcomes are listed in core/replication/README.md.
+ * type. Afterwards both have the same value. The outcomes are listed in docs/concepts/datacenters.md.
  */
 import { assertEquals } from "@std/assert";
 import { racks, SimCluster } from "../support/sim_cluster.ts";

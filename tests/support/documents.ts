@@ -3,19 +3,44 @@ import readme from "../../README.md" with { type: "text" };
 import changelog from "../../CHANGELOG.md" with { type: "text" };
 import contributing from "../../CONTRIBUTING.md" with { type: "text" };
 import security from "../../SECURITY.md" with { type: "text" };
-import conf from "../../conf/README.md" with { type: "text" };
-import deploy from "../../conf/deploy/README.md" with { type: "text" };
-import ring from "../../conf/cli/ring/README.md" with { type: "text" };
-import transfer from "../../conf/cli/transfer/README.md" with { type: "text" };
-import core from "../../core/README.md" with { type: "text" };
-import admin from "../../core/admin/README.md" with { type: "text" };
-import replication from "../../core/replication/README.md" with { type: "text" };
-import protocol from "../../core/replication/PROTOCOL.md" with { type: "text" };
-import gossip from "../../gossip/README.md" with { type: "text" };
-import protocols from "../../protocols/README.md" with { type: "text" };
-import redis from "../../protocols/redis/README.md" with { type: "text" };
-import redisSuite from "../redis_suite/README.md" with { type: "text" };
-import bench from "../bench/README.md" with { type: "text" };
+import index from "../../docs/README.md" with { type: "text" };
+import startLayouts from "../../docs/start/layouts.md" with { type: "text" };
+import startConfiguration from "../../docs/start/configuration.md" with { type: "text" };
+import conceptsCluster from "../../docs/concepts/cluster.md" with { type: "text" };
+import conceptsGuarantees from "../../docs/concepts/guarantees.md" with { type: "text" };
+import conceptsDatacenters from "../../docs/concepts/datacenters.md" with { type: "text" };
+import conceptsDatastores from "../../docs/concepts/datastores.md" with { type: "text" };
+import conceptsEmbeddedEngine from "../../docs/concepts/embedded-engine.md" with { type: "text" };
+import conceptsLeaderless from "../../docs/concepts/leaderless.md" with { type: "text" };
+import clientsConnect from "../../docs/clients/connect.md" with { type: "text" };
+import clientsFrameworks from "../../docs/clients/frameworks.md" with { type: "text" };
+import clientsFeatures from "../../docs/clients/features.md" with { type: "text" };
+import clientsEmbedding from "../../docs/clients/embedding.md" with { type: "text" };
+import operateInstall from "../../docs/operate/install.md" with { type: "text" };
+import operateSizing from "../../docs/operate/sizing.md" with { type: "text" };
+import operateWorkers from "../../docs/operate/workers.md" with { type: "text" };
+import operateSecurity from "../../docs/operate/security.md" with { type: "text" };
+import operateStatus from "../../docs/operate/status.md" with { type: "text" };
+import operateMonitoring from "../../docs/operate/monitoring.md" with { type: "text" };
+import operateFailures from "../../docs/operate/failures.md" with { type: "text" };
+import operateTorture from "../../docs/operate/torture.md" with { type: "text" };
+import operateResize from "../../docs/operate/resize.md" with { type: "text" };
+import operateDiscovery from "../../docs/operate/discovery.md" with { type: "text" };
+import operateBackup from "../../docs/operate/backup.md" with { type: "text" };
+import operateImport from "../../docs/operate/import.md" with { type: "text" };
+import operateFromCDynomite from "../../docs/operate/from-c-dynomite.md" with { type: "text" };
+import referenceOptions from "../../docs/reference/options.md" with { type: "text" };
+import referenceCli from "../../docs/reference/cli.md" with { type: "text" };
+import referenceHttp from "../../docs/reference/http.md" with { type: "text" };
+import referenceRedis from "../../docs/reference/redis.md" with { type: "text" };
+import referenceMemcached from "../../docs/reference/memcached.md" with { type: "text" };
+import referenceLimits from "../../docs/reference/limits.md" with { type: "text" };
+import referenceBenchmarks from "../../docs/reference/benchmarks.md" with { type: "text" };
+import internalsArchitecture from "../../docs/internals/architecture.md" with { type: "text" };
+import internalsLog from "../../docs/internals/log.md" with { type: "text" };
+import coreReadme from "../../core/README.md" with { type: "text" };
+import protocolsRedisReadme from "../../protocols/redis/README.md" with { type: "text" };
+import testsRedisSuiteReadme from "../redis_suite/README.md" with { type: "text" };
 
 /** Every document by its path in the repository. */
 export const documents: Readonly<Record<string, string>> = {
@@ -23,19 +48,44 @@ export const documents: Readonly<Record<string, string>> = {
   "CHANGELOG.md": changelog,
   "CONTRIBUTING.md": contributing,
   "SECURITY.md": security,
-  "conf/README.md": conf,
-  "conf/deploy/README.md": deploy,
-  "conf/cli/ring/README.md": ring,
-  "conf/cli/transfer/README.md": transfer,
-  "core/README.md": core,
-  "core/admin/README.md": admin,
-  "core/replication/README.md": replication,
-  "core/replication/PROTOCOL.md": protocol,
-  "gossip/README.md": gossip,
-  "protocols/README.md": protocols,
-  "protocols/redis/README.md": redis,
-  "tests/bench/README.md": bench,
-  "tests/redis_suite/README.md": redisSuite,
+  "docs/README.md": index,
+  "docs/start/layouts.md": startLayouts,
+  "docs/start/configuration.md": startConfiguration,
+  "docs/concepts/cluster.md": conceptsCluster,
+  "docs/concepts/guarantees.md": conceptsGuarantees,
+  "docs/concepts/datacenters.md": conceptsDatacenters,
+  "docs/concepts/datastores.md": conceptsDatastores,
+  "docs/concepts/embedded-engine.md": conceptsEmbeddedEngine,
+  "docs/concepts/leaderless.md": conceptsLeaderless,
+  "docs/clients/connect.md": clientsConnect,
+  "docs/clients/frameworks.md": clientsFrameworks,
+  "docs/clients/features.md": clientsFeatures,
+  "docs/clients/embedding.md": clientsEmbedding,
+  "docs/operate/install.md": operateInstall,
+  "docs/operate/sizing.md": operateSizing,
+  "docs/operate/workers.md": operateWorkers,
+  "docs/operate/security.md": operateSecurity,
+  "docs/operate/status.md": operateStatus,
+  "docs/operate/monitoring.md": operateMonitoring,
+  "docs/operate/failures.md": operateFailures,
+  "docs/operate/torture.md": operateTorture,
+  "docs/operate/resize.md": operateResize,
+  "docs/operate/discovery.md": operateDiscovery,
+  "docs/operate/backup.md": operateBackup,
+  "docs/operate/import.md": operateImport,
+  "docs/operate/from-c-dynomite.md": operateFromCDynomite,
+  "docs/reference/options.md": referenceOptions,
+  "docs/reference/cli.md": referenceCli,
+  "docs/reference/http.md": referenceHttp,
+  "docs/reference/redis.md": referenceRedis,
+  "docs/reference/memcached.md": referenceMemcached,
+  "docs/reference/limits.md": referenceLimits,
+  "docs/reference/benchmarks.md": referenceBenchmarks,
+  "docs/internals/architecture.md": internalsArchitecture,
+  "docs/internals/log.md": internalsLog,
+  "core/README.md": coreReadme,
+  "protocols/redis/README.md": protocolsRedisReadme,
+  "tests/redis_suite/README.md": testsRedisSuiteReadme,
 };
 
 export interface Block {

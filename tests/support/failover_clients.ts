@@ -1,6 +1,6 @@
 /**
  * Applications that find another node by themselves, each with the configuration that "Connect your application" in
- * conf/README.md shows. Those in other languages are tests/frameworks/failover_app.*, and do the same:
+ * docs/clients/connect.md shows. Those in other languages are tests/frameworks/failover_app.*, and do the same:
  *
  * 1. They run their usual operations, transactions and subscriptions.
  * 2. They add 0, 1, 2, ... to the set `{foo}NAME`, each number until it is acknowledged, and end when `{foo}stop` exists.

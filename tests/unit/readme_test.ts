@@ -67,12 +67,14 @@ Deno.test("documents: the sample configurations they name exist", () => {
   for (const name of named) assert(Object.hasOwn(samples, name), name);
 });
 
-Deno.test("conf/README.md names every sample configuration", () => {
-  for (const name of Object.keys(samples)) assertStringIncludes(documents["conf/README.md"]!, `\`${name}\``);
+Deno.test("docs/start/configuration.md names every sample configuration", () => {
+  for (const name of Object.keys(samples)) {
+    assertStringIncludes(documents["docs/start/configuration.md"]!, `\`${name}\``);
+  }
 });
 
-Deno.test("README.md and tests/bench/README.md have the newest benchmark results", () => {
-  const generated = { "README.md": headlinesOf(results), "tests/bench/README.md": summaryOf(results) };
+Deno.test("README.md and docs/reference/benchmarks.md have the newest benchmark results", () => {
+  const generated = { "README.md": headlinesOf(results), "docs/reference/benchmarks.md": summaryOf(results) };
   for (const [path, content] of Object.entries(generated)) {
     const document = documents[path]!;
     assertEquals(document, replaceMarked(document, "benchmarks", content), `${path}: run deno task docs`);

@@ -1,4 +1,4 @@
-/** The tables of commands in protocols/README.md. `deno task docs` writes them. */
+/** The tables of commands in the manual. `deno task docs` writes them. */
 import type { Protocol } from "../../../core/protocol.ts";
 import { Access, type Command, Routing } from "../../../core/request.ts";
 import { MemcachedProtocol } from "../../../protocols/memcached/mod.ts";

@@ -1,8 +1,10 @@
-/** The tables of options and flags in the manual. */
+/** The generated tables of the manual. */
+import { describeRoutes, routes } from "../../../core/admin/routes.ts";
 import { unitOf } from "../../describe.ts";
 import { groups } from "../../option.ts";
 import { optionRows } from "../../schema.ts";
 import { describeFlags } from "../flags.ts";
+import { describeCommands } from "./describe_commands.ts";
 
 /** The options as Markdown tables, one per group. */
 export function describeOptionsMarkdown(): string {
@@ -37,14 +39,29 @@ function unformatted(markdown: string): string {
   return `<!-- deno-fmt-ignore-start -->\n\n${markdown}\n\n<!-- deno-fmt-ignore-end -->\n`;
 }
 
-/**
- * `readme` with current tables of options and flags.
- *
- * @throws {Error} when a marker is missing.
- */
-export function updateReadme(readme: string): string {
-  const withOptions = replaceMarked(readme, "options", describeOptionsMarkdown());
-  return replaceMarked(withOptions, "flags", describeFlagsMarkdown());
+export interface GeneratedTable {
+  /** Its path in the repository. */
+  readonly page: string;
+  readonly marker: string;
+  readonly content: string;
+}
+
+/** The parts of the manual that are generated from the code. */
+export function generatedTables(): readonly GeneratedTable[] {
+  const commands = describeCommands();
+  const tables = (page: string, contents: Readonly<Record<string, string | undefined>>) =>
+    Object.entries(contents).map(([marker, content]) => ({ page: `docs/${page}.md`, marker, content: content! }));
+  const commandTables = (page: string, ...markers: string[]) =>
+    tables(page, Object.fromEntries(markers.map((marker) => [marker, commands[marker]])));
+  return [
+    ...tables("reference/options", { options: describeOptionsMarkdown() }),
+    ...tables("reference/cli", { flags: describeFlagsMarkdown() }),
+    ...tables("reference/http", { paths: describeRoutes(routes) }),
+    ...commandTables("reference/redis", "redis-commands", "redis-refused"),
+    ...commandTables("reference/memcached", "memcached-routing", "memcached-refused"),
+    ...commandTables("concepts/embedded-engine", "redis-later"),
+    ...commandTables("clients/features", "redis-routing"),
+  ];
 }
 
 /** `text` with `content` between the markers of this name. Throws when one is missing. */

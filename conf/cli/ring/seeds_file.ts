@@ -1,4 +1,4 @@
-/** Changes the records of a seeds file (gossip/README.md), and keeps all else as it is. */
+/** Changes the records of a seeds file (docs/operate/discovery.md), and keeps all else as it is. */
 import { AdminError } from "../shared/admin_client.ts";
 import { decodeText } from "../../../core/lib/text_encoding.ts";
 import { messageOf } from "../../../core/system/logger.ts";

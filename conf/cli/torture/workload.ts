@@ -1,7 +1,7 @@
 /**
  * What the clients do: commands that applications use, to keys that both datacenters change at the same time, and to
  * some that the documentation allows in one datacenter only. Each datacenter promises what
- * core/replication/README.md says. histories.ts has further keys, which are checked for linearizability.
+ * docs/concepts/datacenters.md says. histories.ts has further keys, which are checked for linearizability.
  *
  *     key            command          clients of                 checked
  *     visits:N       INCR             both datacenters           the sum

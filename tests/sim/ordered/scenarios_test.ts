@@ -1,5 +1,5 @@
 /**
- * Small runs of the log's protocol (core/replication/PROTOCOL.md) as text, every message a line. The files in
+ * Small runs of the log's protocol (docs/internals/log.md) as text, every message a line. The files in
  * scenarios/ are what they must print; messages to a node that can't be reached are there, too.
  * After an intended change, `deno task test tests/sim/ordered/scenarios_test.ts`
  * writes them again if `UPDATE=1` is set; read the difference.

@@ -1,6 +1,6 @@
-import { assert, assertEquals, assertStringIncludes, assertThrows } from "@std/assert";
+import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { describeConf, describeSample } from "../../../conf/describe.ts";
-import { describeOptionsMarkdown, updateReadme } from "../../../conf/cli/docs/tables.ts";
+import { describeOptionsMarkdown } from "../../../conf/cli/docs/tables.ts";
 import { describeBriefly, describeUsage } from "../../../conf/cli/help.ts";
 import { parseConf } from "../../../conf/parse.ts";
 import { samples } from "../../../conf/cli/docs/samples.ts";
@@ -15,11 +15,6 @@ import redisText from "../../../conf/redis_single.yml" with { type: "text" };
 import threeRacksText from "../../../conf/three_racks_quorum.yml" with { type: "text" };
 import twoDatacentersText from "../../../conf/two_datacenters.yml" with { type: "text" };
 import twoRacksText from "../../../conf/two_racks.yml" with { type: "text" };
-import readmeText from "../../../conf/README.md" with { type: "text" };
-
-Deno.test("conf/README.md has the current tables (deno task docs writes them)", () => {
-  assertEquals(readmeText, updateReadme(readmeText));
-});
 
 Deno.test("the sample files have the current texts (deno task docs writes them)", () => {
   const files = {
@@ -64,19 +59,6 @@ Deno.test("describeUsage() and describeOptionsMarkdown() have every option", () 
   }
   for (const group of groups) assertStringIncludes(usage, `\n${group}:\n`);
   assertEquals(usage.split("\n").filter((line) => line.startsWith("   ") && line.length > 100), []);
-});
-
-Deno.test("updateReadme() replaces only the text between the markers", () => {
-  const readme = "top\n<!-- options:begin -->\nout of date\n<!-- options:end -->\nmiddle\n" +
-    "<!-- flags:begin -->\nout of date\n<!-- flags:end -->\nbottom\n";
-  const updated = updateReadme(readme);
-  assert(updated.startsWith("top\n<!-- options:begin -->\n"));
-  assert(updated.endsWith("<!-- flags:end -->\nbottom\n"));
-  assert(!updated.includes("out of date"));
-  assertStringIncludes(updated, "\n<!-- options:end -->\nmiddle\n<!-- flags:begin -->\n");
-  assertStringIncludes(updated, "| `-c, --conf-file=S` |");
-  assertEquals(updateReadme(updated), updated);
-  assertThrows(() => updateReadme("no markers"), Error, "options:begin");
 });
 
 Deno.test("describeConf() returns the options by name, without secrets", () => {

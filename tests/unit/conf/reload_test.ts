@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import readme from "../../../conf/README.md" with { type: "text" };
+import readme from "../../../docs/start/configuration.md" with { type: "text" };
 import { defaultConf } from "../../../conf/mod.ts";
 import { liveKeys, planReload } from "../../../conf/reload.ts";
 
@@ -12,7 +12,7 @@ Deno.test("planReload() keeps options that can't change, or not from these value
   assertEquals(conf, { ...current, tlsCertFile: "b.pem" });
 });
 
-Deno.test("the README names each option that a reload changes", () => {
-  const section = readme.split("### Reload")[1]!.split("\n#")[0]!;
+Deno.test("the manual names each option that a reload changes", () => {
+  const section = readme.split("## Reload")[1]!.split("\n#")[0]!;
   assertEquals(liveKeys.filter((key) => !section.includes(`\`${key}\``)), []);
 });

@@ -116,6 +116,6 @@ Deno.test("the memory of a pod is enough for the configured limits", () => {
     assertEquals(limits!.memory, "1Gi");
   }
   const { conf } = parseConf(Object.values(podFiles)[0]!, "pod");
-  // See Sizing in conf/deploy/README.md: heap, buffers, max_held_bytes, and the rest of the process.
+  // See docs/operate/sizing.md: heap, buffers, max_held_bytes, and the rest of the process.
   assert(512 + 256 + conf.maxHeldBytes / 1024 ** 2 + 100 <= 1024);
 });

@@ -1,7 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import { replaceMarked } from "../../../../conf/cli/docs/tables.ts";
-import readmeText from "../../../../core/admin/README.md" with { type: "text" };
-import { describeRoutes, routes } from "../../../../core/admin/routes.ts";
+import { routes } from "../../../../core/admin/routes.ts";
 
 Deno.test("routes have unique paths, and those for anyone change nothing", () => {
   const paths = routes.map(({ path }) => path);
@@ -10,10 +8,6 @@ Deno.test("routes have unique paths, and those for anyone change nothing", () =>
     assert(path.startsWith("/") && doc.endsWith("."), path);
     if (access === "anyone") assert(!changes, path);
   }
-});
-
-Deno.test("describeRoutes() is the table in README.md (run `deno task docs` to update it)", () => {
-  assertEquals(readmeText, replaceMarked(readmeText, "paths", describeRoutes(routes)));
 });
 
 Deno.test("routes are open to anyone only if load balancers, monitoring or client libraries need them", () => {
