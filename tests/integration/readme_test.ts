@@ -42,6 +42,20 @@ Deno.test("documents: the files that they link to exist", async () => {
   assertEquals(broken, []);
 });
 
+Deno.test("documents: every file in docs/ is tested, and is in the index", async () => {
+  const pages: string[] = [];
+  const visit = async (folder: string) => {
+    for await (const { name, isDirectory } of Deno.readDir(new URL(`../../${folder}`, import.meta.url))) {
+      if (isDirectory) await visit(`${folder}${name}/`);
+      else pages.push(`${folder}${name}`);
+    }
+  };
+  await visit("docs/");
+  const indexed = new Set(["docs/README.md", ...linksOf("docs/README.md").map(({ path }) => path)]);
+  assertEquals(pages.filter((page) => !(page in documents)), [], "missing in tests/support/documents.ts");
+  assertEquals(pages.filter((page) => !indexed.has(page)), [], "missing in docs/README.md");
+});
+
 for (const [path, text] of Object.entries(documents)) {
   for (const { heading, blocks } of sectionsOf(text)) {
     const examples = examplesOf(blocks);

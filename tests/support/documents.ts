@@ -28,6 +28,7 @@ import operateResize from "../../docs/operate/resize.md" with { type: "text" };
 import operateDiscovery from "../../docs/operate/discovery.md" with { type: "text" };
 import operateBackup from "../../docs/operate/backup.md" with { type: "text" };
 import operateImport from "../../docs/operate/import.md" with { type: "text" };
+import operateUpgrade from "../../docs/operate/upgrade.md" with { type: "text" };
 import operateFromCDynomite from "../../docs/operate/from-c-dynomite.md" with { type: "text" };
 import referenceOptions from "../../docs/reference/options.md" with { type: "text" };
 import referenceCli from "../../docs/reference/cli.md" with { type: "text" };
@@ -38,6 +39,8 @@ import referenceLimits from "../../docs/reference/limits.md" with { type: "text"
 import referenceBenchmarks from "../../docs/reference/benchmarks.md" with { type: "text" };
 import internalsArchitecture from "../../docs/internals/architecture.md" with { type: "text" };
 import internalsLog from "../../docs/internals/log.md" with { type: "text" };
+import internalsDatacenters from "../../docs/internals/datacenters.md" with { type: "text" };
+import internalsTesting from "../../docs/internals/testing.md" with { type: "text" };
 import coreReadme from "../../core/README.md" with { type: "text" };
 import protocolsRedisReadme from "../../protocols/redis/README.md" with { type: "text" };
 import testsRedisSuiteReadme from "../redis_suite/README.md" with { type: "text" };
@@ -73,6 +76,7 @@ export const documents: Readonly<Record<string, string>> = {
   "docs/operate/discovery.md": operateDiscovery,
   "docs/operate/backup.md": operateBackup,
   "docs/operate/import.md": operateImport,
+  "docs/operate/upgrade.md": operateUpgrade,
   "docs/operate/from-c-dynomite.md": operateFromCDynomite,
   "docs/reference/options.md": referenceOptions,
   "docs/reference/cli.md": referenceCli,
@@ -83,6 +87,8 @@ export const documents: Readonly<Record<string, string>> = {
   "docs/reference/benchmarks.md": referenceBenchmarks,
   "docs/internals/architecture.md": internalsArchitecture,
   "docs/internals/log.md": internalsLog,
+  "docs/internals/datacenters.md": internalsDatacenters,
+  "docs/internals/testing.md": internalsTesting,
   "core/README.md": coreReadme,
   "protocols/redis/README.md": protocolsRedisReadme,
   "tests/redis_suite/README.md": testsRedisSuiteReadme,
