@@ -51,7 +51,7 @@ function enumerate(change: string, nodes: readonly string[]): string[] {
 
 /**
  * One line for each rack whose key ranges have other owners: which data it misses, and what to do. Both lists are whole
- * rings.
+ * rings. The lines are true only if the cluster doesn't move data, which the caller must check.
  */
 export function describeMissingData(
   before: readonly NodeDescription[],
@@ -71,7 +71,7 @@ export function describeMissingData(
     );
   }
   for (const rack of old.keys()) {
-    if (!now.has(rack)) lines.push(`${rack} is gone; there is one copy of the data less`);
+    if (!now.has(rack)) lines.push(`${rack} is gone; the data has one replica fewer`);
   }
   return lines;
 }

@@ -77,7 +77,12 @@ export async function startNode(machine: Conf, overrides: Overrides = {}): Promi
       parse: (record) => parseSeed(record, conf.enableGossip),
       hasGossip: conf.enableGossip,
     },
-    { clock, random, logger: withFields(logger, { category: "seeds" }) },
+    {
+      clock,
+      random,
+      logger: withFields(logger, { category: "seeds" }),
+      movesData: (): boolean => node.logs.hasLogs || node.logs.canHandOver,
+    },
     overrides.seeds && currentProvider(overrides.seeds),
   );
   // The machine's name is meaningless on a simulated network.

@@ -28,6 +28,8 @@ export interface SeedsPollerParts {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
+  /** True if new owners of a key range get its data automatically. Otherwise the poller warns about missing data. */
+  readonly movesData?: () => boolean;
 }
 
 /** Each interval is up to this share shorter or longer, so that nodes started together don't poll together. */
@@ -146,7 +148,7 @@ export class SeedsPoller {
     const changes = describeNodeChanges(this.#peers, peers);
     if (changes !== undefined) {
       logger.notice("{provider}: {changes}", { provider, changes });
-      if (this.#hasList) {
+      if (this.#hasList && !this.#parts.movesData?.()) {
         for (const consequence of describeMissingData([local.self, ...this.#peers], [local.self, ...peers])) {
           logger.warn("{provider}: {consequence}", { provider, consequence });
         }

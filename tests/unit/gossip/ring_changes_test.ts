@@ -38,7 +38,7 @@ Deno.test("describeMissingData() has one line for each rack with other token own
   assertEquals(describe([one, two, three], [one, two]), [changed!]);
   const [added] = describe([one], [one, two]);
   assertStringIncludes(added!, "dc1/rack2 is new and only gets new writes.");
-  assertEquals(describe([one, two], [one]), ["dc1/rack2 is gone; there is one copy of the data less"]);
+  assertEquals(describe([one, two], [one]), ["dc1/rack2 is gone; the data has one replica fewer"]);
   assertStringIncludes(describe([two], [two.replace("10.0.0.2", "10.0.0.8")])[0]!, "dc1/rack2 has key ranges");
   assertEquals([describeMissingData([], [contact]), describeMissingData([contact], [])], [[], []]);
 });

@@ -46,14 +46,14 @@ class ScriptedProvider implements SeedsProvider {
   }
 }
 
-function setUp(dynSeeds: readonly string[] = []) {
+function setUp(dynSeeds: readonly string[] = [], movesData = false) {
   const clock = new SimClock();
   const provider = new ScriptedProvider(clock);
   const logger = new RecordingLogger();
   const isOwn = ownAddresses(self, [], () => []);
   const poller = new SeedsPoller(
     { provider, local: { self, isOwn, dynSeeds: dynSeeds.map(node) }, intervalMs: 10_000, timeoutMs: 5_000 },
-    { clock, random: new SeededRandom(3), logger },
+    { clock, random: new SeededRandom(3), logger, movesData: () => movesData },
   );
   const published: string[][] = [];
   const start = () => poller.start((nodes) => published.push(recordsOf(nodes)));
@@ -105,8 +105,19 @@ Deno.test("SeedsPoller publishes each changed list once, and logs the racks that
   assertEquals(published, [[three]]);
   assertEquals(logger.lines.slice(2), [
     "notice: script: left: 10.0.0.2:8101 (dc1/rack2, token 0)",
-    "warn: script: dc1/rack2 is gone; there is one copy of the data less",
+    "warn: script: dc1/rack2 is gone; the data has one replica fewer",
   ]);
+  await poller.close();
+});
+
+Deno.test("SeedsPoller doesn't warn about missing data if the cluster moves it", async () => {
+  const { clock, provider, logger, poller, start } = setUp([], true);
+  provider.answer = [two];
+  await Promise.all([poller.poll(), clock.run(0)]);
+  start();
+  provider.answer = [three, two];
+  await clock.run(50_000);
+  assertEquals(logger.lines.map((line) => line.split(":")[0]), ["notice", "notice"]);
   await poller.close();
 });
 
