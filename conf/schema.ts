@@ -1,7 +1,7 @@
 /**
  * Every configuration option, in one table. The `Conf` type, the parser, `--help`, the tables of docs/reference/options.md, the
- * annotated sample file and CONFIG GET are derived from it. So a new option is added here only, and `deno task docs`
- * writes the rest.
+ * annotated sample file and CONFIG GET are derived from it. To add an option, add its row here, run `deno task docs`,
+ * and pass its value to the node in conf/setup.
  *
  * Defaults are written as in a file and parsed by the option's own type.
  */
@@ -60,43 +60,41 @@ export const options = {
   listenTls: scalar(tcpAddress, {
     key: "listen_tls",
     group: "Addresses",
-    doc: "Address for clients that use TLS, beside listen or instead of it. It requires tls_cert_file.",
+    doc: "Address for clients that use TLS, in addition to listen or instead of it. It requires tls_cert_file.",
   }),
   announcedListen: scalar(tcpAddress, {
     key: "announced_listen",
     group: "Addresses",
-    doc: "Address that clients are told, if they can't use that of listen: behind NAT, or if a container publishes " +
-      "another port. Clients ask for it with SENTINEL and CLUSTER.",
+    doc: "Address that the node announces to clients that can't use the address of listen: behind NAT, or if a " +
+      "container publishes another port. Clients query it with SENTINEL and CLUSTER.",
   }),
   announcedListenTls: scalar(tcpAddress, {
     key: "announced_listen_tls",
     group: "Addresses",
-    doc:
-      "Address that clients with TLS are told, in place of listen_tls. Use a name that the certificate has. Without " +
-      "it, they are told the host of announced_listen, if that is set.",
+    doc: "Address that the node announces to TLS clients in place of listen_tls. Use a name that is in the " +
+      "certificate. Without this option, the node announces the host of announced_listen, if that is set.",
   }),
   redisCluster: scalar(boolean, {
     key: "redis_cluster",
     group: "Addresses",
     default: "false",
-    doc:
-      "If true, the node answers CLUSTER, so that clients of Redis Cluster learn all nodes, and use another one when " +
-      "one fails. Plain clients work as before. With hash: redis_slots, cluster clients also save a hop.",
+    doc: "If true, the node answers CLUSTER, so that Redis Cluster clients discover all nodes and fail over " +
+      "between them. Other clients aren't affected. With hash: redis_slots, cluster clients also save a hop.",
   }),
   redisClusterPortOffset: scalar(integer(0, 65534), {
     key: "redis_cluster_port_offset",
     group: "Addresses",
     default: "10000",
-    doc:
-      "With redis_cluster, the node also listens on the ports of listen and listen_tls plus this number, and sends " +
-      "cluster clients there: that tells them from plain clients. It is added to announced ports, too. With 0 there " +
-      "are no such ports: no client gets MOVED, and every node answers DBSIZE, KEYS and SCAN for all keys.",
+    doc: "With redis_cluster, the node also listens on the ports of listen and listen_tls plus this number. It " +
+      "directs cluster clients there to distinguish them from other clients. The offset is added to announced ports " +
+      "too. With 0 there are no such ports: no client gets MOVED, and every node answers DBSIZE, KEYS and SCAN for " +
+      "all keys.",
   }),
   sentinelMasters: list(text, {
     key: "sentinel_masters",
     group: "Addresses",
-    doc: "Names under which clients look for the cluster with SENTINEL MASTERS, as redis-py does. Without any, the " +
-      "name is mymaster. Clients that send a name with their question can use any.",
+    doc: "Master names that SENTINEL MASTERS lists, for clients such as redis-py that look for the cluster there. " +
+      "Without this option, the name is mymaster. Clients that query a master by name can use any name.",
   }),
   dynListen: scalar(tcpAddress, {
     key: "dyn_listen",
@@ -123,10 +121,9 @@ export const options = {
     key: "workers",
     group: "Storage",
     default: "1",
-    doc:
-      "Number of processes that serve clients; auto is one for each core. Each has a part of this node's keys, in an " +
-      "embedded engine or a server of its own. Raise it to use more cores; keys of one command then need a common " +
-      "hash tag, as in a rack of several nodes. It requires Linux.",
+    doc: "Number of processes that serve clients; auto is one for each core. Each worker has a part of this node's " +
+      "keys, in its own embedded engine or server. Raise it to use more cores; the keys of one command then need a " +
+      "common hash tag, as in a rack of several nodes. It requires Linux.",
   }),
   dataStore: scalar(oneOf(["redis", "memcached"], { "0": "redis", "1": "memcached" }), {
     key: "data_store",
@@ -170,24 +167,24 @@ export const options = {
     key: "databases",
     group: "Storage",
     default: "15",
-    doc: "Number of databases that Redis clients can select, from 0. All nodes need the same number. A Redis server " +
-      "needs one more, because its last database is reserved for Dynomite; by default it has 16.",
+    doc: "Number of databases that Redis clients can select, numbered from 0. It must be the same on all nodes. A " +
+      "Redis server needs one more, because its last database is reserved for Dynomite; by default it has 16.",
   }),
   dataStoreSync: scalar(oneOf(["full", "normal", "off"]), {
     key: "data_store_sync",
     group: "Storage",
     default: "normal",
     doc: "When the embedded engine flushes its file to disk. Acknowledged writes always survive a crash of the " +
-      "process; the values differ for power failures. full flushes before it acknowledges and loses nothing; " +
-      "normal may lose those of the last second; off may lose more.",
+      "process; the values differ for power failures. full flushes before it acknowledges and loses nothing; normal " +
+      "may lose the writes of the last second; off may lose more. Except with full, a replica has no vote after a " +
+      "crash until it has caught up.",
   }),
   maxMemoryBytes: scalar(byteSize(0, 1024 ** 4), {
     key: "data_store_maxmemory",
     group: "Storage",
     default: "0",
-    doc:
-      "Memory that the keys of the embedded engine may use; 0 for no limit. data_store_maxmemory_policy says what happens then. " +
-      "CONFIG SET changes it until the next start.",
+    doc: "Maximum memory for the keys of the embedded engine; 0 for no limit. data_store_maxmemory_policy selects " +
+      "what happens at the limit. CONFIG SET changes it while the node runs.",
   }),
   maxMemoryPolicy: scalar(
     oneOf([
@@ -204,10 +201,9 @@ export const options = {
       key: "data_store_maxmemory_policy",
       group: "Storage",
       default: "noeviction",
-      doc:
-        "Which keys the embedded engine removes when it reaches data_store_maxmemory, as in Redis. With noeviction and a file, " +
-        "values that weren't used for long stay only in the file. When there are no more of them, commands that add " +
-        "data are refused.",
+      doc: "Which keys the embedded engine evicts at data_store_maxmemory, as in Redis. With noeviction and a data " +
+        "file, the least recently used values leave the memory and stay in the file. When no more memory can be " +
+        "freed, commands that add data are refused.",
     },
   ),
   datacenter: scalar(locationName, {
@@ -248,9 +244,9 @@ export const options = {
   hashTagPrefixes: list(text, {
     key: "hash_tag_prefixes",
     group: "Ring",
-    doc: "Beginnings of keys, such as rq:. All keys with the same one are on the same node: only the beginning is " +
-      "hashed. For applications that use keys together but can't add a hash tag to them. It must be the same on all " +
-      "nodes; C Dynomite doesn't have it.",
+    doc: "Key prefixes, such as rq:. If a key has one of them, only the prefix is hashed, so all keys with that " +
+      "prefix are on the same node. Use it for applications that use keys together but can't add a hash tag to " +
+      "them. It must be the same on all nodes; C Dynomite doesn't have it.",
   }),
   readConsistency: scalar(consistency, {
     key: "read_consistency",
@@ -276,29 +272,27 @@ export const options = {
     key: "replication",
     group: "Consistency",
     default: "ordered",
-    doc:
-      "How the replicas of a key get its writes. ordered: one replica, the primary, runs the writes in order and sends " +
-      "them to the others, so replicas agree. It needs the embedded engine, Redis 7.0 or Memcached 1.6 on all " +
-      "nodes; otherwise, and with nodes of C Dynomite, replication is leaderless. That is also the default in front " +
-      "of a Memcached server. leaderless: the node that a client is " +
-      "connected to sends each write to every rack in parallel. That saves a round trip, but replicas can differ " +
-      "afterwards. docs/concepts/leaderless.md explains how to change it.",
+    doc: "How the replicas of a key get its writes. ordered: one replica, the primary, runs the writes in order " +
+      "and sends them to the others, so the replicas agree. It needs the embedded engine, Redis 7.0 or Memcached " +
+      "1.6 on all nodes; otherwise, and with C Dynomite nodes, replication is leaderless. leaderless: the node that " +
+      "a client is connected to sends each write to every rack in parallel. That saves a round trip, but replicas " +
+      "can diverge (docs/concepts/leaderless.md). In front of a Memcached server, the default is leaderless.",
   }),
   primaryTimeoutMs: scalar(duration(100, 60_000), {
     key: "primary_timeout",
     group: "Timeouts and failures",
     unit: "ms",
     default: "1000",
-    doc:
-      "With replication: ordered, a replica that is silent for this long is replaced as the primary. One that refuses " +
-      "connections is replaced at once. Raise it if nodes are replaced under load; after a power failure, writes then " +
-      "wait longer.",
+    doc: "With replication: ordered, how long a primary may be silent before the other replicas fail over. If it " +
+      "refuses connections, they fail over at once. Raise it if load causes needless failovers; writes then wait " +
+      "longer when a machine fails.",
   }),
   readRepairsEnabled: scalar(boolean, {
     key: "read_repairs_enabled",
     group: "Consistency",
     default: "false",
-    doc: "If true, a read that finds different replies repairs the stale replicas. Not implemented yet.",
+    doc: "Accepted for C Dynomite's configuration files, but has no effect: there is no read repair. Use " +
+      "replication: ordered or dynomite verify --repair.",
   }),
   timeoutMs: scalar(duration(1, INT_MAX), {
     key: "timeout",
@@ -345,35 +339,34 @@ export const options = {
     group: "Limits",
     unit: "ms",
     default: "0",
-    doc:
-      "Closes clients that send nothing for this long and wait for no reply, like the option timeout of Redis. Set " +
-      "it if clients leave connections open without using them. CONFIG SET changes it while the node runs. 0: never.",
+    doc: "The node closes clients that are idle for this long and aren't waiting for a reply, like the timeout " +
+      "option of Redis. Set it if clients leave unused connections open. CONFIG SET changes it while the node runs. " +
+      "0: never.",
   }),
   clientRateLimit: scalar(integer(0, INT_MAX), {
     key: "client_rate_limit",
     group: "Limits",
     default: "0",
-    doc: "Requests per second of each client (client_identity) at this node, or at each of its workers. Further " +
-      "ones wait. Set it so that one application can't take the node from the others. 0: no limit.",
+    doc: "Maximum requests per second of each client (client_identity) at this node, or at each of its workers. " +
+      "Further requests wait. Set it so that one application can't starve the others. 0: no limit.",
   }),
   clientIdentity: scalar(oneOf(["name", "user", "address"]), {
     key: "client_identity",
     group: "Limits",
     default: "name",
-    doc: "Which connections are one client for client_rate_limit and for statistics: those with the same name " +
-      "(CLIENT SETNAME), user, or IP address. Without a name the user counts, and for the default user the " +
-      "address. Clients choose their names, so use user or address to enforce the limit.",
+    doc: "How connections are grouped into clients for client_rate_limit and for statistics: by name (CLIENT " +
+      "SETNAME), user, or IP address. A connection without a name is identified by its user, and one of the default " +
+      "user by its address. Clients choose their names, so use user or address to enforce the limit.",
   }),
   clientOutputLimits: scalar(outputLimits, {
     key: "client_output_buffer_limit",
     group: "Limits",
     default: "normal 64mb 16mb 60 pubsub 32mb 8mb 60",
-    doc:
-      "Closes clients that don't read their replies (normal) or messages (pubsub), like the option of Redis: for each " +
-      "class the hard limit, the soft limit and its seconds. A client with more unread bytes than the hard limit is " +
-      "closed, and one that has more than the soft limit for that many seconds. A single reply may be larger. Raise " +
-      "it for deep pipelines with large replies or bursts of messages; a slow client then uses more memory. CONFIG " +
-      "SET client-output-buffer-limit changes it while the node runs. 0: no limit.",
+    doc: "Limits for clients that don't read their replies (normal) or messages (pubsub), as in Redis: for each " +
+      "class a hard limit, a soft limit and a number of seconds. The node closes a client whose unread bytes exceed " +
+      "the hard limit, or exceed the soft limit for that many seconds. A single reply may be larger. Raise it for " +
+      "deep pipelines with large replies or bursts of messages; a slow client then uses more memory. CONFIG SET " +
+      "client-output-buffer-limit changes it while the node runs. 0: no limit.",
   }),
   backlog: scalar(integer(1, 65535), {
     key: "backlog",
@@ -421,8 +414,8 @@ export const options = {
     key: "max_held_writes",
     group: "Limits",
     default: "1000000",
-    doc: "Maximum number of writes that a node in the state WRITES_ONLY defers until it resumes. The node misses " +
-      "further writes. Raise it if copying the data takes long while clients write.",
+    doc: "Maximum number of writes that a node in the state WRITES_ONLY defers until it resumes, with leaderless " +
+      "replication. The node misses further writes. Raise it if clients write a lot while you copy the data.",
   }),
   maxHeldBytes: scalar(byteSize(1024 ** 2, 1024 ** 4), {
     key: "max_held_bytes",
@@ -436,9 +429,9 @@ export const options = {
     group: "Limits",
     unit: "bytes",
     default: "32mb",
-    doc: "Bytes per second that this node, or each of its workers, sends when it copies keys to other nodes. While " +
-      "the latency of clients is twice as high as before, it sends less, down to an eighth. Raise it to move keys " +
-      "sooner; it has to be well above the rate at which they are written.",
+    doc: "Maximum bytes per second that this node, or each of its workers, sends when it copies keys to other " +
+      "nodes. While the latency of clients is more than twice as high as before, the node slows down, to an eighth " +
+      "at most. Raise it to move keys faster; it must be well above the rate at which clients write.",
   }),
   requirepass: scalar(text, {
     key: "requirepass",
@@ -451,17 +444,17 @@ export const options = {
   aclFile: scalar(text, {
     key: "aclfile",
     group: "Access",
-    doc:
-      "File with the users of Redis clients, in the format of Redis' ACL files. It is read at the start and by ACL " +
-      "LOAD, and written by ACL SAVE. Users that clients change are stored beside it, in FILE.changes. If no node has " +
-      "a file, these changes are lost when all nodes have ended.",
+    doc: "File with the users of Redis clients, in the format of Redis' ACL files. It is read at startup and by " +
+      "ACL LOAD, and written by ACL SAVE. Changes that clients make to users are stored next to it, in " +
+      "FILE.changes. If no node has an ACL file, these changes are lost when all nodes have stopped.",
   }),
   enableDebugCommand: scalar(boolean, {
     key: "enable_debug_command",
     group: "Access",
     default: "false",
-    doc: "If true, clients can send DEBUG to the datastore of the node that they are connected to, for tests. It can " +
-      "block or crash it. A Redis server must allow it too, with its option enable-debug-command.",
+    doc: "If true, clients can send DEBUG to the datastore of the node that they are connected to. It is meant for " +
+      "tests: DEBUG can block or crash the datastore. A Redis server must allow it too, with its option " +
+      "enable-debug-command.",
   }),
   adminToken: scalar(bearerToken, {
     key: "admin_token",
@@ -474,9 +467,8 @@ export const options = {
   tlsCertFile: scalar(text, {
     key: "tls_cert_file",
     group: "Encryption",
-    doc:
-      "Certificate of this node in PEM format, followed by those of intermediate authorities. Clients, other nodes " +
-      "and the datastore see it. The node reads the files of certificates again on SIGHUP.",
+    doc: "Certificate of this node in PEM format, followed by any intermediate CA certificates. The node presents " +
+      "it to clients, other nodes and the datastore. SIGHUP reloads all certificate files.",
   }),
   tlsKeyFile: scalar(text, {
     key: "tls_key_file",
@@ -486,17 +478,15 @@ export const options = {
   tlsClientCaFile: scalar(text, {
     key: "tls_client_ca_file",
     group: "Encryption",
-    doc:
-      "Certificates of the authorities for clients. If it is set, clients of listen_tls need a certificate that one " +
-      "of them has signed.",
+    doc: "CA certificates for clients. If this option is set, clients of listen_tls need a certificate signed by " +
+      "one of these CAs.",
   }),
   tlsCaFile: scalar(text, {
     key: "tls_ca_file",
     group: "Encryption",
-    doc:
-      "Certificates of the authorities for nodes. If it is set, nodes connect to each other with TLS 1.3, and only " +
-      "to nodes whose certificate one of them has signed for the host in dyn_seeds. Use an authority that signs " +
-      "nothing else. It requires secure_server_option: all. dynomite --generate-cluster --tls writes the files.",
+    doc: "CA certificates for nodes. If this option is set, nodes connect to each other with TLS 1.3, and each " +
+      "node needs a certificate for its host in dyn_seeds, signed by one of these CAs. Use a CA that signs nothing " +
+      "else. It requires secure_server_option: all. dynomite --generate-cluster --tls writes the files.",
   }),
   secureServerOption: scalar(oneOf(linkSecurities), {
     key: "secure_server_option",
@@ -519,9 +509,8 @@ export const options = {
     key: "allow_c_peers",
     group: "Encryption",
     default: "false",
-    doc:
-      "If true, a node with tls_ca_file also accepts connections without TLS, and secure_server_option may have any " +
-      "value. For the time while nodes of C Dynomite, or nodes without certificates, are replaced.",
+    doc: "If true, a node with tls_ca_file also accepts connections without TLS, and secure_server_option may have " +
+      "any value. Set it while you replace C Dynomite nodes or nodes without certificates.",
   }),
   mbufSize: scalar(integer(512, 512000, 16), {
     key: "mbuf_size",
@@ -529,29 +518,27 @@ export const options = {
     group: "Encryption",
     unit: "bytes",
     default: "16384",
-    doc:
-      "Size of C Dynomite's buffers. It must be that of the C nodes, because they encrypt one buffer at a time. It has " +
-      "no other effect.",
+    doc: "Size of C Dynomite's buffers. It must match the setting of the C nodes, because they encrypt one buffer " +
+      "at a time. It has no other effect.",
   }),
   datastoreCaFile: scalar(text, {
     key: "datastore_tls_ca_file",
     group: "Encryption",
-    doc:
-      "Certificates of the authorities for a datastore with TLS (rediss:// in servers). Those that browsers trust are " +
-      "in /etc/ssl/certs/ca-certificates.crt on Debian.",
+    doc: "CA certificates for a datastore with TLS (rediss:// in servers). On Debian, the public CA certificates " +
+      "are in /etc/ssl/certs/ca-certificates.crt.",
   }),
   statsTls: scalar(boolean, {
     key: "stats_tls",
     group: "Encryption",
     default: "false",
-    doc: "If true, the stats port speaks HTTPS. It requires tls_cert_file.",
+    doc: "If true, the stats port uses HTTPS. It requires tls_cert_file.",
   }),
   dynSeeds: list(seedAddress, {
     key: "dyn_seeds",
     group: "Peers and gossip",
-    doc: "The other nodes, each as host:port:rack:datacenter:tokens with the port of its dyn_listen. One with " +
-      "workers has a range of ports, such as 8201-8204 for four. The node ignores its own line, so all nodes can share one list. A host name that can't be resolved is tried again " +
-      "later.",
+    doc: "The other nodes, each as host:port:rack:datacenter:tokens with the port of its dyn_listen. A node with " +
+      "workers has a range of ports, such as 8201-8204 for four. A node ignores its own line, so all nodes can " +
+      "share one list. A host name that can't be resolved is retried later.",
   }),
   dynSeedProvider: scalar(oneOf(["simple_provider", "florida_provider", "dns_provider", "file_provider"]), {
     key: "dyn_seed_provider",
@@ -571,9 +558,10 @@ export const options = {
     key: "start_state",
     group: "Peers and gossip",
     default: "normal",
-    doc: "State of the node after startup, until an operator changes it on the stats port. Use standby for a node " +
-      "whose datastore is empty or stale, so that no client reads from it before the data is copied. " +
-      "docs/operate/failures.md describes the states.",
+    doc: "State of the node after startup, until an operator changes it on the stats port. With replication: " +
+      "ordered, an empty or stale node catches up automatically and needs no special state. With leaderless, use " +
+      "standby so that no client reads from such a node before you have copied the data. docs/operate/failures.md " +
+      "describes the states.",
   }),
   localPeerConnections: scalar(integer(1, 255), {
     key: "local_peer_connections",
@@ -604,7 +592,7 @@ export const options = {
     default: "false",
     doc: "If true, nodes exchange the list of nodes and their states. dyn_seeds then needs only a few nodes; nodes " +
       "can join, move, be replaced and leave while the others run; and requests avoid nodes that are down. C " +
-      "Dynomite doesn't understand this gossip: keep it false while a C node is in the cluster.",
+      "Dynomite nodes don't take part: list them in dyn_seeds of every node, and keep their own gossip off.",
   }),
   gossipIntervalMs: scalar(duration(100, INT_MAX), {
     key: "gos_interval",
@@ -629,7 +617,8 @@ export const options = {
     unit: "ms",
     default: "259200000",
     doc: "With gossip, how long a node may be down before it is removed from the ring. The next node of its rack " +
-      "then owns its range, without having its data. Lower it if failed nodes aren't replaced. 0: never.",
+      "then owns its range; with replication: ordered, it gets the keys from the other racks, if there are any. " +
+      "Lower it if failed nodes aren't replaced. 0: never.",
   }),
   env: scalar(text, {
     key: "env",
@@ -659,31 +648,31 @@ export const options = {
     key: "hotkeys_sample_every",
     group: "Monitoring",
     default: "256",
-    doc: "One of this many client requests is sampled to find the most requested keys (/hotkeys on the stats port). " +
-      "Lower it to find them sooner, at the cost of CPU time. 1: every request, 0: none. CONFIG SET changes it " +
-      "while the node runs.",
+    doc: "One in this many client requests is sampled to find the most requested keys (/hotkeys on the stats " +
+      "port). Lower it to find them sooner, at the cost of CPU time. 1: every request, 0: none. CONFIG SET changes " +
+      "it while the node runs.",
   }),
   traceSampleEvery: scalar(integer(0, 1_000_000), {
     key: "trace_sample_every",
     group: "Monitoring",
     default: "0",
-    doc: "One of this many client requests is traced with OpenTelemetry, with a span for each node and datastore " +
-      "involved. Lower it for more traces, at the cost of CPU time. 0: none. Set OTEL_DENO=true in the " +
-      "environment to export the traces. CONFIG SET changes it while the node runs.",
+    doc: "One in this many client requests is traced with OpenTelemetry, with a span for each node and datastore " +
+      "involved. Lower it for more traces, at the cost of CPU time. 0: none. Set OTEL_DENO=true in the environment " +
+      "to export the traces. CONFIG SET changes it while the node runs.",
   }),
   logFormat: scalar(oneOf(["text", "json"]), {
     key: "log_format",
     group: "Logging",
     default: "text",
-    doc: "Format of log lines. json is one object per line with time (ISO 8601, UTC), level, category, message, and " +
-      "the facts of the message, such as peer, rack or reason.",
+    doc: "Format of log lines. json is one object per line with time (ISO 8601, UTC), level, category, message, " +
+      "and the fields of the message, such as peer, rack or reason.",
   }),
   logAdminCommands: scalar(boolean, {
     key: "log_admin_commands",
     group: "Logging",
     default: "false",
-    doc: "If true, the log has each administrative command that a client sends, such as CONFIG SET, ACL SETUSER or " +
-      "FLUSHALL, with its user and address, and without passwords. Also those that are then refused.",
+    doc: "If true, the node logs each administrative command of a client, such as CONFIG SET, ACL SETUSER or " +
+      "FLUSHALL, even if it is then refused. The line has the client's user and address, but no passwords.",
   }),
 
   redis: deprecated(boolean, "redis", "use data_store instead: 0 for true, 1 for false"),

@@ -218,7 +218,7 @@ function textLike(expected: string, pattern: RegExp): ValueType<string> {
   };
 }
 
-export const text: ValueType<string> = textLike("a non-empty text", /^[^]+$/);
+export const text: ValueType<string> = textLike("a non-empty string", /^[^]+$/);
 
 /** The characters that an HTTP header can carry (RFC 6750). */
 export const bearerToken: ValueType<string> = textLike("letters, digits and - . _ ~ + / =", /^[\w.~+\/=-]+$/);

@@ -28,7 +28,7 @@ export const routes: readonly Route[] = [
   {
     path: "/",
     access: "anyone",
-    doc: "Same as `/info`. A browser gets the dashboard.",
+    doc: "The same as `/info`. A browser is redirected to the dashboard.",
     // Relative, so that it works behind a proxy that adds a prefix.
     handle: ({ node, headers }) =>
       headers.get("accept")?.includes("text/html")
@@ -44,7 +44,7 @@ export const routes: readonly Route[] = [
   {
     path: "/metrics",
     access: "anyone",
-    doc: "Statistics for Prometheus. Only operators get those of each client.",
+    doc: "Metrics for Prometheus. Per-client metrics need operator access.",
     handle: ({ node, isOperator }) => metricsResponse(node, isOperator),
   },
   {
@@ -56,7 +56,7 @@ export const routes: readonly Route[] = [
   {
     path: "/ping",
     access: "anyone",
-    doc: "`OK`.",
+    doc: "Returns `OK`.",
     handle: () => text(OK),
   },
   {
@@ -68,13 +68,14 @@ export const routes: readonly Route[] = [
   {
     path: "/readyz",
     access: "anyone",
-    doc: "Readiness: `OK` if the replicas of the node are complete and it serves all keys; else 503 and the reason.",
+    doc: "Readiness: `OK` if the node's replicas are complete and it serves all keys; otherwise 503 and the " +
+      "reason.",
     handle: ({ node }) => showCheck(node.insight.whyNotReady()),
   },
   {
     path: "/safe_to_stop",
     access: "anyone",
-    doc: "`OK` if the other nodes can serve all keys without this one; else 503 and the reason.",
+    doc: "`OK` if the other nodes can serve all keys without this node; otherwise 503 and the reason.",
     handle: ({ node }) => showCheck(node.insight.whyNotSafeToStop()),
   },
   {
@@ -103,9 +104,8 @@ export const routes: readonly Route[] = [
   {
     path: "/topology",
     access: "operator",
-    doc:
-      "The ring: racks, tokens, states, the percentage of its rack's keys that each node owns, and `notices` of datacenters " +
-      "that are cut off, datastores that can't serve, and changes of the ring.",
+    doc: "The ring: racks, tokens, states, and the percentage of its rack's keys that each node owns. `notices` " +
+      "lists unreachable datacenters, unavailable datastores and ring changes.",
     handle: ({ node }) => json(describeTopology(ringOf(node), node.options.hash, node.options.hashTag)),
   },
   {
@@ -118,16 +118,15 @@ export const routes: readonly Route[] = [
     path: "/ring/remove/<host:port>",
     access: "operator",
     changes: true,
-    doc:
-      "Lets the node with this `dyn_listen` leave the ring, as its `/state/leaving` does. With gossip, it may be down.",
+    doc: "Removes the node with this `dyn_listen` from the ring, like `/state/leaving` on that node. With gossip, " +
+      "the node may be down.",
     handle: ({ node, args: [address] }) => removeNode(node, address!),
   },
   {
     path: "/owner",
     access: "operator",
-    doc:
-      "`/owner?key=K`: the nodes that hold a key, the order in which reads use them, and why reads or writes fail now. " +
-      "`&encoding=base64` for binary keys.",
+    doc: "`/owner?key=K` shows the nodes that hold a key, the order in which reads use them, and why reads or " +
+      "writes currently fail. Add `&encoding=base64` for binary keys.",
     handle: ({ node, query }) => showOwners(query, node),
   },
   {
@@ -139,8 +138,8 @@ export const routes: readonly Route[] = [
   {
     path: "/history",
     access: "operator",
-    doc:
-      "What this node did in the last hour, a sample every 5 seconds. `?after=T`: those after a time in milliseconds.",
+    doc: "This node's statistics of the last hour, sampled every 5 seconds. `?after=T` returns only the samples " +
+      "after a time in milliseconds.",
     handle: ({ node, query }) => json(node.measures.history.after(Number(query.get("after") ?? 0))),
   },
   {
@@ -165,20 +164,21 @@ export const routes: readonly Route[] = [
     path: "/reload",
     access: "operator",
     changes: true,
-    doc: "Reads the configuration again, as SIGHUP does, and says what has changed.",
+    doc: "Reloads the configuration, as SIGHUP does, and reports what has changed.",
     handle: ({ reload }) => reloadConf(reload),
   },
   {
     path: "/verify",
     access: "operator",
-    doc: "The present or last comparison of all copies; see `dynomite verify`.",
+    doc: "The status of the current or last comparison of all copies; see `dynomite verify`.",
     handle: ({ node }) => showVerification(node),
   },
   {
     path: "/verify/<start|repair|stop>",
     access: "operator",
     changes: true,
-    doc: "Compares the copies of all keys, and makes them equal with `repair`. `?rate=N`: at most N keys per second.",
+    doc: "Starts or stops a comparison of the copies of all keys. `repair` also repairs those that differ. " +
+      "`?rate=N` limits it to N keys per second.",
     handle: ({ node, args: [order], query }) => orderVerification(node, order!, query),
   },
   {
@@ -223,7 +223,7 @@ export const routes: readonly Route[] = [
     path: "/historeset",
     access: "operator",
     changes: true,
-    doc: "Resets the latencies and percentiles in `/info`, which happens by itself every 5 minutes.",
+    doc: "Resets the latencies and percentiles in `/info`. They are also reset every 5 minutes.",
     handle: ({ node }) => {
       node.measures.resetWindows();
       return text(OK);
@@ -239,17 +239,16 @@ export const routes: readonly Route[] = [
     path: "/state/<standby|writes_only|resuming|normal|leaving>",
     access: "operator",
     changes: true,
-    doc:
-      "Sets the state of this node and announces it by gossip. `leaving` takes the node out of the ring, when others have its keys.",
+    doc: "Sets the state of this node and announces it by gossip. `leaving` removes the node from the ring once " +
+      "other nodes have its keys.",
     handle: ({ node, args: [name] }) => setState(node, name!),
   },
   {
     path: "/peer/<up|down|reset>/<name|all>",
     access: "operator",
     changes: true,
-    doc:
-      "`down`: this node sends the peer no requests any more, but their replicas still share logs. `up`: it does again. " +
-      "`reset`: up, with new connections. The peer is given by name, host or `host:port`.",
+    doc: "`down` stops this node from sending requests to a peer; their replicas still share logs. `up` reverses " +
+      "that, and `reset` also reconnects. Specify the peer by name, host or `host:port`.",
     handle: ({ node, args: [order, name] }) => orderPeer(node, order!, name!),
   },
   {
@@ -276,15 +275,15 @@ export const routes: readonly Route[] = [
   {
     path: "/read_repairs",
     access: "operator",
-    doc:
-      "What this program has in place of C Dynomite's read repair: `replication: ordered` and `dynomite verify --repair`.",
+    doc: "Names the replacements for C Dynomite's read repair: `replication: ordered` and `dynomite verify " +
+      "--repair`.",
     handle: () => describeReadRepairs(),
   },
   {
     path: "/read_repairs/<enable|disable>",
     access: "operator",
     changes: true,
-    doc: "For scripts written for C Dynomite: answers as it does, and changes nothing.",
+    doc: "Replies like C Dynomite, for scripts written for it, but changes nothing.",
     handle: ({ args: [action] }) => switchReadRepairs(action!),
   },
 ];
