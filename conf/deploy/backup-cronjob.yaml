@@ -28,7 +28,7 @@ spec:
             seccompProfile: { type: RuntimeDefault }
           containers:
             - name: backup
-              image: ghcr.io/dynomite/dynomite:0.1.0
+              image: ghcr.io/dynomite/dynomite:0.4.0
               args: [backup, /backup/dynomite.rdb, "dynomite-nodes:22222"]
               env:
                 - name: DYNOMITE_ADMIN_TOKEN

@@ -29,7 +29,7 @@ export interface Product {
   readonly denoVersion: string;
 }
 
-/** `dynomite-0.1.0.cdx.json`. */
+/** `dynomite-0.4.0.cdx.json`. */
 export function bomName(version: string): string {
   return `dynomite-${version}.cdx.json`;
 }

@@ -35,7 +35,7 @@ spec:
             matchLabels: { app.kubernetes.io/name: dynomite }
       containers:
         - name: dynomite
-          image: ghcr.io/dynomite/dynomite:0.1.0
+          image: ghcr.io/dynomite/dynomite:0.4.0
           args: [-c, /etc/dynomite/dc1-rack1-node$(POD_INDEX).yml]
           env:
             - name: POD_NAME
@@ -125,7 +125,7 @@ spec:
             matchLabels: { app.kubernetes.io/name: dynomite }
       containers:
         - name: dynomite
-          image: ghcr.io/dynomite/dynomite:0.1.0
+          image: ghcr.io/dynomite/dynomite:0.4.0
           args: [-c, /etc/dynomite/dc1-rack2-node$(POD_INDEX).yml]
           env:
             - name: POD_NAME
@@ -215,7 +215,7 @@ spec:
             matchLabels: { app.kubernetes.io/name: dynomite }
       containers:
         - name: dynomite
-          image: ghcr.io/dynomite/dynomite:0.1.0
+          image: ghcr.io/dynomite/dynomite:0.4.0
           args: [-c, /etc/dynomite/dc1-rack3-node$(POD_INDEX).yml]
           env:
             - name: POD_NAME
