@@ -1,5 +1,5 @@
 /**
- * Copies the results in results.md to the documents: all summary tables to the manual, four rows to the README.
+ * Copies the results in results.md to the documents: all summary tables to the manual, the rows of one node to the README.
  *
  *     deno run --allow-read --allow-write tests/bench/write_readme.ts
  */
@@ -19,21 +19,28 @@ function summariesIn(results: string): readonly Summary[] {
   });
 }
 
+/** The benchmarks of racks.ts set `replication: leaderless`, which is not the default. */
+function modeOf(benchmark: string): string {
+  return benchmark.includes("_racks") ? "`replication: leaderless` (not the default)" : "default replication";
+}
+
 /** For docs/reference/benchmarks.md: how the results were measured, and the summary table of each benchmark. */
 export function summaryOf(results: string): string {
   const circumstances = results.split("\n\n")[1]!;
-  const tables = summariesIn(results).map(({ benchmark, table }) => `\`${benchmark}\`:\n\n${table}`);
+  const tables = summariesIn(results).map(({ benchmark, table }) =>
+    `\`${benchmark}\`, with ${modeOf(benchmark)}:\n\n${table}`
+  );
   return [circumstances, ...tables].map((part) => part.trim()).join("\n\n") + "\n";
 }
 
+/** Only benchmarks that run with the defaults. */
 const headlines = [
   ["one node, 50 clients", "single", "50 clients"],
   ["one node, 50 clients, pipelines of 16 requests", "single", "50 clients, 16 deep"],
   ["one node, 500 clients, pipelines of 16 requests", "single", "500 clients, 16 deep"],
-  ["two racks, 50 clients, pipelines of 16 requests", "two_racks", "50 clients, 16 deep"],
 ] as const;
 
-/** For README.md: requests per second of four setups, compared. */
+/** For README.md: requests per second of one node, compared, and how busy the machine was. */
 export function headlinesOf(results: string): string {
   const summaries = summariesIn(results);
   const requests = (benchmark: string, load: string, through: string) => {
@@ -52,13 +59,12 @@ export function headlinesOf(results: string): string {
   const line = `| ${widths.map((width, i) => i === 0 ? "-".repeat(width) : `${"-".repeat(width - 1)}:`).join(" | ")} |`;
   // deno fmt may break a line anywhere between words.
   const text = results.replaceAll(/\s+/g, " ");
-  const [, command, version, cores] = /`(deno task bench [^`]*)`.*?(Deno [\d.]+), (\d+ cores)/.exec(text)!;
+  const [, date, version, cores, load] = /on ([\d-]+), commit \w+: (Deno [\d.]+), (\d+ cores), load average ([\d.]+)/
+    .exec(text)!;
   return [
-    "```sh",
-    `npx -y ${command}`,
-    "```",
+    `Medians of PING, SET, GET, INCR and SADD through one node in front of Redis, with the defaults, on ${date}.`,
     "",
-    `Medians of PING, SET, GET, INCR and SADD with ${version} on ${cores}:`,
+    `The machine had ${cores}, ${version}, and a load average of ${load} before the run.`,
     "",
     ...[format(head), line, ...rows.map(format)],
   ].join("\n") + "\n";
