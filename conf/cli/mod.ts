@@ -15,7 +15,8 @@ import { healthcheck } from "./status/healthcheck.ts";
 import { top } from "./status/top/mod.ts";
 import { verify } from "./status/verify.ts";
 
-const implementations: Readonly<Record<CommandName, Command | LocalCommand>> = {
+/** The commands by name. */
+export const implementations: Readonly<Record<CommandName, Command | LocalCommand>> = {
   top,
   describe,
   verify,

@@ -4,6 +4,10 @@ import { unitOf } from "../../describe.ts";
 import { groups } from "../../option.ts";
 import { optionRows } from "../../schema.ts";
 import { describeFlags } from "../flags.ts";
+import { implementations } from "../mod.ts";
+import { commonFlags, describePurpose } from "../shared/arguments.ts";
+import { commands } from "../shared/command.ts";
+import { describeFlagRows } from "../shared/getopt.ts";
 import { describeCommands } from "./describe_commands.ts";
 
 /** The options as Markdown tables, one per group. */
@@ -19,10 +23,22 @@ export function describeOptionsMarkdown(): string {
   return unformatted(tables.join("\n\n"));
 }
 
-/** The flags as a Markdown table. */
-export function describeFlagsMarkdown(): string {
-  const rows = describeFlags().map(({ usage, doc }) => [`\`${usage.trim()}\``, cell(doc)]);
-  return unformatted(markdownTable(["flag", "description"], rows));
+/** A section for each command of the program, with what its `--help` prints. */
+function describeProgramCommands(): string {
+  const sections = commands.map(({ name, usage }) => {
+    const command = implementations[name];
+    const synopsis = ["```text", `dynomite ${name} ${usage}`, "```"].join("\n");
+    const flags = flagTable(describeFlagRows(command.flags));
+    return [`### ${name}`, synopsis, describePurpose(name, command), flags].join("\n\n");
+  });
+  return unformatted(sections.join("\n\n"));
+}
+
+function flagTable(flags: ReturnType<typeof describeFlags>): string {
+  return markdownTable(
+    ["flag", "description"],
+    flags.map(({ usage, doc }) => [`\`${cell(usage.trim())}\``, cell(doc)]),
+  );
 }
 
 function markdownTable(columns: readonly string[], rows: readonly (readonly string[])[]): string {
@@ -48,14 +64,18 @@ export interface GeneratedTable {
 
 /** The parts of the manual that are generated from the code. */
 export function generatedTables(): readonly GeneratedTable[] {
-  const commands = describeCommands();
+  const protocolTables = describeCommands();
   const tables = (page: string, contents: Readonly<Record<string, string | undefined>>) =>
     Object.entries(contents).map(([marker, content]) => ({ page: `docs/${page}.md`, marker, content: content! }));
   const commandTables = (page: string, ...markers: string[]) =>
-    tables(page, Object.fromEntries(markers.map((marker) => [marker, commands[marker]])));
+    tables(page, Object.fromEntries(markers.map((marker) => [marker, protocolTables[marker]])));
   return [
     ...tables("reference/options", { options: describeOptionsMarkdown() }),
-    ...tables("reference/cli", { flags: describeFlagsMarkdown() }),
+    ...tables("reference/cli", {
+      commands: describeProgramCommands(),
+      "common-flags": unformatted(flagTable(describeFlagRows(commonFlags))),
+      flags: unformatted(flagTable(describeFlags())),
+    }),
     ...tables("reference/http", { paths: describeRoutes(routes) }),
     ...commandTables("reference/redis", "redis-commands", "redis-refused"),
     ...commandTables("reference/memcached", "memcached-routing", "memcached-refused"),

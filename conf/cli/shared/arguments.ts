@@ -28,7 +28,8 @@ const DEFAULT_TIMEOUT_MS = 2_000;
 const HELP_WIDTH = 100;
 
 const helpFlag: FlagRow = { short: "h", long: "help", field: "help", doc: "show this help" };
-const commonFlags: readonly FlagRow[] = [
+/** The flags of every command that queries a node. */
+export const commonFlags: readonly FlagRow[] = [
   helpFlag,
   {
     short: "c",
@@ -136,18 +137,22 @@ export function reachable(address: TcpAddress): TcpAddress {
   return address.host === "::" ? { ...address, host: "::1" } : address;
 }
 
+/** What a command does, in sentences. */
+export function describePurpose(name: CommandName, { details }: Described): string {
+  const { doc } = commands.find((command) => command.name === name)!;
+  return `${doc[0]!.toUpperCase()}${doc.slice(1)}.${details === undefined ? "" : ` ${details}`}`;
+}
+
 /** The text of `dynomite NAME --help`. */
 export function describeCommand(name: CommandName, command: Described): string {
-  const { details } = command;
-  const { usage, doc } = commands.find((command) => command.name === name)!;
+  const { usage } = commands.find((command) => command.name === name)!;
   const rows = describeFlagRows(flagsOf(command));
   const width = Math.max(...rows.map((row) => row.usage.length));
   const indent = " ".repeat(width + 5);
-  const text = `${doc[0]!.toUpperCase()}${doc.slice(1)}.${details === undefined ? "" : ` ${details}`}`;
   return [
     `Usage: dynomite ${name} ${usage}`,
     "",
-    ...wrap(text, HELP_WIDTH),
+    ...wrap(describePurpose(name, command), HELP_WIDTH),
     "",
     "Options:",
     ...rows.map((row) =>
