@@ -1,15 +1,22 @@
 /**
  * Takes every request, and sends it where its plan says.
  *
- *     submit -> Planner.plan -> Answer   Protocol.answer
- *                            -> One      Replica.execute or send           -> ReplyQueue
- *                            -> Several  Replica.send -> ResponseHandler   -> ReplyQueue
- *                            -> Split    each part as above -> MergedReply -> ReplyQueue
- *                            -> Notify   Protocol.answer, Replica.send -> MergedReply -> ReplyQueue
- *                            -> Log      LogRouter.submit              -> ReplyQueue
+ *     submit -> Planner.plan -> Log       LogReads.send -> the primary, or this node's replica  -> ReplyQueue
+ *                            -> One       Replica.execute or send                               -> ReplyQueue
+ *                            -> Several   Replica.send -> ResponseHandler (leaderless)          -> ReplyQueue
+ *                            -> Split     each part has its own plan -> MergedReply             -> ReplyQueue
+ *                            -> EachLog, EachRack   to every primary or rack -> MergedReply     -> ReplyQueue
+ *                            -> Latest    LatestRead: a rack that has the latest writes         -> ReplyQueue
+ *                            -> Scan      ScanCall: the node that the cursor names              -> ReplyQueue
+ *                            -> Notify    Protocol.answer, Replica.send -> MergedReply          -> ReplyQueue
+ *                            -> Answer, Refuse   Protocol.answer, or a failure                  -> ReplyQueue
  *
- * Requests of other nodes take the same path. Nothing here waits. For a request with one key nothing is allocated: the
- * plan and the response handlers are reused, and keys are offsets.
+ * Log is the default for a key with several replicas; core/replication/ carries such a request to its primary. Requests
+ * that other nodes forward without a log come through here, too. Transactions and blocking commands go to the primary
+ * of their keys (`Command.byPrimary`).
+ *
+ * Nothing here awaits: what has to wait continues in a callback. The plan and the response handlers are reused, and keys
+ * are offsets.
  */
 import { assert } from "../lib/assert.ts";
 import { ByteWriter } from "../lib/bytes.ts";
