@@ -55,8 +55,7 @@ export const originalLauncher: Launcher | undefined = Deno.env.has("DYNOMITE_C")
 /** The checkout in `folder`, started as its own `deno task start` does. Throws if `folder` holds no checkout. */
 export function baselineLauncher(folder: string): Launcher {
   const root = Deno.realPathSync(folder);
-  const { tasks } = JSON.parse(Deno.readTextFileSync(`${root}/deno.json`));
-  const { environment, flags } = parseStartTask(tasks.start.command);
+  const { environment, flags } = parseStartTask(JSON.parse(Deno.readTextFileSync(`${root}/deno.json`)));
   return { program: Deno.execPath(), args: ["run", "--no-prompt", ...flags, `${root}/main.ts`], env: environment };
 }
 

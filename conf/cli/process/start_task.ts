@@ -1,7 +1,7 @@
 /**
- * The environment, permissions and V8 flags of the program. The task `start` in deno.json has the only list; the
- * compiled program, the demo cluster and the tests take them from there. (A permission set in deno.json would make the
- * runtime print a warning at every start.)
+ * The environment, permissions and V8 flags of the program. The task `start` in deno.json and its permission set have the
+ * only list; the compiled program, the demo cluster and the tests take them from there. The set keeps the command short,
+ * which `deno task` prints. `-q` silences the runtime's warning that permission sets are experimental.
  *
  * `--min-semi-space-size` is the size of V8's young generation, in MB. Every socket read and write leaves garbage; a larger young
  * generation means fewer collections, each of which delays the requests at that moment. `--no-memory-reducer` keeps V8
@@ -16,14 +16,28 @@ export interface StartTask {
   readonly flags: readonly string[];
 }
 
-/** Parses the command of a start task: `NAME=value ... deno run --flag ... main.ts`. */
-export function parseStartTask(command: string): StartTask {
-  const words = command.split(" ");
-  const assignments = words.slice(0, words.indexOf("deno")).map((word) => word.split("=") as [string, string]);
-  return { environment: Object.fromEntries(assignments), flags: words.filter((word) => word.startsWith("--")) };
+/** What `parseStartTask` reads of a deno.json. */
+export interface TaskFile {
+  readonly tasks: { readonly start: { readonly command: string } };
+  readonly permissions?: Readonly<Record<string, Readonly<Record<string, boolean | readonly string[]>>>>;
 }
 
-export const { environment: startEnvironment, flags: startFlags } = parseStartTask(denoJson.tasks.start.command);
+/**
+ * Parses the command of a start task: `NAME=value ... deno run -P=set --flag ... main.ts`. The permission set becomes
+ * `--allow-` flags, which also work without deno.json. Earlier versions have these flags in the command.
+ */
+export function parseStartTask({ tasks, permissions }: TaskFile): StartTask {
+  const words = tasks.start.command.split(" ");
+  const assignments = words.slice(0, words.indexOf("deno")).map((word) => word.split("=") as [string, string]);
+  const set = words.find((word) => word.startsWith("-P="))?.slice("-P=".length);
+  const allowed = Object.entries(set === undefined ? {} : permissions![set]!).flatMap(([name, value]) =>
+    value === false ? [] : value === true ? `--allow-${name}` : `--allow-${name}=${value.join()}`
+  );
+  const flags = [...words.filter((word) => word.startsWith("--")), ...allowed];
+  return { environment: Object.fromEntries(assignments), flags };
+}
+
+export const { environment: startEnvironment, flags: startFlags } = parseStartTask(denoJson);
 
 /** What `unstable` of deno.json turns on. A process of the npm package has no deno.json, and needs these flags. */
 export const unstableFlags: readonly string[] = denoJson.unstable.map((feature) => `--unstable-${feature}`);

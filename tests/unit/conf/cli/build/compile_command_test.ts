@@ -6,7 +6,11 @@ const compilation = { output: "dist/dynomite", triple: undefined, include: ["com
 
 Deno.test("compileArguments() has the flags of deno task start, no other permission, and no prompt", () => {
   const args = compileArguments(compilation);
-  const started = denoJson.tasks.start.command.split(" ").filter((word) => /^--(allow|v8-flags)/.test(word));
+  const { sys, env } = denoJson.permissions.start;
+  const started = [
+    ...denoJson.tasks.start.command.split(" ").filter((word) => /^--(allow|v8-flags)/.test(word)),
+    ...["net", "read", "write", "run", `sys=${sys.join()}`, `env=${env.join()}`].map((name) => `--allow-${name}`),
+  ];
   assertEquals(args.filter((word) => /^--(allow|v8-flags)/.test(word)), started);
   assert(started.some((flag) => flag.startsWith("--v8-flags=")));
   assert(!started.some((flag) => ["--allow-all", "--allow-env", "--allow-sys", "--allow-ffi"].includes(flag)));
