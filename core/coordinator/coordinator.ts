@@ -29,7 +29,7 @@ import { Failure, Reply, ReplyKind, type ReplySink } from "../reply.ts";
 import { type ReplyBudget, ReplyBuffer } from "../reply_buffer.ts";
 import type { ReplyQueue, RetryingSink } from "../reply_queue.ts";
 import { type Replica, SendFlags } from "../replica.ts";
-import { Request, Scope, Span } from "../request.ts";
+import { Access, Request, Scope, Span } from "../request.ts";
 import type { Client, RequestSink } from "../request_sink.ts";
 import type { Stats } from "../stats/stats.ts";
 import { WatchedKeys } from "../watched_keys.ts";
@@ -140,7 +140,9 @@ export class Coordinator implements RequestSink {
     const plan = this.#plan;
     const { replies } = client;
     replies.order.isExclusive = request.command.spans === Span.Nodes && cluster.topology.nodes.length > 1;
-    this.#order.begin(request, replies, cluster);
+    if (cluster.logs.length > 0 || request.command.access === Access.Write) {
+      this.#order.begin(request, replies, cluster);
+    }
     this.#planner.plan(request, client.session, cluster, plan);
     switch (plan.action) {
       case Action.Answer:
