@@ -112,8 +112,8 @@ Deno.test("if one node can't reach another datacenter, all nodes of its datacent
 });
 
 Deno.test("operators learn that the writes that wait exceed the log, and how many keys were copied then", async () => {
-  // An eighth of it is for the log: about 150 entries.
-  await using cluster = await start({ heapLimitBytes: 80_000, archiveBytes: 0 });
+  // An eighth of it is for the log: about 150 entries. The copy is slow enough to be seen.
+  await using cluster = await start({ heapLimitBytes: 80_000, archiveBytes: 0, conf: { copyRate: 20_000 } });
   cut(cluster, true);
   await cluster.clock.run(5000);
   takeLines(cluster);

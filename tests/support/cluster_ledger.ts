@@ -13,6 +13,8 @@ export class Ledger {
   /** The last value sent to each register, and the last one acknowledged. */
   readonly sent = new Map<string, number>();
   readonly acknowledged = new Map<string, number>();
+  /** Values whose writes have an unknown outcome. Such a write may be done after later ones. */
+  readonly #uncertain = new Set<string>();
   readonly increments = new Map<string, number>();
   #value = 0;
 
@@ -63,10 +65,11 @@ export class Ledger {
     }
   }
 
-  /** True if `reply` is a value of this register that is not older than `oldest`. */
+  /** True if `reply` is a value of this register that is not older than `oldest`, or whose write had no outcome. */
   isCurrent(register: string, reply: string, oldest: number): boolean {
     if (reply === "nil") return oldest === 0;
     const [name, value] = reply.split("=");
+    if (name === register && this.#uncertain.has(reply)) return true;
     return name === register && Number(value) >= oldest && Number(value) <= (this.sent.get(register) ?? 0);
   }
 
@@ -76,7 +79,11 @@ export class Ledger {
       description,
       matches: (reply) => {
         if (this.errors === undefined) return matches(reply);
-        if (this.errors.test(reply)) return true;
+        if (this.errors.test(reply)) {
+          // A request that got LOADING didn't run.
+          if (args[0] === "SET" && reply.startsWith("-ERR")) this.#uncertain.add(args[2]!);
+          return true;
+        }
         // Records the acknowledgement. The result is ignored: if replicas miss writes, we can only check that the reply
         // belongs to this request.
         matches(reply);
