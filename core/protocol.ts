@@ -113,6 +113,8 @@ export interface Transaction {
   readonly request: Request;
   /** True if there are none. */
   readonly isLocal: boolean;
+  /** True if the node writes a part of the reply. It does that at the end, with the connection's state at that time. */
+  readonly hasOwnReplies: boolean;
   /** What the slow log shows. */
   readonly text: Request;
 }

@@ -279,6 +279,7 @@ export class Coordinator implements RequestSink {
     const whole = transaction.request;
     whole.copyOrigin(request);
     replies.order.beginWrite();
+    replies.order.isExclusive = transaction.hasOwnReplies;
     const sink = new TransactionReply(
       transaction,
       protocol,

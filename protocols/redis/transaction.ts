@@ -63,6 +63,9 @@ export class QueuedTransaction implements Transaction {
   get isLocal(): boolean {
     return this.#forDatastore.count === 0;
   }
+  get hasOwnReplies(): boolean {
+    return this.#forNode !== undefined || this.refused.size > 0;
+  }
   get text(): Request {
     return this.#forDatastore.text;
   }

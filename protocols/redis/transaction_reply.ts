@@ -31,7 +31,7 @@ export function finishTransaction(
   if (selected.size > 0) client.session.database = transaction.request.database;
   // An error, or null because a watched key has changed: nothing was executed.
   if (reply !== undefined && (reply.kind === ReplyKind.Error || isNil(reply))) return reply;
-  const whole = reply === undefined || transaction.localRequest !== undefined || transaction.refused.size > 0
+  const whole = reply === undefined || transaction.hasOwnReplies
     ? merge(transaction, reply, client, node, observer, table)
     : reply;
   countCalls(transaction, whole, durationUs, node);

@@ -105,7 +105,9 @@ Deno.test("the stats port with admin_token requires it, except for paths open to
   for (const { path, access, changes } of routes) {
     const url = path.replaceAll(/<(\w+)[^>]*>/g, "$1");
     const { status, headers } = await node.ask(`GET ${url}`);
-    if (access === "anyone") assertEquals([path, status, changes], [path, 200, undefined]);
+    // The only node of a cluster is never safe to stop.
+    const expected = path === "/safe_to_stop" ? 503 : 200;
+    if (access === "anyone") assertEquals([path, status, changes], [path, expected, undefined]);
     else if (access === "operator") {
       assertEquals([path, status, headers.get("www-authenticate")], [path, 401, 'Bearer realm="dynomite"']);
     }

@@ -1,4 +1,7 @@
-/** A subscriber that is told of a write finds it, however the writer sends the write and the message. */
+/**
+ * A subscriber that is told of a write finds it, however the writer sends the write and the message. And what the node
+ * answers in a transaction stays in order with the requests behind it.
+ */
 import { assertEquals } from "@std/assert";
 import type { Args } from "../support/resp_client.ts";
 import { racks, show, SimCluster } from "../support/sim_cluster.ts";
@@ -46,5 +49,24 @@ for (
       }
     }
     assertEquals(missing, []);
+  });
+
+  Deno.test(`requests behind a transaction don't change what the node answers in it: ${name}`, async () => {
+    await using cluster = await SimCluster.start(nodes, { delayMs: 1, hasRedis });
+    const cases: readonly (readonly [inside: Args, behind: readonly Args[], replies: readonly string[]])[] = [
+      [["PUBLISH", "news", 1], [["MULTI"], ["ECHO", "b"], ["EXEC"]], ["[OK 0]", "OK", "QUEUED", "[b]"]],
+      [["ECHO", "a"], [["MULTI"], ["ECHO", "b"], ["EXEC"]], ["[OK a]", "OK", "QUEUED", "[b]"]],
+      [["ECHO", "a"], [["SUBSCRIBE", "other"]], ["[OK a]", "[subscribe other 1]"]],
+      [["CLIENT", "SETNAME", "a"], [["CLIENT", "GETNAME"]], ["[OK OK]", "a"]],
+      [["CLIENT", "GETNAME"], [["CLIENT", "SETNAME", "b"]], ["[OK nil]", "OK"]],
+    ];
+    for (const node of nodes.keys()) {
+      for (const [inside, behind, expected] of cases) {
+        const client = await cluster.connect(node);
+        client.send([["MULTI"], ["SET", "key", 1], inside, ["EXEC"], ...behind]);
+        await cluster.clock.until(() => client.arrived.length === 4 + behind.length);
+        assertEquals(client.arrived.slice(3).map((reply) => show(reply)), expected);
+      }
+    }
   });
 }

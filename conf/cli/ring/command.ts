@@ -45,7 +45,7 @@ export const ring: Command<RingFlags> = {
     },
     { long: "lose-keys", field: "loseKeys", doc: "with --apply: give up a node that is down, and has the only copy" },
   ],
-  details: "It starts and stops no node: it says when to do that, and waits. The nodes go on if it is interrupted.",
+  details: "It starts and stops no node: it says when to do that, and waits. The nodes continue if it is interrupted.",
   async run(given, client) {
     const change = changeOf(given);
     const ring = await client.getObject("/ring", ringBody);

@@ -48,7 +48,7 @@ export const commonFlags: readonly FlagRow[] = [
     long: "ca-file",
     field: "caFile",
     argument: textArgument("a file name"),
-    doc: "certificates of the authorities to trust, if the stats port speaks HTTPS (default: tls_ca_file with -c)",
+    doc: "CA certificates to trust, if the stats port speaks HTTPS (default: tls_ca_file with -c)",
   },
   {
     long: "timeout",

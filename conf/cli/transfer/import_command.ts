@@ -74,7 +74,7 @@ const liveFlags: readonly FlagRow[] = [
     long: "source-ca-file",
     field: "sourceCaFile",
     argument: fileArgument,
-    doc: "the authorities to trust for rediss://",
+    doc: "CA certificates to trust for rediss://",
   },
 ];
 

@@ -59,7 +59,7 @@ export const sessionFlags: readonly FlagRow[] = [
     repeated: true,
     doc: "host:port of a node's client port; can be repeated (default: those that the node names)",
   },
-  { long: "tls", field: "usesTls", doc: "use TLS on the client port. --ca-file names the authorities" },
+  { long: "tls", field: "usesTls", doc: "use TLS on the client port. --ca-file names the CA certificates" },
   { long: "user", field: "user", argument: textArgument("a name"), doc: "the user for the client port" },
   {
     long: "password-file",
