@@ -126,7 +126,7 @@ export class LogCoordinator {
     pending.deadline = this.#node.now + this.#node.timings.requestTimeout;
     // If the primary doesn't know that it waits, another attempt may still arrive.
     pending.isRetry ||= !pending.isBlocked;
-    if (!pending.isDeferred) this.#send(pending);
+    if (!pending.isDeferred) this.#send(pending, this.#silentTarget(pending));
   }
   /** Sends a new request behind all earlier ones. */
   #accept(pending: PendingRequest): void {
@@ -153,6 +153,7 @@ export class LogCoordinator {
     if (pending.isOrdered) return;
     pending.isOrdered = true;
     this.orderedCount++;
+    this.#orderedTarget = undefined;
   }
   #defer(pending: PendingRequest): void {
     if (!pending.isDeferred) this.#deferredCount++;
@@ -208,17 +209,18 @@ export class LogCoordinator {
     return id.origin === this.#node.origin ? id.number : textOf(id);
   }
 
-  #send(pending: PendingRequest): void {
-    const { now } = this.#node;
-    const isSilent = !pending.isBlocked && this.#silenceSince(pending.sentAt) > this.#retryAfter;
+  #send(pending: PendingRequest, silent?: number): void {
     pending.isBlocked = false;
-    const silent = isSilent ? pending.target : undefined;
     pending.target = undefined;
-    pending.sentAt = now;
+    pending.sentAt = this.#node.now;
     pending.attempt++;
     if (pending.isOrdered) this.#orderedTarget = undefined;
     if (pending.isLocalRead) this.#sendRead(pending);
     else this.#route(pending, silent);
+  }
+  /** The node that has had the request for too long. */
+  #silentTarget({ isBlocked, sentAt, target }: PendingRequest): number | undefined {
+    return !isBlocked && this.#silenceSince(sentAt) > this.#retryAfter ? target : undefined;
   }
   #sendRead(pending: PendingRequest): void {
     const node = this.#node;
@@ -301,6 +303,7 @@ export class LogCoordinator {
     for (const request of this.batched.takeOverdue(this.#retryAfter, this.#silenceSince, isGone)) this.#adopt(request);
     if (this.#replicaSet.replicas.some((replica) => !node.isDown(replica))) this.#upAt = now;
     const isOutage = now - this.#upAt > timings.outageWait;
+    const primary = this.batchedTarget;
     const lost: PendingRequest[] = [];
     for (const [key, pending] of this.#pending.size === 0 ? [] : [...this.#pending]) {
       const { target } = pending;
@@ -313,6 +316,9 @@ export class LogCoordinator {
         pending.isRetry ||= target !== undefined;
         if (!pending.isLocalRead && !pending.isBlocked) this.#keepOrder(pending);
         lost.push(pending);
+      } else if (primary !== undefined && target !== primary && !pending.isLocalRead && !pending.isBlocked) {
+        // A former primary may still refuse it.
+        this.#keepOrder(pending);
       }
     }
     this.#sendInOrder(lost);
@@ -324,14 +330,30 @@ export class LogCoordinator {
     const { now, timings } = this.#node;
     return now - sentAt > this.#retryAfter && sentAt - relayedAt < relayTimeout(timings);
   }
+  /** The ordered ones all take the route of the first one. Those behind one that isn't sent now are deferred. */
   #sendInOrder(requests: PendingRequest[]): void {
+    if (requests.length === 0) return;
     requests.sort((a, b) => a.order - b.order);
+    const due = new Set(requests);
+    let firstOther = Infinity;
+    for (const other of this.#pending.values()) {
+      if (other.isOrdered && !due.has(other)) firstOther = Math.min(firstOther, other.order);
+    }
+    const first = requests.find(({ isOrdered }) => isOrdered);
+    const silent = first && this.#silentTarget(first);
     // To send one can end an election, which sends all of them.
     const attempts = requests.map(({ attempt }) => attempt);
     for (const [i, pending] of requests.entries()) {
       const isDue = pending.attempt === attempts[i] && !pending.isDeferred;
-      if (isDue && this.#pending.has(this.#keyOf(pending.id))) this.#send(pending);
+      if (!isDue || !this.#pending.has(this.#keyOf(pending.id))) continue;
+      if (!pending.isOrdered) this.#send(pending, this.#silentTarget(pending));
+      else if (pending.order < firstOther) this.#send(pending, silent);
+      else {
+        pending.target = undefined;
+        this.#defer(pending);
+      }
     }
+    this.#sendDeferred();
   }
 
   #fail(
