@@ -128,10 +128,10 @@ dyn_o_mite:
   # ---- Consistency ----
 
   # What a read returns. dc_one: the value of the nearest replica. dc_quorum: the latest value; a
-  # majority of the racks in the local datacenter has to be up. dc_safe_quorum and
-  # dc_each_safe_quorum: the same with replication: ordered; see docs/concepts/leaderless.md for
-  # leaderless. Raise it to read the latest writes; lower it for shorter latency and to keep reading
-  # while racks are down.
+  # majority of the racks in the local datacenter has to be up. dc_safe_quorum: the same with
+  # replication: ordered; see docs/concepts/leaderless.md for leaderless. dc_each_safe_quorum: also
+  # needs a majority in every other datacenter. Raise it to read the latest writes; lower it for
+  # shorter latency and to keep reading while racks are down.
   #read_consistency: dc_one
 
   # How many replicas have a write before the client gets a reply. dc_one: one. dc_quorum and
@@ -143,10 +143,10 @@ dyn_o_mite:
 
   # How the replicas of a key get its writes. ordered: one replica, the primary, runs the writes in
   # order and sends them to the others, so the replicas agree. It needs the embedded engine, Redis 7.0
-  # or Memcached 1.6 on all nodes; otherwise, and with C Dynomite nodes, replication is leaderless.
-  # leaderless: the node that a client is connected to sends each write to every rack in parallel.
-  # That saves a round trip, but replicas can diverge (docs/concepts/leaderless.md). In front of a
-  # Memcached server, the default is leaderless.
+  # or Memcached 1.6 on all nodes. With C Dynomite nodes, replication is leaderless. leaderless: the
+  # node that a client is connected to sends each write to every rack in parallel. That saves a round
+  # trip, but replicas can diverge (docs/concepts/leaderless.md). In front of a Memcached server, the
+  # default is leaderless.
   #replication: ordered
 
   # Accepted for C Dynomite's configuration files, but has no effect: there is no read repair. Use

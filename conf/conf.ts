@@ -154,9 +154,9 @@ export type Conf = {
   readonly hashTagPrefixes: readonly string[];
   /**
    * `read_consistency`: What a read returns. dc_one: the value of the nearest replica. dc_quorum: the latest value; a
-   * majority of the racks in the local datacenter has to be up. dc_safe_quorum and dc_each_safe_quorum: the same with
-   * replication: ordered; see docs/concepts/leaderless.md for leaderless. Raise it to read the latest writes; lower it
-   * for shorter latency and to keep reading while racks are down.
+   * majority of the racks in the local datacenter has to be up. dc_safe_quorum: the same with replication: ordered; see
+   * docs/concepts/leaderless.md for leaderless. dc_each_safe_quorum: also needs a majority in every other datacenter.
+   * Raise it to read the latest writes; lower it for shorter latency and to keep reading while racks are down.
    */
   readonly readConsistency: Consistency;
   /**
@@ -169,8 +169,8 @@ export type Conf = {
   /**
    * `replication`: How the replicas of a key get its writes. ordered: one replica, the primary, runs the writes in
    * order and sends them to the others, so the replicas agree. It needs the embedded engine, Redis 7.0 or Memcached 1.6
-   * on all nodes; otherwise, and with C Dynomite nodes, replication is leaderless. leaderless: the node that a client
-   * is connected to sends each write to every rack in parallel. That saves a round trip, but replicas can diverge
+   * on all nodes. With C Dynomite nodes, replication is leaderless. leaderless: the node that a client is connected to
+   * sends each write to every rack in parallel. That saves a round trip, but replicas can diverge
    * (docs/concepts/leaderless.md). In front of a Memcached server, the default is leaderless.
    */
   readonly replication: "leaderless" | "ordered";

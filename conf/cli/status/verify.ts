@@ -15,8 +15,7 @@ export const verify: Command<{ repair: true; rate: number; json: true }> = {
     {
       long: "repair",
       field: "repair",
-      doc:
-        "make the copies equal. With replication: ordered, the value of the key's primary wins; otherwise that of " +
+      doc: "make the copies equal. With replication: ordered, the value of the key's primary wins; otherwise that of " +
         "most copies",
     },
     {
