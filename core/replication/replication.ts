@@ -522,6 +522,7 @@ export class Replication {
     const keys = new Map(replicaSets.map((replicaSet, i) => [this.ids[i]!, initialKeys(replicaSet)]));
     runningLogs.start(this.#self, peers, logs, keys);
     for (const peer of this.#peers.refusing) runningLogs.closed(peer);
+    this.#peers.askForStatuses();
     if (isMerging) this.#merge(runningLogs, new Map(logs.map(({ id, replicas }) => [id, replicas[0]!])));
   }
   #end(): void {

@@ -4,6 +4,7 @@ import { isSamePlace, type Place, type Topology, type TopologyNode } from "../..
 import { formatAddress } from "../../system/transport.ts";
 import type { RunningLogs } from "../running_logs.ts";
 import type { LogHandshake, LogLinks, PeerLink, PeerObserver } from "../messages/log_links.ts";
+import { ProtocolLevel } from "../messages/protocol_level.ts";
 import type { Announcement } from "./log_mode.ts";
 import { identityOf, locationOf } from "./locations.ts";
 import type { LogReports } from "../reports/log_reports.ts";
@@ -148,6 +149,17 @@ export class LogPeers {
       const isSilent = this.#parts.isUp(node) && this.#parts.links.handshakeOf(number) === undefined;
       if (!isSilent) this.#silentSince.delete(number);
       else if (!this.#silentSince.has(number)) this.#silentSince.set(number, now);
+    }
+  }
+  /**
+   * To be called when logs begin: what has arrived before is lost. A primary of `ProtocolLevel.First` in another
+   * datacenter says only on a new connection that it is one, and until then nobody pulls its entries.
+   */
+  askForStatuses(): void {
+    for (const node of this.#nodes) {
+      const number = this.numberOf(node);
+      if (node.datacenter === this.#datacenter || this.levelOf(number) !== ProtocolLevel.First) continue;
+      this.#connections.get(number)?.link.reset("logs have begun, and the other node has an earlier version");
     }
   }
   async close(): Promise<void> {
