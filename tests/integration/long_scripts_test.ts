@@ -1,5 +1,5 @@
 /** Scripts that take longer than `primary_timeout`, on three racks. The node that runs one isn't replaced meanwhile. */
-import { assert, assertEquals } from "@std/assert";
+import { assertEquals } from "@std/assert";
 import { ProcessCluster } from "../support/process_cluster.ts";
 import { until } from "../support/program.ts";
 import { LOOPBACK_ADDRESSES, startRedis, testWith } from "../support/real_servers.ts";
@@ -7,9 +7,8 @@ import { waitForReplicas } from "../support/redis_racks.ts";
 
 /** Counts its runs, and then to a number. */
 const SCRIPT = "local runs = redis.call('INCR', KEYS[1]) for i = 1, tonumber(ARGV[1]) do end return runs";
-/** Of the script, ms. */
-const DURATION = 2_500;
-const MEASURED = 50_000_000;
+/** The last script takes at least this long, ms: more than primary_timeout. */
+const DURATION = 1_500;
 
 for (const engine of ["Redis servers", "the embedded engine"]) {
   testWith(
@@ -30,26 +29,26 @@ for (const engine of ["Redis servers", "the embedded engine"]) {
       ];
       await using cluster = await ProcessCluster.start(nodes, lines);
       await waitForReplicas(cluster);
-      using measuring = await cluster.connect(0);
-      // The engine runs a script faster the second time.
-      await measuring.call("EVAL", SCRIPT, 1, "measured", MEASURED);
-      let begunAt = performance.now();
-      await measuring.call("EVAL", SCRIPT, 1, "measured", MEASURED);
-      const count = Math.round(MEASURED * DURATION / (performance.now() - begunAt));
-      // Meanwhile, the first one may have handed over to the node that should lead.
+      using first = await cluster.connect(0);
+      await first.call("EVAL", SCRIPT, 1, "first", 50_000_000);
+      // Meanwhile, the first primary may have handed over to the node that should lead.
       const primary = await waitForReplicas(cluster);
       using client = await cluster.connect((primary + 1) % 3);
       using writer = await cluster.connect((primary + 2) % 3);
-      begunAt = performance.now();
-      const running = client.call("EVAL", SCRIPT, 1, "runs", count);
-      const writes = writer.pipeline(Array.from({ length: 100 }, () => ["INCR", "n"]));
-      const [runs, written] = await Promise.all([running, writes]);
-      assertEquals([runs.text, written.at(-1)!.text], ["1", "100"]);
-      assert(performance.now() - begunAt > 1_100, "the script takes longer than primary_timeout");
-      assertEquals(await waitForReplicas(cluster), primary);
+      // How long a script takes depends on the load of the machine, so each counts twice as far as the last one.
+      let rounds = 0;
+      for (let duration = 0; duration < DURATION;) {
+        const begunAt = performance.now();
+        const running = client.call("EVAL", SCRIPT, 1, "runs", 25_000_000 * 2 ** rounds++);
+        const writes = writer.pipeline(Array.from({ length: 100 }, () => ["INCR", "n"]));
+        const [runs, written] = await Promise.all([running, writes]);
+        duration = performance.now() - begunAt;
+        assertEquals([runs.text, written.at(-1)!.text], [`${rounds}`, `${100 * rounds}`]);
+        assertEquals(await waitForReplicas(cluster), primary);
+      }
       for (const [node] of nodes.entries()) {
         using reader = await cluster.connect(node);
-        await until("all replicas have it", async () => (await reader.call("GET", "runs")).text === "1");
+        await until("all replicas have it", async () => (await reader.call("GET", "runs")).text === `${rounds}`);
       }
     },
   );

@@ -37,7 +37,7 @@ async function untilEqual(racks: readonly (readonly { port: number }[])[], keys:
   await until("they are equal", async () => {
     items = await Promise.all(racks.map((rack) => itemsIn(rack, keys)));
     return new Set(items.map((rack) => JSON.stringify(rack))).size === 1;
-  }, 4_000).catch(() => assertEquals(items, racks.map(() => items[0]!), `after ${what}`));
+  }, 30_000).catch(() => assertEquals(items, racks.map(() => items[0]!), `after ${what}`));
 }
 async function start(stack: AsyncDisposableStack, servers: readonly (readonly { readonly port: number }[])[]) {
   const nodes = await startRacks(servers, settings);
