@@ -50,6 +50,8 @@ const PROGRESS_MS_MAX = 600_000;
 const VERIFY_PAUSE_MS = 250;
 /** How long a fault that destroys data waits until all racks have a copy. Then it happens without destroying any. */
 const COPIES_MS_MAX = 10_000;
+/** Nodes that recover slowly delay the next faults. None begins later than this after the planned end. */
+const OVERTIME_MS_MAX = 60_000;
 
 /** What users type to run a command of this program. */
 export const startCommand = Deno.build.standalone ? "dynomite" : "npx -y deno task start";
@@ -170,6 +172,7 @@ export class Torture {
     const names = cluster.nodes.map(({ name }) => name);
     for (const { startMs, endMs, fault: planned } of sequence) {
       await this.#sleepUntil(startMs);
+      if (this.#now() > this.#options.durationMs + OVERTIME_MS_MAX) return;
       const failed = "nodes" in planned ? planned.nodes : planned.from.length === 1 ? planned.from : [];
       const fault = destroysData(planned) && !await this.#canLoseData(failed[0]!) ? keepingData(planned) : planned;
       if (this.#isStopped) return;
