@@ -46,6 +46,8 @@ export class LogCoordinator {
   orderedCount = 0;
   /** How many of them are deferred. */
   #deferredCount = 0;
+  /** One timer sends them. With more, each attempt that is refused at once would multiply the timers. */
+  #isDeferredScheduled = false;
   /** The node that the last of them was sent to. */
   #orderedTarget: number | undefined;
   /** The requests that this node relays for others. */
@@ -543,8 +545,10 @@ export class LogCoordinator {
   }
   /** Sends the deferred requests when all others have replies, so that they keep their order. */
   #sendDeferred(): void {
-    if (this.#deferredCount === 0 || this.#deferredCount < this.orderedCount) return;
+    if (this.#isDeferredScheduled || this.#deferredCount === 0 || this.#deferredCount < this.orderedCount) return;
+    this.#isDeferredScheduled = true;
     this.#node.after(RETRY_DELAY, () => {
+      this.#isDeferredScheduled = false;
       if (this.#deferredCount === 0 || this.#deferredCount < this.orderedCount) return;
       const deferred = [...this.#pending.values()].filter(({ isDeferred }) => isDeferred);
       this.#deferredCount = 0;
