@@ -53,6 +53,13 @@ class Node implements AsyncDisposable {
     return Number(new RegExp(`${name}[:=](\\d+)`).exec((await client.call("INFO")).text)?.[1] ?? 0);
   }
 
+  /** It has its last key a moment before it knows that its copy is complete. */
+  async isReady(): Promise<boolean> {
+    const response = await fetch(`http://127.0.0.1:${this.machine.statsPort}/readyz`);
+    await response.body?.cancel();
+    return response.ok;
+  }
+
   /** Sends `count` commands. `keyOf` gets their numbers. */
   async send(count: number, command: typeof set, keyOf: (index: number) => number): Promise<void> {
     let next = 0;
@@ -138,7 +145,10 @@ export async function benchBeyondMemory(flags: BenchFlags, stop: AbortSignal): P
   await step("start after `kill -9`", first, keys, () => first.start(second));
   await second.start(first);
   await step("copy to a new replica", first, keys, () => {
-    return waitFor("the replica has all keys", async () => await second.info("db0:keys") === keys);
+    return waitFor(
+      "the replica has all keys",
+      async () => await second.info("db0:keys") === keys && await second.isReady(),
+    );
   });
   await first.machine.program?.[Symbol.asyncDispose]();
   await step("`GET` at that replica alone", second, some, () => second.send(some, get, anyKey));
