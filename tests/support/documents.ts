@@ -41,6 +41,7 @@ import internalsArchitecture from "../../docs/internals/architecture.md" with { 
 import internalsLog from "../../docs/internals/log.md" with { type: "text" };
 import internalsDatacenters from "../../docs/internals/datacenters.md" with { type: "text" };
 import internalsTesting from "../../docs/internals/testing.md" with { type: "text" };
+import internalsBenchmarking from "../../docs/internals/benchmarking.md" with { type: "text" };
 import coreReadme from "../../core/README.md" with { type: "text" };
 import protocolsRedisReadme from "../../protocols/redis/README.md" with { type: "text" };
 import testsRedisSuiteReadme from "../redis_suite/README.md" with { type: "text" };
@@ -89,6 +90,7 @@ export const documents: Readonly<Record<string, string>> = {
   "docs/internals/log.md": internalsLog,
   "docs/internals/datacenters.md": internalsDatacenters,
   "docs/internals/testing.md": internalsTesting,
+  "docs/internals/benchmarking.md": internalsBenchmarking,
   "core/README.md": coreReadme,
   "protocols/redis/README.md": protocolsRedisReadme,
   "tests/redis_suite/README.md": testsRedisSuiteReadme,
