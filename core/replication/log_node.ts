@@ -8,7 +8,6 @@ import type { Random } from "../system/random.ts";
 import type { Replica } from "../replica.ts";
 import type { Reply } from "../reply.ts";
 import type { KeyNames } from "./log/key_names.ts";
-import type { LogRules } from "./log_rules.ts";
 import type { LogSizes } from "./log_sizes.ts";
 import type { Message } from "./messages/messages.ts";
 
@@ -106,7 +105,6 @@ export interface LogNode {
   readonly peers: readonly number[];
   readonly timings: LogTimings;
   readonly sizes: LogSizes;
-  readonly rules: LogRules;
   readonly random: Random;
   readonly timestamps: HybridClock;
   readonly clocks: Pick<ClockOffsets, "isFar">;

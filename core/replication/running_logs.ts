@@ -30,7 +30,6 @@ import {
   membersOf,
 } from "./log_node.ts";
 import { LogReplica } from "./replica/log_replica.ts";
-import { LogRules } from "./log_rules.ts";
 import { checkSizes, type LogSizes } from "./log_sizes.ts";
 import type { LogRequestSink, WaitingCommand } from "./requests/pending_request.ts";
 import type { Heartbeat, Message } from "./messages/messages.ts";
@@ -59,7 +58,6 @@ export interface RunningLogsOptions {
   lateForm?(effect: Effect): Effect;
   /** See `Protocol.keysOfEffect`. */
   keysOf?(effect: Effect): readonly KeyName[];
-  readonly rules?: LogRules;
   /** See LogNode. */
   describe?(peer: number): Pick<Replica, "name" | "rack">;
   /** The `ProtocolLevel` that a peer has said. Default: all peers have this version. */
@@ -77,7 +75,6 @@ const LONG_REPLY_TIMEOUTS = 7;
 export class RunningLogs implements LogNode, Flushable {
   readonly timings: LogTimings;
   readonly sizes: LogSizes;
-  readonly rules: LogRules;
   readonly random: Random;
   readonly timestamps: HybridClock;
   readonly clocks: ClockOffsets;
@@ -115,7 +112,7 @@ export class RunningLogs implements LogNode, Flushable {
   readonly #transfers: Transfers;
 
   constructor(options: RunningLogsOptions) {
-    const { clock, random, timings, sizes, rules, datastore } = options;
+    const { clock, random, timings, sizes, datastore } = options;
     this.#options = options;
     this.timings = timings;
     this.sizes = checkSizes(sizes);
@@ -123,7 +120,6 @@ export class RunningLogs implements LogNode, Flushable {
     this.copyPace = options.copyPace ?? new CopyPace();
     this.#states = new PeerStates(timings.primaryTimeout);
     this.#transfers = new Transfers(options.links);
-    this.rules = rules ?? new LogRules();
     this.random = random;
     this.timestamps = new HybridClock(clock);
     this.clocks = new ClockOffsets((peer, offsetMs, isFar) => {

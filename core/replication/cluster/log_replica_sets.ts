@@ -2,7 +2,7 @@
 import type { ReplicaSet } from "../../ring/replica_set.ts";
 import type { Topology, TopologyNode } from "../../ring/topology.ts";
 import type { LogReplicaSet } from "../log_node.ts";
-import { RACKS_MAX } from "../log_rules.ts";
+import { RACKS_MAX } from "../epochs.ts";
 import { hash48, identityOf, locationOf } from "./locations.ts";
 
 /** Every key has several copies, and one of them in each datacenter. */

@@ -18,7 +18,7 @@ import { toKeyName } from "../log/entry_log.ts";
 import type { SharedReplica } from "../replica/shared.ts";
 import type { Primary } from "../replica/primary.ts";
 import type { RecentChanges } from "./recent_changes.ts";
-import { datacenterOf, FIRST_DATACENTER } from "../log_rules.ts";
+import { datacenterOf, FIRST_DATACENTER } from "../epochs.ts";
 import { isOrdered, isSnapshot, namesOf, SNAPSHOT_REQUEST, sumOf } from "../log/merge.ts";
 import { VersionVector } from "../log/version_vector.ts";
 
@@ -164,8 +164,7 @@ export class ConflictedKeys {
   }
 
   get #settles(): boolean {
-    const { node: { rules }, replicaSet } = this.#replica;
-    return rules.settlesConflicts(replicaSet.datacenter);
+    return this.#replica.replicaSet.datacenter === FIRST_DATACENTER;
   }
 
   received(value: Effect, datacenter: number): void {
@@ -182,7 +181,7 @@ export class ConflictedKeys {
    * snapshot. Another one may not have taken the last snapshot yet.
    */
   copied(name: string, datacenter: number): void {
-    if (this.#replica.node.rules.settlesConflicts(datacenter)) this.#gotValue(name);
+    if (datacenter === FIRST_DATACENTER) this.#gotValue(name);
     else if (this.#settled.has(name)) this.settle(name);
   }
   #noteSettled(name: string): void {

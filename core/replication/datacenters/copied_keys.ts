@@ -22,7 +22,7 @@ import { Applying, Copying } from "../replica/datastore_link.ts";
 import type { SharedReplica } from "../replica/shared.ts";
 import type { Primary } from "../replica/primary.ts";
 import type { DroppedChanges } from "../log/dropped_changes.ts";
-import { datacenterOf } from "../log_rules.ts";
+import { datacenterOf } from "../epochs.ts";
 import { namesOf, STANDS_FOR_COPIES, withoutExact } from "../log/merge.ts";
 import type { Message } from "../messages/messages.ts";
 import { toKeyName } from "../log/entry_log.ts";

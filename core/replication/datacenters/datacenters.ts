@@ -23,7 +23,7 @@ import { Applying } from "../replica/datastore_link.ts";
 import type { SharedReplica } from "../replica/shared.ts";
 import type { Primary } from "../replica/primary.ts";
 import type { CatchUp } from "../replica/catch_up.ts";
-import { datacenterOf } from "../log_rules.ts";
+import { datacenterOf } from "../epochs.ts";
 import { LogStreams } from "./log_streams.ts";
 import { changesAllKeys, changesOf, namesOf, snapshotsOf } from "../log/merge.ts";
 import type { Message, PrimaryStatus } from "../messages/messages.ts";
@@ -116,12 +116,11 @@ export class Datacenters {
     this.#sources.clear();
     this.#unconfirmed = undefined;
     this.#ackIsDue = true;
-    const { log, isPrimary, replicaSet, node: { rules } } = this.#replica;
+    const { log, isPrimary, replicaSet } = this.#replica;
     log.isLeading = isPrimary && replicaSet.remote.length > 0;
     if (!log.isLeading) return;
-    if (log.uncertainKeys.length > 0 && !rules.appliesTwice()) {
-      for (const id of log.sent(0)) this.copied.include(id);
-    }
+    // After a restart, the data of uncertain keys has entries that the log lacks. They must not be applied again.
+    if (log.uncertainKeys.length > 0) { for (const id of log.sent(0)) this.copied.include(id); }
     log.forgetSent();
     this.changes.reset();
     this.copied.clear();
@@ -222,7 +221,8 @@ export class Datacenters {
   /** Starts a stream from the primary of each other datacenter, unless there is one. */
   #pull(): void {
     const { log, replicaSet, node } = this.#replica;
-    if (node.now < this.#notBefore || !node.rules.mayPull(log.epoch.isDegraded, log.isConsistent)) return;
+    // After a loss of memory, the data may have entries of other datacenters that the log doesn't know.
+    if (node.now < this.#notBefore || (log.epoch.isDegraded && !log.isConsistent)) return;
     const best = new Map<number, number>();
     for (const { peer, datacenter } of replicaSet.remote) {
       const other = best.get(datacenter);
@@ -253,7 +253,7 @@ export class Datacenters {
 
   /** Tells the others what a majority of the racks has. */
   #acknowledge(): void {
-    const { log, primary: { followers }, node: { rules } } = this.#replica;
+    const { log, primary: { followers } } = this.#replica;
     if (this.#ackIsDue && this.#unconfirmed === undefined) {
       this.#ackIsDue = false;
       this.#unconfirmed = { position: log.end, version: log.version.ids };
@@ -261,7 +261,7 @@ export class Datacenters {
     if (this.#unconfirmed === undefined) return;
     const { isDegraded } = log.epoch;
     const { position, version } = this.#unconfirmed;
-    if (!isDegraded && rules.mustBeCommitted() && followers.committed < position) return;
+    if (!isDegraded && followers.committed < position) return;
     this.#unconfirmed = undefined;
     for (const source of this.#sources.values()) this.#sendPull(source, version, !isDegraded);
     if (this.#ackIsDue) this.#acknowledge();
@@ -269,10 +269,11 @@ export class Datacenters {
 
   // ---- Received entries
   #isExpected(from: number, { epoch, number }: Pulled | Copied): boolean {
-    const { isPrimary, log, replicaSet, node: { rules } } = this.#replica;
+    const { isPrimary, log, replicaSet } = this.#replica;
     const { datacenter } = replicaSet.remote.find(({ peer }) => peer === from)!;
     const source = this.#sources.get(datacenter);
-    return isPrimary && source?.peer === from && epoch === log.epoch.epoch && rules.isLatestPull(number, source.number);
+    // Entries that were sent to an earlier primary, or for an earlier pull, could leave a gap.
+    return isPrimary && source?.peer === from && epoch === log.epoch.epoch && number === source.number;
   }
   /** The datastore has answered all earlier commands, so the log tells which overwrites are newer. */
   #onPulled(from: number, message: Pulled): void {
@@ -291,13 +292,13 @@ export class Datacenters {
     else datastore.apply(EffectList.of(operations), new Applying(applied));
   }
   #merge(entries: readonly Entry[]): readonly Entry[] {
-    const { log, catchUp, node: { rules } } = this.#replica;
-    const missing = entries.filter(({ id }) => !rules.isKnown(log.has(id)));
+    const { log, catchUp } = this.#replica;
+    const missing = entries.filter(({ id }) => !log.has(id));
     const lost = missing.filter((entry) => this.#isOwn(entry));
-    const own = rules.takesBack(log.epoch.isDegraded) ? catchUp.merge(lost, true) : [];
+    // Only a full epoch can tell whether a majority had the entries that this datacenter has lost.
+    const own = log.epoch.isDegraded ? [] : catchUp.merge(lost, true);
     const others = missing.filter((entry) => !this.#isOwn(entry));
-    const merged = rules.keepsNewerChanges() ? this.changes.merge(others) : others;
-    const once = withoutRepeated(log, merged, (names) => this.settle(names));
+    const once = withoutRepeated(log, this.changes.merge(others), (names) => this.settle(names));
     return [...own, ...once.map((entry) => this.copied.without(entry))];
   }
   #isOwn({ id }: Entry): boolean {

@@ -14,7 +14,7 @@ import type { DatacenterBacklog } from "../../datacenter_status.ts";
 import { BacklogCounter } from "./datacenter_backlog.ts";
 import { type CopyingReplica, DatacenterCopy } from "./datacenter_copy.ts";
 import type { Primary } from "../replica/primary.ts";
-import { datacenterOf } from "../log_rules.ts";
+import { datacenterOf } from "../epochs.ts";
 import { effectsForOthers, isSnapshot, namesOf, STANDS_FOR_COPIES, withoutExact } from "../log/merge.ts";
 import type { Message } from "../messages/messages.ts";
 import { ProtocolLevel } from "../messages/protocol_level.ts";
@@ -124,12 +124,11 @@ export class LogStreams {
   /** Sends what can't be discarded any more. */
   flush(): void {
     if (this.#streams.size === 0) return;
-    const { log, primary: { followers, replies }, node: { rules } } = this.#replica;
+    const { log, primary: { followers, replies } } = this.#replica;
     const { isDegraded } = log.epoch;
-    const final = isDegraded ? followers.replicated : followers.committed;
-    const end = rules.endForOthers(final, log.end);
+    const end = isDegraded ? followers.replicated : followers.committed;
     // An election must not discard what other datacenters have.
-    if (!isDegraded) replies.acknowledged = Math.max(replies.acknowledged, final);
+    if (!isDegraded) replies.acknowledged = Math.max(replies.acknowledged, end);
     const isFinal = this.#finalEntries();
     for (const stream of this.#streams.values()) {
       if (!this.#hasRoom(stream)) continue;
@@ -150,11 +149,11 @@ export class LogStreams {
   }
   /**
    * A degraded epoch can't tell which of the entries before it a majority has. They wait for a full epoch, and with
-   * them all later ones of their epochs.
+   * them all later ones of their epochs: in a version vector, an entry stands for all before it.
    */
   #finalEntries(): (entry: EntryHead) => boolean {
-    const { log: { epochs, epoch }, node: { rules } } = this.#replica;
-    if (!epoch.isDegraded || !rules.holdsBack()) return () => true;
+    const { epochs, epoch } = this.#replica.log;
+    if (!epoch.isDegraded) return () => true;
     const lastFull = epochs.findLastIndex(({ isDegraded }) => !isDegraded);
     const degraded = new Set(epochs.slice(lastFull + 1).map(({ epoch }) => epoch));
     return ({ id, timestamp }) => degraded.has(id.epoch) && timestamp !== STANDS_FOR_COPIES;

@@ -8,7 +8,7 @@ import type { KeyNames } from "../log/key_names.ts";
 import { TIMESTAMPS_PER_MS, wallTimeOf } from "../log/hybrid_clock.ts";
 import { isNewer, KeyChanges, NEVER, newer, type Time, timeOf } from "../log/key_changes.ts";
 import type { LogNode, LogReplicaSet } from "../log_node.ts";
-import { datacenterOf } from "../log_rules.ts";
+import { datacenterOf } from "../epochs.ts";
 import {
   type Change,
   changesAllKeys,

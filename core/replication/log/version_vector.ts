@@ -1,6 +1,6 @@
 import type { EntryId } from "../../effects/effect.ts";
 import type { EpochStart } from "../../effects/log_entry.ts";
-import { datacenterOf, REPLICAS_MAX } from "../log_rules.ts";
+import { datacenterOf, REPLICAS_MAX } from "../epochs.ts";
 
 /** In place of a position: the log has this epoch, and all earlier ones of its datacenter. */
 const COMPLETE = 2 ** 48;

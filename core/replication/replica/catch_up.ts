@@ -19,7 +19,7 @@ import type { Election } from "./election.ts";
 import type { Follower } from "./follower.ts";
 import type { Primary } from "./primary.ts";
 import { RoleKind } from "./role.ts";
-import { datacenterOf } from "../log_rules.ts";
+import { datacenterOf } from "../epochs.ts";
 import type { LogSizes } from "../log_sizes.ts";
 import { ChangeIndex, changesAllKeys, namesOf, STANDS_FOR_COPIES } from "../log/merge.ts";
 import type { Message, PrimaryStatus } from "../messages/messages.ts";
@@ -85,9 +85,7 @@ export class CatchUp {
       const hasOther = known.live !== undefined && known.live !== from && role.kind === RoleKind.Follower;
       if (hasOther && (isDegraded || (!own.isDegraded && epoch < role.joinedEpoch))) return;
     }
-    const mayJoin = !isDegraded || replica.isLearner ||
-      node.rules.mayJoinDegraded(this.#hasAllEntries(primary), primary.isConsistent, log.canVote || log.isConsistent);
-    if (!mayJoin) return election.start();
+    if (isDegraded && !replica.isLearner && !this.#mayJoinDegraded(primary)) return election.start();
     if (!isDegraded && epoch < log.promised) {
       return replica.send(from, { type: "refused", epoch, promised: log.promised, primary: undefined });
     }
@@ -103,8 +101,10 @@ export class CatchUp {
     const { log } = this.#replica;
     return sharedLength(epochs, log.epochs, log.end);
   }
-  #hasAllEntries({ epochs }: PrimaryStatus): boolean {
+  /** A degraded primary may lack acknowledged entries, or their data. A replica that has them doesn't join it. */
+  #mayJoinDegraded({ epochs, isConsistent }: PrimaryStatus): boolean {
     const { log, election } = this.#replica;
+    if (!isConsistent && (log.canVote || log.isConsistent)) return false;
     const { fullEpoch, fullEpochEnd } = election.summary();
     return !log.isConsistent || this.#shared(epochs) >= fullEpochEnd ||
       epochs.some((other) => !other.isDegraded && other.epoch > fullEpoch);
@@ -123,10 +123,9 @@ export class CatchUp {
       // Another log of this node has needed the memory.
       if (after < log.oldest) return this.cancel();
       const firstLate = log.end - log.lateEntries;
-      const entries = portionAfter(this.#replica, after).map((entry, i) => {
-        const isRepliedEarly = node.rules.lateIsRepliedEarly(entry.isRepliedEarly);
-        return after + i < firstLate ? entry : { ...entry, isRepliedEarly };
-      });
+      // No client got a reply to a late write, whatever its level.
+      const entries = portionAfter(this.#replica, after)
+        .map((entry, i) => after + i < firstLate ? entry : { ...entry, isRepliedEarly: false });
       for (const effect of entries.flatMap(({ operations }) => operations)) {
         areKeysKnown &&= !changesAllKeys(effect);
         for (const name of namesOf(effect)) keys.add(name);
@@ -141,8 +140,10 @@ export class CatchUp {
   }
   /** What a `join` says that this replica needs. Only that of the last part counts. */
   #needs(epochs: PrimaryStatus["epochs"], shared: number, areKeysKnown: boolean, isLast: boolean) {
-    const { log, replicaSet, datastore: { deletesExpired }, node: { rules } } = this.#replica;
-    const needsEarlier = replicaSet.remote.length > 0 && rules.needsEarlierEntries(shared === log.after);
+    const { log, replicaSet, datastore: { deletesExpired } } = this.#replica;
+    // A journal has no entries. Without earlier ones, this replica could as the primary only copy keys to a datacenter
+    // that lacks them, and deleted keys would stay there.
+    const needsEarlier = replicaSet.remote.length > 0 && shared === log.after;
     const refill = this.#refill;
     const hasData = refill !== undefined && sharedLength(epochs, log.epochs, refill.end) === refill.end;
     const isConsistent = refill === undefined ? log.isConsistent : refill.isConsistent && hasData;
@@ -151,7 +152,7 @@ export class CatchUp {
       ? { since: Math.min(log.partial.since, shared), lacksKeys: log.partial.lacksKeys }
       : undefined;
     this.#joined = { shared, partial, dataEnd: hasData ? refill.end : 0 };
-    const hasUncertain = isLast && (!needsAllKeys || partial !== undefined) && !rules.trustsUncertainKeys();
+    const hasUncertain = isLast && (!needsAllKeys || partial !== undefined);
     const uncertainKeys = hasUncertain ? log.uncertainKeys : [];
     const hasMerged = log.initialKeys?.type === "merged";
     return { needsAllKeys, hasMerged, uncertainKeys, deletesExpired, needsEarlier, partial };
@@ -187,17 +188,17 @@ export class CatchUp {
    */
   merge(entries: readonly Entry[], areFinal = false): Entry[] {
     const { log, replicaSet, node, datacenters } = this.#replica;
-    const { rules, counters } = node;
+    const { counters } = node;
     const discarded: EntryId[] = [];
     // Other datacenters send their own entries again. One that stands for copies says nothing about the data here.
     entries = entries.filter(({ id, timestamp }) =>
       datacenterOf(id.epoch) === replicaSet.datacenter && timestamp !== STANDS_FOR_COPIES
     );
-    const isDiscarded = (entry: Entry) => !areFinal && rules.isDiscarded(entry);
+    // The log has all that was acknowledged at a quorum level. So no client got a reply to these.
+    const isDiscarded = (entry: Entry) => !areFinal && !entry.isRepliedEarly;
     const changes = new ChangeIndex(log, entries.filter((entry) => !isDiscarded(entry)));
     const requests = new Set<string>();
-    const isNew = ({ id }: Entry) => !rules.isKnown(log.has(id)) && rules.takesDivergent();
-    const merged = entries.filter(isNew).map((entry) => {
+    const merged = entries.filter(({ id }) => !log.has(id)).map((entry) => {
       const { request } = entry;
       // The client's node sent the request again, and another primary ran it, too.
       const isDone = request !== undefined &&
@@ -205,14 +206,12 @@ export class CatchUp {
       if (request !== undefined) requests.add(textOf(request));
       // Other datacenters may have got it from the former primary: in another order, or in addition to its retry.
       if (entry.isRepliedEarly) datacenters.settle(entry.effects.flatMap(namesOf));
-      const isNoop = isDiscarded(entry) || rules.isKnown(isDone);
-      if (isNoop) {
+      if (isDiscarded(entry) || isDone) {
         discarded.push(entry.id);
         return { ...entry, effects: [], operations: [], request: undefined, reply: NO_BYTES };
       }
       counters.divergentMerged++;
-      const operations = rules.keepsNewerChanges() ? changes.merge(entry) : entry.effects;
-      const merged = { ...entry, operations: operations.map((effect) => node.lateForm(effect)) };
+      const merged = { ...entry, operations: changes.merge(entry).map((effect) => node.lateForm(effect)) };
       changes.add(merged);
       return merged;
     });
@@ -224,10 +223,8 @@ export class CatchUp {
   #recovered(from: number, join: Join): void {
     const names = this.#divergentKeys.get(from) ?? new Set();
     for (const { database, key } of join.uncertainKeys) names.add(nameOf(database, key));
-    if (this.#replica.node.rules.replacesDivergentData()) {
-      for (const { effects, operations } of join.divergent) {
-        for (const effect of [...effects, ...operations]) for (const name of namesOf(effect)) names.add(name);
-      }
+    for (const { effects, operations } of join.divergent) {
+      for (const effect of [...effects, ...operations]) for (const name of namesOf(effect)) names.add(name);
     }
     if (!join.isLast) return void this.#divergentKeys.set(from, names);
     this.#divergentKeys.delete(from);
@@ -286,10 +283,10 @@ export class CatchUp {
     return known.peer === primary && role.is(RoleKind.Joining, epoch);
   }
   onCatchup(from: number, message: Catchup): void {
-    const { log, datastore, node: { rules } } = this.#replica;
+    const { log, datastore } = this.#replica;
     const { epoch, epochs, entries, copies, after } = message;
-    if (!this.#joins(from, epoch)) return;
-    if (!rules.isLatestJoin(message.number, this.#joinCount)) return;
+    // An answer to an earlier `join` would apply entries twice.
+    if (!this.#joins(from, epoch) || message.number !== this.#joinCount) return;
     if (!epochs.at(-1)!.isDegraded && epoch < log.promised) return this.cancel();
     const applyAfter = Math.max(message.applyAfter, this.#joined!.dataEnd);
     const operations = entries.flatMap(({ operations }, i) => after + i < applyAfter ? [] : operations);
@@ -326,7 +323,7 @@ export class CatchUp {
       log.append(entry);
       node.timestamps.observe(entry.timestamp);
     }
-    this.#copyIsConsistent = node.rules.copyIsConsistent(copy.isConsistent);
+    this.#copyIsConsistent = copy.isConsistent;
     const canVote = log.canVote && isLast;
     const isConsistent = isLast && this.#copyIsConsistent;
     this.#notePartial(isLast, copy.hasAllKeys, applyAfter);

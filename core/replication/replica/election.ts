@@ -5,7 +5,8 @@
  */
 import type { SharedReplica } from "./shared.ts";
 import type { Primary } from "./primary.ts";
-import { RACKS_MAX } from "../log_rules.ts";
+import { nextEpoch, RACKS_MAX } from "../epochs.ts";
+import { bestLog } from "./best_log.ts";
 import type { LogSummary, Message } from "../messages/messages.ts";
 
 interface ElectingReplica extends SharedReplica {
@@ -50,7 +51,7 @@ export class Election {
     // The followers must get what it has run before they promise another epoch.
     if (replica.isPrimary) replica.primary.flush();
     const number = replicaSet.datacenter * RACKS_MAX + replicaSet.replicas.indexOf(node.self);
-    const epoch = node.rules.nextEpoch(log.promised, node.timestamps.wall, number);
+    const epoch = nextEpoch(log.promised, node.timestamps.wall, number);
     replica.promise(epoch);
     const summary = this.summary();
     const ballot: Ballot = { epoch, promises: new Map([[node.self, summary]]), refusals: new Map() };
@@ -62,7 +63,7 @@ export class Election {
   }
   /**
    * Called after a pause of the process: drops the votes for this replica, whether it held the election or may yet be
-   * told that it was elected.
+   * told that it was elected. The others have given up on it, and may have elected a primary that serves `dc_one`.
    */
   abandon(): void {
     this.#ballot = undefined;
@@ -71,14 +72,15 @@ export class Election {
   }
 
   summary(): LogSummary {
-    const { node: { rules }, log, isPrimary, primary } = this.#replica;
+    const { log, isPrimary, primary } = this.#replica;
     const { reachedEpochs: epochs, epoch, canVote } = log;
     const last = epochs.findLastIndex(({ isDegraded }) => !isDegraded);
-    const offersLog = rules.offersLog(log.isCopying);
-    const end = offersLog ? rules.electedEnd(log.end, log.lateEntries) : 0;
+    // A replica that still gets its keys must not win: the others would lose theirs.
+    const offersLog = !log.isCopying;
+    // The new primary may have run the requests of late entries, too.
+    const end = offersLog ? log.end - log.lateEntries : 0;
     return {
       canVote,
-      // Any other log is better than that of a replica which still gets its keys.
       fullEpoch: offersLog ? epochs[last]!.epoch : 0,
       fullEpochEnd: offersLog ? epochs[last + 1]?.start ?? end : 0,
       end,
@@ -95,15 +97,16 @@ export class Election {
   #onPrepare(from: number, { epoch, fullEpoch, comparesAllLogs }: Message & { type: "prepare" }): void {
     const replica = this.#replica;
     const { node, log, known } = replica;
-    const { rules } = node;
     const primary = replica.isPrimary ? node.self : known.live;
     const hearsPrimary = primary !== undefined && primary !== from && !log.epoch.isDegraded;
-    const isServed = rules.refusesCandidate(hearsPrimary, fullEpoch, this.summary().fullEpoch);
+    // A candidate that can't reach the primary would replace it again and again. If it has followed a newer full epoch,
+    // the primary is outdated.
+    const isServed = hearsPrimary && fullEpoch <= this.summary().fullEpoch;
     // It may know of this epoch from others, without having promised it.
     const isOutdated = epoch < log.promised || epoch === log.candidateFor;
     // A candidate of an earlier version would pass over this log. This replica holds the election instead.
     const isPassedOver = comparesAllLogs !== true && !log.canVote && log.isConsistent && known.live !== from;
-    if (isServed || isOutdated || isPassedOver || !rules.canTakePart(node.isDatastoreDown)) {
+    if (isServed || isOutdated || isPassedOver || node.isDatastoreDown) {
       const live = isServed ? replica.replicaSet.replicas.indexOf(primary!) : undefined;
       return replica.send(from, { type: "refused", epoch, promised: log.promised, primary: live });
     }
@@ -111,9 +114,10 @@ export class Election {
     this.#handOver();
     replica.send(from, { type: "promise", epoch, summary: this.summary() });
   }
+  /** A primary that has promised another epoch stops at once. The new one may already run the same requests. */
   #handOver(): void {
-    const { node, isPrimary, primary, known } = this.#replica;
-    if (!isPrimary || !node.rules.handsOver(isPrimary)) return;
+    const { isPrimary, primary, known } = this.#replica;
+    if (!isPrimary) return;
     primary.stepDown();
     known.peer = undefined;
   }
@@ -165,21 +169,21 @@ export class Election {
     const voters = [...promises.values()].filter(({ canVote }) => canVote).length;
     const isFull = voters >= replica.majority || promises.size === replicaSet.replicas.length;
     if (!isFull && peers.some((peer) => !promises.has(peer) && !node.isDown(peer))) return;
-    const winner = node.rules.bestLog(promises, replicaSet.replicas, replica.majority);
-    if (winner === node.self) {
-      if (isFull || node.rules.mayLeadAlone(log.isCopying)) replica.primary.begin(epoch, !isFull);
-      return;
-    }
+    const winner = bestLog(promises, replicaSet.replicas, replica.majority);
+    if (winner === node.self) return this.#lead(epoch, !isFull);
     this.#handOver();
     replica.send(winner, { type: "elected", epoch, isDegraded: !isFull });
   }
 
   onElected({ epoch, isDegraded }: Message & { type: "elected" }): void {
-    const { node, log, primary } = this.#replica;
-    const { rules } = node;
-    if (isDegraded && !rules.mayLeadAlone(log.isCopying)) return;
-    if (epoch < log.promised || !rules.hasPromisedLog(log.candidateFor, epoch)) return;
-    if (rules.canTakePart(node.isDatastoreDown)) primary.begin(epoch, isDegraded);
+    const { node, log } = this.#replica;
+    // If its datastore has restarted since its promise, it no longer has the log that it described.
+    if (epoch >= log.promised && log.candidateFor === epoch && !node.isDatastoreDown) this.#lead(epoch, isDegraded);
+  }
+  /** A replica with a part of the keys doesn't lead while others are missing that may have all of them. */
+  #lead(epoch: number, isDegraded: boolean): void {
+    const { log, primary } = this.#replica;
+    if (!isDegraded || !log.isCopying) primary.begin(epoch, isDegraded);
   }
 }
 

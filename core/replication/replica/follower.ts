@@ -35,7 +35,7 @@ export class Follower {
   #sentEnd = 0;
   /** Entries up to this position are logged, but not applied: copied keys include what they did. */
   #applyAfter = 0;
-  /** The end of the primary's log when this replica joined it. */
+  /** The end of the primary's log when this replica joined it. What it had acknowledged and then lost is before. */
   #primaryEnd = 0;
   /** The last one that had to wait for the datastore. */
   #waiting: WaitingAppend | undefined;
@@ -108,12 +108,12 @@ export class Follower {
    */
   #apply(from: number, message: Append, isAccepted: boolean): Applying | undefined {
     const replica = this.#replica;
-    const { log, node, datastore } = replica;
+    const { log, datastore } = replica;
     const { epoch, after, entries } = message;
     const isFollower = this.#follows(from, epoch);
     // In the meantime its log may have been continued by another primary.
     if (!isFollower && !(isAccepted && log.epoch.epoch === epoch)) return undefined;
-    if (node.rules.isOutdated(epoch, log.promised, log.epoch.isDegraded)) {
+    if (this.#isOutdated(epoch)) {
       replica.send(from, { type: "refused", epoch, promised: log.promised, primary: undefined });
       return undefined;
     }
@@ -134,6 +134,11 @@ export class Follower {
   get end(): number {
     return Math.max(this.#replica.log.end, this.#sentEnd);
   }
+  /** After a promise it accepts nothing of an older full epoch, which would then seem to be acknowledged. */
+  #isOutdated(epoch: number): boolean {
+    const { log } = this.#replica;
+    return epoch < log.promised && !log.epoch.isDegraded;
+  }
   #follows(primary: number, epoch: number): boolean {
     const { known, role } = this.#replica;
     return known.peer === primary && role.is(RoleKind.Follower, epoch);
@@ -147,9 +152,10 @@ export class Follower {
     const { log, node } = replica;
     this.#sentEnd = 0;
     // The log ends before entries that the datastore had no room for. The replica joins again at the next heartbeat.
-    if (isRefused) replica.noteFull();
-    if (isRefused && !node.rules.logsRefusedEntry()) {
-      if (isAcknowledged && !node.rules.votesWithoutEntry()) {
+    if (isRefused) {
+      replica.noteFull();
+      // It lacks an entry that may be committed.
+      if (isAcknowledged) {
         log.update({ canVote: false, candidateFor: -1 });
         replica.votesChanged();
       }
@@ -217,14 +223,14 @@ export class Follower {
   }
   flush(): void {
     const replica = this.#replica;
-    const { log, role: { joinedEpoch }, known, round, node } = replica;
+    const { log, role: { joinedEpoch }, known, round } = replica;
     if (!this.#ackIsDue) return;
     this.#ackIsDue = this.#hasNews = false;
     if (joinedEpoch < 0 || known.peer === undefined) return;
     // It may have promised a higher epoch since the entries arrived.
-    if (node.rules.isOutdated(joinedEpoch, log.promised, log.epoch.isDegraded)) return;
+    if (this.#isOutdated(joinedEpoch)) return;
     const isComplete = !log.isCopying && !log.epoch.isDegraded && joinedEpoch >= log.promised &&
-      node.rules.hasCaughtUp(log.end, this.#primaryEnd);
+      log.end >= this.#primaryEnd;
     if (!log.canVote && isComplete && (log.knowsPromises || this.#knowsPromises)) {
       log.update({ canVote: true, knowsPromises: true });
       replica.votesChanged();

@@ -310,9 +310,10 @@ export class Followers {
    * the log, and this node always has its own. An infinite position asks for these two alone.
    */
   hasMajority(position: number, round: number, voter?: number): boolean {
-    const { log, majority, node } = this.#replica;
+    const { log, majority } = this.#replica;
     if (log.epoch.isDegraded) return false;
-    let votes = node.rules.ownVotes(log.canVote, log.promised, log.epoch.epoch);
+    // After it has promised a higher epoch, even the primary has no vote in this one.
+    let votes = log.canVote && log.promised <= log.epoch.epoch ? 1 : 0;
     for (const follower of this.#followers) {
       const { peer, sent, end, canVote } = follower;
       if (!canVote && (log.initialKeys === undefined || peer === voter)) continue;

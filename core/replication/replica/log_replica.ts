@@ -9,11 +9,10 @@
  *     role.ts               what the replica is: alone, joining, a follower or the primary
  *     election.ts           a replica without a primary asks the others for a higher epoch
  *     catch_up.ts           a replica joins a new primary: it hands over its divergent entries and gets what it lacks
- *     datastore_link.ts        the datastore, which may answer later
- *     log/stored_log.ts  the log, and what is stored
+ *     datastore_link.ts     the datastore, which may answer later
+ *     log/stored_log.ts     the log, and what is stored
  *     log/merge.ts          divergent entries get into the log of the primary
  *     datacenters/          the primary pulls the entries of other datacenters, and sends them its own
- *     log_rules.ts          the safety rules
  *
  * None of them has a socket, a clock or a promise: running_logs.ts calls them with messages and time.
  */
@@ -83,11 +82,7 @@ export class LogReplica implements SharedReplica {
     this.coordinator = coordinator;
     this.known = coordinator.known;
     this.datacenters = new Datacenters(this);
-    const { log } = this;
-    if (!log.canVote && node.rules.trustsLostMemory()) {
-      log.update({ knowsPromises: true, canVote: true, isConsistent: true });
-    }
-    node.timestamps.observe(log.baseAtEnd.timestamp);
+    node.timestamps.observe(this.log.baseAtEnd.timestamp);
   }
 
   get isPrimary(): boolean {
@@ -199,21 +194,23 @@ export class LogReplica implements SharedReplica {
     this.election.finishEarly();
     this.primary.sendReadyReplies();
   }
+  /** After a pause of the process, another replica may be the primary. */
   paused(): void {
     this.datastore.paused();
-    if (this.isPrimary && this.node.rules.confirmsAfterPause()) this.primary.confirm();
-    if (this.node.rules.dropsVotesAfterPause()) this.election.abandon();
+    if (this.isPrimary) this.primary.confirm();
+    this.election.abandon();
   }
 
   datastoreDown(): void {
-    if (this.node.rules.leavesWithoutDatastore(this.isPrimary)) this.leaveEpoch();
+    this.leaveEpoch();
     this.datastore.setDown(true);
   }
   datastoreUp(): void {
     this.datastore.setDown(false);
   }
+  /** Which writes a restarted datastore has is unknown. */
   datastoreRestarted(): void {
-    if (!this.node.rules.trustsRestartedDatastore()) this.log.recover();
+    this.log.recover();
     this.catchUp.datastoreRestarted();
     this.votesChanged();
   }

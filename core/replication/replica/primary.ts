@@ -74,10 +74,9 @@ export class Primary {
     this.#flow = new FlowControl(replica, this.followers, this.replies, this.#execute.bind(this));
   }
 
-  /** Called after an election that this replica won. */
+  /** Called after an election that this replica won. No other one could join it before its datastore has answered. */
   begin(epoch: number, isDegraded: boolean): void {
-    const { datastore, log, node: { rules } } = this.#replica;
-    if (rules.beginsWithoutDatastore()) return this.#begin(epoch, isDegraded);
+    const { datastore, log } = this.#replica;
     datastore.whenAnswered(() => void (epoch >= log.promised && this.#begin(epoch, isDegraded)));
   }
   #begin(epoch: number, isDegraded: boolean): void {
@@ -102,7 +101,7 @@ export class Primary {
     this.replies.acknowledged = 0;
     replica.primaryChanged();
     log.addUncertainKeys(this.#replica.datastore.takeWrongKeys(0));
-    if (log.uncertainKeys.length > 0 && !node.rules.trustsUncertainKeys()) this.#logUncertainKeys();
+    if (log.uncertainKeys.length > 0) this.#logUncertainKeys();
     replica.coordinator.resend();
   }
   /**
@@ -147,14 +146,15 @@ export class Primary {
     if (!this.#flow.holds(from, request)) this.#execute(from, request);
   }
   #execute(from: number, request: LogRequest): void {
-    const { datastore, log, node: { rules } } = this.#replica;
+    const { datastore, log } = this.#replica;
     if (log.initialKeys !== undefined) request = this.followers.withoutQuorum(request);
     // Run nothing whose level can't be met, and nothing that another primary may already have run.
     if (this.#mustRefuse(request)) return this.#refuse(from, request);
     const { id, command: { kind, watched } } = request;
     const wasRetried = log.wasRetried(id) || (this.#retrying.size > 0 && this.#retrying.has(textOf(id)));
     const needsLog = (kind >= CommandKind.Watch && !isBlocking(kind)) || watched !== undefined;
-    if (needsLog || rules.looksUpRequest(request.isRetry, wasRetried)) {
+    // The first attempt of a request may have been done, or may arrive after its retry.
+    if (needsLog || request.isRetry || wasRetried) {
       const name = textOf(id);
       if (request.isRetry) this.#retrying.add(name);
       const kept = keepRequest(request);
@@ -217,10 +217,11 @@ export class Primary {
     return level !== Consistency.EachSafeQuorum || this.#replica.datacenters.streams.haveMajorities;
   }
   get #mustWait(): boolean {
-    const { election, log: { epoch, promised }, node: { rules } } = this.#replica;
+    const { election, log: { epoch, promised } } = this.#replica;
+    // Another replica may become the primary, or may have been one for long.
+    if (election.isRunning || (!epoch.isDegraded && promised > epoch.epoch)) return true;
     // By a wrong clock, it would let keys expire early, or give them wrong expiry times.
-    return this.#roundToConfirm > 0 || (this.#replica.hasWrongClock && this.#hasSuccessor) ||
-      rules.isSuperseded(election.isRunning, epoch.isDegraded, promised, epoch.epoch);
+    return this.#roundToConfirm > 0 || (this.#replica.hasWrongClock && this.#hasSuccessor);
   }
 
   /**
@@ -228,11 +229,11 @@ export class Primary {
    * keys have changed.
    */
   #lookUp(from: number, request: LogRequest): void {
-    const { log, isPrimary, node: { counters, rules } } = this.#replica;
+    const { log, isPrimary, node: { counters } } = this.#replica;
     if (!isPrimary || this.#mustRefuse(request)) return this.#refuse(from, request);
     const { id, isRetry, level, command: { kind, watched, awaited } } = request;
     if (isRetry) counters.requestsRetried++;
-    const done = rules.looksUpRequest(true, true) ? log.findRequest(id) : undefined;
+    const done = log.findRequest(id);
     if (done !== undefined) {
       this.#retried(id);
       return this.replies.add(level, from, request, done.position, Reply.of(done.reply), true);
@@ -305,8 +306,10 @@ export class Primary {
       if (this.#awaitsSuccessor) return this.#refuse(from, request);
     }
     const isRetry = request.isRetry || isAwaited || log.wasRetried(id);
-    const isLogged = !effects.isEmpty || node.rules.logsWithoutEffects(isRetry, kind);
-    if (isLogged && (isServed || node.rules.logsLateWrites())) {
+    // A retry without effects is logged, so that its first attempt has none if it arrives later. So is a write whose
+    // client was told to retry, because the data has it.
+    const isLogged = !effects.isEmpty || (isRetry && kind !== CommandKind.Read);
+    if (isLogged) {
       const flags = (level === Consistency.One ? EntryFlags.RepliedEarly : 0) | (isRetry ? EntryFlags.Retry : 0);
       const last = effects.isLarge ? this.#appendPortions(effects, flags & EntryFlags.RepliedEarly) : effects;
       const timestamp = node.timestamps.next();

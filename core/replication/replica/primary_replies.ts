@@ -44,15 +44,14 @@ export class PrimaryReplies {
     reply: Reply,
     isLogged: boolean,
   ): void {
-    const { node: { rules }, log, replicaSet } = this.#replica;
+    const { log, replicaSet } = this.#replica;
     this.#replica.scheduleFlush();
-    if (level === Consistency.One || (!isLogged && !rules.readNeedsRound(level))) {
+    if (level === Consistency.One) {
       let replies = this.#atOnce.get(from);
       if (replies === undefined) this.#atOnce.set(from, replies = new TickReplies());
-      replies.add(request, reply, isLogged ? position : undefined);
-      if (!rules.repliesAfterAppend()) this.sendAtOnce();
-      return;
+      return replies.add(request, reply, isLogged ? position : undefined);
     }
+    // Reads wait for a round too: an outdated primary would answer with an old value.
     this.#followers.requestRoundFor(from);
     const round = this.#replica.round + 1;
     if (level === Consistency.EachSafeQuorum && replicaSet.remote.length > 0) {
@@ -81,18 +80,12 @@ export class PrimaryReplies {
     for (const [from, waiting] of this.#everywhere) this.#sendReady(from, waiting, self);
   }
   #sendReady(from: number, waiting: WaitingReplies, voter: number): void {
-    const { node } = this.#replica;
     const count = this.#countReady(waiting, voter);
     if (count === 0) return;
     const position = waiting.positionAt(count - 1);
     const hasMajority = this.#followers.hasMajority(position, waiting.roundAt(count - 1));
     this.acknowledged = Math.max(this.acknowledged, position);
-    this.#send(
-      from,
-      waiting,
-      count,
-      node.rules.repliesEarly(hasMajority, voter !== node.self) ? position : undefined,
-    );
+    this.#send(from, waiting, count, hasMajority ? undefined : position);
   }
   /** How many of the replies have a majority. Mostly all have it, or none. */
   #countReady(waiting: WaitingReplies, voter: number): number {

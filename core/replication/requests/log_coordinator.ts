@@ -480,7 +480,8 @@ export class LogCoordinator {
     if (pending === undefined || pending.target !== from) return;
     // Otherwise a long pipeline that was sent again would be sent once more, and so on, before its turn has come.
     if (outcome.type === "done" && pending.isOrdered) this.#repliedAt = this.#node.now;
-    if (!this.#node.rules.isLatestAttempt(attempt, pending.attempt)) return;
+    // The reply to an earlier attempt may be that of an outdated primary.
+    if (attempt !== pending.attempt) return;
     if (outcome.type === "done") {
       const latest = pending.attempt;
       const isCurrent = () => this.#pending.has(key) && pending.attempt === latest;

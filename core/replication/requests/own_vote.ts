@@ -24,13 +24,13 @@ export class OwnVote {
     this.#owner = owner;
   }
 
-  /** True if the replica can add the missing vote, or if none is missing. */
+  /** True if no vote is missing, or if the replica has the entry, in an epoch that it still follows. */
   completes(vote: EntryId | undefined): boolean {
     if (vote === undefined) return true;
     const { replica } = this.#owner;
     if (replica === undefined) return false;
     const { log, role: { joinedEpoch }, follower } = replica;
-    return this.#node.rules.canAddVote(vote, follower.end, joinedEpoch, log.promised, log.canVote);
+    return log.canVote && joinedEpoch === vote.epoch && log.promised <= vote.epoch && follower.end >= vote.position;
   }
   /** Calls `use` as soon as the replica can add the vote, or else `fail`. Maybe at once. */
   wait(vote: EntryId | undefined, use: () => void, fail: () => void): void {

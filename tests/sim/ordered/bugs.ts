@@ -1,10 +1,12 @@
 /**
- * Broken safety rules (core/replication/log_rules.ts), to test that the checks of the simulation notice. `deno task sim
- * --bug NAME` runs one.
+ * Bugs to plant in the source of core/replication, to test that the checks of the simulation notice. Each breaks a
+ * safety rule. `deno task sim --bug NAME` runs one.
  */
 import { Consistency } from "../../../core/consistency.ts";
-import { LogRules, REPLICAS_MAX } from "../../../core/replication/log_rules.ts";
 import type { Settings } from "./settings.ts";
+
+/** Replaces code that occurs once in a file of core/replication. In the replacement, `$&` is that code. */
+export type Edit = readonly [file: string, code: string, replacement: string];
 
 export interface BugTest {
   readonly name: string;
@@ -12,14 +14,9 @@ export interface BugTest {
   /** More than 100 seeds are needed to find it, if it is found at all. */
   readonly isRare?: boolean;
   /** Where two rules protect the same thing, breaking one shows nothing. Such bugs break both. */
-  readonly rules: Partial<LogRules>;
+  readonly edits: readonly Edit[];
   /** Settings under which the bug can show. Without them every seed chooses its own. */
   readonly settings?: Partial<Settings>;
-}
-
-/** Rules with the bug. */
-export function plant({ rules }: BugTest): LogRules {
-  return Object.assign(new LogRules(), rules);
 }
 
 const quorumStorm: Partial<Settings> = {
@@ -70,319 +67,366 @@ const restarts: Partial<Settings> = {
   isStorm: false,
 };
 
-const refusesNoCandidate = { refusesCandidate: () => false };
+const refusesNoCandidate: Edit = ["replica/election.ts", "isServed = hearsPrimary", "isServed = false"];
+const keepsLeading: Edit = ["replica/election.ts", "if (!isPrimary) return;", "return;"];
+const beginsAtOnce: Edit = [
+  "replica/primary.ts",
+  "datastore.whenAnswered(() => void (epoch >=",
+  "return this.#begin(epoch, isDegraded); $&",
+];
+const mergesKnownEntries: readonly Edit[] = [["replica/catch_up.ts", "!log.has(id)", "true"], [
+  "replica/catch_up.ts",
+  " || isDone",
+  "",
+], ["datacenters/datacenters.ts", "!log.has(id)", "true"]];
+const ignoresTimestamps: readonly Edit[] = [["replica/catch_up.ts", "changes.merge(entry)", "entry.effects"], [
+  "datacenters/datacenters.ts",
+  "this.changes.merge(others)",
+  "others",
+]];
 
 export const BUG_TESTS: readonly BugTest[] = [
   {
     name: "primary-votes-twice",
     description: "the primary counts its own vote twice",
-    rules: { ownVotes: () => 2 },
+    edits: [["replica/followers.ts", "log.canVote && log.promised <= log.epoch.epoch ? 1 : 0", "2"]],
   },
   {
     name: "replace-live-primary",
     description: "a replica promises a new epoch although it still hears its primary",
-    rules: refusesNoCandidate,
+    edits: [refusesNoCandidate],
     settings: { level: Consistency.One, racks: 3, storage: "memory", faults: "one-pair", hasLargeValues: false },
   },
   {
     name: "elect-incomplete-copy",
     isRare: true,
     description: "a replica is elected that lacks copies of keys",
-    rules: { offersLog: () => true },
+    edits: [["replica/election.ts", "offersLog = !log.isCopying", "offersLog = true"]],
     settings: { ...journalFaults, datacenters: 1, racks: 2, level: Consistency.One, hasShortLogs: true },
   },
   {
     name: "accept-old-epoch",
     isRare: true,
     description: "a follower accepts entries of an epoch older than the one it promised",
-    rules: { isOutdated: () => false, ...refusesNoCandidate },
+    edits: [["replica/follower.ts", "epoch < log.promised && !log.epoch.isDegraded", "false"], refusesNoCandidate],
     settings: slowStorm,
   },
   {
     name: "keep-vote-after-promise",
     isRare: true,
     description: "the primary counts its own vote after it promised a higher epoch",
-    rules: { ownVotes: (canVote) => canVote ? 1 : 0, ...refusesNoCandidate },
+    edits: [["replica/followers.ts", " && log.promised <= log.epoch.epoch ?", " ?"], refusesNoCandidate],
     settings: slowStorm,
   },
   {
     name: "ack-missing-entry",
     description: "a follower adds its vote for an entry that it doesn't have",
-    rules: { canAddVote: () => true, ...refusesNoCandidate },
+    edits: [["requests/own_vote.ts", "return log.canVote &&", "return true ||"], refusesNoCandidate],
     settings: quorumStorm,
   },
   {
     name: "vote-after-memory-loss",
     description: "a replica that lost its memory votes at once",
-    rules: { trustsLostMemory: () => true },
+    edits: [[
+      "replica/log_replica.ts",
+      "node.timestamps.observe(",
+      "if (!this.log.canVote) this.log.update({ knowsPromises: true, canVote: true, isConsistent: true }); $&",
+    ]],
   },
   {
     name: "reuse-epochs",
     isRare: true,
     description: "epoch numbers start from 1, not from the clock",
-    rules: {
-      nextEpoch: (promised, _time, replica) => (Math.floor(promised / REPLICAS_MAX) + 1) * REPLICAS_MAX + replica,
-    },
+    edits: [["epochs.ts", "+ 1, time)", "+ 1, 0)"]],
     settings: { level: Consistency.One, storage: "memory", faults: "all" },
   },
   {
     name: "elect-longest-log",
     description: "the longest log wins an election, whatever its epochs are",
-    rules: {
-      bestLog: (promises) => [...promises].reduce((best, other) => other[1].end > best[1].end ? other : best)[0],
-    },
+    edits: [[
+      "replica/election.ts",
+      "bestLog(promises, replicaSet.replicas, replica.majority)",
+      "[...promises].reduce((best, other) => other[1].end > best[1].end ? other : best)[0]",
+    ]],
   },
   {
     name: "join-incomplete-primary",
     description: "a replica joins a degraded primary that lacks acknowledged entries",
-    rules: { mayJoinDegraded: () => true },
+    edits: [["replica/catch_up.ts", "!this.#mayJoinDegraded(primary)", "false"]],
   },
   {
     name: "run-retry-again",
     description: "the primary runs a retried request a second time",
-    rules: { looksUpRequest: () => false },
+    edits: [["replica/primary.ts", "needsLog || request.isRetry || wasRetried", "needsLog"], [
+      "replica/primary.ts",
+      "log.findRequest(id)",
+      "undefined",
+    ]],
   },
   {
     name: "accept-stale-reply",
     isRare: true,
     description: "a coordinator accepts the reply to an earlier attempt",
-    rules: { isLatestAttempt: () => true },
+    edits: [["requests/log_coordinator.ts", "attempt !== pending.attempt", "false"]],
   },
   {
     name: "forget-noop-retry",
     isRare: true,
     description: "a retry that changed nothing isn't logged",
-    rules: { logsWithoutEffects: () => false },
+    edits: [["replica/primary.ts", "(isRetry && kind !== CommandKind.Read)", "false"]],
     settings: slowStorm,
   },
   {
     name: "read-without-quorum",
     isRare: true,
     description: "a quorum read doesn't ask whether the primary still is the primary",
-    rules: { readNeedsRound: () => false },
+    edits: [["replica/primary_replies.ts", "level === Consistency.One", "$& || !isLogged"]],
     settings: quorumStorm,
   },
   {
     name: "reply-before-append",
     description: "at dc_one the primary replies before it sends the entry",
-    rules: { repliesAfterAppend: () => false },
+    edits: [[
+      "replica/primary_replies.ts",
+      "return replies.add(request, reply, isLogged ? position : undefined)",
+      "$&, this.sendAtOnce()",
+    ]],
     settings: { level: Consistency.One, faults: "processes", isStorm: true, hasSlowClients: false, hasLongTicks: true },
   },
   {
     name: "serve-after-pause",
     description: "a primary that was frozen serves at once",
-    rules: { confirmsAfterPause: () => false },
+    edits: [["replica/log_replica.ts", "this.primary.confirm();", ";"]],
     settings: { ...quorumStorm, datacenters: 1, hasLargeValues: false },
   },
   {
     name: "elect-after-pause",
     isRare: true,
     description: "a replica that was frozen becomes the primary by the votes of before",
-    rules: { dropsVotesAfterPause: () => false },
+    edits: [["replica/log_replica.ts", "this.election.abandon();", ""]],
     settings: { level: Consistency.One, racks: 2, faults: "processes", isStorm: true },
   },
   {
     name: "serve-when-superseded",
     isRare: true,
     description: "a primary goes on during an election, and after a promise to another replica",
-    rules: { isSuperseded: () => false, handsOver: () => false },
+    edits: [
+      ["replica/primary.ts", "election.isRunning || (!epoch.isDegraded && promised > epoch.epoch)", "false"],
+      keepsLeading,
+    ],
     settings: { level: Consistency.One, faults: "processes", storage: "memory", isStorm: true },
   },
   {
     name: "serve-after-handover",
     isRare: true,
     description: "a primary goes on after it handed over",
-    rules: { handsOver: () => false },
+    edits: [keepsLeading],
     settings: { racks: 3, level: Consistency.One, storage: "memory", faults: "processes", hasLongTicks: true },
   },
   {
     name: "accept-stale-catchup",
     isRare: true,
     description: "a replica accepts the answer to an earlier join",
-    rules: { isLatestJoin: () => true },
+    edits: [["replica/catch_up.ts", "message.number !== this.#joinCount", "false"]],
     settings: slowStorm,
   },
   {
     name: "trust-any-copy",
     description: "a replica trusts a copy from a primary that had lost its own log",
-    rules: { copyIsConsistent: () => true },
+    edits: [["replica/catch_up.ts", "= copy.isConsistent", "= true"]],
     settings: { ...quorumStorm, racks: 4, storage: "datastore" },
   },
   {
     name: "leave-conflicts",
     description: "no datacenter settles what two of them changed in another order",
-    rules: { settlesConflicts: () => false },
+    edits: [["datacenters/conflicted_keys.ts", "this.#replica.replicaSet.datacenter === FIRST_DATACENTER", "false"], [
+      "datacenters/conflicted_keys.ts",
+      "(datacenter === FIRST_DATACENTER) this.#gotValue",
+      "(false) this.#gotValue",
+    ]],
     settings: datacenters,
   },
   {
     name: "drop-divergent-entries",
     description: "divergent entries are dropped",
-    rules: { takesDivergent: () => false },
+    edits: [["replica/catch_up.ts", "!log.has(id)", "false"]],
   },
   {
     name: "keep-divergent-data",
     description: "the data that divergent entries changed isn't replaced",
-    rules: { replacesDivergentData: () => false },
+    edits: [["replica/catch_up.ts", "of join.divergent)", "of [])"]],
   },
   {
     name: "merge-unacknowledged-entries",
     isRare: true,
     description: "divergent entries of a quorum level are merged, although no client got a reply",
-    rules: { isDiscarded: () => false },
+    edits: [["replica/catch_up.ts", "!areFinal && !entry.isRepliedEarly", "false"]],
   },
   {
     name: "merge-twice",
     description: "an entry that the log already has is merged again",
-    rules: { isKnown: () => false },
+    edits: mergesKnownEntries,
   },
   {
     name: "ignore-timestamps",
     description: "merging ignores timestamps",
-    rules: { keepsNewerChanges: () => false },
+    edits: ignoresTimestamps,
     settings: partitions,
   },
   {
     name: "always-reply-early",
     isRare: true,
     description: "the primary leaves the last vote to the coordinator even if there is a majority without it",
-    rules: { repliesEarly: (hasMajority, isFollower) => isFollower || !hasMajority },
+    edits: [["replica/primary_replies.ts", "hasMajority ? undefined", "voter === this.#replica.node.self && $&"]],
     settings: { ...datastoreFaults, level: Consistency.Quorum },
   },
   {
     name: "vote-without-engine",
     description: "a replica votes, and can be elected, while its engine is down",
-    rules: { canTakePart: () => true, beginsWithoutDatastore: () => true },
+    edits: [["replica/election.ts", "isPassedOver || node.isDatastoreDown", "isPassedOver"], [
+      "replica/election.ts",
+      " && !node.isDatastoreDown",
+      "",
+    ], beginsAtOnce],
     settings: datastoreFaults,
   },
   {
     name: "trust-restarted-engine",
     description: "a replica goes on with whatever data its restarted engine has",
-    rules: { trustsRestartedDatastore: () => true },
+    edits: [["replica/log_replica.ts", "this.log.recover();", ""]],
     settings: datastoreFaults,
   },
   {
     name: "trust-uncertain-keys",
     description: "a restarted replica doesn't replace the keys that its engine may have changed behind the log",
-    rules: { trustsUncertainKeys: () => true },
+    edits: [["replica/catch_up.ts", "hasUncertain ? log.uncertainKeys : []", "[]"], [
+      "replica/primary.ts",
+      "log.uncertainKeys.length > 0",
+      "false",
+    ]],
     settings: journalFaults,
   },
   {
     name: "log-refused-entry",
     description: "a follower logs and acknowledges an entry that its engine refused",
-    rules: { logsRefusedEntry: () => true },
+    edits: [["replica/follower.ts", "if (isRefused) {", "if (isRefused) replica.noteFull(); if (false) {"]],
     settings: datastoreFaults,
   },
   {
     name: "vote-without-entry",
     description: "a follower keeps its vote although its engine refused an entry that it had acknowledged",
-    rules: { votesWithoutEntry: () => true },
+    edits: [["replica/follower.ts", "if (isAcknowledged) {", "if (false) {"]],
     settings: datastoreFaults,
   },
   {
     name: "forget-late-writes",
     description: "an old primary doesn't log what its engine ran after the handover",
-    rules: { logsLateWrites: () => false },
+    edits: [["replica/primary.ts", "if (isLogged) {", "if (isLogged && isServed) {"]],
     settings: datastoreFaults,
   },
   {
     name: "count-late-writes",
     isRare: true,
     description: "late writes count in an election",
-    rules: { electedEnd: (end) => end },
+    edits: [["replica/election.ts", "log.end - log.lateEntries", "log.end"]],
     settings: datastoreFaults,
   },
   {
     name: "merge-late-writes",
     isRare: true,
     description: "late writes are merged, although no client got a reply",
-    rules: { lateIsRepliedEarly: (isRepliedEarly) => isRepliedEarly },
+    edits: [["replica/catch_up.ts", "{ ...entry, isRepliedEarly: false }", "entry"]],
     settings: { ...datastoreFaults, level: Consistency.One },
   },
   {
     name: "lead-without-log",
     isRare: true,
     description: "a replica whose engine restarted during an election becomes the primary",
-    rules: { hasPromisedLog: () => true },
+    edits: [["replica/election.ts", " && log.candidateFor === epoch", ""]],
     settings: { ...datastoreFaults, isStorm: true },
   },
   {
     name: "begin-without-engine",
     isRare: true,
     description: "a replica begins its epoch although its engine is silent",
-    rules: { beginsWithoutDatastore: () => true },
+    edits: [beginsAtOnce],
     settings: { ...datastoreFaults, level: Consistency.One, racks: 2, isStorm: true },
   },
   {
     name: "lead-without-engine",
     description: "a primary whose engine is down doesn't hand over",
-    rules: { leavesWithoutDatastore: (isPrimary) => !isPrimary },
+    edits: [["replica/log_replica.ts", "datastoreDown(): void {", "$& if (!this.isPrimary)"]],
     settings: datastoreFaults,
   },
   {
     name: "forget-earlier-entries",
     isRare: true,
     description: "a restarted replica gets no earlier entries, so it can't send them to other datacenters",
-    rules: { needsEarlierEntries: () => false },
+    edits: [["replica/catch_up.ts", "shared === log.after", "false"]],
     settings: restarts,
   },
   {
     name: "apply-twice",
     isRare: true,
     description: "a restarted replica gets entries from another datacenter that its data already has",
-    rules: { appliesTwice: () => true },
+    edits: [["datacenters/datacenters.ts", "log.uncertainKeys.length > 0", "false"]],
     settings: restarts,
   },
   {
     name: "send-uncommitted-entries",
     description: "other datacenters get entries that an election may still discard",
-    rules: { endForOthers: (_final, end) => end },
+    edits: [["datacenters/log_streams.ts", "const isFinal = this.#finalEntries();", "$& end = log.end;"], [
+      "datacenters/log_streams.ts",
+      "const end = isDegraded",
+      "let end = isDegraded",
+    ]],
     settings: { ...datacenters, level: Consistency.Quorum, isStorm: true },
   },
   {
     name: "skip-waiting-entries",
     isRare: true,
     description: "an entry that has to wait doesn't hold back later ones of its epoch",
-    rules: { holdsBack: () => false },
+    edits: [["datacenters/log_streams.ts", "if (!epoch.isDegraded) return () => true;", "return () => true;"]],
     settings: { ...datacenters, level: Consistency.One },
   },
   {
     name: "accept-stale-pull",
     isRare: true,
     description: "a primary accepts answers to an earlier pull",
-    rules: { isLatestPull: () => true },
+    edits: [["datacenters/datacenters.ts", "number === source.number", "true"]],
     settings: { ...datacenters, level: Consistency.Quorum, isStorm: true },
   },
   {
     name: "pull-twice",
     description: "an entry that another datacenter sends again is applied again",
-    rules: { isKnown: () => false },
+    edits: mergesKnownEntries,
     settings: { ...datacenters, level: Consistency.Quorum, datacenters: 3, faults: "datacenters" },
   },
   {
     name: "undo-newer-overwrites",
     description: "an overwrite from another datacenter undoes a newer one",
-    rules: { keepsNewerChanges: () => false },
+    edits: ignoresTimestamps,
     settings: { ...datacenters, level: Consistency.Quorum, faults: "datacenters" },
   },
   {
     name: "pull-without-log",
     isRare: true,
     description: "a degraded primary that has lost its log pulls entries that its data already has",
-    rules: { mayPull: () => true },
+    edits: [["datacenters/datacenters.ts", "(log.epoch.isDegraded && !log.isConsistent)", "false"]],
     settings: { ...datacenters, level: Consistency.One, storage: "datastore", faults: "processes" },
   },
   {
     name: "take-back-in-degraded-epoch",
     isRare: true,
     description: "a degraded primary takes back entries that its datacenter has lost",
-    rules: { takesBack: () => true },
+    edits: [["datacenters/datacenters.ts", "log.epoch.isDegraded ? [] : ", ""]],
     settings: { ...datacenters, level: Consistency.One },
   },
   {
     name: "acknowledge-uncommitted-pull",
     isRare: true,
     description: "a datacenter acknowledges entries that only its primary has",
-    rules: { mustBeCommitted: () => false },
+    edits: [["datacenters/datacenters.ts", "followers.committed < position", "false"]],
     settings: { ...datacenters, level: Consistency.EachSafeQuorum, isStorm: true },
   },
 ];

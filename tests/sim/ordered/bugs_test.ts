@@ -1,18 +1,21 @@
 /** The checks of the simulation notice broken safety rules. */
-import { assert } from "@std/assert";
-import { BUG_TESTS, plant } from "./bugs.ts";
-import { settingsOf } from "./settings.ts";
-import { simulate } from "./simulate.ts";
+import { assert, assertEquals } from "@std/assert";
+import { BUG_TESTS } from "./bugs.ts";
+import { editSources, findBug } from "./find_bug.ts";
 
 const SEEDS = 300;
 
+Deno.test("every planted bug, also a rare one, fits the source", () => {
+  for (const { name, edits } of BUG_TESTS) assert(editSources(edits).size > 0, name);
+});
+
+Deno.test("no check fails if an edit changes nothing", async () => {
+  const edits = BUG_TESTS.flatMap(({ edits }) => edits).map(([file, code]) => [file, code, "$&"] as const);
+  assertEquals(await findBug({ name: "none", description: "", edits }, 1, 3), undefined);
+});
+
 for (const test of BUG_TESTS.filter(({ isRare }) => !isRare)) {
-  Deno.test(`a check fails if ${test.description}`, () => {
-    let isFound = false;
-    for (let seed = 1; seed <= SEEDS && !isFound; seed++) {
-      const settings = { ...settingsOf(seed), ...test.settings };
-      isFound = simulate(seed, { settings, rules: plant(test) }).problems.length > 0;
-    }
-    assert(isFound, `no check failed in ${SEEDS} seeds`);
+  Deno.test(`a check fails if ${test.description}`, async () => {
+    assert(await findBug(test, 1, SEEDS) !== undefined, `no check failed in ${SEEDS} seeds`);
   });
 }

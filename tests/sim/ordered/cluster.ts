@@ -11,7 +11,6 @@
 import { Consistency } from "../../../core/consistency.ts";
 import type { Random } from "../../../core/system/random.ts";
 import type { LogReplicaSet } from "../../../core/replication/log_node.ts";
-import type { LogRules } from "../../../core/replication/log_rules.ts";
 import { DatastoreProcess, type LogStorage } from "./datastore.ts";
 import { Network } from "./network.ts";
 import { type Packet, SimNode } from "./node.ts";
@@ -30,11 +29,9 @@ export class Cluster {
   readonly replicaSets: readonly (readonly LogReplicaSet[])[];
   readonly nodes = new Map<number, SimNode>();
   readonly #datastores = new Map<number, DatastoreProcess>();
-  readonly #rules: LogRules;
 
-  constructor(seed: number, settings: Settings, rules: LogRules) {
+  constructor(seed: number, settings: Settings) {
     this.settings = settings;
-    this.#rules = rules;
     const { datacenters, isStorm } = settings;
     const delay = (random: Random, from: number, to: number) => {
       const distance = this.datacenterOf(from) === this.datacenterOf(to) ? 0.1 : 10;
@@ -94,7 +91,7 @@ export class Cluster {
     const { hasExpiry, hasArchive } = settings;
     const options = { network, id, nodes, replicaSets, datastore, logStorage, sizes, hasArchive, tickMs, hasExpiry };
     network.start(id, () => {
-      const node = new SimNode({ ...options, rules: this.#rules });
+      const node = new SimNode(options);
       this.nodes.set(id, node);
       return node;
     });

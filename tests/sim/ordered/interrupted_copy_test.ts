@@ -1,7 +1,6 @@
 /** An empty replica gets all keys, and its links are cut again and again meanwhile. */
 import { assert, assertEquals } from "@std/assert";
 import { Consistency } from "../../../core/consistency.ts";
-import { LogRules } from "../../../core/replication/log_rules.ts";
 import { Cluster } from "./cluster.ts";
 import { settingsOf } from "./settings.ts";
 
@@ -11,7 +10,7 @@ const KEYS = 400;
 Deno.test("an interrupted copy goes on where it was, also after a takeover, and counts as complete only at its end", () => {
   const topology = { datacenters: 1, racks: 3, level: Consistency.Quorum, storage: "memory" } as const;
   const settings = { ...settingsOf(1), ...topology, hasShortLogs: false, hasLargeValues: false, isStorm: false };
-  const cluster = new Cluster(1, settings, new LogRules());
+  const cluster = new Cluster(1, settings);
   const { network, nodes } = cluster;
   const replicas = cluster.replicaSets[0]![REPLICA_SET]!.replicas;
   const run = (ms: number) => network.runUntil(network.now + ms);

@@ -1,6 +1,7 @@
 /** `deno task sim`: runs the log of replica sets in simulated clusters. `--help` prints the options. */
 import { parseArgs } from "node:util";
-import { BUG_TESTS, type BugTest, plant } from "./bugs.ts";
+import { BUG_TESTS } from "./bugs.ts";
+import { findBug } from "./find_bug.ts";
 import { describe, settingsOf } from "./settings.ts";
 import { type Result, simulate } from "./simulate.ts";
 import { traceRun } from "./trace.ts";
@@ -20,7 +21,7 @@ const HELP = `Usage: deno task sim [options]
 /** Events that are printed with a failed seed. */
 const TRACE_LINES = 12;
 
-function main(): void {
+async function main(): Promise<void> {
   const { values: args } = parseArgs({
     options: {
       seeds: { type: "string", default: "300" },
@@ -50,7 +51,7 @@ function main(): void {
       print: console.log,
     });
     console.log(`${describe(settings)}\n${problems.join("\n") || "no check failed"}`);
-  } else if (args.bug !== undefined) findBugs(args.bug, from, seeds);
+  } else if (args.bug !== undefined) await findBugs(args.bug, from, seeds);
   else runSeeds(from, seeds, args.datacenters ? 2 : 1);
 }
 
@@ -97,21 +98,20 @@ function printLastEvents(seed: number, { failedAt = Infinity, problems }: Result
   console.log(`${lines.slice(-TRACE_LINES).join("\n")}\n  more: deno task sim --trace ${seed}\n`);
 }
 
-function findBugs(name: string, from: number, seeds: number): void {
+async function findBugs(name: string, from: number, seeds: number): Promise<void> {
   const tests = BUG_TESTS.filter((test) => name === "all" || test.name === name);
   if (tests.length === 0) throw new Error(`--bug: unknown bug "${name}"; --list-bugs prints the names`);
-  for (const test of tests) console.log(`${test.name.padEnd(30)}${findBug(test, from, seeds)}`);
-}
-function findBug(test: BugTest, from: number, seeds: number): string {
-  for (let seed = from; seed < from + seeds; seed++) {
-    const { problems } = simulate(seed, { settings: { ...settingsOf(seed), ...test.settings }, rules: plant(test) });
-    if (problems.length > 0) return `found by seed ${seed}: ${problems[0]!.split("\n")[0]}`;
+  for (const test of tests) {
+    const found = await findBug(test, from, seeds);
+    const result = found
+      ? `found by seed ${found.seed}: ${found.problem.split("\n")[0]}`
+      : `not found by ${seeds} seeds`;
+    console.log(`${test.name.padEnd(30)}${result}`);
   }
-  return `not found by ${seeds} seeds`;
 }
 
 try {
-  main();
+  await main();
 } catch (error) {
   console.error((error as Error).message);
   Deno.exitCode = 2;

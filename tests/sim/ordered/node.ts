@@ -9,7 +9,6 @@ import type { LogCoordinator } from "../../../core/replication/requests/log_coor
 import type { LogReplicaSet, LogTimings } from "../../../core/replication/log_node.ts";
 import type { LogReplica } from "../../../core/replication/replica/log_replica.ts";
 import type { LogSizes } from "../../../core/replication/log_sizes.ts";
-import type { LogRules } from "../../../core/replication/log_rules.ts";
 import { readMessages, writeMessage } from "../../../core/replication/messages/message_codec.ts";
 import type { Heartbeat, Message } from "../../../core/replication/messages/messages.ts";
 import { isBatched } from "../../../core/replication/requests/batched_request.ts";
@@ -61,7 +60,6 @@ export interface NodeOptions {
   readonly hasArchive: boolean;
   /** Length of a tick. */
   readonly tickMs: number;
-  readonly rules: LogRules;
   /** The datastore deletes expired keys by itself. */
   readonly hasExpiry: boolean;
 }
@@ -78,8 +76,7 @@ export class SimNode implements Process<Packet> {
 
   constructor(options: NodeOptions) {
     this.#options = options;
-    const { network, id, nodes, replicaSets, datastore, logStorage, sizes, hasArchive, tickMs, rules, hasExpiry } =
-      options;
+    const { network, id, nodes, replicaSets, datastore, logStorage, sizes, hasArchive, tickMs, hasExpiry } = options;
     const after = (ms: number, run: () => void) => {
       let isCancelled = false;
       network.after(ms, () => void (isCancelled || run()), id);
@@ -128,7 +125,6 @@ export class SimNode implements Process<Packet> {
       isFull: ({ bytes, start, end }) => isFull(bytes.subarray(start, end)),
       lateForm,
       keysOf: (effect) => keysOfEffect(effect).map((key) => ({ database: 0, key })),
-      rules,
     });
     this.runningLogs.start(id, nodes.filter((node) => node !== id), replicaSets);
     if (!hasExpiry) return;

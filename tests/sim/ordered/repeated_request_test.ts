@@ -1,7 +1,6 @@
 /** A request at `dc_one` runs on both sides of a partition within a datacenter, and another datacenter gets both. */
 import { assertEquals } from "@std/assert";
 import { Consistency } from "../../../core/consistency.ts";
-import { LogRules } from "../../../core/replication/log_rules.ts";
 import { Cluster } from "./cluster.ts";
 import { settingsOf } from "./settings.ts";
 
@@ -10,7 +9,7 @@ const REPLICA_SET = 0;
 for (const datacenter of [0, 1]) {
   Deno.test(`an increment that two primaries of datacenter ${datacenter} have run counts once`, () => {
     const topology = { datacenters: 2, racks: 2, level: Consistency.One, storage: "file" } as const;
-    const cluster = new Cluster(1, { ...settingsOf(1), ...topology, hasShortLogs: false }, new LogRules());
+    const cluster = new Cluster(1, { ...settingsOf(1), ...topology, hasShortLogs: false });
     const { network, nodes } = cluster;
     const run = (ms: number) => network.runUntil(network.now + ms);
     const replicas = cluster.replicaSets.map((logs) => logs[REPLICA_SET]!.replicas);

@@ -1,7 +1,6 @@
 /** A replica with a journal restarts while the other one of its datacenter is down. */
 import { assertEquals } from "@std/assert";
 import { Consistency } from "../../../core/consistency.ts";
-import { LogRules } from "../../../core/replication/log_rules.ts";
 import { Cluster } from "./cluster.ts";
 import { settingsOf } from "./settings.ts";
 
@@ -19,7 +18,7 @@ class Restart {
     const topology = { datacenters: 2, racks: 2, level, storage: "datastore", hasJournal: true } as const;
     const settings = { ...settingsOf(1), ...topology, hasShortLogs: false };
     this.#level = level;
-    this.#cluster = new Cluster(1, settings, new LogRules());
+    this.#cluster = new Cluster(1, settings);
     this.#replicas = this.#cluster.replicaSets.flatMap((logs) => logs[REPLICA_SET]!.replicas);
     [this.alone, this.other] = this.#replicas.slice(2) as [number, number];
     for (const id of this.#cluster.ids) this.#cluster.start(id);

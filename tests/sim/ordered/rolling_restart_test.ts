@@ -1,7 +1,6 @@
 /** Restarts in an order that random faults seldom have. */
 import { assertEquals } from "@std/assert";
 import { Consistency } from "../../../core/consistency.ts";
-import { LogRules } from "../../../core/replication/log_rules.ts";
 import { Cluster } from "./cluster.ts";
 import type { Command, Reply } from "./data.ts";
 import { settingsOf } from "./settings.ts";
@@ -18,7 +17,7 @@ Deno.test("a key that was deleted during a cut is deleted everywhere, also after
     hasJournal: true,
     hasShortLogs: false,
   } as const;
-  const cluster = new Cluster(1, settings, new LogRules());
+  const cluster = new Cluster(1, settings);
   const { network, ids, replicaSets, nodes } = cluster;
   const run = (ms: number) => network.runUntil(network.now + ms);
   const call = (command: Command) => {

@@ -6,7 +6,6 @@
  */
 import { assertEquals } from "@std/assert";
 import { Consistency, consistencyNames } from "../../../core/consistency.ts";
-import { LogRules } from "../../../core/replication/log_rules.ts";
 import { Cluster } from "./cluster.ts";
 import { type Command, format } from "./data.ts";
 import { MessageText } from "./message_text.ts";
@@ -23,7 +22,7 @@ class Scenario {
   constructor(own: Partial<Settings>) {
     const quiet = Object.entries(settingsOf(1)).map(([name, value]) => [name, value === true ? false : value]);
     const settings: Settings = { ...Object.fromEntries(quiet), datacenters: 1, racks: 3, storage: "file", ...own };
-    const cluster = this.cluster = new Cluster(1, settings, new LogRules());
+    const cluster = this.cluster = new Cluster(1, settings);
     for (const [datacenter, sets] of cluster.replicaSets.entries()) {
       sets[REPLICA_SET]!.replicas.forEach((id, rack) => this.#ids.set(["ABC", "XYZ"][datacenter]![rack]!, id));
     }

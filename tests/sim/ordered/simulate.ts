@@ -9,7 +9,7 @@
  */
 import type { LogReplicaSet } from "../../../core/replication/log_node.ts";
 import { textOf } from "../../../core/replication/log/entry_log.ts";
-import { datacenterOf, LogRules } from "../../../core/replication/log_rules.ts";
+import { datacenterOf } from "../../../core/replication/epochs.ts";
 import { VersionVector } from "../../../core/replication/log/version_vector.ts";
 import { Cluster } from "./cluster.ts";
 import { format } from "./data.ts";
@@ -41,15 +41,14 @@ export interface Result extends Figures {
 
 export interface RunOptions {
   readonly settings?: Settings;
-  readonly rules?: LogRules;
   /** Sees the cluster before it starts. */
   readonly inspect?: (cluster: Cluster) => void;
 }
 
 export function simulate(seed: number, options: RunOptions = {}): Result {
-  const { settings = settingsOf(seed), rules = new LogRules(), inspect } = options;
+  const { settings = settingsOf(seed), inspect } = options;
   VersionVector.epochsMax = EPOCHS_MAX;
-  const cluster = new Cluster(seed, settings, rules);
+  const cluster = new Cluster(seed, settings);
   const { network, replicaSets, ids } = cluster;
   inspect?.(cluster);
   const problems: string[] = [];

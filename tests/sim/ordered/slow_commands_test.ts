@@ -1,7 +1,6 @@
 /** The datastore of a primary works on a command for longer than the timeouts of the logs. */
 import { assert, assertEquals } from "@std/assert";
 import { Consistency } from "../../../core/consistency.ts";
-import { LogRules } from "../../../core/replication/log_rules.ts";
 import { Cluster } from "./cluster.ts";
 import type { Reply } from "./data.ts";
 import { TIMINGS } from "./node.ts";
@@ -13,7 +12,7 @@ for (const state of ["working", "frozen"] as const) {
   Deno.test(`a primary is ${state === "frozen" ? "" : "not "}replaced while its datastore is ${state}`, () => {
     const topology = { datacenters: 1, racks: 3, level: Consistency.Quorum, storage: "datastore" } as const;
     const settings = { ...settingsOf(2), ...topology, hasJournal: true, hasShortLogs: false, hasSlowDatastores: true };
-    const cluster = new Cluster(1, settings, new LogRules());
+    const cluster = new Cluster(1, settings);
     const { network, nodes } = cluster;
     const run = (ms: number) => network.runUntil(network.now + ms);
     for (const id of cluster.ids) cluster.start(id);
@@ -53,7 +52,7 @@ Deno.test("a long pipeline is sent once more after a takeover, and its requests 
   const topology = { datacenters: 1, racks: 3, level: Consistency.Quorum, storage: "datastore" } as const;
   const plain = { hasShortLogs: false, hasLargeValues: false, hasExpiry: false };
   const settings = { ...settingsOf(2), ...topology, ...plain, hasJournal: true, hasSlowDatastores: true };
-  const cluster = new Cluster(1, settings, new LogRules());
+  const cluster = new Cluster(1, settings);
   const { network, nodes } = cluster;
   for (const id of cluster.ids) cluster.start(id);
   network.runUntil(1000);

@@ -1,7 +1,6 @@
 /** Replicas whose files aren't flushed before they acknowledge: after a crash, they may have forgotten something. */
 import { assertEquals } from "@std/assert";
 import { Consistency } from "../../../core/consistency.ts";
-import { LogRules } from "../../../core/replication/log_rules.ts";
 import { Cluster } from "./cluster.ts";
 import { describe, settingsOf } from "./settings.ts";
 import { simulate } from "./simulate.ts";
@@ -33,7 +32,7 @@ class StaleVoter {
 
   constructor(readonly increments: number) {
     const topology = { datacenters: 1, racks: 3, level: Consistency.Quorum, hasShortLogs: false, hasLargeValues: true };
-    this.cluster = new Cluster(1, { ...settingsOf(2), ...FILE, ...topology }, new LogRules());
+    this.cluster = new Cluster(1, { ...settingsOf(2), ...FILE, ...topology });
     for (const id of this.cluster.ids) this.cluster.start(id);
     this.run(1000);
     for (const id of this.cluster.ids) this.cluster.datastoreOf(id).flushFile();
