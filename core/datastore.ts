@@ -7,7 +7,7 @@ import type { Reply } from "./reply.ts";
 import type { Command, Request } from "./request.ts";
 import type { DatastoreStats, QueueGauges } from "./stats/upstream_stats.ts";
 
-/** What a message of `Protocol.datastoreChanges` says. */
+/** What a message of `PubSubCodec.datastoreChanges` says. */
 export const ChangeKind = {
   /** The datastore has changed these keys. */
   Changed: "changed",

@@ -12,7 +12,7 @@ import { ChangeKind } from "./datastore.ts";
 import type { ByteWriter } from "./lib/bytes.ts";
 import type { CopyCodec } from "./copy_codec.ts";
 import type { Effect, KeyName } from "./effects/effect.ts";
-import type { EffectCodec, ExpiryCodec } from "./effects/effect_codec.ts";
+import type { ExpiryCodec } from "./effects/effect_codec.ts";
 import type { NodeView } from "./node_view.ts";
 import type { Outage } from "./outage.ts";
 import type { TrackingCodec } from "./pubsub/tracking.ts";
@@ -59,8 +59,6 @@ export const REQUEST_HEAD_BYTES = 64 * 1024;
 export interface ParserLimits {
   /** Size of a value or another argument. The whole request can be larger by `REQUEST_HEAD_BYTES`. */
   readonly maxRequestBytes: number;
-  /** Databases that a request may name; undefined for requests of other nodes, which have checked that. */
-  readonly databases?: number;
 }
 
 /** What happens after `answer`. */
@@ -101,7 +99,7 @@ export interface Credentials {
 export interface ScanCodec {
   /** The cursor of a request; undefined if it is invalid. */
   readCursor(request: Request): bigint | undefined;
-  /** Writes the request with another cursor to `out`, and describes it in `target` like `Protocol.writePart`. */
+  /** Writes the request with another cursor to `out`, and describes it in `target` like `SplitCodec.writePart`. */
   writeCursor(request: Request, cursor: bigint, target: Request, out: ByteWriter): void;
   /** Writes a reply, which isn't an error, with another cursor. */
   writeReply(reply: Reply, replace: (cursor: bigint) => bigint, out: ByteWriter): void;
@@ -216,63 +214,31 @@ export interface DatastoreQuery {
   learn(reply: Reply): void;
 }
 
-export interface Protocol {
-  readonly name: "redis" | "memcached";
-  /**
-   * The command table; `commands[i].id` is i. All rows have the same fields in the same order, also fields without a
-   * value: every request reads its row, and V8 is fast only with objects of few shapes.
-   */
-  readonly commands: readonly Command[];
-  /** Names of the reply formats. A datastore gets separate connections for each. */
-  readonly replyFormats: readonly string[];
-  /**
-   * Number of formats whose connections are opened at the start. Format `usualFormats + i` is a variant of format i;
-   * its connections are opened by the first request. Default: all.
-   */
-  readonly usualFormats?: number;
+/** Recognizes and writes error replies. */
+export interface ErrorCodec {
+  /** True if the reply `bytes[start, end)` is an error. */
+  isError(bytes: Uint8Array, start: number, end: number): boolean;
+  /** The first word of an error, by which statistics count. */
+  errorName(bytes: Uint8Array, start: number, end: number): string;
+  /** The requests that a datastore can't serve, if it sends an error such as `LOADING`; undefined for other errors. */
+  readOutage(error: Reply): Outage | undefined;
+  /** The first word of errors after which clients retry (`Failure.canRetry`); undefined if there is none. */
+  readonly retryCode?: string;
+  /** Writes a failure as an error reply. The text of `FailureKind.Unavailable` is the whole error, in this protocol. */
+  writeFailure(failure: Failure, out: ByteWriter): void;
+  /** Writes the `problem` of a malformed request as an error reply, before the connection is closed. */
+  writeProblem(problem: string, out: ByteWriter): void;
+}
 
-  /** The parser of one client, with lower limits until it has authenticated. Without `session`: of another node. */
-  createRequestParser(limits: ParserLimits, session?: Session): RequestParser;
-  /** `maxReplyBytes` limits each reply. */
-  createReplyParser(maxReplyBytes: number): ReplyParser;
-  /** Returns the connection of a client as this protocol reads it, if clients can speak another form of it. */
-  adaptConnection?(connection: Connection, node: NodeView): Connection;
-  /** `authenticated` is false for a client that must send a password first. */
-  createSession(authenticated: boolean, users?: UserDirectory): Session;
+/** Splits a request by the owners of its keys (Routing.Split), and merges the replies of several nodes. */
+export interface SplitCodec {
   /**
-   * What subscribers are told when a node can't serve clients any more. `next` is another one, and `names` are those of
-   * the option sentinel_masters.
-   */
-  lostMessages?(lost: ClientAddress, next: ClientAddress, names: readonly string[]): readonly Request[];
-  /** Defined if the protocol has users. */
-  createUsers?(password: string | undefined): UserDirectory;
-
-  /**
-   * Answers a request on this node: Routing.Local and Refused, invalid requests, and all requests while
-   * `Session.localOnly` is true. Writes one reply in the reply format of the client's session, or none if the client
-   * doesn't want it.
-   */
-  answer(request: Request, client: ClientView, node: NodeView, out: ByteWriter): After;
-  /** Returns undefined if `answer` needs to know nothing. */
-  ask?(request: Request, client: ClientView, node: NodeView): Question | undefined;
-  /** Applies names and values that a client has set at another worker, or before this one was started again. */
-  applySettings?(settings: readonly string[], node: NodeView, datastore: Pick<Replica, "send">): void;
-
-  /**
-   * Adds the argument indexes of all keys of a request (Routing.SameOwner and Split), in order. Sets `keys.complete` to
-   * false if the request also reads keys that aren't its arguments.
-   */
-  findKeys(request: Request, keys: KeyList): void;
-
-  /**
-   * Writes a request (Routing.Split) with only the keys i for which `partOf[i]` is `part` to `out`, which the caller
-   * has cleared. Describes it in `target`; the caller sets `target.bytes`.
+   * Writes a request with only the keys i for which `partOf[i]` is `part` to `out`, which the caller has cleared.
+   * Describes it in `target`; the caller sets `target.bytes`.
    */
   writePart(request: Request, keys: KeyList, partOf: Int32Array, part: number, target: Request, out: ByteWriter): void;
-
   /** True if Merge.KeyOrder needs the keys, because a reply doesn't show which keys are missing. */
   readonly mergesByKey: boolean;
-
   /**
    * Merges the replies of all parts. Failed parts have an error reply. For Merge.KeyOrder, key i of `keyCount` is in
    * part `partOf[i]`, and `keys` has the keys if `mergesByKey`.
@@ -285,94 +251,10 @@ export interface Protocol {
     out: ByteWriter,
     keys: KeyCopies,
   ): void;
+}
 
-  /** Defined if the protocol has commands with Merge.Cursor. */
-  readonly scan?: ScanCodec;
-  /** Defined if the protocol has cluster clients. */
-  readonly slots?: SlotCodec;
-  /** Defined if the protocol has transactions. */
-  readonly transactions?: TransactionCodec;
-  /** Defined if commands can have an expiry time. */
-  readonly expiry?: ExpiryCodec;
-  /** Defined if writes can be logged. */
-  readonly effects?: EffectCodec;
-  /** Defined if copies can be compared. */
-  readonly copies?: CopyCodec;
-  /** Defined if the protocol has commands that wait. */
-  readonly blocking?: BlockingCodec;
-  readonly copiesWait?: CopiesWaitCodec;
-  /** Defined if clients can pause and monitor others. */
-  readonly gate?: GateCodec;
-
-  /**
-   * For protocols with publish/subscribe: writes the message of a request (`Command.publishesTo`) as subscribers get
-   * it.
-   * `pattern` is the one that the client subscribes to; undefined if it subscribes to the channel itself.
-   */
-  writeMessage?(request: Request, pattern: Uint8Array | undefined, replyFormat: number, out: ByteWriter): void;
-  /** Defined if datastores publish messages too. */
-  readonly datastoreMessages?: DatastoreMessages;
-
-  /** The changes that datastores tell. Defined if clients can cache keys. */
-  readonly datastoreChanges?: Omit<DatastoreMessages, "eventOf"> & {
-    /** Returns a message: its first argument is the kind, the others are keys. */
-    build(kind: ChangeKind, keys?: readonly Uint8Array[]): Request;
-  };
-  readonly tracking?: TrackingCodec;
-
-  /** Compares two replies with different bytes to a command that is `unordered`, as sets for SMEMBERS. */
-  equalUnordered(command: Command, a: Reply, b: Reply): boolean;
-
-  /** Sent to each new datastore. Commands that it has besides the known ones are added to `commands`. */
-  readonly datastoreQueries?: readonly DatastoreQuery[];
-  /** Asks a datastore whether it has all keys, or shares them with other servers. */
-  readonly clusterQuery?: Request;
-  /** Why a node can't use the datastore, by its reply to that; undefined if it can. */
-  readClusterMode?(reply: Reply): string | undefined;
-
-  /** True if the client doesn't want this reply. Only called if `request.quiet` isn't 0. */
-  isSuppressed(quiet: number, reply: Reply): boolean;
-
-  /** True if the reply `bytes[start, end)` is an error. */
-  isError(bytes: Uint8Array, start: number, end: number): boolean;
-  /**
-   * The form of an effect of another datacenter whose key has changed here at the same time: it must not fail because it
-   * comes late. Mostly the effect itself.
-   */
-  lateForm?(effect: Effect): Effect;
-  /** All keys that an effect reads or changes. */
-  keysOfEffect?(effect: Effect): readonly KeyName[];
-  /** What a datastore says that it can't serve by this error reply, such as `LOADING`; undefined for other errors. */
-  readOutage(error: Reply): Outage | undefined;
-  /**
-   * Called with each request that has `Command.scripts`. Returns the form in which a datastore may run it for the
-   * client's user: mostly the request itself.
-   */
-  forUser?(request: Request, session: Session): Request;
-  /** Called with requests that run a script. Returns false if the script is known to publish no message. */
-  mayPublish?(request: Request): boolean;
-  /** Called with each error of a datastore. Returns it as the client gets it: mostly the error itself. */
-  explainError?(error: Reply, client: ClientView, node: NodeView): Reply;
-  /** Closes the clients that the users no longer allow, after these were replaced. */
-  closeFormerUsers?(node: NodeView): void;
-  /** The text of a request without passwords, if it is administrative: for the log. Otherwise undefined. */
-  describeAdmin?(request: Request): string | undefined;
-  /** The first word of an error, by which statistics count. */
-  errorName(bytes: Uint8Array, start: number, end: number): string;
-  /** The name of the error for clients that haven't authenticated. */
-  readonly unauthenticatedError?: string;
-  /** The command that an invalid request names (`Command.isPlaceholder`); undefined if it is unknown. */
-  commandNamedBy(request: Request): Command | undefined;
-  /** Indexes of the arguments that logs must not show, such as passwords. `args` can be shortened. */
-  secretArgs?(command: Command, args: readonly Uint8Array[]): readonly number[];
-
-  /** The first word of errors after which clients retry (`Failure.canRetry`); undefined if there is none. */
-  readonly retryCode?: string;
-  /** Writes a failure as an error reply. The text of `FailureKind.Unavailable` is the whole error, in this protocol. */
-  writeFailure(failure: Failure, out: ByteWriter): void;
-  /** Writes the `problem` of a malformed request as an error reply, before the connection is closed. */
-  writeProblem(problem: string, out: ByteWriter): void;
-
+/** What a node sends to the server that is its datastore, besides the requests of clients. */
+export interface ServerCodec {
   /** The handshake for a connection in this reply format; undefined if it needs none. */
   handshake(replyFormat: number, credentials: Credentials): Handshake | undefined;
   /**
@@ -380,12 +262,135 @@ export interface Protocol {
    * like a write that needs memory.
    */
   readonly probes: readonly Uint8Array[];
+  /** Sent to each new datastore. Commands that it has besides the known ones are added to `Protocol.commands`. */
+  readonly queries: readonly DatastoreQuery[];
+  /** Asks whether the server shares its keys with others. `read` returns why a node can't use it, or undefined. */
+  readonly clusterMode?: { readonly query: Request; read(reply: Reply): string | undefined };
+}
+
+/** What differs for the requests to other nodes. */
+export interface NodeRequests {
   /** A request that a node answers itself: to another node with an error, if it can't serve from its datastore. */
-  readonly peerProbe: Uint8Array;
+  readonly probe: Uint8Array;
   /** A request without side effects that C Dynomite supports too. */
   readonly legacyProbe: Uint8Array;
   /** False for a request that C Dynomite doesn't support: it would close the connection. */
   isLegacy(request: Request): boolean;
-  /** Returns a request that does the same, and that C Dynomite may support; undefined if there is none. */
+  /** Returns an equivalent request that C Dynomite may support; undefined if there is none. */
   legacyForm?(request: Request): Request | undefined;
+}
+
+/** Users, their passwords and their permissions. */
+export interface UserCodec {
+  createDirectory(password: string | undefined): UserDirectory;
+  /** The name of the error for clients that haven't authenticated. */
+  readonly unauthenticatedError: string;
+  /** Returns a request with `Command.scripts` as a datastore may run it for the client's user: usually unchanged. */
+  forUser(request: Request, session: Session): Request;
+  /** Returns an error of a datastore as the client gets it: usually unchanged. */
+  explainError(error: Reply, client: ClientView, node: NodeView): Reply;
+  /** Closes the clients that the users no longer allow, after these were replaced. */
+  closeFormerUsers(node: NodeView): void;
+  /** Indexes of the arguments that logs must not show, such as passwords. `args` can be shortened. */
+  secretArgs(command: Command, args: readonly Uint8Array[]): readonly number[];
+}
+
+/** Publish/subscribe, and the invalidations for client-side caching. */
+export interface PubSubCodec {
+  /**
+   * Writes the message of a request (`Command.publishesTo`) as subscribers get it. `pattern` is the one that the client
+   * subscribes to; undefined if it subscribes to the channel itself.
+   */
+  writeMessage(request: Request, pattern: Uint8Array | undefined, replyFormat: number, out: ByteWriter): void;
+  /** False if the script that this request runs is known to publish no message. */
+  mayPublish(request: Request): boolean;
+  /** The messages that announce a failover from `lost` to `next`. `names` are those of the option sentinel_masters. */
+  lostMessages(lost: ClientAddress, next: ClientAddress, names: readonly string[]): readonly Request[];
+  readonly datastoreMessages: DatastoreMessages;
+  /** The changes of keys that a datastore reports. */
+  readonly datastoreChanges: Omit<DatastoreMessages, "eventOf"> & {
+    /** Returns a message: its first argument is the kind, the others are keys. */
+    build(kind: ChangeKind, keys?: readonly Uint8Array[]): Request;
+  };
+  readonly tracking: TrackingCodec;
+}
+
+/** What it takes to merge an effect that arrives after newer changes of its keys. */
+export interface LateEffectCodec {
+  /** The form in which it doesn't fail because it is late: usually the effect itself. */
+  lateForm(effect: Effect): Effect;
+  /** All keys that it reads or changes. */
+  keysOf(effect: Effect): readonly KeyName[];
+}
+
+export interface Protocol extends ErrorCodec {
+  readonly name: "redis" | "memcached";
+  /**
+   * The command table; `commands[i].id` is i. All rows have the same fields in the same order, also fields without a
+   * value: every request reads its row, and V8 is fast only with objects of few shapes.
+   */
+  readonly commands: readonly Command[];
+  /** Names of the reply formats. A datastore gets separate connections for each. */
+  readonly replyFormats: readonly string[];
+  /**
+   * Number of formats whose connections are opened at the start. Format `usualFormats + i` is a variant of format i;
+   * its connections are opened by the first request.
+   */
+  readonly usualFormats: number;
+
+  // ---- Connections
+  /** The parser of one client, with lower limits until it has authenticated. Without `session`: of another node. */
+  createRequestParser(limits: ParserLimits, session?: Session): RequestParser;
+  /** `maxReplyBytes` limits each reply. */
+  createReplyParser(maxReplyBytes: number): ReplyParser;
+  /** Returns the connection of a client as this protocol reads it, if clients can speak another form of it. */
+  adaptConnection?(connection: Connection, node: NodeView): Connection;
+  /** `authenticated` is false for a client that must send a password first. */
+  createSession(authenticated: boolean, users?: UserDirectory): Session;
+
+  // ---- Requests
+  /**
+   * Called once with each parsed request of a client. If the client may not send it, replaces its command by one that
+   * `answer` refuses. `databases`: how many the client can select.
+   */
+  admit?(request: Request, session: Session, databases: number): void;
+  /**
+   * Adds the argument indexes of all keys of a request (Routing.SameOwner and Split), in order. Sets `keys.complete` to
+   * false if the request also reads keys that aren't its arguments.
+   */
+  findKeys(request: Request, keys: KeyList): void;
+  /**
+   * Answers a request on this node: Routing.Local and Refused, invalid requests, and all requests while
+   * `Session.localOnly` is true. Writes one reply in the reply format of the client's session, or none if the client
+   * doesn't want it.
+   */
+  answer(request: Request, client: ClientView, node: NodeView, out: ByteWriter): After;
+  /** Returns undefined if `answer` needs to know nothing. */
+  ask?(request: Request, client: ClientView, node: NodeView): Question | undefined;
+  /** Applies names and values that a client has set at another worker, or before this one was started again. */
+  applySettings?(settings: readonly string[], node: NodeView, datastore: Pick<Replica, "send">): void;
+  /** The command that an invalid request names (`Command.isPlaceholder`); undefined if it is unknown. */
+  commandNamedBy(request: Request): Command | undefined;
+  /** The text of a request without passwords, if it is administrative: for the log. Otherwise undefined. */
+  describeAdmin(request: Request): string | undefined;
+  /** True if the client doesn't want this reply. Only called if `request.quiet` isn't 0. */
+  isSuppressed(quiet: number, reply: Reply): boolean;
+  /** Compares two replies with different bytes to a command that is `unordered`, as sets for SMEMBERS. */
+  equalUnordered(command: Command, a: Reply, b: Reply): boolean;
+
+  // ---- Features. A protocol has an optional one completely, or not at all.
+  readonly split: SplitCodec;
+  readonly server: ServerCodec;
+  readonly peers: NodeRequests;
+  readonly users?: UserCodec;
+  readonly pubsub?: PubSubCodec;
+  readonly transactions?: TransactionCodec;
+  readonly blocking?: BlockingCodec;
+  readonly scan?: ScanCodec;
+  readonly slots?: SlotCodec;
+  readonly expiry?: ExpiryCodec;
+  readonly lateEffects?: LateEffectCodec;
+  readonly copies?: CopyCodec;
+  readonly copiesWait?: CopiesWaitCodec;
+  readonly gate?: GateCodec;
 }

@@ -138,7 +138,7 @@ export interface Command {
    * A datastore executes it during another request, so it must not wait behind that one (SCRIPT KILL, FUNCTION STATS).
    */
   readonly interrupts?: boolean;
-  /** It runs a script or a function, or changes those that the datastore has (`Protocol.forUser`). */
+  /** It runs a script or a function, or changes those that the datastore has (`UserCodec.forUser`). */
   readonly scripts?: "run" | "change" | undefined;
   /** It does the same in every database (SCRIPT LOAD). */
   readonly ignoresDatabase?: boolean;

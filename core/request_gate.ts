@@ -63,8 +63,6 @@ export class RequestGate {
   /** Returns false if the request has to wait: `wake` is called when it can be tried again. */
   admits(request: Request, client: ClientView, wake: () => void): boolean {
     const codec = this.#codec;
-    // An empty line has no request.
-    if (request.argCount === 0) return true;
     if (this.#pause !== undefined && codec?.waitsForPause(request, client.session, this.#pause.writesOnly)) {
       this.#waiting.set(client, wake);
       return false;

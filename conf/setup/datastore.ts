@@ -48,7 +48,7 @@ export function openDataStore(
     database: conf.datastoreDatabase,
   };
   const replyBytesMax = Math.max(conf.maxRequestBytes, DATASTORE_REPLY_BYTES_MAX);
-  const { datastoreMessages: messages } = protocol;
+  const messages = protocol.pubsub?.datastoreMessages;
   const databases = databasesOf(conf);
   const connect = () => parts.transport.connect(server, CONNECT_TIMEOUT_MS);
   const access = { credentials, replyBytesMax, databases, configuredDatabases: conf.databases, connect };

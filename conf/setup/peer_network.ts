@@ -40,7 +40,7 @@ export async function openPeerNetwork(conf: Conf, tls: Tls | undefined, parts: P
     checksHosts: tls !== undefined,
     legacy: new DnodeEncryption(
       { key: shared?.key, mbufSize, requestBytesMax, replyBytesMax },
-      protocol.legacyProbe,
+      protocol.peers.legacyProbe,
     ),
     locate,
   }, logger);

@@ -102,7 +102,7 @@ export class Reloader {
     try {
       const content = aclFile?.readIfChanged?.();
       if (content === undefined) return false;
-      const errors = protocol.createUsers!(password).load(content, this.#mayLearn);
+      const errors = protocol.users!.createDirectory(password).load(content, this.#mayLearn);
       if (errors.length > 0) throw new Error(errors.join("; "));
       return true;
     } catch (error) {
@@ -114,7 +114,7 @@ export class Reloader {
     const { node } = this.#parts;
     node.users!.load(node.options.aclFile!.read(), this.#mayLearn);
     node.sharedUsers.loaded();
-    node.parts.protocol.closeFormerUsers?.(node);
+    node.parts.protocol.users?.closeFormerUsers(node);
   }
   /** Only a server can have commands that this program doesn't know. */
   get #mayLearn(): boolean {

@@ -134,7 +134,7 @@ export class Coordinator implements RequestSink {
     const { tracing, protocol } = this.#parts;
     const request = received.command.scripts === undefined
       ? received
-      : protocol.forUser?.(received, client.session) ?? received;
+      : protocol.users?.forUser(received, client.session) ?? received;
     const isTraced = request.scope === Scope.Ring && --tracing.countdown === 0;
     const cluster = isTraced ? tracing.begin(request, client, this.cluster) : this.cluster;
     const plan = this.#plan;
@@ -415,7 +415,7 @@ export class Coordinator implements RequestSink {
     const out = this.#scratch;
     for (let i = 0; i < replicaSets.length; i++) {
       out.clear();
-      protocol.writePart(request, keys, partOf, i, part, out);
+      protocol.split.writePart(request, keys, partOf, i, part, out);
       this.#describePart(request, part, out);
       this.#planner.planPart(part, replicaSets[i]!, session, cluster, partPlan);
       if (partPlan.action === Action.Refuse) merged.onFailure(i, partPlan.failure);

@@ -17,7 +17,7 @@ import type { ClusterView } from "./cluster_view.ts";
 
 /** What the delivery needs of its node. */
 export interface MessageNode {
-  readonly parts: { readonly protocol: Pick<Protocol, "datastoreMessages"> };
+  readonly parts: { readonly protocol: Pick<Protocol, "pubsub"> };
   readonly options: { readonly databases: number };
   readonly pubsub: PubSub;
   readonly partitioner: Partitioner;
@@ -29,7 +29,7 @@ export interface MessageNode {
 export function deliverMessage(message: Request, node: MessageNode): void {
   const { pubsub, partitioner, logs, options: { databases }, coordinator: { cluster }, parts: { protocol } } = node;
   const { replicas, topology } = cluster;
-  const event = protocol.datastoreMessages!.eventOf(message);
+  const event = protocol.pubsub!.datastoreMessages.eventOf(message);
   let targets = topology.localRacks[0]!.nodes;
   if (event !== undefined) {
     // Of the node's own data.

@@ -67,7 +67,7 @@ export class MergedReply implements RetryingSink {
     this.#keyCount = keys.count;
     if (this.#partOf.length < keys.count) this.#partOf = new Int32Array(2 * keys.count);
     for (let i = 0; i < keys.count; i++) this.#partOf[i] = partOf[i]!;
-    if (this.#parts.protocol.mergesByKey) this.#keys.store(request, keys);
+    if (this.#parts.protocol.split.mergesByKey) this.#keys.store(request, keys);
   }
 
   /** Like `begin`, for a request without keys that `count` replicas execute. */
@@ -157,7 +157,7 @@ export class MergedReply implements RetryingSink {
     const replies = this.#isOptional ? this.#replies.filter(isUsable) : this.#replies;
     // There are none if the client doesn't want a reply.
     if (replies.length > 0) {
-      this.#parts.protocol.mergeReplies(this.#rule, replies, this.#partOf, this.#keyCount, out, this.#keys);
+      this.#parts.protocol.split.mergeReplies(this.#rule, replies, this.#partOf, this.#keyCount, out, this.#keys);
     }
     const errors = replies.filter(({ kind }) => kind === ReplyKind.Error).length;
     const failed = this.#rule === Merge.AnySucceeded ? errors === replies.length : errors > 0;

@@ -119,7 +119,7 @@ class RackReply implements ReplySink {
       sink.onFailure(this.#target, hasRun ? this.#failure.withoutRetry() : this.#failure);
     } else {
       const out = new ByteWriter();
-      this.#protocol.mergeReplies(this.#merge, replies, NO_KEYS, 0, out, NO_KEY_COPIES);
+      this.#protocol.split.mergeReplies(this.#merge, replies, NO_KEYS, 0, out, NO_KEY_COPIES);
       const kind = errors > 0 && !hasSucceeded ? ReplyKind.Error : ReplyKind.Value;
       sink.onReply(this.#target, new Reply().set(out.bytes, 0, out.length, kind));
     }

@@ -34,7 +34,9 @@ export class RequestOrder {
     // Also in a transaction, whose EXEC then follows the earlier writes.
     if (command.publishesTo !== undefined) return order.hasWrite;
     // Writes for the same owner run in their order.
-    if (command.scripts === "run" && cluster.partitioned && order.hasWrite && this.#protocol.mayPublish!(request)) {
+    if (
+      command.scripts === "run" && cluster.partitioned && order.hasWrite && this.#protocol.pubsub!.mayPublish(request)
+    ) {
       return true;
     }
     // Only EXEC runs the commands of a transaction, and behind all others.

@@ -65,7 +65,7 @@ export class SubscriberAnswers implements ReplySink {
       out.copy(bytes, from, ownStart);
       const ownKind = this.#protocol.isError(bytes, ownStart, ownEnd) ? ReplyKind.Error : ReplyKind.Value;
       const own = new Reply().set(bytes, ownStart, ownEnd, ownKind);
-      this.#protocol.mergeReplies(command.merge, [own, ...others], NO_KEYS, 0, out, noKeys);
+      this.#protocol.split.mergeReplies(command.merge, [own, ...others], NO_KEYS, 0, out, noKeys);
       from = ownEnd;
     }
     out.copy(bytes, from, end);

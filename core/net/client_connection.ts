@@ -286,7 +286,7 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
 
   explain(error: Reply): Reply {
     const { protocol, node } = this.#parts;
-    return protocol.explainError?.(error, this, node) ?? error;
+    return protocol.users?.explainError(error, this, node) ?? error;
   }
 
   onSpace(): void {
@@ -310,7 +310,7 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
     const input = this.#in;
     const parser = this.#parser;
     const { request } = parser;
-    const { sink, stats, replies: { measures }, backpressure, node: { gate } } = this.#parts;
+    const { sink, stats, replies: { measures }, backpressure, protocol, node: { gate, options } } = this.#parts;
     const { session, replies } = this;
     const postponed = this.#postponed;
     const isPeer = this.kind === "peer";
@@ -325,14 +325,19 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
       if (replies.count >= this.#pendingMax || this.#out.pendingBytes > unreadBytesMax) return false;
       if (this.#waitsForReplies || (this.#busyLink !== undefined && this.#isThrottled())) return false;
       if (isLarge && this.#waitsForMemory) return false;
-      const next = postponed.frameBytes > 0
-        ? postponed.end(request, input)
-        : parser.parse(input.bytes, input.start, input.end);
+      const wasPostponed = postponed.frameBytes > 0;
+      const next = wasPostponed ? postponed.end(request, input) : parser.parse(input.bytes, input.start, input.end);
       if (next === INCOMPLETE) return true;
       if (next === INVALID) {
         this.#refuse(parser.problem);
         return true;
       }
+      if (request.argCount === 0) {
+        input.start = next;
+        this.#role.receiveNotice?.();
+        continue;
+      }
+      if (!isPeer && !wasPostponed) protocol.admit?.(request, session, options.databases);
       // Watched keys and SCRIPT KILL have links of their own, so only replies show that earlier requests are done.
       const hasOwnLink = this.watchedKeys !== undefined || request.command.byPrimary === "watch" ||
         (!isPeer && request.command.interrupts === true);
@@ -343,7 +348,6 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
         (gate.isActive && !isPeer && !gate.admits(request, this, this.#onAdmitted))
       ) return postponed.begin(request, input, next);
       input.start = next;
-      if (request.argCount === 0) continue;
       stats.client_requests++;
       this.#requestCount++;
       if (request.command.access === Access.Read) stats.client_read_requests++;
@@ -480,8 +484,8 @@ async function linger(connection: Connection, clock: Clock, close: () => void): 
 }
 
 /**
- * The request of a connection that was parsed and has to wait. It isn't parsed again: parsers forget what they have
- * read, such as `CLIENT REPLY SKIP`. The read buffer may move meanwhile, and with it the bytes of the request.
+ * The request of a connection that was parsed and has to wait. It is parsed and admitted only once, because that
+ * uses up a `CLIENT REPLY SKIP`. The read buffer may move meanwhile, and with it the bytes of the request.
  */
 class PostponedRequest {
   /** Length of its frame; 0 if no request waits. */

@@ -29,7 +29,7 @@ export interface RequestStats {
 export interface ClientQueueOwner extends ReplyQueueOwner {
   /** `host:port` of the client. */
   readonly remote: string;
-  /** See `Protocol.explainError`. */
+  /** See `UserCodec.explainError`. */
   explain?(error: Reply): Reply;
 }
 
@@ -163,7 +163,7 @@ export class ClientReplyQueue extends ReplyQueue {
       this.errorCount++;
     }
     if (command === NO_ROW) return false;
-    if (error !== undefined && (row >= REJECTABLE || error === protocol.unauthenticatedError)) {
+    if (error !== undefined && (row >= REJECTABLE || error === protocol.users?.unauthenticatedError)) {
       commandStats.reject(command);
       return false;
     }

@@ -52,6 +52,8 @@ export interface InboundRole {
   createReplies(out: Output, owner: RoleOwner, parts: ReplyQueueParts): ReplyQueue;
   /** Requests that wait: those in the read buffer, `input[start, end)`, and those without a reply. */
   queues?(input: Uint8Array, start: number, end: number): QueueGauges;
+  /** The parser has read a frame without a request. */
+  receiveNotice?(): void;
   /** Bytes have arrived that don't end a message. */
   receivePart?(): void;
   /** Called after each read. The next one waits for the promise, if there is one. */
@@ -130,7 +132,7 @@ export function peerRole(
       if (problem !== undefined) owner!.evict(problem);
     }
   };
-  const parser = new PeerRequestParser(codec, protocol.createRequestParser(limits), onNotice);
+  const parser = new PeerRequestParser(codec, protocol.createRequestParser(limits));
   const session = protocol.createSession(true);
   Object.defineProperty(session, "replyFormat", { get: () => parser.replyFormat, set: () => {} });
   return {
@@ -151,6 +153,7 @@ export function peerRole(
       owner = connection;
       return replies = new PeerReplyQueue(codec, parser, output, connection, parts);
     },
+    receiveNotice: () => parser.takeNotice(onNotice),
     receivePart: () => logInput?.receivePart(),
     pause: () => logInput?.pause(),
     readBytesMax: () => logInput!.readBytesMax,

@@ -94,7 +94,7 @@ export class Peer implements Replica {
       onUp: (link) => {
         if (link === this.#firstLink && options.report !== undefined) this.sendReport(options.report());
         if (link === this.#firstLink) options.onConnected?.();
-        const hasInterest = protocol.writeMessage !== undefined && !identity.legacy;
+        const hasInterest = protocol.pubsub !== undefined && !identity.legacy;
         if (hasInterest && link === this.#firstLink) this.#sendInterest(watchMessage);
       },
       onDown: (link) => {
@@ -211,8 +211,8 @@ export class Peer implements Replica {
   }
 
   send(request: Request, sink: ReplySink, target: number, flags?: number): void {
-    const sent = this.legacy && !this.#protocol.isLegacy(request)
-      ? this.#protocol.legacyForm?.(request) ?? request
+    const sent = this.legacy && !this.#protocol.peers.isLegacy(request)
+      ? this.#protocol.peers.legacyForm?.(request) ?? request
       : request;
     const refusal = this.#refusalOf(sent, flags);
     if (refusal === undefined) this.pool.send(sent, sink, target, flags);
@@ -234,7 +234,7 @@ export class Peer implements Replica {
       if (!this.up || (flags & SendFlags.Subscribers) === 0) return refusal.failure;
     }
     // C Dynomite would close the link, with all requests on it.
-    if (this.legacy && (request.database > 0 || !this.#protocol.isLegacy(request))) {
+    if (this.legacy && (request.database > 0 || !this.#protocol.peers.isLegacy(request))) {
       const name = request.command.name.replace("|", " ").replace(/[()]/g, "").toUpperCase();
       const what = request.database > 0 ? "other databases" : name;
       const text = `C Dynomite at ${this.name} does not support ${what}`;

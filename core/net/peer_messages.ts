@@ -6,7 +6,7 @@
  *     (peer.ts)                     <--- replies, notices ---     PeerReplyQueue       (inbound_role.ts)
  */
 import type { BlockingCodec } from "../blocked_request.ts";
-import { ByteWriter, decode, DOLLAR, SPACE } from "../lib/bytes.ts";
+import { ByteWriter, decode, DOLLAR, NO_BYTES, SPACE } from "../lib/bytes.ts";
 import {
   DEFERRAL_TEXT,
   Kinds,
@@ -41,26 +41,25 @@ import { Failure, FailureKind, type FailureSource, Reply, ReplyKind } from "../r
 import { type Request, Scope } from "../request.ts";
 import type { LinkFraming } from "./upstream_options.ts";
 
-/**
- * Reads envelopes, hands notices to their handler, and skips what isn't for this side. A subclass reads the payloads.
- */
+/** Reads envelopes and notices, and skips what isn't for this side. A subclass reads the other payloads. */
 abstract class PeerMessageParser<Payload extends Parser> implements Parser {
   protected readonly payload: Payload;
   /** The envelope of the last message. */
   protected readonly envelope: Envelope;
   readonly #envelopes: EnvelopeParser;
-  readonly #onNotice: NoticeHandler | undefined;
+  /** The kind of the last frame, if that was a notice, and its payload. */
+  #notice: Notice | undefined;
+  readonly #noticePayload = new Reply();
   /** Offset of the payload from the start of the frame; 0 until the envelope has arrived. */
   #payloadOffset = 0;
   /** Length of an incomplete notice, from the start of the frame. */
   #noticeBytes = 0;
   #problem = "";
 
-  constructor(codec: PeerCodec, payload: Payload, onNotice: NoticeHandler | undefined) {
+  constructor(codec: PeerCodec, payload: Payload) {
     this.payload = payload;
     this.#envelopes = codec.createParser();
     this.envelope = this.#envelopes.envelope;
-    this.#onNotice = onNotice;
   }
 
   protected abstract accepts(kind: PeerMessage): boolean;
@@ -122,12 +121,23 @@ abstract class PeerMessageParser<Payload extends Parser> implements Parser {
     const next = payload + payloadBytes;
     this.#noticeBytes = next > end ? next - frame : 0;
     if (next > end) return INCOMPLETE;
-    this.#onNotice?.(kind, bytes, payload, next);
-    return this.#skip(bytes, frame, next);
+    this.#skip(bytes, frame, next);
+    this.#notice = kind;
+    this.#noticePayload.set(bytes, payload, next, ReplyKind.Push);
+    return next;
+  }
+  /** To be called after each frame without a request or reply: gives `handler` its notice, if it is one. */
+  takeNotice(handler: NoticeHandler): void {
+    const kind = this.#notice;
+    const { bytes, start, end } = this.#noticePayload;
+    // The buffer of a large notice is freed.
+    this.#noticePayload.bytes = NO_BYTES;
+    if (kind !== undefined) handler(kind, bytes, start, end);
   }
 
   #skip(bytes: Uint8Array, start: number, end: number): number {
     this.#payloadOffset = 0;
+    this.#notice = undefined;
     this.skip(bytes, start, end);
     return end;
   }
@@ -142,11 +152,6 @@ export class PeerRequestParser extends PeerMessageParser<RequestParser> implemen
   /** Sent by C Dynomite. */
   legacy = true;
   hasParsedRequest = false;
-
-  /** `requests` parses the payloads. */
-  constructor(codec: PeerCodec, requests: RequestParser, onNotice?: NoticeHandler) {
-    super(codec, requests, onNotice);
-  }
 
   get request(): Request {
     return this.payload.request;
@@ -200,6 +205,7 @@ export class PeerFraming extends PeerMessageParser<ReplyParser> implements LinkF
   readonly reply = new Reply();
   readonly numbered = true;
   readonly blocking: BlockingCodec | undefined;
+  readonly onPush: () => void;
   replyId = 0;
   readonly #codec: PeerCodec;
   readonly #protocol: Protocol;
@@ -212,9 +218,10 @@ export class PeerFraming extends PeerMessageParser<ReplyParser> implements LinkF
     replyBytesMax: number,
     sameDatacenter: boolean,
     identity: PeerIdentity,
-    onNotice?: NoticeHandler,
+    onNotice: NoticeHandler = () => {},
   ) {
-    super(codec, protocol.createReplyParser(replyBytesMax), onNotice);
+    super(codec, protocol.createReplyParser(replyBytesMax));
+    this.onPush = () => this.takeNotice(onNotice);
     this.blocking = protocol.blocking;
     this.#codec = codec;
     this.#protocol = protocol;
@@ -243,8 +250,8 @@ export class PeerFraming extends PeerMessageParser<ReplyParser> implements LinkF
     envelope.kind = PeerMessage.Request;
     envelope.id = id;
     envelope.replyFormat = envelope.database = envelope.linkDatabase = 0;
-    const { peerProbe, legacyProbe } = this.#protocol;
-    const probe = this.#identity.legacy ? legacyProbe : peerProbe;
+    const { peers } = this.#protocol;
+    const probe = this.#identity.legacy ? peers.legacyProbe : peers.probe;
     envelope.payloadBytes = probe.length;
     this.#codec.write(envelope, out);
     out.copy(probe);

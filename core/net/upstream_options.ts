@@ -75,6 +75,8 @@ export interface UpstreamParts {
 
 /** How requests and replies look on a link: the protocol itself to a datastore, the same inside envelopes to a peer. */
 export interface LinkFraming {
+  /** Called after each frame that answers no request. */
+  onPush?(): void;
   readonly parser: ReplyParser;
   /** Replies carry the number of their request; else they arrive in the order of the requests. */
   readonly numbered: boolean;

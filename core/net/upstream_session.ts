@@ -283,6 +283,7 @@ export class UpstreamSession implements WriteOwner {
       const length = next - input.start;
       input.start = next;
       if (reply.kind === ReplyKind.Push) {
+        framing.onPush?.();
         this.#options.onPush?.(reply);
         continue;
       }
@@ -405,7 +406,10 @@ function readHandshake(
     if (next === INVALID) throw new Error(`malformed reply to the handshake: ${parser.problem}`);
     const { reply } = parser;
     input.start = next;
-    if (reply.kind === ReplyKind.Push) continue;
+    if (reply.kind === ReplyKind.Push) {
+      framing.onPush?.();
+      continue;
+    }
     count++;
     const isError = reply.kind === ReplyKind.Error;
     if (!mustSucceed) observer.onProbeReply(isError ? framing.readOutage(reply) : undefined);

@@ -1,6 +1,6 @@
 /**
  * Where clients can connect: to this node, and to the others, which report their addresses and whether they are ready
- * (peers.ts). When a node can't serve clients any more, those of this node are told (`Protocol.lostMessages`).
+ * (peers.ts). When a node can't serve clients any more, those of this node are told (`PubSubCodec.lostMessages`).
  */
 import type { DataStore } from "../datastore.ts";
 import { Kinds, type NodeState } from "../node_state.ts";
@@ -144,7 +144,7 @@ export class ClientAddresses {
   update(): void {
     this.reportChange();
     const { topology: { localRacks, local }, parts: { protocol }, pubsub, clock, options } = this.#node;
-    if (protocol.lostMessages === undefined) return;
+    if (protocol.pubsub === undefined) return;
     const now = clock.now();
     const usesTls = options.listen?.kind !== "tcp";
     for (const node of localRacks.flatMap(({ nodes }) => nodes)) {
@@ -165,7 +165,7 @@ export class ClientAddresses {
         ? this.#readyFor({ host: local.host, usesTls })
         : this.find(subscriber.local);
       if (next === undefined) continue;
-      for (const message of protocol.lostMessages(address, next, options.sentinelMasters ?? [])) {
+      for (const message of protocol.pubsub.lostMessages(address, next, options.sentinelMasters ?? [])) {
         pubsub.publish(message);
       }
     }

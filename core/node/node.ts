@@ -164,7 +164,7 @@ export class Node implements NodeView {
     this.processInfo = parts.processInfo;
     this.dataStore = dataStore;
     this.password = options.password;
-    this.users = protocol.createUsers?.(options.password);
+    this.users = protocol.users?.createDirectory(options.password);
     this.levels = { ...options.levels };
     this.clientsMax = options.clientsMax;
     this.clientIdleMsMax = options.clientIdleMsMax;
@@ -177,7 +177,11 @@ export class Node implements NodeView {
     this.clientUsage = new ClientUsage(clock);
     this.#events = new NodeEvents(logger);
     this.pubsub = new PubSub(protocol, tick, subscriptionsBudget(parts.processInfo.heapLimitBytes));
-    this.tracking = new Tracking(protocol.tracking, clock, (id) => this.clients().find((client) => client.id === id));
+    this.tracking = new Tracking(
+      protocol.pubsub?.tracking,
+      clock,
+      (id) => this.clients().find((client) => client.id === id),
+    );
     if (this.workers !== undefined) this.tracking.holderOf = this.workers.holderOf;
     this.gate = new RequestGate(protocol.gate, this.tracking, clock);
     const missedWrites = new MissedWrites(this.stats, clock, withFields(logger, { category: "peers" }));

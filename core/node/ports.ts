@@ -65,12 +65,12 @@ export async function bindPeers({ options, parts: { transport } }: PortsNode): P
 
 export function serveClients(node: PortsNode, listener: Listener): ClientListener {
   const { commandStats, slowLog, hotKeys, stats, measures } = node;
-  const { maxRequestBytes, databases, clientPendingMax: pendingMax } = node.options;
+  const { maxRequestBytes, clientPendingMax: pendingMax } = node.options;
   const { workers } = node;
   const connectionsMax = () => Math.ceil(node.clientsMax / (workers?.count ?? 1));
   const limits = { kind: "client", connectionsMax, pendingMax, idOf: workers?.clientId } as const;
   const requestStats = { protocol: node.parts.protocol, commandStats, slowLog, hotKeys };
-  const createRole = () => clientRole(requestStats, node, { maxRequestBytes, databases });
+  const createRole = () => clientRole(requestStats, node, { maxRequestBytes });
   return serve(node, listener, limits, createRole, stats, measures.clients);
 }
 

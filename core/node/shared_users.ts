@@ -24,7 +24,7 @@ export interface SharedUsersNode {
   /** Undefined for a protocol without users: then nothing is shared. */
   readonly users: UserDirectory | undefined;
   readonly options: { readonly aclFile?: AclFile | undefined };
-  readonly parts: { readonly protocol: Pick<Protocol, "datastoreChanges"> };
+  readonly parts: { readonly protocol: Pick<Protocol, "pubsub"> };
   readonly peers: { list(): readonly Peer[] };
   readonly clock: Clock;
   readonly logger: Logger;
@@ -103,7 +103,7 @@ export class SharedUsers implements UserSharing {
     for (const peer of peers) this.#send(peer, kind, text, { onReply: settle, onFailure: settle });
   }
   #send(peer: Peer, kind: ChangeKind, text: string, sink: ReplySink): void {
-    const message = this.#node.parts.protocol.datastoreChanges!.build(kind, [encodeLatin1(text)]);
+    const message = this.#node.parts.protocol.pubsub!.datastoreChanges.build(kind, [encodeLatin1(text)]);
     peer.send(message, sink, 0, SendFlags.Subscribers);
   }
   /** To be called when the peer has told its digest, and when this node has connected to it. */

@@ -18,6 +18,7 @@ import type { Request } from "../request.ts";
 import type { Announcer } from "./announcer.ts";
 import type { Channel } from "./channels.ts";
 import { changesChannel, writesChannel } from "./interest.ts";
+import type { Protocol } from "../protocol.ts";
 import type { Tracking } from "./tracking.ts";
 
 /** The datastore reports changes for this time after they were needed, ms: clients often reconnect. */
@@ -28,11 +29,7 @@ const LOCAL = 0;
 
 /** What it needs of its node. */
 export interface KeyChangesNode {
-  readonly parts: {
-    readonly protocol: {
-      readonly datastoreChanges?: { build(kind: ChangeKind, keys?: readonly Uint8Array[]): Request };
-    };
-  };
+  readonly parts: { readonly protocol: Pick<Protocol, "pubsub"> };
   readonly tracking: Tracking;
   readonly gate: { update(): void };
   readonly dataStore: DataStore;
@@ -107,7 +104,7 @@ export class KeyChanges {
   /** To be called when the clients of this node or another one begin or end to cache keys. */
   update(): void {
     const { tracking, gate, dataStore, clock, parts: { protocol }, coordinator: { cluster } } = this.#node;
-    const codec = protocol.datastoreChanges;
+    const codec = protocol.pubsub?.datastoreChanges;
     if (codec === undefined) return;
     const before = this.#receivers;
     const receivers = this.#receivers = new Map<Replica, number>();
@@ -158,7 +155,7 @@ export class KeyChanges {
 
   #tellWrites(keys: readonly Uint8Array[]): void {
     const { coordinator: { cluster }, parts: { protocol } } = this.#node;
-    const message = protocol.datastoreChanges!.build(ChangeKind.Written, keys);
+    const message = protocol.pubsub!.datastoreChanges.build(ChangeKind.Written, keys);
     for (const replica of cluster.replicas) {
       if (replica.wantsWrites) replica.send(message, noSink, 0, SendFlags.Subscribers);
     }

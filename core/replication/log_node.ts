@@ -144,7 +144,7 @@ export interface LogNode {
   isError(bytes: Uint8Array, start: number, end: number): boolean;
   /** See Protocol. */
   lateForm(effect: Effect): Effect;
-  /** See `Protocol.keysOfEffect`. */
+  /** See `LateEffectCodec.keysOf`. */
   keysOf(effect: Effect): readonly KeyName[];
   /** True for an error that says that the datastore has no room for a write. It has changed nothing. */
   isFull(error: Reply): boolean;

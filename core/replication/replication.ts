@@ -577,8 +577,8 @@ export class Replication {
       onDiscarded: (ids) => reportDiscarded(ids, this.#parts.logger),
       onClockChange: (peer, ms, isFar) => reportClock(this.#peers.describe(peer).name, ms, isFar, this.#parts.logger),
       isError: (bytes, start, end) => protocol.isError(bytes, start, end),
-      lateForm: (effect) => protocol.lateForm?.(effect) ?? effect,
-      keysOf: (effect) => protocol.keysOfEffect?.(effect) ?? [],
+      lateForm: (effect) => protocol.lateEffects?.lateForm(effect) ?? effect,
+      keysOf: (effect) => protocol.lateEffects?.keysOf(effect) ?? [],
       isFull: (error) => protocol.readOutage(error)?.kinds === Kinds.Writes,
     });
   }

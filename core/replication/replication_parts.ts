@@ -40,7 +40,7 @@ export interface ReplicationParts
   /** Undefined if this node's datastore can't be replicated by a log. */
   readonly datastore: LogDatastore | undefined;
   tokenOf(key: Uint8Array): number;
-  readonly protocol: Pick<Protocol, "isError" | "readOutage" | "lateForm" | "keysOfEffect">;
+  readonly protocol: Pick<Protocol, "isError" | "readOutage" | "lateEffects">;
   /** The client whose request is submitted should wait with its next one while `busy.throttles` returns true. */
   onBusy(busy: { throttles(): boolean }): void;
   /** Writes of this node's clients that some replica didn't get, since the start. */

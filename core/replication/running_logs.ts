@@ -56,7 +56,7 @@ export interface RunningLogsOptions {
   isFull(error: Reply): boolean;
   /** See LogNode. */
   lateForm?(effect: Effect): Effect;
-  /** See `Protocol.keysOfEffect`. */
+  /** See `LateEffectCodec.keysOf`. */
   keysOf?(effect: Effect): readonly KeyName[];
   /** See LogNode. */
   describe?(peer: number): Pick<Replica, "name" | "rack">;

@@ -8,7 +8,8 @@
  */
 import { copyBytes, decode, encode } from "../lib/bytes.ts";
 import type { Clock } from "../system/clock.ts";
-import { type Command, readText, type RequestText } from "../request.ts";
+import type { Protocol } from "../protocol.ts";
+import { readText, type RequestText } from "../request.ts";
 import { RingBuffer } from "../lib/ring_buffer.ts";
 
 export interface SlowEntry {
@@ -89,10 +90,7 @@ export interface SlowLogOptions {
 }
 
 /** The part of `Protocol` that describes commands. */
-interface LoggedCommands {
-  readonly commands: readonly Command[];
-  secretArgs?(command: Command, args: readonly Uint8Array[]): readonly number[];
-}
+type LoggedCommands = Pick<Protocol, "commands" | "users">;
 
 export class SlowLog {
   /** Duration from which `add` is to be called; Infinity while the log is off. */
@@ -179,7 +177,7 @@ export class SlowLog {
       return { id, timestamp, durationUs, args: [encode(command.name), notRecorded], client, clientName };
     }
     const args = readText(text, 0, argCount);
-    for (const secret of this.#protocol.secretArgs?.(command, args) ?? []) args[secret] = redacted;
+    for (const secret of this.#protocol.users?.secretArgs(command, args) ?? []) args[secret] = redacted;
     return { id, timestamp, durationUs, args, client, clientName };
   }
 

@@ -77,7 +77,7 @@ export class DatastoreSubscription<Event = Request> implements UpstreamObserver 
       readOutage: () => undefined,
       handshake: messages.handshake(credentials),
       writeProbe(_id, out) {
-        out.copy(protocol.peerProbe);
+        out.copy(protocol.peers.probe);
         return 1;
       },
     };

@@ -12,7 +12,7 @@ import {
   type UpstreamPoolOptions,
 } from "../net/upstream_options.ts";
 import { UpstreamPool } from "../net/upstream_pool.ts";
-import type { Credentials, DatastoreQuery, Protocol } from "../protocol.ts";
+import type { Credentials, Protocol } from "../protocol.ts";
 import { Failure, Reply, ReplyKind, type ReplySink } from "../reply.ts";
 import type { Request } from "../request.ts";
 import { HopStats } from "../stats/hop_stats.ts";
@@ -60,8 +60,7 @@ const FORGET_MS = 10_000;
 export class TcpDataStore extends UpstreamPool implements DataStore {
   declare readonly stats: DatastoreStats;
   readonly #clock: Clock;
-  readonly #queries: readonly DatastoreQuery[];
-  readonly #protocol: Pick<Protocol, "clusterQuery" | "readClusterMode">;
+  readonly #protocol: Pick<Protocol, "server">;
   readonly #expiry: ExpiryCodec | undefined;
   /** The server has got `#queries`. */
   #isKnown = false;
@@ -94,13 +93,12 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
     readonly name: string,
     options: UpstreamPoolOptions,
     parts: UpstreamParts,
-    protocol: Pick<Protocol, "commands" | "expiry" | "datastoreQueries" | "clusterQuery" | "readClusterMode">,
+    protocol: Pick<Protocol, "commands" | "expiry" | "server">,
     subscription?: SubscriptionOptions,
     replication?: ReplicationOptions,
   ) {
     super(options, parts, new DatastoreStats(protocol.commands.length), new HopStats());
-    const { expiry, datastoreQueries = [] } = this.#protocol = protocol;
-    this.#queries = datastoreQueries;
+    const { expiry } = this.#protocol = protocol;
     this.#clock = parts.clock;
     this.#expiry = expiry;
     this.#convertsTimes = expiry?.supportQuery !== undefined;
@@ -118,7 +116,7 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
       datastoreIsUp: () => this.up,
       onMessage: (message) => order.add(message),
     }, parts);
-    const messages = subscription?.protocol.datastoreChanges;
+    const messages = subscription?.protocol.pubsub?.datastoreChanges;
     if (subscription !== undefined && messages !== undefined) {
       const create = () =>
         new DatastoreSubscription({
@@ -182,9 +180,9 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
   }
   /** Returns why the node can't use the server. Undefined also if there is none yet. */
   #readClusterMode(): Promise<string | undefined> {
-    const { clusterQuery, readClusterMode } = this.#protocol;
+    const { clusterMode } = this.#protocol.server;
     const isUp = this.links[0]!.some(({ up }) => up);
-    if (clusterQuery === undefined || !isUp) return Promise.resolve(undefined);
+    if (clusterMode === undefined || !isUp) return Promise.resolve(undefined);
     return new Promise((resolve) => {
       const cancel = this.#clock.after(CLUSTER_QUERY_MS, () => resolve(undefined));
       const settle = (problem?: string) => {
@@ -192,8 +190,8 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
         resolve(problem);
         return true;
       };
-      this.send(clusterQuery, {
-        onReply: (_, reply) => settle(readClusterMode!(reply)),
+      this.send(clusterMode.query, {
+        onReply: (_, reply) => settle(clusterMode.read(reply)),
         onFailure: () => void settle(),
       }, 0);
     });
@@ -286,7 +284,7 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
   #sendQueries(): void {
     if (this.#isKnown) return;
     this.#isKnown = true;
-    for (const { request, learn } of this.#queries) {
+    for (const { request, learn } of this.#protocol.server.queries) {
       this.send(request, {
         onReply: (_, reply) => {
           learn(reply);
@@ -347,19 +345,19 @@ export function datastoreLinks(
   return {
     source: "Storage",
     replyFormats: protocol.replyFormats,
-    usualFormats: protocol.usualFormats ?? protocol.replyFormats.length,
+    usualFormats: protocol.usualFormats,
     databaseCount,
     createFraming: (format, database) => ({
       parser: protocol.createReplyParser(replyBytesMax),
       numbered: false,
       replyId: 0,
       readOutage: (error) => protocol.readOutage(error),
-      handshake: protocol.handshake(format, database === 0 ? credentials : { ...credentials, database }),
+      handshake: protocol.server.handshake(format, database === 0 ? credentials : { ...credentials, database }),
       transactions: protocol.transactions,
       database,
       writeProbe(_id, out) {
-        for (const probe of protocol.probes) out.copy(probe);
-        return protocol.probes.length;
+        for (const probe of protocol.server.probes) out.copy(probe);
+        return protocol.server.probes.length;
       },
     }),
     unwatch: protocol.transactions?.unwatch,

@@ -6,7 +6,7 @@
 import type { ClientView } from "../../core/client_view.ts";
 import { type ByteWriter, CR, decode, decodeLatin1, encode, equalBytes, SPACE } from "../../core/lib/bytes.ts";
 import type { NodeView } from "../../core/node_view.ts";
-import type { Handshake, ParserLimits, Protocol } from "../../core/protocol.ts";
+import type { ParserLimits, Protocol } from "../../core/protocol.ts";
 import type { Failure, Reply } from "../../core/reply.ts";
 import type { Command, Request } from "../../core/request.ts";
 import type { Session } from "../../core/session.ts";
@@ -37,12 +37,21 @@ export class MemcachedProtocol implements Protocol {
   readonly name = "memcached";
   readonly replyFormats = ["text"];
   readonly commands = commands;
-  readonly mergesByKey = true;
+  readonly usualFormats = 1;
   readonly expiry = new MemcachedExpiry();
-  readonly probes = [encode("append dynomite:alive? 0 0 0\r\n\r\n")];
-  readonly peerProbe = encode("version\r\n");
-  /** C Dynomite doesn't support `version`. This request changes nothing, whether the key exists or not. */
-  readonly legacyProbe = encode("decr dynomite:alive? 0\r\n");
+  readonly split = { writePart, mergesByKey: true, mergeReplies };
+  readonly server = {
+    handshake: () => undefined,
+    probes: [encode("append dynomite:alive? 0 0 0\r\n\r\n")],
+    queries: [],
+  };
+  readonly peers = {
+    probe: encode("version\r\n"),
+    // C Dynomite doesn't support `version`. This request changes nothing, whether the key exists or not.
+    legacyProbe: encode("decr dynomite:alive? 0\r\n"),
+    // Only writes: a `get` from a peer can crash C Dynomite 0.6.21.
+    isLegacy: ({ command }: Request): boolean => legacyWrites.has(command.name),
+  };
 
   createRequestParser(limits: ParserLimits): MemcachedRequestParser {
     return new MemcachedRequestParser(limits);
@@ -70,14 +79,8 @@ export class MemcachedProtocol implements Protocol {
     return session.authenticated ? answer(request, node, out) : logIn(request, session, node, out);
   }
   readonly findKeys = findKeys;
-  readonly writePart = writePart;
-  readonly mergeReplies = mergeReplies;
-  /** Only writes: a `get` from a peer can crash C Dynomite 0.6.21. */
   describeAdmin({ command: { name } }: Request): string | undefined {
     return name === "flush_all" || name === "verbosity" ? name : undefined;
-  }
-  isLegacy({ command }: Request): boolean {
-    return legacyWrites.has(command.name);
   }
   /** All replies are ordered. But those to meta commands can have a CAS value, and each replica has its own. */
   equalUnordered(_command: Command, a: Reply, b: Reply): boolean {
@@ -116,9 +119,6 @@ export class MemcachedProtocol implements Protocol {
   }
   writeProblem(problem: string, out: ByteWriter): void {
     writeError(`CLIENT_ERROR ${problem}`, out);
-  }
-  handshake(): Handshake | undefined {
-    return undefined;
   }
 }
 

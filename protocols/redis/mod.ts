@@ -1,20 +1,21 @@
 /** The Redis protocol, RESP2 and RESP3, for clients and for a Redis server behind the node. */
 import type { ClientView } from "../../core/client_view.ts";
 import { assert } from "../../core/lib/assert.ts";
-import { type ByteWriter, concatBytes, decode, encode } from "../../core/lib/bytes.ts";
+import { type ByteWriter, decode, encode } from "../../core/lib/bytes.ts";
 import type { NodeView } from "../../core/node_view.ts";
 import type {
   CopiesWaitCodec,
-  Credentials,
-  DatastoreQuery,
-  Handshake,
+  NodeRequests,
   ParserLimits,
   Protocol,
+  PubSubCodec,
+  SplitCodec,
   TransactionCodec,
+  UserCodec,
 } from "../../core/protocol.ts";
 import type { Question } from "../../core/question.ts";
 import type { PayloadConverter } from "./payload_converter.ts";
-import { type Failure, type Reply, ReplyKind } from "../../core/reply.ts";
+import type { Failure, Reply } from "../../core/reply.ts";
 import { Access, type Command, type KeyList, Merge, type Request, Scope } from "../../core/request.ts";
 import type { Replica } from "../../core/replica.ts";
 import { NO_TOUCH, type Session } from "../../core/session.ts";
@@ -25,7 +26,7 @@ import { answer } from "./answers/answer.ts";
 import { explainScriptError } from "./answers/denials.ts";
 import { writeMessage } from "./answers/pubsub.ts";
 import { datastoreMessages } from "./server/datastore_messages.ts";
-import { baseVersion, readVersion } from "./datastore_version.ts";
+import { namesMissingDatabase } from "./databases.ts";
 import { closeFormerUsers } from "./answers/acl.ts";
 import { askNoTouch } from "./answers/client.ts";
 import { askKeysInSlot, slotCodec } from "./answers/cluster.ts";
@@ -43,8 +44,7 @@ import { copyCodec } from "./copies.ts";
 import { RedisEffects } from "./effects/effects.ts";
 import { RedisExpiry } from "./effects/expiry.ts";
 import { LateEffects } from "./effects/late.ts";
-import { isResp3, ReplyFormat, RespWriter } from "./wire/encode.ts";
-import { readCommands } from "./commands/datastore_commands.ts";
+import { ReplyFormat, RespWriter } from "./wire/encode.ts";
 import { describeAdmin, gateCodec } from "./gate.ts";
 import {
   equalUnordered,
@@ -54,10 +54,11 @@ import {
   TransactionKeys,
   writePart,
 } from "./commands/multi_key.ts";
-import { errorText, readClusterMode, readOutage, RETRY_CODE } from "./failures.ts";
+import { errorText, readOutage, RETRY_CODE } from "./failures.ts";
 import { errorName, isError, RedisReplyParser } from "./wire/reply_parser.ts";
 import { RedisRequestParser } from "./wire/request_parser.ts";
 import { scanCodec } from "./scan.ts";
+import { handshake, serverCodec } from "./server_codec.ts";
 import { RedisSession } from "./session.ts";
 import { datastoreChanges, trackingCodec } from "./tracking.ts";
 import { type QueuedTransaction, TransactionPool } from "./transaction.ts";
@@ -71,25 +72,13 @@ export class RedisProtocol implements Protocol {
   readonly name = "redis";
   readonly replyFormats = ["RESP2", "RESP3", "RESP2 with NO-TOUCH", "RESP3 with NO-TOUCH"];
   readonly usualFormats = NO_TOUCH;
-  readonly mergesByKey = false;
   readonly table = new CommandTable();
   /** Each node is the first in its turn: otherwise RANDOMKEY would return the keys of one node only. */
   #turn = 0;
   readonly commands = this.table.rows;
-  /** Redis refuses a write as READONLY also if it refuses reads, so there is one of each. */
-  readonly probes = [
-    encode("*2\r\n$3\r\nGET\r\n$15\r\ndynomite:alive?\r\n"),
-    encode("*4\r\n$8\r\nSETRANGE\r\n$15\r\ndynomite:alive?\r\n$1\r\n0\r\n$0\r\n\r\n"),
-  ];
-  readonly peerProbe = encode("*1\r\n$4\r\nPING\r\n");
-  readonly legacyProbe = this.peerProbe;
-  readonly isLegacy = isLegacy;
-  readonly legacyForm = (request: Request): Request | undefined => legacyForm(request, this.table);
   readonly scan = scanCodec;
   readonly slots = slotCodec;
   readonly findWrittenKeys = findWrittenKeys;
-  readonly lostMessages: NonNullable<Protocol["lostMessages"]> = (lost, next, names) =>
-    lostMessages(lost, next, names, this.table);
   readonly buildMessage = (channel: Uint8Array, message: Uint8Array): Request =>
     buildRequest(this.table.find("publish")!, "PUBLISH", channel, message);
   readonly #transactions = new TransactionPool(this.table);
@@ -130,43 +119,54 @@ export class RedisProtocol implements Protocol {
   /** Set where values are copied between servers. */
   payloads: PayloadConverter | undefined;
   readonly copies = copyCodec(this.table, (payload) => this.payloads?.portable(payload) ?? payload);
-  readonly tracking = trackingCodec(this.table);
-  readonly datastoreChanges = datastoreChanges(this.table, this.handshake);
-  readonly unauthenticatedError = "NOAUTH";
-  readonly retryCode = RETRY_CODE;
-  readonly readOutage = readOutage;
-  readonly secretArgs = secretArgs;
-  readonly closeFormerUsers = closeFormerUsers;
+  readonly lateEffects = new LateEffects(this.table);
+  readonly server = serverCodec(this.table, this.guard);
+  readonly split: SplitCodec = {
+    writePart,
+    mergesByKey: false,
+    mergeReplies: (merge, parts, partOf, keyCount, out) => {
+      const first = merge === Merge.AnyValue ? this.#turn++ % parts.length : 0;
+      const ordered = first === 0 ? parts : [...parts.slice(first), ...parts.slice(0, first)];
+      mergeReplies(merge, ordered, partOf, keyCount, out);
+    },
+  };
+  readonly peers: NodeRequests = {
+    probe: commandOf("PING"),
+    legacyProbe: commandOf("PING"),
+    isLegacy,
+    legacyForm: (request) => legacyForm(request, this.table),
+  };
+  readonly users = {
+    createDirectory: (password) => {
+      const users = new Users(this.table, this.guard);
+      users.setPassword(password);
+      return users;
+    },
+    unauthenticatedError: "NOAUTH",
+    forUser: (request, session) => this.#forUser(request, session as RedisSession),
+    explainError: (error, client, node) =>
+      (client.session as RedisSession).user.isUnrestricted
+        ? error
+        : explainScriptError(error, client, node, this.table),
+    closeFormerUsers,
+    secretArgs,
+  } satisfies UserCodec;
+  readonly pubsub: PubSubCodec = {
+    writeMessage,
+    mayPublish: (request) => this.#mayPublish(request),
+    lostMessages: (lost, next, names) => lostMessages(lost, next, names, this.table),
+    datastoreMessages: datastoreMessages(this.table.find("publish")!, handshake),
+    datastoreChanges: datastoreChanges(this.table, handshake),
+    tracking: trackingCodec(this.table),
+  };
   readonly describeAdmin = (request: Request): string | undefined => describeAdmin(request, secretArgs);
   readonly isError = isError;
-  readonly #late = new LateEffects(this.table);
-  readonly lateForm = this.#late.lateForm;
-  readonly keysOfEffect = this.#late.keysOf;
   readonly errorName = errorName;
-  readonly writeMessage = writeMessage;
-  readonly datastoreMessages = datastoreMessages(this.table.find("publish")!, this.handshake);
-
-  readonly datastoreQueries: readonly DatastoreQuery[] = [
-    {
-      request: buildRequest(this.table.passedOn, "COMMAND"),
-      learn: (reply) => {
-        if (reply.kind !== ReplyKind.Error) this.table.learn(readCommands(reply));
-      },
-    },
-    {
-      request: buildRequest(this.table.passedOn, "INFO", "server"),
-      learn: (reply) => this.table.version = readVersion(reply) ?? baseVersion,
-    },
-    {
-      request: buildRequest(this.table.passedOn, "FUNCTION", "LIST", "WITHCODE"),
-      learn: (reply) => this.guard.learnLibraries(reply),
-    },
-  ];
-  readonly clusterQuery = buildRequest(this.table.passedOn, "CLUSTER", "NODES");
-  readonly readClusterMode = readClusterMode;
+  readonly readOutage = readOutage;
+  readonly retryCode = RETRY_CODE;
 
   createRequestParser(limits: ParserLimits, session?: Session): RedisRequestParser {
-    return new RedisRequestParser(this.table, limits, session as RedisSession | undefined);
+    return new RedisRequestParser(this.table, limits, session);
   }
   createReplyParser(maxReplyBytes: number): RedisReplyParser {
     return new RedisReplyParser(maxReplyBytes);
@@ -174,33 +174,34 @@ export class RedisProtocol implements Protocol {
   createSession(authenticated: boolean, users?: UserDirectory): RedisSession {
     return new RedisSession(authenticated, this.#transactions, ((users ?? this.#unrestricted) as Users).default);
   }
-  createUsers(password: string | undefined): Users {
-    const users = new Users(this.table, this.guard);
-    users.setPassword(password);
-    return users;
+  admit(request: Request, session: Session, databases: number): void {
+    const client = session as RedisSession;
+    const { user, authenticated } = client;
+    if (!user.isUnrestricted && authenticated && !request.command.isPlaceholder && user.check(request) !== undefined) {
+      request.command = this.table.denied;
+      request.keyArg = 0;
+    }
+    request.quiet = client.takeQuiet();
+    if ((request.command as RedisCommand).namesDatabases && namesMissingDatabase(request, databases)) {
+      request.command = this.table.missingDatabase;
+    }
   }
-  forUser(request: Request, session: Session): Request {
+  #forUser(request: Request, { localOnly, user }: RedisSession): Request {
     // Of a client that isn't logged in, or of a transaction, which EXEC looks after.
-    if (session.localOnly) return request;
-    const { user } = session as RedisSession;
+    if (localOnly) return request;
     if (request.command.scripts === "change") this.guard.learn(request);
     else if (!user.isUnrestricted) return this.guard.guarded(request, user);
     // Clients use EVALSHA from now on, and `mayPublish` needs the text also where the script doesn't run.
     else if (request.command.name === "eval") this.effects.scripts.learn(request, 1);
     return request;
   }
-  mayPublish(request: Request): boolean {
+  #mayPublish(request: Request): boolean {
     if (request.command.access !== Access.Write) return false;
     // The name of a command can be an argument.
     for (let arg = 3; arg < request.argCount; arg++) {
       if (request.isWord(arg, "publish") || request.isWord(arg, "spublish")) return true;
     }
     return this.effects.scriptOf(request)?.publishes !== false;
-  }
-  explainError(error: Reply, client: ClientView, node: NodeView): Reply {
-    return (client.session as RedisSession).user.isUnrestricted
-      ? error
-      : explainScriptError(error, client, node, this.table);
   }
   answer(request: Request, client: ClientView, node: NodeView, out: ByteWriter) {
     return answer(request, client, node, this.table, out);
@@ -239,18 +240,6 @@ export class RedisProtocol implements Protocol {
     if (request.command === this.table.transaction) this.#transactionKeys.find(request, keys);
     else findKeys(request, keys);
   }
-  readonly writePart = writePart;
-  mergeReplies(
-    merge: Merge,
-    parts: readonly Reply[],
-    partOf: Int32Array,
-    keyCount: number,
-    out: ByteWriter,
-  ): void {
-    const first = merge === Merge.AnyValue ? this.#turn++ % parts.length : 0;
-    const ordered = first === 0 ? parts : [...parts.slice(first), ...parts.slice(0, first)];
-    mergeReplies(merge, ordered, partOf, keyCount, out);
-  }
   equalUnordered(command: Command, a: Reply, b: Reply): boolean {
     return a.length === b.length && equalUnordered(a, b, command.name === "hgetall");
   }
@@ -267,26 +256,6 @@ export class RedisProtocol implements Protocol {
   writeProblem(problem: string, out: ByteWriter): void {
     writeError(`ERR ${problem}`, out);
   }
-
-  /** AUTH and SELECT if configured, HELLO 3 for RESP3, and CLIENT NO-TOUCH for its clients. */
-  handshake(replyFormat: number, credentials: Credentials): Handshake | undefined {
-    const commands: string[][] = [];
-    const { username, password, database } = credentials;
-    if (password !== undefined) {
-      commands.push(username === undefined ? ["AUTH", password] : ["AUTH", username, password]);
-    }
-    if (isResp3(replyFormat)) commands.push(["HELLO", "3"]);
-    if ((replyFormat & NO_TOUCH) !== 0) commands.push(["CLIENT", "NO-TOUCH", "ON"]);
-    if (database !== undefined && database > 0) commands.push(["SELECT", String(database)]);
-    if (commands.length === 0) return undefined;
-    return {
-      bytes: concatBytes(...commands.map((words) => commandOf(...words))),
-      replies: commands.length,
-      mustSucceed: true,
-      isUnsupported: replyFormat === ReplyFormat.Resp2 ? undefined : isFormatUnsupported,
-      isMissing: isSelectError,
-    };
-  }
 }
 
 /** Sends a request to the datastore of this node. */
@@ -297,22 +266,10 @@ function passOn(request: Request, command: Command): Question {
   };
 }
 
-/**
- * `DB index is out of range`, `SELECT is not allowed in cluster mode`, `... no permissions to run the 'select' command`
- */
-function isSelectError({ bytes, start, end }: Reply): boolean {
-  return /DB index|select/i.test(decode(bytes, start, end));
-}
-
 function writeError(text: string, out: ByteWriter): void {
   out.ascii("-");
   out.text(text.replace(/[\r\n]/g, " "));
   out.ascii("\r\n");
-}
-
-/** Redis before 6.0 doesn't know HELLO; a later server may know no RESP3. Redis before 7.2 doesn't know NO-TOUCH. */
-function isFormatUnsupported({ bytes, start, end }: Reply): boolean {
-  return /unknown command|NOPROTO|no-touch/i.test(decode(bytes, start, end));
 }
 
 /** Settings of CONFIG SET with a secret value: those of Redis and those of this program. */

@@ -35,7 +35,7 @@ export class RedisSession implements Session {
   libraryVersion = "";
   noEvict = false;
   replies: Replies = Replies.All;
-  /** A restricted user's requests are checked when they are parsed. */
+  /** A restricted user's requests are checked by `Protocol.admit`. */
   user: User;
   failedLogins = 0;
   #authenticated = false;

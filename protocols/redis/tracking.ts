@@ -2,7 +2,7 @@
 import type { ClientView } from "../../core/client_view.ts";
 import { ChangeKind } from "../../core/datastore.ts";
 import { ByteWriter, concatBytes, decode, encode, equalBytes, LF } from "../../core/lib/bytes.ts";
-import type { Credentials, Handshake, Protocol } from "../../core/protocol.ts";
+import type { Credentials, Handshake, PubSubCodec } from "../../core/protocol.ts";
 import type { TrackingCodec } from "../../core/pubsub/tracking.ts";
 import { type Reply, ReplyKind } from "../../core/reply.ts";
 import { Access, KeyList, Request } from "../../core/request.ts";
@@ -117,7 +117,7 @@ const KEYS_MAX = 1024 * 1024 - 2;
 export function datastoreChanges(
   table: CommandTable,
   handshake: (replyFormat: number, credentials: Credentials) => Handshake | undefined,
-): NonNullable<Protocol["datastoreChanges"]> {
+): PubSubCodec["datastoreChanges"] {
   const { changes } = table;
   const build = (kind: ChangeKind, keys: readonly Uint8Array[] = []) =>
     buildRequest(changes, changes.name, kind, ...keys);

@@ -267,7 +267,7 @@ export function testProtocol(samples: ProtocolSamples): void {
   });
 
   Deno.test(`${protocol.name}: each probe is one request`, () => {
-    for (const probe of [...protocol.probes, protocol.peerProbe, protocol.legacyProbe]) {
+    for (const probe of [...protocol.server.probes, protocol.peers.probe, protocol.peers.legacyProbe]) {
       const { frames, rest, problem } = requestFeed([probe]);
       assertEquals([frames.length, rest, problem], [1, 0, undefined]);
     }

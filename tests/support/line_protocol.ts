@@ -95,17 +95,20 @@ export interface LineProtocolOptions {
   readonly replyFormats?: 1 | 2;
 }
 
+const PING = encode("ping\n");
+
 export class LineProtocol implements Protocol {
   readonly name = "redis";
   readonly commands = lineCommands;
-  readonly mergesByKey = false;
   readonly replyFormats: readonly string[];
-  readonly peerProbe = encode("ping\n");
-  readonly legacyProbe = this.peerProbe;
-  readonly probes = [this.peerProbe];
+  readonly usualFormats: number;
+  readonly split = { writePart: this.writePart, mergesByKey: false, mergeReplies: this.mergeReplies };
+  readonly server = { handshake: this.handshake, probes: [PING], queries: [] };
+  readonly peers = { probe: PING, legacyProbe: PING, isLegacy: ({ command }: Request) => command.name !== "secret" };
 
   constructor({ replyFormats = 1 }: LineProtocolOptions = {}) {
     this.replyFormats = ["plain", "fancy"].slice(0, replyFormats);
+    this.usualFormats = replyFormats;
   }
 
   createRequestParser(limits: ParserLimits): RequestParser {
@@ -203,9 +206,7 @@ export class LineProtocol implements Protocol {
     return wordsOf(a).sort().join(" ") === wordsOf(b).sort().join(" ");
   }
 
-  isLegacy(request: Request): boolean {
-    return request.command.name !== "secret";
-  }
+  describeAdmin(): undefined {}
   isSuppressed(quiet: number, reply: Reply): boolean {
     return quiet === 1 && reply.kind !== ReplyKind.Error;
   }
@@ -221,9 +222,6 @@ export class LineProtocol implements Protocol {
   }
   commandNamedBy(): Command | undefined {
     return undefined;
-  }
-  secretArgs({ name }: Command): readonly number[] {
-    return name === "secret" ? [1] : [];
   }
   writeFailure(failure: Failure, out: ByteWriter): void {
     out.text(`!${failure.kind === FailureKind.Unavailable ? failure.text : failure}\n`);

@@ -72,7 +72,7 @@ export class TestRedisReplica implements AsyncDisposable {
   static async open(server: RealServer, owns?: (key: Uint8Array) => boolean): Promise<TestRedisReplica> {
     const protocol = new RedisProtocol();
     using client = await RespClient.connect(server.port);
-    for (const { request, learn } of protocol.datastoreQueries) {
+    for (const { request, learn } of protocol.server.queries) {
       await client.send(request.bytes.slice(request.start, request.end));
       learn(Reply.of((await client.replies(1))[0]!.raw));
     }

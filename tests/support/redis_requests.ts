@@ -4,13 +4,14 @@ import { ScriptGuard } from "../../protocols/redis/acl/script_guard.ts";
 import { Users } from "../../protocols/redis/acl/users.ts";
 import { Scripts } from "../../protocols/redis/effects/scripts.ts";
 import { RedisRequestParser } from "../../protocols/redis/wire/request_parser.ts";
-import { CommandTable } from "../../protocols/redis/commands/command_table.ts";
+import { RedisProtocol } from "../../protocols/redis/mod.ts";
 import { RedisSession } from "../../protocols/redis/session.ts";
 import { TransactionPool } from "../../protocols/redis/transaction.ts";
 import { Request } from "../../core/request.ts";
 import { fromLatin1, latin1 } from "./resp_value.ts";
 
-export const table = new CommandTable();
+const protocol = new RedisProtocol();
+export const { table } = protocol;
 const transactions = new TransactionPool(table);
 
 /** The state of a new client. */
@@ -33,10 +34,12 @@ export function wordsOf(request: Request): string[] {
 
 /** Creates a parsed request of a client. */
 export function requestOf(...words: readonly string[]): Request {
-  const parser = new RedisRequestParser(table, { maxRequestBytes: 1 << 24, databases: 15 }, newSession(true));
+  const session = newSession(true);
+  const parser = new RedisRequestParser(table, { maxRequestBytes: 1 << 24 }, session);
   const bytes = fromLatin1(resp(...words));
   const end = parser.parse(bytes, 0, bytes.length);
   if (end !== bytes.length) throw new Error(`expected a single request: ${parser.problem}`);
+  protocol.admit(parser.request, session, 15);
   return parser.request;
 }
 

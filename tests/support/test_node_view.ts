@@ -93,8 +93,12 @@ export class TestNodeView implements NodeView {
   constructor(readonly clock: Clock, readonly logger: Logger, protocol: Protocol = new RedisProtocol()) {
     this.startedAt = clock.wall();
     const tick = new Tick(clock);
-    this.tracking = new Tracking(protocol.tracking, clock, (id) => this.open.find((client) => client.id === id));
-    const users = this.users = protocol.createUsers?.(undefined);
+    this.tracking = new Tracking(
+      protocol.pubsub?.tracking,
+      clock,
+      (id) => this.open.find((client) => client.id === id),
+    );
+    const users = this.users = protocol.users?.createDirectory(undefined);
     const peers = { list: () => [] };
     this.sharedUsers = new SharedUsers({ users, options: {}, parts: { protocol }, peers, clock, logger });
     this.gate = new RequestGate(protocol.gate, this.tracking, clock);

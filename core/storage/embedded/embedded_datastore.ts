@@ -16,7 +16,7 @@ import { type Logger, messageOf } from "../../system/logger.ts";
 import type { Backpressure } from "../../net/backpressure.ts";
 import { Kinds } from "../../node_state.ts";
 import type { Outage } from "../../outage.ts";
-import type { Protocol } from "../../protocol.ts";
+import type { Protocol, PubSubCodec } from "../../protocol.ts";
 import { type DedicatedLink, SendFlags } from "../../replica.ts";
 import { Failure, FailureKind, Reply, ReplyKind, type ReplySink } from "../../reply.ts";
 import { Access, type Request } from "../../request.ts";
@@ -153,7 +153,7 @@ export class EmbeddedDataStore implements DataStore {
     });
     parts.executor.onScriptCommand = (request) => this.onScriptCommand?.(request);
     parts.executor.onMessage = (message) => void this.#messages.push(message.copy());
-    this.#changes = new ChangedKeys(parts.protocol.datastoreChanges, (changes) => this.onChanges?.(changes));
+    this.#changes = new ChangedKeys(parts.protocol.pubsub?.datastoreChanges, (changes) => this.onChanges?.(changes));
     this.#largeReads = new LargeReads(parts.backpressure, ({ request, sink, target, flags }) => {
       parts.tick.begin();
       this.#run(request, sink, target, flags);
@@ -527,13 +527,13 @@ const KEYS_MAX = 10_000;
 
 /** Collects the keys that change in a tick, for clients that cache them (DataStore.onChanges). */
 class ChangedKeys {
-  readonly #codec: Protocol["datastoreChanges"];
+  readonly #codec: PubSubCodec["datastoreChanges"] | undefined;
   readonly #onChanges: (changes: Request) => void;
   /** The keys by their names in latin-1. */
   #keys = new Map<string, Uint8Array>();
   #hasAll = false;
 
-  constructor(codec: Protocol["datastoreChanges"], onChanges: (changes: Request) => void) {
+  constructor(codec: PubSubCodec["datastoreChanges"] | undefined, onChanges: (changes: Request) => void) {
     this.#codec = codec;
     this.#onChanges = onChanges;
   }

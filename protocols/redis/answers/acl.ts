@@ -91,7 +91,7 @@ function closeDeleted({ client, node }: { readonly client?: ClientView; readonly
   return client !== undefined && isDeleted(client) ? After.Close : After.Continue;
 }
 
-/** See `Protocol.closeFormerUsers`. */
+/** See `UserCodec.closeFormerUsers`. */
 export function closeFormerUsers(node: NodeView): void {
   closeSubscribers(usersOf(node).default, node);
   closeDeleted({ node });

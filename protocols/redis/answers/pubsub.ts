@@ -10,7 +10,7 @@ import { writeBulk } from "../wire/build_request.ts";
 import { isResp3 } from "../wire/encode.ts";
 import type { Call, Handler } from "./call.ts";
 
-/** The message of PUBLISH or SPUBLISH as a subscriber gets it. See Protocol.writeMessage. */
+/** The message of PUBLISH or SPUBLISH as a subscriber gets it. See PubSubCodec.writeMessage. */
 export function writeMessage(
   request: Request,
   pattern: Uint8Array | undefined,

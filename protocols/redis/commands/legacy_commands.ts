@@ -125,7 +125,7 @@ const olderNames: ReadonlyMap<string, string> = new Map([
   ["georadiusbymember_ro", "georadiusbymember"],
 ]);
 
-/** See Protocol.legacyForm. */
+/** See NodeRequests.legacyForm. */
 export function legacyForm(request: Request, table: CommandTable): Request | undefined {
   const name = olderNames.get(request.command.name);
   if (name === undefined) return undefined;

@@ -33,7 +33,7 @@ export class LateEffects {
     this.#parser = new RedisRequestParser(table, { maxRequestBytes: Infinity });
   }
 
-  /** See `Protocol.lateForm`. */
+  /** See `LateEffectCodec.lateForm`. */
   readonly lateForm = (effect: Effect): Effect => {
     const { bytes, kind, elements } = effect;
     // Redis refuses INCR if the value isn't an integer.
@@ -49,7 +49,7 @@ export class LateEffects {
     const place = String(idArgOf(request) - 1);
     return { ...effect, bytes: commandOf("EVAL", ADD, "1", request.arg(1), place, ...args) };
   };
-  /** See `Protocol.keysOfEffect`. */
+  /** See `LateEffectCodec.keysOf`. */
   readonly keysOf = (effect: Effect): readonly KeyName[] => {
     const request = this.#parse(effect);
     assert(request !== undefined, "an effect that reads other keys is one command");

@@ -92,7 +92,7 @@ export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica,
       copyValues: (keys, copied) => this.#copies.copyKeys(keys, { copied, failed: () => copied(undefined) }),
       deletionOf: (key) => codec.deletionOf(key),
       expiryOf: (effect) => codec.expiryOf(effect),
-      keysOf: (effect) => parts.protocol.keysOfEffect!(effect),
+      keysOf: (effect) => parts.protocol.lateEffects!.keysOf(effect),
       runsScript: (effect) => codec.runsScript(effect),
       findMissed: (effects, reply) => codec.findMissed(effects, reply),
       onChanges: () => parts.onUnlogged(),
@@ -155,7 +155,7 @@ export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica,
   refuse(error: string, task: ExecuteTask): void {
     const { link, codec, protocol } = this.#parts;
     // The calls before it are answered first.
-    link.out.copy(protocol.peerProbe);
+    link.out.copy(protocol.peers.probe);
     link.sent(false, {
       onReply: () => {
         task.executed(codec.statusReply(error), this.takeUnlogged());

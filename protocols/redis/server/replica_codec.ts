@@ -114,7 +114,7 @@ export class RedisReplicaCodec {
 
   // ---- The connections
   handshake(credentials: Credentials): Handshake {
-    return this.#protocol.handshake(this.replyFormat, credentials)!;
+    return this.#protocol.server.handshake(this.replyFormat, credentials)!;
   }
   /** Reads the replies of a connection in which scripts publish. `onEvent` gets the messages within a reply. */
   createReplyParser(maxReplyBytes: number, onEvent: (event: Reply) => void): EventReplyParser {

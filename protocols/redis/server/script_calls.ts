@@ -68,7 +68,7 @@ export function runScript(replica: ScriptReplica, request: Request, task: Execut
     replica.willChangeAll();
     const call = new RecordedCall(replica, write, now, task);
     link.send(scripts.recordedForm(write, now, (command) => link.ask(command)), call, 0);
-    link.out.copy(protocol.peerProbe);
+    link.out.copy(protocol.peers.probe);
     link.sent(false, call, 0);
   }
   return true;

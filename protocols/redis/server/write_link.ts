@@ -110,7 +110,7 @@ export class WriteLink implements UpstreamObserver, Flushable {
       transactions: protocol.transactions,
       database: 0,
       writeProbe(_id, out) {
-        out.copy(protocol.peerProbe);
+        out.copy(protocol.peers.probe);
         return 1;
       },
     };

@@ -14,11 +14,10 @@ import {
   type RequestParser,
 } from "../../../core/protocol.ts";
 import { Request } from "../../../core/request.ts";
-import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
-import { namesMissingDatabase } from "../databases.ts";
+import type { Session } from "../../../core/session.ts";
+import type { CommandTable } from "../commands/command_table.ts";
 import { writeBulk, writeLine } from "./build_request.ts";
 import { InlineArguments } from "./inline.ts";
-import { type RedisSession, Replies } from "../session.ts";
 import { ARRAY, BULK } from "./type_bytes.ts";
 
 /** Redis' limit for a line, PROTO_INLINE_MAX_SIZE. */
@@ -45,8 +44,7 @@ export class RedisRequestParser implements RequestParser {
   problem = "";
   readonly #table: CommandTable;
   readonly #bytesMax: number;
-  readonly #session: RedisSession | undefined;
-  readonly #databases: number | undefined;
+  readonly #session: Session | undefined;
   /** Bytes of the frame that are parsed. */
   #parsed = 0;
   /** UNKNOWN until the first line is complete. */
@@ -59,12 +57,11 @@ export class RedisRequestParser implements RequestParser {
   /** True if `shrink`, which runs after every read, may have something to free. */
   #hasGrown = false;
 
-  /** `session` tells whether the client has authenticated, and which replies it wants. Other nodes have none. */
-  constructor(table: CommandTable, limits: ParserLimits, session?: RedisSession) {
+  /** `session` tells whether the client has authenticated. Other nodes have none. */
+  constructor(table: CommandTable, limits: ParserLimits, session?: Session) {
     this.#table = table;
     this.#session = session;
     this.#bytesMax = limits.maxRequestBytes;
-    this.#databases = limits.databases;
     this.request = new Request(table.unknown);
   }
 
@@ -238,19 +235,8 @@ export class RedisRequestParser implements RequestParser {
   }
 
   #resolve(): void {
-    const { request } = this;
-    if (this.#session === undefined) return this.#table.resolveFromNode(request);
-    this.#table.resolve(request);
-    const { user, authenticated } = this.#session;
-    if (!user.isUnrestricted && authenticated && !request.command.isPlaceholder && user.check(request) !== undefined) {
-      request.command = this.#table.denied;
-      request.keyArg = 0;
-    }
-    request.quiet = this.#session.replies === Replies.All ? 0 : this.#session.takeQuiet();
-    const { namesDatabases } = request.command as RedisCommand;
-    if (namesDatabases && this.#databases !== undefined && namesMissingDatabase(request, this.#databases)) {
-      request.command = this.#table.missingDatabase;
-    }
+    if (this.#session === undefined) this.#table.resolveFromNode(this.request);
+    else this.#table.resolve(this.request);
   }
 
   #fail(problem: string): number {

@@ -124,7 +124,7 @@ function changeOf({ bytes }: Effect): Change {
   return JSON.parse(decode(bytes)) as Change;
 }
 
-/** See `Protocol.lateForm`. */
+/** See `LateEffectCodec.lateForm`. */
 export function lateForm(effect: Effect): Effect {
   const change = changeOf(effect);
   return change.type === "append" ? toEffect({ ...change, isLate: true }) : effect;

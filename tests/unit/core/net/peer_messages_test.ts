@@ -11,7 +11,7 @@ import {
 } from "../../../../core/net/peer_messages.ts";
 import { linkFailures } from "../../../../core/net/upstream_options.ts";
 import { Kinds, ownRefusals, refusalOf, stateRefusal, writeDeferred } from "../../../../core/node_state.ts";
-import { NOTICE_BYTES_MAX, type NoticeHandler, PeerMessage } from "../../../../core/peer_codec.ts";
+import { NOTICE_BYTES_MAX, PeerMessage } from "../../../../core/peer_codec.ts";
 import { INCOMPLETE, INVALID, type Parser } from "../../../../core/protocol.ts";
 import { FailureKind, ReplyKind } from "../../../../core/reply.ts";
 import { DnodeCodec } from "../../../../protocols/dnode/mod.ts";
@@ -212,22 +212,25 @@ function feed(parser: Parser, bytes: Uint8Array, step: number, isFrame: () => bo
   }
 }
 
-Deno.test("PeerRequestParser.parse() hands over notices between requests, split at any byte", () => {
+/** Adds the last frame to `notices`, if it is one. */
+function isRequest(parser: PeerRequestParser, notices: string[]): boolean {
+  if (parser.request.argCount > 0) return true;
+  parser.takeNotice((kind, from, start, end) => notices.push(kind + decode(from, start, end)));
+  return false;
+}
+
+Deno.test("PeerRequestParser.takeNotice() hands over notices between requests, split at any byte", () => {
   const bytes = stream(PeerMessage.Request, "*1\r\n$4\r\nPING\r\n");
   for (const step of [1, 2, 3, 7, 50, bytes.length]) {
     const messages: string[] = [];
     const requests = redis.createRequestParser({ maxRequestBytes: 1 << 20 });
-    const parser = new PeerRequestParser(
-      codec,
-      requests,
-      (kind, from, start, end) => messages.push(kind + decode(from, start, end)),
-    );
-    assertEquals(feed(parser, bytes, step, () => parser.request.argCount > 0), payloads.length + 1);
+    const parser = new PeerRequestParser(codec, requests);
+    assertEquals(feed(parser, bytes, step, () => isRequest(parser, messages)), payloads.length + 1);
     assertEquals(messages, received);
   }
 });
 
-Deno.test("PeerFraming.parse() hands over notices between replies, split at any byte", () => {
+Deno.test("PeerFraming.onPush() hands over notices between replies, split at any byte", () => {
   const bytes = stream(PeerMessage.Reply, "+OK\r\n");
   for (const step of [1, 2, 3, 7, 50, bytes.length]) {
     const messages: string[] = [];
@@ -235,26 +238,27 @@ Deno.test("PeerFraming.parse() hands over notices between replies, split at any 
     const framing = new PeerFraming(codec, redis, 1 << 20, true, identity, (kind, from, start, end) => {
       messages.push(kind + decode(from, start, end));
     });
-    assertEquals(feed(framing, bytes, step, () => framing.reply.kind !== ReplyKind.Push), payloads.length + 1);
+    const isReply = () => {
+      if (framing.reply.kind === ReplyKind.Push) framing.onPush();
+      return framing.reply.kind !== ReplyKind.Push;
+    };
+    assertEquals(feed(framing, bytes, step, isReply), payloads.length + 1);
     assertEquals(messages, received);
   }
 });
 
-Deno.test("PeerRequestParser.parse() skips notices without a handler, and the gossip of C Dynomite", () => {
+Deno.test("PeerRequestParser.parse() skips the gossip of C Dynomite", () => {
   const messages: string[] = [];
-  const handler: NoticeHandler = (kind, from, start, end) => void messages.push(kind + decode(from, start, end));
-  for (const onNotice of [undefined, handler]) {
-    const parser = new PeerRequestParser(codec, redis.createRequestParser({ maxRequestBytes: 1 << 20 }), onNotice);
-    const theirs = "   $2014$ 1 7 0 1 1 *1 a *28\r\ndc1$rack1$0,1795348807,4,127";
-    const ours = decode(stream(PeerMessage.Request, "*1\r\n$4\r\nPING\r\n"));
-    assertEquals(feed(parser, encode(theirs + ours), 11, () => parser.request.argCount > 0), payloads.length + 1);
-  }
+  const parser = new PeerRequestParser(codec, redis.createRequestParser({ maxRequestBytes: 1 << 20 }));
+  const theirs = "   $2014$ 1 7 0 1 1 *1 a *28\r\ndc1$rack1$0,1795348807,4,127";
+  const ours = decode(stream(PeerMessage.Request, "*1\r\n$4\r\nPING\r\n"));
+  assertEquals(feed(parser, encode(theirs + ours), 11, () => isRequest(parser, messages)), payloads.length + 1);
   assertEquals(messages, received);
 });
 
 Deno.test("PeerRequestParser.parse() refuses a notice above the maximum size", () => {
   const line = encode(`   $2014$ 1 14 0 2 1 *1 d *${NOTICE_BYTES_MAX + 1}\r\n`);
-  const parser = new PeerRequestParser(codec, redis.createRequestParser({ maxRequestBytes: 1 << 20 }), () => {});
+  const parser = new PeerRequestParser(codec, redis.createRequestParser({ maxRequestBytes: 1 << 20 }));
   assertEquals(parser.parse(line, 0, line.length), INVALID);
   assertEquals(parser.problem, `a notice of ${NOTICE_BYTES_MAX + 1} bytes; the maximum is ${NOTICE_BYTES_MAX}`);
   const framing = new PeerFraming(codec, redis, 1 << 20, true, { name: "p", legacy: false }, () => {});

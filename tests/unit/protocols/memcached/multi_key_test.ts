@@ -51,14 +51,14 @@ Deno.test("mergeReplies() returns the same reply as one server with all keys", (
     const target = new Request(request.command);
     const parts = used.map((_, part) => {
       out.clear();
-      protocol.writePart(request, list, partOf, part, target, out);
+      protocol.split.writePart(request, list, partOf, part, target, out);
       target.bytes = out.bytes;
       const sent = textOf(out.bytes, 0, out.length);
       assertEquals(describeRequest(target), describeRequest(parse(sent)));
       return reply(serve(sent, held));
     });
     out.clear();
-    protocol.mergeReplies(Merge.KeyOrder, parts, partOf, names.length, out, kept);
+    protocol.split.mergeReplies(Merge.KeyOrder, parts, partOf, names.length, out, kept);
     assertEquals(textOf(out.bytes, 0, out.length), serve(line, held));
   }));
 });
@@ -68,7 +68,7 @@ Deno.test("mergeReplies() returns the first error, else the first reply", () => 
   const join = (how: Merge, ...replies: string[]) => {
     out.clear();
     const parts = replies.map((text) => reply(text));
-    protocol.mergeReplies(how, parts, new Int32Array(2), 0, out, new KeyCopies());
+    protocol.split.mergeReplies(how, parts, new Int32Array(2), 0, out, new KeyCopies());
     return textOf(out.bytes, 0, out.length);
   };
   assertEquals(join(Merge.AllSucceeded, "OK\r\n", "OK\r\n"), "OK\r\n");

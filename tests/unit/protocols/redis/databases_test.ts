@@ -1,15 +1,17 @@
 import { assertEquals } from "@std/assert";
-import { RedisRequestParser } from "../../../../protocols/redis/wire/request_parser.ts";
-import { newSession, resp, table } from "../../../support/redis_requests.ts";
+import { RedisProtocol } from "../../../../protocols/redis/mod.ts";
+import { resp } from "../../../support/redis_requests.ts";
 import { fromLatin1 } from "../../../support/resp_value.ts";
 
-Deno.test("RedisRequestParser finds requests that name a database which clients can't use", () => {
-  const isRefused = (line: string, databases: number | undefined) => {
-    const limits = { maxRequestBytes: 1000, ...(databases === undefined ? {} : { databases }) };
-    const parser = new RedisRequestParser(table, limits, newSession(true));
+Deno.test("RedisProtocol.admit() finds requests that name a database which clients can't use", () => {
+  const protocol = new RedisProtocol();
+  const isRefused = (line: string, databases: number) => {
+    const session = protocol.createSession(true);
+    const parser = protocol.createRequestParser({ maxRequestBytes: 1000 }, session);
     const bytes = fromLatin1(resp(...line.split(" ")));
     parser.parse(bytes, 0, bytes.length);
-    return parser.request.command === table.missingDatabase;
+    protocol.admit(parser.request, session, databases);
+    return parser.request.command === protocol.table.missingDatabase;
   };
   const lines = [
     "MOVE k 15",
@@ -21,7 +23,7 @@ Deno.test("RedisRequestParser finds requests that name a database which clients 
     "COPY a b DB 1 DB 15",
   ];
   for (const line of lines) {
-    assertEquals([isRefused(line, 15), isRefused(line, 100), isRefused(line, undefined)], [true, false, false], line);
+    assertEquals([isRefused(line, 15), isRefused(line, 100)], [true, false], line);
   }
   // The server's own errors are better.
   for (const line of ["MOVE k x", "MOVE k -1", "SWAPDB 0 14", "COPY a b DB", "COPY db 15"]) {

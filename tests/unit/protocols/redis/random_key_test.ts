@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { ByteWriter } from "../../../../core/lib/bytes.ts";
 import { Reply, ReplyKind } from "../../../../core/reply.ts";
-import { Merge } from "../../../../core/request.ts";
+import { KeyCopies, Merge } from "../../../../core/request.ts";
 import { RedisProtocol } from "../../../../protocols/redis/mod.ts";
 import { fromLatin1, latin1 } from "../../../support/resp_value.ts";
 
@@ -12,7 +12,7 @@ Deno.test("RANDOMKEY returns keys of every node that has some", () => {
   const found = new Set<string>();
   for (let i = 0; i < 3; i++) {
     const out = new ByteWriter();
-    protocol.mergeReplies(Merge.AnyValue, parts, new Int32Array(0), 0, out);
+    protocol.split.mergeReplies(Merge.AnyValue, parts, new Int32Array(0), 0, out, new KeyCopies());
     found.add(latin1(out.take()));
   }
   assertEquals(found, new Set([replies[0]!, replies[2]!]));

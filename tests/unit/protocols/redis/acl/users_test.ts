@@ -3,7 +3,7 @@ import { encode } from "../../../../../core/lib/bytes.ts";
 import { RedisProtocol } from "../../../../../protocols/redis/mod.ts";
 
 const describe = (rules: readonly string[]) => {
-  const users = new RedisProtocol().createUsers(undefined);
+  const users = new RedisProtocol().users.createDirectory(undefined);
   assertEquals(users.set("u", rules), undefined);
   return users;
 };
@@ -20,14 +20,14 @@ Deno.test("Users.load() reads what save() writes", () => {
   ) {
     const users = describe(rules);
     const text = users.save();
-    const others = new RedisProtocol().createUsers(undefined);
+    const others = new RedisProtocol().users.createDirectory(undefined);
     assertEquals(others.load(text), []);
     assertEquals(others.save(), text, rules.join(" "));
   }
 });
 
 Deno.test("Users.load() keeps the password of clients that name no user", () => {
-  const users = new RedisProtocol().createUsers("hush");
+  const users = new RedisProtocol().users.createDirectory("hush");
   assertEquals(users.load(encode("user al on nopass\n")), []);
   assertEquals(users.isOpen, false);
   assertEquals(users.default.accepts("hush"), true);
@@ -36,7 +36,7 @@ Deno.test("Users.load() keeps the password of clients that name no user", () => 
 });
 
 Deno.test("Users.unknownNames names commands that the datastore may have", () => {
-  const users = new RedisProtocol().createUsers(undefined);
+  const users = new RedisProtocol().users.createDirectory(undefined);
   const file = encode("user al on +@all -hsetex +@search +select|0 +get +config|get\n");
   assertEquals(users.load(file).length, 1);
   assertEquals(users.load(file, true), []);

@@ -3,7 +3,7 @@ import { decode, encode } from "../../../../../core/lib/bytes.ts";
 import { Reply, ReplyKind } from "../../../../../core/reply.ts";
 import { RedisProtocol } from "../../../../../protocols/redis/mod.ts";
 
-const { datastoreMessages } = new RedisProtocol();
+const { datastoreMessages } = new RedisProtocol().pubsub;
 
 function read(text: string) {
   const bytes = encode(`before${text}behind`);

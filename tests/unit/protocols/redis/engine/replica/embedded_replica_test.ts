@@ -11,7 +11,7 @@ import { generators } from "../../../../../support/generators/mod.ts";
 import { clientCommand, TestReplica } from "../../../../../support/replica.ts";
 import { SimClock } from "../../../../../support/sim_clock.ts";
 
-const { lateForm } = new RedisProtocol();
+const { lateForm } = new RedisProtocol().lateEffects;
 const textOf = ({ bytes }: Effect) =>
   String.fromCharCode(...bytes).split("\r\n").filter((_, i) => i > 0 && i % 2 === 0).join(" ");
 

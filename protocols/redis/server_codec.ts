@@ -1,0 +1,62 @@
+/** What a node sends to its Redis server, besides the requests of clients. */
+import { concatBytes, decode } from "../../core/lib/bytes.ts";
+import type { Credentials, Handshake, ServerCodec } from "../../core/protocol.ts";
+import { type Reply, ReplyKind } from "../../core/reply.ts";
+import { NO_TOUCH } from "../../core/session.ts";
+import type { ScriptGuard } from "./acl/script_guard.ts";
+import type { CommandTable } from "./commands/command_table.ts";
+import { readCommands } from "./commands/datastore_commands.ts";
+import { baseVersion, readVersion } from "./datastore_version.ts";
+import { readClusterMode } from "./failures.ts";
+import { buildRequest, commandOf } from "./wire/build_request.ts";
+import { isResp3, ReplyFormat } from "./wire/encode.ts";
+
+export function serverCodec(table: CommandTable, guard: ScriptGuard): ServerCodec {
+  const query = (...words: string[]) => buildRequest(table.passedOn, ...words);
+  return {
+    handshake,
+    // Redis refuses a write as READONLY also if it refuses reads, so there is one of each.
+    probes: [commandOf("GET", "dynomite:alive?"), commandOf("SETRANGE", "dynomite:alive?", "0", "")],
+    queries: [
+      {
+        request: query("COMMAND"),
+        learn: (reply) => reply.kind === ReplyKind.Error || table.learn(readCommands(reply)),
+      },
+      { request: query("INFO", "server"), learn: (reply) => table.version = readVersion(reply) ?? baseVersion },
+      { request: query("FUNCTION", "LIST", "WITHCODE"), learn: (reply) => guard.learnLibraries(reply) },
+    ],
+    clusterMode: { query: query("CLUSTER", "NODES"), read: readClusterMode },
+  };
+}
+
+/** AUTH and SELECT if configured, HELLO 3 for RESP3, and CLIENT NO-TOUCH for its clients. */
+export function handshake(replyFormat: number, credentials: Credentials): Handshake | undefined {
+  const commands: string[][] = [];
+  const { username, password, database } = credentials;
+  if (password !== undefined) {
+    commands.push(username === undefined ? ["AUTH", password] : ["AUTH", username, password]);
+  }
+  if (isResp3(replyFormat)) commands.push(["HELLO", "3"]);
+  if ((replyFormat & NO_TOUCH) !== 0) commands.push(["CLIENT", "NO-TOUCH", "ON"]);
+  if (database !== undefined && database > 0) commands.push(["SELECT", String(database)]);
+  if (commands.length === 0) return undefined;
+  return {
+    bytes: concatBytes(...commands.map((words) => commandOf(...words))),
+    replies: commands.length,
+    mustSucceed: true,
+    isUnsupported: replyFormat === ReplyFormat.Resp2 ? undefined : isFormatUnsupported,
+    isMissing: isSelectError,
+  };
+}
+
+/**
+ * `DB index is out of range`, `SELECT is not allowed in cluster mode`, `... no permissions to run the 'select' command`
+ */
+function isSelectError({ bytes, start, end }: Reply): boolean {
+  return /DB index|select/i.test(decode(bytes, start, end));
+}
+
+/** Redis before 6.0 doesn't know HELLO; a later server may know no RESP3. Redis before 7.2 doesn't know NO-TOUCH. */
+function isFormatUnsupported({ bytes, start, end }: Reply): boolean {
+  return /unknown command|NOPROTO|no-touch/i.test(decode(bytes, start, end));
+}
