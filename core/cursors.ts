@@ -18,5 +18,5 @@ export function withReplacedCursor(codec: ScanCodec, reply: Reply, replace: (cur
   if (reply.kind === ReplyKind.Error) return reply;
   const out = new ByteWriter();
   codec.writeReply(reply, replace, out);
-  return new Reply().set(out.bytes, 0, out.length, reply.kind);
+  return Reply.of(out, reply.kind);
 }

@@ -1,5 +1,5 @@
 /** The outcome of a request: a `Reply`, or a `Failure` that says why there is none. Both go to a `ReplySink`. */
-import { decode, NO_BYTES } from "./lib/bytes.ts";
+import { type ByteWriter, decode, NO_BYTES } from "./lib/bytes.ts";
 
 export const ReplyKind = {
   Value: 0,
@@ -24,9 +24,9 @@ export class Reply {
     this.kind = kind;
     return this;
   }
-  /** A value. */
-  static of(bytes: Uint8Array): Reply {
-    return new Reply().set(bytes, 0, bytes.length, ReplyKind.Value);
+  /** A whole array, or what a `ByteWriter` has now. */
+  static of(source: Uint8Array | ByteWriter, kind: ReplyKind = ReplyKind.Value): Reply {
+    return new Reply().set(source instanceof Uint8Array ? source : source.bytes, 0, source.length, kind);
   }
   get length(): number {
     return this.end - this.start;

@@ -372,7 +372,7 @@ export class ReplyQueue implements RetryingSink {
     this.countFailure(failure.kind);
     const out = new ByteWriter();
     this.#parts.protocol.writeFailure(failure, out);
-    return new Reply().set(out.bytes, 0, out.length, ReplyKind.Error);
+    return Reply.of(out, ReplyKind.Error);
   }
 }
 

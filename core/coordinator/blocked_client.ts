@@ -127,7 +127,7 @@ export class BlockedClient implements Pick<Replica, "block">, BlockedRequest, Re
     }
     const out = new ByteWriter(64);
     const kind = this.#parts.codec.writeUnblocked(reason, this.#moving!.replyFormat, out);
-    return this.#answer(new Reply().set(out.bytes, 0, out.length, kind));
+    return this.#answer(Reply.of(out, kind));
   }
 
   onReply(_: number, reply: Reply): boolean {

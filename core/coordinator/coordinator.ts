@@ -1,7 +1,7 @@
 /**
  * Takes every request, and sends it where its plan says.
  *
- *     submit -> Planner.plan -> Log       LogReads.send -> the primary, or this node's replica  -> ReplyQueue
+ *     submit -> Planner.plan -> Log       LogRouter -> the primary, or this node's replica      -> ReplyQueue
  *                            -> One       Replica.execute or send                               -> ReplyQueue
  *                            -> Several   Replica.send -> ResponseHandler (leaderless)          -> ReplyQueue
  *                            -> Split     each part has its own plan -> MergedReply             -> ReplyQueue
@@ -39,13 +39,15 @@ import { waitForCopies } from "./copies_wait.ts";
 import { LatestRead, type Reader } from "./latest_read.ts";
 import { tellAll } from "./datastore_messages.ts";
 import { LogPrimary } from "./log_primary.ts";
-import { LogReads } from "./log_reads.ts";
-import { LogRequests, type LogRouter } from "./log_requests.ts";
+import { LocalReader } from "./local_reader.ts";
+import type { LogParts, LogRouter } from "./log_router.ts";
+import { commandOf } from "../replication/requests/batched_request.ts";
+import { LogReply } from "../replication/requests/pending_request.ts";
 import { countParts, MergedReply, type MergedReplyParts } from "./merged_reply.ts";
 import { Action, Plan, type Planner } from "./planner.ts";
 import { QuestionReply, type SendPart } from "./question.ts";
 import { ReadRetries, type RetryTimes } from "./read_retries.ts";
-import { RequestOrder } from "./request_order.ts";
+import { isOutOfOrder, RequestOrder } from "./request_order.ts";
 import type { RequestTracing } from "./request_tracing.ts";
 import { ResponseHandler, type ResponseHandlerParts } from "./response_handler.ts";
 import { ScanCall, type SendStep } from "./scan.ts";
@@ -56,6 +58,7 @@ import { TransactionReply } from "./transaction_reply.ts";
 const POOL_MAX = 16 * 1024;
 /** A scratch buffer that has grown above this is freed. */
 const SCRATCH_BYTES_MAX = 64 * 1024;
+const LOCAL_FIRST = [0, 1];
 
 export interface CoordinatorParts {
   readonly protocol: Protocol;
@@ -84,7 +87,8 @@ export class Coordinator implements RequestSink {
   readonly #planner: Planner;
   readonly #handlers: Pool<ResponseHandler>;
   readonly #merged: Pool<MergedReply>;
-  readonly #logReads: LogReads | undefined;
+  readonly #logs: LogParts | undefined;
+  readonly #localReader: LocalReader | undefined;
   readonly #order: RequestOrder;
   readonly #blockedParts: BlockedClientParts;
   readonly #plan = new Plan();
@@ -111,10 +115,10 @@ export class Coordinator implements RequestSink {
     this.earlyReplies = new Pool(() => new ReplyBuffer(memory), POOL_MAX);
     this.#part = new Request(protocol.commands[0]!);
     this.#order = new RequestOrder(protocol);
-    const { clock } = parts.node;
+    const { clock, logger } = parts.node;
     this.#blockedParts = { codec: protocol.blocking!, clock, findPrimary: this.#findPrimary };
-    const logRequests = parts.logs && new LogRequests(protocol, parts.node, parts.logs);
-    this.#logReads = logRequests && new LogReads(logRequests, retries, times?.tick);
+    this.#logs = parts.logs && { router: parts.logs, protocol, clock, logger };
+    this.#localReader = this.#logs && new LocalReader(this.#logs, times?.tick);
   }
 
   /** Pooled objects: how many were made since the start, and how many are idle. */
@@ -186,8 +190,9 @@ export class Coordinator implements RequestSink {
     const isNext = replies.count === 0;
     if (request.quiet !== 0 || (action === Action.Log && (!isNext || replies.framed))) return false;
     let replica: Replica | undefined;
-    if (action === Action.Log) replica = this.#logReads!.localReader(request, plan);
-    else if (action === Action.One && candidates.length === 1) replica = replicas[candidates[0]!];
+    if (action === Action.Log && isOutOfOrder(request, plan.level)) {
+      replica = this.#localReader!.candidatesOf(plan)?.[0];
+    } else if (action === Action.One && candidates.length === 1) replica = replicas[candidates[0]!];
     const outcome = replica?.execute?.(request);
     if (outcome === undefined) return false;
     if (outcome instanceof Failure) replies.onFailure(replies.push(), outcome);
@@ -199,7 +204,7 @@ export class Coordinator implements RequestSink {
   /** Sends a request to one or several replicas. `sink` gets one reply, for `target`. */
   #send(request: Request, plan: Plan, sink: RetryingSink, target: number): void {
     const { replicas, flags } = plan;
-    if (plan.action === Action.Log) return this.#logReads!.send(request, plan, sink, target);
+    if (plan.action === Action.Log) return this.#sendToLog(request, plan, sink, target);
     if (plan.action === Action.Latest) return this.#sendLatest(request, plan.level, plan.readers, sink, target);
     if (plan.action === Action.One) {
       const { candidates, first } = plan;
@@ -216,6 +221,20 @@ export class Coordinator implements RequestSink {
     const { expiresFrom } = request.command;
     if (expiresFrom !== undefined && request.argCount >= expiresFrom) return this.#sendExpiring(request, plan, handler);
     for (let i = 0; i < count; i++) replicas[nodes[i]!]!.send(request, handler, i, flags | several.flags[i]!);
+  }
+
+  /** All requests but reads at `dc_one` go to the primary. */
+  #sendToLog(request: Request, plan: Plan, sink: RetryingSink, target: number): void {
+    const { router, protocol } = this.#logs!;
+    const { log, level } = plan;
+    if (!isOutOfOrder(request, level)) return router.send(log, request, level, sink, target);
+    const candidates = this.#localReader!.candidatesOf(plan);
+    // Another replica answers, or this one as soon as it has the latest write.
+    if (candidates === undefined) {
+      return void router.submit(log, commandOf(request), level, new LogReply(protocol, sink, target));
+    }
+    sink.setRetry(target, this.retries.add(request, LOCAL_FIRST, 0, candidates));
+    candidates[0]!.send(request, sink, target);
   }
 
   /** All copies expire at the same moment, also where the write arrives late: at this node's time. */
@@ -303,7 +322,7 @@ export class Coordinator implements RequestSink {
 
   /** The replica that executes a request with `Command.byPrimary`. */
   #primaryOf({ action, replicas, candidates, first, log, level }: Plan): Replica {
-    if (action === Action.Log) return new LogPrimary(this.#logReads!.requests, log, level);
+    if (action === Action.Log) return new LogPrimary(this.#logs!, log, level);
     assert(action === Action.One, "a key has one primary");
     return replicas[candidates[first]!]!;
   }
@@ -377,7 +396,7 @@ export class Coordinator implements RequestSink {
   /** Asks the datastores what the answer to a request depends on. Returns false if it depends on nothing. */
   #ask(request: Request, client: Client, cluster: ClusterView): boolean {
     const { protocol, node } = this.#parts;
-    if (request.command.awaitsCopies === true) return waitForCopies(request, client, cluster.logs, this.#logReads);
+    if (request.command.awaitsCopies === true) return waitForCopies(request, client, cluster.logs, this.#logs);
     const question = protocol.ask?.(request, client, node);
     if (question === undefined) return false;
     const { replies, session } = client;
@@ -416,7 +435,8 @@ export class Coordinator implements RequestSink {
     for (let i = 0; i < replicaSets.length; i++) {
       out.clear();
       protocol.split.writePart(request, keys, partOf, i, part, out);
-      this.#describePart(request, part, out);
+      part.bytes = out.bytes;
+      part.copyOrigin(request);
       this.#planner.planPart(part, replicaSets[i]!, session, cluster, partPlan);
       if (partPlan.action === Action.Refuse) merged.onFailure(i, partPlan.failure);
       else this.#send(part, partPlan, merged, i);
@@ -428,7 +448,7 @@ export class Coordinator implements RequestSink {
   #sendToEachLog(request: Request, { logs }: ClusterView, replies: ReplyQueue, { level }: Plan): void {
     const merged = this.#merged.acquire();
     merged.beginAll(replies, replies.push(request.quiet), request, logs.length);
-    for (let i = 0; i < logs.length; i++) this.#logReads!.requests.send(logs[i]!, request, level, merged, i);
+    for (let i = 0; i < logs.length; i++) this.#logs!.router.send(logs[i]!, request, level, merged, i);
   }
 
   #sendToEachRack(request: Request, replies: ReplyQueue, { replicas, several, flags }: Plan): void {
@@ -449,12 +469,6 @@ export class Coordinator implements RequestSink {
   }
   #sendLatest(request: Request, level: Consistency, readers: readonly Reader[], sink: ReplySink, target: number): void {
     new LatestRead(this.#parts.logs!, request, level, readers, sink, target).send();
-  }
-
-  /** Completes a request that the protocol has written to `out`, as part of another. */
-  #describePart(request: Request, part: Request, out: ByteWriter): void {
-    part.bytes = out.bytes;
-    part.copyOrigin(request);
   }
 
   #shrinkScratch(): void {

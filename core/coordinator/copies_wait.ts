@@ -4,13 +4,12 @@
  */
 import { ByteWriter, decode, NO_BYTES } from "../lib/bytes.ts";
 import { Consistency } from "../consistency.ts";
-import { type ClientCommand, CommandKind, type EntryId } from "../effects/effect.ts";
-import { Reply, ReplyKind } from "../reply.ts";
+import { CommandKind, emptyCommand, type EntryId } from "../effects/effect.ts";
+import { Reply } from "../reply.ts";
 import type { ReplyQueue } from "../reply_queue.ts";
 import type { Request } from "../request.ts";
 import type { Client } from "../request_sink.ts";
-import type { LogReads } from "./log_reads.ts";
-import type { LogRequests } from "./log_requests.ts";
+import type { LogParts } from "./log_router.ts";
 
 /** Between two questions. */
 const PAUSE_MS = 5;
@@ -25,18 +24,17 @@ export function waitForCopies(
   request: Request,
   { replies, session }: Client,
   logs: readonly number[],
-  reads: LogReads | undefined,
+  parts: LogParts | undefined,
 ): boolean {
-  if (reads === undefined || logs.length === 0 || session.localOnly) return false;
-  const { requests } = reads;
-  const wanted = requests.protocol.copiesWait?.read(request);
+  if (parts === undefined || logs.length === 0 || session.localOnly) return false;
+  const wanted = parts.protocol.copiesWait?.read(request);
   if (wanted === undefined) return false;
-  new CopiesWait(requests, logs, wanted, replies, replies.push(request.quiet)).ask();
+  new CopiesWait(parts, logs, wanted, replies, replies.push(request.quiet)).ask();
   return true;
 }
 
 class CopiesWait {
-  readonly #requests: LogRequests;
+  readonly #parts: LogParts;
   readonly #logs: readonly number[];
   readonly #wanted: Wanted;
   readonly #replies: ReplyQueue;
@@ -48,13 +46,13 @@ class CopiesWait {
   #unanswered = 0;
 
   /** The client's reply has this number in `replies`. */
-  constructor(requests: LogRequests, logs: readonly number[], wanted: Wanted, replies: ReplyQueue, number: number) {
-    this.#requests = requests;
+  constructor(parts: LogParts, logs: readonly number[], wanted: Wanted, replies: ReplyQueue, number: number) {
+    this.#parts = parts;
     this.#logs = logs;
     this.#wanted = wanted;
     this.#replies = replies;
     this.#number = number;
-    this.#startedAt = requests.node.clock.now();
+    this.#startedAt = parts.clock.now();
   }
 
   ask(): void {
@@ -62,17 +60,9 @@ class CopiesWait {
     this.#unanswered = this.#logs.length;
     for (const log of this.#logs) {
       const since = this.#ends.get(log);
-      const command: ClientCommand = {
-        kind: CommandKind.CountCopies,
-        bytes: NO_BYTES,
-        start: 0,
-        end: 0,
-        database: 0,
-        replyFormat: 0,
-        awaited: [],
-        watched: since && { keys: [], since, changedReply: NO_BYTES },
-      };
-      this.#requests.submit(log, command, Consistency.One, {
+      const watched = since && { keys: [], since, changedReply: NO_BYTES };
+      const command = { ...emptyCommand(CommandKind.CountCopies), watched };
+      this.#parts.router.submit(log, command, Consistency.One, {
         replied: (reply, end) => {
           if (end !== undefined) this.#ends.set(log, end);
           this.#count(Number(decode(reply)));
@@ -86,12 +76,12 @@ class CopiesWait {
   #count(copies: number): void {
     this.#copies = Math.min(this.#copies, copies);
     if (--this.#unanswered > 0 || this.#replies.closed) return;
-    const { clock } = this.#requests.node;
+    const { clock } = this.#parts;
     const { copies: wanted, timeoutMs } = this.#wanted;
     const isLate = timeoutMs > 0 && clock.now() - this.#startedAt >= timeoutMs;
     if (this.#copies < wanted && !isLate) return void clock.after(PAUSE_MS, () => this.ask());
     const out = new ByteWriter();
-    this.#requests.protocol.copiesWait!.writeReply(this.#copies, out);
-    this.#replies.onReply(this.#number, new Reply().set(out.bytes, 0, out.length, ReplyKind.Value));
+    this.#parts.protocol.copiesWait!.writeReply(this.#copies, out);
+    this.#replies.onReply(this.#number, Reply.of(out));
   }
 }

@@ -7,7 +7,7 @@ import type { Consistency } from "../consistency.ts";
 import type { Replica } from "../replica.ts";
 import type { Failure, Reply, ReplySink } from "../reply.ts";
 import type { Request } from "../request.ts";
-import type { LogRouter } from "./log_requests.ts";
+import type { LogRouter } from "./log_router.ts";
 
 /** Who can answer: a rack, or a single node for SCAN. */
 export interface Reader {

@@ -1,6 +1,6 @@
 /**
  * The primary of a replica set with a log, for requests that only a primary can run (`Command.byPrimary`). This node
- * needn't know which replica it is: LogRequests finds it, also when it changes.
+ * needn't know which replica it is: the `LogRouter` finds it, also when it changes.
  *
  *     WATCH      the primary answers with the end of its log, from which the keys of a later transaction are watched
  *     EXEC       runs, unless an entry since then has changed a watched key, or one has expired
@@ -14,24 +14,18 @@ import type { RequestId } from "../effects/log_entry.ts";
 import type { DedicatedLink, Replica } from "../replica.ts";
 import { type Failure, Reply, type ReplySink } from "../reply.ts";
 import { KeyList, type Request } from "../request.ts";
-import { commandOf, LogReply, type LogRequests } from "./log_requests.ts";
+import { commandOf } from "../replication/requests/batched_request.ts";
+import { LogReply } from "../replication/requests/pending_request.ts";
+import type { LogParts } from "./log_router.ts";
 
 export class LogPrimary implements Replica {
-  readonly name: string;
+  readonly name = "the primary of the key";
   readonly up = true;
-  readonly requests: LogRequests;
-  readonly log: number;
-  readonly level: Consistency;
 
-  constructor(requests: LogRequests, log: number, level: Consistency) {
-    this.name = "the primary of the key";
-    this.requests = requests;
-    this.log = log;
-    this.level = level;
-  }
+  constructor(readonly parts: LogParts, readonly log: number, readonly level: Consistency) {}
 
   send(request: Request, sink: ReplySink, target: number): void {
-    this.requests.send(this.log, request, this.level, sink, target);
+    this.parts.router.send(this.log, request, this.level, sink, target);
   }
   openLink(): DedicatedLink {
     return new Watching(this);
@@ -59,31 +53,30 @@ class Watching implements DedicatedLink {
   }
 
   send(request: Request, sink: ReplySink, target: number): void {
-    const { log, level, requests } = this.#primary;
-    const { protocol } = requests;
+    const { log, level, parts: { router, protocol, clock } } = this.#primary;
     const { watchReply, changedReply, findWatched, readWatched } = protocol.transactions!;
     if (request.command.byPrimary !== "watch") {
-      if (requests.node.clock.wall() > this.#expiresAt) {
+      if (clock.wall() > this.#expiresAt) {
         return void sink.onReply(target, Reply.of(changedReply(request.replyFormat)));
       }
       const keys = this.#keys;
       const watched = this.#since && { keys, since: this.#since, changedReply: changedReply(request.replyFormat) };
       const awaited = this.#areMissing ? keys : [];
-      requests.submit(log, { ...commandOf(request), watched, awaited }, level, new LogReply(requests, sink, target));
+      router.submit(log, { ...commandOf(request), watched, awaited }, level, new LogReply(protocol, sink, target));
       return;
     }
     const awaited = keysOf(request, (keys) => protocol.findKeys(request, keys));
     this.#keys.push(...awaited);
-    const reply = new WatchReply(requests, sink, target, (found, end) => {
+    const replied = (found: Uint8Array, end: EntryId | undefined) => {
       this.#since ??= end;
       const { areMissing, expiresAt } = readWatched(found);
       this.#areMissing &&= areMissing;
       this.#expiresAt = Math.min(this.#expiresAt, expiresAt);
-      return watchReply;
-    });
+      sink.onReply(target, Reply.of(watchReply));
+    };
     // If another replica has become the primary, the transaction finds out.
     const command = { ...commandOf(findWatched(request)), kind: CommandKind.Watch, awaited };
-    requests.submit(log, command, Consistency.One, reply);
+    router.submit(log, command, Consistency.One, { replied, failed: (failure) => sink.onFailure(target, failure) });
   }
   release(): void {}
 }
@@ -104,11 +97,11 @@ class Blocked implements BlockedRequest, ReplySink {
     this.#primary = primary;
     this.#sink = sink;
     this.#target = target;
-    this.copy = primary.requests.protocol.blocking!.copy(request);
+    this.copy = primary.parts.protocol.blocking!.copy(request);
   }
 
   begin(request: Request): void {
-    const { node: { clock }, protocol } = this.#primary.requests;
+    const { clock, protocol } = this.#primary.parts;
     const codec = protocol.blocking!;
     const timeoutMs = codec.timeoutMsOf(request);
     const start = timeoutMs === undefined ? undefined : codec.findStart(this.copy);
@@ -118,16 +111,17 @@ class Blocked implements BlockedRequest, ReplySink {
     this.#cancelTimeout = clock.after(timeoutMs, () => this.unblock(Unblock.Timeout));
   }
   #submit(request: Request, canWait: boolean): void {
-    const { log, level, requests } = this.#primary;
-    const awaited = keysOf(request, (keys) => requests.protocol.blocking!.findAwaitedKeys(request, keys));
+    const { log, level, parts: { router, protocol } } = this.#primary;
+    const awaited = keysOf(request, (keys) => protocol.blocking!.findAwaitedKeys(request, keys));
     const kind = canWait ? CommandKind.Block : CommandKind.Write;
     const command = { ...commandOf(request), kind, awaited };
-    this.#id = requests.submit(log, command, level, new BlockedReply(requests, this));
+    const sink = Object.assign(new LogReply(protocol, this, 0), { waits: () => void (this.hasWaited = true) });
+    this.#id = router.submit(log, command, level, sink);
   }
   /** A reader of new entries waits for those after the last one of now, also if it is tried again later. */
   #findStart(request: Request): void {
-    const { log, level, requests } = this.#primary;
-    const codec = requests.protocol.blocking!;
+    const { log, level, parts: { router, protocol } } = this.#primary;
+    const codec = protocol.blocking!;
     const onReply = (_: number, reply: Reply) => {
       if (this.#reason !== undefined) return this.#answerUnblocked();
       const error = new Reply();
@@ -138,19 +132,19 @@ class Blocked implements BlockedRequest, ReplySink {
       return true;
     };
     const onFailure = (_: number, failure: Failure) => this.onFailure(0, failure);
-    requests.submit(log, commandOf(request), level, new LogReply(requests, { onReply, onFailure }, 0));
+    router.submit(log, commandOf(request), level, new LogReply(protocol, { onReply, onFailure }, 0));
   }
 
   unblock(reason: Unblock): void {
     if (!this.isWaiting || this.#reason !== undefined) return;
     this.#reason = reason;
-    const { log, requests } = this.#primary;
-    if (this.#id !== undefined) requests.cancel(log, this.#id);
+    const { log, parts: { router } } = this.#primary;
+    if (this.#id !== undefined) router.cancel(log, this.#id);
   }
 
   /** The reply is empty if it was unblocked, and has got nothing. */
   onReply(_: number, reply: Reply): boolean {
-    const { protocol, node: { logger } } = this.#primary.requests;
+    const { protocol, logger } = this.#primary.parts;
     if (reply.start === reply.end) return this.#answerUnblocked();
     this.#finish();
     const isUsed = this.#reason !== Unblock.Disconnected && this.#sink.onReply(this.#target, reply);
@@ -166,43 +160,12 @@ class Blocked implements BlockedRequest, ReplySink {
     const reason = this.#reason ?? Unblock.Timeout;
     if (reason === Unblock.Disconnected) return false;
     const out = new ByteWriter(64);
-    const kind = this.#primary.requests.protocol.blocking!.writeUnblocked(reason, this.copy.replyFormat, out);
-    return this.#sink.onReply(this.#target, new Reply().set(out.bytes, 0, out.length, kind));
+    const kind = this.#primary.parts.protocol.blocking!.writeUnblocked(reason, this.copy.replyFormat, out);
+    return this.#sink.onReply(this.#target, Reply.of(out, kind));
   }
   #finish(): void {
     this.isWaiting = false;
     this.#cancelTimeout?.();
-  }
-}
-
-class BlockedReply extends LogReply {
-  readonly #blocked: Blocked;
-
-  constructor(requests: LogRequests, blocked: Blocked) {
-    super(requests, blocked, 0);
-    this.#blocked = blocked;
-  }
-  override waits(): void {
-    super.waits();
-    this.#blocked.hasWaited = true;
-  }
-}
-
-/** The answer to WATCH. */
-class WatchReply extends LogReply {
-  readonly #onWatched: (found: Uint8Array, end: EntryId) => Uint8Array;
-
-  constructor(
-    requests: LogRequests,
-    sink: ReplySink,
-    target: number,
-    onWatched: (found: Uint8Array, end: EntryId) => Uint8Array,
-  ) {
-    super(requests, sink, target);
-    this.#onWatched = onWatched;
-  }
-  override replied(found: Uint8Array, end: EntryId): void {
-    super.replied(this.#onWatched(found, end));
   }
 }
 

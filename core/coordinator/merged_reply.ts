@@ -163,7 +163,7 @@ export class MergedReply implements RetryingSink {
     const failed = this.#rule === Merge.AnySucceeded ? errors === replies.length : errors > 0;
     const failure = failed ? this.#failures.find((failure) => failure !== undefined) : undefined;
     if (failure !== undefined) queue.countFailure(failure.kind);
-    return new Reply().set(out.bytes, 0, out.length, failed ? ReplyKind.Error : ReplyKind.Value);
+    return Reply.of(out, failed ? ReplyKind.Error : ReplyKind.Value);
   }
 
   #reset(): void {

@@ -36,20 +36,20 @@ export class QuestionReply implements ReplySink {
   }
 
   onReply(part: number, { bytes, start, end, kind }: Reply): boolean {
-    this.#replies[part] = new Reply().set(bytes.slice(start, end), 0, end - start, kind);
+    this.#replies[part] = Reply.of(bytes.slice(start, end), kind);
     if (--this.#missing === 0) this.#answer();
     return true;
   }
   onFailure(part: number, failure: Failure): void {
     const out = new ByteWriter();
     this.#protocol.writeFailure(failure, out);
-    this.onReply(part, new Reply().set(out.bytes, 0, out.length, ReplyKind.Error));
+    this.onReply(part, Reply.of(out, ReplyKind.Error));
   }
   #answer(): void {
     const out = new ByteWriter();
     const next = this.#question.answer(this.#replies, out);
     if (next !== undefined) return this.begin(next);
     const kind = this.#protocol.isError(out.bytes, 0, out.length) ? ReplyKind.Error : ReplyKind.Value;
-    this.#sink.onReply(this.#target, new Reply().set(out.bytes, 0, out.length, kind));
+    this.#sink.onReply(this.#target, Reply.of(out, kind));
   }
 }

@@ -121,7 +121,7 @@ class RackReply implements ReplySink {
       const out = new ByteWriter();
       this.#protocol.split.mergeReplies(this.#merge, replies, NO_KEYS, 0, out, NO_KEY_COPIES);
       const kind = errors > 0 && !hasSucceeded ? ReplyKind.Error : ReplyKind.Value;
-      sink.onReply(this.#target, new Reply().set(out.bytes, 0, out.length, kind));
+      sink.onReply(this.#target, Reply.of(out, kind));
     }
     for (const reply of replies) reply.clear();
     this.#replies = [];

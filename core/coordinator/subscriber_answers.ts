@@ -40,7 +40,7 @@ export class SubscriberAnswers implements ReplySink {
 
   onReply(target: number, { bytes, start, end, kind }: Reply): boolean {
     const isUsed = kind !== ReplyKind.Error && end > start;
-    if (isUsed) this.#answers[target]!.others.push(new Reply().set(bytes.slice(start, end), 0, end - start, kind));
+    if (isUsed) this.#answers[target]!.others.push(Reply.of(bytes.slice(start, end), kind));
     this.#countAnswer();
     return isUsed;
   }
@@ -69,7 +69,7 @@ export class SubscriberAnswers implements ReplySink {
       from = ownEnd;
     }
     out.copy(bytes, from, end);
-    return new Reply().set(out.bytes, 0, out.length, kind);
+    return Reply.of(out, kind);
   }
 }
 

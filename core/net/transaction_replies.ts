@@ -40,7 +40,7 @@ export class TransactionReplies implements ReplySink {
     if (this.#received < this.#replyCount) {
       if (kind !== ReplyKind.Error || this.#error !== undefined) return false;
       this.#hasBegun = this.#received > 1;
-      this.#error = new Reply().set(bytes.slice(start, end), 0, end - start, kind);
+      this.#error = Reply.of(bytes.slice(start, end), kind);
       return false;
     }
     if (this.#hasFailed) return false;
@@ -68,7 +68,7 @@ export class TransactionReplies implements ReplySink {
     if (!this.#hasBegun || !this.#isTransaction) return error;
     const out = new ByteWriter();
     this.#codec.writeDiscarded(error, out);
-    return new Reply().set(out.bytes, 0, out.length, ReplyKind.Error);
+    return Reply.of(out, ReplyKind.Error);
   }
 
   #withoutAdded(reply: Reply): Reply {

@@ -183,7 +183,7 @@ export class ClusterClients implements ClusterClientsView, RequestSink {
     if (address === undefined) return false;
     const out = new ByteWriter(64);
     this.#codec.writeMoved(slot, address, out);
-    client.replies.onReply(client.replies.push(), new Reply().set(out.bytes, 0, out.length, ReplyKind.Error));
+    client.replies.onReply(client.replies.push(), Reply.of(out, ReplyKind.Error));
     return true;
   }
 

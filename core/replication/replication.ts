@@ -30,6 +30,8 @@ import { describeRing, type Mode, Phase, ringId } from "./cluster/log_mode.ts";
 import { type InitialKeys, type LogReplicaSet, membersOf } from "./log_node.ts";
 import { LogPeers } from "./cluster/log_peers.ts";
 import { findInitialKeys, NO_KEYS } from "./cluster/initial_keys.ts";
+import type { Request } from "../request.ts";
+import { BorrowedCommand } from "./requests/batched_request.ts";
 import { awaitLatestWrites } from "./requests/latest_writes.ts";
 import { locationOf } from "./cluster/locations.ts";
 import { canShareLogs, logReplicaSetOf, ownShares, startOf } from "./cluster/log_replica_sets.ts";
@@ -91,6 +93,7 @@ export class Replication {
   readonly #moved: MovedRequests;
   /** Requests that waited for a key in the former logs, and when they are moved at the latest. */
   #waiting: { readonly requests: readonly WaitingCommand[]; readonly until: number } | undefined;
+  readonly #command = new BorrowedCommand();
   readonly #strays = new StrayKeys();
 
   constructor(options: ReplicationOptions, parts: ReplicationParts, topology: Topology) {
@@ -230,7 +233,7 @@ export class Replication {
     return this.#runningLogs !== undefined && this.#runningLogs.requestBytes > this.#options.requestBytesMax / 2;
   }
   /** Undefined if the request was planned before the ring changed. */
-  #agreementFor(id: number): RunningLogs | undefined {
+  #logsFor(id: number): RunningLogs | undefined {
     const runningLogs = this.#runningLogs;
     if (runningLogs?.coordinatorOf(id) === undefined) return undefined;
     this.#links.scheduleFlush();
@@ -238,13 +241,13 @@ export class Replication {
     return runningLogs;
   }
   submit(id: number, command: ClientCommand, level: Consistency, sink: LogRequestSink): RequestId | undefined {
-    const runningLogs = this.#agreementFor(id);
+    const runningLogs = this.#logsFor(id);
     return runningLogs === undefined ? void sink.failed(noLog) : runningLogs.submit(id, command, level, sink);
   }
-  submitBatched(id: number, command: ClientCommand, level: Consistency, sink: ReplySink, target: number): void {
-    const runningLogs = this.#agreementFor(id);
+  send(id: number, request: Request, level: Consistency, sink: ReplySink, target: number): void {
+    const runningLogs = this.#logsFor(id);
     if (runningLogs === undefined) sink.onFailure(target, noLog);
-    else runningLogs.submitBatched(id, command, level, sink, target);
+    else runningLogs.submitBatched(id, this.#command.borrow(request), level, sink, target);
   }
   awaitLatestWrites(nodes: readonly number[], level: Consistency, done: (failure: Failure | undefined) => void): void {
     this.#links.scheduleFlush();

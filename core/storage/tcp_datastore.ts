@@ -144,7 +144,7 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
     return new Promise((resolve) =>
       this.send(request, {
         onReply(_, { bytes, start, end, kind }) {
-          resolve(new Reply().set(bytes.slice(start, end), 0, end - start, kind));
+          resolve(Reply.of(bytes.slice(start, end), kind));
           return true;
         },
         onFailure: () => resolve(undefined),

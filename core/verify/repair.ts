@@ -8,14 +8,14 @@
 import { encodeLatin1 } from "../lib/bytes.ts";
 import { Consistency } from "../consistency.ts";
 import { LogPrimary } from "../coordinator/log_primary.ts";
-import type { LogRequests } from "../coordinator/log_requests.ts";
+import type { LogParts } from "../coordinator/log_router.ts";
 import type { KeyName } from "../effects/effect.ts";
 import type { Request } from "../request.ts";
 import { areEqual, type ClusterCopies, type Copy, CopyError } from "./cluster_copies.ts";
 
 export class Repair {
   readonly #copies: ClusterCopies;
-  readonly #logs: LogRequests;
+  readonly #logs: LogParts;
   readonly #logOf: (name: KeyName) => number | undefined;
 
   /**
@@ -24,7 +24,7 @@ export class Repair {
    */
   constructor(
     copies: ClusterCopies,
-    logs: LogRequests,
+    logs: LogParts,
     logOf: (name: KeyName) => number | undefined,
     readonly keepsKeys = false,
   ) {

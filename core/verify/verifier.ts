@@ -2,7 +2,7 @@
 import { encodeLatin1 } from "../lib/bytes.ts";
 import type { Clock } from "../system/clock.ts";
 import type { ClusterView } from "../coordinator/cluster_view.ts";
-import { LogRequests, type LogRouter } from "../coordinator/log_requests.ts";
+import type { LogRouter } from "../coordinator/log_router.ts";
 import type { KeyName } from "../effects/effect.ts";
 import { type Logger, messageOf } from "../system/logger.ts";
 import type { Protocol } from "../protocol.ts";
@@ -47,7 +47,7 @@ export class Verifier {
     if (this.#current?.isRunning) return "the copies are being compared already";
     if (protocol.copies === undefined) return `the copies of ${protocol.name} can't be compared`;
     const copies = new ClusterCopies(protocol.copies, protocol, clock, cluster);
-    const requests = new LogRequests(protocol, { clock, logger }, this.#parts.logs);
+    const requests = { router: this.#parts.logs, protocol, clock, logger };
     const repair = new Repair(
       copies,
       requests,

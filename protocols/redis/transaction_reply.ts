@@ -57,7 +57,7 @@ export function sliceReply(reply: Reply, first: number, count?: number): Reply {
   const out = new ByteWriter();
   out.ascii(`*${count}\r\n`);
   out.copy(reply.bytes, start, elements[first + count]!);
-  return new Reply().set(out.bytes, 0, out.length, ReplyKind.Value);
+  return Reply.of(out);
 }
 
 function merge(
@@ -91,7 +91,7 @@ function merge(
       element++;
     }
   }
-  return new Reply().set(out.bytes, 0, out.length, ReplyKind.Value);
+  return Reply.of(out);
 }
 
 /** The datastore doesn't say how long each command took, so each counts with the same share. */

@@ -152,8 +152,8 @@ export class LogPeers {
     }
   }
   /**
-   * To be called when logs begin: what has arrived before is lost. A primary of `ProtocolLevel.First` in another
-   * datacenter says only on a new connection that it is one, and until then nobody pulls its entries.
+   * To be called when logs begin, because statuses that arrived earlier were dropped. A primary of `ProtocolLevel.First`
+   * in another datacenter repeats its status only on a new connection. Without it, this node wouldn't pull its entries.
    */
   askForStatuses(): void {
     for (const node of this.#nodes) {

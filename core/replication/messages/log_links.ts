@@ -2,7 +2,7 @@
  * The links that carry the messages about logs, as the logs see them: a number for each node, and one event whenever
  * the connections between two nodes change.
  *
- *     Agreement  --send-->  LogLinks  --payload-->  link  ----->  LogInput of the other node  -->  its Agreement
+ *     RunningLogs --send-->  LogLinks  --payload-->  link  ----->  LogInput of the other node  -->  its logs
  *                                                         <-----
  *
  * Each node sends over its own connection to the other one. Every connection begins with a handshake, which names the

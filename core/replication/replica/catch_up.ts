@@ -8,8 +8,7 @@
 import { type Effect, EffectKind, type EntryId } from "../../effects/effect.ts";
 import { EffectList } from "../../effects/effect_list.ts";
 import type { Entry, LogBase } from "../../effects/log_entry.ts";
-import type { Reply } from "../../reply.ts";
-import { Applying, Copying, DatastoreCall } from "./datastore_link.ts";
+import { Applying, Copying } from "./datastore_link.ts";
 import { isDerived, nameOf, textOf, toKeyName } from "../log/entry_log.ts";
 import { portionAfter } from "./followers.ts";
 import { KeyCopy, type KeyCopyPlan } from "./key_copy.ts";
@@ -19,6 +18,8 @@ import type { Election } from "./election.ts";
 import type { Follower } from "./follower.ts";
 import type { Primary } from "./primary.ts";
 import { RoleKind } from "./role.ts";
+import { NO_BYTES } from "../../lib/bytes.ts";
+import { Reading } from "./local_reads.ts";
 import { datacenterOf } from "../epochs.ts";
 import type { LogSizes } from "../log_sizes.ts";
 import { ChangeIndex, changesAllKeys, namesOf, STANDS_FOR_COPIES } from "../log/merge.ts";
@@ -37,7 +38,6 @@ type Catchup = Message & { type: "catchup" };
 
 /** Keys whose values a `catchup` has itself. */
 const KEYS_AT_ONCE = 16;
-const NO_BYTES = new Uint8Array(0);
 
 export class CatchUp {
   readonly #replica: JoiningReplica;
@@ -381,7 +381,8 @@ export class CatchUp {
     if (keys.length === 0) return send();
     datastore.inOrder(() => {
       for (const [i, key] of keys.entries()) {
-        datastore.read(existsCommand(key), new Reading((reply) => found(i, !exists(reply))));
+        // If the datastore fails, the replica joins again.
+        datastore.read(existsCommand(key), new Reading({ replied: (reply) => found(i, !exists(reply)), failed() {} }));
       }
     });
   }
@@ -478,15 +479,4 @@ function earlierStart(log: StoredLog, end: number, sizes: LogSizes): number {
  */
 function keptKeys(log: StoredLog, after: number): ReadonlySet<string> {
   return log.changedKeys(after, (effect) => effect.kind === EffectKind.Expiry || effect.readsOtherKeys)!;
-}
-
-class Reading extends DatastoreCall {
-  constructor(readonly replied: (reply: Uint8Array) => void) {
-    super();
-  }
-  override executed(reply: Reply | undefined): void {
-    this.replied(reply!.copyBytes());
-  }
-  /** The replica is down, and then joins again. */
-  failed(): void {}
 }

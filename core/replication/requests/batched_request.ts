@@ -6,22 +6,16 @@
  *     flags        level (2 bits) | is a write | has database and reply format
  */
 import { type BinaryReader, integer } from "../../lib/binary_codec.ts";
-import type { ByteWriter } from "../../lib/bytes.ts";
+import { type ByteWriter, NO_BYTES } from "../../lib/bytes.ts";
 import type { Consistency } from "../../consistency.ts";
 import { type ClientCommand, CommandKind, copyCommand, type KeyName } from "../../effects/effect.ts";
-import type { Request } from "../../request.ts";
+import { Access, type Request } from "../../request.ts";
 import type { LogRequest } from "../messages/messages.ts";
 
 const LEVEL = 3;
 const WRITE = 4;
 const SETTINGS = 8;
-const NO_BYTES = new Uint8Array(0);
 const NO_KEYS: readonly KeyName[] = [];
-
-/** True for a command that can be sent as a batched request. */
-export function isBatched({ kind, watched }: ClientCommand): boolean {
-  return kind <= CommandKind.Write && watched === undefined;
-}
 
 export function writeBatchedRequest(
   { kind, bytes, start, end, database, replyFormat }: ClientCommand,
@@ -38,7 +32,7 @@ export function writeBatchedRequest(
   out.copy(bytes, start, end);
 }
 
-class BorrowedCommand implements ClientCommand {
+export class BorrowedCommand implements ClientCommand {
   kind: CommandKind = CommandKind.Read;
   request: Request | undefined = undefined;
   bytes: Uint8Array = NO_BYTES;
@@ -48,6 +42,22 @@ class BorrowedCommand implements ClientCommand {
   replyFormat = 0;
   readonly awaited = NO_KEYS;
   readonly watched = undefined;
+
+  borrow(request: Request): this {
+    this.kind = request.command.access === Access.Write ? CommandKind.Write : CommandKind.Read;
+    this.request = request;
+    this.bytes = request.bytes;
+    this.start = request.start;
+    this.end = request.end;
+    this.database = request.database;
+    this.replyFormat = request.replyFormat;
+    return this;
+  }
+}
+
+/** Returns a command that owns its bytes. */
+export function commandOf(request: Request): ClientCommand {
+  return copyCommand(new BorrowedCommand().borrow(request));
 }
 
 /** Valid until the next one is read, or the call returns that it was passed to. `keepRequest` copies it. */

@@ -16,7 +16,7 @@ import type { LogNode, LogReplicaSet } from "../log_node.ts";
 import type { LogReplica } from "../replica/log_replica.ts";
 import type { LogRequest, Message, Outcome } from "../messages/messages.ts";
 import { OwnVote } from "./own_vote.ts";
-import { BatchedSink, type LogRequestSink, PendingRequest, type WaitingCommand } from "./pending_request.ts";
+import { LogReply, type LogRequestSink, PendingRequest, type WaitingCommand } from "./pending_request.ts";
 import { BatchedReply } from "./batched_reply.ts";
 import { BatchedRequest } from "./batched_request.ts";
 import { BatchedRequests, type TakenRequest } from "./batched_requests.ts";
@@ -189,7 +189,7 @@ export class LogCoordinator {
       id,
       command,
       level,
-      new BatchedSink(this.#node, sink, target),
+      new LogReply(this.#node, sink, target),
       false,
       this.#node,
     );

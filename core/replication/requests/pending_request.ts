@@ -65,12 +65,12 @@ export class PendingRequest {
   }
 }
 
-/** Passes on the outcome of a request that was batched. */
-export class BatchedSink implements LogRequestSink {
-  constructor(readonly node: LogNode, readonly sink: ReplySink, readonly target: number) {}
+/** Passes the outcome of a command to a `ReplySink`. */
+export class LogReply implements LogRequestSink {
+  constructor(readonly errors: Pick<LogNode, "isError">, readonly sink: ReplySink, readonly target: number) {}
   replied(reply: Uint8Array): void {
-    const kind = this.node.isError(reply, 0, reply.length) ? ReplyKind.Error : ReplyKind.Value;
-    this.sink.onReply(this.target, new Reply().set(reply, 0, reply.length, kind));
+    const kind = this.errors.isError(reply, 0, reply.length) ? ReplyKind.Error : ReplyKind.Value;
+    this.sink.onReply(this.target, Reply.of(reply, kind));
   }
   failed(failure: Failure): void {
     this.sink.onFailure(this.target, failure);

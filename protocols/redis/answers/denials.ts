@@ -95,5 +95,5 @@ export function explainScriptError(error: Reply, client: ClientView, node: NodeV
     note(scriptReasons[Number(reason) - 1]!, name, user.name, asking, "lua");
   }
   const explained = encodeLatin1(guard.explain(text.replace(SCRIPT_DENIAL, "")));
-  return new Reply().set(explained, 0, explained.length, error.kind);
+  return Reply.of(explained, error.kind);
 }

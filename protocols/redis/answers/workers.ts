@@ -135,7 +135,7 @@ export function askWorkers(
   const ownReply = (replies: readonly Reply[]) => {
     own?.answer(replies.slice(0, ownParts.length), written);
     const kind = isError(written.bytes, 0) ? ReplyKind.Error : ReplyKind.Value;
-    return new Reply().set(written.bytes, 0, written.length, kind);
+    return Reply.of(written, kind);
   };
   if (merge === undefined) {
     return {

@@ -11,7 +11,6 @@ import type { LogReplica } from "../../../core/replication/replica/log_replica.t
 import type { LogSizes } from "../../../core/replication/log_sizes.ts";
 import { readMessages, writeMessage } from "../../../core/replication/messages/message_codec.ts";
 import type { Heartbeat, Message } from "../../../core/replication/messages/messages.ts";
-import { isBatched } from "../../../core/replication/requests/batched_request.ts";
 import type { Reply as SentReply, ReplySink } from "../../../core/reply.ts";
 import { MemoryArchive } from "../../support/memory_archive.ts";
 import { type Command, keysOfEffect, lateForm, readReply, type Reply, toClientCommand } from "./data.ts";
@@ -169,8 +168,10 @@ export class SimNode implements Process<Packet> {
     };
     const submitBatched = () => this.runningLogs.submitBatched(replicaSet, clientCommand, level, sink, 0);
     const isLocalRead = clientCommand.kind === CommandKind.Read && level === Consistency.One;
-    if (!isLocalRead && isBatched(clientCommand)) return void submitBatched();
-    // As core/coordinator/log_reads.ts does it.
+    if (!isLocalRead && clientCommand.kind <= CommandKind.Write && clientCommand.watched === undefined) {
+      return void submitBatched();
+    }
+    // As core/coordinator/coordinator.ts does it.
     if (isLocalRead && this.coordinatorOf(replicaSet).readsHere) {
       let isDone = false;
       const retry = () => {

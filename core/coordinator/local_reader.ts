@@ -1,0 +1,50 @@
+/**
+ * Decides whether this node's datastore may answer a read at `dc_one` of a replica set with a log. It may if it has every
+ * write that the node has acknowledged to clients. If it fails or is slow, the primary answers.
+ */
+import { Consistency } from "../consistency.ts";
+import type { Replica } from "../replica.ts";
+import { LogPrimary } from "./log_primary.ts";
+import type { LogParts } from "./log_router.ts";
+import type { Plan } from "./planner.ts";
+
+interface LogReaders {
+  readonly log: number;
+  readonly candidates: readonly Replica[];
+  isCurrent: boolean;
+  /** `Tick.now` when `isCurrent` was checked. */
+  checkedAt: number;
+}
+
+export class LocalReader {
+  readonly #parts: LogParts;
+  readonly #tick: { readonly now: number };
+  readonly #byLog = new Map<number, LogReaders>();
+  #last: LogReaders | undefined;
+
+  constructor(parts: LogParts, tick = { now: NaN }) {
+    this.#parts = parts;
+    this.#tick = tick;
+  }
+
+  /** Returns this node's datastore and then the primary; undefined if the datastore lacks a write. */
+  candidatesOf({ log, replicas }: Plan): readonly Replica[] | undefined {
+    const local = replicas[0]!;
+    let readers = this.#last;
+    if (readers?.log !== log || readers.candidates[0] !== local) readers = this.#last = this.#readersOf(log, local);
+    // Once per tick is enough: the replies of this tick reach clients after it.
+    if (readers.checkedAt !== this.#tick.now) {
+      readers.checkedAt = this.#tick.now;
+      readers.isCurrent = this.#parts.router.readsHere(log);
+    }
+    return readers.isCurrent ? readers.candidates : undefined;
+  }
+  #readersOf(log: number, local: Replica): LogReaders {
+    let readers = this.#byLog.get(log);
+    if (readers?.candidates[0] !== local) {
+      const candidates = [local, new LogPrimary(this.#parts, log, Consistency.One)];
+      this.#byLog.set(log, readers = { log, candidates, isCurrent: false, checkedAt: NaN });
+    }
+    return readers;
+  }
+}
