@@ -122,7 +122,7 @@ export class Tls {
     if (now > Date.parse(leaf.validTo)) throw new Error(`its certificate expired on ${leaf.validTo}`);
     if (now < Date.parse(leaf.validFrom)) throw new Error(`its certificate is valid only from ${leaf.validFrom}`);
     if (!socket.authorized || (this.#authorities !== undefined && !isSigned(chain, this.#authorities))) {
-      throw new Error(`its certificate (${leaf.subject}) isn't signed by a trusted authority`);
+      throw new Error(`its certificate (${leaf.subject}) isn't signed by a trusted CA`);
     }
     if (host !== undefined && (isIP(host) ? leaf.checkIP(host) : leaf.checkHost(host)) === undefined) {
       throw new Error(`its certificate is for ${leaf.subjectAltName ?? leaf.subject}, not for ${host}`);

@@ -9,7 +9,7 @@ import type { NodeView } from "../node_view.ts";
 import type { ReportedClientPorts } from "../node_report.ts";
 import { ChannelKind } from "../request.ts";
 import type { TopologyNode } from "../ring/topology.ts";
-import { type Address, addressOf, formatAddress, isLocal } from "../system/transport.ts";
+import { type Address, addressOf, isLocal } from "../system/transport.ts";
 import type { PeersNode } from "./peers.ts";
 import type { ClientPort, ClientPortName } from "./ports.ts";
 
@@ -87,7 +87,7 @@ export class ClientAddresses {
       return serving && state === "NORMAL" && dataStore.up && dataStore.outage === undefined &&
         clientOutage === undefined;
     }
-    const name = peerNameOf(other);
+    const name = addressOf(other);
     const peer = peers.find(name);
     if (peer?.state !== "NORMAL" || peer.report?.clients?.isReady !== true) return false;
     if (!peer.sameDatacenter) return !datacenters.isCutOff(name);
@@ -101,10 +101,10 @@ export class ClientAddresses {
    */
   addressOf(other: TopologyNode, end: Omit<ClientEnd, "isClusterPort">, isCluster = false): ClientAddress | undefined {
     const isSelf = other === this.#node.topology.local;
-    const reported = isSelf ? this.reported : this.#node.peers.find(peerNameOf(other))?.report?.clients;
+    const reported = isSelf ? this.reported : this.#node.peers.find(addressOf(other))?.report?.clients;
     const port = (isCluster ? reported?.cluster : reported)?.[end.usesTls ? "tls" : "plain"] ?? null;
     if (port === null) return undefined;
-    const isHere = isSelf || this.#node.workers?.has(peerNameOf(other)) === true;
+    const isHere = isSelf || this.#node.workers?.has(addressOf(other)) === true;
     const host = (end.usesTls ? reported!.tlsHost : reported!.host) ?? (isHere ? end.host : undefined) ?? other.host;
     // A port for the clients of another machine only.
     if (!isHere && isLoopback(host) && !isLoopback(other.host)) return undefined;
@@ -150,7 +150,7 @@ export class ClientAddresses {
     for (const node of localRacks.flatMap(({ nodes }) => nodes)) {
       const address = this.isReady(node) ? this.addressOf(node, { host: local.host, usesTls }) : undefined;
       const isWorker = node.worker !== undefined;
-      if (address !== undefined) this.#seen.set(peerNameOf(node), { address, at: now, isWorker });
+      if (address !== undefined) this.#seen.set(addressOf(node), { address, at: now, isWorker });
     }
     for (const [name, { address, at, isWorker }] of this.#seen) {
       if (now - at < LOST_MS) continue;
@@ -170,11 +170,6 @@ export class ClientAddresses {
       }
     }
   }
-}
-
-/** The `host:port` of its port for other nodes. */
-export function peerNameOf({ host, port }: TopologyNode): string {
-  return formatAddress({ kind: "tcp", host, port });
 }
 
 function tcpOf(address: Address | undefined): ClientAddress | undefined {

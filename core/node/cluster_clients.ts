@@ -21,7 +21,8 @@ import type { Partitioner, ReplicaSet } from "../ring/replica_set.ts";
 import { buildSlotMap, type SlotMap } from "../ring/slot_map.ts";
 import type { Topology, TopologyNode } from "../ring/topology.ts";
 import { type ClusterClientsView, type SlotCodec, type SlotNode, slotOfKey, type SlotView } from "../slots.ts";
-import { type ClientAddresses, type ClientEnd, peerNameOf } from "./client_addresses.ts";
+import { addressOf } from "../system/transport.ts";
+import type { ClientAddresses, ClientEnd } from "./client_addresses.ts";
 import type { PeersNode } from "./peers.ts";
 
 /**
@@ -118,7 +119,7 @@ export class ClusterClients implements ClusterClientsView, RequestSink {
   links(): { readonly id: string; readonly unsentBytes: number }[] {
     const { topology, peers } = this.#node;
     return topology.nodes.slice(1).flatMap((node) => {
-      const peer = peers.find(peerNameOf(node));
+      const peer = peers.find(addressOf(node));
       return peer?.up ? [{ id: idOf(node), unsentBytes: peer.pool.queues().in_queue_bytes }] : [];
     });
   }

@@ -95,7 +95,7 @@ export function receiveReport(node: PeersNode, bytes: Uint8Array, start: number,
   peer.pool.reconnectNow();
   node.sharedUsers.compare(peer);
   const problem = report!.isFirst ? hashingProblem(node, peer) : undefined;
-  if (problem !== undefined) node.logger.error("keys are lost to clients: {problem}", { category: "peers", problem });
+  if (problem !== undefined) node.logger.error("clients can't find keys: {problem}", { category: "peers", problem });
   const keys = node.dataStore.keyCount?.() ?? 0;
   if (isOwnWorker || !report!.isFirst || report!.keys !== 0 || keys === 0) return;
   const next = node.logs.hasLogs ? "it gets a copy" : lackOf(node);

@@ -7,7 +7,7 @@ import { Replication } from "../replication/replication.ts";
 import type { Partitioner } from "../ring/replica_set.ts";
 import type { Stats } from "../stats/stats.ts";
 import type { TopologyNode } from "../ring/topology.ts";
-import { formatAddress } from "../system/transport.ts";
+import { addressOf } from "../system/transport.ts";
 import { withFields } from "../system/logger.ts";
 
 /** The share of the heap that entries may use, and its limit. */
@@ -41,8 +41,7 @@ export interface ReplicationOwner {
 export function createReplication(options: NodeOptions, parts: NodeParts, owner: ReplicationOwner): Replication {
   const { dataStore: { logDatastore: datastore }, peerCodec, processInfo, backpressure } = parts;
   const { peers, partitioner } = owner;
-  const peerOf = ({ host, port }: Pick<TopologyNode, "host" | "port">) =>
-    peers.find(formatAddress({ kind: "tcp", host, port }));
+  const peerOf = (node: Pick<TopologyNode, "host" | "port">) => peers.find(addressOf(node));
   const logger = withFields(parts.logger, { category: "log" });
   const primaryTimeout = options.logs?.primaryTimeoutMs ?? PRIMARY_TIMEOUT_MS;
   const timings = {

@@ -63,7 +63,9 @@ export class RingChanges {
     const address = addressOf(node);
     if (node.index === 0) return this.#node.setState("LEAVING");
     if (peers.find(address)?.up === true) {
-      return logs.askToLeave(node) ? undefined : `${address} takes no orders from this node; use its /state/leaving`;
+      return logs.askToLeave(node)
+        ? undefined
+        : `${address} can't be asked to leave by this node; use its /state/leaving`;
     }
     if (gossip?.announceLeft(address)) return undefined;
     return `${address} is down; take it out of the seeds of all nodes`;

@@ -63,7 +63,7 @@ export class SharedUsers implements UserSharing {
     this.#apply(names);
     if (names.length === 0) return;
     logger.notice(
-      "users {names} are as clients have changed them, whatever the ACL file says. ACL LOAD makes the files of all " +
+      "users {names} were changed by clients, which takes precedence over the ACL file. ACL LOAD makes the files of all " +
         "nodes count again",
       { category: "clients", names: labelOf(names) },
     );
@@ -133,7 +133,7 @@ export class SharedUsers implements UserSharing {
     for (const name of names) {
       const problem = users!.replace(name, this.#changes.lineOf(name));
       if (problem === undefined) continue;
-      logger.error("user {user} can't be changed as at another node: {problem}", {
+      logger.error("user {user} was changed at another node, but can't be changed here: {problem}", {
         category: "clients",
         user: labelOf([name]),
         problem,
@@ -151,7 +151,7 @@ export class SharedUsers implements UserSharing {
       problem = messageOf(error);
     }
     if (problem === undefined) return;
-    logger.error("the ACL file can't be loaded, so that of another node counts: {problem}", {
+    logger.error("the ACL file can't be loaded, so the users of another node are used: {problem}", {
       category: "clients",
       problem,
     });
@@ -175,7 +175,7 @@ export class SharedUsers implements UserSharing {
       if (this.#cannotStore) return;
       this.#cannotStore = true;
       logger.warn(
-        "changes of users can't be stored beside the ACL file: they are lost when all nodes have ended. {reason}",
+        "changes of users can't be stored beside the ACL file: they are lost when all nodes stop. {reason}",
         { category: "clients", reason: messageOf(error) },
       );
     }

@@ -76,7 +76,7 @@ Deno.test("a node with tls_ca_file refuses others without a valid certificate, a
   const refused = "warn: connection from 127.0.0.1 refused:";
   assertEquals(logger.lines.filter((line) => line.startsWith(refused)).map((line) => line.replace(/ on .*/, "")), [
     `${refused} it has no certificate`,
-    `${refused} its certificate (CN=test node) isn't signed by a trusted authority`,
+    `${refused} its certificate (CN=test node) isn't signed by a trusted CA`,
     `${refused} its certificate expired`,
     `${refused} it doesn't use TLS`,
   ]);
@@ -202,7 +202,7 @@ Deno.test("nodes with the same pem_key_file use TLS, and refuse others", async (
   await assertRejects(
     () => connecting.connect({ ...anyPort, port }, 5_000),
     Error,
-    "isn't signed by a trusted authority",
+    "isn't signed by a trusted CA",
   );
   const lines = logger.lines.join("\n");
   assert(lines.includes("refused: it doesn't encrypt its messages"), lines);

@@ -81,7 +81,7 @@ Deno.test("with tls_client_ca_file, clients need a certificate of that authority
   await assertRefused(() => askWith(clients, -1));
   assertEquals(logger.lines.filter((line) => line.includes("refused")).map((line) => line.replace(/ on .*/, "")), [
     "warn: connection from 127.0.0.1 refused: it has no certificate",
-    "warn: connection from 127.0.0.1 refused: its certificate (CN=test node) isn't signed by a trusted authority",
+    "warn: connection from 127.0.0.1 refused: its certificate (CN=test node) isn't signed by a trusted CA",
     "warn: connection from 127.0.0.1 refused: its certificate expired",
   ]);
 });

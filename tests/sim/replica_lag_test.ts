@@ -107,7 +107,7 @@ Deno.test("writes of a cut off primary that no client was told of are logged whe
   await cluster.clock.until(() => line() !== undefined, 10_000);
   assertMatch(
     line()!,
-    /^warn: discarded 2 writes of a former primary, which no client was told of: \d+\/2, \d+\/3$/,
+    /^warn: discarded 2 writes of a former primary, which were never acknowledged: \d+\/2, \d+\/3$/,
   );
   client.close();
 });

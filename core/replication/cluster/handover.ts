@@ -174,7 +174,7 @@ export class Handover {
     if (next !== undefined) return all.every(isComplete) ? modeOf(target) : undefined;
     if (phase === Phase.Running) return modeOf(ring, target);
     const unready = all.find((node) => !isComplete(node)) ?? joining.find((node) => said(node)!.hasOwnKeys !== false);
-    if (unready !== undefined) return new Obstacle(unready, "has no datastore that serves");
+    if (unready !== undefined) return new Obstacle(unready, "has an unavailable datastore");
     return ringId(ring) === ringId(topology.nodes) ? modeOf(ring, target) : undefined;
   }
   /** Returns for how long all of them have been down. */

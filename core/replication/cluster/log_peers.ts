@@ -1,7 +1,7 @@
 /** The connections of the logs to all other nodes, and what each of these has announced. */
 import type { Replica } from "../../replica.ts";
 import { isSamePlace, type Place, type Topology, type TopologyNode } from "../../ring/topology.ts";
-import { formatAddress } from "../../system/transport.ts";
+import { addressOf } from "../../system/transport.ts";
 import type { RunningLogs } from "../running_logs.ts";
 import type { LogHandshake, LogLinks, PeerLink, PeerObserver } from "../messages/log_links.ts";
 import { ProtocolLevel } from "../messages/protocol_level.ts";
@@ -81,9 +81,8 @@ export class LogPeers {
   readonly describe = (peer: number): Pick<Replica, "name" | "rack"> => {
     const node = this.#nodes.find((node) => this.numberOf(node) === peer);
     if (node === undefined) return { name: "the datastore of this node" };
-    const { host, port, rack, datacenter } = node;
-    const name = formatAddress({ kind: "tcp", host, port });
-    return { name, rack: datacenter === this.#datacenter ? rack : `${datacenter}/${rack}` };
+    const { rack, datacenter } = node;
+    return { name: addressOf(node), rack: datacenter === this.#datacenter ? rack : `${datacenter}/${rack}` };
   };
 
   /** Connects to the nodes of these rings that have come up, and closes the connections to others. */
@@ -125,7 +124,7 @@ export class LogPeers {
   }
   #connect(number: number, node: LogHandshake["address"]): void {
     const { links, connect } = this.#parts;
-    const address = `${node.host}:${node.port}`;
+    const address = addressOf(node);
     const connection = this.#connections.get(number);
     if (connection?.address === address) return;
     // Another node has taken this place in the ring.

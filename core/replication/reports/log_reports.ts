@@ -157,7 +157,7 @@ export function reportMode(mode: Mode, last: Mode, before: Topology, now: Topolo
 
 export function reportDiscarded(ids: readonly EntryId[], logger: Logger): void {
   const shown = ids.slice(0, IDS_SHOWN).map(({ epoch, position }) => `${epoch}/${position}`).join(", ");
-  logger.warn("discarded {count} writes of a former primary, which no client was told of: {ids}", {
+  logger.warn("discarded {count} writes of a former primary, which were never acknowledged: {ids}", {
     count: ids.length,
     ids: ids.length > IDS_SHOWN ? `${shown} and ${ids.length - IDS_SHOWN} more` : shown,
   });
