@@ -189,7 +189,6 @@ export class Node implements NodeView {
     this.localStore = new DeferringDataStore(dataStore, options.deferredWrites, {
       clock,
       logger,
-      command: protocol.commands[0]!,
       onMissedWrite: (failure) => missedWrites.add(dataStore, failure),
       onStateChange: () => this.#onStateChange(),
     });

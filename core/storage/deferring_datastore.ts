@@ -19,12 +19,11 @@ import type { DataStore } from "../datastore.ts";
 import type { Logger } from "../system/logger.ts";
 import { kindOf, Kinds, type NodeState, nodeStates, ownRefusals, stateRefusal, writeDeferred } from "../node_state.ts";
 import type { Outage } from "../outage.ts";
-import { type DedicatedLink, SendFlags } from "../replica.ts";
+import { type DedicatedLink, type Replica, SendFlags } from "../replica.ts";
 import { Failure, failureFrom, FailureKind, type Reply, ReplyKind, type ReplySink } from "../reply.ts";
-import { type Command, Request } from "../request.ts";
-import type { HopStats } from "../stats/hop_stats.ts";
-import type { DatastoreStats, QueueGauges } from "../stats/upstream_stats.ts";
-import { type DeferredWrite, type DeferredWriteLimits, DeferredWrites, restoreRequest } from "./deferred_writes.ts";
+import type { Request } from "../request.ts";
+import type { QueueGauges } from "../stats/upstream_stats.ts";
+import { type DeferredWrite, type DeferredWriteLimits, DeferredWrites } from "./deferred_writes.ts";
 
 /** Limits of one replay batch. */
 const BATCH_COUNT_MAX = 256;
@@ -35,22 +34,18 @@ const RETRY_MS = 250;
 export interface DeferringParts {
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Any command, to create the request object that replay reuses. */
-  readonly command: Command;
   /** Called when a deferred write failed and no client is waiting for its reply. */
   onMissedWrite(failure: Failure): void;
   /** Called when `state` or `passesThrough` may have changed. */
   onStateChange(): void;
 }
 
-export class DeferringDataStore implements DataStore {
+export class DeferringDataStore implements Replica {
   readonly name: string;
   readonly #datastore: DataStore;
   readonly #parts: DeferringParts;
   readonly #writes: DeferredWrites;
   readonly #queueFull: Failure;
-  /** Reused for every write that is replayed. */
-  readonly #request: Request;
   #state: NodeState = "NORMAL";
   /** Replayed writes without a reply. */
   #inFlight = 0;
@@ -66,7 +61,6 @@ export class DeferringDataStore implements DataStore {
     this.#datastore = datastore;
     this.#parts = parts;
     this.#writes = new DeferredWrites(limits);
-    this.#request = new Request(parts.command);
     this.#queueFull = new Failure(
       FailureKind.Overloaded,
       "Dynomite",
@@ -163,23 +157,21 @@ export class DeferringDataStore implements DataStore {
   #sendBatch(): boolean {
     const { outage } = this.#datastore;
     if (outage !== undefined && (outage.kinds & Kinds.Writes) !== 0) return false;
-    const request = this.#request;
     const { first } = this.#writes;
     let bytes = 0;
     for (let sent = 0; sent < BATCH_COUNT_MAX && bytes < BATCH_BYTES_MAX; sent++) {
       const write = this.#writes.first;
       if (write === undefined || !usesSameLink(write, first!)) break;
-      restoreRequest(request, write);
       const sink = new DeferredReplySink(write, this.#onReplayed);
       this.#inFlight++;
-      this.#datastore.send(request, sink, 0, SendFlags.None);
+      this.#datastore.send(write.request, sink, 0, SendFlags.None);
       if (sink.rejected) {
         this.#inFlight--;
         return false;
       }
       sink.sent = true;
       this.#writes.shift();
-      bytes += write.bytes.length;
+      bytes += write.request.end;
     }
     return true;
   }
@@ -205,9 +197,6 @@ export class DeferringDataStore implements DataStore {
     } else if (this.#writes.count === 0) this.#parts.onStateChange();
   };
 
-  start(): Promise<void> {
-    return this.#datastore.start();
-  }
   close(): Promise<void> {
     this.#closed = true;
     this.#cancelReplay?.();
@@ -227,12 +216,6 @@ export class DeferringDataStore implements DataStore {
       else write.sink.onFailure(write.target, dropped);
     }
   }
-  get stats(): DatastoreStats {
-    return this.#datastore.stats;
-  }
-  get hop(): HopStats {
-    return this.#datastore.hop;
-  }
   /** The datastore's queues; deferred writes count as requests that were not sent yet. */
   queues(): QueueGauges {
     const gauges = this.#datastore.queues();
@@ -243,7 +226,7 @@ export class DeferringDataStore implements DataStore {
 }
 
 /** Each reply format and database has links of its own, and two links don't keep the order. */
-function usesSameLink(a: DeferredWrite, b: DeferredWrite): boolean {
+function usesSameLink({ request: a }: DeferredWrite, { request: b }: DeferredWrite): boolean {
   return a.replyFormat === b.replyFormat && a.linkDatabase === b.linkDatabase;
 }
 

@@ -11,7 +11,6 @@ import { HopStats } from "../../../../core/stats/hop_stats.ts";
 import { DatastoreStats, noQueues, type QueueGauges } from "../../../../core/stats/upstream_stats.ts";
 import type { DeferredWriteLimits } from "../../../../core/storage/deferred_writes.ts";
 import { DeferringDataStore } from "../../../../core/storage/deferring_datastore.ts";
-import { LineProtocol } from "../../../support/line_protocol.ts";
 import { RecordingLogger } from "../../../support/recording_logger.ts";
 import { RecordingSink } from "../../../support/recording_sink.ts";
 import { redisRequest } from "../../../support/redis_request.ts";
@@ -68,7 +67,6 @@ function setUp(limits: DeferredWriteLimits = { count: 1000, bytes: 1 << 20 }) {
   const store: DeferringDataStore = new DeferringDataStore(engine, limits, {
     clock,
     logger,
-    command: new LineProtocol().commands[0]!,
     onMissedWrite: (failure) => missed.push(String(failure)),
     onStateChange: () => states.at(-1) === store.state || states.push(store.state),
   });
@@ -93,7 +91,6 @@ Deno.test("DeferringDataStore sends everything to the engine in NORMAL", () => {
   engine.reply("+OK");
   engine.reply("$v");
   assertEquals([engine.received, sink.calls], [["SET k v", "GET k"], ["1: +OK", "2: $v"]]);
-  assertEquals([store.stats === engine.stats, store.hop === engine.hop], [true, true]);
 });
 
 Deno.test("DeferringDataStore refuses everything in STANDBY", () => {
