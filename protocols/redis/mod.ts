@@ -14,7 +14,6 @@ import type {
   UserCodec,
 } from "../../core/protocol.ts";
 import type { Question } from "../../core/question.ts";
-import type { PayloadConverter } from "./payload_converter.ts";
 import type { Failure, Reply } from "../../core/reply.ts";
 import { Access, type Command, type KeyList, Merge, type Request, Scope } from "../../core/request.ts";
 import type { Replica } from "../../core/replica.ts";
@@ -41,7 +40,6 @@ import { buildRequest, commandOf } from "./wire/build_request.ts";
 import { isLegacy, legacyForm } from "./commands/legacy_commands.ts";
 import { CommandTable, type RedisCommand } from "./commands/command_table.ts";
 import { copyCodec } from "./copies.ts";
-import { RedisEffects } from "./effects/effects.ts";
 import { RedisExpiry } from "./effects/expiry.ts";
 import { LateEffects } from "./effects/late.ts";
 import { ReplyFormat, RespWriter } from "./wire/encode.ts";
@@ -64,6 +62,8 @@ import { datastoreChanges, trackingCodec } from "./tracking.ts";
 import { type QueuedTransaction, TransactionPool } from "./transaction.ts";
 import { countCommands, FIRST_COMMAND, readCommand, writeDiscarded, writeTransaction } from "./transaction_codec.ts";
 import { finishTransaction, sliceReply } from "./transaction_reply.ts";
+import { LoggedEffects } from "./effects/logged_effects.ts";
+import { portablePayload } from "./engine/dump/conversion.ts";
 
 /** The null array in each reply format. */
 const nullReplies = [encode("*-1\r\n"), encode("_\r\n")];
@@ -106,7 +106,7 @@ export class RedisProtocol implements Protocol {
       finishTransaction(transaction as QueuedTransaction, reply, durationUs, client, node, observer, this.table),
   };
   readonly expiry = new RedisExpiry(this.table);
-  readonly effects = new RedisEffects(this.table);
+  readonly effects = new LoggedEffects(this.table);
   readonly guard = new ScriptGuard(this.table, this.effects.scripts);
   /** The rights of connections that no user has logged in on: those of other nodes. */
   readonly #unrestricted = new Users(this.table, this.guard);
@@ -116,9 +116,7 @@ export class RedisProtocol implements Protocol {
     writeReply: (copies, out) => new RespWriter(out, ReplyFormat.Resp2).integer(copies),
   };
   readonly gate = gateCodec(this.table, secretArgs);
-  /** Set where values are copied between servers. */
-  payloads: PayloadConverter | undefined;
-  readonly copies = copyCodec(this.table, (payload) => this.payloads?.portable(payload) ?? payload);
+  readonly copies = copyCodec(this.table, portablePayload);
   readonly lateEffects = new LateEffects(this.table);
   readonly server = serverCodec(this.table, this.guard);
   readonly split: SplitCodec = {
@@ -189,7 +187,7 @@ export class RedisProtocol implements Protocol {
   #forUser(request: Request, { localOnly, user }: RedisSession): Request {
     // Of a client that isn't logged in, or of a transaction, which EXEC looks after.
     if (localOnly) return request;
-    if (request.command.scripts === "change") this.guard.learn(request);
+    if (request.command.scripts === "change") this.effects.learn(request);
     else if (!user.isUnrestricted) return this.guard.guarded(request, user);
     // Clients use EVALSHA from now on, and `mayPublish` needs the text also where the script doesn't run.
     else if (request.command.name === "eval") this.effects.scripts.learn(request, 1);

@@ -68,6 +68,21 @@ export function readCommand(table: CommandResolver, transaction: Request, index:
   return index + 1 + count;
 }
 
+/** True if the request, or a command of it if it is a transaction, passes the test. `part` is overwritten. */
+export function hasCommand(
+  table: CommandResolver,
+  request: Request,
+  part: Request,
+  test: (command: Request) => boolean,
+): boolean {
+  if (request.command !== table.transaction) return test(request);
+  for (let arg = FIRST_COMMAND; arg < request.argCount;) {
+    arg = readCommand(table, request, arg, part);
+    if (test(part)) return true;
+  }
+  return false;
+}
+
 /** A copy of a command, which has no first line in a transaction. */
 export function standalone(request: Request, affinity: number): Request {
   const args = Array.from({ length: request.argCount }, (_, arg) => request.arg(arg));

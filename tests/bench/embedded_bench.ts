@@ -8,7 +8,6 @@
  * the second shows common commands with 16 requests per tick. All numbers are microseconds per request, medians of 5
  * rounds after a warm-up.
  */
-import { ByteWriter } from "../../core/lib/bytes.ts";
 import { SystemClock, Tick } from "../../core/system/clock.ts";
 import { silentLogger } from "../../core/system/logger.ts";
 import { systemRandom } from "../../core/system/random.ts";
@@ -18,7 +17,6 @@ import { type Synchronous, synchronousLevels } from "../../core/storage/embedded
 import { Backpressure } from "../../core/net/backpressure.ts";
 import { EmbeddedDataStore, Engine } from "../../core/storage/embedded/mod.ts";
 import { RedisExecutor } from "../../protocols/redis/engine/executor.ts";
-import { ReplyFormat, RespWriter } from "../../protocols/redis/wire/encode.ts";
 import { RedisProtocol } from "../../protocols/redis/mod.ts";
 import { redisRequest } from "../support/redis_request.ts";
 
@@ -39,7 +37,7 @@ interface Subject {
 
 function open(name: string, path: string, synchronous: Synchronous): Subject {
   const engine = new Engine({ path, synchronous, clock, random: systemRandom() });
-  const executor = new RedisExecutor(engine, protocol, new RespWriter(new ByteWriter(), ReplyFormat.Resp2));
+  const executor = new RedisExecutor(engine, protocol);
   const backpressure = new Backpressure(16 << 20);
   const parts = { protocol, clock, tick: new Tick(clock), logger: silentLogger, backpressure, replyBytesMax: 1 << 20 };
   return { name, store: new EmbeddedDataStore({ engine, executor, ...parts }) };

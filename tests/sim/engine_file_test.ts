@@ -21,7 +21,7 @@ import type { FileSystem } from "../../core/system/file_system.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import { RedisExecutor } from "../../protocols/redis/engine/executor.ts";
 import { RedisProtocol } from "../../protocols/redis/mod.ts";
-import { ReplyFormat, RespWriter } from "../../protocols/redis/wire/encode.ts";
+import { ReplyFormat } from "../../protocols/redis/wire/encode.ts";
 import { redisRequest } from "../support/redis_request.ts";
 import { settled } from "../support/settled.ts";
 import { SimClock } from "../support/sim_clock.ts";
@@ -179,7 +179,7 @@ class Run {
         this.#hasEnded = true;
       }
     } while (this.#hasEnded);
-    this.#executor = new RedisExecutor(this.#engine, protocol, new RespWriter(new ByteWriter(), ReplyFormat.Resp2));
+    this.#executor = new RedisExecutor(this.#engine, protocol);
     this.#model = this.#checkEngine(this.#engine, this.#hasLostPower ? this.#flushed : this.#acknowledged);
     this.#hasVote = this.#engine.file!.logs.load(REPLICA_SET)?.state.canVote === true;
     this.#hasLostPower = false;

@@ -15,7 +15,7 @@ import type { Request } from "../../core/request.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import { Engine } from "../../core/storage/embedded/mod.ts";
 import { RedisExecutor } from "../../protocols/redis/engine/executor.ts";
-import { ReplyFormat, RespWriter } from "../../protocols/redis/wire/encode.ts";
+import { ReplyFormat } from "../../protocols/redis/wire/encode.ts";
 import { RedisProtocol } from "../../protocols/redis/mod.ts";
 import { redisRequest } from "./redis_request.ts";
 import { SimClock } from "./sim_clock.ts";
@@ -38,8 +38,7 @@ export class EmbeddedRedis implements Disposable {
       synchronous: "off",
       databases: 16,
     });
-    const writer = new RespWriter(new ByteWriter(), ReplyFormat.Resp2);
-    this.executor = new RedisExecutor(this.engine, protocol, writer);
+    this.executor = new RedisExecutor(this.engine, protocol);
   }
 
   /** Runs a command whose arguments are separated by single spaces; `""` is the empty argument. */

@@ -17,8 +17,6 @@ import { HopStats } from "../../core/stats/hop_stats.ts";
 import { DatastoreStats } from "../../core/stats/upstream_stats.ts";
 import { RedisLogDatastore } from "../../protocols/redis/server/redis_log_datastore.ts";
 import { RedisJournalCodec } from "../../protocols/redis/server/journal_codec.ts";
-import { payloadConverter } from "../../protocols/redis/engine/dump/conversion.ts";
-import { LoggedEffects } from "../../protocols/redis/effects/logged_effects.ts";
 import { RedisProtocol } from "../../protocols/redis/mod.ts";
 import { RedisReplicaCodec, scriptChannel } from "../../protocols/redis/server/replica_codec.ts";
 import { RedisScriptRecorder } from "../../protocols/redis/server/script_recorder.ts";
@@ -35,9 +33,8 @@ export class TestRedisReplica implements AsyncDisposable {
   readonly logger = new RecordingLogger();
 
   private constructor({ host, port }: RealServer, protocol: RedisProtocol, owns?: (key: Uint8Array) => boolean) {
-    protocol.payloads = payloadConverter;
     const clock = new SystemClock();
-    const effects = new LoggedEffects(protocol.table, protocol.effects);
+    const effects = protocol.effects;
     this.engine = new RedisLogDatastore({
       address: { kind: "tcp", host, port },
       retryMsMax: 100,
@@ -45,7 +42,7 @@ export class TestRedisReplica implements AsyncDisposable {
       codec: new RedisReplicaCodec(protocol),
       journalCodec: new RedisJournalCodec(protocol, 0, DATABASES),
       effects,
-      scripts: new RedisScriptRecorder(protocol.table, protocol.effects, effects, scriptChannel(0)),
+      scripts: new RedisScriptRecorder(protocol.table, effects, scriptChannel(0)),
       databases: DATABASES,
       credentials: {},
       timeoutMs: 5000,

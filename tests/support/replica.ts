@@ -1,5 +1,5 @@
 /** The embedded engine as the storage of a replica set's replica, in memory or in a file. */
-import { ByteWriter, decode } from "../../core/lib/bytes.ts";
+import { decode } from "../../core/lib/bytes.ts";
 import { Tick } from "../../core/system/clock.ts";
 import { type ClientCommand, CommandKind, type Effect } from "../../core/effects/effect.ts";
 import { EffectList } from "../../core/effects/effect_list.ts";
@@ -15,8 +15,7 @@ import { DatastoreStats } from "../../core/stats/upstream_stats.ts";
 import { readPayload } from "../../protocols/redis/engine/dump/payload.ts";
 import { EmbeddedLogDatastore } from "../../protocols/redis/engine/replica/embedded_log_datastore.ts";
 import { EmbeddedReplica } from "../../protocols/redis/engine/replica/embedded_replica.ts";
-import { ReplyFormat, RespWriter } from "../../protocols/redis/wire/encode.ts";
-import { LoggedEffects } from "../../protocols/redis/effects/logged_effects.ts";
+import { ReplyFormat } from "../../protocols/redis/wire/encode.ts";
 import { RedisProtocol } from "../../protocols/redis/mod.ts";
 import { type Args, encodeCommand, joined } from "./resp_client.ts";
 import { SimClock } from "./sim_clock.ts";
@@ -27,10 +26,9 @@ const protocol = new RedisProtocol();
 export function openStore(path = ":memory:") {
   const clock = new SimClock();
   const engine = new Engine({ path, clock, random: new SeededRandom(1), synchronous: "off" });
-  const writer = () => new RespWriter(new ByteWriter(), ReplyFormat.Resp2);
   const store = new EmbeddedDataStore({
     engine,
-    executor: new RedisExecutor(engine, protocol, writer()),
+    executor: new RedisExecutor(engine, protocol),
     protocol,
     clock,
     tick: new Tick(clock),
@@ -40,8 +38,7 @@ export function openStore(path = ":memory:") {
     replication: (host) =>
       new EmbeddedLogDatastore({
         ...host,
-        effects: new LoggedEffects(protocol.table, protocol.effects),
-        writer: writer(),
+        effects: protocol.effects,
       }),
   });
   const logDatastore: LogDatastore = store.logDatastore!;
@@ -94,13 +91,11 @@ export class TestReplica implements Disposable {
     const random = new SeededRandom(1);
     this.engine = new Engine({ path, clock, random, synchronous: "off", databases: 2 });
     this.engine.expiry.mode = ExpiryMode.Hide;
-    const writer = () => new RespWriter(new ByteWriter(), ReplyFormat.Resp2);
     this.replica = new EmbeddedReplica({
       engine: this.engine,
-      executor: new RedisExecutor(this.engine, protocol, writer()),
+      executor: new RedisExecutor(this.engine, protocol),
       protocol,
-      effects: new LoggedEffects(protocol.table, protocol.effects),
-      writer: writer(),
+      effects: protocol.effects,
       stats: new DatastoreStats(protocol.commands.length),
       pause: (_ms, run) => this.onPause(run),
       onFailure: (error) => void this.failures.push(error),

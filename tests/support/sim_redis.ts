@@ -65,7 +65,6 @@ export class SimRedis {
     this.#executor = new RedisExecutor(
       this.#engine,
       this.#protocol,
-      new RespWriter(new ByteWriter(), ReplyFormat.Resp2),
     );
     this.#network = network;
     this.#address = address;

@@ -4,7 +4,7 @@
  * become EVAL: the node remembers the texts of SCRIPT LOAD and FUNCTION LOAD.
  */
 import { createHash } from "node:crypto";
-import { concatBytes, encode, encodeLatin1, equalsIgnoreCase, LF } from "../../../core/lib/bytes.ts";
+import { concatBytes, encode, encodeLatin1, LF } from "../../../core/lib/bytes.ts";
 import { type Reply, ReplyKind } from "../../../core/reply.ts";
 import { type Request, Routing } from "../../../core/request.ts";
 import { buildRequest } from "../wire/build_request.ts";
@@ -45,24 +45,15 @@ export class ScriptGuard {
     this.#scripts = scripts;
   }
 
-  /** Takes note of SCRIPT LOAD, FUNCTION LOAD and others that change what the datastore knows. */
-  learn(request: Request): void {
-    const { name } = request.command;
-    if (name === "script|load") this.#scripts.learn(request, 2);
-    else if (name === "script|flush") this.#scripts.clear();
-    else if (name.startsWith("function|")) this.#scripts.learnFunctions(request);
-  }
-
   /** Takes note of the reply to FUNCTION LIST WITHCODE. */
   learnLibraries(reply: Reply): void {
     if (reply.kind === ReplyKind.Error) return;
     const cursor = new ReplyCursor().begin(reply);
     for (let libraries = cursor.count; libraries > 0; libraries--) {
       for (let fields = cursor.next().count; fields > 0; fields -= 2) {
-        const { bytes, start, end } = cursor.next();
-        const isCode = equalsIgnoreCase(bytes, start, end, "library_code");
+        const isCode = cursor.next().text === "library_code";
         cursor.next();
-        if (isCode) this.#scripts.addLibrary(bytes.subarray(cursor.start, cursor.end));
+        if (isCode) this.#scripts.addLibrary(cursor.value);
         cursor.skip();
       }
     }

@@ -3,7 +3,8 @@ import { messageOf } from "../../../core/system/logger.ts";
 import { TransferError, Unavailable } from "./errors.ts";
 import { type Endpoint, nameOf } from "./endpoint.ts";
 import { Input } from "./input.ts";
-import { BadResp, type Command, encodeCommands, ErrorReply, type Reply, RespParser } from "./resp.ts";
+import { BadResp, type Command, ErrorReply, type Reply, RespParser } from "./resp.ts";
+import { encodeCommands } from "../wire/build_request.ts";
 
 const CONNECT_MS_MAX = 10_000;
 /** How long a read waits before the connection counts as lost. It is Redis' default of `repl-timeout`. */

@@ -1,7 +1,6 @@
 /** Values of RESP2, as a client reads them: replies, and the commands of files and of replication. */
-import { ByteWriter, CR, decode, encode, LF, MINUS, NINE, ZERO } from "../../../core/lib/bytes.ts";
-import { writeBulk, writeLine } from "../wire/build_request.ts";
-import { ARRAY, BULK, INTEGER } from "../wire/type_bytes.ts";
+import { CR, decode, LF, MINUS, NINE, ZERO } from "../../../core/lib/bytes.ts";
+import { ARRAY, BULK, INTEGER, STATUS } from "../wire/type_bytes.ts";
 import { describeKey, TransferError } from "./errors.ts";
 import type { Input } from "./input.ts";
 
@@ -15,24 +14,8 @@ export type Command = readonly (string | Uint8Array)[];
 /** The input isn't RESP. */
 export class BadResp extends TransferError {}
 
-const STATUS = 43;
 const LINE_BYTES_MAX = 64 * 1024;
 const STRING_BYTES_MAX = 2 ** 31 - 1;
-
-export function encodeCommands(commands: readonly Command[]): Uint8Array {
-  let size = 0;
-  for (const command of commands) for (const { length } of command) size += length + 16;
-  const out = new ByteWriter(size);
-  for (const command of commands) {
-    writeLine(ARRAY, command.length, out);
-    for (const word of command) {
-      if (typeof word !== "string") writeBulk(word, 0, word.length, out);
-      else if (/^[ -~]*$/.test(word)) out.ascii(`$${word.length}\r\n${word}\r\n`);
-      else writeBulk(encode(word), 0, encode(word).length, out);
-    }
-  }
-  return out.bytes.subarray(0, out.length);
-}
 
 /** The text of a string, a number or an error; empty for other replies. */
 export function textOf(reply: Reply | undefined): string {

@@ -25,15 +25,15 @@ import { type Script, Scripts } from "./scripts.ts";
 import { hasUndefinedOrder, State, writeQuery, writeState, writtenKeys } from "./state.ts";
 import { trimsApproximately, writeCappedXadd } from "./streams.ts";
 import { needsOfSet, writers } from "./writers.ts";
-import { integerAt, ReplyCursor } from "../wire/reply_cursor.ts";
+import { ReplyCursor } from "../wire/reply_cursor.ts";
 import { errorName } from "../wire/reply_parser.ts";
-import { FIRST_COMMAND, numberAt, readCommand } from "../transaction_codec.ts";
+import { FIRST_COMMAND, hasCommand, numberAt, readCommand } from "../transaction_codec.ts";
 
 /** After this many quick runs, a script isn't expected to take long. */
 const QUICK_RUNS = 20;
 
 const EXPIRE_FIELD = "hpexpireat";
-/** The size of a database with hashes whose fields expire, as Redis 7.4 and Valkey 9 tell it. */
+/** The size of a database with hashes whose fields expire, as Redis 7.4 and Valkey 9 report it. */
 const EXPIRING_FIELDS = /,(?:subexpiry|keys_with_volatile_items)=[1-9]/;
 
 export class RedisEffects implements EffectCodec {
@@ -72,10 +72,9 @@ export class RedisEffects implements EffectCodec {
 
   withAbsoluteTimes(write: Request, nowMs: number): Request {
     if (write.command !== this.#table.transaction) return this.#times.withAbsoluteTimes(write, nowMs);
-    const out = this.#transaction;
+    const out = this.#transaction.clear();
     const part = this.#part;
     let isChanged = false;
-    out.clear();
     for (let arg = FIRST_COMMAND; arg < write.argCount;) {
       arg = readCommand(this.#table, write, arg, part);
       const fixed = this.#times.withAbsoluteTimes(part, nowMs);
@@ -87,12 +86,7 @@ export class RedisEffects implements EffectCodec {
 
   runsScript(write: Request): boolean {
     const { effect } = write.command as RedisCommand;
-    if (effect !== "transaction") return effect === "script";
-    for (let arg = FIRST_COMMAND; arg < write.argCount;) {
-      arg = readCommand(this.#table, write, arg, this.#part);
-      if ((this.#part.command as RedisCommand).effect === "script") return true;
-    }
-    return false;
+    return effect === "transaction" ? hasCommand(this.#table, write, this.#part, isScript) : effect === "script";
   }
 
   needsOf(write: Request): Needs {
@@ -115,12 +109,7 @@ export class RedisEffects implements EffectCodec {
     // It is logged as HSET, which would remove an expiry time. So it isn't enough to know of none.
     if (command.name === "hincrbyfloat") return this.#table.find(EXPIRE_FIELD) !== undefined;
     if (!this.#hasExpiringFields || !this.expiresFields) return false;
-    if (command !== this.#table.transaction) return fieldIncrements.has(command.name);
-    for (let arg = FIRST_COMMAND; arg < write.argCount;) {
-      arg = readCommand(this.#table, write, arg, this.#part);
-      if (fieldIncrements.has(this.#part.command.name)) return true;
-    }
-    return false;
+    return hasCommand(this.#table, write, this.#part, isFieldIncrement);
   }
   /** Takes note of the reply to INFO keyspace. */
   learnKeyspace({ bytes, start, end }: Reply): void {
@@ -158,7 +147,7 @@ export class RedisEffects implements EffectCodec {
   }
   #forEachScript(write: Request, visit: (script: Script) => void): void {
     const visitOne = (command: Request) => {
-      const script = (command.command as RedisCommand).effect === "script" ? this.scriptOf(command) : undefined;
+      const script = isScript(command) ? this.scriptOf(command) : undefined;
       if (script !== undefined) visit(script);
     };
     if (write.command !== this.#table.transaction) return visitOne(write);
@@ -211,9 +200,8 @@ export class RedisEffects implements EffectCodec {
   }
 
   queryFor(write: Request): Request {
-    const out = this.#query;
-    out.clear();
-    if (fieldIncrements.has(write.command.name)) {
+    const out = this.#query.clear();
+    if (isFieldIncrement(write)) {
       writeFieldsQuery(write, out);
       return out.finish(write);
     }
@@ -224,7 +212,7 @@ export class RedisEffects implements EffectCodec {
     }
     if (state !== State.None) this.#writeQueries(write, state, out);
     if (state !== State.Values && this.#needsFields(write)) {
-      writeSelect(write.database, out);
+      out.select(write.database);
       this.#forEachIncrement(write, (part, isSelect) => {
         if (isSelect) out.copy(part);
         else writeFieldsQuery(part, out);
@@ -246,9 +234,9 @@ export class RedisEffects implements EffectCodec {
       writeQuery(part, own, out);
       const other = own === State.Values ? otherDatabaseOf(part) : undefined;
       if (other === undefined) continue;
-      writeSelect(other, out);
+      out.select(other);
       writeQuery(part, own, out);
-      writeSelect(database, out);
+      out.select(database);
     }
   }
   /** Visits the increments of fields in a transaction, and the commands that select databases. */
@@ -257,20 +245,19 @@ export class RedisEffects implements EffectCodec {
       const part = this.#part;
       arg = readCommand(this.#table, transaction, arg, part);
       const isSelect = part.command.name === "select";
-      if (isSelect || fieldIncrements.has(part.command.name)) visit(part, isSelect);
+      if (isSelect || isFieldIncrement(part)) visit(part, isSelect);
     }
   }
   /**
-   * What the fields are that a transaction has incremented, if `state` tells it. To be called directly after `effectOf` or
-   * `remoteEffectOf`.
+   * Returns the effect that sets the fields which a transaction has incremented, if the state has their values. Call it
+   * directly after `effectOf` or `remoteEffectOf`.
    */
   fieldsOf(transaction: Request, { end }: Reply): Request | undefined {
     const cursor = this.#state;
     if (cursor.offset === end) return undefined;
-    const out = this.#effect;
-    out.clear();
+    const out = this.#effect.clear();
     cursor.next();
-    writeSelect(transaction.database, out);
+    out.select(transaction.database);
     this.#forEachIncrement(transaction, (part, isSelect) => {
       if (isSelect) {
         cursor.next();
@@ -299,8 +286,7 @@ export class RedisEffects implements EffectCodec {
     state: Reply | undefined,
     isRemote: boolean,
   ): Request | undefined {
-    const out = isRemote ? this.#remoteEffect : this.#effect;
-    out.clear();
+    const out = (isRemote ? this.#remoteEffect : this.#effect).clear();
     const cursor = this.#reply.begin(reply);
     if (state !== undefined) this.#state.begin(state);
     if (write.command === this.#table.transaction) {
@@ -312,7 +298,7 @@ export class RedisEffects implements EffectCodec {
       const outcome = this.#writeOne(fixed, cursor, nowMs, isRemote, out);
       return outcome === Outcome.Written ? out.finish(write) : outcome === Outcome.AsIs ? fixed : undefined;
     }
-    if (fieldIncrements.has(write.command.name)) {
+    if (isFieldIncrement(write)) {
       if (isRemote) return fixed;
       writeFields(write, this.#state, out);
       return out.finish(write);
@@ -330,7 +316,7 @@ export class RedisEffects implements EffectCodec {
     }
     if (needed === State.Length && write.command.name === "xadd") {
       if (cursor.isNull) return undefined;
-      writeCappedXadd(write, cursor, integerAt(this.#state.bytes, this.#state.start), out);
+      writeCappedXadd(write, cursor, this.#state.integer, out);
       return out.finish(write);
     }
     if (needed !== State.Values && this.#writeOne(fixed, cursor, nowMs, isRemote, out) === Outcome.AsIs) {
@@ -375,7 +361,7 @@ export class RedisEffects implements EffectCodec {
     let { database } = transaction;
     if (selects) {
       selectCount++;
-      writeSelect(database, out);
+      out.select(database);
     }
     const isArray = this.#state.count >= 0;
     for (let arg = FIRST_COMMAND; arg < transaction.argCount;) {
@@ -392,10 +378,10 @@ export class RedisEffects implements EffectCodec {
       const other = own === State.Values ? otherDatabaseOf(part) : undefined;
       if (other === undefined) continue;
       selectCount += 2;
-      writeSelect(other, out);
+      out.select(other);
       this.#state.next();
       writeState(part, own, this.#state, isArray, out);
-      writeSelect(database, out);
+      out.select(database);
       this.#state.next();
     }
     return selectCount;
@@ -413,9 +399,7 @@ export class RedisEffects implements EffectCodec {
       case "fields":
         return Outcome.AsIs;
       case "as is, unless 0":
-        return integerAt(reply.bytes, reply.start) > 0 || (this.logsAbsent && row.removes)
-          ? Outcome.AsIs
-          : Outcome.Unchanged;
+        return reply.integer > 0 || (this.logsAbsent && row.removes) ? Outcome.AsIs : Outcome.Unchanged;
       case "as is, unless empty":
         return reply.isEmpty ? Outcome.Unchanged : Outcome.AsIs;
       default:
@@ -430,21 +414,23 @@ export class RedisEffects implements EffectCodec {
     if (write.command.name !== "evalsha" || script === undefined) return Outcome.AsIs;
     // A replica may not have the script.
     out.begin("EVAL");
-    out.bytes(script.text, 0, script.text.length);
+    out.bytes(script.text);
     out.copyArgs(write, 2);
     return Outcome.Written;
   }
+}
+
+export function isScript({ command }: Request): boolean {
+  return (command as RedisCommand).effect === "script";
+}
+function isFieldIncrement({ command }: Request): boolean {
+  return fieldIncrements.has(command.name);
 }
 
 /** A SELECT that names no database fails, and changes nothing. */
 function databaseAfter(select: Request, before: number): number {
   const selected = numberAt(select, 1);
   return selected < 0 ? before : selected;
-}
-
-function writeSelect(database: number, out: CommandWriter): void {
-  out.begin("SELECT");
-  out.number(database);
 }
 
 /** True if the reply is an error that says so. A script may have changed data before it failed. */

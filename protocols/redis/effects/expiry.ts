@@ -8,16 +8,17 @@
  *
  * A time that Redis would refuse stays, so that the client gets Redis' error.
  */
-import { ByteWriter, decode, digitsOf, equalsIgnoreCase, MINUS, NINE, ZERO } from "../../../core/lib/bytes.ts";
+import { ByteWriter, decode, digitsOf, equalsIgnoreCase } from "../../../core/lib/bytes.ts";
 import type { ExpiryCodec } from "../../../core/effects/effect_codec.ts";
 import type { Reply } from "../../../core/reply.ts";
 import { type Command, Request } from "../../../core/request.ts";
-import { buildRequest, type CommandResolver } from "../wire/build_request.ts";
+import { buildRequest, type CommandResolver, findWord } from "../wire/build_request.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
 import { CommandWriter } from "../wire/command_writer.ts";
+import { parseInteger } from "../../../core/storage/embedded/numbers.ts";
 
-/** Longer numbers can be above the range in which JavaScript is exact. */
-const DIGITS_MAX = 15;
+/** Sums of larger numbers can be above the range in which JavaScript is exact. */
+const INTEGER_LIMIT = 1e15;
 /** Where the name of an option begins behind `$4 CR LF`. */
 const NAME_START = 4;
 
@@ -72,20 +73,9 @@ export function timeArgOf(options: number): number {
 }
 
 /** The integer in an argument; NaN if it isn't one, or is very large. */
-export function integerArg({ bytes, start, offsets }: Request, arg: number): number {
-  let offset = start + offsets[2 * arg]!;
-  const end = start + offsets[2 * arg + 1]!;
-  const isNegative = bytes[offset] === MINUS;
-  if (isNegative) offset++;
-  const first = bytes[offset];
-  if (offset === end || end - offset > DIGITS_MAX || (first === ZERO && (isNegative || end - offset > 1))) return NaN;
-  let value = 0;
-  for (; offset < end; offset++) {
-    const byte = bytes[offset]!;
-    if (byte < ZERO || byte > NINE) return NaN;
-    value = value * 10 + byte - ZERO;
-  }
-  return isNegative ? -value : value;
+export function integerArg(request: Request, arg: number): number {
+  const value = parseInteger(request.bytes, request.argStart(arg), request.argEnd(arg));
+  return typeof value === "number" && Math.abs(value) < INTEGER_LIMIT ? value : NaN;
 }
 
 /** NaN if `time` isn't exact. */
@@ -160,10 +150,8 @@ export class RedisExpiry implements ExpiryCodec {
   /** `EX 10 EX 20`: Redis uses the last time, but refuses different options. */
   #fixRepeated(write: Request, first: number, timeArg: number, nowMs: number): Request {
     const option = decode(write.arg(timeArg - 1)).toLowerCase();
-    const out = this.#writer;
-    out.clear();
-    out.begin(write.command.name);
-    out.copyArgs(write, 1, first);
+    const out = this.#writer.clear();
+    out.beginWith(write.command.name, write, 1, first);
     for (let arg = first; arg < write.argCount; arg++) {
       const isTime = write.isWord(arg, option);
       if (isTime && arg !== timeArg - 1) arg++;
@@ -178,10 +166,8 @@ export class RedisExpiry implements ExpiryCodec {
   #writeSet(write: Request, unit: number, nowMs: number): Request {
     const time = exact(integerArg(write, 2) * unit + nowMs);
     if (!(time > nowMs)) return write;
-    const out = this.#writer;
-    out.clear();
-    out.begin("SET");
-    out.copyArg(write, 1);
+    const out = this.#writer.clear();
+    out.beginWith("SET", write, 1);
     out.copyArg(write, 3);
     out.text("PXAT");
     out.number(time);
@@ -192,10 +178,8 @@ export class RedisExpiry implements ExpiryCodec {
   #writeExpireAt(write: Request, unit: number, nowMs: number): Request {
     const time = exact(integerArg(write, 2) * unit + nowMs);
     if (Number.isNaN(time)) return write;
-    const out = this.#writer;
-    out.clear();
-    out.begin("PEXPIREAT");
-    out.copyArg(write, 1);
+    const out = this.#writer.clear();
+    out.beginWith("PEXPIREAT", write, 1);
     out.number(Math.max(0, time));
     out.copyArgs(write, 3);
     return out.finish(write);
@@ -204,11 +188,9 @@ export class RedisExpiry implements ExpiryCodec {
   /** RESTORE key ttl data [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency] */
   #writeRestore(write: Request, nowMs: number): Request {
     const time = exact(integerArg(write, 2) + nowMs);
-    if (!(time > nowMs) || findWord(write, "absttl") > 0) return write;
-    const out = this.#writer;
-    out.clear();
-    out.begin("RESTORE");
-    out.copyArg(write, 1);
+    if (!(time > nowMs) || findWord(write, "absttl", 4) > 0) return write;
+    const out = this.#writer.clear();
+    out.beginWith("RESTORE", write, 1);
     out.number(time);
     out.copyArgs(write, 3);
     out.text("ABSTTL");
@@ -224,26 +206,16 @@ export class RedisExpiry implements ExpiryCodec {
       const time = timeAt(write, timeArg);
       return time > 0 ? this.#relative.replace(write, timeArg, Math.max(1, time - nowMs)) : write;
     }
-    const option = name === "restore" ? findWord(write, "absttl") : 0;
+    const option = name === "restore" ? findWord(write, "absttl", 4) : 0;
     const time = option > 0 ? exact(integerArg(write, 2)) : NaN;
     if (!(time > 0)) return write;
-    const out = this.#relativeWriter;
-    out.clear();
-    out.begin("RESTORE");
-    out.copyArg(write, 1);
+    const out = this.#relativeWriter.clear();
+    out.beginWith("RESTORE", write, 1);
     out.number(Math.max(1, time - nowMs));
     out.copyArgs(write, 3, option);
     out.copyArgs(write, option + 1);
     return out.finish(write);
   }
-}
-
-/** Index of an option of RESTORE; 0 if it is missing. */
-function findWord(write: Request, word: string): number {
-  for (let arg = 4; arg < write.argCount; arg++) {
-    if (write.isWord(arg, word)) return arg;
-  }
-  return 0;
 }
 
 /** Replaces `EX 10` in a copy of the frame, because SET and GETEX are frequent. */

@@ -9,8 +9,9 @@
  */
 import { KeyList, type Request } from "../../../core/request.ts";
 import type { CommandWriter } from "../wire/command_writer.ts";
-import { integerAt, ReplyCursor } from "../wire/reply_cursor.ts";
+import { integerAt, ReplyCursor, valueEnd } from "../wire/reply_cursor.ts";
 import { integerArg } from "./expiry.ts";
+import { findWord } from "../wire/build_request.ts";
 
 /** They keep the expiry time of the field, and need these effects only where fields expire. */
 export const fieldIncrements: ReadonlySet<string> = new Set(["hincrby", "hincrbyfloat"]);
@@ -26,21 +27,19 @@ function fieldsOf(write: Request): KeyList {
     fields.add(2);
     return fields;
   }
-  let arg = 2;
-  while (arg < argCount && !write.isWord(arg, "fields")) arg++;
+  let arg = findWord(write, "fields", 2);
   // HSETEX has a value behind each field.
   const step = name === "hsetex" ? 2 : 1;
-  const end = arg + 1 < argCount ? Math.min(argCount, arg + 2 + step * integerArg(write, arg + 1)) : 0;
+  const end = arg > 0 && arg + 1 < argCount ? Math.min(argCount, arg + 2 + step * integerArg(write, arg + 1)) : 0;
   for (arg += 2; arg < end; arg += step) fields.add(arg);
   return fields;
 }
 
 /** `Row.isUnchanged` of HEXPIRE and HPERSIST, whose reply has a positive number for each field that has changed. */
 export function changesNoField({ bytes, offset, count }: ReplyCursor): boolean {
-  const cursor = new ReplyCursor();
-  cursor.bytes = bytes;
-  cursor.goTo(offset);
-  for (let left = count; left > 0; left--) if (integerAt(bytes, cursor.next().start) > 0) return false;
+  for (let left = count; left > 0; left--, offset = valueEnd(bytes, offset)) {
+    if (integerAt(bytes, offset + 1) > 0) return false;
+  }
   return true;
 }
 /** `Row.isUnchanged` of HGETEX, which only reads if it has no option. */
@@ -50,11 +49,9 @@ export function hasOnlyFields(_reply: ReplyCursor, write: Request): boolean {
 
 export function writeFieldsQuery(write: Request, out: CommandWriter): void {
   const fields = fieldsOf(write);
-  out.begin("HMGET");
-  out.copyArg(write, 1);
+  out.beginWith("HMGET", write, 1);
   copyFields(write, fields, out);
-  out.begin("HPEXPIRETIME");
-  out.copyArg(write, 1);
+  out.beginWith("HPEXPIRETIME", write, 1);
   writeList(write, fields, out);
 }
 
@@ -63,33 +60,27 @@ export function writeFields(write: Request, cursor: ReplyCursor, out: CommandWri
   const fields = fieldsOf(write);
   const { isError } = cursor.next();
   const values = fields.args.subarray(0, fields.count);
-  const { bytes } = cursor;
-  const ranges = Array.from(isError ? [] : values, () => {
-    const { start, end } = cursor.next();
-    return { start, end };
-  });
+  const contents = Array.from(isError ? [] : values, () => cursor.next().value);
   const hasTimes = cursor.next().count > 0;
   /** The fields with each expiry time. */
   const found = new Map<number, KeyList>();
   const present: number[] = [];
-  for (let i = 0; i < ranges.length; i++) {
-    const time = hasTimes ? integerAt(bytes, cursor.next().start) : -1;
+  for (let i = 0; i < contents.length; i++) {
+    const time = hasTimes ? cursor.next().integer : -1;
     if (time !== MISSING) present.push(i);
     if (time === -1) continue;
     if (!found.has(time)) found.set(time, new KeyList());
     found.get(time)!.add(values[i]!);
   }
   if (present.length > 0) {
-    out.begin("HSET");
-    out.copyArg(write, 1);
+    out.beginWith("HSET", write, 1);
     for (const i of present) {
       out.copyArg(write, values[i]!);
-      out.bytes(bytes, ranges[i]!.start, ranges[i]!.end);
+      out.bytes(contents[i]!);
     }
   }
   for (const [time, fields] of found) {
-    out.begin(time === MISSING ? "HDEL" : "HPEXPIREAT");
-    out.copyArg(write, 1);
+    out.beginWith(time === MISSING ? "HDEL" : "HPEXPIREAT", write, 1);
     if (time === MISSING) copyFields(write, fields, out);
     else {
       out.number(time);

@@ -10,17 +10,17 @@ import { flag, integer } from "../../../core/lib/binary_codec.ts";
 import { type ByteWriter, decodeLatin1, digitsOf, encode } from "../../../core/lib/bytes.ts";
 import { EffectKind } from "../../../core/effects/effect.ts";
 import { type EffectList, writeEffect } from "../../../core/effects/effect_list.ts";
-import { Needs } from "../../../core/effects/effect_codec.ts";
+import { Needs, type ReplicaEffects } from "../../../core/effects/effect_codec.ts";
 import { Access, KeyList, Request, Routing } from "../../../core/request.ts";
 import type { Reply } from "../../../core/reply.ts";
 import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
 import { CommandWriter } from "../wire/command_writer.ts";
 import { otherDatabaseOf } from "../databases.ts";
-import type { RedisEffects } from "./effects.ts";
+import { RedisEffects } from "./effects.ts";
 import { findKeys, findWrittenKeys } from "../commands/multi_key.ts";
 import { FLOAT_SUM, increments, isInexact, sums } from "./sums.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
-import { FIRST_COMMAND, readCommand } from "../transaction_codec.ts";
+import { FIRST_COMMAND, numberAt, readCommand } from "../transaction_codec.ts";
 import { ARRAY } from "../wire/type_bytes.ts";
 
 /** `SET k v KEEPTTL`; with another expiry time it has 5 arguments. */
@@ -52,9 +52,8 @@ function ownEffectOf({ name, row, effect, routing, firstKey, expiresFrom }: Redi
 const firstArg = new KeyList();
 firstArg.add(1);
 
-export class LoggedEffects {
+export class LoggedEffects extends RedisEffects implements ReplicaEffects {
   readonly #table: CommandTable;
-  readonly #codec: RedisEffects;
   readonly #out: CommandWriter;
   readonly #part: Request;
   readonly #keys = new KeyList();
@@ -68,48 +67,27 @@ export class LoggedEffects {
   readonly #ownIfShared: (OwnEffect | undefined)[];
   readonly #hincrbyId: number;
 
-  constructor(table: CommandTable, codec: RedisEffects) {
+  constructor(table: CommandTable) {
+    super(table);
     this.#table = table;
     this.#own = table.rows.map(ownEffectOf);
     this.#ownIfShared = table.rows.map((row) => increments.has(row.name) ? undefined : ownEffectOf(row));
     this.#hincrbyId = table.find(HINCRBY)!.id;
-    this.#codec = codec;
     this.#out = new CommandWriter(table);
     this.#part = new Request(table.unknown);
   }
 
-  get logsAbsent(): boolean {
-    return this.#codec.logsAbsent;
-  }
-  set logsAbsent(isWanted: boolean) {
-    this.#codec.logsAbsent = isWanted;
-  }
-  withAbsoluteTimes(write: Request, nowMs: number): Request {
-    return this.#codec.withAbsoluteTimes(write, nowMs);
-  }
-  runsScript(write: Request): boolean {
-    return this.#codec.runsScript(write);
-  }
-  mayTakeLong(write: Request): boolean {
-    return this.#codec.mayTakeLong(write);
-  }
-  ran(write: Request, wasQuick: boolean): void {
-    this.#codec.ran(write, wasQuick);
-  }
-  needsOf(write: Request): Needs {
-    const needs = this.#codec.needsOf(write);
+  override needsOf(write: Request): Needs {
+    const needs = super.needsOf(write);
     this.#checkFields();
     return needs === Needs.Nothing && this.logsAbsent && increments.has(write.command.name) ? Needs.Reply : needs;
   }
-  learnKeyspace(reply: Reply): void {
-    this.#codec.learnKeyspace(reply);
+  override learnKeyspace(reply: Reply): void {
+    super.learnKeyspace(reply);
     this.#checkFields();
   }
   #checkFields(): void {
-    if (this.#own[this.#hincrbyId] !== undefined && this.#codec.expiresFields) this.#own[this.#hincrbyId] = undefined;
-  }
-  queryFor(write: Request): Request {
-    return this.#codec.queryFor(write);
+    if (this.#own[this.#hincrbyId] !== undefined && this.expiresFields) this.#own[this.#hincrbyId] = undefined;
   }
 
   isOwnEffect({ command: { id }, argCount }: Request): boolean {
@@ -132,8 +110,8 @@ export class LoggedEffects {
     const isRemote = command.row.remote !== undefined || command.name === HINCRBY ||
       command === this.#table.transaction;
     const effect = isRemote
-      ? this.#codec.remoteEffectOf(write, nowMs, reply, state)
-      : this.#codec.effectOf(write, nowMs, reply, state);
+      ? this.remoteEffectOf(write, nowMs, reply, state)
+      : this.effectOf(write, nowMs, reply, state);
     // A script can be the first to let fields expire.
     if (state !== undefined) this.#checkFields();
     if (effect === undefined) return;
@@ -141,7 +119,7 @@ export class LoggedEffects {
     if (effect.command !== this.#table.transaction) {
       if (floats.has(name) || (name === HINCRBY && state !== undefined)) {
         this.#describe(effect, effect.database, out);
-        this.#addExact(this.#codec.effectOf(write, nowMs, reply, state)!, out);
+        this.#addExact(this.effectOf(write, nowMs, reply, state)!, out);
       } else if (!severalEffects.has(name)) this.#describe(effect, effect.database, out);
       else if (moves.has(name)) this.#addMove(effect, reply, out);
       else this.#add(effect, effect.database, out);
@@ -149,14 +127,14 @@ export class LoggedEffects {
     if (this.logsAbsent) this.#markInexact(write, reply, out);
     if (state === undefined) return;
     const exact = command.row.remote === "increment"
-      ? this.#codec.effectOf(write, nowMs, reply, state)
+      ? this.effectOf(write, nowMs, reply, state)
       : effect.command === this.#table.transaction
-      ? this.#codec.fieldsOf(write, state)
+      ? this.fieldsOf(write, state)
       : undefined;
     if (exact !== undefined) this.#addExact(exact, out);
   }
 
-  /** Adds TOUCH for each inexact increment. That changes nothing, but tells other datacenters that the order matters. */
+  /** Adds TOUCH for each inexact increment. It changes nothing, but shows other datacenters that the order matters. */
   #markInexact(write: Request, reply: Reply, out: EffectList): void {
     let { database } = write;
     if (write.command !== this.#table.transaction) {
@@ -169,7 +147,7 @@ export class LoggedEffects {
       arg = readCommand(this.#table, write, arg, part);
       const own = this.#reply.beginAt(reply.bytes, replies.offset);
       replies.next().skip();
-      if (part.command.name === "select" && !own.isError) database = Number(textOf(part, 1));
+      if (part.command.name === "select" && !own.isError) database = numberAt(part, 1);
       else if (isInexact(part, own)) this.#addWithArgs("TOUCH", part, 1, 1, database, out);
     }
   }
@@ -179,7 +157,7 @@ export class LoggedEffects {
     for (let arg = FIRST_COMMAND; arg < effect.argCount;) {
       const part = this.#part;
       arg = readCommand(this.#table, effect, arg, part);
-      if (part.command.name === "select") database = Number(textOf(part, 1));
+      if (part.command.name === "select") database = numberAt(part, 1);
       else this.#add(part, database, out);
     }
   }
@@ -190,7 +168,7 @@ export class LoggedEffects {
     const part = this.#part;
     for (let arg = FIRST_COMMAND; arg < effect.argCount;) {
       arg = readCommand(this.#table, effect, arg, part);
-      if (part.command.name === "select") database = Number(textOf(part, 1));
+      if (part.command.name === "select") database = numberAt(part, 1);
       // In another datacenter, an increment that arrives after its field has expired would create one that stays.
       else if (this.logsAbsent && part.command.name === "hpexpireat") this.#describe(part, database, effects);
       else this.#describe(part, database, effects, EffectKind.Exact);
@@ -204,10 +182,7 @@ export class LoggedEffects {
       for (let arg = 1; arg < argCount; arg++) writeDeletion(command, arg, database, effects.out);
       effects.added();
     } else {
-      const out = this.#out;
-      out.clear();
-      out.copy(command);
-      this.#describe(out.finish(command), database, effects);
+      this.#describe(this.#copyOf(command), database, effects);
       const other = otherDatabaseOf(command);
       // This changes nothing, but names the key that has changed there.
       if (other !== undefined) this.#addWithArgs("TOUCH", command, name === "move" ? 1 : 2, 1, other, effects);
@@ -222,41 +197,34 @@ export class LoggedEffects {
     database: number,
     effects: EffectList,
   ): void {
-    const out = this.#out;
-    out.clear();
-    out.begin(name);
-    out.copyArgs(source, arg, arg + count);
-    this.#describe(out.finish(source), database, effects);
+    this.#out.clear().beginWith(name, source, arg, arg + count);
+    this.#describe(this.#out.finish(source), database, effects);
+  }
+  #copyOf(command: Request): Request {
+    this.#out.clear().copy(command);
+    return this.#out.finish(command);
   }
   /** LMOVE source destination LEFT | RIGHT LEFT | RIGHT, RPOPLPUSH source destination. The reply is the element. */
   #addMove(command: Request, reply: Reply, effects: EffectList): void {
     const isMove = command.command.name === "lmove";
-    const isLeft = (arg: number) => isMove && textOf(command, arg).toLowerCase() === "left";
-    let { bytes, start, end, count } = this.#reply.begin(reply);
-    // That of a transaction, for a command that could wait.
-    if (count > 0) ({ bytes, start, end } = this.#reply.next());
+    const isLeft = (arg: number) => isMove && command.isWord(arg, "left");
+    const element = this.#reply.begin(reply);
+    // A blocking command runs in a transaction, whose reply is an array.
+    if (element.count > 0) element.next();
     const out = this.#out;
-    out.clear();
-    out.begin("LREM");
-    out.copyArg(command, 1);
+    out.clear().beginWith("LREM", command, 1);
     out.text(isLeft(3) ? "1" : "-1");
-    out.bytes(bytes, start, end);
+    out.range(element);
     this.#describe(out.finish(command), command.database, effects);
-    out.clear();
-    out.begin(!isMove || isLeft(4) ? "LPUSH" : "RPUSH");
-    out.copyArg(command, 2);
-    out.bytes(bytes, start, end);
+    out.clear().beginWith(!isMove || isLeft(4) ? "LPUSH" : "RPUSH", command, 2);
+    out.range(element);
     this.#describe(out.finish(command), command.database, effects);
   }
 
   #describe(effect: Request, database: number, out: EffectList, exact?: typeof EffectKind.Exact): void {
     const { name } = effect.command;
     // A command of a transaction has no first line.
-    if (effect.bytes[effect.start] !== ARRAY) {
-      this.#out.clear();
-      this.#out.copy(effect);
-      effect = this.#out.finish(effect);
-    }
+    if (effect.bytes[effect.start] !== ARRAY) effect = this.#copyOf(effect);
     const keys = this.#keys;
     keys.clear();
     findKeys(effect, keys);

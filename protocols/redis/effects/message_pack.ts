@@ -2,21 +2,46 @@
  * Reads the values that a script has packed with `cmsgpack.pack` (https://github.com/msgpack/msgpack/blob/master/spec.md),
  * and writes them as a reply of the command that the script has called.
  */
-import { type ByteWriter, decode } from "../../../core/lib/bytes.ts";
+import { type ByteWriter, decodeLatin1 } from "../../../core/lib/bytes.ts";
 import { formatDouble } from "../../../core/lib/format_double.ts";
+import { writeBulk } from "../wire/build_request.ts";
 
 /** Kinds of values. */
-export const Packed = { Null: 0, Number: 1, Text: 2, Array: 3, Map: 4, True: 5 } as const;
+export const Packed = { Null: 0, Number: 1, Text: 2, Array: 3, Map: 4, True: 5, False: 6 } as const;
 export type Packed = typeof Packed[keyof typeof Packed];
+
+/** The bytes aren't values that `cmsgpack` packs. The message is that of its error. */
+export class BadPack extends Error {}
+
+/** For each type byte that a number follows: the kind of the value, the size of the number, and how it is read. */
+const heads: Readonly<Record<number, readonly [Packed, number, (view: DataView, at: number) => number | bigint]>> = {
+  0xca: [Packed.Number, 4, (view, at) => view.getFloat32(at)],
+  0xcb: [Packed.Number, 8, (view, at) => view.getFloat64(at)],
+  0xcc: [Packed.Number, 1, (view, at) => view.getUint8(at)],
+  0xcd: [Packed.Number, 2, (view, at) => view.getUint16(at)],
+  0xce: [Packed.Number, 4, (view, at) => view.getUint32(at)],
+  0xcf: [Packed.Number, 8, (view, at) => view.getBigUint64(at)],
+  0xd0: [Packed.Number, 1, (view, at) => view.getInt8(at)],
+  0xd1: [Packed.Number, 2, (view, at) => view.getInt16(at)],
+  0xd2: [Packed.Number, 4, (view, at) => view.getInt32(at)],
+  0xd3: [Packed.Number, 8, (view, at) => view.getBigInt64(at)],
+  0xd9: [Packed.Text, 1, (view, at) => view.getUint8(at)],
+  0xda: [Packed.Text, 2, (view, at) => view.getUint16(at)],
+  0xdb: [Packed.Text, 4, (view, at) => view.getUint32(at)],
+  0xdc: [Packed.Array, 2, (view, at) => view.getUint16(at)],
+  0xdd: [Packed.Array, 4, (view, at) => view.getUint32(at)],
+  0xde: [Packed.Map, 2, (view, at) => view.getUint16(at)],
+  0xdf: [Packed.Map, 4, (view, at) => view.getUint32(at)],
+};
 
 export class PackedReader {
   bytes: Uint8Array = new Uint8Array(0);
   end = 0;
   offset = 0;
-  /** The last text is `bytes[textStart, textEnd)`, and the last number is `digits`. */
+  /** The last string is `bytes[textStart, textEnd)`. */
   textStart = 0;
   textEnd = 0;
-  digits = "";
+  number: number | bigint = 0;
   /** Elements of an array, or pairs of a map. */
   count = 0;
   #view: DataView = new DataView(new ArrayBuffer(0));
@@ -32,86 +57,42 @@ export class PackedReader {
     return this.offset >= this.end;
   }
 
-  /** Goes to the next value. */
+  /** The last string, with one character for each byte. */
+  get text(): string {
+    return decodeLatin1(this.bytes, this.textStart, this.textEnd);
+  }
+  /** The last number, as Redis prints it. */
+  get digits(): string {
+    return typeof this.number === "bigint" ? String(this.number) : formatDouble(this.number);
+  }
+
+  /** Goes to the next value. Throws `BadPack`. */
   next(): Packed {
-    const type = this.bytes[this.offset++]!;
-    if (type < 0x80) return this.#number(type);
-    if (type < 0x90) return this.#aggregate(Packed.Map, type & 15);
-    if (type < 0xa0) return this.#aggregate(Packed.Array, type & 15);
-    if (type < 0xc0) return this.#text(type & 31);
-    if (type >= 0xe0) return this.#number(type - 256);
-    const view = this.#view;
-    const start = this.offset;
-    switch (type) {
-      case 0xc0:
-      case 0xc2:
-        return Packed.Null;
-      case 0xc3:
-        return Packed.True;
-      case 0xca:
-        this.offset += 4;
-        return this.#number(view.getFloat32(start));
-      case 0xcb:
-        this.offset += 8;
-        return this.#number(view.getFloat64(start));
-      case 0xcf:
-        this.offset += 8;
-        return this.#number(view.getBigUint64(start));
-      case 0xd3:
-        this.offset += 8;
-        return this.#number(view.getBigInt64(start));
-      case 0xd0:
-        return this.#number(view.getInt8(this.offset++));
-      case 0xd1:
-        this.offset += 2;
-        return this.#number(view.getInt16(start));
-      case 0xd2:
-        this.offset += 4;
-        return this.#number(view.getInt32(start));
-      case 0xcc:
-        return this.#number(this.#length(1));
-      case 0xcd:
-        return this.#number(this.#length(2));
-      case 0xce:
-        return this.#number(this.#length(4));
-      case 0xc4:
-      case 0xd9:
-        return this.#text(this.#length(1));
-      case 0xc5:
-      case 0xda:
-        return this.#text(this.#length(2));
-      case 0xc6:
-      case 0xdb:
-        return this.#text(this.#length(4));
-      case 0xdc:
-        return this.#aggregate(Packed.Array, this.#length(2));
-      case 0xdd:
-        return this.#aggregate(Packed.Array, this.#length(4));
-      case 0xde:
-        return this.#aggregate(Packed.Map, this.#length(2));
-      case 0xdf:
-        return this.#aggregate(Packed.Map, this.#length(4));
-      default:
-        throw new Error(`a script has packed a value of type 0x${type.toString(16)}, expected a type of MessagePack`);
+    const type = this.bytes[this.#take(1)]!;
+    if (type < 0x80) return this.#found(Packed.Number, type);
+    if (type < 0xa0) return this.#found(type < 0x90 ? Packed.Map : Packed.Array, type & 15);
+    if (type < 0xc0) return this.#found(Packed.Text, type & 31);
+    if (type >= 0xe0) return this.#found(Packed.Number, type - 256);
+    if (type === 0xc0) return Packed.Null;
+    if (type === 0xc2 || type === 0xc3) return type === 0xc3 ? Packed.True : Packed.False;
+    const head = heads[type];
+    if (head === undefined) throw new BadPack("Bad data format in input.");
+    return this.#found(head[0], head[2](this.#view, this.#take(head[1])));
+  }
+  /** `number` is the value of a number, and the length of anything else. */
+  #found(kind: Packed, number: number | bigint): Packed {
+    if (kind === Packed.Number) this.number = number;
+    else if (kind !== Packed.Text) this.count = Number(number);
+    else {
+      this.textStart = this.#take(Number(number));
+      this.textEnd = this.offset;
     }
-  }
-  #length(size: 1 | 2 | 4): number {
-    const start = this.offset;
-    this.offset += size;
-    return size === 1 ? this.bytes[start]! : size === 2 ? this.#view.getUint16(start) : this.#view.getUint32(start);
-  }
-  #number(value: number | bigint): Packed {
-    this.digits = typeof value === "bigint" ? String(value) : formatDouble(value);
-    return Packed.Number;
-  }
-  #text(length: number): Packed {
-    this.textStart = this.offset;
-    this.textEnd = this.offset += length;
-    return Packed.Text;
-  }
-  #aggregate(kind: Packed, count: number): Packed {
-    this.count = count;
     return kind;
+  }
+  /** Skips `count` bytes, and returns the offset of the first one. */
+  #take(count: number): number {
+    if (this.offset + count > this.end) throw new BadPack("Missing bytes in input.");
+    return (this.offset += count) - count;
   }
 
   /**
@@ -120,16 +101,14 @@ export class PackedReader {
    */
   copyReply(out: ByteWriter): void {
     const kind = this.next();
-    if (kind === Packed.Null) return out.ascii("_\r\n");
+    if (kind === Packed.Null || kind === Packed.False) return out.ascii("_\r\n");
     if (kind === Packed.True) return out.ascii("#t\r\n");
     if (kind === Packed.Number) return out.ascii(`:${this.digits}\r\n`);
-    if (kind === Packed.Text) return this.#copyText(out);
+    if (kind === Packed.Text) return void writeBulk(this.bytes, this.textStart, this.textEnd, out);
     if (kind === Packed.Array) return this.#copyElements("*", this.count, out);
     const pairs = this.count;
     const { offset } = this;
-    const name = pairs === 1 && this.next() === Packed.Text
-      ? decode(this.bytes.subarray(this.textStart, this.textEnd))
-      : "";
+    const name = pairs === 1 && this.next() === Packed.Text ? this.text : "";
     if (name === "ok" && this.next() === Packed.Text) return out.ascii("+OK\r\n");
     if (name === "double" && this.next() === Packed.Number) return out.ascii(`,${this.digits}\r\n`);
     if (name === "map") {
@@ -150,11 +129,6 @@ export class PackedReader {
     this.offset = offset;
     this.#copySparse(pairs, out);
   }
-  #copyText(out: ByteWriter): void {
-    out.ascii(`$${this.textEnd - this.textStart}\r\n`);
-    out.copy(this.bytes, this.textStart, this.textEnd);
-    out.ascii("\r\n");
-  }
   #copyElements(type: "*" | "%", count: number, out: ByteWriter): void {
     out.ascii(`${type}${count}\r\n`);
     for (let left = type === "%" ? 2 * count : count; left > 0; left--) this.copyReply(out);
@@ -163,7 +137,7 @@ export class PackedReader {
     const elements = new Map<number, number>();
     for (let left = pairs; left > 0; left--) {
       this.next();
-      elements.set(Number(this.digits), this.offset);
+      elements.set(Number(this.number), this.offset);
       this.#skip();
     }
     const { offset } = this;

@@ -1,7 +1,8 @@
 /** The contract of the functions that turn a write and its reply into an effect. */
 import type { Request } from "../../../core/request.ts";
 import type { CommandWriter } from "../wire/command_writer.ts";
-import { integerAt, type ReplyCursor } from "../wire/reply_cursor.ts";
+import type { ReplyCursor } from "../wire/reply_cursor.ts";
+import { equalBytes } from "../../../core/lib/bytes.ts";
 
 export const Outcome = {
   /** The write changed nothing. */
@@ -16,6 +17,12 @@ export type Outcome = typeof Outcome[keyof typeof Outcome];
 /** `reply` is at its first value, which is no error. Relative expiry times are absolute already. */
 export type EffectWriter = (write: Request, reply: ReplyCursor, nowMs: number, out: CommandWriter) => Outcome;
 
-export function isZero({ bytes, start }: ReplyCursor): boolean {
-  return integerAt(bytes, start) === 0;
+export function isZero({ integer }: ReplyCursor): boolean {
+  return integer === 0;
+}
+
+/** The index of the first argument from `from` on that equals the current value of `reply`. There must be one. */
+export function findArg(write: Request, { bytes, start, end }: ReplyCursor, from: number): number {
+  while (!equalBytes(write.bytes, write.argStart(from), write.argEnd(from), bytes, start, end)) from++;
+  return from;
 }

@@ -4,9 +4,10 @@
  */
 import type { Request } from "../../../core/request.ts";
 import type { CommandWriter } from "../wire/command_writer.ts";
-import { integerAt, type ReplyCursor } from "../wire/reply_cursor.ts";
-import { type EffectWriter, Outcome } from "./outcome.ts";
+import type { ReplyCursor } from "../wire/reply_cursor.ts";
+import { type EffectWriter, findArg, Outcome } from "./outcome.ts";
 import { popOf } from "./writers.ts";
+import { findWord } from "../wire/build_request.ts";
 
 /** LPOP key [count], RPOP, ZPOPMIN, ZPOPMAX: the reply has the elements only. */
 const pop: EffectWriter = (write, reply, _nowMs, out) => {
@@ -19,41 +20,26 @@ const pop: EffectWriter = (write, reply, _nowMs, out) => {
 const popOfSeveral: EffectWriter = (write, reply, _nowMs, out) => {
   if (reply.isNull) return Outcome.Unchanged;
   reply.next();
-  const key = findArg(write, reply);
+  const key = findArg(write, reply, 1);
   removeElements(write, key, reply.next(), out);
   return Outcome.Written;
 };
-
-/** The index of the argument that is equal to the value of `reply`. */
-function findArg(write: Request, { bytes, start, end }: ReplyCursor): number {
-  for (let arg = 1;; arg++) {
-    const from = write.argStart(arg);
-    if (write.argEnd(arg) - from !== end - start) continue;
-    let i = start;
-    while (i < end && bytes[i] === write.bytes[from + i - start]) i++;
-    if (i === end) return arg;
-  }
-}
 
 /** Writes the removal of the elements at `reply`: one, a list, or members of a sorted set with their scores. */
 function removeElements(write: Request, key: number, reply: ReplyCursor, out: CommandWriter): void {
   const { count } = reply;
   const name = popOf(write);
   const isSortedSet = name.startsWith("Z");
-  if (isSortedSet) {
-    out.begin("ZREM");
-    out.copyArg(write, key);
-  }
+  if (isSortedSet) out.beginWith("ZREM", write, key);
   for (let left = Math.abs(count); left > 0; left--) {
     if (count > 0) reply.next();
     const isPair = reply.count > 0;
     if (isPair) reply.next();
     if (!isSortedSet) {
-      out.begin("LREM");
-      out.copyArg(write, key);
+      out.beginWith("LREM", write, key);
       out.text(name === "LPOP" ? "1" : "-1");
     }
-    out.bytes(reply.bytes, reply.start, reply.end);
+    out.range(reply);
     if (!isSortedSet) continue;
     // The score: in a pair, or as the next element.
     if (count > 0) reply.next();
@@ -66,22 +52,15 @@ function removeElements(write: Request, key: number, reply: ReplyCursor, out: Co
  * and PEXPIRETIME (state.ts).
  */
 export function writeIncrement(write: Request, reply: ReplyCursor, state: ReplyCursor, out: CommandWriter): void {
-  const has = (word: string) => {
-    for (let arg = 2; arg < write.argCount; arg++) if (write.isWord(arg, word)) return true;
-    return false;
-  };
-  const begin = (name: string) => {
-    out.begin(name);
-    out.copyArg(write, 1);
-  };
+  const has = (word: string) => findWord(write, word, 2) > 0;
+  const begin = (name: string) => out.beginWith(name, write, 1);
   const setsTime = ["ex", "px", "exat", "pxat"].some(has);
   const isMissing = state.next().isNull;
-  const expiresAt = integerAt(state.bytes, state.next().start);
+  const expiresAt = state.next().integer;
   // It was refused, or its time is past.
   if (isMissing) return setsTime ? begin("DEL") : undefined;
-  const { bytes, start, end } = reply.next().next();
   begin(has("byfloat") ? "INCRBYFLOAT" : "INCRBY");
-  out.bytes(bytes, start, end);
+  out.range(reply.next().next());
   if (expiresAt < 0 && has("persist")) begin("PERSIST");
   else if (expiresAt > 0 && setsTime) {
     begin("PEXPIREAT");

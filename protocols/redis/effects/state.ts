@@ -35,11 +35,9 @@ export function writeQuery(write: Request, state: State, out: CommandWriter): vo
   const keys = writtenKeys(write);
   for (let i = 0; i < keys.count; i++) {
     if (state === State.Values) {
-      out.begin("DUMP");
-      out.copyArg(write, keys.args[i]!);
+      out.beginWith("DUMP", write, keys.args[i]!);
     }
-    out.begin(state === State.Length ? "XLEN" : "PEXPIRETIME");
-    out.copyArg(write, keys.args[i]!);
+    out.beginWith(state === State.Length ? "XLEN" : "PEXPIRETIME", write, keys.args[i]!);
   }
 }
 
@@ -65,11 +63,10 @@ export function writeState(
     const { bytes, start, end } = cursor;
     if (state === State.Values) {
       const isNull = cursor.isNull;
-      const expiresAt = integerAt(bytes, cursor.next().start);
+      const expiresAt = cursor.next().integer;
       // It may have expired after DUMP.
       const isMissing = isNull || expiresAt === MISSING;
-      out.begin(isMissing ? "DEL" : "RESTORE");
-      out.copyArg(write, key);
+      out.beginWith(isMissing ? "DEL" : "RESTORE", write, key);
       if (isMissing) continue;
       out.number(Math.max(0, expiresAt));
       out.bytes(bytes, start, end);
@@ -79,8 +76,7 @@ export function writeState(
       const value = integerAt(bytes, start);
       // Without an expiry time, or without the key.
       if (value < 0) continue;
-      out.begin(state === State.Length ? "XTRIM" : "PEXPIREAT");
-      out.copyArg(write, key);
+      out.beginWith(state === State.Length ? "XTRIM" : "PEXPIREAT", write, key);
       if (state === State.Length) out.text("MAXLEN");
       out.number(value);
     }

@@ -12,15 +12,10 @@
 import { equalBytes, NINE, ZERO } from "../../../core/lib/bytes.ts";
 import type { Request } from "../../../core/request.ts";
 import type { CommandWriter } from "../wire/command_writer.ts";
-import { integerAt, type ReplyCursor } from "../wire/reply_cursor.ts";
+import type { ReplyCursor } from "../wire/reply_cursor.ts";
 import { integerArg } from "./expiry.ts";
-import { type EffectWriter, Outcome } from "./outcome.ts";
-
-/** An ID in a reply: `bytes[start, end)`. */
-interface Range {
-  readonly start: number;
-  readonly end: number;
-}
+import { type EffectWriter, findArg, Outcome } from "./outcome.ts";
+import { findWord } from "../wire/build_request.ts";
 
 const NEWEST = ">";
 /** A `min-idle-time` that no message has. */
@@ -56,8 +51,7 @@ export const xadd: EffectWriter = (write, reply, _nowMs, out) => {
   if (idArg === 2 && equalBytes(write.bytes, write.argStart(idArg), write.argEnd(idArg), bytes, start, end)) {
     return Outcome.AsIs;
   }
-  out.begin("XADD");
-  copyWithoutKeepref(write, 1, isApproximate ? 2 : idArg, out);
+  beginWithoutKeepref("XADD", write, isApproximate ? 2 : idArg, out);
   out.bytes(bytes, start, end);
   out.copyArgs(write, idArg + 1);
   return Outcome.Written;
@@ -65,26 +59,24 @@ export const xadd: EffectWriter = (write, reply, _nowMs, out) => {
 
 /** XADD with the length that the stream has afterwards. */
 export function writeCappedXadd(write: Request, id: ReplyCursor, length: number, out: CommandWriter): void {
-  out.begin("XADD");
-  out.copyArg(write, 1);
+  out.beginWith("XADD", write, 1);
   out.text("MAXLEN");
   out.number(length);
-  out.bytes(id.bytes, id.start, id.end);
+  out.range(id);
   out.copyArgs(write, idArgOf(write) + 1);
 }
 
 /** With `~` the state alone is the effect. */
 export const xtrim: EffectWriter = (write, { bytes, start }, _nowMs, out) => {
   if (bytes[start] === ZERO || trimsApproximately(write)) return Outcome.Unchanged;
-  out.begin("XTRIM");
-  copyWithoutKeepref(write, 1, write.argCount, out);
+  beginWithoutKeepref("XTRIM", write, write.argCount, out);
   return Outcome.Written;
 };
 
 /** Servers before Redis 8.2 don't know this option, and do the same. */
-function copyWithoutKeepref(write: Request, from: number, to: number, out: CommandWriter): void {
-  out.copyArg(write, from);
-  for (let arg = from + 1; arg < to; arg++) if (!write.isWord(arg, "keepref")) out.copyArg(write, arg);
+function beginWithoutKeepref(name: string, write: Request, to: number, out: CommandWriter): void {
+  out.beginWith(name, write, 1);
+  for (let arg = 2; arg < to; arg++) if (!write.isWord(arg, "keepref")) out.copyArg(write, arg);
 }
 
 /**
@@ -121,9 +113,7 @@ export const xreadgroup: EffectWriter = (write, reply, nowMs, out) => {
   const isMap = reply.isMap;
   for (let left = isMap ? reply.count / 2 : reply.count; left > 0; left--) {
     if (!isMap) reply.next();
-    const { start, end } = reply.next();
-    let keyArg = firstKey;
-    while (!equalBytes(write.bytes, write.argStart(keyArg), write.argEnd(keyArg), reply.bytes, start, end)) keyArg++;
+    const keyArg = findArg(write, reply.next(), firstKey);
     reply.next();
     if (reply.count <= 0) continue;
     if (hasNoAck && write.isWord(keyArg + streams, NEWEST)) reply.skip();
@@ -150,58 +140,43 @@ function claims(write: Request): boolean {
  *                                                     XREADGROUP GROUP g c COUNT 2 STREAMS s >, and its XCLAIM
  */
 function writeClaimed(write: Request, reply: ReplyCursor, nowMs: number, out: CommandWriter): Outcome {
-  let groupArg = 1;
-  while (!write.isWord(groupArg, "group")) groupArg++;
-  groupArg++;
-  let firstKey = groupArg + 2;
-  let hasNoAck = false;
-  for (; !write.isWord(firstKey, "streams"); firstKey++) hasNoAck ||= write.isWord(firstKey, "noack");
-  firstKey++;
+  const groupArg = findWord(write, "group", 1) + 1;
+  const firstKey = findWord(write, "streams", groupArg + 2) + 1;
+  const noAckArg = findWord(write, "noack", groupArg + 2);
+  const hasNoAck = noAckArg > 0 && noAckArg < firstKey;
   const streams = (write.argCount - firstKey) / 2;
-  const { isMap, bytes } = reply;
-  const claim = (keyArg: number, ids: readonly Range[], option: string) => {
+  const { isMap } = reply;
+  const claim = (keyArg: number, ids: readonly Uint8Array[], onlyIds: boolean) => {
     if (ids.length === 0) return;
-    out.begin("XCLAIM");
-    out.copyArg(write, keyArg);
-    out.copyArgs(write, groupArg, groupArg + 2);
-    out.text("0");
-    for (const { start, end } of ids) out.bytes(bytes, start, end);
-    out.text("TIME");
-    out.number(nowMs);
-    if (option !== "") out.text(option);
+    beginClaim(write, keyArg, groupArg, out);
+    for (const id of ids) out.bytes(id);
+    endClaim(nowMs, onlyIds, out);
   };
   for (let left = isMap ? reply.count / 2 : reply.count; left > 0; left--) {
     if (!isMap) reply.next();
-    const { start, end } = reply.next();
-    let keyArg = firstKey;
-    while (!equalBytes(write.bytes, write.argStart(keyArg), write.argEnd(keyArg), bytes, start, end)) keyArg++;
+    const keyArg = findArg(write, reply.next(), firstKey);
     const { count } = reply.next();
-    const claimed: Range[] = [];
-    const delivered: Range[] = [];
+    const claimed: Uint8Array[] = [];
+    const delivered: Uint8Array[] = [];
     for (let i = 0; i < count; i++) {
       const isDescribed = reply.next().count > 2;
-      const { start, end } = reply.next();
+      const id = reply.next().value;
       const exists = !reply.next().isNull;
       reply.skip();
-      let isPending = false;
-      if (isDescribed) {
-        const idleMs = integerAt(bytes, reply.next().start);
-        isPending = integerAt(bytes, reply.next().start) > 0 || idleMs > 0;
-      }
-      if (exists) (isPending ? claimed : delivered).push({ start, end });
+      const isPending = isDescribed && Math.max(reply.next().integer, reply.next().integer) > 0;
+      if (exists) (isPending ? claimed : delivered).push(id);
     }
-    claim(keyArg, claimed, "");
+    claim(keyArg, claimed, false);
     const isNewest = write.isWord(keyArg + streams, NEWEST);
     if (isNewest && delivered.length === 0) continue;
-    out.begin("XREADGROUP");
-    out.copyArgs(write, groupArg - 1, groupArg + 2);
+    out.beginWith("XREADGROUP", write, groupArg - 1, groupArg + 2);
     if (count > 0) out.text("COUNT");
     if (count > 0) out.number(isNewest ? delivered.length : count);
     if (hasNoAck) out.text("NOACK");
     out.text("STREAMS");
     out.copyArg(write, keyArg);
     out.copyArg(write, keyArg + streams);
-    if (!hasNoAck || !isNewest) claim(keyArg, delivered, "JUSTID");
+    if (!hasNoAck || !isNewest) claim(keyArg, delivered, true);
   }
   return out.count === 0 ? Outcome.Unchanged : Outcome.Written;
 }
@@ -215,30 +190,29 @@ function copyDelivered(
   nowMs: number,
   out: CommandWriter,
 ): void {
-  const { bytes, offset: first, count } = reply;
-  // Messages that were deleted have no fields. XCLAIM would remove them from the list of pending ones.
   let delivered = 0;
-  for (let left = count; left > 0; left--) {
-    reply.next().next();
-    if (!reply.next().isNull) delivered++;
+  for (let left = reply.count; left > 0; left--) {
+    const { bytes, start, end } = reply.next().next();
+    // Messages that were deleted have no fields. XCLAIM would remove them from the list of pending ones.
+    if (!reply.next().isNull) {
+      if (delivered++ === 0) beginClaim(write, keyArg, groupArg, out);
+      out.bytes(bytes, start, end);
+    }
     reply.skip();
   }
-  const { offset: end } = reply;
-  if (delivered === 0) return;
-  out.begin("XCLAIM");
-  out.copyArg(write, keyArg);
+  if (delivered > 0) endClaim(nowMs, true, out);
+}
+
+/** Begins `XCLAIM key group consumer 0`, which the IDs follow. */
+function beginClaim(write: Request, keyArg: number, groupArg: number, out: CommandWriter): void {
+  out.beginWith("XCLAIM", write, keyArg);
   out.copyArgs(write, groupArg, groupArg + 2);
   out.text("0");
-  reply.goTo(first);
-  for (let left = count; left > 0; left--) {
-    const { start, end } = reply.next().next();
-    if (!reply.next().isNull) out.bytes(bytes, start, end);
-    reply.skip();
-  }
-  reply.goTo(end);
+}
+function endClaim(deliveredAt: number, onlyIds: boolean, out: CommandWriter): void {
   out.text("TIME");
-  out.number(nowMs);
-  out.text("JUSTID");
+  out.number(deliveredAt);
+  if (onlyIds) out.text("JUSTID");
 }
 
 /**
@@ -252,19 +226,14 @@ export const xclaim: EffectWriter = (write, reply, nowMs, out) => {
   const { count } = reply;
   let optionArg = 5;
   while (optionArg < write.argCount && isId(write, optionArg)) optionArg++;
-  let movesLastId = false;
-  for (let arg = optionArg; arg < write.argCount; arg++) if (write.isWord(arg, "lastid")) movesLastId = true;
   const hasUnclaimed = count < optionArg - 5;
-  if (count > 0 || movesLastId) {
-    out.begin("XCLAIM");
-    out.copyArgs(write, 1, 4);
-    out.text("0");
+  if (count > 0 || findWord(write, "lastid", optionArg) > 0) {
+    beginClaim(write, 1, 2, out);
     copyClaimedIds(reply, out);
     copyClaimOptions(write, optionArg, nowMs, out);
   }
   if (hasUnclaimed) {
-    out.begin("XCLAIM");
-    out.copyArgs(write, 1, 4);
+    out.beginWith("XCLAIM", write, 1, 4);
     out.text(NEVER);
     out.copyArgs(write, 5, optionArg);
   }
@@ -276,7 +245,7 @@ export const xclaim: EffectWriter = (write, reply, nowMs, out) => {
  * the message was deleted, 2 if it was only acknowledged.
  */
 export const deletedMessages: EffectWriter = (write, reply, _nowMs, out) => {
-  const { bytes, offset, count } = reply;
+  const { offset, count } = reply;
   const isAcknowledged = write.command.name === "xackdel";
   // Options can follow the ids.
   const firstId = lastIdsArg(write) + 2;
@@ -284,11 +253,8 @@ export const deletedMessages: EffectWriter = (write, reply, _nowMs, out) => {
     reply.goTo(offset);
     let found = 0;
     for (let i = 0; i < count; i++) {
-      if (!isIncluded(integerAt(bytes, reply.next().start))) continue;
-      if (found++ === 0) {
-        out.begin(name);
-        out.copyArgs(write, 1, argCount);
-      }
+      if (!isIncluded(reply.next().integer)) continue;
+      if (found++ === 0) out.beginWith(name, write, 1, argCount);
       out.copyArg(write, firstId + i);
     }
   };
@@ -314,7 +280,7 @@ function copyClaimedIds(reply: ReplyCursor, out: CommandWriter): void {
   for (let left = reply.count; left > 0; left--) {
     const isEntry = reply.next().count > 0;
     if (isEntry) reply.next();
-    out.bytes(reply.bytes, reply.start, reply.end);
+    out.range(reply);
     if (isEntry) reply.next().skip();
   }
 }
@@ -330,9 +296,8 @@ function copyClaimOptions(write: Request, first: number, nowMs: number, out: Com
       if (write.isWord(arg, "retrycount") || write.isWord(arg, "lastid")) out.copyArg(write, ++arg);
     }
   }
-  out.text("TIME");
-  // As in Redis, a time that makes no sense is now.
-  out.number(time >= 0 && time <= nowMs ? time : nowMs);
+  // As in Redis, an invalid time stands for now.
+  endClaim(time >= 0 && time <= nowMs ? time : nowMs, false, out);
 }
 
 /** XAUTOCLAIM key group consumer min-idle-time start [COUNT count] [JUSTID]: the reply also names deleted messages. */
@@ -340,18 +305,13 @@ export const xautoclaim: EffectWriter = (write, reply, nowMs, out) => {
   reply.next();
   const hasClaimed = reply.next().count > 0;
   if (hasClaimed) {
-    out.begin("XCLAIM");
-    out.copyArgs(write, 1, 4);
-    out.text("0");
+    beginClaim(write, 1, 2, out);
     copyClaimedIds(reply, out);
-    out.text("TIME");
-    out.number(nowMs);
-    if (write.isWord(write.argCount - 1, "justid") || write.isWord(6, "justid")) out.text("JUSTID");
+    endClaim(nowMs, write.isWord(write.argCount - 1, "justid") || write.isWord(6, "justid"), out);
   }
   const hasDeleted = reply.next().count > 0;
   if (hasDeleted) {
-    out.begin("XACK");
-    out.copyArgs(write, 1, 3);
+    out.beginWith("XACK", write, 1, 3);
     copyClaimedIds(reply, out);
   }
   return hasClaimed || hasDeleted ? Outcome.Written : Outcome.Unchanged;

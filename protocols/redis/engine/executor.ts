@@ -1,5 +1,5 @@
 import { assert } from "../../../core/lib/assert.ts";
-import type { ByteWriter } from "../../../core/lib/bytes.ts";
+import { ByteWriter } from "../../../core/lib/bytes.ts";
 import { Reply, ReplyKind } from "../../../core/reply.ts";
 import type { TransactionCodec } from "../../../core/protocol.ts";
 import { Access, type Command, KeyList, Request } from "../../../core/request.ts";
@@ -28,6 +28,9 @@ import { Scripts } from "./scripts/eval.ts";
 import { Functions } from "./scripts/functions.ts";
 import { RecordedReply } from "./scripts/recorded_reply.ts";
 import type { ScriptHost } from "./scripts/redis_library.ts";
+import { ReplyFormat, RespWriter } from "../wire/encode.ts";
+
+const createWriter = () => new RespWriter(new ByteWriter(), ReplyFormat.Resp2);
 
 const changesAll = new Set(["flushall", "flushdb", "swapdb"]);
 
@@ -73,7 +76,7 @@ export class RedisExecutor implements Executor {
   readonly #scriptCall: Call;
   /** The call of a recorder's query, which runs within the others. */
   readonly #queryCall: Call;
-  readonly #recordedReply: RecordedReply;
+  readonly #recordedReply = new RecordedReply();
   readonly #reply = new Reply();
   readonly #protocol: RedisCommands;
   readonly #events: KeyspaceEvents;
@@ -84,20 +87,18 @@ export class RedisExecutor implements Executor {
   readonly #timedKeys = new KeyList();
 
   /**
-   * Adds the engine's commands of later versions to the table of `protocol`. `writer` encodes replies in its wire
-   * format. `logger` gets what scripts log.
+   * Adds the engine's commands of later versions to the table of `protocol`. `logger` gets what scripts log.
    */
-  constructor(engine: Engine, protocol: RedisCommands, writer: ReusableValueWriter, logger?: Logger) {
+  constructor(engine: Engine, protocol: RedisCommands, logger?: Logger) {
     const { commands, table } = protocol;
     table.learn(laterMetadata);
     table.version = embeddedVersion;
     this.#protocol = protocol;
     this.#part = new Request(commands[0]!);
     this.#engine = engine;
-    this.#call = new Call(engine, writer);
-    this.#scriptCall = new Call(engine, writer);
-    this.#queryCall = new Call(engine, writer);
-    this.#recordedReply = new RecordedReply(writer);
+    this.#call = new Call(engine, createWriter());
+    this.#scriptCall = new Call(engine, createWriter());
+    this.#queryCall = new Call(engine, createWriter());
     this.#events = new KeyspaceEvents(engine, {
       findWrittenKeys: protocol.findWrittenKeys,
       publish: (channel, message) => this.onMessage?.(protocol.buildMessage(channel, message)),
@@ -223,17 +224,10 @@ export class RedisExecutor implements Executor {
   }
   readonly #query = (request: Request, out: ByteWriter): void => {
     const call = this.#queryCall;
-    const writer = call.out;
-    const { out: before, replyFormat } = writer;
-    writer.out = out;
-    writer.replyFormat = 0;
-    if (request.command.byPrimary !== "transaction") this.#execute(call, request);
-    else {
-      writer.array(this.#protocol.transactions.countCommands(request));
-      this.#executeParts(call, request);
-    }
-    writer.out = before;
-    writer.replyFormat = replyFormat;
+    call.out.out = out;
+    if (request.command.byPrimary !== "transaction") return this.#execute(call, request);
+    call.out.array(this.#protocol.transactions.countCommands(request));
+    this.#executeParts(call, request);
   };
 
   /** A script has checked that it may call the command. */
@@ -252,7 +246,6 @@ export class RedisExecutor implements Executor {
     }
     const recorded = call.out = this.#recordedReply.begin(out);
     this.#execute(call, write);
-    recorded.end();
     this.recorder!.ran(write, this.#replyAt(recorded.out, 0), this.#query);
   }
 

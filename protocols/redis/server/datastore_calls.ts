@@ -4,6 +4,21 @@ import type { ApplyTask, ExecuteTask } from "../../../core/effects/replica_datas
 import { type Failure, Reply, ReplyKind, type ReplySink } from "../../../core/reply.ts";
 import type { Request } from "../../../core/request.ts";
 
+/** A sink for a call with one reply, which is borrowed. */
+export function sinkOf(onReply: (reply: Reply) => void, onFailure: (failure: Failure) => void): ReplySink {
+  return {
+    onReply(_target, reply) {
+      onReply(reply);
+      return true;
+    },
+    onFailure: (_target, failure) => onFailure(failure),
+  };
+}
+
+export function copyReply(reply: Reply): Reply {
+  return new Reply().set(reply.copyBytes(), 0, reply.length, reply.kind);
+}
+
 /** What calls need of their replica. */
 export interface CallOwner {
   executed(execution: Execution, reply: Reply, state: Reply | undefined): void;
@@ -34,10 +49,8 @@ export class Execution implements ReplySink {
   ) {}
 
   onReply(_target: number, reply: Reply): boolean {
-    if (this.needsState && this.#reply === undefined) {
-      const { bytes, start, end, kind } = reply;
-      this.#reply = new Reply().set(bytes.slice(start, end), 0, end - start, kind);
-    } else if (this.needsState) this.owner.executed(this, this.#reply!, reply);
+    if (this.needsState && this.#reply === undefined) this.#reply = copyReply(reply);
+    else if (this.needsState) this.owner.executed(this, this.#reply!, reply);
     else this.owner.executed(this, reply, undefined);
     return true;
   }
@@ -67,7 +80,7 @@ export class Reading implements ReplySink {
 }
 
 /**
- * Effects: a single one, or a transaction. The server replies to each part of that, and tells in its last reply if it
+ * Effects: a single one, or a transaction. The server replies to each part of that, and its last reply shows whether it
  * has run.
  */
 export class Applying implements ReplySink {

@@ -13,11 +13,16 @@
 import { type ByteRange, decodeLatin1 } from "../../../core/lib/bytes.ts";
 import { type Effect, EffectKind, type KeyName } from "../../../core/effects/effect.ts";
 import type { EffectList } from "../../../core/effects/effect_list.ts";
-import type { DeletedKey } from "./codec.ts";
 
 /** Missing keys that are remembered; then the oldest are forgotten. */
 const MISSING_MAX = 100_000;
 const NO_KEYS: readonly KeyName[] = [];
+
+/** A key that the server may have deleted because it had expired, or to free memory. */
+export interface DeletedKey extends KeyName {
+  /** To free memory. */
+  readonly isEvicted: boolean;
+}
 
 export interface DeletedKeysParts {
   /**

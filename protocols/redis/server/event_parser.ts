@@ -6,19 +6,14 @@
  * Such events are taken out of the reply, and come before it. The confirmation of SSUBSCRIBE is its reply.
  */
 import { ByteWriter, encode, equalBytes } from "../../../core/lib/bytes.ts";
-import type { ReplyParser } from "../../../core/protocol.ts";
 import { Reply, ReplyKind } from "../../../core/reply.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
 import { RedisReplyParser } from "../wire/reply_parser.ts";
 import { PUSH } from "../wire/type_bytes.ts";
 
 const CONFIRMATION = encode(">3\r\n$10\r\nssubscribe\r\n");
-/** A buffer that has grown above this is freed. */
-const BUFFER_BYTES_MAX = 64 * 1024;
 
-export class EventReplyParser implements ReplyParser {
-  reply = new Reply();
-  readonly #parser: RedisReplyParser;
+export class EventReplyParser extends RedisReplyParser {
   readonly #onEvent: (event: Reply) => void;
   readonly #cursor = new ReplyCursor();
   readonly #out = new ByteWriter();
@@ -26,30 +21,17 @@ export class EventReplyParser implements ReplyParser {
 
   /** `onEvent` gets the events within replies, borrowed. Others are replies of their own. */
   constructor(maxReplyBytes: number, onEvent: (event: Reply) => void) {
-    this.#parser = new RedisReplyParser(maxReplyBytes);
+    super(maxReplyBytes);
     this.#onEvent = onEvent;
   }
 
-  get needed(): number {
-    return this.#parser.needed;
-  }
-  get problem(): string {
-    return this.#parser.problem;
-  }
-  reset(): void {
-    this.#parser.reset();
-  }
-
-  parse(bytes: Uint8Array, frame: number, end: number): number {
-    const parser = this.#parser;
-    const next = parser.parse(bytes, frame, end);
-    this.reply = parser.reply;
+  override parse(bytes: Uint8Array, frame: number, end: number): number {
+    const next = super.parse(bytes, frame, end);
     if (next < 0) return next;
-    if (parser.nestedPushes > 0) this.#takeEvents(parser.reply);
-    else if (
-      parser.reply.kind === ReplyKind.Push && equalBytes(bytes, frame, frame + CONFIRMATION.length, CONFIRMATION)
-    ) {
-      parser.reply.kind = ReplyKind.Value;
+    const { reply } = this;
+    if (this.nestedPushes > 0) this.#takeEvents(reply);
+    else if (reply.kind === ReplyKind.Push && equalBytes(bytes, frame, frame + CONFIRMATION.length, CONFIRMATION)) {
+      reply.kind = ReplyKind.Value;
     }
     return next;
   }
@@ -57,8 +39,7 @@ export class EventReplyParser implements ReplyParser {
   #takeEvents({ bytes, start, end, kind }: Reply): void {
     const out = this.#out;
     const cursor = this.#cursor;
-    out.clear();
-    if (out.bytes.length > BUFFER_BYTES_MAX) out.bytes = new Uint8Array(0);
+    out.reset();
     for (let offset = start; offset < end; offset = cursor.offset) {
       // The head of an aggregate, or a whole value.
       cursor.beginAt(bytes, offset);
@@ -68,6 +49,6 @@ export class EventReplyParser implements ReplyParser {
         this.#onEvent(this.#event.set(bytes, offset, cursor.offset, ReplyKind.Push));
       }
     }
-    this.reply = new Reply().set(out.bytes, 0, out.length, kind);
+    this.reply.set(out.bytes, 0, out.length, kind);
   }
 }

@@ -10,7 +10,6 @@ import type { Clock } from "../../../core/system/clock.ts";
 import type { EffectList } from "../../../core/effects/effect_list.ts";
 import type { KeyName } from "../../../core/effects/effect.ts";
 import type { Logger } from "../../../core/system/logger.ts";
-import type { Outage } from "../../../core/outage.ts";
 import { IdMap } from "../../../core/lib/id_map.ts";
 import type { Random } from "../../../core/system/random.ts";
 import type { DatastoreStatus, LogPosition, StoredReplica } from "../../../core/effects/replica_datastore.ts";
@@ -18,78 +17,34 @@ import { type Reply, ReplyKind, type ReplySink } from "../../../core/reply.ts";
 import { KeyList, type Request } from "../../../core/request.ts";
 import { KeptEntries, withKeptEntries } from "./kept_entries.ts";
 import { readRecord, ReplicaJournal } from "./replica_journal.ts";
-import { reasonOf } from "./server_rights.ts";
+import { isRefusal, reasonOf, settingOf } from "./server_rights.ts";
+import type { RedisJournalCodec } from "./journal_codec.ts";
+import { ReplyCursor } from "../wire/reply_cursor.ts";
+import type { WriteLink } from "./write_link.ts";
+import { commandOf } from "../wire/build_request.ts";
 
 /** Sends commands of the journal itself. */
-export interface JournalLink {
-  /** Returns the reply, copied. Rejects if the connection ends. */
-  ask(command: Uint8Array): Promise<Reply>;
-  run(request: Request): Promise<Reply>;
-  /** Replaces the connection. */
-  reset(): void;
-  /** Calls `Journal.writeRecord` at the end of the tick, also if there are no other commands. */
-  scheduleFlush(): void;
-}
-
-/** The commands of the journal. It is a list of fields, in a database that clients can't select. */
-export interface JournalCodec {
-  readonly identityQuery: Uint8Array;
-  /** Undefined if the server doesn't say who it is. */
-  readIdentity(reply: Reply): string | undefined;
-  readonly linkQuery: Uint8Array;
-  readLinkId(reply: Reply): string;
-  killCommand(linkId: string): Uint8Array;
-
-  readonly readCommand: Uint8Array;
-  readFields(reply: Reply): Map<string, Uint8Array>;
-  readonly deleteRequest: Request;
-  /** Like `readCommand`, and a request for the number of keys, for any connection. */
-  readonly readRequest: Request;
-  readonly sizeRequest: Request;
-  readonly memoryQuery: Uint8Array;
-  /** False if the server never refuses writes for lack of memory. Then records can be written in a faster way. */
-  hasMemoryLimit(reply: Reply): boolean;
-
-  /** Begins to write `count` fields, which follow. */
-  beginWrite(count: number, hasMemoryLimit: boolean, out: ByteWriter): void;
-  writeField(name: string, value: ByteWriter, out: ByteWriter): void;
-  /** Returns the number of replies. */
-  endWrite(hasMemoryLimit: boolean, out: ByteWriter): number;
-  /** True if the error only says that there was another one. */
-  isAbort(error: Reply): boolean;
-
-  /**
-   * Writes a command that adds a part to the list of a replica set, which it empties first if `isFirst`. Undefined: it
-   * only empties it.
-   */
-  writeEntries(replicaSet: number, isFirst: boolean, part: ByteWriter | undefined, out: ByteWriter): void;
-  entriesQuery(replicaSet: number): Uint8Array;
-  readEntries(reply: Reply): readonly Uint8Array[];
-
-  /** Finds the keys that a request may change, and perhaps more. `keys.complete` is false if it may change any key. */
-  findChangedKeys(request: Request, keys: KeyList): void;
-}
+type JournalLink = Pick<WriteLink, "ask" | "run" | "reset" | "scheduleFlush">;
 
 export interface JournalParts {
-  readonly codec: JournalCodec;
+  readonly codec: RedisJournalCodec;
   readonly clock: Pick<Clock, "after">;
   readonly random: Random;
   readonly logger: Logger;
   /** Address of the server, for the log. */
   readonly datastore: string;
-  /** See `Protocol.readOutage`. */
-  readOutage(error: Reply): Outage | undefined;
 }
 
 /** The field that names the server and the connection of this node. */
 const LINK = "link";
 /** Time until a server that can't serve is asked again. */
 const RETRY_MS = 100;
+const RUN_ID = /^run_id:(\w+)/m;
 
 export class Journal implements DatastoreStatus, ReplySink {
   isServing = false;
   restarts = 0;
-  /** The server can refuse writes for lack of memory. */
+  /** The server can refuse writes for lack of memory. If it can't, records are written in a faster way. */
   hasMemoryLimit = true;
   readonly #parts: JournalParts;
   #link: JournalLink | undefined;
@@ -122,13 +77,13 @@ export class Journal implements DatastoreStatus, ReplySink {
   /** There is a new connection. The commands of replicas follow when this settles. */
   async opened(link: JournalLink): Promise<void> {
     this.#link = link;
-    const { codec, clock } = this.#parts;
-    const identity = codec.readIdentity(await link.ask(codec.identityQuery)) ?? "";
-    const id = await link.ask(codec.linkQuery);
-    const own = id.kind === ReplyKind.Error ? identity : `${identity} ${codec.readLinkId(id)}`;
+    const { clock } = this.#parts;
+    const identity = RUN_ID.exec(decode((await link.ask(commandOf("INFO", "server"))).bytes))?.[1] ?? "";
+    const id = await link.ask(commandOf("CLIENT", "ID"));
+    const own = id.kind === ReplyKind.Error ? identity : `${identity} ${new ReplyCursor().begin(id).text}`;
     if (id.kind === ReplyKind.Error && !this.#checkClosing(id)) throw new Error(reasonOf(id));
     let problem = await this.#begin(link, identity, own);
-    while (problem !== undefined && this.#parts.readOutage(problem) !== undefined) {
+    while (problem !== undefined && !isRefusal(problem)) {
       await new Promise<void>((resolve) => void clock.after(RETRY_MS, resolve));
       problem = await this.#begin(link, identity, own);
     }
@@ -153,7 +108,7 @@ export class Journal implements DatastoreStatus, ReplySink {
     const [server, previous] = decode(codec.readFields(reply).get(LINK) ?? new Uint8Array(0)).split(" ");
     // What it still sends must not get into the data behind the records.
     if (server === identity && previous !== undefined) {
-      reply = await link.ask(codec.killCommand(previous));
+      reply = await link.ask(commandOf("CLIENT", "KILL", "ID", previous));
       if (reply.kind === ReplyKind.Error && !this.#checkClosing(reply)) return reply;
     }
     const written = await this.#write(link, own);
@@ -165,7 +120,7 @@ export class Journal implements DatastoreStatus, ReplySink {
   }
   /** Takes an error of the commands that close the previous connection. Returns false if it is worth another try. */
   #checkClosing(error: Reply): boolean {
-    if (this.#parts.readOutage(error) !== undefined) return false;
+    if (!isRefusal(error)) return false;
     if (this.#hasWarnedOfLink) return true;
     this.#hasWarnedOfLink = true;
     this.#parts.logger.warn(
@@ -182,7 +137,7 @@ export class Journal implements DatastoreStatus, ReplySink {
       if (name === LINK) continue;
       const reply = await link.ask(codec.entriesQuery(Number(name)));
       if (reply.kind === ReplyKind.Error) {
-        if (this.#parts.readOutage(reply) !== undefined) throw new Error(reasonOf(reply));
+        if (!isRefusal(reply)) throw new Error(reasonOf(reply));
         this.#warn(reply);
       }
       const parts = codec.readEntries(reply);
@@ -200,14 +155,13 @@ export class Journal implements DatastoreStatus, ReplySink {
   }
   /** To be called from time to time: the limit can be changed while the server runs. */
   async checkMemory(link: JournalLink): Promise<void> {
-    const { codec } = this.#parts;
-    this.hasMemoryLimit = codec.hasMemoryLimit(await link.ask(codec.memoryQuery));
+    this.hasMemoryLimit = settingOf(await link.ask(commandOf("CONFIG", "GET", "maxmemory"))) !== "0";
   }
   #warn(problem: Reply): void {
     if (this.#hasWarned) return;
     this.#hasWarned = true;
     this.#parts.logger.warn(
-      "datastore {datastore} can't store how far its data is: {reason}. After each restart of this node or of the " +
+      "datastore {datastore} can't store the log position of its data: {reason}. After each restart of this node or of the " +
         "datastore, all keys are copied from another replica",
       { datastore: this.#parts.datastore, reason: reasonOf(problem) },
     );
@@ -391,7 +345,7 @@ export class Journal implements DatastoreStatus, ReplySink {
     this.#link?.run(this.#parts.codec.deleteRequest).then((reply) => this.#checkWritten(reply), () => {});
   }
   #checkWritten(reply: Reply): void {
-    if (reply.kind !== ReplyKind.Error || this.#parts.readOutage(reply) !== undefined) return;
-    if (!this.#parts.codec.isAbort(reply)) this.#warn(reply);
+    // EXECABORT only follows another error.
+    if (isRefusal(reply) && !reasonOf(reply).startsWith("EXECABORT")) this.#warn(reply);
   }
 }

@@ -12,18 +12,18 @@
  * a server that has a limit gets a script. The HDEL in it deletes nothing: the server refuses the first command that
  * adds data, but not one after another write.
  */
-import { type ByteWriter, concatBytes, decode, encode } from "../../../core/lib/bytes.ts";
+import { type ByteWriter, concatBytes, encode } from "../../../core/lib/bytes.ts";
 import type { Reply } from "../../../core/reply.ts";
 import { type KeyList, Request, Routing } from "../../../core/request.ts";
-import { buildRequest, commandOf } from "../wire/build_request.ts";
+import { buildRequest, commandOf, writeBulk, writeWords } from "../wire/build_request.ts";
 import type { RedisProtocol } from "../mod.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
-import { FIRST_COMMAND, readCommand } from "../transaction_codec.ts";
+import { hasCommand } from "../transaction_codec.ts";
 
 const SELECT = "redis.call('SELECT',KEYS[2])";
 const READ = `${SELECT}return redis.call('HGETALL',KEYS[1])`;
 const WRITE = `${SELECT}redis.call('HDEL',KEYS[1],'')redis.call('HSET',KEYS[1],unpack(ARGV))`;
-/** The connection goes on without logs. */
+/** Keeps the field `link`, because the connection stays open without logs. */
 const DELETE = `${SELECT}local link=redis.call('HGET',KEYS[1],'link')redis.call('DEL',KEYS[1])` +
   "if link then redis.call('HSET',KEYS[1],'link',link)end";
 const ADD_ENTRIES = `${SELECT}if ARGV[1]=='1' then redis.call('DEL',KEYS[1])end ` +
@@ -31,15 +31,12 @@ const ADD_ENTRIES = `${SELECT}if ARGV[1]=='1' then redis.call('DEL',KEYS[1])end 
 const READ_ENTRIES = `${SELECT}return redis.call('LRANGE',KEYS[1],0,-1)`;
 /** Commands, and replies. */
 const TRANSACTION_LENGTH = 5;
-const RUN_ID = /^run_id:(\w+)/m;
 
 export class RedisJournalCodec {
-  readonly identityQuery = commandOf("INFO", "server");
-  readonly linkQuery = commandOf("CLIENT", "ID");
-  readonly memoryQuery = commandOf("CONFIG", "GET", "maxmemory");
   readonly readCommand: Uint8Array;
   /** Deletes all records. */
   readonly deleteRequest: Request;
+  /** Like `readCommand`, and a request for the number of keys, for any connection. */
   readonly readRequest: Request;
   readonly sizeRequest: Request;
   readonly #protocol: RedisProtocol;
@@ -74,23 +71,7 @@ export class RedisJournalCodec {
     };
   }
 
-  readIdentity(reply: Reply): string | undefined {
-    return RUN_ID.exec(decode(reply.bytes, reply.start, reply.end))?.[1];
-  }
-  readLinkId(reply: Reply): string {
-    const { bytes, start, end } = this.#cursor.begin(reply);
-    return decode(bytes, start, end);
-  }
-  killCommand(linkId: string): Uint8Array {
-    return commandOf("CLIENT", "KILL", "ID", linkId);
-  }
-
-  hasMemoryLimit(reply: Reply): boolean {
-    const cursor = this.#cursor.begin(reply);
-    if (cursor.isError || cursor.count !== 2) return true;
-    cursor.next().next();
-    return decode(cursor.bytes, cursor.start, cursor.end) !== "0";
-  }
+  /** Begins to write `count` fields, which follow. */
 
   beginWrite(count: number, hasMemoryLimit: boolean, out: ByteWriter): void {
     if (hasMemoryLimit) {
@@ -101,36 +82,30 @@ export class RedisJournalCodec {
     out.ascii(`*${2 + 2 * count}\r\n`);
     out.copy(this.#transaction.key);
   }
+  /** Returns the number of replies. */
   endWrite(hasMemoryLimit: boolean, out: ByteWriter): number {
     if (hasMemoryLimit) return 1;
     out.copy(this.#transaction.end);
     return TRANSACTION_LENGTH;
   }
-  isAbort(error: Reply): boolean {
-    return decode(error.bytes, error.start, error.end).startsWith("-EXECABORT");
-  }
   writeField(name: string, value: ByteWriter, out: ByteWriter): void {
     out.ascii(`$${name.length}\r\n${name}\r\n`);
-    writeValue(value, out);
+    writeBulk(value.bytes, 0, value.length, out);
   }
   /** The values of all fields, copied. */
   readFields(reply: Reply): Map<string, Uint8Array> {
     const cursor = this.#cursor.begin(reply);
     const fields = new Map<string, Uint8Array>();
-    for (let left = cursor.count; left > 0; left -= 2) {
-      cursor.next();
-      const name = decode(cursor.bytes, cursor.start, cursor.end);
-      cursor.next();
-      fields.set(name, cursor.bytes.slice(cursor.start, cursor.end));
-    }
+    for (let left = cursor.count; left > 0; left -= 2) fields.set(cursor.next().text, cursor.next().value.slice());
     return fields;
   }
 
+  /** Writes a command that adds `part`, if there is one, to the list of a replica set. `isFirst` empties the list first. */
   writeEntries(replicaSet: number, isFirst: boolean, part: ByteWriter | undefined, out: ByteWriter): void {
     const key = this.#entriesKey(replicaSet);
     out.ascii(`*${part === undefined ? 6 : 7}\r\n`);
-    out.copy(argumentsOf("EVAL", ADD_ENTRIES, "2", key, this.#database, isFirst ? "1" : "0"));
-    if (part !== undefined) writeValue(part, out);
+    writeWords(["EVAL", ADD_ENTRIES, "2", key, this.#database, isFirst ? "1" : "0"], out);
+    if (part !== undefined) writeBulk(part.bytes, 0, part.length, out);
   }
   entriesQuery(replicaSet: number): Uint8Array {
     return commandOf("EVAL", READ_ENTRIES, "2", this.#entriesKey(replicaSet), this.#database);
@@ -141,41 +116,20 @@ export class RedisJournalCodec {
   /** The parts, copied. */
   readEntries(reply: Reply): readonly Uint8Array[] {
     const cursor = this.#cursor.begin(reply);
-    if (cursor.isError) return [];
-    return Array.from({ length: cursor.count }, () => {
-      cursor.next();
-      return cursor.bytes.slice(cursor.start, cursor.end);
-    });
+    return Array.from({ length: cursor.count }, () => cursor.next().value.slice());
   }
 
   /** Finds the keys that a request may change, and perhaps more. `keys.complete` is false if it may change any key. */
   findChangedKeys(request: Request, keys: KeyList): void {
     if (request.command.routing === Routing.Owner && request.keyArg > 0) keys.add(request.keyArg);
     else this.#protocol.findKeys(request, keys);
-    if (this.#changesOtherDatabase(request)) keys.complete = false;
-  }
-  #changesOtherDatabase(request: Request): boolean {
-    const { table } = this.#protocol;
-    if (request.command !== table.transaction) return isForOtherDatabase(request);
-    for (let arg = FIRST_COMMAND; arg < request.argCount;) {
-      arg = readCommand(table, request, arg, this.#part);
-      if (isForOtherDatabase(this.#part)) return true;
-    }
-    return false;
+    if (hasCommand(this.#protocol.table, request, this.#part, isForOtherDatabase)) keys.complete = false;
   }
 }
 
 /** COPY can name another database, and the others always do. */
 function isForOtherDatabase({ command: { name }, argCount }: Request): boolean {
   return name === "select" || name === "swapdb" || name === "move" || (name === "copy" && argCount > 4);
-}
-
-function writeValue({ bytes, length }: ByteWriter, out: ByteWriter): void {
-  out.ascii("$");
-  out.decimal(length);
-  out.ascii("\r\n");
-  out.copy(bytes, 0, length);
-  out.ascii("\r\n");
 }
 
 function argumentsOf(...args: readonly string[]): Uint8Array {

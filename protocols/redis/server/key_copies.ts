@@ -7,13 +7,15 @@
  */
 import type { Effect, KeyName } from "../../../core/effects/effect.ts";
 import type { CopyTask } from "../../../core/effects/replica_datastore.ts";
-import { type Reply, ReplyKind, type ReplySink } from "../../../core/reply.ts";
-import { type ReplicaCodec, SCAN_START, type ScanPosition } from "./codec.ts";
+import { type Reply, ReplyKind } from "../../../core/reply.ts";
 import type { WriteLink } from "./write_link.ts";
+import { type RedisReplicaCodec, SCAN_START, type ScanPosition } from "./replica_codec.ts";
+import { integerOf } from "../wire/reply_cursor.ts";
+import { sinkOf } from "./datastore_calls.ts";
 
 export interface KeyCopiesParts {
   readonly link: WriteLink;
-  readonly codec: ReplicaCodec;
+  readonly codec: RedisReplicaCodec;
   readonly databases: number;
   owns(key: KeyName): boolean;
   /** Called with errors. */
@@ -27,7 +29,15 @@ interface Cursor {
   readonly scan: ScanPosition | undefined;
 }
 
-/** Size of a copy, as far as the last one tells how large the values are. */
+/** One request for values and names. */
+interface Copy extends Partial<Cursor> {
+  readonly keys: readonly KeyName[];
+  /** The next cursor, if it doesn't depend on the reply. */
+  readonly rest?: Cursor | undefined;
+  readonly task: CopyTask;
+}
+
+/** Size of a copy, estimated from the sizes of the values in the last one. */
 const BYTES_MAX = 1024 * 1024;
 const FIRST_KEYS = 16;
 
@@ -44,24 +54,19 @@ export class KeyCopies {
   countKeys(keys: readonly KeyName[], counted: (count: number | undefined) => void): void {
     const { link, codec } = this.#parts;
     if (!link.isOpen) return counted(undefined);
-    link.send(codec.countRequest(keys), {
-      onReply: (_, reply) => {
-        const isError = reply.kind === ReplyKind.Error;
-        if (isError) this.#parts.refuses(reply);
-        counted(isError ? undefined : codec.readCount(reply));
-        return true;
-      },
-      onFailure: () => counted(undefined),
-    }, 0);
+    const onReply = (reply: Reply) => {
+      const isError = reply.kind === ReplyKind.Error;
+      if (isError) this.#parts.refuses(reply);
+      counted(isError ? undefined : integerOf(reply));
+    };
+    link.send(codec.countRequest(keys), sinkOf(onReply, () => counted(undefined)), 0);
   }
   /** With several requests, the values still belong to one point of the log: no other command gets between these. */
   copyKeys(keys: readonly KeyName[], task: CopyTask): void {
     const count = this.#keysMax;
-    if (keys.length <= count) return this.#send(new Copy(this, keys, undefined, undefined, task), 0);
+    if (keys.length <= count) return this.#send({ keys, task }, 0);
     const parts = new CopyParts(Math.ceil(keys.length / count), task);
-    for (let i = 0; i < keys.length; i += count) {
-      this.#send(new Copy(this, keys.slice(i, i + count), undefined, undefined, parts), 0);
-    }
+    for (let i = 0; i < keys.length; i += count) this.#send({ keys: keys.slice(i, i + count), task: parts }, 0);
   }
   copyNext(cursor: string | undefined, count: number, task: CopyTask): void {
     const { keys, scan }: Cursor = cursor === undefined
@@ -69,15 +74,16 @@ export class KeyCopies {
       : JSON.parse(cursor);
     const isAll = keys.length <= this.#keysMax;
     const rest = isAll ? undefined : { keys: keys.slice(this.#keysMax), scan };
-    this.#send(new Copy(this, keys.slice(0, this.#keysMax), isAll ? scan : undefined, rest, task), count);
+    this.#send({ keys: keys.slice(0, this.#keysMax), scan: isAll ? scan : undefined, rest, task }, count);
   }
   #send(copy: Copy, count: number): void {
     const { link, codec } = this.#parts;
-    if (link.isOpen) link.send(codec.copyRequest(copy.keys, copy.scan, count), copy, 0);
-    else copy.task.failed();
+    if (!link.isOpen) return copy.task.failed();
+    const sink = sinkOf((reply) => this.#copied(copy, reply), () => copy.task.failed());
+    link.send(codec.copyRequest(copy.keys, copy.scan, count), sink, 0);
   }
 
-  copied({ keys, scan, rest, task }: Copy, reply: Reply): void {
+  #copied({ keys, scan, rest, task }: Copy, reply: Reply): void {
     const { codec, refuses, owns } = this.#parts;
     if (reply.kind === ReplyKind.Error) {
       refuses(reply);
@@ -118,24 +124,5 @@ class CopyParts implements CopyTask {
     if (--this.#left > 0) return;
     if (this.#hasFailed) this.#task.failed();
     else this.#task.copied(this.#values, undefined);
-  }
-}
-
-class Copy implements ReplySink {
-  /** `rest`: the cursor, if it doesn't depend on the reply. */
-  constructor(
-    readonly owner: KeyCopies,
-    readonly keys: readonly KeyName[],
-    readonly scan: ScanPosition | undefined,
-    readonly rest: Cursor | undefined,
-    readonly task: CopyTask,
-  ) {}
-
-  onReply(_target: number, reply: Reply): boolean {
-    this.owner.copied(this, reply);
-    return true;
-  }
-  onFailure(): void {
-    this.task.failed();
   }
 }

@@ -25,18 +25,25 @@ import type { ServerHost } from "../../../core/storage/tcp_datastore.ts";
 import { DatastoreSubscription } from "../../../core/storage/datastore_subscription.ts";
 import type { RedisProtocol } from "../mod.ts";
 import { buildRequest } from "../wire/build_request.ts";
-import { Journal, type JournalCodec } from "./journal.ts";
+import { Journal } from "./journal.ts";
 import { RecentOverwrites } from "./recent_overwrites.ts";
-import type { DeletedKey } from "./codec.ts";
 import { RedisReplica, type RedisReplicaParts } from "./redis_replica.ts";
 import { ServerCursors } from "./server_cursors.ts";
 import { isRefusal, reasonOf, ServerRights } from "./server_rights.ts";
 import { WriteLink, type WriteLinkOptions, type WriteLinkOwner } from "./write_link.ts";
 
+import { asWrite, deletionOf, existsCommand } from "../effects/key_commands.ts";
+import type { DeletedKey } from "./deleted_keys.ts";
+import type { ByteWriter } from "../../../core/lib/bytes.ts";
+import type { RedisJournalCodec } from "./journal_codec.ts";
+import { callQuery } from "./module_calls.ts";
+import { integerOf } from "../wire/reply_cursor.ts";
+import { readOutage } from "../failures.ts";
+
 const RETRY_MS = 100;
 /** How often the node checks that the server sends events, and if its memory is limited. */
 const CHECK_MS = 5_000;
-/** Time for a command that takes along what isn't logged yet. Then the node runs one. */
+/** How long unlogged deletions wait for a client's command, with which they are logged. Then the node runs one itself. */
 const UNLOGGED_MS = 5;
 /** Redis answers nothing while a command runs, and for the first 5 s of a script (`busy-reply-threshold`). */
 const SILENCE_MS = 7_000;
@@ -45,14 +52,14 @@ const HEARD_MS = 3_000;
 
 export interface RedisLogDatastoreOptions
   extends
-    Omit<WriteLinkOptions, "handshake" | "replyFormat" | "createReplyParser">,
+    Omit<WriteLinkOptions, "handshake">,
     Pick<ServerHost, "heardAt" | "worksElsewhere" | "ask">,
     Pick<RedisReplicaParts, "codec" | "effects" | "scripts" | "databases"> {
   readonly protocol: RedisProtocol;
   readonly credentials: Credentials;
   /** Longest wait for a reply; 0 for no timeout. */
   readonly timeoutMs: number;
-  readonly journalCodec: JournalCodec;
+  readonly journalCodec: RedisJournalCodec;
 }
 
 export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
@@ -65,6 +72,8 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
   readonly journal: Journal;
   readonly #options: RedisLogDatastoreOptions;
   readonly #parts: UpstreamParts;
+  /** The address of the server, for the log. */
+  readonly #address: string;
   readonly #link: WriteLink;
   readonly #rights: ServerRights;
   readonly #cursors: ServerCursors;
@@ -92,33 +101,22 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
     this.#options = options;
     this.#parts = parts;
     const { codec, credentials } = options;
-    const link = {
-      ...options,
-      handshake: codec.handshake(credentials),
-      replyFormat: codec.replyFormat,
-      createReplyParser: codec.createReplyParser.bind(codec),
-    };
-    this.#link = new WriteLink(link, parts, this);
-    this.#rights = new ServerRights(options.protocol.table, parts.logger, formatAddress(options.address));
+    this.#address = formatAddress(options.address);
+    this.#link = new WriteLink({ ...options, handshake: codec.handshake(credentials) }, parts, this);
+    this.#rights = new ServerRights(options.protocol.table, parts.logger, this.#address);
     this.#cursors = new ServerCursors(parts.random);
     this.#overwrites = new RecentOverwrites(() => parts.clock.wall());
     this.#events = new DatastoreSubscription({
       ...options,
       messages: codec.events,
-      warning: "datastore {datastore} doesn't tell this node which keys expire or are evicted: {reason}. Until it " +
+      warning:
+        "datastore {datastore} doesn't notify this node of keys that expire or are evicted: {reason}. Until it " +
         "does, replicas can differ in such keys",
       datastoreIsUp: () => this.#link.isOpen,
       onMessage: (key) => this.#report(key),
       onInterruption: () => this.#onEventsInterrupted(),
     }, parts);
-    this.journal = new Journal({
-      codec: options.journalCodec,
-      clock: parts.clock,
-      random: parts.random,
-      logger: parts.logger,
-      datastore: formatAddress(options.address),
-      readOutage: (error) => options.protocol.readOutage(error),
-    });
+    this.journal = new Journal({ ...parts, codec: options.journalCodec, datastore: this.#address });
   }
 
   /** Settles after the first attempt to connect, also if it failed. */
@@ -151,7 +149,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
     if (fields.kind === ReplyKind.Value) {
       return { hasKeys: true, hasLog: journalCodec.readFields(fields).has(String(replicaSet)) };
     }
-    return this.#options.protocol.readOutage(fields) === undefined ? { hasKeys: true, hasLog: false } : undefined;
+    return readOutage(fields) === undefined ? { hasKeys: true, hasLog: false } : undefined;
   }
   /** Returns undefined if the server doesn't answer. */
   async #hasKeys(): Promise<boolean | undefined> {
@@ -163,7 +161,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
     for (let database = 0; database < databases; database++) {
       const count = await ask(Object.assign(buildRequest(protocol.table.find("dbsize")!, "DBSIZE"), { database }));
       if (count?.kind !== ReplyKind.Value) return undefined;
-      if (codec.readCount(count) > 0) return true;
+      if (integerOf(count) > 0) return true;
     }
     return false;
   }
@@ -245,8 +243,8 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
   /** As after a restart of the server, the replicas continue where the journal says, and the rights are checked. */
   #onUntracked(reason: string): void {
     this.#parts.logger.error(
-      "datastore {datastore} ran a write, but didn't tell what it changed: {reason}. Its keys are copied again",
-      { datastore: formatAddress(this.#options.address), reason },
+      "datastore {datastore} ran a write, but didn't report what it changed: {reason}. Its keys are copied again",
+      { datastore: this.#address, reason },
     );
     this.#avoidsChannel = true;
     this.journal.reopen();
@@ -255,7 +253,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
     return [...this.#replicas.values()].flatMap((replica) => replica.takeEvicted());
   }
   deleteCommand(key: KeyName): ClientCommand {
-    return this.#options.codec.deleteCommand(key);
+    return asWrite(deletionOf(key));
   }
   async scanKeys(position: string | undefined, count: number): Promise<KeyPage> {
     const { codec, databases } = this.#options;
@@ -265,9 +263,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
     const next = page.cursor === "0" ? scan.database + 1 : scan.database;
     return { keys: page.names, cursor: next === databases ? undefined : `${next} ${page.cursor}` };
   }
-  existsCommand(key: KeyName): ClientCommand {
-    return this.#options.codec.existsCommand(key);
-  }
+  readonly existsCommand = existsCommand;
   async createCommand(key: KeyName): Promise<ClientCommand | undefined> {
     const { codec } = this.#options;
     return codec.readCreation(key, await this.#run(() => codec.copyRequest([key], undefined, 0)));
@@ -288,12 +284,12 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
       if (!this.#isClosed) this.#cancelRetry = this.#parts.clock.after(RETRY_MS, resolve);
     });
   }
-  /** Asks again while the server is busy or loading, which doesn't tell what it allows. Rejects like `WriteLink.ask`. */
+  /** Asks again while the server is busy or loading, which doesn't show what it allows. Rejects like `WriteLink.ask`. */
   async #ask(command: Uint8Array): Promise<Reply> {
     const connection = this.#endedConnections;
     for (;;) {
       const reply = await this.#link.ask(command);
-      if (reply.kind !== ReplyKind.Error || this.#options.protocol.readOutage(reply)?.kinds !== Kinds.All) return reply;
+      if (reply.kind !== ReplyKind.Error || readOutage(reply)?.kinds !== Kinds.All) return reply;
       await this.#pause();
       if (connection !== this.#endedConnections) throw new Error("the connection has ended");
     }
@@ -310,7 +306,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
     await this.#checkRights();
     await this.#enableEvents();
     await this.#enableScripts();
-    codec.learnCalls(await this.#ask(codec.callQuery));
+    codec.learnCalls(await this.#ask(callQuery));
     await this.#countKeys();
     await this.journal.opened(this.#link);
   }
@@ -318,7 +314,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
     if (this.#linkProblem !== undefined) {
       this.#parts.logger.warn(
         "datastore {datastore} is up, but the connection for replicas to it was lost: {reason}; it is open again",
-        { datastore: formatAddress(this.#options.address), reason: this.#linkProblem },
+        { datastore: this.#address, reason: this.#linkProblem },
       );
       this.#linkProblem = undefined;
     }
@@ -356,7 +352,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
   onReplies(): void {
     this.onAnswers?.();
   }
-  writeRecord(out: Parameters<Journal["writeRecord"]>[0]): number {
+  writeRecord(out: ByteWriter): number {
     return this.journal.writeRecord(out);
   }
   onMessage(message: Reply): void {
@@ -370,9 +366,9 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
     if (!this.#events.up) return void (this.#eventsLostAt ??= this.#link.isOpen ? clock.now() : undefined);
     if (this.#eventsLostAt === undefined) return;
     logger.warn(
-      "datastore {datastore} didn't tell this node for {ms} ms which keys expired or were evicted. If such keys were " +
+      "datastore {datastore} sent no notifications of expired or evicted keys for {ms} ms. If such keys were " +
         "written again at that time, the replicas can differ: `dynomite verify --repair` makes them equal",
-      { datastore: formatAddress(this.#options.address), ms: Math.ceil(clock.now() - this.#eventsLostAt) },
+      { datastore: this.#address, ms: Math.ceil(clock.now() - this.#eventsLostAt) },
     );
     this.#eventsLostAt = undefined;
   }
@@ -382,7 +378,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
       this.#parts.logger.warn(
         "datastore {datastore} deleted expired keys faster than this node could log that: {count} are left out. If " +
           "they were written again at that time, the replicas can differ: `dynomite verify --repair` makes them equal",
-        { datastore: formatAddress(this.#options.address), count: dropped - this.#droppedReports },
+        { datastore: this.#address, count: dropped - this.#droppedReports },
       );
     }
     this.#droppedReports = dropped;
@@ -393,7 +389,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
     this.#parts.logger.error(
       "datastore {datastore} can't store {count} keys: it lacks their types, which a newer version or a module has. " +
         "Install that, and run `dynomite verify --repair`: it copies them",
-      { datastore: formatAddress(this.#options.address), count },
+      { datastore: this.#address, count },
     );
   }
   #report(key: DeletedKey): void {
@@ -418,7 +414,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
   }
   /** Without events, the log learns of an expired key only when the replicas compare their data. */
   async #enableEvents(): Promise<void> {
-    const { codec, address } = this.#options;
+    const { codec } = this.#options;
     const current = await this.#link.ask(codec.eventsQuery);
     const command = codec.eventsCommand(current);
     const reply = command === undefined ? current : await this.#link.ask(command);
@@ -427,7 +423,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
     this.#parts.logger.warn(
       "datastore {datastore} doesn't let this node set notify-keyspace-events: {reason}. Set it to Exe there, or " +
         "replicas can differ in keys that expire or are evicted",
-      { datastore: formatAddress(address), reason: reasonOf(reply) },
+      { datastore: this.#address, reason: reasonOf(reply) },
     );
   }
 }

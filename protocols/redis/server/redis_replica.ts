@@ -5,7 +5,7 @@
  * The server deletes keys by itself, when they have expired or to free memory (reported_keys.ts). That gets into the
  * log with the next command that is answered: there it has the same place as in the data.
  */
-import { decode, encode, encodeLatin1, equalsIgnoreCase } from "../../../core/lib/bytes.ts";
+import { decode, encode, encodeLatin1 } from "../../../core/lib/bytes.ts";
 import { Deque } from "../../../core/lib/deque.ts";
 import {
   type ClientCommand,
@@ -30,18 +30,22 @@ import type {
 import { noSink, Reply, ReplyKind, type ReplySink } from "../../../core/reply.ts";
 import type { Request } from "../../../core/request.ts";
 import { NO_TOUCH } from "../../../core/session.ts";
-import { Applying, type CallOwner, Execution, Reading } from "./datastore_calls.ts";
+import { Applying, type CallOwner, Execution, Reading, sinkOf } from "./datastore_calls.ts";
 import type { Journal } from "./journal.ts";
 import { KeyCopies } from "./key_copies.ts";
-import { removeKeys } from "./key_removal.ts";
 import { BatchedCalls, BatchedKind } from "./batched_calls.ts";
 import type { RecentOverwrites } from "./recent_overwrites.ts";
-import type { DeletedKey } from "./codec.ts";
 import { ReportedKeys } from "./reported_keys.ts";
 import { runScript, type ScriptParts, type ScriptReplica } from "./script_calls.ts";
 import type { ServerCursors } from "./server_cursors.ts";
 import { isDenied, reasonOf, refusalOf } from "./server_rights.ts";
 import { SlowApply } from "./slow_apply.ts";
+import type { DeletedKey } from "./deleted_keys.ts";
+import { SCAN_START } from "./replica_codec.ts";
+import { asWrite, deletionOf } from "../effects/key_commands.ts";
+import { cannotSwap, isValidFlush, parseLogged } from "../effects/replica_requests.ts";
+import { readOutage } from "../failures.ts";
+import { syntaxError } from "../../../core/storage/embedded/command_error.ts";
 
 export interface RedisReplicaParts extends ScriptParts {
   readonly journal: Journal;
@@ -55,16 +59,15 @@ export interface RedisReplicaParts extends ScriptParts {
   onUntracked(reason: string): void;
 }
 
-const cannotSwap = "ERR SWAPDB needs racks whose nodes have equal tokens (option replication)";
+/** Keys that are deleted with one request. */
+const DELETED_KEYS_MAX = 1000;
 /** Effects that a server needs some 100 ms for. */
 const LARGE_BYTES = 1024 * 1024;
-const syntaxError = "ERR syntax error";
 const SUCCESS = Reply.of(encode("+OK\r\n"));
 
 export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica, ReplySink {
   readonly deletesExpired = true;
   readonly parts: RedisReplicaParts;
-  readonly #parts: RedisReplicaParts;
   readonly #range: KeyRange;
   readonly #parser: RequestParser;
   readonly #copies: KeyCopies;
@@ -78,7 +81,7 @@ export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica,
   #held: Deque<() => void> | undefined;
 
   constructor(parts: RedisReplicaParts, range: KeyRange) {
-    this.parts = this.#parts = parts;
+    this.parts = parts;
     this.#range = range;
     this.#parser = parts.protocol.createRequestParser({ maxRequestBytes: Infinity });
     this.#copies = new KeyCopies({
@@ -90,7 +93,7 @@ export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica,
     this.#reported = new ReportedKeys({
       countKeys: (keys, counted) => this.#copies.countKeys(keys, counted),
       copyValues: (keys, copied) => this.#copies.copyKeys(keys, { copied, failed: () => copied(undefined) }),
-      deletionOf: (key) => codec.deletionOf(key),
+      deletionOf,
       expiryOf: (effect) => codec.expiryOf(effect),
       keysOf: (effect) => parts.protocol.lateEffects!.keysOf(effect),
       runsScript: (effect) => codec.runsScript(effect),
@@ -108,16 +111,16 @@ export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica,
   }
   get keyCount(): number | undefined {
     const share = this.#range.isWhole ? 1 : this.#range.share;
-    return share && Math.round(share * this.#parts.keyCount());
+    return share && Math.round(share * this.parts.keyCount());
   }
   get canRefuse(): boolean {
-    return this.#parts.journal.hasMemoryLimit;
+    return this.parts.journal.hasMemoryLimit;
   }
 
   // ---- Commands
   execute(command: ClientCommand, task: ExecuteTask): void {
     if (this.#held !== undefined) return this.#hold(command, (copy) => this.execute(copy, task));
-    const { link, journal, codec, effects, clock, rights } = this.#parts;
+    const { link, journal, codec, effects, clock, rights } = this.parts;
     if (!link.isOpen) return task.failed();
     this.#reported.lead();
     const request = this.#parse(command);
@@ -153,26 +156,20 @@ export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica,
     this.#send(write, this);
   }
   refuse(error: string, task: ExecuteTask): void {
-    const { link, codec, protocol } = this.#parts;
+    const { link, codec, protocol } = this.parts;
     // The calls before it are answered first.
-    link.out.copy(protocol.peers.probe);
-    link.sent(false, {
-      onReply: () => {
-        task.executed(codec.statusReply(error), this.takeUnlogged());
-        return true;
-      },
-      onFailure: () => task.failed(),
-    }, 0);
+    const answer = () => task.executed(codec.statusReply(error), this.takeUnlogged());
+    link.sendCommand(protocol.peers.probe, sinkOf(answer, () => task.failed()));
   }
   loseTrack(reason: string): void {
-    this.#parts.onUntracked(reason);
+    this.parts.onUntracked(reason);
   }
   #send(request: Request, sink: ReplySink): void {
-    const { link, codec } = this.#parts;
+    const { link, codec } = this.parts;
     link.send(codec.toServerRequest(request), sink, 0);
   }
   #executeSpecial(write: Request, now: number, kind: CommandKind, needsState: boolean, task: ExecuteTask): void {
-    const { link, effects, protocol } = this.#parts;
+    const { link, effects, protocol } = this.parts;
     const execution = new Execution(this, write.copy(), now, kind, needsState, task);
     // The server must answer at once: the primary knows the requests that wait.
     this.#send(write.command.byPrimary === "block" ? protocol.blocking!.copy(write) : write, execution);
@@ -180,17 +177,15 @@ export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica,
   }
   read(command: ClientCommand, task: ExecuteTask): void {
     if (this.#held !== undefined) return this.#hold(command, (copy) => this.read(copy, task));
-    if (!this.#parts.link.isOpen) return task.failed();
+    if (!this.parts.link.isOpen) return task.failed();
     this.#read(this.#parse(command), task, false);
   }
   #read(request: Request, task: ExecuteTask, isAtPrimary: boolean): void {
-    const { link, codec: { noTouch } } = this.#parts;
+    const { link, codec: { noTouch } } = this.parts;
     if ((request.replyFormat & NO_TOUCH) === 0) return this.#sendRead(request, task, isAtPrimary);
-    link.out.copy(noTouch[0]!);
-    link.sent(false, noSink, 0);
+    link.sendCommand(noTouch[0]!, noSink);
     this.#sendRead(request, task, isAtPrimary);
-    link.out.copy(noTouch[1]!);
-    link.sent(false, noSink, 0);
+    link.sendCommand(noTouch[1]!, noSink);
   }
   #sendRead(request: Request, task: ExecuteTask, isAtPrimary: boolean): void {
     if (request.command.byPrimary !== undefined) {
@@ -198,7 +193,7 @@ export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica,
     }
     this.#batched.push(isAtPrimary ? BatchedKind.ReadAtPrimary : BatchedKind.Read, request, 0, task);
     if (request.command.cursorArg === undefined) this.#send(request, this);
-    else this.#send(...this.#parts.cursors.adapt(request, this));
+    else this.#send(...this.parts.cursors.adapt(request, this));
   }
   #hold(command: ClientCommand, run: (copy: ClientCommand) => void): void {
     this.#held!.push(run.bind(undefined, copyCommand(command)));
@@ -206,7 +201,7 @@ export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica,
 
   /** The server has answered the oldest batched command. */
   onReply(_target: number, reply: Reply): boolean {
-    const { codec, effects, journal } = this.#parts;
+    const { codec, effects, journal } = this.parts;
     const batched = this.#batched;
     batched.shift();
     const { kind, command, argCount, replyFormat } = batched;
@@ -238,12 +233,12 @@ export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica,
     batched.shift();
     const { kind } = batched;
     batched.task!.failed();
-    if (kind >= BatchedKind.Write) this.#parts.journal.answered(this.#range.replicaSet);
+    if (kind >= BatchedKind.Write) this.parts.journal.answered(this.#range.replicaSet);
   }
 
   /** The server has answered another command, and the query behind it. */
   executed({ write, now, kind, task }: Execution, reply: Reply, state: Reply | undefined): void {
-    const { effects, protocol } = this.#parts;
+    const { effects, protocol } = this.parts;
     if (this.refuses(reply)) return this.failed(task);
     if (state !== undefined && isDenied(state)) {
       if (reply.kind === ReplyKind.Error && !effects.runsScript(write)) {
@@ -270,11 +265,11 @@ export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica,
   toClientReply(request: Request, reply: Reply): Reply {
     const { command, argCount, replyFormat } = request;
     const transaction = command.byPrimary === "transaction" ? request : undefined;
-    return this.#parts.codec.toClientReply(command, argCount, replyFormat, reply, transaction);
+    return this.parts.codec.toClientReply(command, argCount, replyFormat, reply, transaction);
   }
   #done(answer: () => void): void {
     answer();
-    this.#parts.journal.answered(this.#range.replicaSet);
+    this.parts.journal.answered(this.#range.replicaSet);
   }
   failed(task: { failed(): void }): void {
     this.#done(() => task.failed());
@@ -282,33 +277,25 @@ export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica,
   refuses(reply: Reply): boolean {
     if (reply.kind !== ReplyKind.Error) return false;
     // Without memory it still runs some writes, and all reads.
-    if (this.#parts.protocol.readOutage(reply) === undefined || this.#isOutOfMemory(reply)) return false;
-    this.#parts.journal.reopen();
+    if (readOutage(reply) === undefined || this.#isOutOfMemory(reply)) return false;
+    this.parts.journal.reopen();
     return true;
   }
   /** Like `refuses`, for a command of the node itself: no client gets the error, so a denial is logged. */
   #refusesOwn(error: Reply): boolean {
-    if (isDenied(error)) this.#parts.rights.logDenied(error);
+    if (isDenied(error)) this.parts.rights.logDenied(error);
     return this.refuses(error);
   }
   rejectsEffect(error: Reply, isOfScript: boolean): boolean {
     if (isOfScript || !isDenied(error)) return this.#isOutOfMemory(error);
-    this.#parts.rights.logDenied(error);
+    this.parts.rights.logDenied(error);
     return true;
   }
   #isOutOfMemory(error: Reply): boolean {
-    return this.#parts.protocol.readOutage(error)?.failure.text.startsWith("OOM") === true;
+    return readOutage(error)?.failure.text.startsWith("OOM") === true;
   }
-  #parse({ request: parsed, bytes, start, end, database, replyFormat }: SentRequest): Request {
-    if (parsed !== undefined) return parsed;
-    const parser = this.#parser;
-    parser.reset();
-    if (parser.parse(bytes, start, end) !== end) throw new Error(`a logged command is malformed: ${parser.problem}`);
-    const { request } = parser;
-    request.database = database;
-    request.linkDatabase = 0;
-    request.replyFormat = replyFormat;
-    return request;
+  #parse(command: SentRequest): Request {
+    return command.request ?? parseLogged(this.#parser, command, command.replyFormat);
   }
 
   // ---- Keys that the server deletes
@@ -357,13 +344,13 @@ export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica,
       const copies = EffectList.of(effects.decode());
       return this.#held.push(() => this.apply(copies, task));
     }
-    if (!this.#parts.link.isOpen) return task.failed();
+    if (!this.parts.link.isOpen) return task.failed();
     effects.rewind();
     while (effects.next()) if (!effects.hasKeys) return this.#applyInSteps(effects.decode(), task);
     this.#apply(effects, task);
   }
   #apply(effects: EffectList, task: ApplyTask): void {
-    const { link, codec, journal } = this.#parts;
+    const { link, codec, journal } = this.parts;
     journal.willApply(this.#range.replicaSet, effects);
     this.#reported.sent(effects);
     const replyCount = codec.writeEffects(effects, link.out);
@@ -375,7 +362,7 @@ export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica,
     link.sent(true, applying, 0, replyCount);
   }
   applied(isRefused: boolean, reply: Reply, { task, hasUncheckedValues }: Applying): void {
-    if (hasUncheckedValues) this.#parts.codec.countRefused(reply);
+    if (hasUncheckedValues) this.parts.codec.countRefused(reply);
     if (!isRefused) this.#reported.applied(reply);
     this.#done(() => task.applied(isRefused));
   }
@@ -392,13 +379,13 @@ export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica,
 
   clear(task: ApplyTask, isIncluded?: (key: Uint8Array) => boolean): void {
     if (this.#held !== undefined) return this.#held.push(() => this.clear(task, isIncluded));
-    if (!this.#parts.link.isOpen) return task.failed();
+    if (!this.parts.link.isOpen) return task.failed();
     this.inSteps(() => this.#removeKeys(this.#allDatabases, isIncluded), () => task.applied(false), task);
   }
 
   // ---- Scripts
   willChangeAll(): void {
-    this.#parts.journal.willChangeAll(this.#range.replicaSet);
+    this.parts.journal.willChangeAll(this.#range.replicaSet);
   }
   scriptRan(write: Request, reply: Reply, changes: EffectList, task: ExecuteTask): void {
     this.#noteDerived(changes);
@@ -408,9 +395,8 @@ export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica,
   // ---- Calls that need several steps
   /** Later calls wait until `run` has settled, and `answer` was called. */
   inSteps(run: () => Promise<void>, answer: () => void, task: { failed(): void }): void {
-    const { journal } = this.#parts;
-    journal.willChangeAll(this.#range.replicaSet);
-    const { link } = this.#parts;
+    this.willChangeAll();
+    const { link } = this.parts;
     const held = this.#held = new Deque<() => void>();
     link.slowCalls++;
     const end = (answer: () => void) => {
@@ -429,13 +415,10 @@ export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica,
   }
   /** FLUSHDB and FLUSHALL must delete only the keys of this replica set. */
   #executeInSteps(request: Request, task: ExecuteTask): void {
-    const { codec, effects, clock } = this.#parts;
+    const { codec, effects, clock } = this.parts;
     const databases = this.#flushedBy(request);
-    const option = request.argCount > 1 ? request.arg(1) : undefined;
-    const isValid = request.argCount < 3 && (option === undefined ||
-      equalsIgnoreCase(option, 0, option.length, "sync") || equalsIgnoreCase(option, 0, option.length, "async"));
     if (databases === undefined) return this.refuse(cannotSwap, task);
-    if (!isValid) return this.refuse(syntaxError, task);
+    if (!isValidFlush(request)) return this.refuse(syntaxError, task);
     let denial: Reply | undefined;
     this.inSteps(
       async () => {
@@ -455,7 +438,7 @@ export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica,
     let isRefused = false;
     const run = async () => {
       for (let i = 0; i < effects.length && !isRefused;) {
-        const databases = this.#flushedBy(this.#parseEffect(effects[i]!));
+        const databases = this.#flushedBy(this.#parse(asWrite(effects[i]!)));
         let end = i + 1;
         if (databases !== undefined) await this.#removeKeys(databases);
         else {
@@ -474,11 +457,8 @@ export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica,
     });
   }
 
-  #parseEffect({ bytes, database }: Effect): Request {
-    return this.#parse({ bytes, start: 0, end: bytes.length, database, replyFormat: 0 });
-  }
   get #allDatabases(): readonly number[] {
-    return Array.from({ length: this.#parts.databases }, (_, database) => database);
+    return Array.from({ length: this.parts.databases }, (_, database) => database);
   }
   /** The databases that FLUSHDB or FLUSHALL empties; undefined for other commands. */
   #flushedBy({ command: { name }, database }: Request): readonly number[] | undefined {
@@ -486,7 +466,7 @@ export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica,
   }
   /** Returns the error of a server that denies FLUSHDB. */
   async #flush(databases: readonly number[]): Promise<Reply | undefined> {
-    const { link, codec } = this.#parts;
+    const { link, codec } = this.parts;
     this.#reported.clear();
     const reply = await link.run(codec.flushRequest(databases));
     if (isDenied(reply)) return reply;
@@ -496,12 +476,22 @@ export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica,
   async #removeKeys(databases: readonly number[], isIncluded?: (key: Uint8Array) => boolean): Promise<void> {
     if (this.#range.isWhole && isIncluded === undefined && await this.#flush(databases) === undefined) return;
     this.#reported.clear();
-    const parts = {
-      codec: this.#parts.codec,
-      run: async (request: Request) => this.#check(await this.#parts.link.run(request)),
-      owns: (name: KeyName) => this.owns(name) && isIncluded?.(encodeLatin1(name.key)) !== false,
-    };
-    await removeKeys(parts, databases);
+    // The server has other keys too, or refuses FLUSHDB: the keys are deleted one by one.
+    const { codec, link } = this.parts;
+    for (const database of databases) {
+      let cursor = SCAN_START;
+      do {
+        const scan = { database, cursor };
+        const page = codec.readCopies(
+          [],
+          scan,
+          this.#check(await link.run(codec.copyRequest([], scan, DELETED_KEYS_MAX))),
+        );
+        const owned = page.names.filter((name) => this.owns(name) && isIncluded?.(encodeLatin1(name.key)) !== false);
+        if (owned.length > 0) this.#check(await link.run(codec.deleteRequest(owned)));
+        cursor = page.cursor;
+      } while (cursor !== SCAN_START);
+    }
   }
 
   /** Throws if the reply to a command of the node itself is an error. */
@@ -513,22 +503,22 @@ export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica,
 
   // ---- The log
   load(log: LogPosition): StoredReplica | undefined {
-    return this.#parts.journal.load(this.#range.replicaSet, log, () => this.#reported.wrongKeys);
+    return this.parts.journal.load(this.#range.replicaSet, log, () => this.#reported.wrongKeys);
   }
   saveState(): void {
-    this.#parts.journal.logChanged(this.#range.replicaSet);
+    this.parts.journal.logChanged(this.#range.replicaSet);
   }
   /** The next record of the journal includes it. */
   saveEntry(_position: number, bytes: Uint8Array, start: number, end: number): void {
-    if (this.#keepsEntries) this.#parts.journal.saveEntry(this.#range.replicaSet, bytes, start, end);
+    if (this.#keepsEntries) this.parts.journal.saveEntry(this.#range.replicaSet, bytes, start, end);
   }
   trimEntries(_after: number, end: number): void {
-    if (this.#keepsEntries) this.#parts.journal.truncated(this.#range.replicaSet, end);
-    this.#parts.journal.logChanged(this.#range.replicaSet);
+    if (this.#keepsEntries) this.parts.journal.truncated(this.#range.replicaSet, end);
+    this.parts.journal.logChanged(this.#range.replicaSet);
   }
   keepEntries(after: number | undefined): void {
     this.#keepsEntries = after !== undefined;
-    this.#parts.journal.keepEntries(this.#range.replicaSet, after);
+    this.parts.journal.keepEntries(this.#range.replicaSet, after);
   }
 }
 

@@ -1,6 +1,6 @@
 /**
- * What the replicas of a replica set say to their Redis server, besides clients' commands: they apply effects, copy
- * keys, and hear which keys the server deletes by itself.
+ * The commands that replicas send to their Redis server, besides those of clients, and the replies to them: replicas
+ * apply effects, copy keys, and learn which keys the server deletes by itself.
  */
 import {
   type ByteRange,
@@ -16,28 +16,25 @@ import {
   NO_BYTES,
   ZERO,
 } from "../../../core/lib/bytes.ts";
-import {
-  type ClientCommand,
-  CommandKind,
-  type Effect,
-  EffectKind,
-  type KeyName,
-} from "../../../core/effects/effect.ts";
+import { type ClientCommand, type Effect, EffectKind, type KeyName } from "../../../core/effects/effect.ts";
 import type { EffectList } from "../../../core/effects/effect_list.ts";
 import type { Credentials, Handshake } from "../../../core/protocol.ts";
 import { Reply, ReplyKind } from "../../../core/reply.ts";
 import type { Command, Request } from "../../../core/request.ts";
-import { buildRequest, commandOf } from "../wire/build_request.ts";
+import { buildRequest, commandOf, writeWords } from "../wire/build_request.ts";
 import { CommandWriter } from "../wire/command_writer.ts";
 import { Deletions, isDeletion, KEYS_MAX } from "../effects/deletions.ts";
 import { isResp3, ReplyFormat } from "../wire/encode.ts";
-import { EventReplyParser } from "./event_parser.ts";
 import { readKeyspace } from "../keyspace.ts";
 import type { RedisProtocol } from "../mod.ts";
-import { callQuery, ModuleCalls } from "./module_calls.ts";
-import { integerAt, ReplyCursor } from "../wire/reply_cursor.ts";
-import { isDenied } from "./server_rights.ts";
+import { ModuleCalls } from "./module_calls.ts";
+import { ReplyCursor } from "../wire/reply_cursor.ts";
+import { isDenied, settingOf } from "./server_rights.ts";
 import { Resp2Replies } from "../wire/resp2.ts";
+import { FIELD_EXPIRY_VERSION, LATEST_VERSION, Type, VALKEY_VERSION, versionOf } from "../engine/dump/payload.ts";
+import { asWrite, deletionOf, overwrite } from "../effects/key_commands.ts";
+import { convertPayload } from "../engine/dump/conversion.ts";
+import { parseInteger } from "../../../core/storage/embedded/numbers.ts";
 
 /** Events are published in the database's own channel: `__keyevent@0__:expired`. The message is the key. */
 const CHANNEL = /^__keyevent@(\d+)__:(expired|evicted)$/;
@@ -53,38 +50,33 @@ const EXEC = commandOf("EXEC");
 const SELECT_FIRST = commandOf("SELECT", "0");
 const PING = commandOf("PING");
 const SEVEN = ZERO + 7;
-/** First byte of the payloads of modules: RDB_TYPE_MODULE_2. */
-const MODULE_VALUE = 7;
 /** The errors of a server that lacks the module, or doesn't read this version of a value. */
 const UNREADABLE = /^ERR (?:Bad data format|DUMP payload version)/;
 const FIELD_EXPIRY = encode("$10\r\nHPEXPIREAT\r\n");
-/** Version of the payloads of Redis 7.4. Those of Valkey 9 have a higher one, and those of Valkey 8 a lower one. */
-const FIELD_EXPIRY_VERSION = 12;
-/** That of Redis 8.8, and the first of Valkey's own. */
-const ARRAY_VERSION = 14;
-const VALKEY_VERSION = 80;
+/** The cursor at the start of a scan, and at its end. */
+export const SCAN_START = "0";
 
 /**
- * The shard channel in which scripts tell their changes. Rights for the events, which have the same names, suffice for
+ * The shard channel in which scripts publish their changes. Rights for the events, which have the same names, suffice for
  * it. `ownDatabase`: nodes with different ones can share a server.
  */
 export function scriptChannel(ownDatabase: number): string {
   return `__keyevent@${ownDatabase}__:expired`;
 }
 
-interface ScanPosition {
+/** Where a scan of all databases continues. */
+export interface ScanPosition {
   readonly database: number;
   readonly cursor: string;
 }
 
 export class RedisReplicaCodec {
   readonly replyFormat = ReplyFormat.Resp3;
-  readonly noTouch = ["ON", "OFF"].map((mode) =>
-    encode(`*3\r\n$6\r\nCLIENT\r\n$8\r\nNO-TOUCH\r\n$${mode.length}\r\n${mode}\r\n`)
-  );
+  /** The commands between which reads don't count as uses of the keys. */
+  readonly noTouch = ["ON", "OFF"].map((mode) => commandOf("CLIENT", "NO-TOUCH", mode));
   readonly eventsQuery = commandOf("CONFIG", "GET", "notify-keyspace-events");
   readonly sizeQuery = commandOf("INFO", "keyspace");
-  /** The payload has a footer also without any function. */
+  /** Asks for the payload version of the server. The payload has a footer even if there is no function. */
   readonly payloadQuery = commandOf("FUNCTION", "DUMP");
   readonly #protocol: RedisProtocol;
   readonly #out: CommandWriter;
@@ -99,8 +91,9 @@ export class RedisReplicaCodec {
   /** The newest payloads of DUMP that the server reads; 0 if it is unknown. */
   #payloadVersion = 0;
   #unstorableKeys = 0;
+  /** The last `writeEffects` had values that the server may refuse. `countRefused` finds out. */
   writesUncheckedValues = false;
-  /** That of the last event. */
+  /** The channel of the last event. */
   #channel = { name: NO_BYTES, database: 0, isEvicted: false };
 
   constructor(protocol: RedisProtocol) {
@@ -116,10 +109,6 @@ export class RedisReplicaCodec {
   handshake(credentials: Credentials): Handshake {
     return this.#protocol.server.handshake(this.replyFormat, credentials)!;
   }
-  /** Reads the replies of a connection in which scripts publish. `onEvent` gets the messages within a reply. */
-  createReplyParser(maxReplyBytes: number, onEvent: (event: Reply) => void): EventReplyParser {
-    return new EventReplyParser(maxReplyBytes, onEvent);
-  }
   /** The commands and messages of the connection for events. */
   readonly events = {
     replyFormat: ReplyFormat.Resp3,
@@ -133,6 +122,7 @@ export class RedisReplicaCodec {
     },
     read: (event: Reply) => this.#readDeleted(event),
   };
+  /** The number of keys in the databases that clients can select. */
   readSize(reply: Reply, databases: number): number {
     let size = 0;
     for (const [database, { keys }] of readKeyspace([reply])) {
@@ -146,39 +136,39 @@ export class RedisReplicaCodec {
     return this.#payloadVersion > 0 && this.#payloadVersion < FIELD_EXPIRY_VERSION;
   }
   get #lacksArrays(): boolean {
-    return this.#payloadVersion > 0 && (this.#payloadVersion < ARRAY_VERSION || this.#payloadVersion >= VALKEY_VERSION);
+    return this.#payloadVersion > 0 &&
+      (this.#payloadVersion < LATEST_VERSION || this.#payloadVersion >= VALKEY_VERSION);
   }
   #skipUnstorable(out: ByteWriter): void {
     this.#unstorableKeys++;
     out.copy(PING);
   }
   readPayloadVersion(reply: Reply): void {
-    const { bytes, start, end, isError } = this.#cursor.begin(reply);
-    this.#payloadVersion = isError ? 0 : this.#protocol.payloads?.versionOf(bytes.subarray(start, end)) ?? 0;
+    const { value, isError } = this.#cursor.begin(reply);
+    this.#payloadVersion = isError ? 0 : versionOf(value);
   }
+  /** Returns a write in a form that the server reads: RESTORE can have a value of another version. */
   toServer(write: Request): Request {
     if (write.command.name !== "restore" || write.argCount < 4 || this.#payloadVersion === 0) return write;
     const payload = write.arg(3);
-    const converted = this.#protocol.payloads!.convert(payload, this.#payloadVersion);
+    const converted = convertPayload(payload, this.#payloadVersion);
     if (converted === payload || converted === undefined) return write;
-    const out = this.#out;
-    out.clear();
-    out.begin("RESTORE");
-    out.copyArgs(write, 1, 3);
-    out.bytes(converted, 0, converted.length);
+    const out = this.#out.clear();
+    out.beginWith("RESTORE", write, 1, 3);
+    out.bytes(converted);
     out.copyArgs(write, 4);
     return out.finish(write);
   }
+  /** The number of keys since the last call that this server can't store. */
   takeUnstorableKeys(): number {
     const count = this.#unstorableKeys;
     this.#unstorableKeys = 0;
     return count;
   }
+  /** Takes the reply to `eventsQuery`. Returns the command that adds the events which replicas need, if any is missing. */
   eventsCommand(reply: Reply): Uint8Array | undefined {
-    const cursor = this.#cursor.begin(reply);
-    if (cursor.isError || cursor.count !== 2) return undefined;
-    cursor.next().next();
-    const current = decode(cursor.bytes, cursor.start, cursor.end);
+    const current = settingOf(reply);
+    if (current === undefined) return undefined;
     const missing = EVENTS.filter((event) => !current.includes(event) && (event === "E" || !current.includes("A")));
     return missing.length === 0
       ? undefined
@@ -197,28 +187,30 @@ export class RedisReplicaCodec {
       this.#channel = { name: bytes.slice(start, end), database: Number(database), isEvicted: name === "evicted" };
     }
     const { database, isEvicted } = this.#channel;
-    cursor.next();
-    const key = decodeLatin1(bytes, cursor.start, cursor.end);
-    return { database: database - this.#ownDatabase, key, isEvicted };
+    return { database: database - this.#ownDatabase, key: cursor.next().latin1, isEvicted };
   }
 
-  readonly callQuery = callQuery;
+  /** Takes the reply to `callQuery`. */
   learnCalls(reply: Reply): void {
     this.#moduleCalls.isAllowed = !isDenied(reply);
   }
+  /** Returns the request as the RESP3 link needs it (module_calls.ts). It is valid until the next call. */
   toServerRequest(request: Request): Request {
     return isResp3(request.replyFormat) ? request : this.#moduleCalls.forResp2(request);
   }
+  /** Returns a reply in the client's format, valid until the next call. `transaction` is the request if it is one. */
   toClientReply(command: Command, argCount: number, replyFormat: number, reply: Reply, transaction?: Request): Reply {
     return isResp3(replyFormat) ? reply : this.#resp2.convert(command, argCount, reply, transaction);
   }
 
+  /** OK, or this error. */
   statusReply(error: string | undefined): Reply {
     const bytes = encode(error === undefined ? "+OK\r\n" : `-${error}\r\n`);
     return new Reply().set(bytes, 0, bytes.length, error === undefined ? ReplyKind.Value : ReplyKind.Error);
   }
 
   // ---- Changes
+  /** Writes a single effect as it is, and several as a transaction. Returns the number of replies. */
   writeEffects(effects: EffectList, out: ByteWriter): number {
     const start = out.length;
     let count = 0;
@@ -260,43 +252,41 @@ export class RedisReplicaCodec {
   }
   /** The payload can come from a server of another version. Returns how many commands are added before it. */
   #writeRestore({ bytes, start, end }: EffectList, out: ByteWriter): number {
-    const cursor = this.#cursor.beginAt(bytes, start).next().next();
-    const key = bytes.subarray(cursor.start, cursor.end);
+    const cursor = this.#cursor.beginAt(bytes, start);
+    const key = cursor.next().next().value;
     const { offset } = cursor.next();
-    const payload = bytes.subarray(cursor.next().start, cursor.end);
+    const payload = cursor.next().value;
     let deletions = 0;
-    if (payload[0] === MODULE_VALUE) {
+    if (payload[0] === Type.Module) {
       // If the server refuses the value, the key is missing there, as with types that it lacks.
       this.writesUncheckedValues = true;
       out.copy(commandOf("DEL", key));
       deletions = 1;
     }
     if (this.#payloadVersion === 0) this.writesUncheckedValues = true;
-    const converted = this.#payloadVersion === 0
-      ? payload
-      : this.#protocol.payloads!.convert(payload, this.#payloadVersion);
+    const converted = this.#payloadVersion === 0 ? payload : convertPayload(payload, this.#payloadVersion);
     if (converted === payload) out.copy(bytes, start, end);
     else if (converted === undefined) {
       this.#unstorableKeys++;
       out.copy(commandOf("DEL", key));
     } else {
       out.copy(bytes, start, offset);
-      out.ascii(`$${converted.length}\r\n`);
-      out.copy(converted);
-      out.copy(bytes, cursor.end, end);
+      writeWords([converted], out);
+      out.copy(bytes, cursor.offset, end);
     }
     return deletions;
   }
+  /** Counts the values that the server has refused. `reply` is the last one to what `writeEffects` has written. */
   countRefused(reply: Reply): void {
     const cursor = this.#cursor.begin(reply);
     const isSingle = cursor.count < 0;
     for (let left = isSingle ? 1 : cursor.count; left > 0; left--) {
       if (!isSingle) cursor.next();
-      const { bytes, start, end, isError } = cursor;
-      if (isError && UNREADABLE.test(decode(bytes, start, end))) this.#unstorableKeys++;
+      if (cursor.isError && UNREADABLE.test(cursor.text)) this.#unstorableKeys++;
       cursor.skip();
     }
   }
+  /** True if the effect is EVAL or FCALL. */
   runsScript({ bytes, start }: ByteRange): boolean {
     let name = start + 2;
     while (bytes[name] !== LF) name++;
@@ -304,6 +294,11 @@ export class RedisReplicaCodec {
     name += 5;
     return equalsIgnoreCase(bytes, name, name + 4, "eval") || equalsIgnoreCase(bytes, name, name + 5, "fcall");
   }
+  /**
+   * The keys that these effects should have changed, but haven't: an expiry time found no key, or a script failed, as it
+   * does if the server lacks its function. `reply` is the last one to what `writeEffects` has written. Keys that a
+   * later effect replaces are left out.
+   */
   findMissed(effects: EffectList, reply: Reply): readonly KeyName[] {
     const found = new Map<string, KeyName>();
     const cursor = this.#cursor.begin(reply);
@@ -342,7 +337,7 @@ export class RedisReplicaCodec {
    * When a key expires after an effect that replaces it: `SET k v PXAT t`, `RESTORE k t ...`. Unix time in ms, Infinity
    * for never, 0 for `SET k v KEEPTTL`, and for HSET, HDEL and HPEXPIREAT, which replace a single field.
    */
-  expiryOf({ bytes, start, end }: { bytes: Uint8Array; start: number; end: number }): number {
+  expiryOf({ bytes, start, end }: ByteRange): number {
     // Behind `*4 CR LF $4 CR LF`.
     if (bytes[start + 8] === LETTER_H || bytes[start + 9] === LETTER_H) return 0;
     const argCount = bytes[start + 1]! - ZERO;
@@ -352,20 +347,12 @@ export class RedisReplicaCodec {
     const cursor = this.#cursor.beginAt(bytes, start).next().next();
     if (isRestore) cursor.next();
     else while (cursor.offset < end) cursor.next();
-    let time = 0;
-    for (let i = cursor.start; i < cursor.end; i++) {
-      const digit = bytes[i]! - ZERO;
-      if (digit < 0 || digit > 9) return 0;
-      time = time * 10 + digit;
-    }
+    const time = Number(parseInteger(bytes, cursor.start, cursor.end) ?? 0);
     return isRestore && time === 0 ? Infinity : time;
   }
-  deletionOf({ database, key }: KeyName): Effect {
-    return overwrite(database, key, commandOf("DEL", encodeLatin1(key)));
-  }
+  /** Empties these databases. FLUSHALL would also delete the journal. */
   flushRequest(databases: readonly number[]): Request {
-    const out = this.#out;
-    out.clear();
+    const out = this.#out.clear();
     let selected = 0;
     for (const database of databases) {
       selected = this.#select(database, selected);
@@ -374,8 +361,7 @@ export class RedisReplicaCodec {
     return out.finish(this.#origin);
   }
   deleteRequest(keys: readonly KeyName[]): Request {
-    const out = this.#out;
-    out.clear();
+    const out = this.#out.clear();
     let selected = 0;
     for (const name of keys) {
       selected = this.#select(name.database, selected);
@@ -384,37 +370,27 @@ export class RedisReplicaCodec {
     return out.finish(this.#origin);
   }
   #select(database: number, selected: number): number {
-    if (database === selected) return selected;
-    this.#out.begin("SELECT");
-    this.#out.number(database);
+    if (database !== selected) this.#out.select(database);
     return database;
   }
   #keyCommand(command: string, { key }: KeyName): void {
-    const bytes = encodeLatin1(key);
     this.#out.begin(command);
-    this.#out.bytes(bytes, 0, bytes.length);
+    this.#out.bytes(encodeLatin1(key));
   }
 
   // ---- Copies
-  /** Counts those that exist. They are in the same database. */
+  /** Counts the keys that exist. They are in the same database. */
   countRequest(keys: readonly KeyName[]): Request {
-    const out = this.#out;
-    out.clear();
+    const out = this.#out.clear();
     out.begin("EXISTS");
-    for (const { key } of keys) {
-      const bytes = encodeLatin1(key);
-      out.bytes(bytes, 0, bytes.length);
-    }
+    for (const { key } of keys) out.bytes(encodeLatin1(key));
     const request = out.finish(this.#origin);
     request.database = keys[0]!.database;
     return request;
   }
-  readCount({ bytes, start }: Reply): number {
-    return integerAt(bytes, start + 1);
-  }
+  /** Reads the values of keys, and the next names of a scan. The request is valid until the next call. */
   copyRequest(keys: readonly KeyName[], scan: ScanPosition | undefined, count: number): Request {
-    const out = this.#out;
-    out.clear();
+    const out = this.#out.clear();
     // With two commands or more it is a transaction, and the reply an array.
     out.begin("PING");
     let selected = 0;
@@ -432,49 +408,36 @@ export class RedisReplicaCodec {
     }
     return out.finish(this.#origin);
   }
+  /** Returns effects that give the keys these values or delete them, and the names and the next cursor of the scan. */
   readCopies(keys: readonly KeyName[], scan: ScanPosition | undefined, reply: Reply) {
-    const cursor = this.#cursor.begin(reply);
-    cursor.next();
+    const cursor = this.#cursor.begin(reply).next();
     let selected = 0;
     const values = keys.map((name) => {
       if (name.database !== selected) cursor.next();
       selected = name.database;
-      return this.#readCopy(name, cursor, ["REPLACE"]) ?? this.deletionOf(name);
+      return this.#readCopy(name, cursor, ["REPLACE"]) ?? deletionOf(name);
     });
-    if (scan === undefined) return { values, names: [], cursor: "0" };
-    if (scan.database !== selected) cursor.next();
-    cursor.next().next();
-    const next = decode(cursor.bytes, cursor.start, cursor.end);
-    const names: KeyName[] = [];
-    for (let left = cursor.next().count; left > 0; left--) {
-      cursor.next();
-      names.push({ database: scan.database, key: decodeLatin1(cursor.bytes, cursor.start, cursor.end) });
-    }
+    if (scan === undefined) return { values, names: [], cursor: SCAN_START };
+    const { database } = scan;
+    if (database !== selected) cursor.next();
+    const next = cursor.next().next().text;
+    const names = Array.from({ length: cursor.next().count }, () => ({ database, key: cursor.next().latin1 }));
     return { values, names, cursor: next };
   }
   /** Reads the replies to DUMP and PEXPIRETIME. Returns undefined if the key doesn't exist. */
-  #readCopy({ database, key }: KeyName, cursor: ReplyCursor, options: readonly string[]): Effect | undefined {
-    const { bytes, start, end, isNull } = cursor.next();
-    const expiresAt = integerAt(bytes, cursor.next().start);
+  #readCopy(key: KeyName, cursor: ReplyCursor, options: readonly string[]): Effect | undefined {
+    const { value, isNull } = cursor.next();
+    const expiresAt = cursor.next().integer;
     // It may have expired after DUMP.
     if (isNull || expiresAt === -2) return undefined;
-    const expiry = String(Math.max(0, expiresAt));
-    const payload = bytes.subarray(start, end);
-    return overwrite(database, key, commandOf("RESTORE", encodeLatin1(key), expiry, payload, ...options, "ABSTTL"));
+    return overwrite(key, "RESTORE", String(Math.max(0, expiresAt)), value, ...options, "ABSTTL");
   }
-
-  existsCommand({ database, key }: KeyName): ClientCommand {
-    return clientCommand(database, commandOf("EXISTS", encodeLatin1(key)));
-  }
-  deleteCommand({ database, key }: KeyName): ClientCommand {
-    return clientCommand(database, commandOf("DEL", encodeLatin1(key)));
-  }
+  /** Takes the reply to `copyRequest([key])`. Returns a write that creates the key with this value, unless it exists. */
   readCreation(key: KeyName, reply: Reply): ClientCommand | undefined {
-    const cursor = this.#cursor.begin(reply);
-    cursor.next();
+    const cursor = this.#cursor.begin(reply).next();
     if (key.database !== 0) cursor.next();
     const creation = this.#readCopy(key, cursor, []);
-    return creation && clientCommand(key.database, creation.bytes);
+    return creation && asWrite(creation);
   }
 }
 
@@ -501,22 +464,5 @@ function isRestore(bytes: Uint8Array, start: number): boolean {
 function isModuleRestore(bytes: Uint8Array, start: number): boolean {
   if (!isRestore(bytes, start)) return false;
   const payload = new ReplyCursor().beginAt(bytes, start).next().next().next().next();
-  return bytes[payload.start] === MODULE_VALUE;
-}
-
-function overwrite(database: number, key: string, bytes: Uint8Array): Effect {
-  return { kind: EffectKind.Overwrite, bytes, database, keys: [key], elements: [], readsOtherKeys: false };
-}
-
-function clientCommand(database: number, bytes: Uint8Array): ClientCommand {
-  return {
-    kind: CommandKind.Write,
-    bytes,
-    start: 0,
-    end: bytes.length,
-    database,
-    replyFormat: 0,
-    awaited: [],
-    watched: undefined,
-  };
+  return bytes[payload.start] === Type.Module;
 }

@@ -8,17 +8,16 @@
  *     server      k expires    INCR k    EXISTS k: yes    its value
  *     log                      INCR k                     SET k 1      a follower may have added to the old value
  *
- * On the primary, the current state of the key is logged: its deletion, or its value. On a follower it tells whether
+ * On the primary, the current state of the key is logged: its deletion, or its value. On a follower it shows whether
  * the key can differ from that of the log (deleted_keys.ts).
  */
 import { type ByteRange, decodeLatin1 } from "../../../core/lib/bytes.ts";
 import { type Effect, EffectKind, type KeyName } from "../../../core/effects/effect.ts";
 import { EffectList } from "../../../core/effects/effect_list.ts";
 import type { Reply } from "../../../core/reply.ts";
-import { DeletedKeys, nameOf } from "./deleted_keys.ts";
+import { type DeletedKey, DeletedKeys, nameOf } from "./deleted_keys.ts";
 import { DerivedKeys } from "../../../core/effects/derived_keys.ts";
 import { LATE_MS, type RecentOverwrites } from "./recent_overwrites.ts";
-import type { DeletedKey } from "./codec.ts";
 
 export interface ReportedKeysParts {
   /**
@@ -33,9 +32,9 @@ export interface ReportedKeysParts {
   expiryOf(effect: ByteRange): number;
   /** All keys that an effect reads or changes. */
   keysOf(effect: Effect): readonly KeyName[];
-  /** See ReplicaCodec. */
+  /** See RedisReplicaCodec. */
   runsScript?(effect: ByteRange): boolean;
-  /** See ReplicaCodec. */
+  /** See RedisReplicaCodec. */
   findMissed(effects: EffectList, reply: Reply): readonly KeyName[];
   /** There is something to log, and perhaps no command with which it will be logged. */
   onChanges(): void;

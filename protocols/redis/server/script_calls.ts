@@ -10,14 +10,15 @@ import { Reply, ReplyKind, type ReplySink } from "../../../core/reply.ts";
 import type { Request } from "../../../core/request.ts";
 import type { Protocol } from "../../../core/protocol.ts";
 import type { Clock } from "../../../core/system/clock.ts";
-import type { ReplicaCodec } from "./codec.ts";
 import type { RedisScriptRecorder } from "./script_recorder.ts";
 import { reasonOf, refusalOf, type ServerRights } from "./server_rights.ts";
 import type { WriteLink } from "./write_link.ts";
+import type { RedisReplicaCodec } from "./replica_codec.ts";
+import { copyReply } from "./datastore_calls.ts";
 
 export interface ScriptParts {
   readonly link: WriteLink;
-  readonly codec: ReplicaCodec;
+  readonly codec: RedisReplicaCodec;
   readonly effects: ReplicaEffects;
   readonly scripts: RedisScriptRecorder;
   readonly rights: ServerRights;
@@ -36,7 +37,7 @@ export interface ScriptReplica {
   refuses(reply: Reply): boolean;
   /** Answers a write with an error, in its turn, instead of running it. */
   refuse(error: string, task: ExecuteTask): void;
-  /** The server has changed data, and doesn't tell how. The call has to fail afterwards. */
+  /** The server has changed data, and hasn't reported how. The call has to fail afterwards. */
   loseTrack(reason: string): void;
   /** What the server has done by itself, and isn't logged yet. The effects follow it. */
   takeUnlogged(): EffectList;
@@ -68,8 +69,7 @@ export function runScript(replica: ScriptReplica, request: Request, task: Execut
     replica.willChangeAll();
     const call = new RecordedCall(replica, write, now, task);
     link.send(scripts.recordedForm(write, now, (command) => link.ask(command)), call, 0);
-    link.out.copy(protocol.peers.probe);
-    link.sent(false, call, 0);
+    link.sendCommand(protocol.peers.probe, call);
   }
   return true;
 }
@@ -101,7 +101,7 @@ class RecordedCall implements ReplySink {
 
   onReply(_target: number, reply: Reply): boolean {
     if (this.#reply === undefined) {
-      this.#reply = new Reply().set(reply.copyBytes(), 0, reply.length, reply.kind);
+      this.#reply = copyReply(reply);
       this.#answered();
       return true;
     }
@@ -144,7 +144,7 @@ function runWatched(replica: ScriptReplica, write: Request, task: ExecuteTask): 
   };
   const watch = async () => {
     const watching = await link.ask(scripts.watchCommand);
-    if (replica.refuses(watching)) throw new Error("the server runs nothing");
+    if (replica.refuses(watching)) throw new Error("the server is unavailable");
     if (watching.kind === ReplyKind.Error) {
       refusal = scripts.isUnknownHash(write) ? NO_SCRIPT : refusalOf("CLIENT TRACKING", reasonOf(watching));
       return;
@@ -152,7 +152,7 @@ function runWatched(replica: ScriptReplica, write: Request, task: ExecuteTask): 
     reply = await link.run(write);
     // The server names the keys before this reply.
     check(await link.ask(scripts.unwatchCommand));
-    if (replica.refuses(reply)) throw new Error("the server runs nothing");
+    if (replica.refuses(reply)) throw new Error("the server is unavailable");
     changes = replica.takeUnlogged();
     // The server names those that other replicas have changed meanwhile, too.
     keys = scripts.takeWatched(write, databases, changes).filter((key) => replica.owns(key));

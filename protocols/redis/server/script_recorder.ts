@@ -1,5 +1,5 @@
 /**
- * Finds the effects of the scripts that a Redis server runs: their texts don't tell what they change. There is one
+ * Finds the effects of the scripts that a Redis server runs: their code doesn't show what they change. There is one
  * recorder for each server.
  *
  *     Recorded    send recordedForm(write), then any read     both replies have arrived: readRecorded
@@ -14,17 +14,17 @@ import { EffectList } from "../../../core/effects/effect_list.ts";
 import { Reply, ReplyKind } from "../../../core/reply.ts";
 import { Request } from "../../../core/request.ts";
 import { commandOf } from "../wire/build_request.ts";
-import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
+import type { CommandTable } from "../commands/command_table.ts";
 import { CommandWriter } from "../wire/command_writer.ts";
 import { otherDatabaseOf } from "../databases.ts";
-import type { RedisEffects } from "../effects/effects.ts";
+import { isScript } from "../effects/effects.ts";
 import { Packed, PackedReader } from "../effects/message_pack.ts";
 import { type RecordedScript, ScriptWriter, UNRECORDED } from "../effects/recorded_script.ts";
 import type { Script } from "../effects/scripts.ts";
 import type { LoggedEffects } from "../effects/logged_effects.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
 import { isError } from "../wire/reply_parser.ts";
-import { FIRST_COMMAND, numberAt, readCommand } from "../transaction_codec.ts";
+import { FIRST_COMMAND, hasCommand, numberAt, readCommand } from "../transaction_codec.ts";
 
 /** Recorded forms that are loaded into the server, which keeps them for good. Further ones are always sent as text. */
 const LOADED_MAX = 1_000;
@@ -66,7 +66,6 @@ export class RedisScriptRecorder {
   readonly subscribeCommand: Uint8Array;
   readonly #channel: string;
   readonly #table: CommandTable;
-  readonly #codec: RedisEffects;
   readonly #effects: LoggedEffects;
   #writer: ScriptWriter;
   #recorded = new WeakMap<Script, RecordedScript>();
@@ -98,9 +97,8 @@ export class RedisScriptRecorder {
   readonly #reply = new Reply();
 
   /** `channel`: the shard channel in which scripts publish, and that the link is subscribed to. */
-  constructor(table: CommandTable, codec: RedisEffects, effects: LoggedEffects, channel: string) {
+  constructor(table: CommandTable, effects: LoggedEffects, channel: string) {
     this.#table = table;
-    this.#codec = codec;
     this.#effects = effects;
     this.#channel = channel;
     this.publishCommand = commandOf("SPUBLISH", channel, "");
@@ -127,7 +125,7 @@ export class RedisScriptRecorder {
   }
   /** Takes note of the code that a request loads (SCRIPT LOAD), or removes. */
   learn(request: Request): void {
-    this.#codec.learn(request);
+    this.#effects.learn(request);
     if (request.command.name === "script|flush") this.#loaded = new Map();
   }
   #clear(): void {
@@ -142,19 +140,14 @@ export class RedisScriptRecorder {
   onMessage(message: Reply): boolean {
     const cursor = this.#cursor.begin(message);
     const { count } = cursor;
-    cursor.next();
-    const kind = decodeLatin1(cursor.bytes, cursor.start, cursor.end);
+    const kind = cursor.next().latin1;
     if (kind === "smessage" && count === 3) {
       this.#takeMessage(cursor.next().next());
       return true;
     }
     if (kind !== "invalidate") return false;
-    cursor.next();
-    if (cursor.isNull) this.#wasFlushed = true;
-    for (let left = cursor.count; left > 0; left--) {
-      cursor.next();
-      this.#changed.add(decodeLatin1(cursor.bytes, cursor.start, cursor.end));
-    }
+    if (cursor.next().isNull) this.#wasFlushed = true;
+    for (let left = cursor.count; left > 0; left--) this.#changed.add(cursor.next().latin1);
     return true;
   }
 
@@ -168,7 +161,7 @@ export class RedisScriptRecorder {
     const messages = this.#messages;
     const offset = messages.length;
     messages.copy(bytes, run.offset, end);
-    const number = Number(decodeLatin1(bytes, run.textStart, run.textEnd));
+    const number = Number(run.text);
     this.#index.push({ run: number, start: offset, end: messages.length });
   }
 
@@ -179,15 +172,15 @@ export class RedisScriptRecorder {
     for (let arg = FIRST_COMMAND; arg < write.argCount;) {
       arg = readCommand(this.#table, write, arg, this.#part);
       run = Math.max(run, this.#runOfCommand(this.#part)) as ScriptRun;
-      if (!isScript(this.#part) && this.#codec.needsOf(this.#part) === Needs.State) needsState = true;
+      if (!isScript(this.#part) && this.#effects.needsOf(this.#part) === Needs.State) needsState = true;
     }
     // Its effects depend on more than the replies.
     return run === ScriptRun.Recorded && needsState ? ScriptRun.Watched : run;
   }
   #runOfCommand(write: Request): ScriptRun {
     if (!isScript(write) || !hasValidKeys(write)) return ScriptRun.Plain;
-    const script = this.#codec.scriptOf(write);
-    const isSimple = script?.isSimple === true && !(script.usesHashes && this.#codec.expiresFields);
+    const script = this.#effects.scriptOf(write);
+    const isSimple = script?.isSimple === true && !(script.usesHashes && this.#effects.expiresFields);
     if (isSimple) return ScriptRun.Plain;
     const canRecord = script?.isRecordable === true && write.command.name !== "fcall";
     return canRecord ? ScriptRun.Recorded : ScriptRun.Watched;
@@ -204,8 +197,7 @@ export class RedisScriptRecorder {
     const isByHash = !isTransaction && this.#isLoaded(this.#recordedOf(write), ask);
     this.#running.push({ write, now, isByHash });
     if (this.#running.length === 1) this.#database = write.database;
-    const out = this.#out;
-    out.clear();
+    const out = this.#out.clear();
     if (!isTransaction) {
       this.#writeRecorded(write, 0, isByHash, out);
       return out.finish(write);
@@ -242,12 +234,12 @@ export class RedisScriptRecorder {
     const { text, hash } = this.#recordedOf(write);
     out.begin(isByHash ? "EVALSHA" : "EVAL");
     if (isByHash) out.text(hash);
-    else out.bytes(text, 0, text.length);
+    else out.bytes(text);
     out.copyArgs(write, 2);
     out.number(run);
   }
   #recordedOf(write: Request): RecordedScript {
-    const script = this.#codec.scriptOf(write)!;
+    const script = this.#effects.scriptOf(write)!;
     let recorded = this.#recorded.get(script);
     if (recorded === undefined || !this.#writer.isCurrent(recorded)) {
       this.#recorded.set(script, recorded = this.#writer.write(script));
@@ -259,14 +251,13 @@ export class RedisScriptRecorder {
     this.#running.shift();
     this.#clear();
   }
-  /** Returns the error of a script in the oldest write that has changed something, and couldn't tell it. */
+  /** Returns the error of a script in the oldest write that has changed something, and couldn't report it. */
   findUnrecorded(reply: Reply): string | undefined {
     const cursor = this.#cursor.begin(reply);
     const isTransaction = this.#running.at(0)!.write.command === this.#table.transaction;
     for (let left = isTransaction ? cursor.count : 1; left > 0; left--) {
       if (isTransaction) cursor.next();
-      const text = cursor.isError ? decode(cursor.bytes, cursor.start, cursor.end) : "";
-      if (text.includes(UNRECORDED)) return text;
+      if (cursor.isError && cursor.text.includes(UNRECORDED)) return cursor.text;
       if (isTransaction) cursor.skip();
     }
     return undefined;
@@ -363,8 +354,7 @@ export class RedisScriptRecorder {
     reply.clear();
     packed.copyReply(reply);
     if (packed.isAtEnd) {
-      const { bytes, textStart, textEnd } = packed;
-      this.#line = Number(PLACE.exec(decode(bytes.subarray(textStart, textEnd)))?.[1] ?? 0);
+      this.#line = Number(PLACE.exec(packed.text)?.[1] ?? 0);
       return;
     }
     command.clear();
@@ -374,7 +364,7 @@ export class RedisScriptRecorder {
       left = packed.count;
       packed.next();
     }
-    command.begin(decodeLatin1(packed.bytes, packed.textStart, packed.textEnd));
+    command.begin(packed.text);
     while (--left > 0 && !packed.isAtEnd) {
       if (packed.next() === Packed.Text) command.bytes(packed.bytes, packed.textStart, packed.textEnd);
       else command.text(packed.digits);
@@ -384,21 +374,14 @@ export class RedisScriptRecorder {
     if (!packed.isAtEnd) packed.copyReply(partState);
     const write = command.finish(script);
     write.database = this.#database;
-    if (write.command.name === "select") this.#database = numberAt(write, 1);
-    else {
-      this.#effects.addEffects(
-        write,
-        now,
-        this.#reply.set(reply.bytes, 0, reply.length, ReplyKind.Value),
-        partState.length === 0 ? undefined : Reply.of(partState.bytes.subarray(0, partState.length)),
-        out,
-      );
-    }
+    if (write.command.name === "select") return void (this.#database = numberAt(write, 1));
+    const state = partState.length === 0 ? undefined : Reply.of(partState.bytes.subarray(0, partState.length));
+    this.#effects.addEffects(write, now, this.#reply.set(reply.bytes, 0, reply.length, ReplyKind.Value), state, out);
   }
   /** An error names the script and the line. */
   #explain(write: Request, reply: Reply, line: number): Reply {
     const { lastLine } = this.#recordedOf(write);
-    const script = this.#codec.scriptOf(write)!;
+    const script = this.#effects.scriptOf(write)!;
     const text = decodeLatin1(reply.bytes, reply.start, reply.end).replace(HASH, script.hash)
       .replace(LINE, (whole, before, at) => Number(at) > lastLine ? `${before}${line || lineOfCall(script)}` : whole);
     const bytes = encodeLatin1(text);
@@ -408,7 +391,7 @@ export class RedisScriptRecorder {
   // ---- Watched scripts
   /** True for EVALSHA of a script that this node hasn't seen. Clients then send its text. */
   isUnknownHash(write: Request): boolean {
-    return write.command.name === "evalsha" && this.#codec.scriptOf(write) === undefined;
+    return write.command.name === "evalsha" && this.#effects.scriptOf(write) === undefined;
   }
   /** Returns the keys that the write has changed, and adds effects that come before their values. */
   takeWatched(write: Request, databases: number, out: EffectList): readonly KeyName[] {
@@ -430,17 +413,12 @@ export class RedisScriptRecorder {
   }
   /** The server doesn't say in which databases the keys are. */
   #databasesOf(write: Request, databases: number): readonly number[] {
-    const all = Array.from({ length: databases }, (_, database) => database);
-    if (write.command !== this.#table.transaction) {
-      return this.#codec.scriptOf(write)?.selects === false ? [write.database] : all;
-    }
-    for (let arg = FIRST_COMMAND; arg < write.argCount;) {
-      arg = readCommand(this.#table, write, arg, this.#part);
-      const { command } = this.#part;
-      if (isScript(this.#part) && this.#codec.scriptOf(this.#part)?.selects !== false) return all;
-      if (command.name === "select" || otherDatabaseOf(this.#part) !== undefined) return all;
-    }
-    return [write.database];
+    const usesOthers = (command: Request) =>
+      isScript(command)
+        ? this.#effects.scriptOf(command)?.selects !== false
+        : command.command.name === "select" || otherDatabaseOf(command) !== undefined;
+    if (!hasCommand(this.#table, write, this.#part, usesOthers)) return [write.database];
+    return Array.from({ length: databases }, (_, database) => database);
   }
 }
 
@@ -449,9 +427,6 @@ function lineOfCall({ text }: Script): number {
   return decodeLatin1(text).split(/\breturn\s+[\w.]*call\b/)[0]!.split("\n").length;
 }
 
-function isScript({ command }: Request): boolean {
-  return (command as RedisCommand).effect === "script";
-}
 /** The server refuses others. */
 function hasValidKeys(script: Request): boolean {
   const keyCount = numberAt(script, 2);

@@ -8,9 +8,10 @@ import type { Request } from "../../../core/request.ts";
 import type { Logger } from "../../../core/system/logger.ts";
 import type { CommandTable } from "../commands/command_table.ts";
 import { readOutage } from "../failures.ts";
-import { FIRST_COMMAND, readCommand } from "../transaction_codec.ts";
+import { hasCommand } from "../transaction_codec.ts";
 import { commandOf } from "../wire/build_request.ts";
 import { isError } from "../wire/reply_parser.ts";
+import { ReplyCursor } from "../wire/reply_cursor.ts";
 
 interface Probe {
   readonly name: string;
@@ -59,6 +60,12 @@ const SCRIPT_QUERIES = ["DUMP", "PEXPIRETIME", "XLEN", "HMGET"];
 /** The text of an error reply, without the arguments that the server quotes for an unknown command. */
 export function reasonOf({ bytes, start, end }: Reply): string {
   return decode(bytes.subarray(start + 1, end)).replace(/, with args beginning with.*/s, "").trim();
+}
+
+/** The value in the reply to CONFIG GET of one setting; undefined if the server doesn't report it. */
+export function settingOf(reply: Reply): string | undefined {
+  const cursor = new ReplyCursor().begin(reply);
+  return cursor.count === 2 ? cursor.next().next().text : undefined;
 }
 
 /** True if the error says that the server lacks the command, or that the node's user may not run it. */
@@ -128,14 +135,10 @@ export class ServerRights {
   }
   /** Like `#refusal`, for a command or a transaction of the node itself. */
   queryRefusal(query: Request): string | undefined {
-    if (query.command !== this.#table.transaction) return this.#refusal(query.command.name.toUpperCase());
-    const part = query.copy();
-    for (let arg = FIRST_COMMAND; arg < query.argCount;) {
-      arg = readCommand(this.#table, query, arg, part);
-      const refusal = this.#refusal(part.command.name.toUpperCase());
-      if (refusal !== undefined) return refusal;
-    }
-    return undefined;
+    let refusal: string | undefined;
+    const isRefused = ({ command }: Request) => (refusal = this.#refusal(command.name.toUpperCase())) !== undefined;
+    hasCommand(this.#table, query, query.copy(), isRefused);
+    return refusal;
   }
 
   /** Logs that the server has denied a command of its replica, which tries it again and again. */

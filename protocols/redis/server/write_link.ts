@@ -28,18 +28,18 @@ import {
 import { TransactionReplies } from "../../../core/net/transaction_replies.ts";
 import type { UpstreamSession } from "../../../core/net/upstream_session.ts";
 import { writeRequest } from "../../../core/net/in_flight_queue.ts";
-import type { Handshake, Protocol, ReplyParser, TransactionCodec } from "../../../core/protocol.ts";
-import { type Failure, Reply, type ReplySink } from "../../../core/reply.ts";
+import type { Handshake, Protocol, TransactionCodec } from "../../../core/protocol.ts";
+import { Reply, type ReplySink } from "../../../core/reply.ts";
 import { Access, type Request } from "../../../core/request.ts";
 import type { HopStats } from "../../../core/stats/hop_stats.ts";
 import type { DatastoreStats } from "../../../core/stats/upstream_stats.ts";
 import { formatAddress } from "../../../core/system/transport.ts";
+import { EventReplyParser } from "./event_parser.ts";
+import { ReplyFormat } from "../wire/encode.ts";
+import { copyReply, sinkOf } from "./datastore_calls.ts";
 
 export interface WriteLinkOptions extends Pick<UpstreamOptions, "address" | "retryMsMax"> {
   readonly protocol: Protocol;
-  readonly replyFormat: number;
-  /** `onMessage` gets the messages that the server has sent within a reply. */
-  createReplyParser(maxReplyBytes: number, onMessage: (message: Reply) => void): ReplyParser;
   readonly replyBytesMax: number;
   readonly handshake: Handshake;
   readonly stats: DatastoreStats;
@@ -95,13 +95,13 @@ export class WriteLink implements UpstreamObserver, Flushable {
   watchedScript: Promise<void> | undefined;
 
   constructor(options: WriteLinkOptions, parts: UpstreamParts, owner: WriteLinkOwner) {
-    const { protocol, handshake, replyFormat, replyBytesMax, address, retryMsMax, stats, hop } = options;
+    const { protocol, handshake, replyBytesMax, address, retryMsMax, stats, hop } = options;
     this.#parts = parts;
     this.#owner = owner;
     this.#transactions = protocol.transactions!;
     this.#stats = stats;
     const framing: LinkFraming = this.#framing = {
-      parser: options.createReplyParser(replyBytesMax, (message) => owner.onMessage(message)),
+      parser: new EventReplyParser(replyBytesMax, (message) => owner.onMessage(message)),
       numbered: false,
       replyId: 0,
       // An error is an answer: the replicas must know which command got it.
@@ -117,7 +117,7 @@ export class WriteLink implements UpstreamObserver, Flushable {
     this.#connection = new UpstreamConnection(
       {
         address,
-        replyFormat,
+        replyFormat: ReplyFormat.Resp3,
         database: 0,
         framing,
         // The logs notice a silent server themselves, and need to know if it runs a command later.
@@ -185,16 +185,21 @@ export class WriteLink implements UpstreamObserver, Flushable {
   }
   /** Sends a request of the node itself. Returns its reply, copied. Rejects if the connection ends. */
   run(request: Request): Promise<Reply> {
-    if (this.#state === State.Down) return Promise.reject(new Error("the connection has ended"));
-    return new Promise((resolve, reject) => this.send(request, new Answer(1, resolve, reject), 0));
+    return this.#await((sink) => this.send(request, sink, 0));
   }
-  /** Sends a command of the node itself. Returns the last of its replies, copied. Rejects if the connection ends. */
-  ask(command: Uint8Array, replyCount = 1): Promise<Reply> {
+  /** Like `run`, for the bytes of a single command. */
+  ask(command: Uint8Array): Promise<Reply> {
+    return this.#await((sink) => this.sendCommand(command, sink));
+  }
+  sendCommand(command: Uint8Array, sink: ReplySink): void {
+    this.out.copy(command);
+    this.sent(false, sink, 0);
+  }
+  #await(send: (sink: ReplySink) => void): Promise<Reply> {
     if (this.#state === State.Down) return Promise.reject(new Error("the connection has ended"));
-    return new Promise((resolve, reject) => {
-      this.out.copy(command);
-      this.sent(false, new Answer(replyCount, resolve, reject), 0, replyCount);
-    });
+    return new Promise((resolve, reject) =>
+      send(sinkOf((reply) => resolve(copyReply(reply)), ({ text }) => reject(new Error(text))))
+    );
   }
 
   flush(): void {
@@ -248,24 +253,4 @@ export class WriteLink implements UpstreamObserver, Flushable {
   onSilence(): void {}
   onTimeouts(): void {}
   onDropped(): void {}
-}
-
-/** Collects the replies to `ask`. */
-class Answer implements ReplySink {
-  #left: number;
-  readonly #resolve: (reply: Reply) => void;
-  readonly #reject: (error: Error) => void;
-
-  constructor(replyCount: number, resolve: (reply: Reply) => void, reject: (error: Error) => void) {
-    this.#left = replyCount;
-    this.#resolve = resolve;
-    this.#reject = reject;
-  }
-  onReply(_target: number, { bytes, start, end, kind }: Reply): boolean {
-    if (--this.#left === 0) this.#resolve(new Reply().set(bytes.slice(start, end), 0, end - start, kind));
-    return true;
-  }
-  onFailure(_target: number, failure: Failure): void {
-    this.#reject(new Error(failure.text));
-  }
 }

@@ -5,13 +5,11 @@
  * Invariant: a key whose record is marked is saved, or was created later. All others have their values of the first
  * moment. Keys that expire or are evicted before they are saved are left out.
  */
-import { ByteWriter } from "../../../core/lib/bytes.ts";
 import { KeyList, type Request } from "../../../core/request.ts";
 import type { Dataset } from "../../../core/storage/embedded/dataset.ts";
 import type { Engine } from "../../../core/storage/embedded/engine.ts";
-import { readValue } from "../../../core/storage/embedded/values.ts";
 import { findWrittenKeys } from "../commands/multi_key.ts";
-import { FIELD_EXPIRY_VERSION, writePayload } from "../engine/dump/payload.ts";
+import { dumpFound, FIELD_EXPIRY_VERSION } from "../engine/dump/payload.ts";
 import { type Entry, entryOf } from "../engine/dump/rdb_file.ts";
 import type { WriteObserver } from "../engine/executor.ts";
 import { EntryQueue, type Snapshot } from "./snapshot.ts";
@@ -45,7 +43,6 @@ export class EngineSnapshot implements Snapshot, WriteObserver {
   readonly #executor: { observer: WriteObserver | undefined };
   readonly #savedBytesMax: number;
   readonly #marks = new Marks();
-  readonly #payload = new ByteWriter();
   #saved = new EntryQueue();
   /** The databases that the scan hasn't finished, and its position in the first one. */
   readonly #unscanned: Dataset[];
@@ -83,10 +80,8 @@ export class EngineSnapshot implements Snapshot, WriteObserver {
     const id = keyspace.idOf(key);
     if (id === 0 || !this.#marks.add(id) || keyspace.peek(key) === 0) return;
     const { expiresAt } = keyspace;
-    const payload = this.#payload;
-    writePayload(readValue(dataset), payload);
-    this.#saved.push(entryOf(number, key.slice(), payload.bytes.slice(0, payload.length), expiresAt));
-    payload.reset();
+    // The copy has the exact size, which the limit of the queue counts.
+    this.#saved.push(entryOf(number, key.slice(), dumpFound(dataset).slice(), expiresAt));
   }
 
   // ---- WriteObserver

@@ -2,7 +2,7 @@
 import { tryLock } from "../../../core/system/file_lock.ts";
 import { ByteWriter } from "../../../core/lib/bytes.ts";
 import { convertPayload, firstVersionOf, portablePayload, reads } from "../engine/dump/conversion.ts";
-import { extendCrc64 } from "../engine/dump/crc64.ts";
+import { crc64 } from "../engine/dump/crc64.ts";
 import { writeString } from "../engine/dump/encoding.ts";
 import { readLibraries } from "../engine/dump/libraries.ts";
 import { Type, VALKEY_VERSION, VERSION } from "../engine/dump/payload.ts";
@@ -133,7 +133,7 @@ class RdbWriter {
     writeAll(file, headerOf(this.#version));
     await file.seek(0, Deno.SeekMode.Start);
     const checksum = new Uint8Array(8);
-    for (const input = new Input(file); await input.fill();) extendCrc64(checksum, input.take(Infinity));
+    for (const input = new Input(file); await input.fill();) crc64(input.take(Infinity), checksum);
     writeAll(file, checksum);
     await file.sync();
   }

@@ -3,10 +3,10 @@ import { decodeLatin1, equalBytes } from "../../../core/lib/bytes.ts";
 import { KeyType } from "../../../core/storage/embedded/schema.ts";
 import type { DumpedStream, DumpedValue } from "../../../core/storage/embedded/values.ts";
 import { withoutCachedCount } from "../digests.ts";
-import { BadPayload } from "../engine/dump/listpack.ts";
 import { readPayload } from "../engine/dump/payload.ts";
 import { type Entry, payloadOf } from "../engine/dump/rdb_file.ts";
 import { inOlderForm } from "../engine/dump/stream.ts";
+import { BadPayload } from "../engine/dump/encoding.ts";
 
 /**
  * Returns the value as it is written: a hash without its expired fields, a stream in the form of Redis 7.0. Throws

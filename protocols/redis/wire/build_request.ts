@@ -1,5 +1,5 @@
 /** Writes the parts of RESP that requests consist of, and the requests of this node itself. */
-import { ByteWriter, CR, encode, LF } from "../../../core/lib/bytes.ts";
+import { ByteWriter, CR, encode, isAscii, LF } from "../../../core/lib/bytes.ts";
 import { type Command, Request } from "../../../core/request.ts";
 import { ARRAY, BULK } from "./type_bytes.ts";
 
@@ -59,13 +59,37 @@ export function resolvedRequest(table: CommandResolver, words: readonly Word[]):
   return request;
 }
 
-/** The bytes of a command with these arguments. */
-export function commandOf(...args: readonly Word[]): Uint8Array {
-  const out = new ByteWriter(args.reduce((sum, { length }) => sum + length + 16, 16));
-  writeLine(ARRAY, args.length, out);
-  for (const arg of args) {
-    const bytes = typeof arg === "string" ? encode(arg) : arg;
-    writeBulk(bytes, 0, bytes.length, out);
+/** Writes each word as a bulk string. */
+export function writeWords(words: readonly Word[], out: ByteWriter): void {
+  for (const word of words) {
+    // For short words, a loop is faster than the encoder.
+    if (typeof word === "string" && isAscii(word)) out.ascii(`$${word.length}\r\n${word}\r\n`);
+    else {
+      const bytes = typeof word === "string" ? encode(word) : word;
+      writeBulk(bytes, 0, bytes.length, out);
+    }
+  }
+}
+
+/** The bytes of these commands, one after the other. */
+export function encodeCommands(commands: readonly (readonly Word[])[]): Uint8Array {
+  let size = 0;
+  for (const words of commands) size = words.reduce((sum, { length }) => sum + length + 16, size + 16);
+  const out = new ByteWriter(size);
+  for (const words of commands) {
+    writeLine(ARRAY, words.length, out);
+    writeWords(words, out);
   }
   return out.take();
+}
+
+/** The bytes of a command with these arguments. */
+export function commandOf(...args: readonly Word[]): Uint8Array {
+  return encodeCommands([args]);
+}
+
+/** The index of the first argument from `from` on that is `word` in any case; -1 if there is none. */
+export function findWord(request: Request, word: string, from: number): number {
+  for (let arg = from; arg < request.argCount; arg++) if (request.isWord(arg, word)) return arg;
+  return -1;
 }

@@ -2,14 +2,13 @@
  * Writes a request of one or several commands, argument by argument:
  *
  *     writer.clear();
- *     writer.begin("SREM");
- *     writer.copyArg(request, 1);
+ *     writer.beginWith("SREM", request, 1);
  *     writer.text("member");
  *     writer.finish(request);     // SREM key member
  *
  * Several commands become a transaction (transaction_codec.ts).
  */
-import { ByteWriter, digitsOf, ZERO } from "../../../core/lib/bytes.ts";
+import { type ByteRange, ByteWriter, digitsOf, ZERO } from "../../../core/lib/bytes.ts";
 import { Request } from "../../../core/request.ts";
 import { FIRST_COMMAND } from "../transaction_codec.ts";
 import { type CommandResolver, writeLine } from "./build_request.ts";
@@ -37,19 +36,29 @@ export class CommandWriter {
     this.#request = new Request(table.unknown);
   }
 
-  clear(): void {
+  clear(): this {
     const out = this.#out;
     out.reset();
     out.reserve(HEAD_BYTES_MAX);
     out.length = HEAD_BYTES_MAX;
     this.count = 0;
     this.#argCount = 0;
+    return this;
   }
 
   /** Begins a command. `name` is ASCII, as in all texts below. */
   begin(name: string): void {
     this.#beginCommand();
     this.text(name);
+  }
+  /** Begins a command with the arguments of `request` from index `from` to before index `to`: by default, one. */
+  beginWith(name: string, request: Request, from: number, to: number = from + 1): void {
+    this.begin(name);
+    this.copyArgs(request, from, to);
+  }
+  select(database: number): void {
+    this.begin("SELECT");
+    this.number(database);
   }
   text(text: string): void {
     this.#beginArg(text.length);
@@ -62,10 +71,13 @@ export class CommandWriter {
     this.#out.decimal(value);
     this.#endArg();
   }
-  bytes(bytes: Uint8Array, start: number, end: number): void {
+  bytes(bytes: Uint8Array, start = 0, end: number = bytes.length): void {
     this.#beginArg(end - start);
     this.#out.copy(bytes, start, end);
     this.#endArg();
+  }
+  range({ bytes, start, end }: ByteRange): void {
+    this.bytes(bytes, start, end);
   }
   copyArg(request: Request, arg: number): void {
     this.bytes(request.bytes, request.argStart(arg), request.argEnd(arg));

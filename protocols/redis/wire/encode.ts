@@ -3,7 +3,7 @@
  * the types that RESP3 added as Redis does: a map to a flat array, a set to an array, a double to a bulk string, a
  * boolean to 0 or 1, null to `$-1` or `*-1`.
  */
-import { type ByteWriter, copyBytes, CR, isAscii, LF, SPACE, ZERO } from "../../../core/lib/bytes.ts";
+import { type ByteWriter, copyBytes, CR, encode, isAscii, LF, SPACE, ZERO } from "../../../core/lib/bytes.ts";
 import { formatDouble } from "../../../core/lib/format_double.ts";
 import type { ValueWriter } from "../../../core/reply_writer.ts";
 import { writeLine } from "./build_request.ts";
@@ -34,8 +34,6 @@ const BULK_FRAME_BYTES_MAX = 15;
 
 /** An integer of 64 bits with its type, sign and line end. */
 const INTEGER_BYTES_MAX = 23;
-
-const encoder = new TextEncoder();
 
 export class RespWriter implements ValueWriter {
   out: ByteWriter;
@@ -100,7 +98,7 @@ export class RespWriter implements ValueWriter {
   }
   bulkText(text: string): void {
     // For numbers and ids, a loop is faster than the encoder.
-    if (!isAscii(text)) return this.bulk(encoder.encode(text));
+    if (!isAscii(text)) return this.bulk(encode(text));
     writeLine(BULK, text.length, this.out);
     this.out.ascii(text);
     this.out.byte(CR);
@@ -131,7 +129,7 @@ export class RespWriter implements ValueWriter {
     else this.bulkText(text);
   }
   verbatim(text: string | Uint8Array, format = "txt"): void {
-    const bytes = typeof text === "string" ? encoder.encode(text) : text;
+    const bytes = typeof text === "string" ? encode(text) : text;
     if (this.replyFormat !== ReplyFormat.Resp3) return this.bulk(bytes);
     writeLine(VERBATIM, bytes.length + 4, this.out);
     this.out.ascii(`${format.padEnd(3).slice(0, 3)}:`);

@@ -39,6 +39,10 @@ export class InlineArguments {
     return true;
   }
 
+  /** Argument `index`, valid until the next `split`. */
+  at(index: number): Uint8Array {
+    return this.text.bytes.subarray(this.startOf(index), this.startOf(index + 1));
+  }
   startOf(index: number): number {
     return index === 0 ? 0 : this.#ends[index - 1]!;
   }

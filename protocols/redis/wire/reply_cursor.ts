@@ -1,5 +1,5 @@
 /** Reads the values of a reply one after the other, without copying them. RESP2 and RESP3 look the same. */
-import { CR, decode, LF, MINUS, ZERO } from "../../../core/lib/bytes.ts";
+import { CR, decode, decodeLatin1, LF, MINUS, ZERO } from "../../../core/lib/bytes.ts";
 import type { Reply } from "../../../core/reply.ts";
 import { ARRAY, BULK, BULK_ERROR, ERROR, MAP, NULL, PUSH, SET, VERBATIM } from "./type_bytes.ts";
 
@@ -72,6 +72,17 @@ export class ReplyCursor {
   /** The current string, number or error as UTF-8. */
   get text(): string {
     return decode(this.bytes, this.start, this.end);
+  }
+  /** The current string with one character for each byte. */
+  get latin1(): string {
+    return decodeLatin1(this.bytes, this.start, this.end);
+  }
+  /** The current string, borrowed. */
+  get value(): Uint8Array {
+    return this.bytes.subarray(this.start, this.end);
+  }
+  get integer(): number {
+    return integerAt(this.bytes, this.start);
   }
   /** True for null, and for an aggregate without elements. */
   get isEmpty(): boolean {

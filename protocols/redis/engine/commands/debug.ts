@@ -2,12 +2,11 @@
  * DEBUG, for tests: the subcommands that make sense for this engine. Clients may use it only if the option
  * `enable_debug_command` allows it.
  */
-import { ByteWriter, decode } from "../../../../core/lib/bytes.ts";
+import { decode } from "../../../../core/lib/bytes.ts";
 import { CommandError } from "../../../../core/storage/embedded/command_error.ts";
 import type { Call, Handler } from "../call.ts";
 import { Digest, digestAll, digestValue } from "../dump/digest.ts";
-import { FOOTER_BYTES, writePayload } from "../dump/payload.ts";
-import { readValue } from "../../../../core/storage/embedded/values.ts";
+import { dumpFound, FOOTER_BYTES } from "../dump/payload.ts";
 import { debugHyperLogLog } from "./hyperloglog.ts";
 
 /** DEBUG PROTOCOL replies with an example of a data type. */
@@ -45,10 +44,8 @@ function describe(call: Call): void {
   const id = keyspace.find(call.arg(2));
   if (id === 0) throw new CommandError("ERR no such key");
   const encoding = encodings.nameOf(id, keyspace.type || 1, keyspace.count);
-  const payload = new ByteWriter();
-  writePayload(readValue(dataset), payload);
   // Without the type and the footer.
-  const length = payload.length - 1 - FOOTER_BYTES;
+  const length = dumpFound(dataset).length - 1 - FOOTER_BYTES;
   out.status(`Value at:0x${id.toString(16)} refcount:1 encoding:${encoding} serializedlength:${length}`);
 }
 

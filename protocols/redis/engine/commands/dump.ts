@@ -1,17 +1,14 @@
 /** DUMP and RESTORE. */
-import { ByteWriter } from "../../../../core/lib/bytes.ts";
 import { CommandError, syntaxError } from "../../../../core/storage/embedded/command_error.ts";
 import type { Call } from "../call.ts";
-import { BadPayload } from "../dump/listpack.ts";
-import { type DumpedValue, readValue, writeValue } from "../../../../core/storage/embedded/values.ts";
-import { hasValidFooter, readPayload, writePayload } from "../dump/payload.ts";
+import { type DumpedValue, writeValue } from "../../../../core/storage/embedded/values.ts";
+import { dumpFound, hasValidFooter, readPayload } from "../dump/payload.ts";
+import { BadPayload } from "../dump/encoding.ts";
+import { findKey } from "../arguments.ts";
 
 export function dump(call: Call): void {
-  const key = call.arg(1);
-  if (call.dataset.keyspace.find(key) === 0) return call.out.nil();
-  const payload = new ByteWriter();
-  writePayload(readValue(call.dataset), payload);
-  call.out.bulk(payload.bytes.subarray(0, payload.length));
+  if (findKey(call, 1) === 0) call.out.nil();
+  else call.out.bulk(dumpFound(call.dataset));
 }
 
 interface RestoreOptions {

@@ -9,8 +9,7 @@ import { type ByteWriter, decodeLatin1, encode } from "../../../../core/lib/byte
 import { POSITION_END } from "../../../../core/storage/embedded/data_types/arrays.ts";
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
 import type { DumpedValue } from "../../../../core/storage/embedded/values.ts";
-import { type PayloadReader, writeLength, writeString } from "./encoding.ts";
-import { BadPayload } from "./listpack.ts";
+import { BadPayload, type PayloadReader, writeLength, writeString } from "./encoding.ts";
 
 const Tag = { String: 0, Integer: 1, Double: 2, ShortString: 3 } as const;
 /** No longer text stands for a double. */
@@ -44,9 +43,7 @@ function readElement(reader: PayloadReader): Uint8Array {
   const tag = reader.length();
   if (tag === Tag.String || tag === Tag.ShortString) return reader.string();
   if (tag > Tag.ShortString) throw new BadPayload("an element of an unknown kind");
-  const { buffer, byteOffset } = reader.take(8);
-  const view = new DataView(buffer, byteOffset);
-  return encode(tag === Tag.Integer ? String(view.getBigInt64(0, true)) : textOf(view.getFloat64(0, true)));
+  return tag === Tag.Integer ? reader.digits(8) : encode(textOf(reader.view(8).getFloat64(0, true)));
 }
 
 /** Always with a point, never with an exponent. */

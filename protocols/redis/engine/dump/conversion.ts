@@ -6,10 +6,8 @@
  *     an older type                     small sets and streams for Redis 7.0; hashes whose fields expire for Valkey
  */
 import { ByteWriter, equalBytes } from "../../../../core/lib/bytes.ts";
-import type { PayloadConverter } from "../../payload_converter.ts";
 import { replaceEnd } from "./crc64.ts";
 import type { DumpedValue } from "../../../../core/storage/embedded/values.ts";
-import { BadPayload } from "./listpack.ts";
 import {
   FIELD_EXPIRY_VERSION,
   FOOTER_BYTES,
@@ -21,6 +19,7 @@ import {
   writePayload,
 } from "./payload.ts";
 import { inOlderForm } from "./stream.ts";
+import { BadPayload } from "./encoding.ts";
 
 /** Redis 7.0. */
 const OLDEST_VERSION = 10;
@@ -77,7 +76,7 @@ export function convertPayload(payload: Uint8Array, server: number): Uint8Array 
   }
 }
 
-/** See PayloadConverter. */
+/** Returns the payload in the form of Redis 7.0, which every server reads, unless that would lose something. */
 export function portablePayload(payload: Uint8Array): Uint8Array {
   return hasExpiringFields(payload[0]!) ? payload : convertPayload(payload, OLDEST_VERSION) ?? payload;
 }
@@ -85,8 +84,6 @@ export function portablePayload(payload: Uint8Array): Uint8Array {
 export function hasExpiringFields(type: number): boolean {
   return type >= Type.ValkeyHash && type <= Type.ExpiringHashListpack;
 }
-
-export const payloadConverter: PayloadConverter = { versionOf, convert: convertPayload, portable: portablePayload };
 
 function writeFor(server: number, value: DumpedValue, out: ByteWriter): void {
   const isForValkey = server >= VALKEY_VERSION;

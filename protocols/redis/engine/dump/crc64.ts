@@ -1,5 +1,7 @@
 /** The checksum at the end of a DUMP payload: CRC-64/Redis, reflected, with the polynomial of D. T. Jones. */
 
+import { readLength, writeLength } from "../../../../core/lib/binary_codec.ts";
+
 /** 0xad93d23594c935a9 with its bits reversed. Halves, because numbers have no 64-bit operations. */
 const POLYNOMIAL_HIGH = 0x95ac9329;
 const POLYNOMIAL_LOW = 0xac4bc9b5;
@@ -25,35 +27,21 @@ for (let byte = 0; byte < 256; byte++) {
   indexOfHigh[high >>> 24] = byte;
 }
 
-/** Writes the checksum of `bytes[start, end)` to `target` at `offset`: 8 bytes, little-endian. */
-export function writeCrc64(bytes: Uint8Array, start: number, end: number, target: Uint8Array, offset: number): void {
-  calculate(0, 0, bytes, start, end, target, offset);
-}
-
-/** Updates the 8 bytes of `checksum` with bytes that follow those that it covers. That of no bytes is 0. */
-export function extendCrc64(checksum: Uint8Array, bytes: Uint8Array): void {
-  const view = new DataView(checksum.buffer, checksum.byteOffset, 8);
-  calculate(view.getInt32(4, true), view.getInt32(0, true), bytes, 0, bytes.length, checksum, 0);
-}
-
-function calculate(
-  high: number,
-  low: number,
-  bytes: Uint8Array,
-  start: number,
-  end: number,
-  target: Uint8Array,
-  offset: number,
-): void {
-  for (let i = start; i < end; i++) {
+/**
+ * Returns the checksum of `bytes`: 8 bytes, little-endian. If `checksum` is that of the bytes before them, it is updated
+ * in place.
+ */
+export function crc64(bytes: Uint8Array, checksum: Uint8Array = new Uint8Array(8)): Uint8Array {
+  let low = readLength(checksum, 0) | 0;
+  let high = readLength(checksum, 4) | 0;
+  for (let i = 0; i < bytes.length; i++) {
     const index = (low ^ bytes[i]!) & 255;
     low = ((low >>> 8) | (high << 24)) ^ tableLow[index]!;
     high = (high >>> 8) ^ tableHigh[index]!;
   }
-  for (let i = 0; i < 4; i++) {
-    target[offset + i] = low >>> (8 * i);
-    target[offset + 4 + i] = high >>> (8 * i);
-  }
+  writeLength(low, checksum, 0);
+  writeLength(high, checksum, 4);
+  return checksum;
 }
 
 /**
@@ -72,11 +60,7 @@ export function replaceEnd(bytes: Uint8Array, end: number, last: readonly number
     low = (shifted << 8) | (index ^ bytes[i]!);
   }
   bytes.set(last, start);
-  for (let i = start; i < end; i++) {
-    const index = (low ^ bytes[i]!) & 255;
-    low = ((low >>> 8) | (high << 24)) ^ tableLow[index]!;
-    high = (high >>> 8) ^ tableHigh[index]!;
-  }
   view.setInt32(0, low, true);
   view.setInt32(4, high, true);
+  crc64(bytes.subarray(start, end), bytes.subarray(end));
 }

@@ -1,10 +1,12 @@
 /** Lengths, strings and times in the payload of DUMP (payload.ts). */
 import { ByteWriter, encode } from "../../../../core/lib/bytes.ts";
-import { BadPayload } from "./listpack.ts";
 import { decompress } from "./lzf.ts";
 
 /** Encodings of a string, in place of its length. */
 const Encoding = { Int8: 0, Int16: 1, Int32: 2, Lzf: 3 } as const;
+
+/** Thrown for a payload that is damaged, or has a type that this engine doesn't store. */
+export class BadPayload extends Error {}
 
 /** The bytes end within a value. */
 export class Truncated extends BadPayload {
@@ -32,6 +34,17 @@ export class PayloadReader {
     this.skip(count);
     return this.bytes.subarray(this.offset - count, this.offset);
   }
+  view(count: number): DataView {
+    return new DataView(this.bytes.buffer, this.take(count).byteOffset, count);
+  }
+  /** A little-endian integer of `size` bytes with a sign, as decimal digits. */
+  digits(size: number): Uint8Array {
+    const view = this.view(size);
+    if (size === 8) return encode(String(view.getBigInt64(0, true)));
+    let value = view.getInt8(size - 1);
+    for (let i = size - 2; i >= 0; i--) value = value * 256 + view.getUint8(i);
+    return encode(String(value));
+  }
   skip(count: number): void {
     if (!(this.offset + count <= this.bytes.length)) throw new Truncated();
     this.offset += count;
@@ -39,8 +52,7 @@ export class PayloadReader {
 
   /** Unix time in ms; -1 for never. */
   time(): number {
-    const bytes = this.take(8);
-    return Number(new DataView(bytes.buffer, bytes.byteOffset).getBigInt64(0, true));
+    return Number(this.view(8).getBigInt64(0, true));
   }
 
   /** 6 bits, 14 bits, or 4 or 8 more bytes. */
@@ -58,8 +70,7 @@ export class PayloadReader {
   integer(): bigint {
     if (this.bytes[this.offset] !== 0x81) return BigInt(this.length());
     this.offset++;
-    const bytes = this.take(8);
-    return new DataView(bytes.buffer, bytes.byteOffset).getBigUint64(0);
+    return this.view(8).getBigUint64(0);
   }
   /** The number of elements that follow. Each takes at least one byte. */
   count(): number {
@@ -79,14 +90,7 @@ export class PayloadReader {
       return value;
     }
     if (length > Encoding.Int32) throw new BadPayload("an unknown encoding");
-    const bytes = this.take(2 ** length);
-    const view = new DataView(bytes.buffer, bytes.byteOffset);
-    const value = length === Encoding.Int8
-      ? view.getInt8(0)
-      : length === Encoding.Int16
-      ? view.getInt16(0, true)
-      : view.getInt32(0, true);
-    return encode(String(value));
+    return this.digits(2 ** length);
   }
 
   skipString(): void {
@@ -105,13 +109,17 @@ export class PayloadReader {
   }
 }
 
+/** Appends `count` bytes to `out`, and returns a view with which the caller sets them. */
+export function appendView(out: ByteWriter, count: number): DataView {
+  out.reserve(count);
+  out.length += count;
+  return new DataView(out.bytes.buffer, out.length - count, count);
+}
+
 export function writeLength(length: number | bigint, out: ByteWriter): void {
   if (length > 0xffffffff) {
     out.byte(0x81);
-    out.reserve(8);
-    new DataView(out.bytes.buffer).setBigUint64(out.length, BigInt(length));
-    out.length += 8;
-    return;
+    return appendView(out, 8).setBigUint64(0, BigInt(length));
   }
   length = Number(length);
   if (length < 0x40) return out.byte(length);
@@ -124,9 +132,7 @@ export function writeLength(length: number | bigint, out: ByteWriter): void {
 }
 
 export function writeTime(ms: number, out: ByteWriter): void {
-  out.reserve(8);
-  new DataView(out.bytes.buffer).setBigInt64(out.length, BigInt(ms), true);
-  out.length += 8;
+  appendView(out, 8).setBigInt64(0, BigInt(ms), true);
 }
 
 export function writeString(bytes: Uint8Array, out: ByteWriter): void {

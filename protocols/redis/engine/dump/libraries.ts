@@ -1,8 +1,7 @@
 /** The payload of FUNCTION DUMP and RESTORE: the code of each library, in the format of Redis' RDB files. */
 import type { ByteWriter } from "../../../../core/lib/bytes.ts";
 import { CommandError } from "../../../../core/storage/embedded/command_error.ts";
-import { PayloadReader, writeString } from "./encoding.ts";
-import { BadPayload } from "./listpack.ts";
+import { BadPayload, PayloadReader, writeString } from "./encoding.ts";
 import { FOOTER_BYTES, hasValidFooter, writeFooter } from "./payload.ts";
 
 /** RDB_OPCODE_FUNCTION2 of `rdb.h`. */

@@ -1,52 +1,36 @@
 /** The compact forms in which Redis dumps small collections: `listpack.md` and `intset.c` in its sources. */
 import { ByteWriter, encode } from "../../../../core/lib/bytes.ts";
+import { appendView, BadPayload, PayloadReader } from "./encoding.ts";
 
 /** Total bytes and number of elements. */
 const LISTPACK_HEADER_BYTES = 6;
 const LISTPACK_END = 0xff;
-const INTSET_HEADER_BYTES = 8;
-
-/** Thrown for a payload that is damaged, or has a type that this engine doesn't store. */
-export class BadPayload extends Error {}
+/** The size of an integer in bytes, by its encoding. */
+const integerBytes: Readonly<Record<number, number>> = { 0xf1: 2, 0xf2: 3, 0xf3: 4, 0xf4: 8 };
 
 /** Returns the elements of a listpack; integers as text. */
 export function readListpack(bytes: Uint8Array): Uint8Array[] {
+  const reader = new PayloadReader(bytes);
   const elements: Uint8Array[] = [];
-  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
-  let offset = LISTPACK_HEADER_BYTES;
-  try {
-    while (view.getUint8(offset) !== LISTPACK_END) {
-      const start = offset;
-      const first = view.getUint8(offset);
-      let value: Uint8Array | number | bigint;
-      if (first < 0x80) [value, offset] = [first, offset + 1];
-      else if (first < 0xc0) [value, offset] = readString(bytes, offset + 1, first & 0x3f);
-      else if (first < 0xe0) {
-        const unsigned = (first & 0x1f) * 256 + view.getUint8(offset + 1);
-        [value, offset] = [unsigned >= 4096 ? unsigned - 8192 : unsigned, offset + 2];
-      } else if (first < 0xf0) {
-        [value, offset] = readString(bytes, offset + 2, (first & 0x0f) * 256 + view.getUint8(offset + 1));
-      } else if (first === 0xf0) [value, offset] = readString(bytes, offset + 5, view.getUint32(offset + 1, true));
-      else if (first === 0xf1) [value, offset] = [view.getInt16(offset + 1, true), offset + 3];
-      else if (first === 0xf2) {
-        [value, offset] = [view.getInt8(offset + 3) * 65536 + view.getUint16(offset + 1, true), offset + 4];
-      } else if (first === 0xf3) [value, offset] = [view.getInt32(offset + 1, true), offset + 5];
-      else if (first === 0xf4) [value, offset] = [view.getBigInt64(offset + 1, true), offset + 9];
-      else throw new BadPayload("an unknown listpack element");
-      elements.push(value instanceof Uint8Array ? value : encode(String(value)));
-      offset += backLengthBytes(offset - start);
-    }
-  } catch (error) {
-    if (error instanceof RangeError) throw new BadPayload("a listpack without an end");
-    throw error;
+  reader.skip(LISTPACK_HEADER_BYTES);
+  while (bytes[reader.offset] !== LISTPACK_END) {
+    const start = reader.offset;
+    elements.push(readElement(reader));
+    reader.skip(backLengthBytes(reader.offset - start));
   }
   return elements;
 }
 
-function readString(bytes: Uint8Array, start: number, length: number): [Uint8Array, number] {
-  const end = start + length;
-  if (end >= bytes.length) throw new BadPayload("a listpack element is too long");
-  return [bytes.subarray(start, end), end];
+function readElement(reader: PayloadReader): Uint8Array {
+  const first = reader.byte();
+  if (first < 0x80) return encode(String(first));
+  if (first < 0xc0) return reader.take(first & 0x3f);
+  // An integer of 13 bits with a sign.
+  if (first < 0xe0) return encode(String((first << 8 | reader.byte()) << 19 >> 19));
+  if (first < 0xf0) return reader.take((first & 0x0f) * 256 + reader.byte());
+  if (first === 0xf0) return reader.take(reader.view(4).getUint32(0, true));
+  if (integerBytes[first] === undefined) throw new BadPayload("an unknown listpack element");
+  return reader.digits(integerBytes[first]);
 }
 
 /** Each element is followed by its length, in 7 bits per byte. The limits are those of `lpEncodeBacklen`. */
@@ -71,10 +55,8 @@ export class ListpackWriter {
     const start = out.length;
     if (value >= 0 && value < 0x80) out.byte(Number(value));
     else {
-      out.reserve(9);
       out.byte(0xf4);
-      new DataView(out.bytes.buffer).setBigInt64(out.length, BigInt(value), true);
-      out.length += 8;
+      appendView(out, 8).setBigInt64(0, BigInt(value), true);
     }
     this.#end(start);
   }
@@ -116,15 +98,10 @@ export class ListpackWriter {
 
 /** Returns the members of a set of integers, as text. */
 export function readIntegerSet(bytes: Uint8Array): Uint8Array[] {
-  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
-  if (bytes.length < INTSET_HEADER_BYTES) throw new BadPayload("a set of integers without a header");
-  const size = view.getUint32(0, true);
-  const count = view.getUint32(4, true);
-  const isValid = (size === 2 || size === 4 || size === 8) && bytes.length === INTSET_HEADER_BYTES + size * count;
+  const reader = new PayloadReader(bytes);
+  const size = reader.view(4).getUint32(0, true);
+  const count = reader.view(4).getUint32(0, true);
+  const isValid = (size === 2 || size === 4 || size === 8) && bytes.length === reader.offset + size * count;
   if (!isValid) throw new BadPayload("a set of integers with a wrong length");
-  return Array.from({ length: count }, (_, i) => {
-    const offset = INTSET_HEADER_BYTES + i * size;
-    if (size === 8) return encode(String(view.getBigInt64(offset, true)));
-    return encode(String(size === 2 ? view.getInt16(offset, true) : view.getInt32(offset, true)));
-  });
+  return Array.from({ length: count }, () => reader.digits(size));
 }

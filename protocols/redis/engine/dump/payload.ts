@@ -9,15 +9,16 @@
  * read only.
  * The format is defined by `rdb.c` of Redis and of Valkey. Valkey numbers its versions from 80 on.
  */
-import { ByteWriter, equalBytes } from "../../../../core/lib/bytes.ts";
+import { ByteWriter, decode, equalBytes } from "../../../../core/lib/bytes.ts";
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
 import { readArray, writeArray } from "./array.ts";
-import { writeCrc64 } from "./crc64.ts";
-import { PayloadReader, writeLength, writeString, writeTime } from "./encoding.ts";
-import { BadPayload, readIntegerSet, readListpack } from "./listpack.ts";
-import type { DumpedValue } from "../../../../core/storage/embedded/values.ts";
+import { crc64 } from "./crc64.ts";
+import { appendView, BadPayload, PayloadReader, writeLength, writeString, writeTime } from "./encoding.ts";
+import { readIntegerSet, readListpack } from "./listpack.ts";
+import { type DumpedValue, readValue } from "../../../../core/storage/embedded/values.ts";
 import { needsLatestForm, readStream, StreamForm, writeStream } from "./stream.ts";
 import { readZiplist, readZipmap } from "./ziplist.ts";
+import type { Dataset } from "../../../../core/storage/embedded/dataset.ts";
 
 /** Types of values, named as in `rdb.h`. */
 export const Type = {
@@ -70,9 +71,6 @@ export const FIELD_EXPIRY_VERSION = 12;
 export const LATEST_VERSION = 14;
 /** The first version of Valkey that isn't one of Redis. */
 export const VALKEY_VERSION = 80;
-/** The newest whose types are known: Redis 8.8, Valkey 9.1. */
-const VERSION_MAX = 14;
-const VALKEY_VERSION_MAX = 80;
 export const FOOTER_BYTES = 10;
 /** A node of a quicklist that is one large element instead of a listpack. */
 const PLAIN_NODE = 1;
@@ -80,23 +78,29 @@ const PLAIN_NODE = 1;
 /** In place of the length of a score that is a text. */
 export const scoresWithoutText: Readonly<Record<number, number>> = { 253: NaN, 254: Infinity, 255: -Infinity };
 
+/** The newest versions whose types are known are those of Redis 8.8 and Valkey 9.1. */
 export function isKnownVersion(version: number): boolean {
-  return version <= (version < VALKEY_VERSION ? VERSION_MAX : VALKEY_VERSION_MAX);
+  return version <= LATEST_VERSION || version === VALKEY_VERSION;
 }
 
 /** Returns false if the payload is damaged or comes from a later version of Redis. */
 export function hasValidFooter(payload: Uint8Array): boolean {
   const footer = payload.length - FOOTER_BYTES;
   if (footer < 0 || !isKnownVersion(versionOf(payload))) return false;
-  const checksum = new Uint8Array(8);
-  writeCrc64(payload, 0, footer + 2, checksum, 0);
-  return equalBytes(payload, footer + 2, payload.length, checksum);
+  return equalBytes(payload, footer + 2, payload.length, crc64(payload.subarray(0, footer + 2)));
 }
 
 /** The version in the footer; 0 if there is none. */
 export function versionOf(payload: Uint8Array): number {
   const footer = payload.length - FOOTER_BYTES;
   return footer < 0 ? 0 : payload[footer]! + 256 * payload[footer + 1]!;
+}
+
+/** Returns the payload of the key that `dataset.keyspace` has found last. */
+export function dumpFound(dataset: Dataset): Uint8Array {
+  const out = new ByteWriter();
+  writePayload(readValue(dataset), out);
+  return out.bytes.subarray(0, out.length);
 }
 
 /** Appends the payload of a value to `out`. Valkey has a type of its own for hashes whose fields expire. */
@@ -125,9 +129,7 @@ export function writePayload(value: DumpedValue, out: ByteWriter, isForValkey = 
       writeLength(elements.length, out);
       for (const [i, member] of elements.entries()) {
         writeString(member, out);
-        out.reserve(8);
-        new DataView(out.bytes.buffer).setFloat64(out.length, scores[i]!, true);
-        out.length += 8;
+        appendView(out, 8).setFloat64(0, scores[i]!, true);
       }
       break;
     case KeyType.Stream: {
@@ -170,66 +172,50 @@ function writeExpiringHash(
 export function writeFooter(start: number, out: ByteWriter, version: number = VERSION): void {
   out.byte(version);
   out.byte(0);
-  out.reserve(8);
-  writeCrc64(out.bytes, start, out.length, out.bytes, out.length);
-  out.length += 8;
+  out.copy(crc64(out.bytes.subarray(start, out.length)));
 }
 
 /** Reads a payload with a valid footer. Throws `BadPayload`. The elements share its memory. */
 export function readPayload(payload: Uint8Array): DumpedValue {
   const reader = new PayloadReader(payload.subarray(0, payload.length - FOOTER_BYTES));
-  const value = readValue(reader, versionOf(payload) >= VALKEY_VERSION);
+  const value = decodeValue(reader, versionOf(payload) >= VALKEY_VERSION);
   if (reader.offset !== reader.bytes.length) throw new BadPayload("bytes behind the value");
   const isEmpty = value.type !== KeyType.String && value.stream === undefined && value.elements.length === 0;
   if (isEmpty || (value.type === KeyType.Hash && value.elements.length % 2 !== 0)) throw new BadPayload("no elements");
   return value;
 }
 
-function readValue(reader: PayloadReader, isOfValkey: boolean): DumpedValue {
-  const withoutScores = (type: KeyType, elements: readonly Uint8Array[]) => ({ type, elements, scores: [] });
+/** The types whose value is only a sequence of strings, and how each is read. */
+const stringSequences: Readonly<Record<number, readonly [KeyType, (reader: PayloadReader) => Uint8Array[]]>> = {
+  [Type.String]: [KeyType.String, (reader) => [reader.string()]],
+  [Type.List]: [KeyType.List, (reader) => reader.strings(reader.length())],
+  [Type.ListZiplist]: [KeyType.List, (reader) => readZiplist(reader.string())],
+  [Type.QuicklistOfZiplists]: [KeyType.List, (reader) => reader.strings(reader.length()).flatMap(readZiplist)],
+  [Type.Quicklist]: [KeyType.List, readQuicklist],
+  [Type.Set]: [KeyType.Set, (reader) => reader.strings(reader.length())],
+  [Type.IntegerSet]: [KeyType.Set, (reader) => readIntegerSet(reader.string())],
+  [Type.SetListpack]: [KeyType.Set, (reader) => readListpack(reader.string())],
+  [Type.Hash]: [KeyType.Hash, (reader) => reader.strings(2 * reader.length())],
+  [Type.HashListpack]: [KeyType.Hash, (reader) => readListpack(reader.string())],
+  [Type.HashZipmap]: [KeyType.Hash, (reader) => readZipmap(reader.string())],
+  [Type.HashZiplist]: [KeyType.Hash, (reader) => readZiplist(reader.string())],
+};
+
+function decodeValue(reader: PayloadReader, isOfValkey: boolean): DumpedValue {
   const type = reader.byte();
+  const sequence = stringSequences[type];
+  if (sequence !== undefined) return { type: sequence[0], elements: sequence[1](reader), scores: [] };
   switch (type) {
-    case Type.String:
-      return withoutScores(KeyType.String, [reader.string()]);
-    case Type.List:
-      return withoutScores(KeyType.List, reader.strings(reader.length()));
-    case Type.Set:
-      return withoutScores(KeyType.Set, reader.strings(reader.length()));
-    case Type.Hash:
-      return withoutScores(KeyType.Hash, reader.strings(2 * reader.length()));
     case Type.SortedSet:
+      return readSortedSet(reader, () => reader.view(8).getFloat64(0, true));
     case Type.SortedSetOfTexts:
-      return readSortedSet(reader, type === Type.SortedSet ? readBinaryScore : readTextScore);
-    case Type.IntegerSet:
-      return withoutScores(KeyType.Set, readIntegerSet(reader.string()));
-    case Type.SetListpack:
-      return withoutScores(KeyType.Set, readListpack(reader.string()));
-    case Type.HashListpack:
-      return withoutScores(KeyType.Hash, readListpack(reader.string()));
-    case Type.HashZipmap:
-      return withoutScores(KeyType.Hash, readZipmap(reader.string()));
-    case Type.HashZiplist:
-      return withoutScores(KeyType.Hash, readZiplist(reader.string()));
-    case Type.ListZiplist:
-      return withoutScores(KeyType.List, readZiplist(reader.string()));
-    case Type.QuicklistOfZiplists:
-      return withoutScores(KeyType.List, reader.strings(reader.length()).flatMap(readZiplist));
+      return readSortedSet(reader, readTextScore);
     case Type.SortedSetZiplist:
     case Type.SortedSetListpack: {
       const pairs = (type === Type.SortedSetZiplist ? readZiplist : readListpack)(reader.string());
       if (pairs.length % 2 !== 0) throw new BadPayload("a member without a score");
       const scores = pairs.filter((_, i) => i % 2 === 1).map(readScore);
       return { type: KeyType.SortedSet, elements: pairs.filter((_, i) => i % 2 === 0), scores };
-    }
-    case Type.Quicklist: {
-      const elements: Uint8Array[] = [];
-      for (let nodes = reader.length(); nodes > 0; nodes--) {
-        const isPlain = reader.length() === PLAIN_NODE;
-        const node = reader.string();
-        if (isPlain) elements.push(node);
-        else for (const element of readListpack(node)) elements.push(element);
-      }
-      return withoutScores(KeyType.List, elements);
     }
     case Type.Array:
       return readArray(reader);
@@ -240,13 +226,13 @@ function readValue(reader: PayloadReader, isOfValkey: boolean): DumpedValue {
       return readExpiringHash(reader, type);
     default:
       if (streamForms[type] === undefined) throw new BadPayload("an unknown type");
-      return { ...withoutScores(KeyType.Stream, []), stream: readStream(reader, streamForms[type]) };
+      return { type: KeyType.Stream, elements: [], scores: [], stream: readStream(reader, streamForms[type]) };
   }
 }
 
-function readBinaryScore(reader: PayloadReader): number {
-  const score = reader.take(8);
-  return new DataView(score.buffer, score.byteOffset).getFloat64(0, true);
+function readQuicklist(reader: PayloadReader): Uint8Array[] {
+  const readNode = () => reader.length() === PLAIN_NODE ? [reader.string()] : readListpack(reader.string());
+  return Array.from({ length: reader.count() }, readNode).flat();
 }
 function readTextScore(reader: PayloadReader): number {
   const length = reader.byte();
@@ -298,7 +284,7 @@ function readExpiringHash(reader: PayloadReader, type: number): DumpedValue {
 }
 
 function readScore(text: Uint8Array): number {
-  const score = new TextDecoder().decode(text);
+  const score = decode(text);
   const value = Number(score.replace(/^(-?)inf$/, "$1Infinity"));
   if (score === "" || Number.isNaN(value)) throw new BadPayload("a score that isn't a number");
   return value;

@@ -7,9 +7,8 @@
  */
 import { ByteWriter, decodeLatin1, encode } from "../../../../core/lib/bytes.ts";
 import { firstVersionOf } from "./conversion.ts";
-import { type PayloadReader, Truncated, writeLength, writeString, writeTime } from "./encoding.ts";
+import { BadPayload, type PayloadReader, Truncated, writeLength, writeString, writeTime } from "./encoding.ts";
 import { FUNCTION } from "./libraries.ts";
-import { BadPayload } from "./listpack.ts";
 import { FOOTER_BYTES, isKnownVersion, VALKEY_VERSION, writeFooter } from "./payload.ts";
 import { isKnownType, skipModuleFields, skipValue } from "./skip.ts";
 
@@ -127,7 +126,7 @@ export class RdbParser {
       case Opcode.ExpiryMs:
         return this.#expiresAt = Math.max(1, reader.time());
       case Opcode.ExpirySeconds:
-        return this.#expiresAt = Math.max(1, 1000 * reader.take(4).reduceRight((sum, byte) => sum * 256 + byte, 0));
+        return this.#expiresAt = Math.max(1, 1000 * reader.view(4).getUint32(0, true));
       case Opcode.Fact:
         return this.facts.set(decodeLatin1(reader.string()), decodeLatin1(reader.string()));
       case Opcode.Library:

@@ -2,8 +2,7 @@
  * Finds the end of a value without decoding it: an RDB file doesn't say how long its values are. This also works for
  * the types that the embedded engine doesn't store.
  */
-import type { PayloadReader } from "./encoding.ts";
-import { BadPayload } from "./listpack.ts";
+import { BadPayload, type PayloadReader } from "./encoding.ts";
 import { scoresWithoutText, streamForms, Type } from "./payload.ts";
 import { skipStream } from "./stream.ts";
 

@@ -3,7 +3,7 @@
  * written as Redis 7.0 does it, or as 8.8 if it has released entries or idempotent producers. The forms of other
  * versions are read, without the time when a consumer last got something.
  */
-import { type ByteWriter, decodeLatin1, encode, equalBytes } from "../../../../core/lib/bytes.ts";
+import { type ByteWriter, decode, decodeLatin1, encode, equalBytes } from "../../../../core/lib/bytes.ts";
 import { defaultFigures } from "../../../../core/storage/embedded/data_types/producers.ts";
 import {
   bytesOfId,
@@ -19,8 +19,8 @@ import {
 } from "../../../../core/storage/embedded/data_types/stream_id.ts";
 import type { StreamEntry } from "../../../../core/storage/embedded/data_types/streams.ts";
 import type { DumpedGroup, DumpedStream } from "../../../../core/storage/embedded/values.ts";
-import { type PayloadReader, writeLength, writeString, writeTime } from "./encoding.ts";
-import { BadPayload, ListpackWriter, readListpack } from "./listpack.ts";
+import { BadPayload, type PayloadReader, writeLength, writeString, writeTime } from "./encoding.ts";
+import { ListpackWriter, readListpack } from "./listpack.ts";
 import { countUntil } from "../stream_lag.ts";
 
 /** Each has what those before it have, and more. */
@@ -209,22 +209,21 @@ function readGroup(reader: PayloadReader, form: StreamForm): DumpedGroup {
     const id = idIn(reader.take(16));
     deliveries.set(id, { id, deliveredAt: reader.time(), deliveries: Math.min(reader.length(), DELIVERIES_MAX) });
   }
+  const readDelivery = () => {
+    const delivery = deliveries.get(idIn(reader.take(16)));
+    if (delivery === undefined) throw new BadPayload("an entry that isn't pending");
+    return delivery;
+  };
   const pending: PendingEntry[] = [];
   const consumers = Array.from({ length: reader.count() }, () => {
     const consumer = { name: reader.string(), seenAt: reader.time() };
     if (form >= StreamForm.Active) reader.time();
-    for (let left = reader.count(); left > 0; left--) {
-      const delivery = deliveries.get(idIn(reader.take(16)));
-      if (delivery === undefined) throw new BadPayload("an entry that isn't pending");
-      pending.push({ ...delivery, consumer: consumer.name });
-    }
+    for (let left = reader.count(); left > 0; left--) pending.push({ ...readDelivery(), consumer: consumer.name });
     return consumer;
   });
   const released = form >= StreamForm.Released ? reader.count() : 0;
   for (let order = 1; order <= released; order++) {
-    const delivery = deliveries.get(idIn(reader.take(16)));
-    if (delivery === undefined) throw new BadPayload("an entry that isn't pending");
-    pending.push({ ...delivery, consumer: undefined, deliveredAt: order });
+    pending.push({ ...readDelivery(), consumer: undefined, deliveredAt: order });
   }
   if (pending.length !== deliveries.size) throw new BadPayload("a pending entry without a consumer");
   return { name, lastId, readCount: count === UNKNOWN ? undefined : Number(count), consumers, pending };
@@ -249,7 +248,7 @@ function readNode(first: StreamId, bytes: Uint8Array, entries: StreamEntry[]): v
   const elements = readListpack(bytes);
   let index = 0;
   const next = () => elements[index++] ?? fail();
-  const integer = () => BigInt(new TextDecoder().decode(next()) || fail());
+  const integer = () => BigInt(decode(next()) || fail());
   const fail = (): never => {
     throw new BadPayload("a stream entry ends too early");
   };

@@ -1,7 +1,6 @@
 /** The compact forms of small collections before Redis 7.0: `ziplist.c` and `zipmap.c` in its sources. */
 import { encode } from "../../../../core/lib/bytes.ts";
-import { PayloadReader } from "./encoding.ts";
-import { BadPayload } from "./listpack.ts";
+import { BadPayload, PayloadReader } from "./encoding.ts";
 
 /** Total bytes, offset of the last element, and number of elements. */
 const ZIPLIST_HEADER_BYTES = 10;
@@ -22,26 +21,22 @@ export function readZiplist(bytes: Uint8Array): Uint8Array[] {
     const encoding = bytes[reader.offset]!;
     // The lengths of strings are written as everywhere in a payload.
     if (encoding <= 0x80) elements.push(reader.take(reader.length()));
-    else elements.push(encode(String(readInteger(reader, reader.byte()))));
+    else elements.push(readInteger(reader));
   }
   return elements;
 }
 
-function readInteger(reader: PayloadReader, encoding: number): number | bigint {
-  if (encoding >= 0xf1 && encoding <= 0xfd) return encoding - 0xf1;
-  const size = integerBytes[encoding];
-  if (size === undefined) throw new BadPayload("an unknown ziplist element");
-  return BigInt.asIntN(8 * size, littleEndian(reader.take(size)));
-}
-
-function littleEndian(bytes: Uint8Array): bigint {
-  return bytes.reduceRight((sum, byte) => (sum << 8n) | BigInt(byte), 0n);
+function readInteger(reader: PayloadReader): Uint8Array {
+  const encoding = reader.byte();
+  if (encoding >= 0xf1 && encoding <= 0xfd) return encode(String(encoding - 0xf1));
+  if (integerBytes[encoding] === undefined) throw new BadPayload("an unknown ziplist element");
+  return reader.digits(integerBytes[encoding]);
 }
 
 /** Returns the fields and values of a zipmap in turn. */
 export function readZipmap(bytes: Uint8Array): Uint8Array[] {
   const reader = new PayloadReader(bytes);
-  const lengthFrom = (first: number) => first === LONG ? Number(littleEndian(reader.take(4))) : first;
+  const lengthFrom = (first: number) => first === LONG ? reader.view(4).getUint32(0, true) : first;
   const elements: Uint8Array[] = [];
   reader.skip(1);
   for (let first = reader.byte(); first !== END; first = reader.byte()) {

@@ -206,11 +206,9 @@ export function openCjson(lua: Lua): void {
       openCjson(lua);
       return 1;
     },
+    _NAME: "cjson",
+    _VERSION: "2.1.0",
   });
   lua.pushPointer(0);
   lua.setField(-2, "null");
-  lua.pushText("cjson");
-  lua.setField(-2, "_NAME");
-  lua.pushText("2.1.0");
-  lua.setField(-2, "_VERSION");
 }

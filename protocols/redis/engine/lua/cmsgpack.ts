@@ -2,6 +2,7 @@
 import { ByteWriter } from "../../../../core/lib/bytes.ts";
 import { type Lua, LuaType } from "./interpreter.ts";
 import { pushLibrary } from "./library.ts";
+import { BadPack, Packed, PackedReader } from "../../effects/message_pack.ts";
 
 /** Tables that are nested deeper become nil. */
 const NESTING_MAX = 16;
@@ -115,101 +116,25 @@ function pack(lua: Lua): number {
   return 1;
 }
 
-/** Pushes the values of a text one after the other. */
-class Reader {
-  offset: number;
-  readonly #lua: Lua;
-  readonly #bytes: Uint8Array;
-  readonly #view: DataView;
-
-  /** `bytes` must stay as they are. */
-  constructor(lua: Lua, bytes: Uint8Array, offset: number) {
-    this.offset = offset;
-    this.#lua = lua;
-    this.#bytes = bytes;
-    this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
-  }
-
-  /** Returns the offset of the next `count` bytes, and goes on behind them. */
-  #take(count: number): number {
-    const start = this.offset;
-    if (start + count > this.#bytes.length) this.#lua.error("Missing bytes in input.");
-    this.offset = start + count;
-    return start;
-  }
-  #unsigned(bytes: number): number {
-    const start = this.#take(bytes);
-    if (bytes === 1) return this.#view.getUint8(start);
-    return bytes === 2 ? this.#view.getUint16(start) : this.#view.getUint32(start);
-  }
-
-  push(): void {
-    const lua = this.#lua;
-    lua.reserve(4);
-    const type = this.#unsigned(1);
-    if (type < 0x80) return lua.pushNumber(type);
-    if (type >= 0xe0) return lua.pushNumber(type - 256);
-    if (type < 0x90) return this.#pushMap(type & 15);
-    if (type < 0xa0) return this.#pushArray(type & 15);
-    if (type < 0xc0) return this.#pushString(type & 31);
-    switch (type) {
-      case 0xc0:
-        return lua.pushNil();
-      case 0xc2:
-      case 0xc3:
-        return lua.pushBoolean(type === 0xc3);
-      case 0xca:
-        return lua.pushNumber(this.#view.getFloat32(this.#take(4)));
-      case 0xcb:
-        return lua.pushNumber(this.#view.getFloat64(this.#take(8)));
-      case 0xcc:
-      case 0xcd:
-      case 0xce:
-        return lua.pushNumber(this.#unsigned(1 << (type - 0xcc)));
-      case 0xcf:
-        return lua.pushNumber(Number(this.#view.getBigUint64(this.#take(8))));
-      case 0xd0:
-        return lua.pushNumber(this.#view.getInt8(this.#take(1)));
-      case 0xd1:
-        return lua.pushNumber(this.#view.getInt16(this.#take(2)));
-      case 0xd2:
-        return lua.pushNumber(this.#view.getInt32(this.#take(4)));
-      case 0xd3:
-        return lua.pushNumber(Number(this.#view.getBigInt64(this.#take(8))));
-      case 0xd9:
-      case 0xda:
-      case 0xdb:
-        return this.#pushString(this.#unsigned(1 << (type - 0xd9)));
-      case 0xdc:
-      case 0xdd:
-        return this.#pushArray(this.#unsigned(type === 0xdc ? 2 : 4));
-      case 0xde:
-      case 0xdf:
-        return this.#pushMap(this.#unsigned(type === 0xde ? 2 : 4));
+/** Pushes the next value of `reader`. */
+function pushValue(lua: Lua, reader: PackedReader): void {
+  lua.reserve(4);
+  const kind = reader.next();
+  if (kind === Packed.Null) return lua.pushNil();
+  if (kind === Packed.Number) return lua.pushNumber(Number(reader.number));
+  if (kind === Packed.Text) return lua.pushBytes(reader.bytes, reader.textStart, reader.textEnd);
+  if (kind === Packed.True || kind === Packed.False) return lua.pushBoolean(kind === Packed.True);
+  lua.pushTable();
+  for (let index = 1, { count } = reader; index <= count; index++) {
+    pushValue(lua, reader);
+    if (kind === Packed.Array) {
+      lua.rawSetIndex(-2, index);
+      continue;
     }
-    lua.error("Bad data format in input.");
-  }
-  #pushString(length: number): void {
-    const start = this.#take(length);
-    this.#lua.pushBytes(this.#bytes, start, start + length);
-  }
-  #pushArray(count: number): void {
-    this.#lua.pushTable();
-    for (let index = 1; index <= count; index++) {
-      this.push();
-      this.#lua.rawSetIndex(-2, index);
-    }
-  }
-  #pushMap(count: number): void {
-    this.#lua.pushTable();
-    for (; count > 0; count--) {
-      this.push();
-      const type = this.#lua.typeOf(-1);
-      if (type === LuaType.Nil) this.#lua.error("table index is nil");
-      if (type === LuaType.Number && Number.isNaN(this.#lua.toNumber(-1))) this.#lua.error("table index is NaN");
-      this.push();
-      this.#lua.rawSet(-3);
-    }
+    if (lua.typeOf(-1) === LuaType.Nil) lua.error("table index is nil");
+    if (lua.typeOf(-1) === LuaType.Number && Number.isNaN(lua.toNumber(-1))) lua.error("table index is NaN");
+    pushValue(lua, reader);
+    lua.rawSet(-3);
   }
 }
 
@@ -220,9 +145,14 @@ function unpackValues(lua: Lua, limit: number, offset: number): { count: number;
     lua.error(`Invalid request to unpack with offset of ${offset} and limit of ${bytes.length}.`);
   }
   if (offset > bytes.length) lua.error(`Start offset ${offset} greater than input length ${bytes.length}.`);
-  const reader = new Reader(lua, bytes, offset);
+  const reader = new PackedReader().begin(bytes, offset, bytes.length);
   let count = 0;
-  for (; reader.offset < bytes.length && count < limit; count++) reader.push();
+  try {
+    for (; !reader.isAtEnd && count < limit; count++) pushValue(lua, reader);
+  } catch (error) {
+    if (error instanceof BadPack) lua.error(error.message);
+    throw error;
+  }
   return { count, next: reader.offset === bytes.length ? -1 : reader.offset };
 }
 
@@ -241,9 +171,7 @@ export function openCmsgpack(lua: Lua): void {
     unpack: (lua) => unpackValues(lua, Infinity, 0).count,
     unpack_one: (lua) => unpackSome(lua, 1, 2),
     unpack_limit: (lua) => unpackSome(lua, Math.trunc(lua.checkNumber(2)), 3),
+    _NAME: "cmsgpack",
+    _VERSION: "lua-cmsgpack 0.4.0",
   });
-  lua.pushText("cmsgpack");
-  lua.setField(-2, "_NAME");
-  lua.pushText("lua-cmsgpack 0.4.0");
-  lua.setField(-2, "_VERSION");
 }

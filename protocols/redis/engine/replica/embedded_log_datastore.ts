@@ -1,22 +1,22 @@
 /** The embedded engine as the datastore of Redis' replicas. */
-import { encode, encodeLatin1 } from "../../../../core/lib/bytes.ts";
-import { type ClientCommand, CommandKind, type KeyName } from "../../../../core/effects/effect.ts";
+import { encodeLatin1 } from "../../../../core/lib/bytes.ts";
+import type { ClientCommand, KeyName } from "../../../../core/effects/effect.ts";
 import type { KeyRange, ReplicaDatastore } from "../../../../core/effects/replica_datastore.ts";
 import type { ReplicaHost } from "../../../../core/storage/embedded/embedded_datastore.ts";
 import { EngineLogs } from "../../../../core/storage/embedded/replica/engine_logs.ts";
 import { EmbeddedReplica, type ReplicaParts } from "./embedded_replica.ts";
-import { KeyCopies } from "./key_copies.ts";
 
-type LogDatastoreParts = ReplicaHost & Pick<ReplicaParts, "effects" | "writer">;
+import { asWrite, existsCommand, overwrite } from "../../effects/key_commands.ts";
+import { dumpFound } from "../dump/payload.ts";
+
+type LogDatastoreParts = ReplicaHost & Pick<ReplicaParts, "effects">;
 
 export class EmbeddedLogDatastore extends EngineLogs {
   readonly #parts: LogDatastoreParts;
-  readonly #copies: KeyCopies;
 
   constructor(parts: LogDatastoreParts) {
     super(parts);
     this.#parts = parts;
-    this.#copies = new KeyCopies(parts.writer);
   }
 
   protected createReplica(range: KeyRange): ReplicaDatastore {
@@ -27,19 +27,10 @@ export class EmbeddedLogDatastore extends EngineLogs {
   refuseLaterWrites(isRefusing: boolean): void {
     this.#parts.executor.refusesLaterWrites = isRefusing;
   }
-  existsCommand({ database, key }: KeyName): ClientCommand {
-    return toCommand(CommandKind.Write, database, this.#copies.command(EXISTS, encodeLatin1(key)));
+  readonly existsCommand = existsCommand;
+  createCommand(name: KeyName): ClientCommand | undefined {
+    const dataset = this.#parts.engine.dataset(name.database);
+    if (dataset.keyspace.find(encodeLatin1(name.key)) === 0) return undefined;
+    return asWrite(overwrite(name, "RESTORE", String(dataset.keyspace.expiresAt), dumpFound(dataset), "ABSTTL"));
   }
-  createCommand({ database, key }: KeyName): ClientCommand | undefined {
-    const dataset = this.#parts.engine.dataset(database);
-    const bytes = encodeLatin1(key);
-    if (dataset.keyspace.find(bytes) === 0) return undefined;
-    return toCommand(CommandKind.Write, database, this.#copies.creationOf(dataset, bytes));
-  }
-}
-
-const EXISTS = encode("EXISTS");
-
-function toCommand(kind: CommandKind, database: number, bytes: Uint8Array): ClientCommand {
-  return { kind, bytes, start: 0, end: bytes.length, database, replyFormat: 0, awaited: [], watched: undefined };
 }

@@ -1,16 +1,15 @@
 /** Runs the commands of Redis, and applies their effects, for a replica in the embedded engine. */
-import { ByteWriter, equalsIgnoreCase, NO_BYTES } from "../../../../core/lib/bytes.ts";
+import { ByteWriter, decodeLatin1, NO_BYTES } from "../../../../core/lib/bytes.ts";
 import {
   type ClientCommand,
   CommandKind,
   copyCommand,
-  type Effect,
+  EffectKind,
   isBlocking,
 } from "../../../../core/effects/effect.ts";
 import { Deque } from "../../../../core/lib/deque.ts";
 import { Needs, type ReplicaEffects } from "../../../../core/effects/effect_codec.ts";
 import { EffectList } from "../../../../core/effects/effect_list.ts";
-import type { ReusableValueWriter } from "../../../../core/reply_writer.ts";
 import { messageOf } from "../../../../core/system/logger.ts";
 import type { Protocol, RequestParser } from "../../../../core/protocol.ts";
 import type { ApplyTask, ExecuteTask, KeyRange } from "../../../../core/effects/replica_datastore.ts";
@@ -21,10 +20,13 @@ import type { Dataset } from "../../../../core/storage/embedded/dataset.ts";
 import type { Executor, WriteRecorder } from "../../../../core/storage/embedded/embedded_datastore.ts";
 import type { Engine } from "../../../../core/storage/embedded/engine.ts";
 import { ExpiryMode } from "../../../../core/storage/embedded/expiry.ts";
-import { KeyCopies } from "./key_copies.ts";
+import { copyOf } from "./key_copies.ts";
 import { EngineReplica } from "../../../../core/storage/embedded/replica/engine_replica.ts";
+import { ReplyFormat, RespWriter } from "../../wire/encode.ts";
+import { asWrite, deletionOf, overwrite } from "../../effects/key_commands.ts";
+import { cannotSwap, isValidFlush, parseLogged } from "../../effects/replica_requests.ts";
+import { syntaxError } from "../../../../core/storage/embedded/command_error.ts";
 
-const cannotSwap = "ERR SWAPDB needs racks whose nodes have equal tokens (option replication)";
 /** Scripts are stopped after 5 s. */
 const PAUSE_MS = 6_000;
 /** A script that took less than this so often is expected to do so again, ms. */
@@ -36,8 +38,6 @@ export interface ReplicaParts {
   readonly protocol: Protocol;
   readonly effects: ReplicaEffects;
   readonly stats: Pick<DatastoreStats, "countRequest" | "countReply">;
-  /** Writes replies in the format of the protocol. */
-  readonly writer: ReusableValueWriter;
   /** See `LogDatastore.onPause`. */
   pause(ms: number, run: () => void): void;
   /** A command has ended with an error that isn't a client's mistake. */
@@ -48,8 +48,8 @@ export class EmbeddedReplica extends EngineReplica {
   readonly #parts: ReplicaParts;
   readonly #range: KeyRange;
   readonly #parser: RequestParser;
-  readonly #copies: KeyCopies;
   readonly #out = new ByteWriter(1024);
+  readonly #writer = new RespWriter(this.#out, ReplyFormat.Resp2);
   readonly #reply = new Reply();
   /** The effects of the current command. They begin with the deletions of keys that it has found expired. */
   readonly #effects = new EffectList();
@@ -72,9 +72,7 @@ export class EmbeddedReplica extends EngineReplica {
     super(parts, range);
     this.#parts = parts;
     this.#range = range;
-    const { protocol, writer } = parts;
-    this.#parser = protocol.createRequestParser({ maxRequestBytes: Infinity });
-    this.#copies = new KeyCopies(writer);
+    this.#parser = parts.protocol.createRequestParser({ maxRequestBytes: Infinity });
   }
 
   // ---- Commands
@@ -141,10 +139,13 @@ export class EmbeddedReplica extends EngineReplica {
   }
   readonly #owns = (key: Uint8Array): boolean => this.#range.owns(key);
   readonly #onExpired = (database: number, key: Uint8Array): void => {
-    this.#effects.add(this.#copies.deletionOf(database, key));
+    this.#effects.add(deletionOf({ database, key: decodeLatin1(key) }));
   };
   readonly #onFieldsExpired = (database: number, key: Uint8Array, fields: readonly Uint8Array[]): void => {
-    this.#effects.add(this.#copies.deletionOfFields(database, key, fields));
+    this.#effects.add({
+      ...overwrite({ database, key: decodeLatin1(key) }, "HDEL", ...fields),
+      kind: EffectKind.Other,
+    });
   };
 
   /** Adds the effects of the writes inside a script or a transaction. */
@@ -182,11 +183,9 @@ export class EmbeddedReplica extends EngineReplica {
       const dataset = this.#parts.engine.dataset(request.database);
       const keys = new KeyList();
       this.#parts.protocol.findKeys(request, keys);
-      for (let i = 0; i < keys.count; i++) {
-        this.#effects.add(this.#copies.copyOf(dataset, request.arg(keys.args[i]!)));
-      }
+      for (let i = 0; i < keys.count; i++) this.#effects.add(copyOf(dataset, request.arg(keys.args[i]!)));
     }
-    this.#refuse(`ERR ${messageOf(error)}`);
+    this.#answer(`ERR ${messageOf(error)}`);
   }
 
   /** Fills `#reply`, which is empty if the command has to wait, and `#effects`. */
@@ -194,7 +193,7 @@ export class EmbeddedReplica extends EngineReplica {
     const { engine, effects } = this.#parts;
     const request = this.#parseCommand(command);
     const refusal = this.#refusalOf(request);
-    if (refusal !== undefined) return this.#refuse(refusal);
+    if (refusal !== undefined) return this.#answer(refusal);
     if (command.kind === CommandKind.Read) return this.#run(request);
     const databases = this.#flushedBy(request);
     if (databases !== undefined) return this.#flush(request, databases);
@@ -231,17 +230,8 @@ export class EmbeddedReplica extends EngineReplica {
     const state = needs === Needs.State ? this.#query(effects.queryFor(write)) : undefined;
     effects.addEffects(write, now, this.#reply, state, this.#effects);
   }
-  #parse(bytes: Uint8Array, start: number, end: number, database: number, replyFormat: number): Request {
-    const parser = this.#parser;
-    parser.reset();
-    if (parser.parse(bytes, start, end) !== end) throw new Error(`a logged command is malformed: ${parser.problem}`);
-    const { request } = parser;
-    request.database = request.linkDatabase = database;
-    request.replyFormat = replyFormat;
-    return request;
-  }
-  #parseCommand({ request, bytes, start, end, database, replyFormat }: ClientCommand): Request {
-    return request ?? this.#parse(bytes, start, end, database, replyFormat);
+  #parseCommand(command: ClientCommand): Request {
+    return command.request ?? parseLogged(this.#parser, command, command.replyFormat);
   }
   #run(request: Request): void {
     const out = this.#out;
@@ -271,12 +261,13 @@ export class EmbeddedReplica extends EngineReplica {
     if (engine.isFull && executor.refuse(request)) return executor.refusalText(engine.file?.problem);
     return request.command.name === "swapdb" && !this.#range.isWhole ? cannotSwap : undefined;
   }
-  #refuse(text: string): void {
-    const { writer } = this.#parts;
-    const out = writer.out = this.#out;
+  /** Sets the reply to this error, or to OK. */
+  #answer(error: string | undefined): void {
+    const out = this.#out;
     out.clear();
-    writer.error(text);
-    this.#reply.set(out.bytes, 0, out.length, ReplyKind.Error);
+    if (error === undefined) this.#writer.status("OK");
+    else this.#writer.error(error);
+    this.#reply.set(out.bytes, 0, out.length, error === undefined ? ReplyKind.Value : ReplyKind.Error);
   }
 
   read(command: ClientCommand, task: ExecuteTask): void {
@@ -306,7 +297,7 @@ export class EmbeddedReplica extends EngineReplica {
     try {
       if (isFull && this.#refuses(effects)) return task.applied(true);
       effects.rewind();
-      while (effects.next()) this.#apply(this.#parseEffect(effects));
+      while (effects.next()) this.#apply(parseLogged(this.#parser, effects, 0));
     } finally {
       expiry.mode = ExpiryMode.Hide;
       executor.refusesLaterWrites = refusesLaterWrites;
@@ -325,22 +316,17 @@ export class EmbeddedReplica extends EngineReplica {
   }
   /** The value comes from a server whose version has more types. */
   #deleteUnreadable(restore: Request): void {
-    const { bytes, database } = this.#copies.deletionOf(restore.database, restore.arg(1));
-    this.#run(this.#parse(bytes, 0, bytes.length, database, 0));
+    const key = { database: restore.database, key: decodeLatin1(restore.arg(1)) };
+    this.#run(this.#parseCommand(asWrite(deletionOf(key))));
     this.#parts.onFailure(new Error("a value has a type that only newer servers know, so its key is missing here"));
   }
   #refuses(effects: EffectList): boolean {
     effects.rewind();
-    while (effects.next()) if (this.#parts.executor.refuse(this.#parseEffect(effects))) return true;
+    while (effects.next()) if (this.#parts.executor.refuse(parseLogged(this.#parser, effects, 0))) return true;
     return false;
   }
-  #parseEffect({ bytes, start, end, database }: EffectList): Request {
-    return this.#parse(bytes, start, end, database, 0);
-  }
 
-  protected copyOf(dataset: Dataset, key: Uint8Array): Effect {
-    return this.#copies.copyOf(dataset, key);
-  }
+  protected readonly copyOf = copyOf;
   protected override postpones(call: () => void): boolean {
     if (!this.#mustWait) return false;
     this.#held!.push(call);
@@ -356,17 +342,10 @@ export class EmbeddedReplica extends EngineReplica {
   }
   /** Deletes only the keys of this replica set. */
   #flush(request: Request, databases: readonly Dataset[]): void {
-    const { writer, effects } = this.#parts;
-    const option = request.argCount > 1 ? request.arg(1) : undefined;
-    const isValid = request.argCount < 3 && (option === undefined ||
-      equalsIgnoreCase(option, 0, option.length, "sync") || equalsIgnoreCase(option, 0, option.length, "async"));
-    const out = writer.out = this.#out;
-    out.clear();
-    if (isValid) {
-      this.removeKeys(databases);
-      writer.status("OK");
-    } else writer.error("ERR syntax error");
-    this.#reply.set(out.bytes, 0, out.length, isValid ? ReplyKind.Value : ReplyKind.Error);
-    effects.addEffects(request, this.#parts.engine.clock.wall(), this.#reply, undefined, this.#effects);
+    const { engine, effects } = this.#parts;
+    const isValid = isValidFlush(request);
+    if (isValid) this.removeKeys(databases);
+    this.#answer(isValid ? undefined : syntaxError);
+    effects.addEffects(request, engine.clock.wall(), this.#reply, undefined, this.#effects);
   }
 }

@@ -4,36 +4,21 @@
  */
 import { ByteWriter } from "../../../../core/lib/bytes.ts";
 import type { ReusableValueWriter } from "../../../../core/reply_writer.ts";
+import { RespWriter } from "../../wire/encode.ts";
 
 export class RecordedReply implements ReusableValueWriter {
   /** Has the reply in the wire format. */
-  out = new ByteWriter(64);
+  readonly out = new ByteWriter(64);
   replyFormat = 0;
-  /** Writes the wire format. The command that runs the script uses it before and after that. */
-  readonly #wire: ReusableValueWriter;
-  #before: ByteWriter;
-  #formatBefore = 0;
-  #lua: ReusableValueWriter;
+  readonly #wire = new RespWriter(this.out, 0);
+  #lua: ReusableValueWriter = this.#wire;
 
-  constructor(wire: ReusableValueWriter) {
-    this.#wire = this.#lua = wire;
-    this.#before = wire.out;
-  }
-
-  /** The next reply goes to `lua`, too. `end` must follow. */
+  /** The next reply also goes to `lua`. */
   begin(lua: ReusableValueWriter): this {
-    const wire = this.#wire;
     this.#lua = lua;
-    this.#before = wire.out;
-    this.#formatBefore = wire.replyFormat;
     this.out.clear();
-    wire.out = this.out;
-    wire.replyFormat = this.replyFormat = lua.replyFormat;
+    this.#wire.replyFormat = this.replyFormat = lua.replyFormat;
     return this;
-  }
-  end(): void {
-    this.#wire.out = this.#before;
-    this.#wire.replyFormat = this.#formatBefore;
   }
 
   status(text: string): void {

@@ -9,10 +9,11 @@ import { encode } from "../../../../core/lib/bytes.ts";
 import { openBit } from "../lua/bit.ts";
 import { openCjson } from "../lua/cjson.ts";
 import { openCmsgpack } from "../lua/cmsgpack.ts";
-import { type HostFunction, Lua } from "../lua/interpreter.ts";
-import { pushLibrary } from "../lua/library.ts";
+import { Lua } from "../lua/interpreter.ts";
+import { type Library, pushLibrary, setFields } from "../lua/library.ts";
 import { openStruct } from "../lua/struct.ts";
 
+const libraries = { cjson: openCjson, struct: openStruct, cmsgpack: openCmsgpack, bit: openBit };
 const readOnly = "Attempt to modify a readonly table";
 
 /**
@@ -132,36 +133,22 @@ export class Sandbox {
    * `redis`: the functions of the library `redis`. `whileLoading`: those that a library of functions has while it is
    * loaded.
    */
-  constructor(
-    redis: Readonly<Record<string, HostFunction | number | string>>,
-    whileLoading: Readonly<Record<string, HostFunction | number | string>>,
-    random: Readonly<Record<string, HostFunction>>,
-  ) {
+  constructor(redis: Library, whileLoading: Library, random: Library) {
     const { lua } = this;
-    for (
-      const [name, open] of Object.entries({
-        cjson: openCjson,
-        struct: openStruct,
-        cmsgpack: openCmsgpack,
-        bit: openBit,
-      })
-    ) {
+    for (const [name, open] of Object.entries(libraries)) {
       open(lua);
       lua.setGlobal(name);
     }
-    pushRedis(lua, redis);
+    pushLibrary(lua, redis);
     lua.setGlobal("redis");
     lua.getGlobal("math");
-    for (const [name, call] of Object.entries(random)) {
-      lua.pushFunction(call);
-      lua.setField(-2, name);
-    }
+    setFields(lua, random);
     lua.pop();
     if (!lua.load(encode(protection), "=sandbox")) throw new Error(lua.toText(-1));
     lua.pushFunction((lua) => lua.error(readOnly));
     lua.pushFunction((lua) => lua.error(`Script attempted to access nonexistent global variable '${lua.toText(2)}'`));
     lua.pushTable();
-    pushRedis(lua, whileLoading);
+    pushLibrary(lua, whileLoading);
     lua.setField(-2, "redis");
     if (!lua.call(3, 5)) throw new Error(lua.toText(-1));
     this.#loading = lua.reference();
@@ -189,16 +176,5 @@ export class Sandbox {
     lua.pushReference(isLoading ? this.#loading : this.#globals);
     lua.setField(-2, "__index");
     lua.pop();
-  }
-}
-
-function pushRedis(lua: Lua, fields: Readonly<Record<string, HostFunction | number | string>>): void {
-  const functions = Object.entries(fields).filter(([, value]) => typeof value === "function");
-  pushLibrary(lua, Object.fromEntries(functions) as Record<string, HostFunction>);
-  for (const [name, value] of Object.entries(fields)) {
-    if (typeof value === "number") lua.pushNumber(value);
-    else if (typeof value === "string") lua.pushText(value);
-    else continue;
-    lua.setField(-2, name);
   }
 }

@@ -1,5 +1,5 @@
 /** Reads files of commands: append-only files with their manifest, and the input of `redis-cli --pipe`. */
-import { decode, LF } from "../../../../core/lib/bytes.ts";
+import { decode, encode, LF } from "../../../../core/lib/bytes.ts";
 import { InlineArguments } from "../../wire/inline.ts";
 import { ARRAY } from "../../wire/type_bytes.ts";
 import { Input } from "../../client/input.ts";
@@ -23,10 +23,7 @@ export interface FileCommand {
 function splitLine(line: Uint8Array): Uint8Array[] | undefined {
   const words = new InlineArguments();
   if (!words.split(line, 0, line.length)) return undefined;
-  return Array.from(
-    { length: words.count },
-    (_, i) => words.text.bytes.subarray(words.startOf(i), words.startOf(i + 1)),
-  );
+  return Array.from({ length: words.count }, (_, i) => words.at(i));
 }
 
 /**
@@ -87,7 +84,7 @@ export async function* readCommands(
 export function readManifest(path: string, text: Uint8Array): string[] {
   const lines = decode(text).split("\n").filter((line) => line.trim() !== "" && !line.startsWith("#"));
   const files = lines.map((line) => {
-    const words = (splitLine(new TextEncoder().encode(line)) ?? []).map((word) => decode(word));
+    const words = (splitLine(encode(line)) ?? []).map((word) => decode(word));
     const field = (name: string) => words.find((_, i) => i % 2 === 1 && words[i - 1] === name);
     const [name, type] = [field("file"), field("type")];
     if (name !== undefined && !/[/\\]/.test(name) && /^[bih]$/.test(type ?? "")) return { name, type };

@@ -1,8 +1,7 @@
 /** Reads an RDB file with as much memory as its largest value needs. */
 import { equalBytes, NO_BYTES } from "../../../../core/lib/bytes.ts";
-import { extendCrc64 } from "../../engine/dump/crc64.ts";
-import { PayloadReader } from "../../engine/dump/encoding.ts";
-import { BadPayload } from "../../engine/dump/listpack.ts";
+import { crc64 } from "../../engine/dump/crc64.ts";
+import { BadPayload, PayloadReader } from "../../engine/dump/encoding.ts";
 import { CHECKSUM_VERSION, type Entry, HEADER_BYTES, RdbParser, versionOfFile } from "../../engine/dump/rdb_file.ts";
 import { Input } from "../../client/input.ts";
 import { TransferError } from "../../client/errors.ts";
@@ -68,7 +67,7 @@ export class RdbFile {
     const incomplete = () => fail(`the file is incomplete: it ends within the record at byte ${input.position}`);
     const consume = (count: number) => {
       const bytes = input.take(count);
-      if (checksum !== undefined) extendCrc64(checksum, bytes);
+      if (checksum !== undefined) crc64(bytes, checksum);
     };
     await input.need(HEADER_BYTES);
     const version = versionOfFile(input.unread);

@@ -6,17 +6,15 @@ import { ByteWriter, decode, MINUS } from "../../../../core/lib/bytes.ts";
 import { KeyList } from "../../../../core/request.ts";
 import { ExpiryMode } from "../../../../core/storage/embedded/expiry.ts";
 import { Engine } from "../../../../core/storage/embedded/mod.ts";
-import { readValue } from "../../../../core/storage/embedded/values.ts";
 import { SystemClock } from "../../../../core/system/clock.ts";
 import { SeededRandom } from "../../../../core/system/random.ts";
 import type { RedisCommand } from "../../commands/command_table.ts";
-import { readLibraries } from "../../engine/dump/libraries.ts";
-import { writePayload } from "../../engine/dump/payload.ts";
+import { dumpFound } from "../../engine/dump/payload.ts";
 import { type Entry, entryOf, payloadOf } from "../../engine/dump/rdb_file.ts";
 import { RedisExecutor } from "../../engine/executor.ts";
 import { RedisProtocol } from "../../mod.ts";
 import { resolvedRequest } from "../../wire/build_request.ts";
-import { ReplyFormat, RespWriter } from "../../wire/encode.ts";
+import { ReplyFormat } from "../../wire/encode.ts";
 import type { Command } from "../../client/resp.ts";
 import type { Selection } from "../keys.ts";
 import type { FileCommand } from "./command_reader.ts";
@@ -48,11 +46,7 @@ export class Replay {
     random: new SeededRandom(1),
     databases: DATABASES,
   });
-  readonly #executor = new RedisExecutor(
-    this.#engine,
-    this.#protocol,
-    new RespWriter(new ByteWriter(), ReplyFormat.Resp2),
-  );
+  readonly #executor = new RedisExecutor(this.#engine, this.#protocol);
   readonly #reply = new ByteWriter();
 
   /** The keys that a command reads or writes; undefined if it may use others too. */
@@ -81,9 +75,7 @@ export class Replay {
   }
 
   get libraries(): Uint8Array[] {
-    this.#execute(0, ["FUNCTION", "DUMP"]);
-    const reply = this.#reply.take();
-    return readLibraries(reply.subarray(reply.indexOf(10) + 1, -2));
+    return this.#engine.libraries.codes();
   }
 
   /** The number of selected keys in each database. */
@@ -105,9 +97,8 @@ export class Replay {
         const key = name.slice();
         if (!selection.has(number, key) || keyspace.find(key) === 0) continue;
         const { expiresAt } = keyspace;
-        const payload = new ByteWriter();
-        writePayload(readValue(dataset), payload);
-        chunk.push(entryOf(number, key, payload.bytes.subarray(0, payload.length), expiresAt));
+        const payload = dumpFound(dataset);
+        chunk.push(entryOf(number, key, payload, expiresAt));
         if ((bytes += payload.length) < CHUNK_BYTES && chunk.length < CHUNK_KEYS) continue;
         yield chunk;
         [chunk, bytes] = [[], 0];

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
-import { ByteWriter, decode } from "../../../../../core/lib/bytes.ts";
+import { decode } from "../../../../../core/lib/bytes.ts";
 import { type Logger, silentLogger } from "../../../../../core/system/logger.ts";
 import { Tick } from "../../../../../core/system/clock.ts";
 import { SeededRandom } from "../../../../../core/system/random.ts";
@@ -8,7 +8,6 @@ import { Kinds } from "../../../../../core/node_state.ts";
 import { FailureKind, Reply } from "../../../../../core/reply.ts";
 import { EmbeddedDataStore, Engine } from "../../../../../core/storage/embedded/mod.ts";
 import { RedisExecutor } from "../../../../../protocols/redis/engine/executor.ts";
-import { ReplyFormat, RespWriter } from "../../../../../protocols/redis/wire/encode.ts";
 import { RedisProtocol } from "../../../../../protocols/redis/mod.ts";
 import { testDataStore } from "../../../../conformance/datastore.ts";
 import { RecordingLogger } from "../../../../support/recording_logger.ts";
@@ -31,7 +30,7 @@ interface Subject extends AsyncDisposable {
 
 function makeStore(clock: SimClock, logger: Logger, replyBytesMax: number) {
   const engine = new Engine({ path: ":memory:", clock, random: new SeededRandom(1) });
-  const executor = new RedisExecutor(engine, protocol, new RespWriter(new ByteWriter(), ReplyFormat.Resp2));
+  const executor = new RedisExecutor(engine, protocol);
   const tick = new Tick(clock);
   const backpressure = new Backpressure(16 << 20);
   const parts = { engine, executor, protocol, clock, tick, logger, backpressure, replyBytesMax };

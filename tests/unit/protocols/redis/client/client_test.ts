@@ -1,14 +1,9 @@
 import { assertEquals, assertRejects, assertThrows } from "@std/assert";
 import { parseUrl, UrlError } from "../../../../../protocols/redis/client/endpoint.ts";
 import { Input } from "../../../../../protocols/redis/client/input.ts";
-import {
-  BadResp,
-  encodeCommands,
-  ErrorReply,
-  type Reply,
-  RespParser,
-} from "../../../../../protocols/redis/client/resp.ts";
+import { BadResp, ErrorReply, type Reply, RespParser } from "../../../../../protocols/redis/client/resp.ts";
 import { decode, encode } from "../../../../../core/lib/bytes.ts";
+import { encodeCommands } from "../../../../../protocols/redis/wire/build_request.ts";
 
 /** Reads `bytes` in parts of `size`. */
 async function parse(bytes: Uint8Array, size: number): Promise<Reply[]> {

@@ -253,8 +253,7 @@ Deno.test("HINCRBY is logged with the result and its expiry time where fields ex
   const own = new CommandTable();
   const metadata = { ...commandMetadata["append"]!, arity: -5 };
   own.learn(new Map(["hexpire", "hpexpireat"].map((name) => [name, metadata])));
-  const codec = new RedisEffects(own);
-  const effects = new LoggedEffects(own, codec);
+  const effects = new LoggedEffects(own);
   const parsed = (line: string) => {
     const write = request(line);
     own.resolve(write);
@@ -264,7 +263,7 @@ Deno.test("HINCRBY is logged with the result and its expiry time where fields ex
   assertEquals([effects.isOwnEffect(write), effects.needsOf(write)], [true, Needs.Nothing]);
   effects.needsOf(parsed("HEXPIRE h 10 FIELDS 1 f"));
   assertEquals([effects.isOwnEffect(write), effects.needsOf(write)], [false, Needs.State]);
-  assertEquals(show(codec.queryFor(write)), "HMGET h f; HPEXPIRETIME h FIELDS 1 f");
+  assertEquals(show(effects.queryFor(write)), "HMGET h f; HPEXPIRETIME h FIELDS 1 f");
   const cases: readonly (readonly [state: string, exact: readonly string[]])[] = [
     ["*[*[$6] *[:1766000010000]]", ["HSET h f 6", "HPEXPIREAT h 1766000010000 FIELDS 1 f"]],
     ["*[*[$6] *[:-1]]", ["HSET h f 6"]],
@@ -280,7 +279,7 @@ Deno.test("HINCRBY is logged with the result and its expiry time where fields ex
   for (const line of ["SELECT 2", "HINCRBY h f 1", "SET k v", "XTRIM s MAXLEN ~ 5"]) queued.add(parsed(line));
   assertEquals(effects.needsOf(queued.request), Needs.State);
   const query = "SELECT 2; XLEN s; SELECT 0; SELECT 2; HMGET h f; HPEXPIRETIME h FIELDS 1 f";
-  assertEquals(show(codec.queryFor(queued.request)), query);
+  assertEquals(show(effects.queryFor(queued.request)), query);
   const list = new EffectList();
   const state = "*[+OK :7 +OK +OK *[$6] *[:1766000010000]]";
   effects.addEffects(queued.request, NOW, reply("*[+OK :6 +OK :1]"), reply(state), list);
@@ -384,8 +383,8 @@ Deno.test("effectOf() replaces EVALSHA by the script, once it was loaded", () =>
 });
 
 Deno.test("runOf() finds the scripts that each replica can run itself", () => {
-  const codec = new RedisEffects(table);
-  const recorder = new RedisScriptRecorder(table, codec, new LoggedEffects(table, codec), "channel");
+  const codec = new LoggedEffects(table);
+  const recorder = new RedisScriptRecorder(table, codec, "channel");
   const library = "#!lua name=l\nredis.register_function('f', function(keys) return redis.call('INCR', keys[1]) end)";
   codec.learn(requestOf("FUNCTION", "LOAD", library).copy());
   codec.learn(requestOf("SCRIPT", "LOAD", "return redis.call('INCR', KEYS[1])").copy());

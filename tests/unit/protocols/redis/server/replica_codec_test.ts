@@ -3,7 +3,6 @@ import { ByteWriter, decode, encode, encodeLatin1 } from "../../../../../core/li
 import { type Effect, EffectKind } from "../../../../../core/effects/effect.ts";
 import { EffectList } from "../../../../../core/effects/effect_list.ts";
 import { Reply } from "../../../../../core/reply.ts";
-import { payloadConverter } from "../../../../../protocols/redis/engine/dump/conversion.ts";
 import { buildRequest } from "../../../../../protocols/redis/wire/build_request.ts";
 import { RedisProtocol } from "../../../../../protocols/redis/mod.ts";
 import { RedisReplicaCodec } from "../../../../../protocols/redis/server/replica_codec.ts";
@@ -61,7 +60,7 @@ Deno.test("writeEffects() leaves out the expiry times of fields if the server is
   const effect = effectOf(EffectKind.Exact, 0, "HPEXPIREAT", "key", "1766000010000", "FIELDS", "1", "field");
   const write = (version: number) => {
     const payload = `\xf5${String.fromCharCode(version)}\0${"\0".repeat(8)}`;
-    const own = new RedisReplicaCodec(Object.assign(new RedisProtocol(), { payloads: payloadConverter }));
+    const own = new RedisReplicaCodec(new RedisProtocol());
     own.readPayloadVersion(Reply.of(encodeLatin1(`$${payload.length}\r\n${payload}\r\n`)));
     const out = new ByteWriter();
     assertEquals(own.writeEffects(EffectList.of([effect]), out), 1);

@@ -1,19 +1,19 @@
 import { assertEquals } from "@std/assert";
 import { ByteWriter, encode } from "../../../../../../core/lib/bytes.ts";
 import { SeededRandom } from "../../../../../../core/system/random.ts";
-import { writeCrc64 } from "../../../../../../protocols/redis/engine/dump/crc64.ts";
-import { BadPayload } from "../../../../../../protocols/redis/engine/dump/listpack.ts";
 import { hasValidFooter, readPayload, writePayload } from "../../../../../../protocols/redis/engine/dump/payload.ts";
 import { KeyType } from "../../../../../../core/storage/embedded/schema.ts";
 import { EmbeddedRedis } from "../../../../../support/embedded_redis.ts";
 import { fromLatin1 } from "../../../../../support/resp_value.ts";
+import { BadPayload } from "../../../../../../protocols/redis/engine/dump/encoding.ts";
+import { crc64 } from "../../../../../../protocols/redis/engine/dump/crc64.ts";
 
 /** DUMP returns a bulk string, which `args` shows in latin-1. */
 const dump = (redis: EmbeddedRedis, key: string) => fromLatin1(redis.args("DUMP", key));
 
-Deno.test("writeCrc64() computes the check value of CRC-64/Redis", () => {
+Deno.test("crc64() computes the check value of CRC-64/Redis", () => {
   const target = new Uint8Array(8);
-  writeCrc64(encode("123456789"), 0, 9, target, 0);
+  crc64(encode("123456789"), target);
   assertEquals(new DataView(target.buffer).getBigUint64(0, true), 0xe9c6d914c4b8d9can);
 });
 
@@ -73,7 +73,7 @@ Deno.test("RESTORE refuses what Redis refuses", () => {
   damaged[1]! ^= 1;
   assertEquals(redis.args("RESTORE", "b", "0", damaged), "-ERR DUMP payload version or checksum are wrong");
   const unknown = Uint8Array.of(99, 0, 10, 0, ...new Uint8Array(8));
-  writeCrc64(unknown, 0, 4, unknown, 4);
+  unknown.set(crc64(unknown.subarray(0, 4)), 4);
   assertEquals(redis.args("RESTORE", "b", "0", unknown), "-ERR Bad data format");
   assertEquals(redis.run("EXISTS b"), "0");
 });
@@ -89,7 +89,7 @@ Deno.test("readPayload() returns a value or throws BadPayload for damaged payloa
     damaged[0] = [0, 1, 2, 4, 5, 11, 16, 17, 18, 20][random.below(10)]!;
     for (let count = random.below(4); count > 0; count--) damaged[1 + random.below(end - 3)] = random.below(256);
     damaged.set([10, 0], end - 2);
-    writeCrc64(damaged, 0, end, damaged, end);
+    damaged.set(crc64(damaged.subarray(0, end)), end);
     assertEquals(hasValidFooter(damaged), true);
     try {
       readPayload(damaged);

@@ -1,8 +1,6 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { decodeLatin1, encode, encodeLatin1 } from "../../../../../../core/lib/bytes.ts";
-import { extendCrc64 } from "../../../../../../protocols/redis/engine/dump/crc64.ts";
-import { PayloadReader, Truncated } from "../../../../../../protocols/redis/engine/dump/encoding.ts";
-import { BadPayload } from "../../../../../../protocols/redis/engine/dump/listpack.ts";
+import { BadPayload, PayloadReader, Truncated } from "../../../../../../protocols/redis/engine/dump/encoding.ts";
 import {
   type Entry,
   headerOf,
@@ -11,6 +9,7 @@ import {
   versionOfFile,
 } from "../../../../../../protocols/redis/engine/dump/rdb_file.ts";
 import { EmbeddedRedis } from "../../../../../support/embedded_redis.ts";
+import { crc64 } from "../../../../../../protocols/redis/engine/dump/crc64.ts";
 
 const string = (text: string) =>
   (text.length < 64
@@ -89,8 +88,8 @@ Deno.test("versionOfFile() reads the headers of Redis and Valkey", () => {
   assertEquals(versions, [3, 80, undefined, undefined]);
 });
 
-Deno.test("extendCrc64() computes the check value in parts", () => {
+Deno.test("crc64() computes the check value in parts", () => {
   const checksum = new Uint8Array(8);
-  for (const part of ["1234", "", "56789"]) extendCrc64(checksum, encode(part));
+  for (const part of ["1234", "", "56789"]) crc64(encode(part), checksum);
   assertEquals(new DataView(checksum.buffer).getBigUint64(0, true), 0xe9c6d914c4b8d9can);
 });
