@@ -99,7 +99,7 @@ export interface ReplicaEffects extends Pick<EffectCodec, "withAbsoluteTimes" | 
    */
   logsAbsent: boolean;
   /**
-   * Takes note of the datastore's reply to `ReplicaCodec.sizeQuery`: some effects depend on whether fields of hashes
+   * Takes note of the datastore's reply to the query for its size: some effects depend on whether fields of hashes
    * can expire.
    */
   learnKeyspace(reply: Reply): void;

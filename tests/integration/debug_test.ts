@@ -30,6 +30,7 @@ const questions: readonly Args[] = [
   ["DEBUG", "SLEEP", "0.001"],
   ["DEBUG", "SLEEP"],
   ["DEBUG", "NONSENSE"],
+  ["DEBUG", "constructor"],
   ["DEBUG", "OBJECT", "missing"],
   ["SELECT", "1"],
   ["SET", "string", "value"],

@@ -300,7 +300,7 @@ testWith(["redis-server"], "a script whose changes can't be told isn't acknowled
     await client.call("ACL", "SETUSER", "default", "-spublish");
     const script = ["EVAL", `${CALL} pcall(call, 'INCR', KEYS[1]) return 'done'`, 1];
     await assertRejects(() => run(...script, "lost"), Error, "the server is down");
-    assertMatch(primary.logger.lines.join("\n"), /ran a write, but didn't tell what it changed/);
+    assertMatch(primary.logger.lines.join("\n"), /ran a write, but didn't report what it changed/);
     await until("the replica is open again", () => Promise.resolve(primary.engine.isServing));
     assertEquals(await run(...script, "n"), ["$4\r\ndone\r\n", ["INCR n"]]);
   });

@@ -1,7 +1,10 @@
 /** The clients and the checker of `dynomite torture`, with three simulated racks that are cut off one after another. */
 import { assert, assertEquals } from "@std/assert";
 import { Histories, type HistoryResults } from "../../conf/cli/torture/histories.ts";
-import { encodeCommand, parseReply, type Reply } from "../../conf/cli/torture/resp.ts";
+import { decodeReply, type Reply } from "../../conf/cli/torture/client.ts";
+import { RespParser } from "../../protocols/redis/client/resp.ts";
+import { commandOf } from "../../protocols/redis/wire/build_request.ts";
+import { Input } from "../../protocols/redis/wire/input.ts";
 import { Consistency } from "../../core/consistency.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import type { Connection } from "../../core/system/transport.ts";
@@ -14,15 +17,15 @@ const PAUSE_MS = 40;
 /** Returns undefined after a timeout. */
 async function call(cluster: SimCluster, connection: Connection, command: readonly string[]) {
   const cancel = cluster.clock.after(TIMEOUT_MS, () => connection.close());
-  const received = new Uint8Array(4096);
+  const input = new Input(connection);
+  const parser = new RespParser(input);
   let reply: Reply | undefined;
   try {
-    const bytes = encodeCommand(command);
+    const bytes = commandOf(...command);
     for (let sent = 0; sent < bytes.length;) sent += await connection.write(bytes.subarray(sent));
-    for (let length = 0; reply === undefined;) {
-      const count = await connection.read(received.subarray(length));
-      if (count === null) break;
-      reply = parseReply(received.subarray(0, length += count))?.reply;
+    while (reply === undefined && await input.fill()) {
+      const value = parser.next();
+      if (value !== undefined) reply = decodeReply(value);
     }
   } catch {
     // The timer has closed the connection.

@@ -1,75 +1,46 @@
-/** A connection of a client to a node, with one request at a time. */
-import { encodeCommand, parseReply, type Reply } from "./resp.ts";
+/** The connections of the clients to the nodes, with one request at a time. */
+import { decodeLatin1 } from "../../../core/lib/bytes.ts";
+import { Connection } from "../../../protocols/redis/client/connection.ts";
+import { Unavailable } from "../../../protocols/redis/client/errors.ts";
+import type { ErrorReply, Reply as RawReply } from "../../../protocols/redis/client/resp.ts";
 
-/** The connection ended, or there was no reply in time: the request may have been executed, or be executed later. */
-export class ConnectionLost extends Error {}
+/** A reply with its strings decoded as latin-1. */
+export type Reply = string | number | null | ErrorReply | readonly Reply[];
 
-export class Client {
-  readonly #connection: Deno.TcpConn;
-  #received = new Uint8Array(4096);
-  #count = 0;
+export function decodeReply(reply: RawReply): Reply {
+  if (reply instanceof Uint8Array) return decodeLatin1(reply);
+  return Array.isArray(reply) ? reply.map(decodeReply) : reply as Reply;
+}
 
-  private constructor(connection: Deno.TcpConn) {
-    this.#connection = connection;
-  }
+/** The strings of an array; none for null, which stands for a missing key. */
+export function textsOf(reply: Reply): readonly string[] {
+  return Array.isArray(reply) ? reply.map(String) : [];
+}
 
-  /** @throws {ConnectionLost} if nothing listens. */
-  static async connect(port: number): Promise<Client> {
-    try {
-      const connection = await Deno.connect({ hostname: "127.0.0.1", port });
-      connection.setNoDelay(true);
-      return new Client(connection);
-    } catch {
-      throw new ConnectionLost();
-    }
-  }
+/** Returns undefined if nothing listens on the port. */
+export function connect(port: number): Promise<Connection | undefined> {
+  return Connection.open({ host: "127.0.0.1", port, usesTls: false }).catch(ignoreUnavailable);
+}
 
-  /** @throws {ConnectionLost} after which the client must be closed. */
-  async call(command: readonly string[], timeoutMs: number): Promise<Reply> {
-    let isLate = false;
-    const timer = setTimeout(() => {
-      isLate = true;
-      this.close();
-    }, timeoutMs);
-    try {
-      const bytes = encodeCommand(command);
-      for (let sent = 0; sent < bytes.length;) sent += await this.#connection.write(bytes.subarray(sent));
-      const reply = await this.#read();
-      // The timer has closed the connection in the moment in which the reply arrived.
-      if (isLate) throw new ConnectionLost();
-      return reply;
-    } catch (error) {
-      const isClosed = isLate || error instanceof ConnectionLost || error instanceof Deno.errors.ConnectionReset ||
-        error instanceof Deno.errors.BrokenPipe || error instanceof Deno.errors.ConnectionAborted;
-      throw isClosed ? new ConnectionLost() : error;
-    } finally {
-      clearTimeout(timer);
-    }
-  }
-  async #read(): Promise<Reply> {
-    while (true) {
-      const parsed = parseReply(this.#received.subarray(0, this.#count));
-      if (parsed !== undefined) {
-        // Without a pipeline, nothing follows it.
-        this.#count = 0;
-        return parsed.reply;
-      }
-      if (this.#count === this.#received.length) {
-        const grown = new Uint8Array(2 * this.#count);
-        grown.set(this.#received);
-        this.#received = grown;
-      }
-      const count = await this.#connection.read(this.#received.subarray(this.#count));
-      if (count === null) throw new ConnectionLost();
-      this.#count += count;
-    }
-  }
+/**
+ * Returns undefined if the connection is lost, or no reply arrives in time. The request may then have been executed, or
+ * be executed later.
+ */
+export async function call(
+  client: Connection,
+  command: readonly string[],
+  timeoutMs: number,
+): Promise<Reply | undefined> {
+  let isLate = false;
+  const timer = setTimeout(() => {
+    isLate = true;
+    client.close();
+  }, timeoutMs);
+  const replies = await client.call([command]).catch(ignoreUnavailable).finally(() => clearTimeout(timer));
+  // The timer can close the connection at the moment when the reply arrives.
+  return replies === undefined || isLate ? undefined : decodeReply(replies[0]!);
+}
 
-  close(): void {
-    try {
-      this.#connection.close();
-    } catch {
-      // It is closed already.
-    }
-  }
+function ignoreUnavailable(error: unknown): undefined {
+  if (!(error instanceof Unavailable)) throw error;
 }

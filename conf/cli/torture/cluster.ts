@@ -16,6 +16,7 @@ import { type LinkPair, Links } from "./links.ts";
 import { NodeProcess } from "./node_process.ts";
 import { failPower } from "./power_failure.ts";
 import type { Fault } from "./schedule.ts";
+import { sleep } from "../../../protocols/redis/client/client.ts";
 
 const DATACENTERS = [{ name: "dc1", racks: 3, nodes: 1 }, { name: "dc2", racks: 3, nodes: 1 }];
 /** Below the range from which systems take ports for connections, so that a node finds its port after a restart. */
@@ -292,10 +293,6 @@ function describeLag(replicas: RingNode["replicas"]): string | undefined {
   if (replicas === null) return "without a copy";
   if (replicas.keys_copied !== null) return "copying keys";
   return replicas.lag_ms > LAG_MS_MAX ? `${replicas.lag_ms} ms behind` : undefined;
-}
-
-function sleep(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms));
 }
 
 /** The first of a hundred free ports. */

@@ -26,7 +26,7 @@ export function describeFault(fault: Fault, names: readonly string[], durationMs
   switch (fault.kind) {
     case "cut":
       return fault.isOneWay
-        ? `cut the way from ${from} to ${to}, but not back, for ${time}`
+        ? `cut the link from ${from} to ${to} in that direction only for ${time}`
         : `cut ${from} from ${to} for ${time}`;
     case "refuse":
       return `closed all connections between ${from} and ${to} for ${time}`;

@@ -9,7 +9,8 @@
 import type { Random } from "../../../core/system/random.ts";
 import { type Outcome, outcomeOf } from "./ledger.ts";
 import { PRESENT, type Step, type Value } from "./linearizability.ts";
-import { ErrorReply, type Reply } from "./resp.ts";
+import { ErrorReply } from "../../../protocols/redis/client/resp.ts";
+import type { Reply } from "./client.ts";
 
 export const historyKinds = ["register", "lock", "transaction"] as const;
 export type HistoryKind = typeof historyKinds[number];

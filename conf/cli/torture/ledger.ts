@@ -9,7 +9,8 @@
  * Every element is unique, so that one that is lost can't be hidden by another one that counts twice.
  */
 import { formatTime } from "./format_time.ts";
-import { ErrorReply, type Reply } from "./resp.ts";
+import { ErrorReply } from "../../../protocols/redis/client/resp.ts";
+import type { Reply } from "./client.ts";
 
 export type Outcome = "acknowledged" | "refused" | "unknown";
 
@@ -116,7 +117,7 @@ export class ElementLedger {
 }
 
 /**
- * A value that one client replaces. After an unknown outcome the client leaves it, and goes on with another one: an old
+ * A value that one client replaces. After an unknown outcome the client leaves it, and continues with another one: an old
  * write may still arrive, and must not be mistaken for a lost one.
  */
 export class RegisterLedger {

@@ -14,7 +14,7 @@
 
 /** `null` stands for a missing key. All keys are missing at the start. */
 export type Value = string | null;
-/** What a failed `SET NX` has read: the key exists, and the reply doesn't tell its value. */
+/** What a failed `SET NX` has read: the key exists, and the reply doesn't include its value. */
 export const PRESENT = Symbol("present");
 
 /** What an operation does in one step, by key. */
@@ -100,7 +100,7 @@ function matches(read: Value | typeof PRESENT, value: Value): boolean {
 }
 
 /**
- * True if another operation has read a value that `writer` wrote. A read that only tells whether the key exists can
+ * True if another operation has read a value that `writer` wrote. A read that only shows whether the key exists can
  * have many sources: it needs just the writes that may have been the last ones before it.
  */
 function explainsRead(writer: Operation, history: readonly Operation[]): boolean {

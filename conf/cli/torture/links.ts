@@ -8,6 +8,7 @@
  * sender has closed the connection meanwhile. Unlike there, a new connection seems to open during a cut; it is silent.
  * While a node doesn't run, the proxies in front of it don't listen, so that connections are refused.
  */
+import { sleep } from "../../../protocols/redis/client/client.ts";
 
 /** What happens to bytes from some nodes to others, by index. */
 export interface LinkRule {
@@ -116,7 +117,7 @@ export class Links {
       } catch {
         if (this.#listeners.get(pair) !== listener) return;
         // The other side has left before it was accepted, or too many files are open.
-        await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
+        await sleep(RETRY_MS);
         continue;
       }
       const connection = { ...pair, sockets: [socket] };
@@ -164,7 +165,7 @@ export class Links {
   /** Returns when bytes from one node may arrive at the other. */
   async #deliver(from: number, to: number): Promise<void> {
     const delayMs = this.#delayMs(from, to);
-    if (delayMs > 0) await new Promise((resolve) => setTimeout(resolve, delayMs));
+    if (delayMs > 0) await sleep(delayMs);
     while (this.#has("cut", from, to)) await this.#change.promise;
   }
 }

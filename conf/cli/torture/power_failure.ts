@@ -5,6 +5,7 @@
 import { FIXED_BYTES, readFixed } from "../../../core/lib/binary_codec.ts";
 import { Segment } from "../../../core/storage/embedded/file/segment.ts";
 import { denoFileSystem } from "../../../core/system/deno_file_system.ts";
+import { sleep } from "../../../protocols/redis/client/client.ts";
 
 const POLL_MS = 5;
 const WRITE_MS_MAX = 1_000;
@@ -19,7 +20,7 @@ export async function failPower(path: string, kill: () => Promise<void>): Promis
   const before = inspect(path);
   const deadline = performance.now() + WRITE_MS_MAX;
   while (inspect(path)?.fileBytes === before?.fileBytes && performance.now() < deadline) {
-    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+    await sleep(POLL_MS);
   }
   await kill();
   const after = inspect(path);

@@ -10,7 +10,8 @@ import { ClusterError } from "../../cluster/plan.ts";
 import { AdminError } from "../shared/admin_client.ts";
 import { amount, count } from "../shared/format.ts";
 import { auditKey, type CopyFinding } from "./audit.ts";
-import { Client, ConnectionLost } from "./client.ts";
+import { call, connect } from "./client.ts";
+import type { Connection } from "../../../protocols/redis/client/connection.ts";
 import { Cluster, type ClusterNode } from "./cluster.ts";
 import { describeFault } from "./describe_fault.ts";
 import { formatTime } from "./format_time.ts";
@@ -18,7 +19,8 @@ import { Histories } from "./histories.ts";
 import { type Outcome, outcomeOf } from "./ledger.ts";
 import { canFreeze } from "./node_process.ts";
 import type { Results } from "./report.ts";
-import { ErrorReply, type Reply } from "./resp.ts";
+import { ErrorReply } from "../../../protocols/redis/client/resp.ts";
+import type { Reply } from "./client.ts";
 import { destroysData, type Fault, keepingData, planFaults, type ScheduledFault } from "./schedule.ts";
 import { REQUEST_MS_MAX, Waits } from "./waits.ts";
 import { type ClientWorkload, Workload } from "./workload.ts";
@@ -216,13 +218,13 @@ export class Torture {
     const { datacenter } = nodes[0]!;
     const workload = this.#workload.createClient(datacenter, `${datacenter}.${index + 1}`, random);
     let next = Math.floor(index / cluster.datacenters.length);
-    let client: Client | undefined;
+    let client: Connection | undefined;
     /** When the client first tried the request that hasn't succeeded yet. */
     let waitingSince: number | undefined;
     while (this.#isWriting) {
       const startMs = waitingSince ??= this.#now();
       const node = nodes[next % nodes.length]!;
-      client ??= await connect(node);
+      client ??= await connect(node.clientPort);
       let outcome: Outcome | undefined;
       if (client !== undefined) {
         if (random.next() < HISTORY_SHARE) outcome = await this.#addToHistory(client, node, random, false);
@@ -247,7 +249,7 @@ export class Torture {
    */
   async #runReader(node: ClusterNode, random: SeededRandom): Promise<void> {
     while (this.#isWriting) {
-      const client = await connect(node);
+      const client = await connect(node.clientPort);
       while (client !== undefined && this.#isWriting) {
         const outcome = await this.#addToHistory(client, node, random, true);
         if (outcome !== undefined && outcome !== "acknowledged") break;
@@ -257,11 +259,11 @@ export class Torture {
       await this.#sleep(RETRY_MS);
     }
   }
-  #addToHistory(client: Client, node: ClusterNode, random: SeededRandom, onlyReads: boolean) {
+  #addToHistory(client: Connection, node: ClusterNode, random: SeededRandom, onlyReads: boolean) {
     const send = (command: readonly string[]) => call(client, command, onlyReads ? READER_MS_MAX : REQUEST_MS_MAX);
     return this.#histories.run({ datacenter: node.datacenter, node: node.name, onlyReads, random, send });
   }
-  async #request(client: Client, workload: ClientWorkload): Promise<Outcome> {
+  async #request(client: Connection, workload: ClientWorkload): Promise<Outcome> {
     const { command, isWrite, settle } = workload.next();
     const reply = await call(client, command, REQUEST_MS_MAX);
     const outcome = outcomeOf(reply);
@@ -329,8 +331,8 @@ export class Torture {
   /** Reads each key from the copy of each node. */
   async #readAll(cluster: Cluster): Promise<readonly CopyFinding[]> {
     const readers = await Promise.all(cluster.nodes.map(async (node) => {
-      const client = await connect(node);
-      const reply = await client?.call(["DYNO_CONFIG:CONN_CONSISTENCY", "dc_one"], RECOVERY_MS_MAX);
+      const client = await connect(node.clientPort);
+      const reply = client && await call(client, ["DYNO_CONFIG:CONN_CONSISTENCY", "dc_one"], RECOVERY_MS_MAX);
       return { name: node.name, client: reply === "OK" ? client : undefined };
     }));
     const findings: CopyFinding[] = [];
@@ -344,24 +346,5 @@ export class Torture {
     }
     for (const { client } of readers) client?.close();
     return findings;
-  }
-}
-
-async function connect(node: ClusterNode): Promise<Client | undefined> {
-  try {
-    return await Client.connect(node.clientPort);
-  } catch (error) {
-    if (error instanceof ConnectionLost) return undefined;
-    throw error;
-  }
-}
-
-/** Returns undefined if the connection is lost, or no reply arrives in time. */
-async function call(client: Client, command: readonly string[], timeoutMs: number): Promise<Reply | undefined> {
-  try {
-    return await client.call(command, timeoutMs);
-  } catch (error) {
-    if (error instanceof ConnectionLost) return undefined;
-    throw error;
   }
 }

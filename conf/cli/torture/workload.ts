@@ -24,7 +24,7 @@ import {
   RegisterLedger,
   TicketLedger,
 } from "./ledger.ts";
-import { type Reply, textsOf } from "./resp.ts";
+import { type Reply, textsOf } from "./client.ts";
 
 export interface Operation {
   readonly command: readonly string[];

@@ -27,7 +27,7 @@ export interface ClusterAccess extends Omit<Endpoint, "host" | "port"> {
 }
 
 export interface Cluster {
-  /** Goes on at another node when one fails. */
+  /** Fails over to another node when one becomes unavailable. */
   readonly client: Client;
   /** The same through each of its nodes. */
   readonly identity: string;

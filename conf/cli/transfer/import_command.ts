@@ -85,12 +85,8 @@ export const importCommand: Command<ImportFlags> = {
     "rediss://host:port or redis+sentinel://host:port/master. A server is followed until Ctrl-C. After an " +
     "interruption, the same command resumes. Exits with 1 if a key can't be written, or differs.",
   async run(given, admin) {
-    return await runImport(
-      given,
-      admin,
-      await (isUrl(given.operands![0]!) ? liveSource : fileSource)(given),
-      "imported",
-    );
+    const source = await (isUrl(given.operands![0]!) ? liveSource : fileSource)(given);
+    return await runImport(given, admin, source, "imported");
   },
 };
 
@@ -110,7 +106,7 @@ export const restoreCommand: Command<ImportFlags> = {
 };
 
 interface Source {
-  /** Tells it from other sources, and from another content of the same files. */
+  /** Distinguishes it from other sources, and from another content of the same files. */
   readonly identity: unknown;
   readonly databases: readonly number[] | undefined;
   readonly needsEmptyCluster?: boolean;

@@ -6,6 +6,12 @@ export class CommandError extends Error {
   override name = "CommandError";
 }
 
+/** Throws a `CommandError`. Unlike `throw`, it can be used in an expression. */
+export function fail(message: string): never {
+  throw new CommandError(message);
+}
+
+export const noSuchKey = "ERR no such key";
 export const wrongType = "WRONGTYPE Operation against a key holding the wrong kind of value";
 export const syntaxError = "ERR syntax error";
 export const notInteger = "ERR value is not an integer or out of range";

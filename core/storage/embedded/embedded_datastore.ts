@@ -247,12 +247,8 @@ export class EmbeddedDataStore implements DataStore {
 
   resetStats(): void {
     const { usage, expiry, eviction, lazyRemoval } = this.#parts.engine;
-    usage.hits =
-      usage.misses =
-      expiry.expired =
-      eviction.evicted =
-      lazyRemoval.freed =
-        0;
+    usage.hits = usage.misses = 0;
+    expiry.expired = eviction.evicted = lazyRemoval.freed = 0;
   }
 
   openLink(): DedicatedLink {

@@ -2,7 +2,7 @@
  * What happens to a key, or a field of a hash, whose time has come. Where replicas share a log (core/replication), only the primary decides
  * that, and logs the deletion: clocks differ, so each replica would remove the key at another point of the log.
  *
- *     Remove    the first lookup that finds it removes it, and tells `onRemoved`
+ *     Remove    the first lookup that finds it removes it, and calls `onRemoved`
  *     Hide      lookups don't find it, but it stays
  *     Ignore    it hasn't expired yet: a follower applies what the primary did before the deletion
  */
@@ -12,7 +12,7 @@ export const ExpiryMode = { Remove: 0, Hide: 1, Ignore: 2 } as const;
 export type ExpiryMode = typeof ExpiryMode[keyof typeof ExpiryMode];
 
 /** The clock by which keys expire. */
-export class Expiry implements Clock {
+export class Expiry {
   mode: ExpiryMode = ExpiryMode.Remove;
   /** Number of keys removed because they had expired. */
   expired = 0;
@@ -40,7 +40,7 @@ export class Expiry implements Clock {
   wall(): number {
     return this.mode === ExpiryMode.Ignore ? 0 : this.#stoppedAt ?? this.#clock.wall();
   }
-  /** Lets the time stand still, or with undefined go on. */
+  /** Stops the clock at this time. Undefined lets it run again. */
   stopAt(wallMs: number | undefined): void {
     this.#stoppedAt = wallMs;
   }
@@ -63,14 +63,5 @@ export class Expiry implements Clock {
     } finally {
       this.mode = mode;
     }
-  }
-  now(): number {
-    return this.#clock.now();
-  }
-  after(delayMs: number, task: () => void): () => void {
-    return this.#clock.after(delayMs, task);
-  }
-  every(periodMs: number, task: () => void): () => void {
-    return this.#clock.every(periodMs, task);
   }
 }

@@ -69,7 +69,7 @@ export class Keyspace {
   /** The usage of the key last found. */
   #usage = 0;
 
-  /** Every change of a key is told to it. */
+  /** Records every change of a key. */
   readonly changes: Changes;
   /** What is known about a key besides its expiry. */
   readonly records: KeyRecords;
@@ -288,7 +288,7 @@ export class Keyspace {
   }
   /**
    * Creates the key `bytes[start, end)`, which doesn't exist, for a string of `length` bytes. The caller writes it, and
-   * tells `changes`.
+   * records it in `changes`.
    */
   createRange(bytes: Uint8Array, start: number, end: number, type: KeyType, length: number, expiresAt = 0): number {
     const usage = this.#parts.usage.first();
@@ -396,7 +396,6 @@ export class Keyspace {
   }
   /** The arena was cleared, and with it all keys. */
   forget(): void {
-    for (const type of this.types) type?.clear?.();
     this.table = this.tables.create();
     this.#queue.clear();
     this.#expiringHashes = 0;

@@ -1,4 +1,4 @@
-import { MINUS, ZERO } from "../../lib/bytes.ts";
+import { decodeLatin1, MINUS, ZERO } from "../../lib/bytes.ts";
 
 /**
  * Numbers in commands and values, parsed as Redis does. An integer has 64 bits and must be written exactly as Redis
@@ -41,7 +41,7 @@ export function parseInteger(
 
 function parseLongInteger(bytes: Uint8Array, firstDigit: number): number | bigint | undefined {
   for (let i = firstDigit; i < bytes.length; i++) if (bytes[i]! < ZERO || bytes[i]! > ZERO + 9) return undefined;
-  const value = BigInt(asciiText(bytes));
+  const value = BigInt(decodeLatin1(bytes));
   if (value > INT64_MAX || value < INT64_MIN) return undefined;
   return Number.isSafeInteger(Number(value)) ? Number(value) : value;
 }
@@ -90,7 +90,7 @@ function parseShortDecimal(bytes: Uint8Array, start: number, end: number): numbe
 }
 
 function parseLongDouble(bytes: Uint8Array): number | undefined {
-  const text = asciiText(bytes);
+  const text = decodeLatin1(bytes);
   if (DECIMAL.test(text)) {
     const value = Number(text);
     if (!Number.isFinite(value)) return undefined;
@@ -112,11 +112,4 @@ function parseHexadecimalDouble(text: string): number | undefined {
   const value = mantissa * 2 ** (Number(exponent) - 4 * fraction.length);
   if (!Number.isFinite(value) || (value === 0 && mantissa !== 0)) return undefined;
   return sign === "-" ? -value : value;
-}
-
-/** Decodes Latin-1: one character per byte. For short texts such as numbers and option names. */
-export function asciiText(bytes: Uint8Array): string {
-  let text = "";
-  for (let i = 0; i < bytes.length; i++) text += String.fromCharCode(bytes[i]!);
-  return text;
 }

@@ -8,7 +8,7 @@
  */
 import { KeyList, type Request } from "../../request.ts";
 import type { Dataset } from "./dataset.ts";
-import { asciiText } from "./numbers.ts";
+import { decodeLatin1 } from "../../lib/bytes.ts";
 
 interface WatchedKey {
   readonly database: number;
@@ -119,5 +119,5 @@ export class Watches {
 }
 
 function nameOf(database: number, key: Uint8Array): string {
-  return `${database} ${asciiText(key)}`;
+  return `${database} ${decodeLatin1(key)}`;
 }

@@ -1,7 +1,6 @@
 /** The numbers that `incr`, `decr` and `ma` work with: unsigned, 64 bits, stored as decimal text. */
-import { SPACE } from "../../../core/lib/bytes.ts";
+import { decodeLatin1, SPACE } from "../../../core/lib/bytes.ts";
 import type { Items } from "../../../core/storage/embedded/data_types/items.ts";
-import { asciiText } from "../../../core/storage/embedded/numbers.ts";
 
 const BITS = 64;
 /** What C's strtoull accepts, followed by a space, a zero byte or the end. */
@@ -13,7 +12,7 @@ export const nonNumeric = "CLIENT_ERROR cannot increment or decrement non-numeri
 
 /** Returns undefined if the value is no 64-bit number. */
 export function parseItemNumber(value: Uint8Array): bigint | undefined {
-  const match = NUMBER.exec(asciiText(value.subarray(0, NUMBER_BYTES_MAX)));
+  const match = NUMBER.exec(decodeLatin1(value.subarray(0, NUMBER_BYTES_MAX)));
   if (match === null) return undefined;
   const number = BigInt(match[1]!);
   return number === BigInt.asUintN(BITS, number) ? number : undefined;

@@ -1,10 +1,9 @@
-import type { ByteWriter } from "../../../core/lib/bytes.ts";
+import { type ByteWriter, decodeLatin1 } from "../../../core/lib/bytes.ts";
 import type { ItemWriter } from "../../../core/reply_writer.ts";
 import { Access, type Command, type Request } from "../../../core/request.ts";
 import type { Items } from "../../../core/storage/embedded/data_types/items.ts";
 import type { Executor } from "../../../core/storage/embedded/embedded_datastore.ts";
 import type { Engine } from "../../../core/storage/embedded/engine.ts";
-import { asciiText } from "../../../core/storage/embedded/numbers.ts";
 import type { ItemCall, ItemHandler } from "./call.ts";
 import { classicCommands } from "./classic_commands.ts";
 import { metaCommands } from "./meta_commands.ts";
@@ -88,6 +87,6 @@ class RequestItemCall implements ItemCall {
 
   // Arrow functions, because handlers destructure them from the call.
   readonly arg = (index: number): Uint8Array => this.request.arg(index);
-  readonly number = (index: number, skip = 0): number => Number(asciiText(this.arg(index).subarray(skip)));
-  readonly unsigned = (index: number, skip = 0): bigint => BigInt(asciiText(this.arg(index).subarray(skip)));
+  readonly number = (index: number, skip = 0): number => Number(decodeLatin1(this.arg(index).subarray(skip)));
+  readonly unsigned = (index: number, skip = 0): bigint => BigInt(decodeLatin1(this.arg(index).subarray(skip)));
 }

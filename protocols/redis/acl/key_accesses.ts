@@ -8,6 +8,7 @@ import type { KeySpec } from "../commands/command_metadata.ts";
 import type { RedisCommand } from "../commands/command_table.ts";
 import { findKeysOf } from "../commands/multi_key.ts";
 import { numberAt } from "../transaction_codec.ts";
+import { findWord } from "../wire/build_request.ts";
 
 export const READ = 1;
 export const WRITE = 2;
@@ -147,11 +148,7 @@ function hasValidCount({ begin_search: begin, find_keys: find }: KeySpec, reques
 
 /** What these do with their keys depends on other arguments. */
 const specialCommands: ReadonlyMap<string, (request: Request, keys: KeyAccesses) => void> = new Map([
-  ["set", (request, keys) => {
-    let needs = WRITE;
-    for (let arg = 3; arg < request.argCount; arg++) if (request.isWord(arg, "get")) needs |= READ;
-    keys.add(1, needs);
-  }],
+  ["set", (request, keys) => keys.add(1, findWord(request, "get", 3) > 0 ? READ | WRITE : WRITE)],
   ["bitfield", (request, keys) => keys.add(1, onlyGets(request) ? READ : READ | WRITE)],
   ["sort", sort],
   ["sort_ro", sort],

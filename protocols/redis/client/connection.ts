@@ -2,7 +2,7 @@
 import { messageOf } from "../../../core/system/logger.ts";
 import { TransferError, Unavailable } from "./errors.ts";
 import { type Endpoint, nameOf } from "./endpoint.ts";
-import { Input } from "./input.ts";
+import { Input } from "../wire/input.ts";
 import { BadResp, type Command, ErrorReply, type Reply, RespParser } from "./resp.ts";
 import { encodeCommands } from "../wire/build_request.ts";
 

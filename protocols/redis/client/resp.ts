@@ -2,7 +2,7 @@
 import { CR, decode, LF, MINUS, NINE, ZERO } from "../../../core/lib/bytes.ts";
 import { ARRAY, BULK, INTEGER, STATUS } from "../wire/type_bytes.ts";
 import { describeKey, TransferError } from "./errors.ts";
-import type { Input } from "./input.ts";
+import type { Input } from "../wire/input.ts";
 
 export class ErrorReply {
   constructor(readonly text: string) {}

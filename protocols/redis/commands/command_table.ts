@@ -58,7 +58,7 @@ export class CommandTable {
   readonly transaction: RedisCommand;
   /** Compares a copy of a key (copies.ts). Only other nodes can send it. */
   readonly digest: RedisCommand;
-  /** Tells which keys have changed (ChangeKind). Only other nodes and the datastore can send it. */
+  /** Reports which keys have changed (ChangeKind). Only other nodes and the datastore can send it. */
   readonly changes: RedisCommand;
   /** Questions of this node to the datastores. */
   readonly info: RedisCommand;
@@ -89,44 +89,30 @@ export class CommandTable {
       rows.push(row);
       return row;
     };
-    const add = (
-      name: string,
-      metadata: CommandMetadata,
-      subcommands: NameTable<RedisCommand> | undefined,
-    ): RedisCommand => {
+    const add = (name: string, metadata: CommandMetadata, subcommands?: NameTable<RedisCommand>): RedisCommand => {
       const whenBlocking = hasBlockOption(metadata)
-        ? put({ ...buildRow(rows.length, name, metadata, undefined, undefined), byPrimary: "block" })
+        ? put({ ...buildRow(rows.length, name, metadata), byPrimary: "block" })
         : undefined;
       const row = put(buildRow(rows.length, name, metadata, subcommands, whenBlocking));
       all.set(name, row);
       return row;
     };
-    const placeholder = (name: string) =>
-      put({ ...buildRow(rows.length, name, noKeys, undefined, undefined), isPlaceholder: true });
+    const placeholder = (name: string, fields?: Partial<RedisCommand>, metadata = noKeys) =>
+      put({ ...buildRow(rows.length, name, metadata), ...fields, isPlaceholder: true });
     this.unknown = placeholder("(unknown)");
     this.wrongArity = placeholder("(wrong arity)");
     this.unknownSubcommand = placeholder("(unknown subcommand)");
     this.missingDatabase = placeholder("(missing database)");
     this.denied = placeholder("(denied)");
     this.http = placeholder("(http)");
-    this.transaction = put({
-      ...buildRow(rows.length, "(transaction)", noKeys, undefined, undefined),
+    this.transaction = placeholder("(transaction)", {
       access: Access.Write,
       routing: Routing.SameOwner,
       byPrimary: "transaction",
       effect: "transaction",
-      isPlaceholder: true,
     });
-    this.digest = put({
-      ...buildRow(rows.length, "dynomite.digest", noKeys, undefined, undefined),
-      asksDatastores: true,
-      isPlaceholder: true,
-    });
-    this.changes = put({
-      ...buildRow(rows.length, "dynomite.changes", noKeys, undefined, undefined),
-      routing: Routing.Subscribers,
-      isPlaceholder: true,
-    });
+    this.digest = placeholder("dynomite.digest", { asksDatastores: true });
+    this.changes = placeholder("dynomite.changes", { routing: Routing.Subscribers });
     top.set("post", this.http);
     top.set("host:", this.http);
     for (const [name, metadata] of Object.entries({ ...commandMetadata, ...addedMetadata("") })) {
@@ -134,26 +120,20 @@ export class CommandTable {
       if (metadata.subcommands !== undefined) {
         const inner = new Map<string, RedisCommand>();
         for (const [sub, subMetadata] of Object.entries({ ...metadata.subcommands, ...addedMetadata(`${name}|`) })) {
-          inner.set(sub, add(`${name}|${sub}`, subMetadata, undefined));
+          inner.set(sub, add(`${name}|${sub}`, subMetadata));
         }
         subcommands = new NameTable(inner);
       }
       top.set(name, add(name, metadata, subcommands));
     }
-    const question = (name: string, merge: Merge): RedisCommand => {
-      const { metadata } = all.get(name)!;
-      const row = buildRow(rows.length, name, metadata, undefined, undefined);
-      const { access, routing } = { access: Access.Read, routing: Routing.AllNodes };
-      return put({
-        ...row,
-        access,
-        routing,
-        merge,
-        nondeterministic: true,
-        ignoresDatabase: true,
-        isPlaceholder: true,
-      });
+    const ofAllNodes = {
+      access: Access.Read,
+      routing: Routing.AllNodes,
+      nondeterministic: true,
+      ignoresDatabase: true,
     };
+    const question = (name: string, merge: Merge) =>
+      placeholder(name, { ...ofAllNodes, merge }, all.get(name)!.metadata);
     this.info = question("info", Merge.None);
     this.infoKeyspace = question("info", Merge.Keyspace);
     this.size = question("dbsize", Merge.Sum);
@@ -205,7 +185,7 @@ export class CommandTable {
         continue;
       }
       if (this.#spareId === this.#rows.length) continue;
-      const row = buildRow(this.#spareId, name, metadata, undefined, undefined);
+      const row = buildRow(this.#spareId, name, metadata);
       const isWrite = metadata.flags.includes("write");
       const learned: RedisCommand = {
         ...row,
@@ -328,8 +308,8 @@ function buildRow(
   id: number,
   name: string,
   metadata: CommandMetadata,
-  subcommands: NameTable<RedisCommand> | undefined,
-  whenBlocking: RedisCommand | undefined,
+  subcommands?: NameTable<RedisCommand>,
+  whenBlocking?: RedisCommand,
 ): RedisCommand {
   const row = rowOf(name);
   const container = rowOf(name.split("|")[0]!);

@@ -2,10 +2,10 @@
  * The requests that a C Dynomite node accepts, as measured on version 0.6.21. Any other request makes it close the
  * connection, which fails all requests in flight there, so such requests aren't sent to it.
  */
-import { NINE, ZERO } from "../../../core/lib/bytes.ts";
 import type { Request } from "../../../core/request.ts";
-import { buildRequest } from "../wire/build_request.ts";
+import { buildRequest, findWord } from "../wire/build_request.ts";
 import type { CommandTable } from "./command_table.ts";
+import { numberAt } from "../transaction_codec.ts";
 
 /** Number of arguments after the name, and after the subcommand if there is one. */
 type Arity = readonly [min: number, max: number];
@@ -105,7 +105,7 @@ export function isLegacy(request: Request): boolean {
     case KeyRule.Pairs:
       return given % 2 === 0 && areKeys(request, 1, argCount, 2);
     case KeyRule.Script: {
-      const count = readCount(request, 2);
+      const count = numberAt(request, 2);
       return count > 0 && count <= argCount - 3 && areKeys(request, 3, 3 + count, 1);
     }
     default:
@@ -139,10 +139,7 @@ function isGeoSearch({ command: { name } }: Request): boolean {
   return name === "georadius" || name === "georadiusbymember";
 }
 function hasNestedReply(request: Request): boolean {
-  for (let arg = 4; arg < request.argCount; arg++) {
-    if (nestedReplyOptions.some((option) => request.isWord(arg, option))) return true;
-  }
-  return false;
+  return nestedReplyOptions.some((option) => findWord(request, option, 4) > 0);
 }
 
 /** True if every `step`th argument in [from, to) is a valid key. */
@@ -152,16 +149,4 @@ function areKeys(request: Request, from: number, to: number, step: number): bool
     if (length === 0 || length > KEY_BYTES_MAX) return false;
   }
   return true;
-}
-
-/** Parses a decimal argument; 0 if it is invalid. */
-function readCount(request: Request, arg: number): number {
-  const { bytes } = request;
-  let count = 0;
-  for (let offset = request.argStart(arg); offset < request.argEnd(arg); offset++) {
-    const byte = bytes[offset]!;
-    if (byte < ZERO || byte > NINE) return 0;
-    count = count * 10 + byte - ZERO;
-  }
-  return count;
 }

@@ -4,7 +4,7 @@
  *
  * Keys are found by Redis' key specifications (https://redis.io/docs/latest/develop/reference/key-specs/).
  */
-import { type ByteWriter, decode, decodeLatin1, equalBytes, MINUS, STAR, ZERO } from "../../../core/lib/bytes.ts";
+import { type ByteWriter, decode, decodeLatin1, MINUS, STAR, ZERO } from "../../../core/lib/bytes.ts";
 import { type Reply, ReplyKind } from "../../../core/reply.ts";
 import { KeyList, Merge, Request, Routing } from "../../../core/request.ts";
 import { writeBulk, writeLine } from "../wire/build_request.ts";
@@ -12,7 +12,7 @@ import { elementsOf, integerAt, integerOf, ReplyCursor } from "../wire/reply_cur
 import type { KeySpec } from "./command_metadata.ts";
 import type { CommandTable, RedisCommand } from "./command_table.ts";
 import { mergeKeyspace } from "../keyspace.ts";
-import { FIRST_COMMAND, readCommand } from "../transaction_codec.ts";
+import { FIRST_COMMAND, numberAt, readCommand } from "../transaction_codec.ts";
 import { ARRAY, INTEGER, MAP, NULL } from "../wire/type_bytes.ts";
 
 /**
@@ -96,9 +96,8 @@ export function findKeysOf(spec: KeySpec, request: Request, keys: KeyList): void
     const { keynumidx, firstkey, keystep } = find.spec;
     const countArg = first + keynumidx;
     if (countArg >= request.argCount) return;
-    const text = decode(request.arg(countArg));
-    if (!/^\d{1,7}$/.test(text)) return;
-    for (let left = Number(text), arg = first + firstkey; left > 0 && arg < request.argCount; left--, arg += keystep) {
+    let left = numberAt(request, countArg);
+    for (let arg = first + firstkey; left > 0 && arg < request.argCount; left--, arg += keystep) {
       keys.add(arg);
     }
   }
@@ -308,18 +307,12 @@ function mergeAnd(parts: readonly Reply[], out: ByteWriter): void {
  * RESP2).
  */
 export function equalUnordered(a: Reply, b: Reply, isMap: boolean): boolean {
-  const [first, second] = [elementsOf(a), elementsOf(b)];
-  if (first.length !== second.length) return false;
   const step = isMap || a.bytes[a.start] === MAP ? 2 : 1;
-  const used = new Set<number>();
-  for (let i = 0; i + step < first.length; i += step) {
-    let match = -1;
-    for (let j = 0; j + step < second.length && match < 0; j += step) {
-      if (used.has(j)) continue;
-      if (equalBytes(a.bytes, first[i]!, first[i + step]!, b.bytes, second[j]!, second[j + step]!)) match = j;
-    }
-    if (match < 0) return false;
-    used.add(match);
-  }
-  return true;
+  const [first, second] = [a, b].map((reply) => {
+    const offsets = elementsOf(reply);
+    const length = Math.floor((offsets.length - 1) / step);
+    return Array.from({ length }, (_, i) => decodeLatin1(reply.bytes, offsets[i * step]!, offsets[(i + 1) * step]!))
+      .sort();
+  }) as [string[], string[]];
+  return first.length === second.length && first.every((element, i) => element === second[i]);
 }

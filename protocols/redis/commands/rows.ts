@@ -46,6 +46,7 @@ import * as streams from "../engine/commands/streams.ts";
 import * as strings from "../engine/commands/strings.ts";
 import { type CommandMetadata, noKeys, oneKey } from "./command_metadata.ts";
 import type { Row } from "./row.ts";
+import { KeyType } from "../../../core/storage/embedded/schema.ts";
 
 /** C Dynomite's own command: sets the consistency level of the connection. */
 export const CONNECTION_CONSISTENCY = "dyno_config:conn_consistency";
@@ -126,7 +127,7 @@ export const rows: Readonly<Record<string, Row>> = {
   setex: { run: strings.setex, log: "set", expiresFrom: 4, event: "$ set", groups: ["set"] },
   setnx: { run: strings.setnx, log: "setnx", event: "$ set", groups: ["set"] },
   setrange: { run: strings.setrange, log: "as is", event: "$ setrange", groups: ["set"] },
-  strlen: { run: strings.strlen },
+  strlen: { run: keys.size(KeyType.String) },
   substr: { run: strings.getrange },
 
   // ---- Bitmaps and HyperLogLog
@@ -194,7 +195,7 @@ export const rows: Readonly<Record<string, Row>> = {
   hincrbyfloat: { run: hashes.hincrbyfloat, log: "hincrbyfloat", remote: "as is", kind: Commutative,
     event: "h hincrbyfloat" },
   hkeys: { run: hashes.hkeys, unordered: true },
-  hlen: { run: hashes.hlen },
+  hlen: { run: keys.size(KeyType.Hash) },
   hmget: { run: hashes.hmget },
   hmset: { run: hashes.hmset, log: "as is", event: "h hset" },
   hrandfield: { run: hashes.hrandfield, resp2: "pairs" },
@@ -213,7 +214,7 @@ export const rows: Readonly<Record<string, Row>> = {
   brpoplpush: { run: lists.brpoplpush, log: "blocking move", event: "l rpop lpush" },
   lindex: { run: lists.lindex },
   linsert: { run: lists.linsert, log: "as is, unless 0", event: "l linsert" },
-  llen: { run: lists.llen },
+  llen: { run: keys.size(KeyType.List) },
   lmove: { run: lists.lmove, log: "as is, unless empty", event: "l lpop|rpop lpush|rpush" },
   lmpop: { run: lists.lmpop, log: "as is, unless empty", remote: "pop of several", event: "l lpop|rpop",
     resp2: "null array" },
@@ -232,7 +233,7 @@ export const rows: Readonly<Record<string, Row>> = {
 
   // ---- Sets
   sadd: { run: sets.sadd, log: "as is, unless 0", kind: Commutative, event: "s sadd" },
-  scard: { run: sets.scard },
+  scard: { run: keys.size(KeyType.Set) },
   sdiff: { run: setAlgebra.sdiff, unordered: true },
   sdiffstore: { run: setAlgebra.sdiffstore, mayTakeLong: true, log: "as is", event: "s sdiffstore" },
   sinter: { run: setAlgebra.sinter, unordered: true },
@@ -257,7 +258,7 @@ export const rows: Readonly<Record<string, Row>> = {
   bzpopmin: { run: zsetPops.bzpopmin, log: "blocking pop", remote: "pop of several", event: "z zpopmin",
     resp2: "null array" },
   zadd: { run: zsets.zadd, log: "as is, unless empty", kind: Add, event: "z zadd" },
-  zcard: { run: zsets.zcard },
+  zcard: { run: keys.size(KeyType.SortedSet) },
   zcount: { run: zsetRanges.zcount },
   zdiff: { run: zsetAlgebra.zdiff, resp2: "pairs" },
   zdiffstore: { run: zsetAlgebra.zdiffstore, mayTakeLong: true, log: "as is", event: "z zdiffstore" },
@@ -324,7 +325,7 @@ export const rows: Readonly<Record<string, Row>> = {
   "xinfo|groups": { run: streamInfo.groups },
   "xinfo|help": { local: true },
   "xinfo|stream": { run: streamInfo.stream },
-  xlen: { run: streams.xlen },
+  xlen: { run: keys.size(KeyType.Stream) },
   xpending: { run: groups.xpending, resp2: "summary" },
   xrange: { run: streams.xrange, resp2: "null array" },
   xread: { run: streamReads.xread, resp2: "streams" },
@@ -480,7 +481,7 @@ export const rows: Readonly<Record<string, Row>> = {
   time: { run: connection.time, local: true },
 
   // ---- Later versions of Redis and Valkey: these rows apply if the datastore has the command
-  arcount: { run: arrays.arcount },
+  arcount: { run: keys.size(KeyType.Array) },
   ardel: { run: arrays.ardel, log: "as is, unless 0", event: "a ardel" },
   ardelrange: { run: arrays.ardelrange, log: "as is, unless 0", event: "a ardelrange" },
   arget: { run: arrays.arget },

@@ -1,12 +1,13 @@
 /** Arguments that several commands have in common, with the error texts of Redis. */
-import { CommandError, notInteger, outOfRange, syntaxError } from "../../../core/storage/embedded/command_error.ts";
 import {
-  clampToSafe,
-  INT64_MAX,
-  INT64_MIN,
-  parseDouble,
-  parseInteger,
-} from "../../../core/storage/embedded/numbers.ts";
+  CommandError,
+  fail,
+  noSuchKey,
+  notInteger,
+  outOfRange,
+  syntaxError,
+} from "../../../core/storage/embedded/command_error.ts";
+import { clampToSafe, INT64_MAX, INT64_MIN, parseInteger } from "../../../core/storage/embedded/numbers.ts";
 import type { KeyType } from "../../../core/storage/embedded/schema.ts";
 import type { Call } from "./call.ts";
 
@@ -15,6 +16,24 @@ const notPositive = "ERR value is out of range, must be positive";
 /** Looks up the key in argument `index`, like `Keyspace.find`. */
 export function findKey(call: Call, index: number, type: KeyType | 0 = 0): number {
   return call.dataset.keyspace.findRange(call.bytes, call.startOf(index), call.endOf(index), type);
+}
+/** Like `findKey`, but throws if the key doesn't exist. */
+export function findExistingKey(call: Call, index: number, type: KeyType | 0 = 0): number {
+  return findKey(call, index, type) || fail(noSuchKey);
+}
+/**
+ * Begins the reply to a pop from the first key in the arguments `[first, end)` that exists: an array of `length` values,
+ * of which the key is the first. `keyspace.id` is then its id. If no key exists, replies with null and returns false.
+ */
+export function beginPop(call: Call, first: number, end: number, type: KeyType, length: number): boolean {
+  for (let i = first; i < end; i++) {
+    if (findKey(call, i, type) === 0) continue;
+    call.out.array(length);
+    call.out.bulk(call.arg(i));
+    return true;
+  }
+  call.out.nilArray();
+  return false;
 }
 /** Like `findKey`, but creates a missing key. */
 export function findOrCreateKey(call: Call, index: number, type: KeyType): number {
@@ -45,8 +64,7 @@ export function readPopCount(call: Call, index: number): number {
 
 /** Checks the timeout of a blocking command, in seconds. */
 export function checkTimeout(call: Call, index: number): void {
-  const seconds = parseDouble(call.arg(index));
-  if (seconds === undefined) throw new CommandError("ERR timeout is not a float or out of range");
+  const seconds = call.float(index, "ERR timeout is not a float or out of range");
   if (seconds < 0) throw new CommandError("ERR timeout is negative");
   if (seconds * 1000 > Number(INT64_MAX)) throw new CommandError("ERR timeout is out of range");
 }
@@ -56,8 +74,7 @@ export function checkTimeout(call: Call, index: number): void {
  * The smallest 64-bit integer can't be negated and is refused.
  */
 export function readRandomCount(call: Call, index: number): number {
-  const value = parseInteger(call.arg(index));
-  if (value === undefined) throw new CommandError(notInteger);
+  const value = parseInteger(call.arg(index)) ?? fail(notInteger);
   if (value === INT64_MIN) {
     throw new CommandError(`${outOfRange}, value must between -9223372036854775807 and 9223372036854775807`);
   }

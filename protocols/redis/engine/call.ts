@@ -1,10 +1,10 @@
-import { ByteWriter } from "../../../core/lib/bytes.ts";
+import { ByteWriter, decodeLatin1 } from "../../../core/lib/bytes.ts";
 import type { ReusableValueWriter } from "../../../core/reply_writer.ts";
 import { Request } from "../../../core/request.ts";
-import { CommandError, notFloat, notInteger } from "../../../core/storage/embedded/command_error.ts";
+import { fail, notFloat, notInteger } from "../../../core/storage/embedded/command_error.ts";
 import type { Dataset } from "../../../core/storage/embedded/dataset.ts";
 import type { Engine } from "../../../core/storage/embedded/engine.ts";
-import { asciiText, clampToSafe, parseDouble, parseInteger } from "../../../core/storage/embedded/numbers.ts";
+import { clampToSafe, parseDouble, parseInteger } from "../../../core/storage/embedded/numbers.ts";
 import { writeRequest } from "../wire/build_request.ts";
 
 /**
@@ -61,27 +61,29 @@ export class Call {
   }
   /** Argument `index` as lower-case text, to compare with option names. */
   word(index: number): string {
-    return asciiText(this.arg(index)).toLowerCase();
+    return decodeLatin1(this.arg(index)).toLowerCase();
   }
   /** Throws `ERR value is not an integer or out of range`. */
   integer(index: number): bigint {
-    return BigInt(this.#integer(index));
+    return BigInt(this.number(index));
   }
-  /** Like `integer`, but clamped to the safe integers: for counts and indexes. */
-  count(index: number): number {
-    return clampToSafe(this.#integer(index));
+  /** Like `integer`, but a bigint only if it isn't a safe integer. Throws `error` if it is invalid. */
+  number(index: number, error: string = notInteger): number | bigint {
+    return parseInteger(this.bytes, this.startOf(index), this.endOf(index)) ?? fail(error);
   }
-  /** Throws `ERR value is not a valid float`. */
-  float(index: number): number {
-    const value = parseDouble(this.bytes, this.startOf(index), this.endOf(index));
-    if (value === undefined) throw new CommandError(notFloat);
-    return value;
+  /** Like `number`, but clamped to the safe integers: for counts and indexes. */
+  count(index: number, error?: string): number {
+    return clampToSafe(this.number(index, error));
+  }
+  /** Throws `error` if the argument is invalid. */
+  float(index: number, error: string = notFloat): number {
+    return parseDouble(this.bytes, this.startOf(index), this.endOf(index)) ?? fail(error);
   }
 
-  #integer(index: number): number | bigint {
-    const value = parseInteger(this.arg(index));
-    if (value === undefined) throw new CommandError(notInteger);
-    return value;
+  /** Replies with a string, or with null for undefined. */
+  bulkOrNil(value: Uint8Array | undefined): void {
+    if (value === undefined) this.out.nil();
+    else this.out.bulk(value);
   }
 }
 

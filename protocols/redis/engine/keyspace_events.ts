@@ -13,6 +13,7 @@ import type { Engine } from "../../../core/storage/embedded/engine.ts";
 import { KeyType } from "../../../core/storage/embedded/schema.ts";
 import type { RedisCommand } from "../commands/command_table.ts";
 import { allClasses } from "./commands/config.ts";
+import { findWord } from "../wire/build_request.ts";
 
 /** If the result is empty, they delete the key, and that is the only event. */
 const storing = /store$|^(?:sort|bitop|georadius)/;
@@ -91,7 +92,7 @@ export class KeyspaceEvents {
       else {
         publish(kind!, event);
         if (newId === 0 && kind !== "g") publish("g", "del");
-        if (event === "set" && expiresAt !== 0 && !hasWord(request, "keepttl")) publish("g", "expire");
+        if (event === "set" && expiresAt !== 0 && findWord(request, "keepttl", 3) < 0) publish("g", "expire");
       }
     }
   }
@@ -112,7 +113,7 @@ export class KeyspaceEvents {
     this.#target.onChange(key);
     this.notify(kind, event, database, key);
   }
-  /** Tells subscribers, but not the clients that cache the key. */
+  /** Notifies subscribers, but not the clients that cache the key. */
   readonly notify = (kind: string, event: string, database: number, key: Uint8Array): void => {
     const { notifiedEvents } = this.#engine.settings;
     if (!notifiedEvents.includes(kind) && !(notifiedEvents.includes("A") && allClasses.includes(kind))) return;
@@ -127,8 +128,4 @@ export class KeyspaceEvents {
 function nameOf(request: Request, names: string, arg: number): string {
   const [first, second] = names.split("|");
   return second !== undefined && /^(?:right|max)$/i.test(decode(request.arg(arg))) ? second : first!;
-}
-function hasWord(request: Request, word: string): boolean {
-  for (let arg = 3; arg < request.argCount; arg++) if (decode(request.arg(arg)).toLowerCase() === word) return true;
-  return false;
 }

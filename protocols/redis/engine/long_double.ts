@@ -5,7 +5,8 @@
  * A value is `mantissa * 2^exponent`. Every result is rounded to nearest, ties to even, as the processor does.
  */
 import { formatDigits } from "../../../core/lib/format_double.ts";
-import { asciiText, DECIMAL, HEXADECIMAL, INFINITE } from "../../../core/storage/embedded/numbers.ts";
+import { DECIMAL, HEXADECIMAL, INFINITE } from "../../../core/storage/embedded/numbers.ts";
+import { decodeLatin1 } from "../../../core/lib/bytes.ts";
 
 const MANTISSA_BITS = 64;
 /** Range of the exponent for an integer mantissa of 64 bits, subnormal values included. */
@@ -35,7 +36,7 @@ export class LongDouble {
    */
   static parse(bytes: Uint8Array): LongDouble | undefined {
     if (bytes.length > TEXT_MAX) return undefined;
-    const text = asciiText(bytes);
+    const text = decodeLatin1(bytes);
     const infinite = INFINITE.exec(text);
     if (infinite !== null) return new LongDouble(infinite[1] === "-" ? -1n : 1n, Infinity);
     const value = parseDecimal(text) ?? parseHexadecimal(text);

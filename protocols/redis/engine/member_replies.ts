@@ -18,7 +18,7 @@ export function writeHead(out: ValueWriter, count: number, form: MemberForm): vo
 }
 export function writeMember({ out, dataset: { sortedSets: { sets } } }: Call, member: number, form: MemberForm): void {
   if (form === MemberForm.Pairs) out.array(2);
-  sets.writeName(member, out);
+  sets.members.writeName(member, out);
   if (form !== MemberForm.Names) out.double(sets.scoreOf(member));
 }
 

@@ -2,10 +2,10 @@
  * Ranges as Redis commands write them: of indexes (`0 -1`), of scores (`(1 +inf`), of members in byte order (`[a (b`,
  * `-`, `+`).
  */
-import { MINUS } from "../../../core/lib/bytes.ts";
+import { decodeLatin1, MINUS } from "../../../core/lib/bytes.ts";
 import { CommandError } from "../../../core/storage/embedded/command_error.ts";
 import type { NameBound, NameRange, ScoreRange } from "../../../core/storage/embedded/data_types/sorted_sets.ts";
-import { asciiText, DECIMAL, parseDouble } from "../../../core/storage/embedded/numbers.ts";
+import { DECIMAL, parseDouble } from "../../../core/storage/embedded/numbers.ts";
 
 /** Resolves negative indexes and clamps the range to `length` elements. Returns undefined if it is empty. */
 export function clampRange(start: number, stop: number, length: number): [from: number, to: number] | undefined {
@@ -33,7 +33,7 @@ function parseScoreBound(text: Uint8Array): { readonly value: number; readonly e
 
 /** Redis uses strtod's result without the checks that a score gets: an empty text is 0, 1e400 is infinite. */
 function parseBoundValue(bytes: Uint8Array): number | undefined {
-  const text = asciiText(bytes).replace(/^[ \t\n\v\f\r]+/, "");
+  const text = decodeLatin1(bytes).replace(/^[ \t\n\v\f\r]+/, "");
   if (text === "") return 0;
   if (DECIMAL.test(text)) return Number(text);
   return parseDouble(bytes.subarray(bytes.length - text.length));

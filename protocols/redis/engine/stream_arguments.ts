@@ -1,9 +1,8 @@
 /** Ids of streams' entries as commands write them, and the replies that contain entries. */
 import type { ValueWriter } from "../../../core/reply_writer.ts";
-import { decode } from "../../../core/lib/bytes.ts";
-import { CommandError, notInteger } from "../../../core/storage/embedded/command_error.ts";
+import { decode, decodeToZero } from "../../../core/lib/bytes.ts";
+import { CommandError, fail } from "../../../core/storage/embedded/command_error.ts";
 import { formatId, LAST_ID, parseId, type StreamId } from "../../../core/storage/embedded/data_types/stream_id.ts";
-import { clampToSafe, parseInteger } from "../../../core/storage/embedded/numbers.ts";
 import type { Call } from "./call.ts";
 
 const invalidId = "ERR Invalid stream ID specified as stream command argument";
@@ -11,9 +10,7 @@ const SEQUENCE_MAX = 2n ** 64n - 1n;
 
 /** Reads `ms-seq` or `ms`. */
 export function readId(text: Uint8Array, missing = 0n): StreamId {
-  const id = parseId(decode(text), missing);
-  if (id === undefined) throw new CommandError(invalidId);
-  return id;
+  return parseId(decode(text), missing) ?? fail(invalidId);
 }
 
 /** Reads the start of a range: also `-`, `+`, and `(id` for the next id. */
@@ -37,11 +34,14 @@ function readBound(text: Uint8Array, missing: bigint): { readonly id: StreamId; 
   return { id: readId(isExcluded ? text.subarray(1) : text, missing), isExcluded };
 }
 
-/** Reads an integer. Throws `error` if it isn't one. */
-export function readInteger(call: Call, index: number, error: string = notInteger): number {
-  const value = parseInteger(call.arg(index));
-  if (value === undefined) throw new CommandError(error);
-  return clampToSafe(value);
+/** Reads `count` ids from argument `first` on. */
+export function readIds(call: Call, first: number, count: number): StreamId[] {
+  return Array.from({ length: count }, (_, i) => readId(call.arg(first + i)));
+}
+
+/** For XGROUP and XINFO, whose arguments 2 and 3 are the key and the group. */
+export function failWithoutGroup(call: Call): never {
+  fail(`NOGROUP No such consumer group '${decodeToZero(call.arg(3))}' for key name '${decodeToZero(call.arg(2))}'`);
 }
 
 export function writeId(out: ValueWriter, id: StreamId): void {

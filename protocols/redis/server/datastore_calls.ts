@@ -86,7 +86,7 @@ export class Reading implements ReplySink {
 export class Applying implements ReplySink {
   /** See `writesUncheckedValues` of the codec. */
   hasUncheckedValues = false;
-  /** It is a single script, which can reply with any error. Its keys are copied then (`ReplicaCodec.findMissed`). */
+  /** It is a single script, which can reply with any error. Its keys are copied then (`RedisReplicaCodec.findMissed`). */
   isScript = false;
   #left: number;
   readonly #isSingle: boolean;

@@ -7,28 +7,24 @@
  *
  * The connection is read only as fast as the keys are taken.
  */
-import { decode, LF, MINUS, NO_BYTES } from "../../../core/lib/bytes.ts";
 import type { Credentials } from "../../../core/protocol.ts";
 import { messageOf } from "../../../core/system/logger.ts";
 import type { Connection } from "../../../core/system/transport.ts";
-import { PayloadReader } from "../engine/dump/encoding.ts";
+import { Truncated } from "../engine/dump/encoding.ts";
 import { VERSION } from "../engine/dump/payload.ts";
 import { type Entry, HEADER_BYTES, RdbParser, versionOfFile } from "../engine/dump/rdb_file.ts";
 import { commandOf } from "../wire/build_request.ts";
 import { EntryQueue, type Snapshot } from "./snapshot.ts";
+import { Input } from "../wire/input.ts";
 
-const READ_BYTES = 256 * 1024;
 /** Keys that wait to be taken, without those of the last read. */
 const QUEUED_BYTES_MAX = 2 * 1024 * 1024;
-/** No datastore takes a larger value. */
-const RECORD_BYTES_MAX = 1024 * 1024 * 1024;
 
 export class ServerSnapshot implements Snapshot {
   version: number = VERSION;
   problem: string | undefined;
   readonly #queue = new EntryQueue();
   #connection: Connection | undefined;
-  #unread: Uint8Array = NO_BYTES;
   #hasEnded = false;
   #isClosed = false;
   #onRoom: (() => void) | undefined;
@@ -36,7 +32,8 @@ export class ServerSnapshot implements Snapshot {
   /** The keys are those of `databases` databases of the server, from `credentials.database` on. */
   constructor(connect: () => Promise<Connection>, credentials: Credentials, databases: number) {
     this.#receive(connect, credentials, databases)
-      .catch((error) => this.problem = `the datastore sends no snapshot: ${messageOf(error)}`)
+      .catch((error) => error instanceof Truncated ? "it has closed the connection" : messageOf(error))
+      .then((reason) => this.problem = reason === undefined ? undefined : `the datastore sends no snapshot: ${reason}`)
       .finally(() => this.close());
   }
 
@@ -59,62 +56,40 @@ export class ServerSnapshot implements Snapshot {
   }
 
   async #receive(connect: () => Promise<Connection>, credentials: Credentials, databases: number): Promise<void> {
-    this.#connection = await connect();
-    await this.#request(credentials);
-    await this.#need(HEADER_BYTES);
-    const version = versionOfFile(this.#unread);
+    const connection = this.#connection = await connect();
+    const read = (bytes: Uint8Array) => this.#isClosed ? Promise.resolve(null) : connection.read(bytes);
+    const input = new Input({ read });
+    await requestSnapshot(connection, input, credentials);
+    if (!await input.need(HEADER_BYTES)) throw new Truncated();
+    const version = versionOfFile(input.take(HEADER_BYTES));
     if (version === undefined) throw new Error("expected an RDB file");
     const parser = new RdbParser(this.version = version);
-    for (this.#unread = this.#unread.subarray(HEADER_BYTES);;) {
-      const reader = new PayloadReader(this.#unread);
-      for (const entry of parser.readWhole(reader)) {
+    for await (const entries of parser.readAll(input)) {
+      for (const entry of entries) {
         const database = entry.database - (credentials.database ?? 0);
         if (database >= 0 && database < databases) this.#queue.push({ ...entry, database });
       }
       if (parser.hasEnded) return void (this.#hasEnded = true);
-      const { length } = this.#unread = this.#unread.subarray(reader.offset);
-      if (length >= RECORD_BYTES_MAX) throw new Error("it has a value of more than 1 GB");
       if (this.#queue.bytes >= QUEUED_BYTES_MAX && !this.#isClosed) await new Promise<void>((go) => this.#onRoom = go);
-      // A large value is parsed again whenever twice as much of it is there.
-      await this.#need(length + 1, 2 * length);
     }
   }
-  /** Returns when the file begins. */
-  async #request({ username, password }: Credentials): Promise<void> {
-    const login = password === undefined ? [] : [["AUTH", ...username === undefined ? [] : [username], password]];
-    // A server takes SYNC only when it has sent all replies.
-    for (const words of [...login, ["REPLCONF", "capa", "eof", "rdb-only", "1"], ["SYNC"]]) {
-      const reply = await this.#call(words);
-      if (reply[0] === MINUS) throw new Error(`it refused ${words[0]}: ${decode(reply, 1).trim()}`);
-    }
-  }
-  /** Returns the first line of the reply. */
-  async #call(words: readonly string[]): Promise<Uint8Array> {
+}
+
+/** Returns when the file begins. */
+async function requestSnapshot(
+  connection: Connection,
+  input: Input,
+  { username, password }: Credentials,
+): Promise<void> {
+  const login = password === undefined ? [] : [["AUTH", ...username === undefined ? [] : [username], password]];
+  // A server accepts SYNC only when it has sent all replies.
+  for (const words of [...login, ["REPLCONF", "capa", "eof", "rdb-only", "1"], ["SYNC"]]) {
     const command = commandOf(...words);
-    for (let sent = 0; sent < command.length;) sent += await this.#connection!.write(command.subarray(sent));
-    for (;;) {
-      const length = this.#unread.indexOf(LF) + 1;
-      const line = this.#unread.subarray(0, length);
-      this.#unread = this.#unread.subarray(length);
-      if (length > 1) return line;
-      if (this.#unread.length > READ_BYTES && length === 0) throw new Error(`invalid reply to ${words[0]}`);
-      if (length === 0) await this.#need(this.#unread.length + 1);
+    for (let sent = 0; sent < command.length;) sent += await connection.write(command.subarray(sent));
+    const reply = await input.line();
+    if (reply === undefined) {
+      throw input.unread.length > 0 ? new Error(`invalid reply to ${words[0]}`) : new Truncated();
     }
-  }
-  /**
-   * Reads until `min` bytes are unread, and on to `wanted` while the connection is open. Earlier keys keep their memory.
-   */
-  async #need(min: number, wanted = min): Promise<void> {
-    let { length } = this.#unread;
-    if (length >= min) return;
-    const bytes = new Uint8Array(Math.max(min, wanted) + READ_BYTES);
-    bytes.set(this.#unread);
-    while (length < Math.max(min, wanted)) {
-      const count = this.#isClosed ? null : await this.#connection!.read(bytes.subarray(length));
-      if (count === null) break;
-      length += count;
-    }
-    if (length < min) throw new Error("it has closed the connection");
-    this.#unread = bytes.subarray(0, length);
+    if (reply.startsWith("-")) throw new Error(`it refused ${words[0]}: ${reply.slice(1)}`);
   }
 }

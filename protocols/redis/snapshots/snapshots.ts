@@ -72,7 +72,7 @@ export class Snapshots implements SnapshotService {
     this.#snapshot = this.#last = undefined;
   }
 
-  /** Returns a text if the snapshot can't go on. */
+  /** Returns the reason if the snapshot can't continue. */
   #partAt(cursor: number, count: number): Part | string {
     const { clock, random } = this.#parts;
     if (cursor === 0) {

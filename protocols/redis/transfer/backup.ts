@@ -17,8 +17,9 @@ import {
   writeFact,
 } from "../engine/dump/rdb_file.ts";
 import { NoSnapshot, readOneByOne, readSnapshots, type SourceParts } from "./backup_sources.ts";
-import { Input, writeAll } from "../client/input.ts";
+import { Input } from "../wire/input.ts";
 import { describeKey, TransferError } from "../client/errors.ts";
+import { writeAll } from "./files/write_all.ts";
 
 export interface BackupParts extends SourceParts {
   /** Why the keys are read one by one; undefined to take snapshots. */

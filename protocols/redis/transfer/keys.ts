@@ -88,7 +88,7 @@ function offsetOf(role: Reply | undefined): number {
   return Number(fields[textOf(fields[0]) === "master" ? 1 : 4]);
 }
 
-/** A replica that has lost its master tells the offset -1. */
+/** A replica that has lost its master reports the offset -1. */
 function findProblem(replies: readonly Reply[]): string | undefined {
   for (const reply of replies) {
     if (isError(reply) && REDIRECTED.test(reply.text)) return reply.text;
@@ -106,7 +106,7 @@ export async function currentOffset(client: Client): Promise<number> {
 export class KeyReader {
   #count = 8;
 
-  /** `isExact`: the server tells expiry times, and not only how much time is left. */
+  /** `isExact`: the server reports absolute expiry times, not only the time that is left. */
   private constructor(readonly client: Client, readonly isExact: boolean) {}
 
   static async of(client: Client): Promise<KeyReader> {

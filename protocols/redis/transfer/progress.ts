@@ -1,4 +1,4 @@
-/** What a transfer tells while it runs, and what limits its speed. The command that runs it decides how it is shown. */
+/** What a transfer reports while it runs, and what limits its speed. The command that runs it decides how it is shown. */
 export interface Progress {
   /** The keys of the current step, and those of them that need no work. */
   total: number;

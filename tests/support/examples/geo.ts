@@ -24,6 +24,7 @@ GEODIST g Palermo Catania km
 GEODIST g Palermo Catania MI
 GEODIST g Palermo Catania ft
 GEODIST g Palermo Catania x
+GEODIST g Palermo Catania constructor
 GEODIST g Palermo none
 GEODIST g Palermo Palermo
 GEODIST g corner opposite

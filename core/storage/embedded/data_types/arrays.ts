@@ -1,7 +1,7 @@
 /**
  * Arrays: values at indexes of 64 bits, with gaps of any size between them.
  *
- *     array     index of the elements, by their position | the position at which ARINSERT goes on
+ *     array     index of the elements, by their position | the position at which ARINSERT continues
  *     element   position | length of the value | value
  */
 import type { Keyspace } from "../keyspace.ts";
@@ -78,7 +78,7 @@ export class Arrays implements ValueType, Target {
     const start = this.#order.rank;
     if (end === start) return 0;
     this.#keyspace.changes.removePositions(id, first, last);
-    this.#removeRanks(index, start, end - start);
+    this.#order.freeRecords(index, start, end - start);
     return end - start;
   }
 
@@ -146,7 +146,7 @@ export class Arrays implements ValueType, Target {
   free(value: number, _cursor = 0, count = Infinity): number {
     const order = this.#order;
     const index = this.#arena.get(value, ArrayWord.Index);
-    this.#removeRanks(index, 0, Math.min(count, order.length(index)));
+    this.#order.freeRecords(index, 0, Math.min(count, order.length(index)));
     if (order.length(index) > 0) return order.length(index);
     order.free(index);
     this.#arena.free(value);
@@ -163,21 +163,11 @@ export class Arrays implements ValueType, Target {
     this.#arena.write(element, VALUE_AT, value, 0, value.length);
     return element;
   }
-  #removeRanks(index: number, start: number, count: number): void {
-    const order = this.#order;
-    order.seekRank(index, start);
-    for (let i = 0; i < count; i++) this.#arena.free(order.next());
-    order.seekRank(index, start);
-    order.remove(count);
-  }
 
   /** Goes to the position, and returns its element; 0 for a gap. */
   #find(index: number, position: bigint): number {
-    this.#seek(index, position);
-    const element = this.#order.next();
-    if (element === 0) return 0;
-    this.#order.previous();
-    return this.compare(element) === 0 ? element : 0;
+    this.#setTarget(position);
+    return this.#order.find(index, this);
   }
   #seek(index: number, position: bigint): void {
     this.#setTarget(position);

@@ -290,14 +290,10 @@ export class ConsumerGroups {
     arena.setDouble(pending, Pending.Deliveries, deliveries);
   }
   #removePending(group: number, pending: number): void {
-    const arena = this.#arena;
-    const consumer = arena.get(pending, Pending.Consumer);
-    const own = consumer === 0 ? [] : [arena.get(consumer, ConsumerWord.Pending)];
-    for (const index of [arena.get(group, Group.Pending), ...own]) {
-      this.#ids.findSame(index, pending);
-      this.#ids.order.remove();
-    }
-    arena.free(pending);
+    this.#assign(pending, 0, 0, 0);
+    this.#ids.findSame(this.#arena.get(group, Group.Pending), pending);
+    this.#ids.order.remove();
+    this.#arena.free(pending);
   }
 
   #freeGroup(group: number): void {
@@ -319,8 +315,5 @@ export class ConsumerGroups {
 
 /** The records of a table by name. */
 function sorted(tables: HashTable, table: number): number[] {
-  const records: number[] = [];
-  if (table === 0) return records;
-  for (let record = tables.first(table); record !== 0; record = tables.next(table, record)) records.push(record);
-  return records.sort((a, b) => tables.compareNames(a, b));
+  return tables.all(table).sort((a, b) => tables.compareNames(a, b));
 }

@@ -170,10 +170,6 @@ export class Hashes implements Collection, ValueType, ExpiringFields {
     const start = this.table.nameEnd(record);
     return this.#arena.bytesOf(record).subarray(start, start + this.lengthOf(record));
   }
-  writeName(record: number, out: ValueWriter): void {
-    const { table } = this;
-    out.bulk(table.bytesOf(record), table.nameStart(record), table.nameEnd(record));
-  }
   writeValue(record: number, out: ValueWriter): void {
     const start = this.table.nameEnd(record);
     out.bulk(this.#arena.bytesOf(record), start, start + this.lengthOf(record));
@@ -268,11 +264,7 @@ export class Hashes implements Collection, ValueType, ExpiringFields {
     let record = this.table.find(table, nameHash, name, nameStart, nameEnd);
     const isNew = record === 0;
     if (isNew) {
-      record = arena.allocate(valueAt + length);
-      arena.set(record, Link.Hash, nameHash);
-      arena.set(record, Link.NameLength, nameEnd - nameStart);
-      arena.write(record, NAME_AT, name, nameStart, nameEnd);
-      this.table.add(table, record);
+      record = this.table.addNew(table, nameHash, name, nameStart, nameEnd, length);
       const last = arena.get(hash, Value.Last);
       arena.set(record, Field.Earlier, last);
       arena.set(record, Field.Later, 0);

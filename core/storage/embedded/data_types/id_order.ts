@@ -68,36 +68,30 @@ export class IdOrder implements Target {
   // ---- Records
   /** Goes to the first record whose id isn't below `id`. */
   seek(index: number, id: StreamId): void {
-    setWords(id);
-    for (let i = 0; i < ID_WORDS; i++) this.#id[i] = words[ID_WORDS - 1 - i]!;
-    this.order.seek(index, this);
+    this.order.seek(index, this.#searching(id));
   }
   /** Returns the record with this id, and goes to it; 0 if there is none. */
   find(index: number, id: StreamId): number {
-    this.seek(index, id);
-    return this.#atPosition();
+    return this.order.find(index, this.#searching(id));
   }
   /** Like `find`, for the id of a record, which may be in another index. */
   findSame(index: number, record: number): number {
-    this.#seekSame(index, record);
-    return this.#atPosition();
+    return this.order.find(index, this.#searchingSame(record));
   }
   /** Inserts a record that has a new id. */
   insert(index: number, record: number): void {
-    this.#seekSame(index, record);
+    this.order.seek(index, this.#searchingSame(record));
     this.order.insert(record);
   }
 
-  #seekSame(index: number, record: number): void {
-    for (let i = 0; i < ID_WORDS; i++) this.#id[i] = this.#arena.get(record, i);
-    this.order.seek(index, this);
+  #searching(id: StreamId): Target {
+    setWords(id);
+    for (let i = 0; i < ID_WORDS; i++) this.#id[i] = words[ID_WORDS - 1 - i]!;
+    return this;
   }
-  /** The record at the position if it has the id that was searched, else 0. */
-  #atPosition(): number {
-    const record = this.order.next();
-    if (record === 0) return 0;
-    this.order.previous();
-    return this.compare(record) === 0 ? record : 0;
+  #searchingSame(record: number): Target {
+    for (let i = 0; i < ID_WORDS; i++) this.#id[i] = this.#arena.get(record, i);
+    return this;
   }
 
   all(index: number): number[] {

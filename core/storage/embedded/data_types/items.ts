@@ -59,7 +59,7 @@ export class Items {
   readonly #records: KeyRecords;
   readonly #usage: Usage;
   readonly #clock: Clock;
-  readonly #expiry: Clock;
+  readonly #expiry: Pick<Clock, "wall">;
   readonly #nodeChanges: NodeChanges;
   #lastCas = 0;
   /** No CAS value above this is reserved. */
@@ -134,13 +134,8 @@ export class Items {
   }
   #write(value: Uint8Array): void {
     this.#records.replaceString(this.id, HEAD_BYTES + value.length);
-    copyBytes(
-      value,
-      0,
-      value.length,
-      this.#records.stringBytes(this.id),
-      this.#records.stringStart(this.id) + HEAD_BYTES,
-    );
+    const start = this.#records.stringStart(this.id) + HEAD_BYTES;
+    copyBytes(value, 0, value.length, this.#records.stringBytes(this.id), start);
     this.#writeHead();
   }
 

@@ -153,9 +153,7 @@ export class Producers {
     return millisecondsOf(this.#ids.read(tag, Tag.Id)) <= now - 1000 * this.#arena.get(all, All.Seconds);
   }
   #list(all: number): number[] {
-    const producers: number[] = [];
-    this.#producers.scan(this.#arena.get(all, All.Table), 0, Infinity, (record) => void producers.push(record));
-    return producers;
+    return this.#producers.all(this.#arena.get(all, All.Table));
   }
   #read(all: number): StreamProducers | undefined {
     if (all === 0) return undefined;

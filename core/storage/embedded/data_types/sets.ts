@@ -1,5 +1,4 @@
 /** Sets: the value of a key is the handle of a hash table, whose records have the members as names. */
-import type { ValueWriter } from "../../../reply_writer.ts";
 import type { Keyspace } from "../keyspace.ts";
 import type { Arena } from "../memory/arena.ts";
 import { hashOf } from "../memory/hash.ts";
@@ -46,25 +45,12 @@ export class Sets implements Collection, ValueType {
     this.#arena.free(record);
   }
 
-  write(record: number, out: ValueWriter): void {
-    const { table } = this;
-    out.bulk(table.bytesOf(record), table.nameStart(record), table.nameEnd(record));
-  }
-
   /** The table with the members of a key. */
   tableOf(id: number): number {
     return this.#keyspace.valueOf(id);
   }
   records(id: number): number[] {
-    return this.recordsOf(this.tableOf(id));
-  }
-  /** All members of a table. */
-  recordsOf(table: number): number[] {
-    const records: number[] = [];
-    for (let record = this.table.first(table); record !== 0; record = this.table.next(table, record)) {
-      records.push(record);
-    }
-    return records;
+    return this.table.all(this.tableOf(id));
   }
 
   /** Copies of all members. */
@@ -75,15 +61,10 @@ export class Sets implements Collection, ValueType {
   /** Adds `bytes[start, end)` to a table. Returns false if the table has it already. */
   insert(table: number, hash: number, bytes: Uint8Array, start: number, end: number): boolean {
     if (this.table.find(table, hash, bytes, start, end) !== 0) return false;
-    const arena = this.#arena;
-    const record = arena.allocate(NAME_AT + end - start);
-    arena.set(record, Link.Hash, hash);
-    arena.set(record, Link.NameLength, end - start);
-    arena.write(record, NAME_AT, bytes, start, end);
-    this.table.add(table, record);
+    this.table.addNew(table, hash, bytes, start, end, 0);
     return true;
   }
-  /** Adds the member that a record of another table has to `target`, unless it is there. */
+  /** Adds the member that a record of another table has to `target`, unless that already has it. */
   insertCopy(target: number, record: number): void {
     const { table } = this;
     const hash = this.#arena.get(record, Link.Hash);
@@ -102,7 +83,7 @@ export class Sets implements Collection, ValueType {
   }
   copy(value: number): number {
     const copy = this.table.create();
-    for (const record of this.recordsOf(value)) this.insertCopy(copy, record);
+    for (const record of this.table.all(value)) this.insertCopy(copy, record);
     return copy;
   }
   free(value: number, cursor = 0, count = Infinity): number {

@@ -81,7 +81,7 @@ export interface PendingEntry {
   readonly id: StreamId;
   /** Undefined if its consumer has released it (XNACK). */
   readonly consumer: Uint8Array | undefined;
-  /** Wall ms. For a released entry a small number, which tells the order in which the group's entries were released. */
+  /** Wall ms. For a released entry a small number, which gives the order in which the group's entries were released. */
   readonly deliveredAt: number;
   readonly deliveries: number;
 }

@@ -105,7 +105,7 @@ export class Streams implements ValueType {
   removeFirst(id: number, count: number): void {
     if (count === 0) return;
     this.#keyspace.changes.removeFirstEntries(id, count);
-    this.#removeFirst(this.#index(id), count);
+    this.#ids.order.freeRecords(this.#index(id), 0, count);
   }
 
   /** Returns the handle of an entry; 0 if it doesn't exist. */
@@ -204,7 +204,7 @@ export class Streams implements ValueType {
   free(value: number, _cursor = 0, count = Infinity): number {
     const { order } = this.#ids;
     const index = this.#arena.get(value, Stream.Index);
-    this.#removeFirst(index, Math.min(count, order.length(index)));
+    order.freeRecords(index, 0, Math.min(count, order.length(index)));
     if (order.length(index) > 0) return order.length(index);
     order.free(index);
     this.groups.free(value);
@@ -249,12 +249,5 @@ export class Streams implements ValueType {
   #fieldsOf(entry: number): BinaryReader {
     const start = this.#arena.startOf(entry) + FIELDS_AT;
     return new BinaryReader(this.#arena.bytesOf(entry), start, start + this.#arena.get(entry, Entry.FieldsLength));
-  }
-  #removeFirst(index: number, count: number): void {
-    const { order } = this.#ids;
-    order.seekRank(index, 0);
-    for (let i = 0; i < count; i++) this.#arena.free(order.next());
-    order.seekRank(index, 0);
-    order.remove(count);
   }
 }

@@ -1,5 +1,5 @@
 /**
- * Makes the changes of a file again, with the methods that made them first. A change of a key that doesn't exist is
+ * Replays the changes of a file, with the methods that made them originally. A change of a key that doesn't exist is
  * skipped: its first part was in a segment that is no longer needed, and its full state follows.
  */
 import { BinaryError, BinaryReader, byteString, integer, readFixed } from "../../../lib/binary_codec.ts";
@@ -65,7 +65,7 @@ export class ChangeReader {
       else if (kind === ChangeKind.Database) this.#dataset = this.#engine.dataset(integer.read(input));
       else if (kind <= ChangeKind.Item) this.#changeKey(kind);
       else if (kind < ChangeKind.Library || kind > ChangeKind.SharedLogEntry) this.#changeCollection(kind);
-      else readNodeChange(kind, input, this.#engine, this.#logs, place);
+      else this.#changeNode(kind);
     }
     this.#endState(end);
   }
@@ -344,11 +344,7 @@ export class ChangeReader {
         return this.#setCount(this.#count - count);
       }
       case ChangeKind.StreamMetadata: {
-        const metadata = {
-          lastId: this.#input.streamId(),
-          deletedId: this.#input.streamId(),
-          added: this.#input.number(),
-        };
+        const metadata = { lastId: input.streamId(), deletedId: input.streamId(), added: input.number() };
         if (exists) streams.setMetadata(id, metadata);
         return;
       }
@@ -419,50 +415,39 @@ export class ChangeReader {
         throw new BinaryError(`unknown change ${kind}`);
     }
   }
+
+  // ---- Changes that belong to no key: see node_changes.ts
+  #changeNode(kind: number): void {
+    const { libraries, items } = this.#engine;
+    const logs = this.#logs;
+    const input = this.#input;
+    switch (kind) {
+      case ChangeKind.Library:
+        return libraries.put(decode(input.borrow()), input.borrow());
+      case ChangeKind.RemoveLibrary:
+        return libraries.delete(decode(input.borrow()));
+      case ChangeKind.ItemMetadata:
+        return items.restoreMetadata(input.number(), input.number());
+      case ChangeKind.LogState:
+        return logs.restoreState(input.number(), input.number(), input.borrow());
+      case ChangeKind.LogEntry:
+      case ChangeKind.SharedLogEntry: {
+        const [replicaSet, position] = [input.number(), input.number()];
+        const place = this.#place + input.offset;
+        input.skip();
+        return logs.restoreEntry(replicaSet, position, place, kind === ChangeKind.SharedLogEntry);
+      }
+      case ChangeKind.TrimLog:
+        return logs.trim(input.number(), input.number(), input.number());
+      case ChangeKind.RemoveLog:
+        return logs.delete(input.number());
+    }
+  }
 }
 
 /** 0 stands for undefined. */
 function readOptional(value: number): number | undefined {
   return value === 0 ? undefined : value - 1;
-}
-
-/** Makes one of these changes again. `place`: that of the first byte of `input`, see `DataFile.placeOf`. */
-export function readNodeChange(
-  kind: number,
-  input: BinaryReader,
-  { libraries, items }: Contents,
-  logs: StoredLogs,
-  place: number,
-): void {
-  const number = () => integer.read(input);
-  const bytes = () => {
-    const length = input.count();
-    const start = input.take(length);
-    return input.bytes.subarray(start, start + length);
-  };
-  switch (kind) {
-    case ChangeKind.Library:
-      return libraries.put(decode(bytes()), bytes());
-    case ChangeKind.RemoveLibrary:
-      return libraries.delete(decode(bytes()));
-    case ChangeKind.ItemMetadata:
-      return items.restoreMetadata(number(), number());
-    case ChangeKind.LogState:
-      return logs.restoreState(number(), number(), bytes());
-    case ChangeKind.LogEntry:
-    case ChangeKind.SharedLogEntry: {
-      const [replicaSet, position] = [number(), number()];
-      const start = input.offset;
-      input.take(input.count());
-      return logs.restoreEntry(replicaSet, position, place + start, kind === ChangeKind.SharedLogEntry);
-    }
-    case ChangeKind.TrimLog:
-      return logs.trim(number(), number(), number());
-    case ChangeKind.RemoveLog:
-      return logs.delete(number());
-    default:
-      throw new Error(`unknown change ${kind}`);
-  }
 }
 
 const TIME_BYTES = 7;

@@ -4,7 +4,7 @@
  *
  *     this.#changes.field(id, name, value);
  *
- * `id` is that of the key, which must exist: a change that removes or renames it is to be told before it is made. An
+ * `id` is that of the key, which must exist: a change that removes or renames it is recorded before it is made. An
  * engine in memory has no file; then a call only counts. Bytes are borrowed.
  *
  * Reading a file calls the same methods of the data types with recording off. Copying a key to the end of the file

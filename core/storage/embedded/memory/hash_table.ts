@@ -19,6 +19,7 @@ import { compareBytes, equalBytes } from "../../../lib/bytes.ts";
 import type { Random } from "../../../system/random.ts";
 import type { Arena } from "./arena.ts";
 import { hashOf } from "./hash.ts";
+import type { ValueWriter } from "../../../reply_writer.ts";
 
 /** The words at the start of each record. */
 export const Link = { Next: 0, Hash: 1, NameLength: 2 } as const;
@@ -91,6 +92,12 @@ export class HashTable {
   nameOf(record: number): Uint8Array<ArrayBuffer> {
     return this.bytesOf(record).subarray(this.nameStart(record), this.nameEnd(record));
   }
+  /** Writes the name as a bulk string. */
+  writeName(record: number, out: ValueWriter): void {
+    const first = this.#arena.firstWordOf(record);
+    const start = 4 * first + this.nameAt;
+    out.bulk(this.#arena.bytesOf(record), start, start + this.#arena.wordsOf(record)[first + Link.NameLength]!);
+  }
   /** Negative if the name of `record` comes before that of `other`. */
   compareNames(record: number, other: number): number {
     const [bytes, others] = [this.bytesOf(record), this.bytesOf(other)];
@@ -121,11 +128,15 @@ export class HashTable {
   }
   /** Adds and returns a new record that ends with this name. The table has no other record with it. */
   addNamed(table: number, name: Uint8Array): number {
+    return this.addNew(table, hashOf(name), name, 0, name.length, 0);
+  }
+  /** Like `addNamed`, for the name `bytes[start, end)`, whose hash is `hash`. The record has `room` bytes behind it. */
+  addNew(table: number, hash: number, bytes: Uint8Array, start: number, end: number, room: number): number {
     const arena = this.#arena;
-    const record = arena.allocate(this.nameAt + name.length);
-    arena.set(record, Link.Hash, hashOf(name));
-    arena.set(record, Link.NameLength, name.length);
-    arena.write(record, this.nameAt, name, 0, name.length);
+    const record = arena.allocate(this.nameAt + end - start + room);
+    arena.set(record, Link.Hash, hash);
+    arena.set(record, Link.NameLength, end - start);
+    arena.write(record, this.nameAt, bytes, start, end);
     this.add(table, record);
     return record;
   }
@@ -210,6 +221,12 @@ export class HashTable {
     return 0;
   }
 
+  /** All records in the order of the table; none if `table` is 0. */
+  all(table: number): number[] {
+    const records: number[] = [];
+    for (let record = table && this.first(table); record !== 0; record = this.next(table, record)) records.push(record);
+    return records;
+  }
   /** The first record in the order of the table; 0 if it is empty. */
   first(table: number): number {
     return this.#firstFrom(table, 0);

@@ -125,6 +125,15 @@ export class OrderIndex {
     this.#offset = low;
   }
 
+  /** Like `seek`. Returns the record at the new position if it equals the target, else 0. */
+  find(index: number, target: Target): number {
+    this.seek(index, target);
+    const record = this.next();
+    if (record === 0) return 0;
+    this.previous();
+    return target.compare(record) === 0 ? record : 0;
+  }
+
   /** Goes to the record with this rank; behind the last one if `rank` is the length. */
   seekRank(index: number, rank: number): void {
     this.#open(index);
@@ -212,6 +221,14 @@ export class OrderIndex {
     }
     this.#merge(this.#chunk);
     this.#merge(this.#chunk - 1);
+  }
+
+  /** Removes and frees the `count` records from `rank` on. */
+  freeRecords(index: number, rank: number, count: number): void {
+    this.seekRank(index, rank);
+    for (let i = 0; i < count; i++) this.#arena.free(this.next());
+    this.seekRank(index, rank);
+    this.remove(count);
   }
 
   #open(index: number): void {

@@ -7,7 +7,6 @@
  * Sets and members are blocks of the arena. One `ScoredSets` serves all sets.
  */
 import { compareBytes, NO_BYTES } from "../../../lib/bytes.ts";
-import type { ValueWriter } from "../../../reply_writer.ts";
 import type { Arena } from "./arena.ts";
 import { hashOf } from "./hash.ts";
 import { HashTable, Link } from "./hash_table.ts";
@@ -119,13 +118,6 @@ export class ScoredSets {
     doubleWords[0] = this.#arena.get(member, Member.ScoreLow) ^ sign;
     return double[0]!;
   }
-  /** Writes the name as a bulk string. */
-  writeName(member: number, out: ValueWriter): void {
-    const first = this.#arena.firstWordOf(member);
-    const start = 4 * first + NAME_AT;
-    const length = this.#arena.wordsOf(member)[first + Link.NameLength]!;
-    out.bulk(this.#arena.bytesOf(member), start, start + length);
-  }
 
   /** Adds a member with a new name. */
   add(set: number, score: number, bytes: Uint8Array, start = 0, end: number = bytes.length): void {
@@ -135,13 +127,8 @@ export class ScoredSets {
   }
   /** Adds a member that only `find` finds, until `sort` is called. */
   addUnordered(set: number, score: number, bytes: Uint8Array, start: number, end: number): number {
-    const arena = this.#arena;
-    const member = arena.allocate(NAME_AT + end - start);
-    arena.set(member, Link.Hash, hashOf(bytes, start, end));
-    arena.set(member, Link.NameLength, end - start);
-    arena.write(member, NAME_AT, bytes, start, end);
+    const member = this.members.addNew(this.tableOf(set), hashOf(bytes, start, end), bytes, start, end, 0);
     this.setUnorderedScore(member, score);
-    this.members.add(this.tableOf(set), member);
     return member;
   }
   setUnorderedScore(member: number, score: number): void {
@@ -151,10 +138,7 @@ export class ScoredSets {
   }
   /** Sorts the members of a set that were all added with `addUnordered`. With `hasSign`, -0 stays what it is. */
   sort(set: number, hasSign: boolean): void {
-    const table = this.tableOf(set);
-    const members = new Int32Array(this.members.size(table));
-    let member = this.members.first(table);
-    for (let i = 0; i < members.length; i++, member = this.members.next(table, member)) members[i] = member;
+    const members = this.members.all(this.tableOf(set));
     // Here -0 is equal to 0, unlike in a search.
     members.sort((a, b) => {
       const [score, other] = [this.scoreOf(a), this.scoreOf(b)];
@@ -254,14 +238,10 @@ export class ScoredSets {
    */
   free(set: number, count = Infinity): number {
     const index = this.#arena.get(set, Set.Index);
-    const left = Math.max(0, this.#order.length(index) - count);
-    this.read(set, left);
-    for (let member = this.next(); member !== 0; member = this.next()) this.#arena.free(member);
-    if (left > 0) {
-      this.#order.seekRank(index, left);
-      this.#order.remove(this.#order.length(index) - left);
-      return left;
-    }
+    const length = this.#order.length(index);
+    const left = Math.max(0, length - count);
+    this.#order.freeRecords(index, left, length - left);
+    if (left > 0) return left;
     this.members.free(this.tableOf(set));
     this.#order.free(index);
     this.#arena.free(set);

@@ -14,6 +14,4 @@ export interface ValueType {
   copy(value: number): number;
   /** Writes the elements of the key `id`, which has `size`, as changes. */
   record(id: number, size: number): void;
-  /** The arena was cleared: forgets what is stored outside of it. */
-  clear?(): void;
 }

@@ -3,14 +3,14 @@
  * the data and those of the logs together.
  *
  * While the file can't be written, the changes wait. `commit` says so, and then nothing leaves the node: for the
- * others, it is down. It goes on when the file has all changes.
+ * others, it is down. It resumes when the file has all changes.
  */
 import type { ClientCommand, KeyName } from "../../../effects/effect.ts";
 import type { DatastoreContent, KeyPage, KeyRange, ReplicaDatastore } from "../../../effects/replica_datastore.ts";
 import type { EmbeddedReplicas, ReplicaHost } from "../embedded_datastore.ts";
 import { ExpiryMode } from "../expiry.ts";
-import { asciiText } from "../numbers.ts";
 import { scanKeys } from "./engine_replica.ts";
+import { decodeLatin1 } from "../../../lib/bytes.ts";
 
 /** A subclass has what depends on the protocol. */
 export abstract class EngineLogs implements EmbeddedReplicas {
@@ -70,16 +70,16 @@ export abstract class EngineLogs implements EmbeddedReplicas {
     for (const { keyspace, number: database } of datasets) {
       // Any command lets a primary evict keys: the limit may have been lowered.
       const any = eviction.isDue && found.length < limit ? keyspace.randomKey() : undefined;
-      if (any !== undefined) found.push({ database, key: asciiText(any) });
+      if (any !== undefined) found.push({ database, key: decodeLatin1(any) });
       if (!expiry.isSweeping) continue;
-      for (const key of keyspace.expiredKeys(limit - found.length)) found.push({ database, key: asciiText(key) });
+      for (const key of keyspace.expiredKeys(limit - found.length)) found.push({ database, key: decodeLatin1(key) });
     }
     return found;
   }
 
   scanKeys(cursor: string | undefined, count: number): KeyPage {
     const page = scanKeys(this.#parts.engine, cursor, count);
-    const keys = page.keys.map(({ dataset: { number: database }, key }) => ({ database, key: asciiText(key) }));
+    const keys = page.keys.map(({ dataset: { number: database }, key }) => ({ database, key: decodeLatin1(key) }));
     return { keys, cursor: page.cursor };
   }
   abstract existsCommand(key: KeyName): ClientCommand;

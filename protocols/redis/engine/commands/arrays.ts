@@ -2,10 +2,12 @@
 import { CommandError, syntaxError, wrongArgumentCount } from "../../../../core/storage/embedded/command_error.ts";
 import { POSITION_END } from "../../../../core/storage/embedded/data_types/arrays.ts";
 import { CHUNK_MAX } from "../../../../core/storage/embedded/memory/order_index.ts";
-import { asciiText, INT64_MAX, parseInteger } from "../../../../core/storage/embedded/numbers.ts";
+import { INT64_MAX } from "../../../../core/storage/embedded/numbers.ts";
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
-import { findKey, findOrCreateKey } from "../arguments.ts";
+import { findExistingKey, findKey, findOrCreateKey } from "../arguments.ts";
 import type { Call, Handler } from "../call.ts";
+import { decodeLatin1 } from "../../../../core/lib/bytes.ts";
+import { writeData } from "../reply_data.ts";
 
 /** A longer reply could consist of gaps alone. */
 const RANGE_MAX = 1_000_000n;
@@ -13,7 +15,7 @@ const RANGE_MAX = 1_000_000n;
 const UNSIGNED = /^[ \t\n\v\f\r]*(?:\+|-(?=0+$))?0*(\d{1,20})$/;
 
 export function readPosition(call: Call, arg: number, max: bigint = POSITION_END - 1n): bigint {
-  const digits = UNSIGNED.exec(asciiText(call.arg(arg)))?.[1];
+  const digits = UNSIGNED.exec(decodeLatin1(call.arg(arg)))?.[1];
   if (digits === undefined || BigInt(digits) > max) throw new CommandError("ERR invalid array index");
   return BigInt(digits);
 }
@@ -21,21 +23,14 @@ export function readPosition(call: Call, arg: number, max: bigint = POSITION_END
 function readPositions(call: Call, step = 1): bigint[] {
   return Array.from({ length: (call.argCount - 2) / step }, (_, i) => readPosition(call, 2 + step * i));
 }
-function readSize(call: Call, name: string): bigint {
-  const size = parseInteger(call.arg(2));
-  if (size === undefined) throw new CommandError(`ERR invalid ${name}`);
-  return BigInt(size);
-}
 
 /** An integer of the protocol has a sign. */
 export function writePosition({ out }: Call, position: bigint): void {
   if (position <= INT64_MAX) out.integer(position);
   else out.bigNumber(String(position));
 }
-function writeValue({ out, dataset }: Call, id: number, position: bigint): void {
-  const value = id === 0 ? undefined : dataset.arrays.get(id, position);
-  if (value === undefined) out.nil();
-  else out.bulk(value);
+function writeValue(call: Call, id: number, position: bigint): void {
+  call.bulkOrNil(id === 0 ? undefined : call.dataset.arrays.get(id, position));
 }
 
 // ---- Reads
@@ -63,10 +58,6 @@ export function arlen(call: Call): void {
   const id = findKey(call, 1, KeyType.Array);
   writePosition(call, id === 0 ? 0n : call.dataset.arrays.length(id));
 }
-export function arcount(call: Call): void {
-  findKey(call, 1, KeyType.Array);
-  call.out.integer(call.dataset.keyspace.count);
-}
 export function arnext(call: Call): void {
   const id = findKey(call, 1, KeyType.Array);
   const next = id === 0 ? 0n : call.dataset.arrays.next(id);
@@ -77,7 +68,7 @@ export function arnext(call: Call): void {
 /** The positions before the next insertion, with gaps, but not more than there are elements. */
 export function arlastitems(call: Call): void {
   const { arrays, keyspace } = call.dataset;
-  const wanted = readSize(call, "COUNT");
+  const wanted = BigInt(call.number(2, "ERR invalid COUNT"));
   if (wanted <= 0n) return call.out.array(0);
   if (call.argCount > 4) throw wrongArgumentCount(call.word(0));
   if (call.argCount === 4 && call.word(3) !== "rev") throw new CommandError(syntaxError);
@@ -98,31 +89,25 @@ export function arinfo(call: Call): void {
   const { out, dataset: { arrays, keyspace } } = call;
   const isFull = call.argCount > 2;
   if (isFull && (call.argCount > 3 || call.word(2) !== "full")) throw new CommandError(syntaxError);
-  const id = findKey(call, 1, KeyType.Array);
-  if (id === 0) throw new CommandError("ERR no such key");
+  const id = findExistingKey(call, 1, KeyType.Array);
   const chunks = arrays.chunks(id);
-  const counts = Object.entries({
+  const details = {
+    "dense-slices": 0,
+    "sparse-slices": chunks,
+    "avg-dense-size": () => out.double(0),
+    "avg-dense-fill": () => out.double(0),
+    "avg-sparse-size": () => out.double(keyspace.count / chunks),
+  };
+  writeData(out, {
     count: keyspace.count,
-    len: arrays.length(id),
-    "next-insert-index": arrays.next(id) % POSITION_END,
+    len: () => writePosition(call, arrays.length(id)),
+    "next-insert-index": () => writePosition(call, arrays.next(id) % POSITION_END),
     slices: chunks,
     "directory-size": chunks,
     "super-dir-entries": 0,
     "slice-size": CHUNK_MAX,
-    ...(isFull ? { "dense-slices": 0, "sparse-slices": chunks } : {}),
+    ...isFull ? details : {},
   });
-  const averages = Object.entries(
-    isFull ? { "avg-dense-size": 0, "avg-dense-fill": 0, "avg-sparse-size": keyspace.count / chunks } : {},
-  );
-  out.map(counts.length + averages.length);
-  for (const [name, value] of counts) {
-    out.bulkText(name);
-    writePosition(call, BigInt(value));
-  }
-  for (const [name, value] of averages) {
-    out.bulkText(name);
-    out.double(value);
-  }
 }
 
 // ---- Writes
@@ -167,7 +152,7 @@ export function arseek(call: Call): void {
 
 export function arring(call: Call): void {
   const { arrays } = call.dataset;
-  const size = readSize(call, "size");
+  const size = BigInt(call.number(2, "ERR invalid size"));
   if (size <= 0n) throw new CommandError("ERR size must be positive");
   const id = findOrCreateKey(call, 1, KeyType.Array);
   resizeRing(call, id, size);

@@ -2,11 +2,12 @@
  * BITFIELD: a string as an array of integers of up to 64 bits. All operations are parsed before the first one runs.
  * Each operation sees the changes of the earlier ones.
  */
-import { CommandError, notInteger, syntaxError } from "../../../../core/storage/embedded/command_error.ts";
+import { CommandError, syntaxError } from "../../../../core/storage/embedded/command_error.ts";
 import { STRING_BYTES_MAX, StringForm } from "../../../../core/storage/embedded/data_types/strings.ts";
-import { asciiText, parseInteger } from "../../../../core/storage/embedded/numbers.ts";
-import type { Call } from "../call.ts";
+import { parseInteger } from "../../../../core/storage/embedded/numbers.ts";
+import type { Call, Handler } from "../call.ts";
 import { badOffset, padded, parseBitOffset } from "./bits.ts";
+import { decodeLatin1 } from "../../../../core/lib/bytes.ts";
 
 const badType = "ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.";
 
@@ -24,13 +25,8 @@ interface Operation {
   readonly overflow: Overflow;
 }
 
-export function bitfield(call: Call): void {
-  run(call, false);
-}
-
-export function bitfieldReadOnly(call: Call): void {
-  run(call, true);
-}
+export const bitfield: Handler = (call) => run(call, false);
+export const bitfieldReadOnly: Handler = (call) => run(call, true);
 
 function run(call: Call, readOnly: boolean): void {
   const { strings } = call.dataset;
@@ -81,12 +77,7 @@ function readOperations(call: Call, readOnly: boolean): Operation[] {
     const { signed, width } = readType(call.arg(i + 1));
     const offset = readFieldOffset(call.arg(i + 2), width);
     i += 2;
-    let operand = 0n;
-    if (word !== "get") {
-      const number = parseInteger(call.arg(++i));
-      if (number === undefined) throw new CommandError(notInteger);
-      operand = BigInt(number);
-    }
+    const operand = word === "get" ? 0n : call.integer(++i);
     operations.push({ kind: word as Operation["kind"], signed, width, offset, operand, overflow });
   }
   if (readOnly && operations.some(({ kind }) => kind !== "get")) {
@@ -97,7 +88,7 @@ function readOperations(call: Call, readOnly: boolean): Operation[] {
 
 /** Parses `i5` or `u63`. */
 function readType(bytes: Uint8Array): { signed: boolean; width: number } {
-  const text = asciiText(bytes);
+  const text = decodeLatin1(bytes);
   const signed = text.startsWith("i");
   const width = parseInteger(bytes.subarray(1));
   const valid = (signed || text.startsWith("u")) && typeof width === "number" && width >= 1 &&

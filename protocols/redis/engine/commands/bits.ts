@@ -1,10 +1,11 @@
 /** Bit commands. Bit 0 is the highest bit of the first byte. */
 import { NO_BYTES } from "../../../../core/lib/bytes.ts";
-import { CommandError, syntaxError } from "../../../../core/storage/embedded/command_error.ts";
+import { CommandError, fail, syntaxError } from "../../../../core/storage/embedded/command_error.ts";
 import { STRING_BYTES_MAX, StringForm } from "../../../../core/storage/embedded/data_types/strings.ts";
 import { parseInteger } from "../../../../core/storage/embedded/numbers.ts";
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
 import type { Call } from "../call.ts";
+import { ownValue } from "../../../../core/lib/own_value.ts";
 
 export const badOffset = "ERR bit offset is not an integer or out of range";
 
@@ -139,8 +140,7 @@ const operations: Readonly<Record<string, Operation | undefined>> = {
 export function bitop(call: Call): void {
   const { strings, keyspace } = call.dataset;
   const name = call.word(1);
-  const operation = Object.hasOwn(operations, name) ? operations[name] : undefined;
-  if (operation === undefined) throw new CommandError(syntaxError);
+  const operation = ownValue(operations, name) ?? fail(syntaxError);
   if (name === "not" && call.argCount !== 4) {
     throw new CommandError("ERR BITOP NOT must be called with a single source key.");
   }

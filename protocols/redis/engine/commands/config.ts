@@ -10,6 +10,7 @@ import type { EngineFile } from "../../../../core/storage/embedded/file/engine_f
 import { evictionPolicies } from "../../../../core/storage/embedded/settings.ts";
 import { parseInteger } from "../../../../core/storage/embedded/numbers.ts";
 import type { Call, Handler } from "../call.ts";
+import { writeData } from "../reply_data.ts";
 
 /** Classes of events, in the order in which CONFIG GET shows them. `A` stands for the first eleven. */
 const classes = "g$lshzxetdanKEm";
@@ -27,7 +28,7 @@ export function parseClasses(text: string): string | undefined {
 const EVENTS = "notify-keyspace-events";
 const POLICY = "maxmemory-policy";
 const SYNC = "appendfsync";
-/** The values of `appendfsync`, and what they are for a file of the engine. */
+/** The values of `appendfsync`, and the corresponding sync levels of the engine's file. */
 const syncLevels = { always: "full", everysec: "normal", no: "off" } as const;
 const syncNames = { full: "always", normal: "everysec", off: "no" } as const;
 /** The units that CONFIG SET accepts for memory. */
@@ -64,11 +65,7 @@ export function get(call: Call): void {
     .filter(([name]) => wanted === "*" || wanted === name);
   const name = settings.find(wanted);
   if (name !== undefined && name !== wanted) found.push([wanted, settings.values[name]]);
-  call.out.map(found.length);
-  for (const [name, value] of found) {
-    call.out.bulkText(name);
-    call.out.bulkText(String(value));
-  }
+  writeData(call.out, Object.fromEntries(found.map(([name, value]) => [name, String(value)])));
 }
 
 export function set(call: Call): void {
@@ -104,7 +101,7 @@ export function set(call: Call): void {
       const classes = parseClasses(text);
       if (classes === undefined) throw refusal(call, i, "Invalid event class character. Use 'Ag$lshzxeKEtmdn'.");
       changes.set(word, () => settings.notifiedEvents = classes);
-    } else if (fixed[word] === undefined) throw refusal(call, i, "the embedded engine doesn't have it");
+    } else if (!Object.hasOwn(fixed, word)) throw refusal(call, i, "the embedded engine doesn't have it");
     else if (fixed[word] !== text.toLowerCase()) throw refusal(call, i, `it is always "${fixed[word]}"`);
   }
   for (const change of changes.values()) change();

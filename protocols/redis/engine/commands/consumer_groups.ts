@@ -1,20 +1,22 @@
 /** XGROUP, XACK, XNACK, XPENDING, XCLAIM and XAUTOCLAIM. */
 import { decode, decodeToZero, NO_BYTES } from "../../../../core/lib/bytes.ts";
-import { CommandError, syntaxError, wrongSubcommand } from "../../../../core/storage/embedded/command_error.ts";
+import { CommandError, fail, syntaxError, wrongSubcommand } from "../../../../core/storage/embedded/command_error.ts";
 import {
   addDeliveries,
   type ConsumerGroup,
   DELIVERIES_MAX,
   deliveriesOf,
+  formatId,
   LAST_ID,
   parseId,
   type PendingEntry,
   type StreamId,
 } from "../../../../core/storage/embedded/data_types/stream_id.ts";
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
-import { findKey } from "../arguments.ts";
+import { findKey, readCount } from "../arguments.ts";
 import type { Call } from "../call.ts";
-import { readFirst, readId, readInteger, readLast, writeId } from "../stream_arguments.ts";
+import { failWithoutGroup, readFirst, readId, readIds, readLast, writeId } from "../stream_arguments.ts";
+import { writeData } from "../reply_data.ts";
 
 interface Found {
   /** Id of the key. */
@@ -27,21 +29,11 @@ const now = ({ dataset: { clock } }: Call) => Math.floor(clock.wall());
 // ---- XGROUP
 /** The group that the arguments 2 and 3 of XGROUP name. */
 function findGroup(call: Call): Found {
-  const { groups } = call.dataset;
-  const stream = findKey(call, 2, KeyType.Stream);
-  if (stream === 0) throw missingStream();
-  const group = groups.group(stream, call.arg(3));
-  if (group !== undefined) return { stream, group };
-  throw new CommandError(
-    `NOGROUP No such consumer group '${decodeToZero(call.arg(3))}' for key name '${decodeToZero(call.arg(2))}'`,
-  );
+  const stream = findKey(call, 2, KeyType.Stream) || fail(missingStream);
+  return { stream, group: call.dataset.groups.group(stream, call.arg(3)) ?? failWithoutGroup(call) };
 }
-function missingStream(): CommandError {
-  return new CommandError(
-    "ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to use the MKSTREAM " +
-      "option to create an empty stream automatically.",
-  );
-}
+const missingStream = "ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to use " +
+  "the MKSTREAM option to create an empty stream automatically.";
 
 function readGroupOptions(call: Call, subcommand: "CREATE" | "SETID") {
   let createsStream = false;
@@ -50,7 +42,7 @@ function readGroupOptions(call: Call, subcommand: "CREATE" | "SETID") {
     const word = call.word(i);
     if (word === "mkstream" && subcommand === "CREATE") createsStream = true;
     else if (word === "entriesread" && i + 1 < call.argCount) {
-      const count = readInteger(call, ++i);
+      const count = call.count(++i);
       if (count < -1) throw new CommandError("ERR value for ENTRIESREAD must be positive or -1");
       readCount = count === -1 ? undefined : count;
     } else throw wrongSubcommand(call);
@@ -63,7 +55,7 @@ export function create(call: Call): void {
   const { createsStream, readCount } = readGroupOptions(call, "CREATE");
   const key = call.arg(2);
   let stream = findKey(call, 2, KeyType.Stream);
-  if (stream === 0 && !createsStream) throw missingStream();
+  if (stream === 0 && !createsStream) throw new CommandError(missingStream);
   const isLast = decode(call.arg(4)) === "$";
   const lastId = !isLast ? readId(call.arg(4)) : stream === 0 ? 0n : streams.metadata(stream).lastId;
   if (stream === 0) stream = keyspace.create(key, KeyType.Stream);
@@ -90,8 +82,7 @@ export function setid(call: Call): void {
 
 export function destroy(call: Call): void {
   const { groups } = call.dataset;
-  const stream = findKey(call, 2, KeyType.Stream);
-  if (stream === 0) throw missingStream();
+  const stream = findKey(call, 2, KeyType.Stream) || fail(missingStream);
   const exists = groups.group(stream, call.arg(3)) !== undefined;
   if (exists) groups.deleteGroup(stream, call.arg(3));
   call.out.integer(exists ? 1 : 0);
@@ -122,16 +113,16 @@ function findNamed(call: Call): Found | undefined {
   const group = stream === 0 ? undefined : groups.group(stream, call.arg(2));
   return group && { stream, group };
 }
-function noGroup(call: Call): CommandError {
-  return new CommandError(
-    `NOGROUP No such key '${decodeToZero(call.arg(1))}' or consumer group '${decodeToZero(call.arg(2))}'`,
-  );
+/** Like `findNamed`, but throws if the key or the group doesn't exist. */
+function findExisting(call: Call): Found {
+  return findNamed(call) ??
+    fail(`NOGROUP No such key '${decodeToZero(call.arg(1))}' or consumer group '${decodeToZero(call.arg(2))}'`);
 }
 
 export function xack(call: Call): void {
   const found = findNamed(call);
   if (found === undefined) return call.out.integer(0);
-  const ids = Array.from({ length: call.argCount - 3 }, (_, i) => readId(call.arg(i + 3)));
+  const ids = readIds(call, 3, call.argCount - 3);
   const { groups } = call.dataset;
   call.out.integer(ids.filter((id) => groups.deletePending(found.stream, found.group.name, id)).length);
 }
@@ -153,26 +144,21 @@ function readReleaseOptions(call: Call) {
     const hasValue = i + 1 < call.argCount;
     if (word === "force") isForced = true;
     else if (word === "retrycount" && hasValue) {
-      deliveries = readInteger(call, ++i);
+      deliveries = call.count(++i);
       if (deliveries < 0) throw new CommandError("ERR Invalid RETRYCOUNT value, must be >= 0");
     } else if (word === "ids" && hasValue) {
-      const error = "ERR numids must be a positive integer";
-      count = readInteger(call, ++i, error);
-      if (count < 1) throw new CommandError(error);
+      count = readCount(call, ++i, 1, "ERR numids must be a positive integer");
       firstId = i + 1;
       if ((i += count) >= call.argCount) throw new CommandError("ERR number of IDs doesn't match numids");
     } else throw new CommandError(`ERR Unrecognized XNACK option '${decodeToZero(call.arg(i))}'`);
   }
   if (firstId === 0) throw new CommandError("ERR syntax error, expected IDS keyword");
-  return { ids: Array.from({ length: count }, (_, i) => readId(call.arg(firstId + i))), deliveries, isForced };
+  return { ids: readIds(call, firstId, count), deliveries, isForced };
 }
 
 export function xnack(call: Call): void {
-  const found = findNamed(call);
-  if (found === undefined) throw noGroup(call);
-  const { stream, group: { name: group } } = found;
-  const mode = releaseModes.get(call.word(3));
-  if (mode === undefined) throw new CommandError("ERR mode must be SILENT, FAIL, or FATAL");
+  const { stream, group: { name: group } } = findExisting(call);
+  const mode = releaseModes.get(call.word(3)) ?? fail("ERR mode must be SILENT, FAIL, or FATAL");
   const { ids, deliveries, isForced } = readReleaseOptions(call);
   const { streams, groups } = call.dataset;
   let released = 0;
@@ -191,16 +177,15 @@ export function xpending(call: Call): void {
   let start = 3;
   let idleMin = 0;
   if (call.word(3) === "idle") {
-    idleMin = readInteger(call, 4);
+    idleMin = call.count(4);
     if (call.argCount < 8) throw new CommandError(syntaxError);
     start = 5;
   }
-  const count = Math.max(0, readInteger(call, start + 2));
+  const count = Math.max(0, call.count(start + 2));
   const first = readFirst(call.arg(start));
   const last = readLast(call.arg(start + 1));
   const consumer = start + 3 < call.argCount ? call.arg(start + 3) : undefined;
-  const found = findNamed(call);
-  if (found === undefined) throw noGroup(call);
+  const found = findExisting(call);
   const { groups } = call.dataset;
   const time = now(call);
   const until = idleMin === 0 ? undefined : time - idleMin;
@@ -218,47 +203,25 @@ export function xpending(call: Call): void {
 
 /** XPENDING without a range. */
 function summarize(call: Call): void {
-  const found = findNamed(call);
-  if (found === undefined) throw noGroup(call);
+  const { stream, group: { name: group } } = findExisting(call);
   const { dataset: { groups }, out } = call;
-  const { stream, group: { name: group } } = found;
   const entries = groups.pendingRange(stream, group, undefined, 0n, LAST_ID, -1);
-  out.array(4);
-  out.integer(entries.length);
-  if (entries.length === 0) {
-    out.nil();
-    out.nil();
-    return out.nilArray();
-  }
-  writeId(out, entries[0]!.id);
-  writeId(out, entries.at(-1)!.id);
-  const counts = groups.consumers(stream, group).map(({ name }) =>
-    [name, groups.countPending(stream, group, name)] as const
-  ).filter(([, count]) => count > 0);
-  out.array(counts.length);
-  for (const [name, count] of counts) {
-    out.array(2);
-    out.bulk(name);
-    out.bulkText(String(count));
-  }
+  if (entries.length === 0) return writeData(out, [0, undefined, undefined, () => out.nilArray()]);
+  const counts = groups.consumers(stream, group)
+    .map(({ name }) => [name, String(groups.countPending(stream, group, name))])
+    .filter(([, count]) => count !== "0");
+  writeData(out, [entries.length, formatId(entries[0]!.id), formatId(entries.at(-1)!.id), counts]);
 }
 
 // ---- Claims
-interface ClaimOptions {
-  readonly deliveredAt: number;
-  readonly deliveries: number | undefined;
-  readonly isForced: boolean;
-  readonly onlyIds: boolean;
-  readonly lastId: StreamId;
-}
 
-function readClaimOptions(call: Call, first: number, time: number): ClaimOptions {
+function readClaimOptions(call: Call, first: number, time: number) {
   let deliveredAt = time;
   let deliveries: number | undefined;
   let isForced = false;
   let onlyIds = false;
   let lastId = 0n;
-  const value = (i: number, option: string) => readInteger(call, i, `ERR Invalid ${option} option argument for XCLAIM`);
+  const value = (i: number, option: string) => call.count(i, `ERR Invalid ${option} option argument for XCLAIM`);
   for (let i = first; i < call.argCount; i++) {
     const word = call.word(i);
     const hasValue = i + 1 < call.argCount;
@@ -298,11 +261,10 @@ function writeClaimed(call: Call, stream: number, ids: readonly StreamId[], only
 }
 
 export function xclaim(call: Call): void {
-  const found = findNamed(call);
-  if (found === undefined) throw noGroup(call);
+  const found = findExisting(call);
   const { streams, groups } = call.dataset;
   const { stream, group } = found;
-  const idleMin = Math.max(0, readInteger(call, 4, "ERR Invalid min-idle-time argument for XCLAIM"));
+  const idleMin = Math.max(0, call.count(4, "ERR Invalid min-idle-time argument for XCLAIM"));
   const ids: StreamId[] = [];
   let arg = 5;
   for (; arg < call.argCount; arg++) {
@@ -335,7 +297,7 @@ const ATTEMPTS = 10;
 const COUNT_MAX = Number.MAX_SAFE_INTEGER - 1;
 
 export function xautoclaim(call: Call): void {
-  const idleMin = Math.max(0, readInteger(call, 4, "ERR Invalid min-idle-time argument for XAUTOCLAIM"));
+  const idleMin = Math.max(0, call.count(4, "ERR Invalid min-idle-time argument for XAUTOCLAIM"));
   const first = readFirst(call.arg(5));
   let count = 100;
   let onlyIds = false;
@@ -343,13 +305,12 @@ export function xautoclaim(call: Call): void {
     const word = call.word(i);
     if (word === "count" && i + 1 < call.argCount) {
       const error = "ERR COUNT must be > 0";
-      count = readInteger(call, ++i, error);
+      count = call.count(++i, error);
       if (count < 1 || count > COUNT_MAX) throw new CommandError(error);
     } else if (word === "justid") onlyIds = true;
     else throw new CommandError(syntaxError);
   }
-  const found = findNamed(call);
-  if (found === undefined) throw noGroup(call);
+  const found = findExisting(call);
   const { dataset: { streams, groups }, out } = call;
   const { stream, group: { name: group } } = found;
   const time = now(call);

@@ -3,11 +3,14 @@
  * `enable_debug_command` allows it.
  */
 import { decode } from "../../../../core/lib/bytes.ts";
-import { CommandError } from "../../../../core/storage/embedded/command_error.ts";
+import { CommandError, wrongSubcommand } from "../../../../core/storage/embedded/command_error.ts";
 import type { Call, Handler } from "../call.ts";
 import { Digest, digestAll, digestValue } from "../dump/digest.ts";
 import { dumpFound, FOOTER_BYTES } from "../dump/payload.ts";
 import { debugHyperLogLog } from "./hyperloglog.ts";
+import { findExistingKey } from "../arguments.ts";
+import { writeData } from "../reply_data.ts";
+import { ownValue } from "../../../../core/lib/own_value.ts";
 
 /** DEBUG PROTOCOL replies with an example of a data type. */
 const examples: Readonly<Record<string, (out: Call["out"]) => void>> = {
@@ -16,10 +19,7 @@ const examples: Readonly<Record<string, (out: Call["out"]) => void>> = {
   double: (out) => out.double(3.141),
   bignum: (out) => out.bigNumber("1234567999999999999999999999999999999"),
   null: (out) => out.nil(),
-  array: (out) => {
-    out.array(3);
-    for (let i = 0; i < 3; i++) out.integer(i);
-  },
+  array: (out) => writeData(out, [0, 1, 2]),
   set: (out) => {
     out.set(3);
     for (let i = 0; i < 3; i++) out.integer(i);
@@ -41,8 +41,7 @@ const examples: Readonly<Record<string, (out: Call["out"]) => void>> = {
 function describe(call: Call): void {
   const { dataset, out } = call;
   const { keyspace, encodings } = dataset;
-  const id = keyspace.find(call.arg(2));
-  if (id === 0) throw new CommandError("ERR no such key");
+  const id = findExistingKey(call, 2);
   const encoding = encodings.nameOf(id, keyspace.type || 1, keyspace.count);
   // Without the type and the footer.
   const length = dumpFound(dataset).length - 1 - FOOTER_BYTES;
@@ -68,7 +67,7 @@ const subcommands: Readonly<Record<string, readonly [argCount: number, run: Hand
     }
   }, "<key> [<key> ...] - a hash of each value"],
   protocol: [1, (call) => {
-    const example = examples[call.word(2)];
+    const example = ownValue(examples, call.word(2));
     if (example === undefined) {
       throw new CommandError(`ERR Wrong protocol type name. Please use one of: ${Object.keys(examples).join("|")}`);
     }
@@ -102,10 +101,7 @@ function reload(call: Call): void {
 /** DEBUG, and PFDEBUG, which comes as the same command. */
 export function debug(call: Call): void {
   if (call.word(0) === "pfdebug") return debugHyperLogLog(call);
-  const [argCount, run] = subcommands[call.word(1)] ?? [-1];
-  if (run === undefined || (argCount !== Infinity && call.argCount !== 2 + argCount)) {
-    const name = decode(call.arg(1));
-    throw new CommandError(`ERR unknown subcommand or wrong number of arguments for '${name}'. Try DEBUG HELP.`);
-  }
+  const [argCount, run] = ownValue(subcommands, call.word(1)) ?? [-1];
+  if (run === undefined || (argCount !== Infinity && call.argCount !== 2 + argCount)) throw wrongSubcommand(call);
   run(call);
 }

@@ -11,15 +11,8 @@ export function dump(call: Call): void {
   else call.out.bulk(dumpFound(call.dataset));
 }
 
-interface RestoreOptions {
-  readonly replace: boolean;
-  readonly isAbsolute: boolean;
-  /** The idle time in seconds; -1 if it isn't given. */
-  readonly idleTime: number;
-  readonly frequency: number;
-}
-
-function readOptions(call: Call): RestoreOptions {
+/** The idle time is in seconds. It and the frequency are -1 if they aren't given. */
+function readOptions(call: Call) {
   let replace = false;
   let isAbsolute = false;
   let idleTime = -1;

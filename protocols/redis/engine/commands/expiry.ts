@@ -4,19 +4,19 @@ import { CommandError } from "../../../../core/storage/embedded/command_error.ts
 import type { Call, Handler } from "../call.ts";
 import { type TimeUnit, timeUnits, toWallTime } from "../expire_time.ts";
 
-interface Conditions {
+export class Conditions {
   /** Only if the key has no expiry. */
-  nx: boolean;
+  nx = false;
   /** Only if the key has an expiry. */
-  xx: boolean;
+  xx = false;
   /** Only if the new expiry is later. */
-  gt: boolean;
+  gt = false;
   /** Only if the new expiry is earlier. */
-  lt: boolean;
+  lt = false;
 }
 
 function readConditions(call: Call): Conditions {
-  const conditions: Conditions = { nx: false, xx: false, gt: false, lt: false };
+  const conditions = new Conditions();
   for (let i = 3; i < call.argCount; i++) {
     const word = call.word(i);
     if (word === "nx" || word === "xx" || word === "gt" || word === "lt") conditions[word] = true;

@@ -1,6 +1,6 @@
 /** Geo commands: places are members of a sorted set, whose scores are geohashes. */
 import { decodeToZero, encode } from "../../../../core/lib/bytes.ts";
-import { CommandError, notFloat, syntaxError } from "../../../../core/storage/embedded/command_error.ts";
+import { CommandError, fail, syntaxError } from "../../../../core/storage/embedded/command_error.ts";
 import {
   type Area,
   centerOf,
@@ -16,16 +16,15 @@ import {
   type Shape,
 } from "../../../../core/storage/embedded/data_types/geohash.ts";
 import type { Call, Handler } from "../call.ts";
-import { readInteger } from "../stream_arguments.ts";
 import { zadd } from "./sorted_sets.ts";
+import { ownValue } from "../../../../core/lib/own_value.ts";
 
 /** Meters. */
 const units: Readonly<Record<string, number>> = { m: 1, km: 1000, ft: 0.3048, mi: 1609.34 };
 
 function readUnit(call: Call, index: number): number {
-  const meters = units[call.word(index)];
-  if (meters === undefined) throw new CommandError("ERR unsupported unit provided. please use M, KM, FT, MI");
-  return meters;
+  const name = call.word(index);
+  return ownValue(units, name) ?? fail("ERR unsupported unit provided. please use M, KM, FT, MI");
 }
 function readPlace(call: Call, index: number): Place {
   const [longitude, latitude] = [call.float(index), call.float(index + 1)];
@@ -33,14 +32,6 @@ function readPlace(call: Call, index: number): Place {
     latitude <= LATITUDES.max;
   if (isValid) return { longitude, latitude };
   throw new CommandError(`ERR invalid longitude,latitude pair ${longitude.toFixed(6)},${latitude.toFixed(6)}`);
-}
-function readLength(call: Call, index: number, error: string): number {
-  try {
-    return call.float(index);
-  } catch (problem) {
-    if (problem instanceof CommandError && problem.message === notFloat) throw new CommandError(error);
-    throw problem;
-  }
 }
 
 /** Converts the places to scores, and adds them as ZADD does. */
@@ -76,25 +67,16 @@ function writePlace({ out }: Call, { longitude, latitude }: Place): void {
   for (const value of [longitude, latitude]) out.double(value, value.toFixed(17).replace(/\.?0+$/, ""));
 }
 
-export function geopos(call: Call): void {
-  const id = call.dataset.sortedSets.find(call.arg(1));
-  call.out.array(call.argCount - 2);
-  for (let i = 2; i < call.argCount; i++) {
-    const place = placeOfMember(call, id, call.arg(i));
-    if (place === undefined) call.out.nilArray();
-    else writePlace(call, place);
-  }
+/** GEOPOS and GEOHASH reply with one value for each member. */
+function forMembers(write: (call: Call, place: Place | undefined) => void): Handler {
+  return (call) => {
+    const id = call.dataset.sortedSets.find(call.arg(1));
+    call.out.array(call.argCount - 2);
+    for (let i = 2; i < call.argCount; i++) write(call, placeOfMember(call, id, call.arg(i)));
+  };
 }
-
-export function geohash(call: Call): void {
-  const id = call.dataset.sortedSets.find(call.arg(1));
-  call.out.array(call.argCount - 2);
-  for (let i = 2; i < call.argCount; i++) {
-    const place = placeOfMember(call, id, call.arg(i));
-    if (place === undefined) call.out.nil();
-    else call.out.bulkText(geohashOf(place));
-  }
-}
+export const geopos = forMembers((call, place) => place === undefined ? call.out.nilArray() : writePlace(call, place));
+export const geohash = forMembers(({ out }, place) => place === undefined ? out.nil() : out.bulkText(geohashOf(place)));
 
 export function geodist(call: Call): void {
   const unit = call.argCount === 5 ? readUnit(call, 4) : 1;
@@ -113,38 +95,39 @@ interface SearchKind {
   readonly canStore: boolean;
 }
 
-interface Search {
+class Search {
   /** Undefined if the key of the center doesn't exist. */
   area: Area | undefined;
   /** Meters of the unit for distances. */
-  unit: number;
-  order: "" | "asc" | "desc";
-  count: number;
-  isAny: boolean;
-  hasDistance: boolean;
-  hasHash: boolean;
-  hasPlace: boolean;
+  unit = 1;
+  order: "" | "asc" | "desc" = "";
+  count = 0;
+  isAny = false;
+  hasDistance = false;
+  hasHash = false;
+  hasPlace = false;
   /** Stores the result instead of replying with it. */
   target: Uint8Array | undefined;
-  storesDistances: boolean;
+  storesDistances = false;
 }
 
-function readDistance(call: Call, index: number): { readonly radius: number; readonly unit: number } {
-  const distance = readLength(call, index, "ERR need numeric radius");
+/** Like `readBox`, it also sets the unit of the search. */
+function readCircle(call: Call, index: number, search: Search): Shape {
+  const distance = call.float(index, "ERR need numeric radius");
   if (distance < 0) throw new CommandError("ERR radius cannot be negative");
-  const unit = readUnit(call, index + 1);
-  return { radius: distance * unit, unit };
+  search.unit = readUnit(call, index + 1);
+  return { radius: distance * search.unit };
 }
-function readBox(call: Call, index: number) {
-  const width = readLength(call, index, "ERR need numeric width");
-  const height = readLength(call, index + 1, "ERR need numeric height");
+function readBox(call: Call, index: number, search: Search): Shape {
+  const width = call.float(index, "ERR need numeric width");
+  const height = call.float(index + 1, "ERR need numeric height");
   if (width < 0 || height < 0) throw new CommandError("ERR height or width cannot be negative");
-  const unit = readUnit(call, index + 2);
-  return { width: width * unit, height: height * unit, unit };
+  search.unit = readUnit(call, index + 2);
+  return { width: width * search.unit, height: height * search.unit };
 }
 
 function readPolygon(call: Call, index: number): { readonly corners: readonly Place[] } {
-  const count = readInteger(call, index, "ERR invalid number of vertices");
+  const count = call.count(index, "ERR invalid number of vertices");
   if (count < 3 || index + 2 * count >= call.argCount) {
     throw new CommandError("ERR GEOSEARCH BYPOLYGON must have at least 3 vertices");
   }
@@ -152,38 +135,20 @@ function readPolygon(call: Call, index: number): { readonly corners: readonly Pl
 }
 
 function readSearch(call: Call, { source, center: from, canStore }: SearchKind, id: number): Search {
-  const search: Search = {
-    area: undefined,
-    unit: 1,
-    order: "",
-    count: 0,
-    isAny: false,
-    hasDistance: false,
-    hasHash: false,
-    hasPlace: false,
-    target: source === 2 ? call.arg(1) : undefined,
-    storesDistances: false,
-  };
+  const search = new Search();
+  if (source === 2) search.target = call.arg(1);
   const isOption = from === "option";
   let center: Place | undefined;
   let hasCenter = !isOption;
   let isMember = false;
   let shape: Shape | undefined;
-  const memberPlace = (arg: number) => {
-    if (id === 0) return undefined;
-    const place = placeOfMember(call, id, call.arg(arg));
-    if (place === undefined) throw new CommandError("ERR could not decode requested zset member");
-    return place;
-  };
+  const memberPlace = (arg: number) =>
+    id === 0 ? undefined : placeOfMember(call, id, call.arg(arg)) ?? fail("ERR could not decode requested zset member");
   let i = source + 1;
   if (!isOption) {
     center = from === "member" ? memberPlace(2) : readPlace(call, 2);
     i = from === "member" ? 5 : 6;
-    if (from === "coordinates" || id !== 0) {
-      const { radius, unit } = readDistance(call, i - 2);
-      shape = { radius };
-      search.unit = unit;
-    }
+    if (from === "coordinates" || id !== 0) shape = readCircle(call, i - 2, search);
   }
   for (; i < call.argCount; i++) {
     const word = call.word(i);
@@ -197,7 +162,7 @@ function readSearch(call: Call, { source, center: from, canStore }: SearchKind, 
     else if (word === "any") search.isAny = true;
     else if (word === "asc" || word === "desc") search.order = word;
     else if (word === "count" && more > 0) {
-      search.count = readInteger(call, ++i);
+      search.count = call.count(++i);
       if (search.count <= 0) throw new CommandError("ERR COUNT must be > 0");
     } else if ((word === "store" || word === "storedist") && more > 0 && canStore && !isOption) {
       search.target = call.arg(++i);
@@ -211,14 +176,10 @@ function readSearch(call: Call, { source, center: from, canStore }: SearchKind, 
       hasCenter = true;
       i += 2;
     } else if (word === "byradius" && more > 1 && isOption && !(shape !== undefined && "width" in shape)) {
-      const { radius, unit } = readDistance(call, i + 1);
-      shape = { radius };
-      search.unit = unit;
+      shape = readCircle(call, i + 1, search);
       i += 2;
     } else if (word === "bybox" && more > 2 && isOption && !(shape !== undefined && "radius" in shape)) {
-      const { width, height, unit } = readBox(call, i + 1);
-      shape = { width, height };
-      search.unit = unit;
+      shape = readBox(call, i + 1, search);
       i += 3;
     } else if (word === "bypolygon" && more > 1 && isOption && (isPolygon || (!hasCenter && shape === undefined))) {
       shape = readPolygon(call, i + 1);

@@ -6,7 +6,7 @@ import { KeyType } from "../../../../core/storage/embedded/schema.ts";
 import { findKey, readCount } from "../arguments.ts";
 import type { Call, Handler } from "../call.ts";
 import { invalidExpireTime, type TimeUnit, timeUnitOf, timeUnits, toWallTime } from "../expire_time.ts";
-import { allows } from "./expiry.ts";
+import { allows, Conditions } from "./expiry.ts";
 
 /** The reply for each field. */
 const Result = { Missing: -2, NoExpiry: -1, Refused: 0, Changed: 1, Deleted: 2 } as const;
@@ -197,7 +197,7 @@ function expireBy(command: string, unit: TimeUnit): Handler {
   return (call) => {
     const id = findKey(call, 1, KeyType.Hash);
     const expiresAt = readTime(call, 2, unit, command);
-    const conditions = { nx: false, xx: false, gt: false, lt: false };
+    const conditions = new Conditions();
     const fields = readArguments(call, 3, (arg) => {
       if (arg + 2 >= call.argCount) {
         throw new CommandError("ERR FIELDS requires at least numfields and one field argument");

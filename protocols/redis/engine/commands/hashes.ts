@@ -2,6 +2,7 @@
 import { encode } from "../../../../core/lib/bytes.ts";
 import {
   CommandError,
+  fail,
   notFloat,
   wouldOverflow,
   wrongArgumentCount,
@@ -13,6 +14,7 @@ import { findKey, findOrCreateKey, readRandomOptions } from "../arguments.ts";
 import type { Call, Handler } from "../call.ts";
 import { LongDouble } from "../long_double.ts";
 import { scanElements } from "./scan.ts";
+import { floatSum } from "./strings.ts";
 
 /** Sets the field-value pairs from argument 2 on, without expiry times. Returns the number of new fields. */
 function setPairs(call: Call): number {
@@ -91,7 +93,7 @@ function writeAll(names: boolean, values: boolean): Handler {
     else out.array(keyspace.count);
     for (let record = id === 0 ? 0 : hashes.first(id); record !== 0; record = hashes.next(record)) {
       if (hashes.isHidden(id, record)) continue;
-      if (names) hashes.writeName(record, out);
+      if (names) hashes.table.writeName(record, out);
       if (values) hashes.writeValue(record, out);
     }
   };
@@ -115,11 +117,6 @@ export function hstrlen(call: Call): void {
   const { hashes } = call.dataset;
   const record = findField(call, findKey(call, 1, KeyType.Hash), 2);
   call.out.integer(record === 0 ? 0 : hashes.lengthOf(record));
-}
-
-export function hlen(call: Call): void {
-  const { keyspace } = call.dataset;
-  call.out.integer(findKey(call, 1, KeyType.Hash) === 0 ? 0 : keyspace.count);
 }
 
 /**
@@ -146,20 +143,15 @@ export function hincrby(call: Call): void {
 
 export function hincrbyfloat(call: Call): void {
   const { hashes } = call.dataset;
-  const increment = LongDouble.parse(call.arg(3));
-  if (increment === undefined) throw new CommandError(notFloat);
+  const increment = LongDouble.parse(call.arg(3)) ?? fail(notFloat);
   if (!increment.isFinite) throw new CommandError("ERR value is NaN or Infinity");
   const old = hashes.get(findKey(call, 1, KeyType.Hash), call.arg(2));
-  const value = LongDouble.parse(old ?? ZERO);
+  const value = old === undefined ? LongDouble.ZERO : LongDouble.parse(old);
   if (value === undefined) throw new CommandError("ERR hash value is not a float");
-  const sum = value.plus(increment);
-  if (sum === undefined) throw new CommandError("ERR increment would produce NaN or Infinity");
-  const text = encode(sum.toString());
+  const text = floatSum(value, increment);
   store(call, text);
   call.out.bulk(text);
 }
-
-const ZERO = encode("0");
 
 /** Picks from the hash that was found last. Its table can have more fields than are visible. */
 function pickFields({ dataset: { hashes, keyspace, random } }: Call, id: number, count: number): number[] {
@@ -173,7 +165,7 @@ export function hrandfield(call: Call): void {
   if (call.argCount === 2) {
     const id = findKey(call, 1, KeyType.Hash);
     if (id === 0) out.nil();
-    else hashes.writeName(pickFields(call, id, -1)[0]!, out);
+    else hashes.table.writeName(pickFields(call, id, -1)[0]!, out);
     return;
   }
   const { count, paired: withValues } = readRandomOptions(call, "withvalues");
@@ -184,7 +176,7 @@ export function hrandfield(call: Call): void {
   out.array(withValues && !nested ? records.length * 2 : records.length);
   for (const record of records) {
     if (nested) out.array(2);
-    hashes.writeName(record, out);
+    hashes.table.writeName(record, out);
     if (withValues) hashes.writeValue(record, out);
   }
 }
@@ -192,7 +184,7 @@ export function hrandfield(call: Call): void {
 export function hscan(call: Call): void {
   const { hashes } = call.dataset;
   scanElements(call, KeyType.Hash, hashes, 2, (record) => {
-    hashes.writeName(record, call.out);
+    hashes.table.writeName(record, call.out);
     hashes.writeValue(record, call.out);
   });
 }

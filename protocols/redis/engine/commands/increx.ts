@@ -1,6 +1,6 @@
 /** INCREX: an increment with bounds and an expiry time. */
 import { encode } from "../../../../core/lib/bytes.ts";
-import { CommandError, notFloat, notInteger, syntaxError } from "../../../../core/storage/embedded/command_error.ts";
+import { fail, notFloat, notInteger, syntaxError } from "../../../../core/storage/embedded/command_error.ts";
 import { StringForm } from "../../../../core/storage/embedded/data_types/strings.ts";
 import { INT64_MAX, INT64_MIN, parseInteger } from "../../../../core/storage/embedded/numbers.ts";
 import type { Call } from "../call.ts";
@@ -147,8 +147,4 @@ function add<T>(call: Call, increment: T, options: Options, numbers: Arithmetic<
   strings.store(key, encode(String(value)), numbers.form);
   if (setsExpiry) keyspace.setExpiry(keyspace.id, expiresAt);
   call.events = setsExpiry ? [numbers.event, options.persist ? "g persist" : "g expire"] : [numbers.event];
-}
-
-function fail(message: string): never {
-  throw new CommandError(message);
 }

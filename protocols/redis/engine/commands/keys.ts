@@ -1,12 +1,11 @@
 /** Commands on keys of any type. */
 import { compareBytes } from "../../../../core/lib/bytes.ts";
 import { CommandError, syntaxError } from "../../../../core/storage/embedded/command_error.ts";
-import { KeyType } from "../../../../core/storage/embedded/schema.ts";
-import { typeNames } from "../../../../core/storage/embedded/schema.ts";
+import { KeyType, typeNames } from "../../../../core/storage/embedded/schema.ts";
 import type { Call, Handler } from "../call.ts";
 import { readDatabase, sameObject } from "./databases.ts";
+import { findExistingKey, findKey } from "../arguments.ts";
 
-const noSuchKey = "ERR no such key";
 /** In Redis smaller integers are shared objects, with a fixed reference count. */
 const SHARED_INTEGERS = 10000;
 const SHARED_REFCOUNT = 2147483647;
@@ -29,6 +28,14 @@ export function touch(call: Call): void {
   call.out.integer(found);
 }
 
+/** STRLEN, LLEN, SCARD and the like: the number of bytes or elements of a key of this type. */
+export function size(type: KeyType): Handler {
+  return (call) => {
+    findKey(call, 1, type);
+    call.out.integer(call.dataset.keyspace.count);
+  };
+}
+
 export function type(call: Call): void {
   const { keyspace } = call.dataset;
   keyspace.peek(call.arg(1));
@@ -36,17 +43,13 @@ export function type(call: Call): void {
 }
 
 export function rename(call: Call): void {
-  const { keyspace } = call.dataset;
-  const id = keyspace.find(call.arg(1));
-  if (id === 0) throw new CommandError(noSuchKey);
-  keyspace.rename(id, call.arg(2));
+  call.dataset.keyspace.rename(findExistingKey(call, 1), call.arg(2));
   call.out.status("OK");
 }
 
 export function renamenx(call: Call): void {
   const { keyspace } = call.dataset;
-  const id = keyspace.find(call.arg(1));
-  if (id === 0) throw new CommandError(noSuchKey);
+  const id = findExistingKey(call, 1);
   if (keyspace.find(call.arg(2)) !== 0) return call.out.integer(0);
   keyspace.rename(id, call.arg(2));
   call.out.integer(1);
@@ -75,9 +78,7 @@ export function copy(call: Call): void {
 }
 
 export function randomkey(call: Call): void {
-  const key = call.dataset.keyspace.randomKey();
-  if (key === undefined) call.out.nil();
-  else call.out.bulk(key);
+  call.bulkOrNil(call.dataset.keyspace.randomKey());
 }
 
 /** A subcommand of OBJECT: replies null if the key doesn't exist. */

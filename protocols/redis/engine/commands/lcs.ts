@@ -8,11 +8,10 @@ import { CommandError, syntaxError } from "../../../../core/storage/embedded/com
 import { STRING_BYTES_MAX } from "../../../../core/storage/embedded/data_types/strings.ts";
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
 import type { Call } from "../call.ts";
+import { writeData } from "../reply_data.ts";
 
-/**
- * Matching runs, the last one first. Four numbers each: start and end in the first string, start and end in the second.
- */
-type Runs = number[];
+/** A run of matching bytes: its first and last offset in each of the two strings. */
+type Run = readonly [a: readonly [number, number], b: readonly [number, number]];
 
 export function lcs(call: Call): void {
   const a = readString(call, 1);
@@ -41,11 +40,11 @@ export function lcs(call: Call): void {
   const common = new Uint8Array(length);
   const runs = traceBack(table, a, b, common);
   if (!indexes) return call.out.bulk(common);
-  const longRuns: Runs = [];
-  for (let i = 0; i < runs.length; i += 4) {
-    if (runs[i + 1]! - runs[i]! + 1 >= lengthMin) longRuns.push(...runs.slice(i, i + 4));
-  }
-  writeRuns(call, longRuns, withLengths, length);
+  const lengthOf = ([[first, last]]: Run) => last - first + 1;
+  const matches = runs.filter((run) => lengthOf(run) >= lengthMin).map((run) =>
+    withLengths ? [...run, lengthOf(run)] : run
+  );
+  writeData(call.out, { matches, len: length });
 }
 
 function readString(call: Call, index: number): Uint8Array {
@@ -70,17 +69,17 @@ function lengthTable(a: Uint8Array, b: Uint8Array): Uint32Array {
   return table;
 }
 
-/** Fills `common` and returns the runs. */
-function traceBack(table: Uint32Array, a: Uint8Array, b: Uint8Array, common: Uint8Array): Runs {
+/** Fills `common` and returns the runs, the last one first. */
+function traceBack(table: Uint32Array, a: Uint8Array, b: Uint8Array, common: Uint8Array): Run[] {
   const width = b.length + 1;
-  const runs: Runs = [];
+  const runs: Run[] = [];
   let i = a.length;
   let j = b.length;
   let left = common.length;
   let runEndA = -1;
   let runEndB = -1;
   const close = () => {
-    if (runEndA >= 0) runs.push(i, runEndA, j, runEndB);
+    if (runEndA >= 0) runs.push([[i, runEndA], [j, runEndB]]);
     runEndA = -1;
   };
   while (i > 0 && j > 0) {
@@ -100,22 +99,4 @@ function traceBack(table: Uint32Array, a: Uint8Array, b: Uint8Array, common: Uin
   }
   close();
   return runs;
-}
-
-function writeRuns(call: Call, runs: Runs, withLengths: boolean, length: number): void {
-  const { out } = call;
-  out.map(2);
-  out.bulkText("matches");
-  out.array(runs.length / 4);
-  for (let i = 0; i < runs.length; i += 4) {
-    out.array(withLengths ? 3 : 2);
-    for (let side = 0; side < 4; side += 2) {
-      out.array(2);
-      out.integer(runs[i + side]!);
-      out.integer(runs[i + side + 1]!);
-    }
-    if (withLengths) out.integer(runs[i + 1]! - runs[i]! + 1);
-  }
-  out.bulkText("len");
-  out.integer(length);
 }

@@ -1,23 +1,24 @@
 /** List commands. */
 import { compareBytes } from "../../../../core/lib/bytes.ts";
-import {
-  CommandError,
-  notInteger,
-  syntaxError,
-  wrongArgumentCount,
-} from "../../../../core/storage/embedded/command_error.ts";
+import { CommandError, syntaxError, wrongArgumentCount } from "../../../../core/storage/embedded/command_error.ts";
 import { End } from "../../../../core/storage/embedded/data_types/lists.ts";
-import { clampToSafe, INT64_MIN, parseInteger } from "../../../../core/storage/embedded/numbers.ts";
+import { clampToSafe, INT64_MIN } from "../../../../core/storage/embedded/numbers.ts";
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
-import { checkTimeout, findKey, findOrCreateKey, readCount, readKeyCount, readPopCount } from "../arguments.ts";
+import {
+  beginPop,
+  checkTimeout,
+  findExistingKey,
+  findKey,
+  findOrCreateKey,
+  readCount,
+  readKeyCount,
+  readPopCount,
+} from "../arguments.ts";
 import type { Call, Handler } from "../call.ts";
 import { clampRange } from "../ranges.ts";
 
 function push(end: End): Handler {
-  return (call) => {
-    const id = findOrCreateKey(call, 1, KeyType.List);
-    pushAll(call, id, end);
-  };
+  return (call) => pushAll(call, findOrCreateKey(call, 1, KeyType.List), end);
 }
 
 /** LPUSHX and RPUSHX. */
@@ -65,11 +66,6 @@ function popMany(call: Call, id: number, count: number, end: End): void {
   keyspace.setCount(id, keyspace.count - popped);
 }
 
-export function llen(call: Call): void {
-  const { keyspace } = call.dataset;
-  call.out.integer(findKey(call, 1, KeyType.List) === 0 ? 0 : keyspace.count);
-}
-
 export function lrange(call: Call): void {
   const { lists, keyspace } = call.dataset;
   const start = call.count(2);
@@ -100,8 +96,7 @@ export function lindex(call: Call): void {
 
 export function lset(call: Call): void {
   const { lists, keyspace } = call.dataset;
-  const id = findKey(call, 1, KeyType.List);
-  if (id === 0) throw new CommandError("ERR no such key");
+  const id = findExistingKey(call, 1, KeyType.List);
   const index = readIndex(call, 2, keyspace.count);
   if (index === undefined) throw new CommandError("ERR index out of range");
   lists.set(id, keyspace.count, index, call.arg(3));
@@ -166,8 +161,7 @@ function readPositionOptions(call: Call): PositionOptions {
 }
 
 function readRank(call: Call, index: number): number {
-  const rank = parseInteger(call.arg(index));
-  if (rank === undefined) throw new CommandError(notInteger);
+  const rank = call.number(index);
   if (rank === 0) {
     throw new CommandError(
       "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... or use negative to start from the end of the list",
@@ -228,8 +222,7 @@ function move(call: Call, from: End, to: End): void {
   const value = lists.take(sourceId, from);
   lists.push(destinationId, to, value);
   keyspace.setCount(destinationId, destinationCount + 1);
-  if (sourceCount > 1) keyspace.setCount(sourceId, sourceCount - 1);
-  else keyspace.remove(sourceId);
+  keyspace.setCount(sourceId, sourceCount - 1);
   call.out.bulk(value);
 }
 
@@ -243,14 +236,7 @@ function popFromFirst(call: Call, countArg: number): void {
   if (endArg >= call.argCount) throw new CommandError(syntaxError);
   const end = readEnd(call, endArg);
   const count = readPopCount(call, endArg + 1);
-  for (let i = countArg + 1; i < endArg; i++) {
-    const id = findKey(call, i, KeyType.List);
-    if (id === 0) continue;
-    call.out.array(2);
-    call.out.bulk(call.arg(i));
-    return popMany(call, id, count, end);
-  }
-  call.out.nilArray();
+  if (beginPop(call, countArg + 1, endArg, KeyType.List, 2)) popMany(call, call.dataset.keyspace.id, count, end);
 }
 
 /** BLPOP and BRPOP. As in a transaction of Redis, blocking commands don't wait here: see blocking_store.ts. */
@@ -258,14 +244,7 @@ function blockingPop(end: End): Handler {
   return (call) => {
     const timeoutArg = call.argCount - 1;
     checkTimeout(call, timeoutArg);
-    for (let i = 1; i < timeoutArg; i++) {
-      const id = findKey(call, i, KeyType.List);
-      if (id === 0) continue;
-      call.out.array(2);
-      call.out.bulk(call.arg(i));
-      return popOne(call, id, end);
-    }
-    call.out.nilArray();
+    if (beginPop(call, 1, timeoutArg, KeyType.List, 2)) popOne(call, call.dataset.keyspace.id, end);
   };
 }
 

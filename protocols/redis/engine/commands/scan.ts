@@ -7,20 +7,22 @@
  */
 import { CommandError, syntaxError } from "../../../../core/storage/embedded/command_error.ts";
 import type { Collection } from "../../../../core/storage/embedded/data_types/collection.ts";
-import { asciiText } from "../../../../core/storage/embedded/numbers.ts";
 import { KeyType, typeNames } from "../../../../core/storage/embedded/schema.ts";
 import type { Call } from "../call.ts";
 import { Glob } from "../../../../core/lib/glob.ts";
+import { decodeLatin1 } from "../../../../core/lib/bytes.ts";
+import { findKey } from "../arguments.ts";
+import { writeData } from "../reply_data.ts";
 
-interface ScanOptions {
+class ScanOptions {
   /** Undefined if everything matches. */
-  readonly glob: Glob | undefined;
+  glob: Glob | undefined;
   /** How many elements to examine in one call, at least 1. */
-  readonly count: number;
+  count = 10;
   /** Only keys of this type, named as in the reply to TYPE. */
-  readonly type: string | undefined;
+  type: string | undefined;
   /** NOVALUES of HSCAN, NOSCORES of ZSCAN. */
-  readonly isNamesOnly: boolean;
+  isNamesOnly = false;
 }
 
 const UINT64_MAX = 18446744073709551615n;
@@ -31,7 +33,7 @@ const CURSOR_LIMIT = 2n ** 31n;
 /** Reads a cursor as C's strtoul does. With one that this engine can't have made, the scan starts again. */
 function readCursor(call: Call, index: number): number {
   // strtoul stops at a zero byte, and an empty text is 0.
-  const text = asciiText(call.arg(index)).split("\0", 1)[0]!;
+  const text = decodeLatin1(call.arg(index)).split("\0", 1)[0]!;
   if (text === "") return 0;
   if (!/^[+-]?\d+$/.test(text)) throw new CommandError("ERR invalid cursor");
   const value = BigInt(text.replace(/^[+-]/, ""));
@@ -41,43 +43,35 @@ function readCursor(call: Call, index: number): number {
 
 /** Reads the options from argument `first` on. `scanned`: the type of the key; undefined for SCAN. */
 function readOptions(call: Call, first: number, scanned?: KeyType): ScanOptions {
-  let glob: Glob | undefined;
-  let count = 10;
-  let type: string | undefined;
-  let isNamesOnly = false;
+  const options = new ScanOptions();
   for (let i = first; i < call.argCount; i++) {
     const word = call.word(i);
     if (word === "novalues") {
       if (scanned !== KeyType.Hash) throw new CommandError("ERR NOVALUES option can only be used in HSCAN");
-      isNamesOnly = true;
-    } else if (word === "noscores" && scanned === KeyType.SortedSet) isNamesOnly = true;
+      options.isNamesOnly = true;
+    } else if (word === "noscores" && scanned === KeyType.SortedSet) options.isNamesOnly = true;
     else if (i + 1 >= call.argCount) throw new CommandError(syntaxError);
     else if (word === "count") {
-      count = call.count(++i);
-      if (count < 1) throw new CommandError(syntaxError);
+      options.count = call.count(++i);
+      if (options.count < 1) throw new CommandError(syntaxError);
     } else if (word === "match") {
-      glob = new Glob(call.arg(++i));
-      if (glob.matchesAll) glob = undefined;
-    } else if (word === "type" && scanned === undefined) type = call.word(++i);
+      const glob = new Glob(call.arg(++i));
+      options.glob = glob.matchesAll ? undefined : glob;
+    } else if (word === "type" && scanned === undefined) options.type = call.word(++i);
     else throw new CommandError(syntaxError);
   }
-  return { glob, count, type, isNamesOnly };
+  return options;
 }
 
 export function keys(call: Call): void {
   const glob = new Glob(call.arg(1));
   const { keyspace } = call.dataset;
-  if (glob.literal) {
-    const found = keyspace.find(call.arg(1)) !== 0;
-    call.out.array(found ? 1 : 0);
-    if (found) call.out.bulk(call.arg(1));
-    return;
-  }
+  if (glob.literal) return writeData(call.out, findKey(call, 1) === 0 ? [] : [call.arg(1)]);
   const found: Uint8Array[] = [];
   for (const key of keyspace.keys()) {
     if (glob.matchesAll || glob.matches(key)) found.push(key);
   }
-  writeKeys(call, found);
+  writeData(call.out, found);
 }
 
 export function scan(call: Call): void {
@@ -91,12 +85,7 @@ export function scan(call: Call): void {
   });
   call.out.array(2);
   call.out.bulkText(String(next));
-  writeKeys(call, found);
-}
-
-function writeKeys(call: Call, found: readonly Uint8Array[]): void {
-  call.out.array(found.length);
-  for (const key of found) call.out.bulk(key);
+  writeData(call.out, found);
 }
 
 /**

@@ -24,12 +24,6 @@ export function srem(call: Call): void {
   call.out.integer(removed);
 }
 
-export function scard(call: Call): void {
-  const { keyspace } = call.dataset;
-  findKey(call, 1, KeyType.Set);
-  call.out.integer(keyspace.count);
-}
-
 export function sismember(call: Call): void {
   call.out.integer(hasMember(call, findKey(call, 1, KeyType.Set), 2) ? 1 : 0);
 }
@@ -54,7 +48,7 @@ export function smembers(call: Call): void {
 }
 
 export function writeMembers(call: Call, records: readonly number[]): void {
-  for (const record of records) call.dataset.sets.write(record, call.out);
+  for (const record of records) call.dataset.sets.table.writeName(record, call.out);
 }
 
 export function smove(call: Call): void {
@@ -80,7 +74,7 @@ export function spop(call: Call): void {
   const id = findKey(call, 1, KeyType.Set);
   if (id === 0) return call.out.nil();
   const record = sets.table.random(sets.tableOf(id), random);
-  sets.write(record, call.out);
+  sets.table.writeName(record, call.out);
   sets.remove(id, record);
   keyspace.setCount(id, keyspace.count - 1);
 }
@@ -108,10 +102,10 @@ export function srandmember(call: Call): void {
     call.out.array(records.length);
     writeMembers(call, records);
   } else if (id === 0) call.out.nil();
-  else sets.write(sets.table.random(sets.tableOf(id), random), call.out);
+  else sets.table.writeName(sets.table.random(sets.tableOf(id), random), call.out);
 }
 
 export function sscan(call: Call): void {
   const { sets } = call.dataset;
-  scanElements(call, KeyType.Set, sets, 1, (record) => sets.write(record, call.out));
+  scanElements(call, KeyType.Set, sets, 1, (record) => sets.table.writeName(record, call.out));
 }

@@ -4,38 +4,30 @@
  * Elements that compare equal are ordered by their bytes, so that all replicas return and store the same order. (Redis
  * does so only when it sorts by number.)
  */
-import { compareBytes, concatBytes, equalBytes, NO_BYTES, STAR } from "../../../../core/lib/bytes.ts";
-import { CommandError, syntaxError, wrongType } from "../../../../core/storage/embedded/command_error.ts";
-import { End } from "../../../../core/storage/embedded/data_types/lists.ts";
+import { compareBytes, concatBytes, decodeLatin1, equalBytes, NO_BYTES, STAR } from "../../../../core/lib/bytes.ts";
+import { CommandError, fail, syntaxError, wrongType } from "../../../../core/storage/embedded/command_error.ts";
 import type { Dataset } from "../../../../core/storage/embedded/dataset.ts";
-import { asciiText, parseDouble } from "../../../../core/storage/embedded/numbers.ts";
+import { parseDouble } from "../../../../core/storage/embedded/numbers.ts";
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
 import type { Call, Handler } from "../call.ts";
+import { readValue, writeValue } from "../../../../core/storage/embedded/values.ts";
 
-interface SortOptions {
+class SortOptions {
   /** Undefined: sort by the elements themselves. A pattern without a star disables sorting. */
   by: SortPattern | undefined;
-  readonly get: SortPattern[];
-  descending: boolean;
+  readonly get: SortPattern[] = [];
+  descending = false;
   /** Compare bytes, not numbers. */
-  alpha: boolean;
-  offset: number;
+  alpha = false;
+  offset = 0;
   /** Negative for no limit. */
-  limit: number;
+  limit = -1;
   /** Argument with the destination key; 0 for none. */
-  storeArg: number;
+  storeArg = 0;
 }
 
 function readOptions(call: Call, allowStore: boolean): SortOptions {
-  const options: SortOptions = {
-    by: undefined,
-    get: [],
-    descending: false,
-    alpha: false,
-    offset: 0,
-    limit: -1,
-    storeArg: 0,
-  };
+  const options = new SortOptions();
   for (let i = 2; i < call.argCount; i++) {
     const word = call.word(i);
     const left = call.argCount - i - 1;
@@ -106,11 +98,12 @@ function run(call: Call, allowStore: boolean): void {
   const { keyspace } = dataset;
   const options = readOptions(call, allowStore);
   const id = keyspace.find(call.arg(1));
-  const { type, count } = keyspace;
+  const { type } = keyspace;
   if (type !== 0 && type !== KeyType.List && type !== KeyType.Set && type !== KeyType.SortedSet) {
     throw new CommandError(wrongType);
   }
-  const elements = id === 0 ? [] : elementsOf(dataset, id, type, count);
+  // They are in the order of the list, or by score.
+  const elements = id === 0 ? [] : readValue(dataset).elements;
   const sorted = sortElements(elements, type, options, dataset);
   const end = options.limit < 0 ? sorted.length : options.offset + options.limit;
   const page = sorted.slice(options.offset, end);
@@ -118,29 +111,12 @@ function run(call: Call, allowStore: boolean): void {
   else write(call, page, options);
 }
 
-/** Returns the elements in list order, or by score. */
-function elementsOf({ lists, sets, sortedSets }: Dataset, id: number, type: KeyType | 0, count: number): Uint8Array[] {
-  switch (type) {
-    case KeyType.List:
-      return lists.all(id, count);
-    case KeyType.Set:
-      return sets.all(id);
-    default:
-      return sortedSets.records(id).map((member) => sortedSets.table.nameOf(member).slice());
-  }
-}
-
-function sortElements(
-  elements: Uint8Array[],
-  type: KeyType | 0,
-  options: SortOptions,
-  dataset: Dataset,
-): Uint8Array[] {
+function sortElements(elements: readonly Uint8Array[], type: KeyType | 0, options: SortOptions, dataset: Dataset) {
   if (options.by?.hasStar !== false) return sortedBy(elements, options, dataset);
   // A set has no order. It is sorted nevertheless, so that all replicas store the same list, and scripts do the same on
   // all.
   if (type === KeyType.Set) return sortedBy(elements, { ...options, alpha: true, by: undefined }, dataset);
-  return options.descending ? elements.reverse() : elements;
+  return options.descending ? elements.toReversed() : elements;
 }
 
 function sortedBy(elements: readonly Uint8Array[], options: SortOptions, dataset: Dataset): Uint8Array[] {
@@ -165,10 +141,8 @@ function parseWeight(weight: Uint8Array | undefined): number {
   const end = weight.indexOf(0);
   const text = end < 0 ? weight : weight.subarray(0, end);
   if (text.length === 0) return 0;
-  const spaces = /^[ \t\n\v\f\r]*/.exec(asciiText(text))![0].length;
-  const number = parseDouble(text.subarray(spaces));
-  if (number === undefined) throw new CommandError("ERR One or more scores can't be converted into double");
-  return number;
+  const spaces = /^[ \t\n\v\f\r]*/.exec(decodeLatin1(text))![0].length;
+  return parseDouble(text.subarray(spaces)) ?? fail("ERR One or more scores can't be converted into double");
 }
 
 /** A missing weight comes first. */
@@ -182,28 +156,19 @@ function write(call: Call, elements: readonly Uint8Array[], { get }: SortOptions
   out.array(elements.length * Math.max(1, get.length));
   for (const element of elements) {
     if (get.length === 0) out.bulk(element);
-    for (const pattern of get) {
-      const value = pattern.valueFor(element, dataset);
-      if (value === undefined) out.nil();
-      else out.bulk(value);
-    }
+    for (const pattern of get) call.bulkOrNil(pattern.valueFor(element, dataset));
   }
 }
 
 /** Stores the result as a list; a missing value as the empty string. Removes the destination if the result is empty. */
 function store(call: Call, elements: readonly Uint8Array[], { get, storeArg }: SortOptions): void {
   const { dataset } = call;
-  const { keyspace, lists } = dataset;
   const values = get.length === 0
     ? elements
     : elements.flatMap((element) => get.map((pattern) => pattern.valueFor(element, dataset) ?? NO_BYTES));
   const destination = call.arg(storeArg);
-  keyspace.delete(destination);
-  if (values.length > 0) {
-    const id = keyspace.create(destination, KeyType.List);
-    for (const value of values) lists.push(id, End.Right, value);
-    keyspace.setCount(id, values.length);
-  }
+  dataset.keyspace.delete(destination);
+  if (values.length > 0) writeValue(dataset, destination, { type: KeyType.List, elements: values, scores: [] }, 0);
   call.out.integer(values.length);
 }
 

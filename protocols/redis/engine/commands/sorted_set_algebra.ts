@@ -1,7 +1,6 @@
 /** Commands that combine several sorted sets or sets. */
 import { CommandError, syntaxError, wrongType } from "../../../../core/storage/embedded/command_error.ts";
 import type { Aggregate, Source } from "../../../../core/storage/embedded/data_types/sorted_set_algebra.ts";
-import { parseDouble } from "../../../../core/storage/embedded/numbers.ts";
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
 import { readCount } from "../arguments.ts";
 import type { Call, Handler } from "../call.ts";
@@ -25,14 +24,8 @@ function read(call: Call, command: string, operation: Operation, purpose: Purpos
   if (keys < 1) throw new CommandError(`ERR at least 1 input key is needed for '${command}' command`);
   const firstKey = numkeysArg + 1;
   if (keys > call.argCount - firstKey) throw new CommandError(syntaxError);
-  const combination: Combination = {
-    sources: readSources(call, firstKey, firstKey + keys),
-    aggregate: "sum",
-    withScores: false,
-    limit: 0,
-  };
-  readOptions(call, firstKey + keys, combination, operation !== "difference" && purpose !== "count", purpose);
-  return combination;
+  const sources = readSources(call, firstKey, firstKey + keys);
+  return readOptions(call, firstKey + keys, sources, operation, purpose);
 }
 
 function readSources(call: Call, first: number, end: number): Source[] {
@@ -47,32 +40,28 @@ function readSources(call: Call, first: number, end: number): Source[] {
   return sources;
 }
 
-/** Reads the options from argument `first` on. `aggregates`: the command has the options WEIGHTS and AGGREGATE. */
+/** Reads the options from argument `first` on. */
 function readOptions(
   call: Call,
   first: number,
-  combination: Combination,
-  aggregates: boolean,
+  sources: Source[],
+  operation: Operation,
   purpose: Purpose,
-): void {
-  const { sources } = combination;
+): Combination {
+  const combination: Combination = { sources, aggregate: "sum", withScores: false, limit: 0 };
+  const aggregates = operation !== "difference" && purpose !== "count";
   for (let i = first; i < call.argCount; i++) {
     const word = call.word(i);
     const left = call.argCount - i - 1;
     if (aggregates && word === "weights" && left >= sources.length) {
-      for (const source of sources) source.weight = readWeight(call, ++i);
+      for (const source of sources) source.weight = call.float(++i, "ERR weight value is not a float");
     } else if (aggregates && word === "aggregate" && left >= 1) combination.aggregate = readAggregate(call, ++i);
     else if (purpose === "reply" && word === "withscores") combination.withScores = true;
     else if (purpose === "count" && word === "limit" && left >= 1) {
       combination.limit = readCount(call, ++i, 0, "ERR LIMIT can't be negative");
     } else throw new CommandError(syntaxError);
   }
-}
-
-function readWeight(call: Call, index: number): number {
-  const weight = parseDouble(call.arg(index));
-  if (weight === undefined) throw new CommandError("ERR weight value is not a float");
-  return weight;
+  return combination;
 }
 
 function readAggregate(call: Call, index: number): Aggregate {

@@ -16,23 +16,9 @@ interface Form {
   readonly stores?: boolean;
 }
 
-interface RangeOptions {
-  kind: RangeKind | undefined;
-  descending: boolean | undefined;
-  withScores: boolean;
-  offset: number;
-  limit: number;
-}
-
 /** Reads the options from argument `first` on. */
-function readRangeOptions(call: Call, first: number, form: Form): RangeOptions {
-  const options: RangeOptions = {
-    kind: form.kind,
-    descending: form.descending,
-    withScores: false,
-    offset: 0,
-    limit: -1,
-  };
+function readRangeOptions(call: Call, first: number, form: Form) {
+  const options = { kind: form.kind, descending: form.descending, withScores: false, offset: 0, limit: -1 };
   for (let i = first; i < call.argCount; i++) {
     const word = call.word(i);
     if (form.stores !== true && word === "withscores") options.withScores = true;

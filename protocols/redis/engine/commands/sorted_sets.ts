@@ -9,27 +9,18 @@ import { MemberForm, usualForm, writeHead, writeMember } from "../member_replies
 import { scanElements } from "./scan.ts";
 
 /** Options of ZADD. */
-interface AddOptions {
-  onlyNew: boolean;
-  onlyExisting: boolean;
-  onlyGreater: boolean;
-  onlyLess: boolean;
-  countChanged: boolean;
-  increment: boolean;
-  /** Argument with the first score. */
-  firstScore: number;
-}
-
-const noOptions: Readonly<AddOptions> = {
+const noOptions = {
   onlyNew: false,
   onlyExisting: false,
   onlyGreater: false,
   onlyLess: false,
   countChanged: false,
   increment: false,
+  /** Argument with the first score. */
   firstScore: 2,
 };
-const incrementOnly: Readonly<AddOptions> = { ...noOptions, increment: true };
+type AddOptions = typeof noOptions;
+const incrementOnly: AddOptions = { ...noOptions, increment: true };
 const LETTER_A = 65;
 
 /** `options`: those that the command has by its name. */
@@ -150,11 +141,6 @@ export function zmscore(call: Call): void {
 function writeScore({ out, dataset }: Call, member: number): void {
   if (member === 0) out.nil();
   else out.double(dataset.sortedSets.sets.scoreOf(member));
-}
-
-export function zcard(call: Call): void {
-  findKey(call, 1, KeyType.SortedSet);
-  call.out.integer(call.dataset.keyspace.count);
 }
 
 function rank(command: string, fromEnd: boolean): Handler {

@@ -5,7 +5,7 @@ import { LAST_ID, type StreamId } from "../../../../core/storage/embedded/data_t
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
 import { findKey, readCount } from "../arguments.ts";
 import type { Call } from "../call.ts";
-import { readId } from "../stream_arguments.ts";
+import { readIds } from "../stream_arguments.ts";
 
 /**
  * - `keepref`: a deleted entry stays pending.
@@ -58,10 +58,6 @@ function deleteEntry({ streams, keyspace }: Dataset, stream: number, id: StreamI
   if (id > metadata.deletedId) streams.setMetadata(stream, { ...metadata, deletedId: id });
   keyspace.setLength(stream, keyspace.count - 1);
   return true;
-}
-
-function readIds(call: Call, first: number, count: number): StreamId[] {
-  return Array.from({ length: count }, (_, i) => readId(call.arg(first + i)));
 }
 
 export function xdel(call: Call): void {

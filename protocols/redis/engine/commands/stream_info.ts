@@ -1,132 +1,84 @@
 /** XINFO. */
-import { decodeToZero, NO_BYTES } from "../../../../core/lib/bytes.ts";
-import type { ValueWriter } from "../../../../core/reply_writer.ts";
-import { CommandError, wrongSubcommand } from "../../../../core/storage/embedded/command_error.ts";
+import { NO_BYTES } from "../../../../core/lib/bytes.ts";
+import { wrongSubcommand } from "../../../../core/storage/embedded/command_error.ts";
 import {
+  type Consumer,
   type ConsumerGroup,
   deliveriesOf,
+  formatId,
   LAST_ID,
-  type PendingEntry,
   type StreamProducers,
 } from "../../../../core/storage/embedded/data_types/stream_id.ts";
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
-import { findKey } from "../arguments.ts";
+import { findExistingKey } from "../arguments.ts";
 import type { Call } from "../call.ts";
-import { readInteger, writeEntries, writeId } from "../stream_arguments.ts";
+import { failWithoutGroup } from "../stream_arguments.ts";
 import { lagOf, type StreamState } from "../stream_lag.ts";
 import { stateOf } from "./stream_reads.ts";
+import type { Dataset } from "../../../../core/storage/embedded/dataset.ts";
+import { writeData } from "../reply_data.ts";
 
 const COUNT = 10;
 
-function findStream(call: Call): { readonly id: number; readonly state: StreamState } {
-  const id = findKey(call, 2, KeyType.Stream);
-  if (id === 0) throw new CommandError("ERR no such key");
-  return { id, state: stateOf(call.dataset, id) };
-}
-
-function integerOrNil(out: ValueWriter, value: number | undefined): void {
-  if (value === undefined) out.nil();
-  else out.integer(value);
-}
-
-function writeGroupMetadata(out: ValueWriter, group: ConsumerGroup, state: StreamState): void {
-  out.bulkText("last-delivered-id");
-  writeId(out, group.lastId);
-  out.bulkText("entries-read");
-  integerOrNil(out, group.readCount);
-  out.bulkText("lag");
-  integerOrNil(out, lagOf(group, state));
+function progressOf(group: ConsumerGroup, state: StreamState) {
+  return { "last-delivered-id": formatId(group.lastId), "entries-read": group.readCount, lag: lagOf(group, state) };
 }
 
 export function groups(call: Call): void {
-  const { id, state } = findStream(call);
-  const { dataset, out } = call;
-  const found = dataset.groups.groups(id);
-  out.array(found.length);
-  for (const group of found) {
-    out.map(6);
-    out.bulkText("name");
-    out.bulk(group.name);
-    out.bulkText("consumers");
-    out.integer(dataset.groups.consumers(id, group.name).length);
-    out.bulkText("pending");
-    out.integer(dataset.groups.countPending(id, group.name));
-    writeGroupMetadata(out, group, state);
-  }
+  const { dataset, dataset: { groups } } = call;
+  const id = findExistingKey(call, 2, KeyType.Stream);
+  const state = stateOf(dataset, id);
+  const describe = (group: ConsumerGroup) => ({
+    name: group.name,
+    consumers: groups.consumers(id, group.name).length,
+    pending: groups.countPending(id, group.name),
+    ...progressOf(group, state),
+  });
+  writeData(call.out, groups.groups(id).map(describe));
 }
 
 export function consumers(call: Call): void {
-  const { id } = findStream(call);
-  const { dataset, out } = call;
-  const group = call.arg(3);
-  if (dataset.groups.group(id, group) === undefined) {
-    throw new CommandError(
-      `NOGROUP No such consumer group '${decodeToZero(group)}' for key name '${decodeToZero(call.arg(2))}'`,
-    );
-  }
-  const now = Math.floor(dataset.clock.wall());
-  const found = dataset.groups.consumers(id, group);
-  out.array(found.length);
-  for (const { name, seenAt } of found) {
-    out.map(3);
-    out.bulkText("name");
-    out.bulk(name);
-    out.bulkText("pending");
-    out.integer(dataset.groups.countPending(id, group, name));
-    out.bulkText("idle");
-    out.integer(Math.max(0, now - seenAt));
-  }
+  const { groups, clock } = call.dataset;
+  const id = findExistingKey(call, 2, KeyType.Stream);
+  const { name: group } = groups.group(id, call.arg(3)) ?? failWithoutGroup(call);
+  const now = Math.floor(clock.wall());
+  const describe = ({ name, seenAt }: Consumer) => ({
+    name,
+    pending: groups.countPending(id, group, name),
+    idle: Math.max(0, now - seenAt),
+  });
+  writeData(call.out, groups.consumers(id, group).map(describe));
 }
 
 export function stream(call: Call): void {
+  const { dataset, dataset: { streams, groups }, out } = call;
   const options = call.argCount - 3;
-  const isFull = options > 0;
   const isValid = options === 0 || (call.word(3) === "full" && (options === 1 || call.word(4) === "count"));
-  const { id, state } = findStream(call);
-  if (!isValid || options === 2 || options > 3) {
-    throw wrongSubcommand(call);
-  }
-  const asked = options === 3 ? readInteger(call, 5) : COUNT;
+  const id = findExistingKey(call, 2, KeyType.Stream);
+  const state = stateOf(dataset, id);
+  if (!isValid || options === 2 || options > 3) throw wrongSubcommand(call);
+  const asked = options === 3 ? call.count(5) : COUNT;
   const count = asked < 0 ? COUNT : asked === 0 ? -1 : asked;
-  const { dataset: { streams, groups }, out } = call;
   const nodes = Math.ceil(state.length / (call.engine.settings.values["stream-node-max-entries"] || Infinity));
-  const idempotence = Object.entries(figuresOf(streams.producers.read(id)));
-  out.map((isFull ? 9 : 10) + idempotence.length);
-  out.bulkText("length");
-  out.integer(state.length);
-  out.bulkText("radix-tree-keys");
-  out.integer(nodes);
-  out.bulkText("radix-tree-nodes");
-  out.integer(nodes + 1);
-  out.bulkText("last-generated-id");
-  writeId(out, state.lastId);
-  out.bulkText("max-deleted-entry-id");
-  writeId(out, state.deletedId);
-  out.bulkText("entries-added");
-  out.integer(state.added);
-  out.bulkText("recorded-first-entry-id");
-  writeId(out, state.firstId);
-  for (const [name, value] of idempotence) {
-    out.bulkText(name);
-    out.integer(value);
-  }
-  if (!isFull) {
-    out.bulkText("groups");
-    out.integer(groups.groups(id).length);
-    for (const [name, isLast] of [["first-entry", false], ["last-entry", true]] as const) {
-      out.bulkText(name);
-      const [entry] = streams.range(id, 0n, LAST_ID, 1, isLast);
-      if (entry === undefined) out.nil();
-      else streams.write(entry, out);
-    }
-    return;
-  }
-  out.bulkText("entries");
-  writeEntries(call, streams.range(id, 0n, LAST_ID, count));
-  out.bulkText("groups");
-  const found = groups.groups(id);
-  out.array(found.length);
-  for (const group of found) writeGroup(call, id, group, state, count);
+  const entries = (count: number, isBackward = false) =>
+    streams.range(id, 0n, LAST_ID, count, isBackward).map((entry) => () => streams.write(entry, out));
+  const content = options === 0
+    ? { groups: groups.groups(id).length, "first-entry": entries(1)[0], "last-entry": entries(1, true)[0] }
+    : {
+      entries: entries(count),
+      groups: groups.groups(id).map((group) => describeGroup(dataset, id, group, state, count)),
+    };
+  writeData(out, {
+    length: state.length,
+    "radix-tree-keys": nodes,
+    "radix-tree-nodes": nodes + 1,
+    "last-generated-id": formatId(state.lastId),
+    "max-deleted-entry-id": formatId(state.deletedId),
+    "entries-added": state.added,
+    "recorded-first-entry-id": formatId(state.firstId),
+    ...figuresOf(streams.producers.read(id)),
+    ...content,
+  });
 }
 
 /** Only for a stream with idempotent producers: some clients refuse fields that they don't know. */
@@ -142,38 +94,20 @@ function figuresOf(found: StreamProducers | undefined): Readonly<Record<string, 
 }
 
 /** A group with its pending entries, for XINFO STREAM FULL. */
-function writeGroup(call: Call, stream: number, group: ConsumerGroup, state: StreamState, count: number): void {
-  const { dataset: { groups }, out } = call;
-  const writePending = (consumer: Uint8Array | undefined) => {
-    out.bulkText("pel-count");
-    out.integer(groups.countPending(stream, group.name, consumer));
-    out.bulkText("pending");
-    const entries = groups.pendingRange(stream, group.name, consumer, 0n, LAST_ID, count);
-    out.array(entries.length);
-    for (const entry of entries) writeDelivery(out, entry, consumer === undefined);
-  };
-  out.map(7);
-  out.bulkText("name");
-  out.bulk(group.name);
-  writeGroupMetadata(out, group, state);
-  writePending(undefined);
-  out.bulkText("consumers");
-  const consumers = groups.consumers(stream, group.name);
-  out.array(consumers.length);
-  for (const { name, seenAt } of consumers) {
-    out.map(4);
-    out.bulkText("name");
-    out.bulk(name);
-    out.bulkText("seen-time");
-    out.integer(seenAt);
-    writePending(name);
-  }
-}
-
-function writeDelivery(out: ValueWriter, entry: PendingEntry, hasConsumer: boolean): void {
-  out.array(hasConsumer ? 4 : 3);
-  writeId(out, entry.id);
-  if (hasConsumer) out.bulk(entry.consumer ?? NO_BYTES);
-  out.integer(entry.consumer === undefined ? 0 : entry.deliveredAt);
-  out.integer(deliveriesOf(entry));
+function describeGroup({ groups }: Dataset, id: number, group: ConsumerGroup, state: StreamState, count: number) {
+  const pendingOf = (consumer: Uint8Array | undefined) => ({
+    "pel-count": groups.countPending(id, group.name, consumer),
+    pending: groups.pendingRange(id, group.name, consumer, 0n, LAST_ID, count).map((entry) => [
+      formatId(entry.id),
+      ...consumer === undefined ? [entry.consumer ?? NO_BYTES] : [],
+      entry.consumer === undefined ? 0 : entry.deliveredAt,
+      deliveriesOf(entry),
+    ]),
+  });
+  const consumers = groups.consumers(id, group.name).map(({ name, seenAt }) => ({
+    name,
+    "seen-time": seenAt,
+    ...pendingOf(name),
+  }));
+  return { name: group.name, ...progressOf(group, state), ...pendingOf(undefined), consumers };
 }

@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { CommandError, syntaxError } from "../../../../core/storage/embedded/command_error.ts";
 import type { StreamId } from "../../../../core/storage/embedded/data_types/stream_id.ts";
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
-import { findKey } from "../arguments.ts";
+import { findExistingKey } from "../arguments.ts";
 import type { Call } from "../call.ts";
 
 const TAG_BYTES = 16;
@@ -31,7 +31,7 @@ export function tagOfFields(call: Call, firstArg: number): Uint8Array {
   return createHash("sha256").update(pairs.sort().join("")).digest().subarray(0, TAG_BYTES);
 }
 
-/** Returns the id of the message if the stream has got it before, and counts that. */
+/** Returns the id of the message if the stream has received it before, and counts that. */
 export function findDuplicate({ dataset }: Call, stream: number, { producer, tag }: Tagged): StreamId | undefined {
   const { producers } = dataset.streams;
   producers.sweep(stream, producer, Math.floor(dataset.clock.wall()));
@@ -54,8 +54,7 @@ const limits = {
 
 export function xcfgset(call: Call): void {
   const { producers } = call.dataset.streams;
-  const stream = findKey(call, 1, KeyType.Stream);
-  if (stream === 0) throw new CommandError("ERR no such key");
+  const stream = findExistingKey(call, 1, KeyType.Stream);
   if (call.argCount === 2) throw new CommandError("ERR At least one parameter must be specified");
   const changed: { seconds?: number; tagsMax?: number } = {};
   for (let arg = 2; arg < call.argCount; arg += 2) {

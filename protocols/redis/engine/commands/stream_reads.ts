@@ -1,5 +1,5 @@
 /** XREAD and XREADGROUP. With BLOCK they reply at once, too: the node lets the client wait, and sends them again. */
-import { decode, decodeToZero } from "../../../../core/lib/bytes.ts";
+import { decode, decodeToZero, NO_BYTES } from "../../../../core/lib/bytes.ts";
 import { CommandError, syntaxError } from "../../../../core/storage/embedded/command_error.ts";
 import type { Dataset } from "../../../../core/storage/embedded/dataset.ts";
 import {
@@ -13,66 +13,56 @@ import {
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
 import { findKey } from "../arguments.ts";
 import type { Call } from "../call.ts";
-import { readId, readInteger, writeEntries, writeId } from "../stream_arguments.ts";
+import { readId, writeEntries, writeId } from "../stream_arguments.ts";
 import { advance, type StreamState } from "../stream_lag.ts";
 
-interface ReadOptions {
-  readonly group: Uint8Array | undefined;
-  readonly consumer: Uint8Array;
-  readonly isAcknowledged: boolean;
+class ReadOptions {
+  group: Uint8Array | undefined;
+  consumer: Uint8Array = NO_BYTES;
+  isAcknowledged = false;
   /** Entries that were pending for this long are delivered again, ms. Undefined without CLAIM. */
-  readonly idleMin: number | undefined;
+  idleMin: number | undefined;
   /** -1 for all. */
-  readonly count: number;
+  count = -1;
   /** Index of the first key, and the number of keys. */
-  readonly firstKey: number;
-  readonly keyCount: number;
+  firstKey = 0;
+  keyCount = 0;
 }
 
 function readOptions(call: Call, isGroup: boolean): ReadOptions {
   const onlyForGroups = (option: string) =>
     new CommandError(`ERR The ${option} option is only supported by XREADGROUP. You called XREAD instead.`);
-  let group: Uint8Array | undefined;
-  let consumer = new Uint8Array(0);
-  let isAcknowledged = false;
-  let idleMin: number | undefined;
-  let count = 0;
+  const options = new ReadOptions();
   for (let i = 1; i < call.argCount; i++) {
     const word = call.word(i);
     const more = call.argCount - i - 1;
     if (word === "block" && more > 0) {
-      if (readInteger(call, ++i, "ERR timeout is not an integer or out of range") < 0) {
+      if (call.count(++i, "ERR timeout is not an integer or out of range") < 0) {
         throw new CommandError("ERR timeout is negative");
       }
-    } else if (word === "count" && more > 0) count = Math.max(0, readInteger(call, ++i));
+    } else if (word === "count" && more > 0) options.count = Math.max(0, call.count(++i)) || -1;
     else if (word === "group" && more > 1) {
       if (!isGroup) throw onlyForGroups("GROUP");
-      group = call.arg(++i);
-      consumer = call.arg(++i).slice();
+      options.group = call.arg(++i);
+      options.consumer = call.arg(++i).slice();
     } else if (word === "claim" && more > 0) {
       if (!isGroup) throw onlyForGroups("CLAIM");
-      idleMin = readInteger(call, ++i, "ERR min-idle-time is not an integer or out of range");
-      if (idleMin < 0) throw new CommandError("ERR min-idle-time must be a positive integer");
+      options.idleMin = call.count(++i, "ERR min-idle-time is not an integer or out of range");
+      if (options.idleMin < 0) throw new CommandError("ERR min-idle-time must be a positive integer");
     } else if (word === "noack") {
       if (!isGroup) throw onlyForGroups("NOACK");
-      isAcknowledged = true;
+      options.isAcknowledged = true;
     } else if (word === "streams" && more > 0) {
       if (more % 2 === 1) {
         throw new CommandError(
           "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified.",
         );
       }
-      if (isGroup && group === undefined) throw new CommandError("ERR Missing GROUP option for XREADGROUP");
-      return {
-        group,
-        consumer,
-        isAcknowledged,
-        idleMin,
-        count: count === 0 ? -1 : count,
-        firstKey: i + 1,
-        keyCount: more / 2,
-      };
-    } else throw new CommandError(syntaxError);
+      if (isGroup && options.group === undefined) throw new CommandError("ERR Missing GROUP option for XREADGROUP");
+      options.firstKey = i + 1;
+      options.keyCount = more / 2;
+      return options;
+    } else break;
   }
   throw new CommandError(syntaxError);
 }

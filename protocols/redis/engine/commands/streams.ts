@@ -8,9 +8,9 @@ import {
   type StreamId,
 } from "../../../../core/storage/embedded/data_types/stream_id.ts";
 import { KeyType } from "../../../../core/storage/embedded/schema.ts";
-import { findKey } from "../arguments.ts";
+import { findExistingKey, findKey } from "../arguments.ts";
 import type { Call, Handler } from "../call.ts";
-import { readFirst, readId, readInteger, readLast, writeEntries, writeId } from "../stream_arguments.ts";
+import { readFirst, readId, readLast, writeEntries, writeId } from "../stream_arguments.ts";
 import { isPolicy, type Policy, References } from "./stream_deletions.ts";
 import { findDuplicate, readProducer, remember, tagOfFields } from "./stream_producers.ts";
 
@@ -67,11 +67,11 @@ function readOptions(call: Call, isAdd: boolean): AddOptions {
       if (sign === "~" || sign === "=") i++;
       if (word === "minid") idMin = readId(call.arg(++i));
       else {
-        lengthMax = readInteger(call, ++i);
+        lengthMax = call.count(++i);
         if (lengthMax < 0) throw new CommandError("ERR The MAXLEN argument must be >= 0.");
       }
     } else if (word === "limit" && hasValue) {
-      limit = readInteger(call, ++i);
+      limit = call.count(++i);
       if (limit < 0) throw new CommandError("ERR The LIMIT argument must be >= 0.");
     } else if (isAdd && ((word === "idmpauto" && hasValue) || (word === "idmp" && i + 2 < call.argCount))) {
       if (idempotent !== undefined) throw new CommandError("ERR syntax error, IDMP/IDMPAUTO specified multiple times");
@@ -121,7 +121,7 @@ function removeReleased({ dataset }: Call, stream: number, count: number, trimmi
   const { streams } = dataset;
   const references = new References(dataset, stream, trimming.policy);
   // Only an exact MAXLEN removes later entries in place of those that have to stay.
-  const goesOn = trimming.idMin === undefined && !trimming.isApproximate;
+  const continues = trimming.idMin === undefined && !trimming.isApproximate;
   let removed = 0;
   let first = 0n;
   do {
@@ -129,7 +129,7 @@ function removeReleased({ dataset }: Call, stream: number, count: number, trimmi
     if (ids.length === 0) break;
     for (const id of ids) if (references.release(id) && streams.remove(stream, id)) removed++;
     first = ids.at(-1)! + 1n;
-  } while (goesOn && removed < count && first <= references.lastId);
+  } while (continues && removed < count && first <= references.lastId);
   return removed;
 }
 
@@ -195,11 +195,6 @@ export function xtrim(call: Call): void {
   call.out.integer(stream === 0 ? 0 : trim(call, stream, trimming!));
 }
 
-export function xlen(call: Call): void {
-  const { keyspace } = call.dataset;
-  call.out.integer(findKey(call, 1, KeyType.Stream) === 0 ? 0 : keyspace.count);
-}
-
 function range(isBackward: boolean): Handler {
   return (call) => {
     const { streams } = call.dataset;
@@ -208,7 +203,7 @@ function range(isBackward: boolean): Handler {
     let count = Infinity;
     for (let i = 4; i < call.argCount; i += 2) {
       if (call.word(i) !== "count" || i + 1 >= call.argCount) throw new CommandError(syntaxError);
-      count = Math.max(0, readInteger(call, i + 1));
+      count = Math.max(0, call.count(i + 1));
     }
     const stream = findKey(call, 1, KeyType.Stream);
     if (stream === 0) return call.out.array(0);
@@ -226,7 +221,7 @@ export function xsetid(call: Call): void {
     const word = call.word(i);
     if (i + 1 >= call.argCount) throw new CommandError(syntaxError);
     if (word === "entriesadded") {
-      added = readInteger(call, i + 1);
+      added = call.count(i + 1);
       if (added < 0) throw new CommandError("ERR entries_added must be positive");
     } else if (word === "maxdeletedid") {
       deletedId = readId(call.arg(i + 1));
@@ -235,8 +230,7 @@ export function xsetid(call: Call): void {
       }
     } else throw new CommandError(syntaxError);
   }
-  const stream = findKey(call, 1, KeyType.Stream);
-  if (stream === 0) throw new CommandError("ERR no such key");
+  const stream = findExistingKey(call, 1, KeyType.Stream);
   if (lastId < streams.topId(stream)) {
     throw new CommandError("ERR The ID specified in XSETID is smaller than the target stream top item");
   }

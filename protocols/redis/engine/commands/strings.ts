@@ -2,6 +2,7 @@
 import { compareBytes, encode, NO_BYTES } from "../../../../core/lib/bytes.ts";
 import {
   CommandError,
+  fail,
   notFloat,
   notInteger,
   syntaxError,
@@ -15,6 +16,7 @@ import type { Call, Handler } from "../call.ts";
 import { readExpireTime, type TimeUnit, timeUnitOf, timeUnits } from "../expire_time.ts";
 import { LongDouble } from "../long_double.ts";
 import { xxh3 } from "../xxh3.ts";
+import { findKey } from "../arguments.ts";
 
 function checkLength(length: number): void {
   if (length > STRING_BYTES_MAX) {
@@ -72,17 +74,16 @@ function holds(call: Call, comparison: Comparison, arg: number, value: Uint8Arra
   return (xxh3(value) === call.word(arg)) === (comparison === "ifdeq");
 }
 
-interface SetOptions {
+class SetOptions {
   condition: "nx" | "xx" | Comparison | undefined;
   /** The argument that a comparison is made with. */
-  comparedArg: number;
-  get: boolean;
-  keepExpiry: boolean;
-  persist: boolean;
-  /** Option of the expiry (EX, PX, EXAT, PXAT), its unit, and the argument with the time. */
-  timeOption: string;
+  comparedArg = 0;
+  get = false;
+  keepExpiry = false;
+  persist = false;
+  /** The unit of the expiry (EX, PX, EXAT, PXAT), and the argument with the time. */
   timeUnit: TimeUnit | undefined;
-  timeArg: number;
+  timeArg = 0;
 }
 
 /**
@@ -90,16 +91,7 @@ interface SetOptions {
  * other.
  */
 function readOptions(call: Call, first: number, command: "set" | "getex" | "msetex"): SetOptions {
-  const options: SetOptions = {
-    condition: undefined,
-    comparedArg: 0,
-    get: false,
-    keepExpiry: false,
-    persist: false,
-    timeOption: "",
-    timeUnit: undefined,
-    timeArg: 0,
-  };
+  const options = new SetOptions();
   const isSet = command !== "getex";
   for (let i = first; i < call.argCount; i++) {
     const word = call.word(i);
@@ -115,9 +107,8 @@ function readOptions(call: Call, first: number, command: "set" | "getex" | "mset
     else if (!isSet && word === "persist" && !timed) options.persist = true;
     else if (
       timeUnit !== undefined && i + 1 < call.argCount && !options.keepExpiry && !options.persist &&
-      (!timed || options.timeOption === word)
+      (!timed || options.timeUnit === timeUnit)
     ) {
-      options.timeOption = word;
       options.timeUnit = timeUnit;
       options.timeArg = ++i;
     } else throw new CommandError(syntaxError);
@@ -136,8 +127,8 @@ function setWithOptions(call: Call): void {
     if (options.keepExpiry) strings.setKeepingExpiry(key, call.arg(2));
     else strings.set(key, call.arg(2), expiresAt);
   }
-  if (options.get ? old === undefined : skipped) call.out.nil();
-  else if (options.get) call.out.bulk(old!);
+  if (options.get) call.bulkOrNil(old);
+  else if (skipped) call.out.nil();
   else call.out.status("OK");
 }
 
@@ -237,8 +228,7 @@ export function getset(call: Call): void {
   const { strings } = call.dataset;
   const old = strings.get(call.arg(1));
   strings.set(call.arg(1), call.arg(2));
-  if (old === undefined) call.out.nil();
-  else call.out.bulk(old);
+  call.bulkOrNil(old);
 }
 
 export function mget(call: Call): void {
@@ -281,17 +271,11 @@ export function append(call: Call): void {
   call.out.integer(length + tail.length);
 }
 
-export function strlen(call: Call): void {
-  const { keyspace } = call.dataset;
-  keyspace.findRange(call.bytes, call.startOf(1), call.endOf(1), KeyType.String);
-  call.out.integer(keyspace.count);
-}
-
 export function getrange(call: Call): void {
   let start = call.count(2);
   let end = call.count(3);
   const { strings, keyspace } = call.dataset;
-  const id = keyspace.find(call.arg(1), KeyType.String);
+  const id = findKey(call, 1, KeyType.String);
   const length = keyspace.count;
   if (start < 0 && end < 0 && start > end) return call.out.bulk(NO_BYTES);
   start = Math.max(0, start < 0 ? start + length : start);
@@ -335,14 +319,8 @@ function add(call: Call, increment: number | bigint): void {
   call.out.integer(sum);
 }
 
-function readIncrement(call: Call): number | bigint {
-  const value = parseInteger(call.arg(2));
-  if (value === undefined) throw new CommandError(notInteger);
-  return value;
-}
-
 export function decrby(call: Call): void {
-  const value = readIncrement(call);
+  const value = call.number(2);
   if (value === INT64_MIN) throw new CommandError("ERR decrement would overflow");
   add(call, -value);
 }
@@ -350,21 +328,22 @@ export function decrby(call: Call): void {
 export function incrbyfloat(call: Call): void {
   const { strings } = call.dataset;
   const isNew = strings.load(call.arg(1)) === 0;
-  const old = LongDouble.parse(isNew ? ZERO : strings.value);
+  const old = isNew ? LongDouble.ZERO : LongDouble.parse(strings.value);
   const increment = LongDouble.parse(call.arg(2));
   if (old === undefined || increment === undefined) throw new CommandError(notFloat);
-  const sum = old.plus(increment);
-  if (sum === undefined) throw new CommandError("ERR increment would produce NaN or Infinity");
-  const text = encode(sum.toString());
+  const text = floatSum(old, increment);
   strings.store(call.arg(1), text, StringForm.Text);
   call.out.bulk(text);
 }
 
-const ZERO = encode("0");
+/** The result of INCRBYFLOAT and HINCRBYFLOAT, as it is stored. */
+export function floatSum(value: LongDouble, increment: LongDouble): Uint8Array {
+  return encode(String(value.plus(increment) ?? fail("ERR increment would produce NaN or Infinity")));
+}
 
 export const setex = setWithExpiry(timeUnits.ex, "setex");
 export const psetex = setWithExpiry(timeUnits.px, "psetex");
 export const incr: Handler = (call) => add(call, 1);
 export const decr: Handler = (call) => add(call, -1);
-export const incrby: Handler = (call) => add(call, readIncrement(call));
+export const incrby: Handler = (call) => add(call, call.number(2));
 export const delifeq: Handler = (call) => deleteIf(call, "ifeq", 2);

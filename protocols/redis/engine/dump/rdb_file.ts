@@ -7,10 +7,11 @@
  */
 import { ByteWriter, decodeLatin1, encode } from "../../../../core/lib/bytes.ts";
 import { firstVersionOf } from "./conversion.ts";
-import { BadPayload, type PayloadReader, Truncated, writeLength, writeString, writeTime } from "./encoding.ts";
+import { BadPayload, PayloadReader, Truncated, writeLength, writeString, writeTime } from "./encoding.ts";
 import { FUNCTION } from "./libraries.ts";
 import { FOOTER_BYTES, isKnownVersion, VALKEY_VERSION, writeFooter } from "./payload.ts";
 import { isKnownType, skipModuleFields, skipValue } from "./skip.ts";
+import type { Input } from "../../wire/input.ts";
 
 export const HEADER_BYTES = 9;
 /** The first version with a checksum. */
@@ -30,6 +31,8 @@ export const Opcode = {
   Database: 254,
   End: 255,
 } as const;
+/** No datastore takes a larger value, so a damaged length is the more likely cause. */
+const RECORD_BYTES_MAX = 1024 * 1024 * 1024;
 const MODULE_NAME_CHARACTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
 /** A key with its encoded value. */
@@ -114,6 +117,27 @@ export class RdbParser {
     } catch (error) {
       reader.offset = end;
       if (!(error instanceof Truncated)) throw error;
+    }
+  }
+
+  /**
+   * Yields the keys of `input`, some at a time, up to the last record. `onBytes` gets all bytes that were parsed. Throws
+   * `BadPayload` with `input` at the record, and `Truncated` if the input ends before the last one.
+   */
+  async *readAll(input: Input, onBytes?: (bytes: Uint8Array) => void): AsyncGenerator<Entry[]> {
+    for (;;) {
+      const reader = new PayloadReader(input.unread);
+      try {
+        yield [...this.readWhole(reader)];
+      } finally {
+        const parsed = input.take(reader.offset);
+        onBytes?.(parsed);
+      }
+      if (this.hasEnded) return;
+      const { length } = input.unread;
+      if (length >= RECORD_BYTES_MAX) throw new BadPayload("a value of more than 1 GB");
+      // A large value is parsed again whenever twice as much of it has arrived.
+      if (!await input.need(2 * length + 1) && input.unread.length === length) throw new Truncated();
     }
   }
 

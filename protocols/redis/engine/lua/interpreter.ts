@@ -7,7 +7,7 @@
  * An error in Lua unwinds the stack with a JavaScript exception, through host functions too. Other exceptions of a host
  * function pass through Lua, whose state is then undefined: `isBroken`.
  */
-import { copyBytes, decode, encode } from "../../../../core/lib/bytes.ts";
+import { copyBytes, decodeToZero, encode } from "../../../../core/lib/bytes.ts";
 import { type LuaFunctions, LuaModule, wrap } from "./lua_module.ts";
 
 /** Types of values, as `typeOf` returns them. */
@@ -103,9 +103,6 @@ export class Lua {
   copy(index: number): void {
     this.#wasm.lua_pushvalue(this.#state, index);
   }
-  remove(index: number): void {
-    this.#wasm.lua_remove(this.#state, index);
-  }
   /** Moves the top value to `index`. */
   insert(index: number): void {
     this.#wasm.lua_insert(this.#state, index);
@@ -149,9 +146,7 @@ export class Lua {
   /** Like `toBytes`, up to the first zero byte, as C reads it. Empty for other types. */
   toText(index: number): string {
     const bytes = this.toBytes(index);
-    if (bytes === undefined) return "";
-    const end = bytes.indexOf(0);
-    return decode(bytes, 0, end < 0 ? bytes.length : end);
+    return bytes === undefined ? "" : decodeToZero(bytes);
   }
 
   // ---- Pushing values
@@ -201,22 +196,14 @@ export class Lua {
   pushTable(elements = 0, fields = 0): void {
     this.#wasm.lua_createtable(this.#state, elements, fields);
   }
-  /** Pushes `table[name]`. */
-  getField(table: number, name: string): void {
-    this.#wasm.lua_getfield(this.#state, table, this.#name(name));
-  }
   /** Sets `table[name]` to the top value, and pops it. */
   setField(table: number, name: string): void {
     this.#wasm.lua_setfield(this.#state, table, this.#name(name));
   }
-  /** Replaces the key on top by its value, without metamethods. */
-  rawGet(table: number): void {
-    this.#wasm.lua_rawget(this.#state, table);
-  }
   /** Pushes `table[name]`, without metamethods. */
   rawGetField(table: number, name: string): void {
     this.pushText(name);
-    this.rawGet(table - 1);
+    this.#wasm.lua_rawget(this.#state, table - 1);
   }
   /** Pops a value and below it a key, and sets it, without metamethods. */
   rawSet(table: number): void {
@@ -244,7 +231,7 @@ export class Lua {
   }
 
   getGlobal(name: string): void {
-    this.getField(GLOBALS, name);
+    this.#wasm.lua_getfield(this.#state, GLOBALS, this.#name(name));
   }
   setGlobal(name: string): void {
     this.setField(GLOBALS, name);
@@ -298,10 +285,6 @@ export class Lua {
     this.#onInterrupt = onInterrupt;
     const mask = onInterrupt === undefined ? 0 : instructions === 0 ? MASK_LINE : MASK_COUNT;
     this.#wasm.lua_sethook(this.#state, onInterrupt === undefined ? 0 : this.#hook, mask, instructions);
-  }
-  /** Memory that scripts use, bytes. */
-  get usedBytes(): number {
-    return this.#wasm.lua_gc(this.#state, 3, 0) * 1024;
   }
   /** Frees some of the memory that isn't used any more. */
   collectGarbage(): void {

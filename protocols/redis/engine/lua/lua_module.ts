@@ -11,7 +11,6 @@ type Functions =
   | "lua_gettop"
   | "lua_settop"
   | "lua_pushvalue"
-  | "lua_remove"
   | "lua_insert"
   | "lua_checkstack"
   | "lua_type"
@@ -20,7 +19,6 @@ type Functions =
   | "lua_toboolean"
   | "lua_touserdata"
   | "lua_tolstring"
-  | "lua_objlen"
   | "lua_pushnil"
   | "lua_pushnumber"
   | "lua_pushboolean"
@@ -28,7 +26,6 @@ type Functions =
   | "lua_pushlstring"
   | "lua_pushcclosure"
   | "lua_createtable"
-  | "lua_gettable"
   | "lua_getfield"
   | "lua_setfield"
   | "lua_rawget"
@@ -126,7 +123,7 @@ export class LuaModule {
       emscripten_memcpy_js: (target, source, count) => void this.memory.copyWithin(target!, source!, source! + count!),
       emscripten_resize_heap: (bytes) => this.#grow(bytes! >>> 0),
       exit: () => {
-        throw new Error("Lua has ended itself");
+        throw new Error("the Lua interpreter has exited");
       },
     };
     const refuse = () => -1;

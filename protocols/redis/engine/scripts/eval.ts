@@ -1,7 +1,6 @@
 /** EVAL, EVALSHA, their read-only forms, and SCRIPT. Scripts are kept in memory only, as in Redis. */
 import { createHash } from "node:crypto";
-import { CommandError } from "../../../../core/storage/embedded/command_error.ts";
-import { decodeToZero } from "../../../../core/lib/bytes.ts";
+import { CommandError, fail } from "../../../../core/storage/embedded/command_error.ts";
 import type { Engine } from "../../../../core/storage/embedded/engine.ts";
 import type { Call, Handler } from "../call.ts";
 import { type Header, readHeader } from "./flags.ts";
@@ -73,11 +72,8 @@ export class Scripts {
   }
   #evalHash(call: Call, isReadOnly: boolean): void {
     const hash = call.word(1);
-    const refuse = () => {
-      throw new CommandError(noScript);
-    };
-    if (hash.length !== HASH_LENGTH) refuse();
-    this.#eval(call, () => this.#find(hash) === undefined ? refuse() : hash, isReadOnly);
+    if (hash.length !== HASH_LENGTH) throw new CommandError(noScript);
+    this.#eval(call, () => this.#find(hash) === undefined ? fail(noScript) : hash, isReadOnly);
   }
   /** Compiles a script unless it is known. Returns its SHA-1. */
   #load(text: Uint8Array): string {
@@ -105,14 +101,8 @@ export class Scripts {
     const name = find();
     const { reference, header: { flags } } = this.#find(name)!;
     if (isReadOnly && flags !== undefined && !flags.has("no-writes")) throw new CommandError(cannotWrite);
-    const execution = {
-      name,
-      firstKey: 3,
-      keyCount,
-      isReadOnly: isReadOnly || flags?.has("no-writes") === true,
-      flags,
-    };
-    this.#runner.run(reference, call, execution, true);
+    isReadOnly ||= flags?.has("no-writes") === true;
+    this.#runner.run(reference, call, { name, keyCount, isReadOnly, flags }, true);
   }
 }
 
@@ -130,8 +120,4 @@ export function checkKeyCount(keyCount: number, argCount: number): void {
  */
 export function refuseKill(): never {
   throw new CommandError("NOTBUSY No scripts in execution right now.");
-}
-
-export function unknownArgument(call: Call, arg: number): CommandError {
-  return new CommandError(`ERR Unknown argument ${decodeToZero(call.arg(arg))}`);
 }

@@ -3,18 +3,19 @@
  * (https://redis.io/docs/latest/develop/interact/programmability/functions-intro/). Their code is stored with the data,
  * and compiled when the first function is called.
  */
-import { ByteWriter, decode, encode } from "../../../../core/lib/bytes.ts";
+import { ByteWriter, decode, decodeToZero, encode } from "../../../../core/lib/bytes.ts";
 import { Glob } from "../../../../core/lib/glob.ts";
 import { CommandError, wrongSubcommand } from "../../../../core/storage/embedded/command_error.ts";
 import type { Engine } from "../../../../core/storage/embedded/engine.ts";
-import { clampToSafe, parseInteger } from "../../../../core/storage/embedded/numbers.ts";
 import type { Call, Handler } from "../call.ts";
 import { readLibraries, writeLibraries } from "../dump/libraries.ts";
-import { cannotWrite, checkKeyCount, refuseKill, unknownArgument } from "./eval.ts";
+import { cannotWrite, checkKeyCount, refuseKill } from "./eval.ts";
 import { readFirstLine, scriptFlags } from "./flags.ts";
 import type { ScriptHost } from "./redis_library.ts";
-import { fail, type LibraryFunction, readFunction } from "./register_function.ts";
+import { type LibraryFunction, readFunction } from "./register_function.ts";
 import { ScriptRunner } from "./runner.ts";
+import { raise } from "./values.ts";
+import { writeData } from "../reply_data.ts";
 
 interface Library {
   readonly name: string;
@@ -43,11 +44,11 @@ export class Functions {
       register_function: (lua) => {
         const functions = this.#registered;
         if (functions === undefined) {
-          fail(lua, "redis.register_function can only be called on FUNCTION LOAD command");
+          raise(lua, "redis.register_function can only be called on FUNCTION LOAD command");
         }
         const registered = readFunction(lua);
-        if (!isName(registered.name)) fail(lua, badName);
-        if (functions.has(registered.name)) fail(lua, "Function already exists in the library");
+        if (!isName(registered.name)) raise(lua, badName);
+        if (functions.has(registered.name)) raise(lua, "Function already exists in the library");
         functions.set(registered.name, registered);
         return 0;
       },
@@ -85,17 +86,9 @@ export class Functions {
     "function|list": (call) => this.#list(call),
     "function|stats": ({ out }) => {
       const libraries = [...this.#read().values()];
-      out.map(2);
-      out.bulkText("running_script");
-      out.nil();
-      out.bulkText("engines");
-      out.map(1);
-      out.bulkText("LUA");
-      out.map(2);
-      out.bulkText("libraries_count");
-      out.integer(libraries.length);
-      out.bulkText("functions_count");
-      out.integer(libraries.reduce((count, { functions }) => count + functions.size, 0));
+      const count = libraries.reduce((sum, { functions }) => sum + functions.size, 0);
+      const engines = { LUA: { libraries_count: libraries.length, functions_count: count } };
+      writeData(out, { running_script: undefined, engines });
     },
     "function|dump": ({ out }) => {
       const payload = new ByteWriter(256);
@@ -155,9 +148,12 @@ export class Functions {
     if (old !== undefined && !replaces) throw new CommandError(`ERR Library '${library.name}' already exists`);
     for (const other of libraries.values()) if (other !== old) checkNames(library, other);
     if (old !== undefined) this.#remove(old);
-    libraries.set(library.name, library);
-    this.#engine.libraries.put(library.name, library.code);
+    this.#put(library);
     return library.name;
+  }
+  #put(library: Library): void {
+    this.#libraries!.set(library.name, library);
+    this.#engine.libraries.put(library.name, library.code);
   }
   #remove({ name, functions }: Library): void {
     this.#libraries!.delete(name);
@@ -169,11 +165,11 @@ export class Functions {
     const name = decode(call.arg(1));
     const found = this.#find(name);
     if (found === undefined) throw new CommandError("ERR Function not found");
-    const keyCount = readKeyCount(call);
+    const keyCount = call.count(2, "ERR Bad number of keys provided");
     checkKeyCount(keyCount, call.argCount);
     const writes = !found.flags.has("no-writes");
     if (isReadOnly && writes) throw new CommandError(cannotWrite);
-    const execution = { name: found.name, firstKey: 3, keyCount, isReadOnly: !writes, flags: found.flags };
+    const execution = { name: found.name, keyCount, isReadOnly: !writes, flags: found.flags };
     this.#runner.run(found.reference, call, execution, false);
   }
   #find(name: string): LibraryFunction | undefined {
@@ -193,34 +189,25 @@ export class Functions {
       else if (word === "libraryname" && glob === undefined) {
         if (++arg >= call.argCount) throw new CommandError("ERR library name argument was not given");
         glob = new Glob(call.arg(arg));
-      } else throw unknownArgument(call, arg);
+      } else throw new CommandError(`ERR Unknown argument ${decodeToZero(call.arg(arg))}`);
     }
     const { out } = call;
     const libraries = [...this.#read().values()].filter(({ name }) => glob === undefined || glob.matches(encode(name)));
-    out.array(libraries.length);
-    for (const { name, functions, code } of libraries) {
-      out.map(hasCode ? 4 : 3);
-      out.bulkText("library_name");
-      out.bulkText(name);
-      out.bulkText("engine");
-      out.bulkText("LUA");
-      out.bulkText("functions");
-      out.array(functions.size);
-      for (const { name, description, flags } of functions.values()) {
-        out.map(3);
-        out.bulkText("name");
-        out.bulkText(name);
-        out.bulkText("description");
-        if (description === undefined) out.nil();
-        else out.bulkText(description);
-        out.bulkText("flags");
+    const describeFunction = ({ name, description, flags }: LibraryFunction) => ({
+      name,
+      description,
+      flags() {
         out.set(flags.size);
         for (const flag of scriptFlags) if (flags.has(flag)) out.status(flag);
-      }
-      if (!hasCode) continue;
-      out.bulkText("library_code");
-      out.bulk(code);
-    }
+      },
+    });
+    const describe = ({ name, functions, code }: Library) => ({
+      library_name: name,
+      engine: "LUA",
+      functions: [...functions.values()].map(describeFunction),
+      ...hasCode ? { library_code: code } : {},
+    });
+    writeData(out, libraries.map(describe));
   }
 
   #restore(call: Call): void {
@@ -245,10 +232,7 @@ export class Functions {
       policy === "flush" || added.some((library) => library.name === name)
     );
     for (const library of removed) this.#remove(library);
-    for (const library of added) {
-      this.#libraries!.set(library.name, library);
-      this.#engine.libraries.put(library.name, library.code);
-    }
+    for (const library of added) this.#put(library);
     call.out.status("OK");
   }
 }
@@ -256,11 +240,6 @@ export class Functions {
 /** FCALL finds a function by its name in any case. */
 function isSameName(a: string, b: string): boolean {
   return a.toLowerCase() === b.toLowerCase();
-}
-function readKeyCount(call: Call): number {
-  const count = parseInteger(call.arg(2));
-  if (count === undefined) throw new CommandError("ERR Bad number of keys provided");
-  return clampToSafe(count);
 }
 
 /** Throws a CommandError if both libraries have a function of the same name. */

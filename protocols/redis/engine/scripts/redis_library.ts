@@ -7,7 +7,7 @@ import type { Clock } from "../../../../core/system/clock.ts";
 import type { Logger } from "../../../../core/system/logger.ts";
 import { embeddedVersion } from "../../datastore_version.ts";
 import { type HostFunction, type Lua, LuaType } from "../lua/interpreter.ts";
-import { pushError } from "./values.ts";
+import { pushError, raise } from "./values.ts";
 
 /** What scripts need of the engine. */
 export interface ScriptHost {
@@ -39,45 +39,37 @@ export const versions = {
 };
 const REPLICATION_MAX = 3;
 
-/** Raises an error as redis.call does. */
-function fail(lua: Lua, text: string): never {
-  pushError(lua, `ERR ${text}`);
-  return lua.raise();
-}
-
 function sha1hex(lua: Lua): number {
   const bytes = lua.top === 1 ? lua.toBytes(1) : undefined;
-  if (bytes === undefined) return fail(lua, "wrong number of arguments");
+  if (bytes === undefined) return raise(lua, "wrong number of arguments");
   lua.pushText(createHash("sha1").update(bytes).digest("hex"));
   return 1;
 }
 
-/** `redis.error_reply("CODE text")` adds the code ERR to a text of one word, and to one that begins with `-`. */
-function errorReply(lua: Lua): number {
-  if (lua.top !== 1 || lua.typeOf(1) !== LuaType.String) {
-    pushError(lua, "ERR wrong number or type of arguments");
+/** A function that takes one string, and returns a reply as a table. */
+function replyOf(push: (lua: Lua) => void): HostFunction {
+  return (lua) => {
+    if (lua.top === 1 && lua.typeOf(1) === LuaType.String) push(lua);
+    else pushError(lua, "ERR wrong number or type of arguments");
     return 1;
-  }
+  };
+}
+/** `redis.error_reply("CODE text")` adds the code ERR to a text of one word, and to one that begins with `-`. */
+const errorReply = replyOf((lua) => {
   const text = lua.toText(1).replace(/^-/, "").replace(/^[\r\n]+|[\r\n]+$/g, "");
   pushError(lua, text.includes(" ") ? text : `ERR ${text}`);
-  return 1;
-}
-function statusReply(lua: Lua): number {
-  if (lua.top !== 1 || lua.typeOf(1) !== LuaType.String) {
-    pushError(lua, "ERR wrong number or type of arguments");
-    return 1;
-  }
+});
+const statusReply = replyOf((lua) => {
   lua.pushTable(0, 1);
   lua.copy(1);
   lua.setField(-2, "ok");
-  return 1;
-}
+});
 
 /** Redis can keep the writes of a script from its replicas. Here replicas always get them. */
 function setReplication(lua: Lua): number {
-  if (lua.top !== 1) return fail(lua, "redis.set_repl() requires two arguments.");
+  if (lua.top !== 1) return raise(lua, "redis.set_repl() requires two arguments.");
   if ((lua.toNumber(1) & ~REPLICATION_MAX) !== 0) {
-    return fail(lua, "Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.");
+    return raise(lua, "Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.");
   }
   return 0;
 }
@@ -86,13 +78,13 @@ const answer = (value: boolean): HostFunction => (lua) => {
   return 1;
 };
 
-function log({ logger }: ScriptHost): HostFunction {
+export function logFunction({ logger }: ScriptHost): HostFunction {
   return (lua) => {
     const count = lua.top;
-    if (count < 2) return fail(lua, "redis.log() requires two arguments or more.");
-    if (!lua.isNumber(1)) return fail(lua, "First argument must be a number (log level).");
+    if (count < 2) return raise(lua, "redis.log() requires two arguments or more.");
+    if (!lua.isNumber(1)) return raise(lua, "First argument must be a number (log level).");
     const level = lua.toNumber(1);
-    if (level < versions.LOG_DEBUG || level > versions.LOG_WARNING) return fail(lua, "Invalid debug level.");
+    if (level < versions.LOG_DEBUG || level > versions.LOG_WARNING) return raise(lua, "Invalid debug level.");
     if (level < versions.LOG_NOTICE) return 0;
     const words = Array.from({ length: count - 1 }, (_, i) => decode(lua.toBytes(i + 2) ?? new Uint8Array(0)));
     logger?.notice("a script says: {text}", { text: words.join(" ") });
@@ -101,20 +93,17 @@ function log({ logger }: ScriptHost): HostFunction {
 }
 
 export const redisLibrary = {
-  log,
-  functions: {
-    sha1hex,
-    error_reply: errorReply,
-    status_reply: statusReply,
-    set_repl: setReplication,
-    replicate_commands: answer(true),
-    breakpoint: answer(false),
-    debug: () => 0,
-    acl_check_cmd: answer(true),
-    REPL_NONE: 0,
-    REPL_AOF: 1,
-    REPL_SLAVE: 2,
-    REPL_REPLICA: 2,
-    REPL_ALL: REPLICATION_MAX,
-  },
+  sha1hex,
+  error_reply: errorReply,
+  status_reply: statusReply,
+  set_repl: setReplication,
+  replicate_commands: answer(true),
+  breakpoint: answer(false),
+  debug: () => 0,
+  acl_check_cmd: answer(true),
+  REPL_NONE: 0,
+  REPL_AOF: 1,
+  REPL_SLAVE: 2,
+  REPL_REPLICA: 2,
+  REPL_ALL: REPLICATION_MAX,
 };

@@ -7,7 +7,7 @@
 import { decode } from "../../../../core/lib/bytes.ts";
 import { type Lua, LuaType } from "../lua/interpreter.ts";
 import { type ScriptFlag, scriptFlags } from "./flags.ts";
-import { pushError } from "./values.ts";
+import { raise } from "./values.ts";
 
 export interface LibraryFunction {
   readonly name: string;
@@ -17,18 +17,12 @@ export interface LibraryFunction {
   readonly reference: number;
 }
 
-/** Raises an error with the code ERR. */
-export function fail(lua: Lua, text: string): never {
-  pushError(lua, `ERR ${text}`);
-  return lua.raise();
-}
-
 export function readFunction(lua: Lua): LibraryFunction {
   const count = lua.top;
-  if (count < 1 || count > 2) fail(lua, "wrong number of arguments to redis.register_function");
+  if (count < 1 || count > 2) raise(lua, "wrong number of arguments to redis.register_function");
   if (count === 1) return readFields(lua);
-  const name = readString(lua, 1) ?? fail(lua, "first argument to redis.register_function must be a string");
-  if (lua.typeOf(2) !== LuaType.Function) fail(lua, "second argument to redis.register_function must be a function");
+  const name = readString(lua, 1) ?? raise(lua, "first argument to redis.register_function must be a string");
+  if (lua.typeOf(2) !== LuaType.Function) raise(lua, "second argument to redis.register_function must be a function");
   return { name, description: undefined, flags: new Set(), reference: lua.reference() };
 }
 
@@ -39,7 +33,7 @@ function readString(lua: Lua, index: number): string | undefined {
 
 function readFields(lua: Lua): LibraryFunction {
   if (lua.typeOf(1) !== LuaType.Table) {
-    fail(
+    raise(
       lua,
       "calling redis.register_function with a single argument is only applicable to Lua table " +
         "(representing named arguments).",
@@ -52,29 +46,29 @@ function readFields(lua: Lua): LibraryFunction {
   lua.pushNil();
   while (lua.next(1)) {
     if (lua.typeOf(-2) !== LuaType.String) {
-      fail(lua, "named argument key given to redis.register_function is not a string");
+      raise(lua, "named argument key given to redis.register_function is not a string");
     }
     const field = lua.toText(-2).toLowerCase();
     const needsString = () =>
-      readString(lua, -1) ?? fail(lua, `${field} argument given to redis.register_function must be a string`);
+      readString(lua, -1) ?? raise(lua, `${field} argument given to redis.register_function must be a string`);
     if (field === "function_name") name = needsString();
     else if (field === "description") description = needsString();
     else if (field === "callback") {
       if (lua.typeOf(-1) !== LuaType.Function) {
-        fail(lua, "callback argument given to redis.register_function must be a function");
+        raise(lua, "callback argument given to redis.register_function must be a function");
       }
       reference = lua.reference();
       continue;
     } else if (field === "flags") {
       if (lua.typeOf(-1) !== LuaType.Table) {
-        fail(lua, "flags argument to redis.register_function must be a table representing function flags");
+        raise(lua, "flags argument to redis.register_function must be a table representing function flags");
       }
       flags = readFlags(lua);
-    } else fail(lua, "unknown argument given to redis.register_function");
+    } else raise(lua, "unknown argument given to redis.register_function");
     lua.pop();
   }
-  if (name === undefined) fail(lua, "redis.register_function must get a function name argument");
-  if (reference === undefined) fail(lua, "redis.register_function must get a callback argument");
+  if (name === undefined) raise(lua, "redis.register_function must get a function name argument");
+  if (reference === undefined) raise(lua, "redis.register_function must get a callback argument");
   return { name, description, flags, reference };
 }
 
@@ -87,6 +81,6 @@ function readFlags(lua: Lua): ReadonlySet<ScriptFlag> {
     const text = lua.toText(-1).toLowerCase();
     lua.pop();
     if (isLast) return flags;
-    flags.add(scriptFlags.find((flag) => flag === text) ?? fail(lua, "unknown flag given"));
+    flags.add(scriptFlags.find((flag) => flag === text) ?? raise(lua, "unknown flag given"));
   }
 }

@@ -11,13 +11,15 @@ import { writeBulk } from "../../wire/build_request.ts";
 import { type HostFunction, type Lua, LuaType } from "../lua/interpreter.ts";
 import type { Call } from "../call.ts";
 import type { ScriptFlag } from "./flags.ts";
-import { redisLibrary, type ScriptHost, versions } from "./redis_library.ts";
+import { logFunction, redisLibrary, type ScriptHost, versions } from "./redis_library.ts";
 import { Sandbox } from "./sandbox.ts";
-import { LuaValueWriter, pushError, writeResult } from "./values.ts";
+import { LuaValueWriter, pushError, raise, writeResult } from "./values.ts";
 
 /** A script that has written is stopped after this time. What it has done stays. */
 const WRITING_TIME_MAX = 5000;
-/** Between two looks at the clock. */
+/** Index of the first key in EVAL and FCALL. */
+const FIRST_KEY = 3;
+/** Instructions between two checks of the clock. */
 const INSTRUCTIONS = 100_000;
 /** Scripts between two collections of garbage. */
 const COLLECTION_PERIOD = 50;
@@ -26,8 +28,7 @@ const needsMemory = "OOM allow-oom flag is not set on the script, can not run it
 export interface Execution {
   /** The name in errors: the SHA-1 of a script, or the name of a function. */
   readonly name: string;
-  /** The arguments of the command: `count` keys from argument `first` on, then values. */
-  readonly firstKey: number;
+  /** The number of keys among the arguments of the command. The values follow them. */
   readonly keyCount: number;
   readonly isReadOnly: boolean;
   /** Undefined for a script that doesn't declare any. */
@@ -61,11 +62,11 @@ export class ScriptRunner {
 
   get sandbox(): Sandbox {
     if (this.#sandbox !== undefined) return this.#sandbox;
-    const log = redisLibrary.log(this.host);
+    const log = logFunction(this.host);
     this.#sandbox = new Sandbox(
       {
         ...versions,
-        ...redisLibrary.functions,
+        ...redisLibrary,
         log,
         call: (lua) => this.#call(lua, true),
         pcall: (lua) => this.#call(lua, false),
@@ -82,9 +83,6 @@ export class ScriptRunner {
     assert(!this.#isRunning, "no command of a script resets the scripts");
     this.#sandbox = undefined;
   }
-  get usedBytes(): number {
-    return this.#sandbox?.lua.usedBytes ?? 0;
-  }
 
   /** Compiles code. Throws a CommandError if it is invalid. Returns a reference to the function. */
   compile(code: Uint8Array, name: string, problem: string): number {
@@ -100,7 +98,7 @@ export class ScriptRunner {
    * do; otherwise as its two arguments.
    */
   run(reference: number, call: Call, execution: Execution, hasGlobals: boolean): void {
-    const { name, firstKey, keyCount, isReadOnly, flags } = execution;
+    const { name, keyCount, isReadOnly, flags } = execution;
     this.#allowsFullMemory = flags?.has("allow-oom") === true;
     if (flags !== undefined && !this.#allowsFullMemory && !isReadOnly && this.host.isMemoryFull()) {
       throw new CommandError(needsMemory);
@@ -113,9 +111,9 @@ export class ScriptRunner {
     this.#request.database = call.dataset.number;
     sandbox.pushHandler();
     lua.pushReference(reference);
-    pushArguments(lua, call, firstKey, firstKey + keyCount);
+    pushArguments(lua, call, FIRST_KEY, FIRST_KEY + keyCount);
     if (hasGlobals) sandbox.setGlobal("KEYS");
-    pushArguments(lua, call, firstKey + keyCount, call.argCount);
+    pushArguments(lua, call, FIRST_KEY + keyCount, call.argCount);
     if (hasGlobals) sandbox.setGlobal("ARGV");
     const { expiry } = call.dataset;
     const succeeded = expiry.stopDuring(() => this.#limited(lua, () => lua.call(hasGlobals ? 0 : 2, 1, bottom + 1)));
@@ -160,7 +158,7 @@ export class ScriptRunner {
     if (duration <= limit) return;
     if (!this.#hasWritten) {
       const text = problem ?? `Script stopped: it took longer than lua-time-limit, ${limit} ms`;
-      // From now on at each line, so that the script can't catch the error and go on.
+      // From now on at each line, so that the script can't catch the error and continue.
       lua.setInterrupt(0, () => raise(lua, text));
       raise(lua, text);
     }
@@ -235,11 +233,6 @@ export class ScriptRunner {
     this.#replyFormat = version - 2;
     return 0;
   }
-}
-
-function raise(lua: Lua, text: string): never {
-  pushError(lua, `ERR ${text}`);
-  return lua.raise();
 }
 
 function pushArguments(lua: Lua, call: Call, start: number, end: number): void {

@@ -154,6 +154,12 @@ export function pushError(lua: Lua, text: string): void {
   lua.setField(-2, "err");
 }
 
+/** Raises an error with the code ERR, as redis.call does. */
+export function raise(lua: Lua, text: string): never {
+  pushError(lua, `ERR ${text}`);
+  return lua.raise();
+}
+
 /** Tables may be nested this deep in a reply. */
 const DEPTH_MAX = 500;
 

@@ -2,7 +2,7 @@
 import { decode, encode, LF } from "../../../../core/lib/bytes.ts";
 import { InlineArguments } from "../../wire/inline.ts";
 import { ARRAY } from "../../wire/type_bytes.ts";
-import { Input } from "../../client/input.ts";
+import { Input } from "../../wire/input.ts";
 import { BadResp, elementsOf, RespParser } from "../../client/resp.ts";
 import { TransferError } from "../../client/errors.ts";
 

@@ -1,15 +1,12 @@
 /** Reads an RDB file with as much memory as its largest value needs. */
-import { equalBytes, NO_BYTES } from "../../../../core/lib/bytes.ts";
+import { equalBytes } from "../../../../core/lib/bytes.ts";
 import { crc64 } from "../../engine/dump/crc64.ts";
-import { BadPayload, PayloadReader } from "../../engine/dump/encoding.ts";
+import { BadPayload, Truncated } from "../../engine/dump/encoding.ts";
 import { CHECKSUM_VERSION, type Entry, HEADER_BYTES, RdbParser, versionOfFile } from "../../engine/dump/rdb_file.ts";
-import { Input } from "../../client/input.ts";
+import { Input } from "../../wire/input.ts";
 import { TransferError } from "../../client/errors.ts";
 import type { Job } from "../job.ts";
 import type { Selection } from "../keys.ts";
-
-/** No datastore takes a larger value, so a damaged length is the more likely cause. */
-const RECORD_BYTES_MAX = 1024 * 1024 * 1024;
 
 export async function isRdbFile(path: string): Promise<boolean> {
   using file = await Deno.open(path);
@@ -65,32 +62,20 @@ export class RdbFile {
     const input = new Input(file);
     const fail = (reason: string) => new TransferError(`${this.path}: ${reason}`);
     const incomplete = () => fail(`the file is incomplete: it ends within the record at byte ${input.position}`);
-    const consume = (count: number) => {
-      const bytes = input.take(count);
-      if (checksum !== undefined) crc64(bytes, checksum);
-    };
+    const onBytes = checksum && ((bytes: Uint8Array) => crc64(bytes, checksum));
     await input.need(HEADER_BYTES);
     const version = versionOfFile(input.unread);
     if (version === undefined) throw fail("expected an RDB file, which begins with REDIS or VALKEY");
-    let reader = new PayloadReader(NO_BYTES);
     try {
       const parser = this.records = new RdbParser(version);
-      for (consume(HEADER_BYTES);;) {
-        reader = new PayloadReader(input.unread);
-        const entries = [...parser.readWhole(reader)].filter(({ database, key }) => selection.has(database, key));
-        consume(reader.offset);
-        reader.offset = 0;
-        yield entries;
-        if (parser.hasEnded) break;
-        const { length } = input.unread;
-        if (length >= RECORD_BYTES_MAX) throw new BadPayload("a value of more than 1 GB");
-        // A large value is parsed again whenever twice as much of it is there.
-        if (!await input.need(2 * length + 1) && input.unread.length === length) throw incomplete();
+      const header = input.take(HEADER_BYTES);
+      onBytes?.(header);
+      for await (const entries of parser.readAll(input, onBytes)) {
+        yield entries.filter(({ database, key }) => selection.has(database, key));
       }
     } catch (error) {
-      throw error instanceof BadPayload
-        ? fail(`can't read ${error.message}, at byte ${input.position + reader.offset}`)
-        : error;
+      if (error instanceof Truncated) throw incomplete();
+      throw error instanceof BadPayload ? fail(`can't read ${error.message}, at byte ${input.position}`) : error;
     }
     if (version >= CHECKSUM_VERSION) {
       if (!await input.need(8)) throw incomplete();

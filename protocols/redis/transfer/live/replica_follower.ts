@@ -10,8 +10,7 @@
 import { amount } from "../../../../core/lib/amounts.ts";
 import { Client, sleep } from "../../client/client.ts";
 import { Connection } from "../../client/connection.ts";
-import { nameOf } from "../../client/endpoint.ts";
-import { Input } from "../../client/input.ts";
+import { Input } from "../../wire/input.ts";
 import { elementsOf, RespParser } from "../../client/resp.ts";
 import { TransferError, Unavailable } from "../../client/errors.ts";
 import { RdbFile } from "../files/rdb_reader.ts";
@@ -21,7 +20,7 @@ import type { ImportState, Position } from "../state.ts";
 import { ChangeWriter, type StreamCommand } from "./change_writer.ts";
 import type { Follower } from "./follower.ts";
 import { ReplicaLink } from "./replica_link.ts";
-import type { SourceServer } from "./servers.ts";
+import { hasFailedOver, type SourceServer } from "./servers.ts";
 import { Spool } from "./spool.ts";
 
 const BATCH_COMMANDS = 5000;
@@ -100,7 +99,7 @@ export class ReplicaFollower implements Follower {
       const link = this.#link;
       const offset = await currentOffset(this.client);
       while (link === this.#link && round.position.offset < offset) await sleep(POLL_MS);
-      if (link === this.#link && !await this.#hasMoved(link)) return;
+      if (link === this.#link && !await hasFailedOver(this.#server, link.connection.name)) return;
     }
   }
 
@@ -185,16 +184,8 @@ export class ReplicaFollower implements Follower {
   }
   /** A former master can stay reachable. Throws when the link goes to one. */
   async #watch(link: ReplicaLink): Promise<void> {
-    for (; link === this.#link; await sleep(LOCATE_MS)) {
-      if (await this.#hasMoved(link)) throw new Unavailable(`${nameOf(link.endpoint)} is no longer the master`);
-    }
-  }
-  async #hasMoved({ endpoint }: ReplicaLink): Promise<boolean> {
-    try {
-      return nameOf(await this.#server.locate()) !== nameOf(endpoint);
-    } catch (error) {
-      if (error instanceof Unavailable) return false;
-      throw error;
+    for (const { name } = link.connection; link === this.#link; await sleep(LOCATE_MS)) {
+      if (await hasFailedOver(this.#server, name)) throw new Unavailable(`${name} is no longer the master`);
     }
   }
 

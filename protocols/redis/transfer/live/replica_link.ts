@@ -10,18 +10,17 @@
  *
  * While it prepares a snapshot, the server sends empty lines.
  */
-import { decode, equalBytes, LF } from "../../../../core/lib/bytes.ts";
+import { encode, equalBytes } from "../../../../core/lib/bytes.ts";
 import { sleep } from "../../client/client.ts";
 import { Connection, isTemporary } from "../../client/connection.ts";
 import type { Endpoint } from "../../client/endpoint.ts";
-import { writeAll } from "../../client/input.ts";
 import { ErrorReply } from "../../client/resp.ts";
 import { TransferError, Unavailable } from "../../client/errors.ts";
 import type { Spool } from "./spool.ts";
+import { writeAll } from "../files/write_all.ts";
 
 /** After a snapshot with a mark, the server sends nothing until it gets an acknowledgement. */
 const ACK_INTERVAL_MS = 200;
-const LINE_BYTES_MAX = 4096;
 
 /** The server doesn't let this program be its replica. The message says why. */
 export class Refused extends TransferError {}
@@ -33,15 +32,9 @@ export interface StreamPosition {
 }
 
 async function readLine({ input, name }: Connection): Promise<string> {
-  for (;;) {
-    const length = input.unread.indexOf(LF) + 1;
-    if (length === 0 && input.unread.length > LINE_BYTES_MAX) {
-      throw new TransferError(`${name}: invalid reply to PSYNC`);
-    }
-    if (length === 0) await input.fill();
-    else if (length === 1) input.take(1);
-    else return decode(input.take(length)).trimEnd();
-  }
+  const line = await input.line();
+  if (line === undefined) throw new TransferError(`${name}: invalid reply to PSYNC`);
+  return line;
 }
 
 export class ReplicaLink {
@@ -92,7 +85,7 @@ export class ReplicaLink {
     if (markText === undefined) {
       for (let left = Number(digits); (left -= store(left)) > 0;) await input.fill();
     } else {
-      const mark = new TextEncoder().encode(markText);
+      const mark = encode(markText);
       for (;; await input.fill()) {
         store(Math.max(0, input.unread.length - mark.length));
         if (equalBytes(input.bytes, input.start, input.end, mark)) break;

@@ -6,13 +6,12 @@
 import { decodeLatin1 } from "../../../../core/lib/bytes.ts";
 import { Client, sleep } from "../../client/client.ts";
 import { Connection } from "../../client/connection.ts";
-import { nameOf } from "../../client/endpoint.ts";
 import { elementsOf, ErrorReply, textOf } from "../../client/resp.ts";
 import { Unavailable } from "../../client/errors.ts";
 import type { Job } from "../job.ts";
 import { countKeys, idOf, KeyReader, librariesOf, scanKeys } from "../keys.ts";
 import type { Follower } from "./follower.ts";
-import type { SourceServer } from "./servers.ts";
+import { hasFailedOver, type SourceServer } from "./servers.ts";
 
 /** Bytes of the names of changed keys, with what each needs in memory. With more, all keys are listed again. */
 const CHANGED_BYTES_MAX = 256 * 1024 * 1024;
@@ -20,12 +19,12 @@ const KEY_OVERHEAD = 200;
 const POLL_MS = 10;
 const PING_MS = 2000;
 
-/** Says why the server sends no notifications for all changes; undefined if it does, or doesn't tell. */
+/** Says why the server sends no notifications for all changes; undefined if it does, or doesn't report it. */
 export async function findMissingEvents(client: Client, notice: (text: string) => void): Promise<string | undefined> {
   const [, value] = elementsOf(await client.probe(["CONFIG", "GET", "notify-keyspace-events"]));
   if (value === undefined) {
     return void notice(
-      `${client.name} doesn't tell its notify-keyspace-events; changes are followed only if it has EA`,
+      `${client.name} doesn't report its notify-keyspace-events; changes are followed only if it has EA`,
     );
   }
   const flags = textOf(value);
@@ -52,7 +51,7 @@ class Subscription {
     });
   }
 
-  /** Returns a function that tells if all notifications from before the call have arrived. */
+  /** Returns a function that returns whether all notifications from before the call have arrived. */
   ping(): () => boolean {
     this.connection.send([["PING"]]);
     const number = ++this.#pings;
@@ -149,11 +148,7 @@ export class ScanFollower implements Follower {
   async #checkMaster(): Promise<void> {
     const name = this.#subscription?.connection.name;
     if (name === undefined) return;
-    const current = await this.#server.locate().then(nameOf, (error) => {
-      if (error instanceof Unavailable) return name;
-      throw error;
-    });
-    if (current !== name) throw new Unavailable(`${name} is no longer the master`);
+    if (await hasFailedOver(this.#server, name)) throw new Unavailable(`${name} is no longer the master`);
   }
 
   async #scan(reader: KeyReader): Promise<void> {

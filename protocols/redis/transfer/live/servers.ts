@@ -41,6 +41,16 @@ export async function findServers({ endpoints, master }: ServerUrl): Promise<Sou
   }));
 }
 
+/** True if another server than the one at `address` is known to be the master now. */
+export async function hasFailedOver(server: SourceServer, address: string): Promise<boolean> {
+  try {
+    return nameOf(await server.locate()) !== address;
+  } catch (error) {
+    if (error instanceof Unavailable) return false;
+    throw error;
+  }
+}
+
 /** The answer of the first server that is available. */
 async function askAny<T>(endpoints: readonly Endpoint[], ask: (endpoint: Endpoint) => Promise<T>): Promise<T> {
   try {

@@ -3,7 +3,8 @@
  * (`client-output-buffer-limit replica`), so they are stored while the snapshot is imported or the cluster is down.
  * Each file is named after the offset of replication at which it begins.
  */
-import { type Reader, writeAll } from "../../client/input.ts";
+import type { Reader } from "../../wire/input.ts";
+import { writeAll } from "../files/write_all.ts";
 
 const FILE_BYTES = 32 * 1024 * 1024;
 /** Beyond it, the server has to keep further changes. */

@@ -2,7 +2,8 @@ import { assertEquals } from "@std/assert";
 import { Consistency } from "../../../../../core/consistency.ts";
 import { SeededRandom } from "../../../../../core/system/random.ts";
 import { auditKey, isAllowed } from "../../../../../conf/cli/torture/audit.ts";
-import { ErrorReply, type Reply } from "../../../../../conf/cli/torture/resp.ts";
+import { ErrorReply } from "../../../../../protocols/redis/client/resp.ts";
+import type { Reply } from "../../../../../conf/cli/torture/client.ts";
 import { Workload } from "../../../../../conf/cli/torture/workload.ts";
 
 /** A workload with one key: a list with the elements dc1.1-1 and dc1.1-2. */

@@ -1,7 +1,8 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { Histories } from "../../../../../conf/cli/torture/histories.ts";
 import type { Send } from "../../../../../conf/cli/torture/history_requests.ts";
-import { ErrorReply, type Reply } from "../../../../../conf/cli/torture/resp.ts";
+import { ErrorReply } from "../../../../../protocols/redis/client/resp.ts";
+import type { Reply } from "../../../../../conf/cli/torture/client.ts";
 import { SeededRandom } from "../../../../../core/system/random.ts";
 
 function setUp() {

@@ -85,7 +85,7 @@ Deno.test("describeFault() names the nodes in plain words", () => {
     "restarting the nodes of dc2 one after the other, each without its data",
     "froze dc1 rack1 for 3.0 s",
     "cut dc1 from dc2 for 3.0 s",
-    "cut the way from dc2 to dc1, but not back, for 3.0 s",
+    "cut the link from dc2 to dc1 in that direction only for 3.0 s",
     "cut dc1 rack1 from all other nodes for 3.0 s",
     "closed all connections between dc1 and dc2 for 3.0 s",
     "delayed everything between dc1 and dc2 by 200 ms for 3.0 s",

@@ -1,6 +1,6 @@
 import { assertEquals, assertRejects, assertThrows } from "@std/assert";
 import { parseUrl, UrlError } from "../../../../../protocols/redis/client/endpoint.ts";
-import { Input } from "../../../../../protocols/redis/client/input.ts";
+import { Input } from "../../../../../protocols/redis/wire/input.ts";
 import { BadResp, ErrorReply, type Reply, RespParser } from "../../../../../protocols/redis/client/resp.ts";
 import { decode, encode } from "../../../../../core/lib/bytes.ts";
 import { encodeCommands } from "../../../../../protocols/redis/wire/build_request.ts";

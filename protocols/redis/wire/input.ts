@@ -1,5 +1,5 @@
 /** A window over the bytes of a file or a socket. Bytes are never overwritten, so parsers can return views of them. */
-import { NO_BYTES } from "../../../core/lib/bytes.ts";
+import { decode, LF, NO_BYTES } from "../../../core/lib/bytes.ts";
 
 export interface Reader {
   /** Returns the number of bytes; null at the end. */
@@ -7,6 +7,7 @@ export interface Reader {
 }
 
 const CHUNK_BYTES = 512 * 1024;
+const LINE_BYTES_MAX = 4096;
 
 export class Input {
   /** The unread bytes are `bytes[start, end)`. */
@@ -50,14 +51,21 @@ export class Input {
     this.end += count ?? 0;
     return count !== null;
   }
+  /**
+   * Returns the next line that isn't a single line feed: servers send those while they prepare a snapshot. Undefined at
+   * the end of the input, or if the line is too long.
+   */
+  async line(): Promise<string | undefined> {
+    for (;;) {
+      const length = this.unread.indexOf(LF) + 1;
+      if (length > 1) return decode(this.take(length)).trimEnd();
+      if (length === 1) this.take(1);
+      else if (this.unread.length > LINE_BYTES_MAX || !await this.fill()) return undefined;
+    }
+  }
   /** Reads until `count` bytes are unread. Returns false if the input ends before. */
   async need(count: number): Promise<boolean> {
     while (this.end - this.start < count) if (!await this.fill()) return false;
     return true;
   }
-}
-
-/** Writes at the current position of the file. */
-export function writeAll(file: Deno.FsFile, bytes: Uint8Array): void {
-  for (let written = 0; written < bytes.length;) written += file.writeSync(bytes.subarray(written));
 }
