@@ -62,15 +62,11 @@ const readers: Readonly<Record<CollectionKind, (key: string) => readonly string[
 
 /** The keys of all clients. */
 export class Workload {
-  readonly #counters = new Map<string, CounterLedger>();
-  readonly #collections = new Map<string, { readonly kind: CollectionKind; readonly ledger: ElementLedger }>();
-  /** The collection of each kind and slot that is written now. */
-  readonly #current = new Map<string, string>();
-  /** Fields of hashes by name. */
-  readonly #hashes = new Map<string, Map<string, RegisterLedger>>();
-  readonly #sessions = new Map<string, { readonly ledger: RegisterLedger; readonly findings: Findings }>();
-  readonly #tickets = new Map<string, TicketLedger>();
-  readonly #queues = new Map<string, QueueLedger>();
+  /** The keys in the order of their first use, each with the record of what clients have done with it. */
+  readonly #keys = new Map<string, WrittenKey & { readonly ledger: unknown }>();
+  /** The key of each kind of collection and slot that is written now. */
+  readonly #current = new Map<string, [key: string, ledger: ElementLedger]>();
+  #collectionCount = 0;
 
   /** A client of a datacenter; `name` is unique, such as `dc1.3`. */
   createClient(datacenter: string, name: string, random: Random): ClientWorkload {
@@ -78,78 +74,58 @@ export class Workload {
   }
 
   counter(key: string): CounterLedger {
-    return getOrAdd(this.#counters, key, () => new CounterLedger());
+    const audit = (ledger: CounterLedger, value: Reply) => ledger.audit(key, Number(value ?? 0));
+    return this.#ledgerOf(["GET", key], () => new CounterLedger(), audit);
   }
   tickets(key: string): TicketLedger {
-    return getOrAdd(this.#tickets, key, () => new TicketLedger(key));
+    const audit = (ledger: TicketLedger, value: Reply) => ledger.audit(Number(value ?? 0));
+    return this.#ledgerOf(["GET", key], () => new TicketLedger(key), audit);
   }
   queue(key: string): QueueLedger {
-    return getOrAdd(this.#queues, key, () => new QueueLedger(key));
+    const audit = (ledger: QueueLedger, value: Reply) => ledger.audit(textsOf(value));
+    return this.#ledgerOf(["LRANGE", key, "0", "-1"], () => new QueueLedger(key), audit);
   }
   field(key: string, field: string): RegisterLedger {
-    return getOrAdd(getOrAdd(this.#hashes, key, () => new Map()), field, () => new RegisterLedger());
+    const audit = (fields: Map<string, RegisterLedger>, value: Reply) => auditHash(key, fields, textsOf(value));
+    const fields = this.#ledgerOf(["HGETALL", key], () => new Map(), audit);
+    if (!fields.has(field)) fields.set(field, new RegisterLedger());
+    return fields.get(field)!;
   }
   session(key: string): { readonly ledger: RegisterLedger; readonly findings: Findings } {
-    return getOrAdd(this.#sessions, key, () => ({ ledger: new RegisterLedger(), findings: new Findings(key) }));
+    return this.#ledgerOf(
+      ["GET", key],
+      () => ({ ledger: new RegisterLedger(), findings: new Findings(key) }),
+      ({ ledger, findings }, value) => [...findings.list, ...ledger.audit(key, value?.toString())],
+    );
   }
   /** The collection to write to; a new one if the last one is full. */
   collection(kind: CollectionKind, slot: number): [key: string, ledger: ElementLedger] {
     const current = this.#current.get(`${kind}:${slot}`);
-    const found = current === undefined ? undefined : this.#collections.get(current);
-    if (found !== undefined && found.ledger.size < ELEMENTS_MAX) return [current!, found.ledger];
-    const key = `${kind}:${this.#collections.size + 1}`;
-    const ledger = new ElementLedger();
-    this.#collections.set(key, { kind, ledger });
-    this.#current.set(`${kind}:${slot}`, key);
+    if (current !== undefined && current[1].size < ELEMENTS_MAX) return current;
+    const key = `${kind}:${++this.#collectionCount}`;
+    const elementsOf = kind === "events" ? messagesOf : textsOf;
+    const audit = (ledger: ElementLedger, value: Reply) => ledger.audit(key, elementsOf(value));
+    const ledger = this.#ledgerOf(readers[kind](key), () => new ElementLedger(), audit);
+    this.#current.set(`${kind}:${slot}`, [key, ledger]);
     return [key, ledger];
+  }
+  /** Returns the ledger of the key that `command` reads, and creates it at the key's first use. */
+  #ledgerOf<T>(command: readonly string[], create: () => T, audit: (ledger: T, value: Reply) => readonly Finding[]): T {
+    const key = command[1]!;
+    if (!this.#keys.has(key)) {
+      const ledger = create();
+      this.#keys.set(key, { key, command, ledger, audit: (value) => audit(ledger, value) });
+    }
+    return this.#keys.get(key)!.ledger as T;
   }
 
   /** Jobs that were taken from queues. */
   get jobsTaken(): number {
-    return [...this.#queues.values()].reduce((sum, queue) => sum + queue.taken, 0);
+    return this.#keys.values().reduce((sum, { ledger }) => sum + (ledger instanceof QueueLedger ? ledger.taken : 0), 0);
   }
-
   get keys(): readonly WrittenKey[] {
-    const numberOf = (value: Reply) => Number(value ?? 0);
-    return [
-      ...[...this.#counters].map(([key, ledger]) => ({
-        key,
-        command: ["GET", key],
-        audit: (value: Reply) => ledger.audit(key, numberOf(value)),
-      })),
-      ...[...this.#collections].map(([key, { kind, ledger }]) => ({
-        key,
-        command: readers[kind](key),
-        audit: (value: Reply) => ledger.audit(key, kind === "events" ? messagesOf(value) : textsOf(value)),
-      })),
-      ...[...this.#hashes].map(([key, fields]) => ({
-        key,
-        command: ["HGETALL", key],
-        audit: (value: Reply) => auditHash(key, fields, textsOf(value)),
-      })),
-      ...[...this.#sessions].map(([key, { ledger, findings }]) => ({
-        key,
-        command: ["GET", key],
-        audit: (value: Reply) => [...findings.list, ...ledger.audit(key, value === null ? undefined : String(value))],
-      })),
-      ...[...this.#tickets].map(([key, ledger]) => ({
-        key,
-        command: ["GET", key],
-        audit: (value: Reply) => ledger.audit(numberOf(value)),
-      })),
-      ...[...this.#queues].map(([key, ledger]) => ({
-        key,
-        command: ["LRANGE", key, "0", "-1"],
-        audit: (value: Reply) => ledger.audit(textsOf(value)),
-      })),
-    ];
+    return [...this.#keys.values()];
   }
-}
-
-function getOrAdd<T>(map: Map<string, T>, key: string, create: () => T): T {
-  let value = map.get(key);
-  if (value === undefined) map.set(key, value = create());
-  return value;
 }
 
 /** The elements of `XRANGE` with messages of one field. */

@@ -12,7 +12,7 @@ export interface LogEntry {
   readonly at: number;
 }
 
-/** An event counts with an earlier one if it isn't older than this, and among the newest ones. */
+/** An event is merged with an equal entry that is at most this old and among the newest ones. */
 const SAME_MS = 60_000;
 const SAME_ENTRIES = 10;
 

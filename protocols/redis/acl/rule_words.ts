@@ -1,4 +1,4 @@
-/** Splits the rules of a user into words. All texts have a character for each byte (latin-1). */
+/** Splits the rules of a user into words. All strings have a character for each byte (latin-1). */
 
 /** The words of a line. */
 export function wordsOf(line: string): string[] {

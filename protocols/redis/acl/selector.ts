@@ -3,7 +3,7 @@
  * and channels of one selector. A user has a first one, and others in parentheses; each request needs one that allows
  * all of it.
  */
-import { encodeLatin1 } from "../../../core/lib/bytes.ts";
+import { decodeLatin1, encodeLatin1 } from "../../../core/lib/bytes.ts";
 import { Glob } from "../../../core/lib/glob.ts";
 import type { Request } from "../../../core/request.ts";
 import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
@@ -15,7 +15,7 @@ import { problems } from "./problems.ts";
 export const Refused = { Nothing: 0, Command: 1, Key: 2, Channel: 3 } as const;
 export type Refused = typeof Refused[keyof typeof Refused];
 
-/** Names and patterns are texts with a character for each byte (latin-1). */
+/** Names and patterns are strings with a character for each byte (latin-1). */
 interface Pattern {
   readonly text: string;
   readonly glob: Glob;
@@ -127,8 +127,8 @@ export class Selector {
     const { bytes } = request;
     const start = request.argStart(arg);
     const end = request.argEnd(arg);
-    for (const { access, text, glob } of this.keys) {
-      if ((access & needs) === needs && (start === end ? text === "" : glob.matches(bytes, start, end))) return true;
+    for (const pattern of this.keys) {
+      if ((pattern.access & needs) === needs && matches(pattern, bytes, start, end)) return true;
     }
     return false;
   }
@@ -146,7 +146,8 @@ export class Selector {
   /** A pattern of a client must be equal to one of the rules, because it could match more than that. */
   allowsChannel(name: Uint8Array, isPattern: boolean): boolean {
     if (this.hasAllChannels) return true;
-    return this.channels.some((pattern) => isPattern ? isEqual(name, pattern.text) : matches(pattern, name));
+    const text = isPattern ? decodeLatin1(name) : undefined;
+    return this.channels.some((pattern) => isPattern ? pattern.text === text : matches(pattern, name));
   }
 
   /** SORT may read keys that it finds by a pattern. */
@@ -178,10 +179,6 @@ function patternOf(text: string, access: number): KeyPattern {
 }
 
 /** Here `*` doesn't match an empty name, which it does for KEYS. */
-function matches({ text, glob }: Pattern, name: Uint8Array): boolean {
-  return name.length === 0 ? text === "" : glob.matches(name);
-}
-
-function isEqual(name: Uint8Array, text: string): boolean {
-  return name.length === text.length && name.every((byte, i) => byte === text.charCodeAt(i));
+function matches({ text, glob }: Pattern, bytes: Uint8Array, start = 0, end = bytes.length): boolean {
+  return start === end ? text === "" : glob.matches(bytes, start, end);
 }

@@ -32,7 +32,7 @@ function hashOf(password: string): string {
   return createHash("sha256").update(encodeLatin1(password)).digest("hex");
 }
 
-/** All texts have a character for each byte (latin-1). */
+/** All strings have a character for each byte (latin-1). */
 export class User {
   readonly name: string;
   isEnabled = false;

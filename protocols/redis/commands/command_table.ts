@@ -41,10 +41,10 @@ const SPARE_ROWS = 500;
 export class CommandTable {
   /** The version of the datastore whose commands it has. */
   version: DatastoreVersion = baseVersion;
-  readonly rows: readonly RedisCommand[];
-  readonly #rows: RedisCommand[];
-  readonly #all: Map<string, RedisCommand>;
-  readonly byName: ReadonlyMap<string, RedisCommand>;
+  readonly #rows: RedisCommand[] = [];
+  readonly #all = new Map<string, RedisCommand>();
+  readonly rows: readonly RedisCommand[] = this.#rows;
+  readonly byName: ReadonlyMap<string, RedisCommand> = this.#all;
   /** Rows for invalid requests, which get Redis' error text. */
   readonly unknown: RedisCommand;
   readonly wrongArity: RedisCommand;
@@ -71,7 +71,7 @@ export class CommandTable {
   /** A command of a transaction that fails when it is executed, because it names a missing database. */
   readonly selectMissing: Request;
   #names: NameTable<RedisCommand>;
-  readonly #top: Map<string, RedisCommand>;
+  readonly #top = new Map<string, RedisCommand>();
   /** Id of the first row that `learn` can use. */
   #spareId: number;
   readonly #multi: RedisCommand;
@@ -79,12 +79,11 @@ export class CommandTable {
   hasModules = false;
   /** Changes when rows do. 0 until the commands of a datastore are known. */
   generation = 0;
-  #categories = new Set<string>();
+  /** The categories of access control, such as `string` and `dangerous`. */
+  categories: ReadonlySet<string> = new Set();
 
   constructor() {
-    const rows: RedisCommand[] = [];
-    const top = new Map<string, RedisCommand>();
-    const all = new Map<string, RedisCommand>();
+    const [rows, top, all] = [this.#rows, this.#top, this.#all];
     const put = (row: RedisCommand): RedisCommand => {
       rows.push(row);
       return row;
@@ -142,9 +141,6 @@ export class CommandTable {
     this.passedOn = question("debug", Merge.None);
     this.#spareId = rows.length;
     for (let i = 0; i < SPARE_ROWS; i++) placeholder("(spare)");
-    this.rows = this.#rows = rows;
-    this.byName = this.#all = all;
-    this.#top = top;
     this.#names = new NameTable(top);
     this.#multi = all.get("multi")!;
     this.selectMissing = buildRequest(all.get("select")!, "SELECT", "-1");
@@ -158,16 +154,12 @@ export class CommandTable {
     }
   }
 
-  /** The categories of access control, such as `string` and `dangerous`. */
-  get categories(): ReadonlySet<string> {
-    return this.#categories;
-  }
   #findCategories(): void {
-    this.#categories = new Set([...this.#all.values()].flatMap(({ metadata }) => metadata.categories));
+    this.categories = new Set([...this.#all.values()].flatMap(({ metadata }) => metadata.categories));
   }
   /** Whether a rule of access control names a command, `command|argument` or `@category` that exists. */
   knows(name: string): boolean {
-    if (name.startsWith("@")) return name === "@all" || this.#categories.has(name.slice(1));
+    if (name.startsWith("@")) return name === "@all" || this.categories.has(name.slice(1));
     const command = this.#all.get(name.split("|")[0]!);
     return this.#all.has(name) || (command !== undefined && command.subcommands === undefined);
   }

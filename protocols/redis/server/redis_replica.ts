@@ -453,7 +453,7 @@ export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica,
   /** Returns whether they were refused. */
   #applyPart(effects: readonly Effect[]): Promise<boolean> {
     return new Promise((applied, reject) => {
-      this.#apply(EffectList.of(effects), { applied, failed: () => reject(new Error("the server is down")) });
+      this.#apply(EffectList.of(effects), { applied, failed: () => reject(new Error("the server is unavailable")) });
     });
   }
 

@@ -177,7 +177,7 @@ export class ReportedKeys {
     const name = nameOf(key);
     // The log already has what was written since. So the state belongs behind that.
     if (this.#changed.has(name)) return this.#add(key);
-    // In other datacenters the key expires, too. If it was written there since, that counts.
+    // In other datacenters the key expires, too. If it was written there since, that write takes precedence.
     const own = key.isEvicted ? effect : { ...effect, kind: EffectKind.Exact };
     this.#unlogged.set(name, { key, effect: own });
   }

@@ -1,9 +1,8 @@
+import { randomBytes } from "node:crypto";
 import type { FileSystem, OpenFile } from "../../../system/file_system.ts";
 
 /** File systems compress and deduplicate extents of at most this size, so each one gets random bytes. */
 const EXTENT_BYTES = 128 * 1024;
-/** `crypto.getRandomValues` fills no more at once. */
-const RANDOM_BYTES_MAX = 64 * 1024;
 
 const noSpaceCodes: ReadonlySet<string> = new Set(["ENOSPC", "EDQUOT", "EFBIG"]);
 /** True if the disk is full, or a limit for the user or the process is reached. */
@@ -60,12 +59,4 @@ export class AllocatedFile {
   close(): void {
     this.#file.close();
   }
-}
-
-function randomBytes(length: number): Uint8Array<ArrayBuffer> {
-  const bytes = new Uint8Array(length);
-  for (let i = 0; i < length; i += RANDOM_BYTES_MAX) {
-    crypto.getRandomValues(bytes.subarray(i, i + RANDOM_BYTES_MAX));
-  }
-  return bytes;
 }

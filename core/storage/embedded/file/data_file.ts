@@ -19,7 +19,7 @@ import type { FileSystem } from "../../../system/file_system.ts";
 import { messageOf } from "../../../system/logger.ts";
 import { AllocatedFile, isNoSpace } from "./allocated_file.ts";
 import type { ChangeBuffer } from "./change_buffer.ts";
-import { FORMAT_VERSION, Segment } from "./segment.ts";
+import { type BatchVisitor, FORMAT_VERSION, Segment } from "./segment.ts";
 import {
   createReplacement,
   isOldFile,
@@ -40,7 +40,7 @@ const RESERVE_UNITS_ADDED = 4;
 const FREE_UNITS_MIN = 2;
 /** The reserve grows by this much at once. */
 const RESERVE_STEP_UNITS = 8;
-/** Number of segments that the keys tell apart (`RecordedKeys.segmentOf`). */
+/** Number of segments that the keys can distinguish (`RecordedKeys.segmentOf`). */
 const SEGMENTS_MAX = 255;
 /** Time between two checks of the file, which also sync it. */
 const CHECK_PERIOD_MS = 1000;
@@ -60,9 +60,6 @@ export function slotOfPlace(place: number): number {
   return Math.floor(place / PLACE_FACTOR);
 }
 
-/** Takes the changes of a batch: `bytes[start, end)`, borrowed. `place + i` is the place of `bytes[i]`. */
-export type BatchVisitor = (bytes: Uint8Array, start: number, end: number, place: number) => void;
-
 export class DataFile {
   readonly path: string;
   /** Commands that add data must be refused: the disk is full, or fails. */
@@ -73,8 +70,8 @@ export class DataFile {
   onSegment: (() => void) | undefined;
   /** Returns the number of keys, which the next start expects. */
   countKeys: () => number = () => 0;
-  /** A file of an earlier version, which `replaceOld` replaces. Then there is nothing to load. */
-  readonly oldPath: string | undefined;
+  /** The file is of an earlier version, and `replaceOld` replaces it. Then there is nothing to load. */
+  readonly isOld: boolean;
   readonly #files: FileSystem;
   readonly #buffer: ChangeBuffer;
   synchronous: Synchronous;
@@ -101,8 +98,8 @@ export class DataFile {
     this.#reserve = new AllocatedFile(files, `${path}-reserve`);
     try {
       if (!this.#reserve.tryLock()) throw new Error("it is in use by another process");
-      if (isOldFile(files, path)) this.oldPath = path;
-      this.#segments = this.oldPath === undefined ? openSegments(files, path) : [createReplacement(files, path)];
+      this.isOld = isOldFile(files, path);
+      this.#segments = this.isOld ? [createReplacement(files, path)] : openSegments(files, path);
     } catch (error) {
       this.#reserve.close();
       throw error;
@@ -143,7 +140,7 @@ export class DataFile {
   get fileBytes(): number {
     return this.#segments.reduce((sum, { fileBytes }) => sum + fileBytes, 0);
   }
-  /** Reads all changes. Returns how many bytes of incomplete batches were cut off. */
+  /** Reads all changes. `visit` gets places instead of offsets. Returns the size of the incomplete batches it cut off. */
   load(visit: BatchVisitor): number {
     let cut = 0;
     for (const segment of this.#segments) {

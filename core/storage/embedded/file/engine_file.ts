@@ -138,7 +138,7 @@ export class EngineFile {
         megabytes: Math.ceil(all / MB),
       });
     };
-    if (this.#data.oldPath !== undefined) this.#migrate(this.#data.oldPath);
+    if (this.#data.isOld) this.#migrate();
     else this.#read(report);
     this.#changes.isRecording = true;
     const { keyCount } = this.#engine;
@@ -171,12 +171,12 @@ export class EngineFile {
     if (cut === 0) return;
     this.#logger.notice("removed {cut} bytes of an incomplete write from {file}", { cut, file: this.path });
   }
-  #migrate(oldPath: string): void {
+  #migrate(): void {
     this.#logger.notice("converting {file} to the format of this version", { file: this.path });
     this.#changes.isRecording = true;
     this.#engine.expiry.ignoreDuring(() => {
       // SQLite removes its other files when it is closed, unless the database was renamed.
-      using old = new OldDatabase(oldPath);
+      using old = new OldDatabase(this.path);
       old.copyTo(this.#engine, this.logs, () => {
         if (this.#changes.out.length > MIGRATED_BYTES) this.#data.commit();
       });
@@ -202,7 +202,7 @@ export class EngineFile {
     this.#data.maintain(this.#engine.clock.now());
     this.#compaction.run();
   }
-  /** While old segments are replaced: the time until `maintain` should go on with that, ms. */
+  /** While old segments are replaced: the time until `maintain` should continue, in ms. */
   get compactionPauseMs(): number | undefined {
     return this.#compaction.pauseMs;
   }

@@ -46,7 +46,7 @@ export class Segment {
   path: string;
   /** The number of this file in the sequence of all, from 1 on. */
   readonly number: number;
-  /** The number of the first file that is needed. That of the last file counts. */
+  /** The number of the first file that is needed. Only the value in the last file is used. */
   first: number;
   /** Number of keys in all files when the header was written. The next start makes room for them. */
   keys: number;
@@ -56,7 +56,7 @@ export class Segment {
   size = HEADER_BYTES;
   /** This part is on the disk. */
   synced = 0;
-  /** While `read` runs, what it reads is there, too. */
+  /** While `read` runs, the size of the whole file: all of it can be read then. */
   #unreadBytes = 0;
   readonly #files: FileSystem;
   readonly #file: OpenFile;
@@ -117,14 +117,8 @@ export class Segment {
       if (length < HEADER_BYTES || !hasChecksum(header, CHECKSUM_AT)) {
         throw hasChecksum(header, UNRELEASED_CHECKSUM_AT) ? new Error(UNRELEASED) : damage(path, 0);
       }
-      const segment = new Segment(
-        files,
-        path,
-        file,
-        readFixed(header, 12),
-        readFixed(header, 19),
-        readFixed(header, 26),
-      );
+      const [number, first, keys] = [readFixed(header, 12), readFixed(header, 19), readFixed(header, 26)];
+      const segment = new Segment(files, path, file, number, first, keys);
       segment.version = version;
       return segment;
     } catch (error) {
@@ -134,8 +128,8 @@ export class Segment {
   }
 
   /**
-   * Reads the whole file. If the last batches are incomplete, removes them and returns how
-   * many bytes that were. Throws if the file is damaged; so it does for incomplete ones unless `mayEndEarly`.
+   * Reads the whole file. If the last batches are incomplete and `mayEndEarly` is set, removes them and returns their
+   * size. Throws if the file is damaged.
    */
   read(visit: BatchVisitor, mayEndEarly: boolean): number {
     const { fileBytes } = this;

@@ -1,7 +1,7 @@
 /**
  * The names of segments: `node.db.5`, `node.db.6`, and `node.db` for the last one. A new one is created as
  * `node.db.next`. Then the last one gets its number, and the new one its name. If the process stops in between, the
- * next start goes on.
+ * next start completes the steps.
  *
  * The folder is flushed after each of these steps, because a power failure could keep a later one and undo an earlier.
  * A deleted segment may come back: the header of the last one says that it isn't needed.
@@ -52,7 +52,8 @@ export function openSegments(files: FileSystem, path: string): Segment[] {
 }
 
 /**
- * Gives the new segment the name `path`, which `renameFormer` frees. The segment must be on the disk. If this throws, it can be called again, and does what is left.
+ * Gives the new segment the name `path`, which `renameFormer` frees. The segment must be on the disk. If this throws, it
+ * can be called again, and does what is left.
  */
 export function takeName(files: FileSystem, segment: Segment, path: string, renameFormer: () => void): void {
   const folder = dirname(path);

@@ -297,7 +297,7 @@ export class Lua {
     this.#wasm.lua_error(this.#state);
     throw new Error("invariant violated: lua_error doesn't return");
   }
-  /** Raises a text that begins with the place in the script. */
+  /** Raises a message that begins with the place in the script. */
   error(text: string): never {
     this.#wasm.luaL_where(this.#state, 1);
     this.pushText(text);
