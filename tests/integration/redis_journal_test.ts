@@ -236,7 +236,10 @@ testWith(
       await using replica = await LoggedReplica.open(server);
       await replica.run("SET", "a", 1);
       await replica.run("SET", "b", 1);
-      assertEquals(replica.messages.filter((line) => line.includes("can't store the log position of its data")).length, 1);
+      assertEquals(
+        replica.messages.filter((line) => line.includes("can't store the log position of its data")).length,
+        1,
+      );
     }
     await using replica = await LoggedReplica.open(server);
     assertEquals(replica.log.end, 0);

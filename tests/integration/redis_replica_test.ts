@@ -234,7 +234,8 @@ testWith(["redis-server"], "a replica learns of expired keys again after that co
   using client = await RespClient.connect(server.port);
   const [, id] = /^id=(\d+) .* psub=2 /m.exec((await client.call("CLIENT", "LIST")).text)!;
   assertEquals((await client.call("CLIENT", "KILL", "ID", id!)).text, "1");
-  const isLogged = () => replica.logger.lines.some((line) => /sent no notifications of expired or evicted keys for \d+ ms/.test(line));
+  const isLogged = () =>
+    replica.logger.lines.some((line) => /sent no notifications of expired or evicted keys for \d+ ms/.test(line));
   await until("the log says that reports may be missing", () => Promise.resolve(isLogged()));
   // The server has to get the command before this time, or there is nothing to expire.
   await replica.execute(["SET", "a", 1, "PX", 200]);

@@ -125,7 +125,7 @@ export class CommandRules {
   }
 }
 
-/** A command whose categories no server has told may be in any: it belongs to those that are forbidden. */
+/** A command whose categories no server has reported may be in any: it belongs to those that are forbidden. */
 function isIn({ metadata: { categories } }: RedisCommand, category: string, isForbidden: boolean): boolean {
   return categories.length === 0 ? isForbidden : categories.includes(category);
 }

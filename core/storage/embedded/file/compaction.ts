@@ -149,7 +149,7 @@ export class Compaction {
       yield* this.#visit(isLeft, ({ encodings, keyspace }, id) => {
         bytes += encodings.bytesOf(id, keyspace.records.typeOf(id), SAMPLES);
       });
-      // The work goes on when more was deleted.
+      // The compaction resumes when more data has been deleted.
       if (bytes > this.#file.reservedBytes * RESERVE_PART) return void (this.#end = 0);
     }
     const cold: ColdKeys = new Map();
