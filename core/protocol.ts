@@ -8,13 +8,13 @@
  */
 import type { BlockingCodec } from "./blocked_request.ts";
 import type { ClientAddress, ClientView } from "./client_view.ts";
-import { ChangeKind } from "./datastore.ts";
 import type { ByteWriter } from "./lib/bytes.ts";
 import type { CopyCodec } from "./copy_codec.ts";
 import type { Effect, KeyName } from "./effects/effect.ts";
 import type { ExpiryCodec } from "./effects/effect_codec.ts";
 import type { NodeView } from "./node_view.ts";
 import type { Outage } from "./outage.ts";
+import type { ChangeCodec } from "./pubsub/key_changes.ts";
 import type { TrackingCodec } from "./pubsub/tracking.ts";
 import type { Replica } from "./replica.ts";
 import type { Question } from "./question.ts";
@@ -308,10 +308,7 @@ export interface PubSubCodec {
   lostMessages(lost: ClientAddress, next: ClientAddress, names: readonly string[]): readonly Request[];
   readonly datastoreMessages: DatastoreMessages;
   /** The changes of keys that a datastore reports. */
-  readonly datastoreChanges: Omit<DatastoreMessages, "eventOf"> & {
-    /** Returns a message: its first argument is the kind, the others are keys. */
-    build(kind: ChangeKind, keys?: readonly Uint8Array[]): Request;
-  };
+  readonly datastoreChanges: Omit<DatastoreMessages, "eventOf"> & ChangeCodec;
   readonly tracking: TrackingCodec;
 }
 

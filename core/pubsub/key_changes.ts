@@ -18,7 +18,6 @@ import type { Request } from "../request.ts";
 import type { Announcer } from "./announcer.ts";
 import type { Channel } from "./channels.ts";
 import { changesChannel, writesChannel } from "./interest.ts";
-import type { Protocol } from "../protocol.ts";
 import type { Tracking } from "./tracking.ts";
 
 /** The datastore reports changes for this time after they were needed, ms: clients often reconnect. */
@@ -27,9 +26,14 @@ const REPORTING_MS = 60_000;
 /** Stands for the datastore of this node, in place of a connection's id. */
 const LOCAL = 0;
 
+export interface ChangeCodec {
+  /** Returns a message: its first argument is the kind, the others are keys. */
+  build(kind: ChangeKind, keys?: readonly Uint8Array[]): Request;
+}
+
 /** What it needs of its node. */
 export interface KeyChangesNode {
-  readonly parts: { readonly protocol: Pick<Protocol, "pubsub"> };
+  readonly parts: { readonly protocol: { readonly pubsub?: { readonly datastoreChanges: ChangeCodec } } };
   readonly tracking: Tracking;
   readonly gate: { update(): void };
   readonly dataStore: DataStore;

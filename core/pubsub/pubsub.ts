@@ -9,7 +9,6 @@
  */
 import { ByteWriter } from "../lib/bytes.ts";
 import type { Tick } from "../system/clock.ts";
-import type { Protocol } from "../protocol.ts";
 import { ChannelKind, type Request } from "../request.ts";
 import { Announcer } from "./announcer.ts";
 import { Channel, ChannelTable, Pattern, type Subscriber } from "./channels.ts";
@@ -25,6 +24,14 @@ export function subscriptionsBudget(heapLimitBytes: number): number {
   return Math.floor(heapLimitBytes / 8);
 }
 
+/** The part of `Protocol` that writes messages. */
+interface MessageCodec {
+  readonly replyFormats: readonly string[];
+  readonly pubsub?: {
+    writeMessage(request: Request, pattern: Uint8Array | undefined, replyFormat: number, out: ByteWriter): void;
+  };
+}
+
 export class PubSub {
   readonly announcer: Announcer;
   readonly channels: ChannelTable = new ChannelTable((name, hash) => new Channel(ChannelKind.Channel, name, hash));
@@ -35,11 +42,11 @@ export class PubSub {
   readonly limitBytes: number;
   /** What each client subscribes to, by `ChannelKind`. Clients without subscriptions aren't in it. */
   readonly #clients = new Map<Subscriber, readonly Set<Channel>[]>();
-  readonly #protocol: Pick<Protocol, "replyFormats" | "pubsub">;
+  readonly #protocol: MessageCodec;
   /** A message in each reply format; empty until a subscriber wants it. */
   readonly #frames: readonly ByteWriter[];
 
-  constructor(protocol: Pick<Protocol, "replyFormats" | "pubsub">, tick: Tick, limitBytes: number) {
+  constructor(protocol: MessageCodec, tick: Tick, limitBytes: number) {
     this.#protocol = protocol;
     this.#frames = protocol.replyFormats.map(() => new ByteWriter());
     this.announcer = new Announcer(tick);

@@ -8,8 +8,7 @@
  */
 import { copyBytes, decode, encode } from "../lib/bytes.ts";
 import type { Clock } from "../system/clock.ts";
-import type { Protocol } from "../protocol.ts";
-import { readText, type RequestText } from "../request.ts";
+import { type Command, readText, type RequestText } from "../request.ts";
 import { RingBuffer } from "../lib/ring_buffer.ts";
 
 export interface SlowEntry {
@@ -90,7 +89,10 @@ export interface SlowLogOptions {
 }
 
 /** The part of `Protocol` that describes commands. */
-type LoggedCommands = Pick<Protocol, "commands" | "users">;
+interface LoggedCommands {
+  readonly commands: readonly Command[];
+  readonly users?: { secretArgs(command: Command, args: readonly Uint8Array[]): readonly number[] };
+}
 
 export class SlowLog {
   /** Duration from which `add` is to be called; Infinity while the log is off. */
