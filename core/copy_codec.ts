@@ -54,7 +54,7 @@ export interface CopyCodec {
    * Gives the key the value of another copy, or deletes it if that has none. The arguments are replies to the reads.
    */
   restore(key: Uint8Array, dump: Reply, timeToLive: Reply, nowMs: number): Request;
-  /** A write that changes nothing, but whose effect is the key's current value (effect_codec.ts). */
+  /** A write that changes nothing, but whose effect is the key's current value (effects/effect.ts). */
   logAgain(key: Uint8Array): Request;
 
   /** The libraries of functions that a datastore has. */

@@ -11,7 +11,7 @@ import type { ClientAddress, ClientView } from "./client_view.ts";
 import type { ByteWriter } from "./lib/bytes.ts";
 import type { CopyCodec } from "./copy_codec.ts";
 import type { Effect, KeyName } from "./effects/effect.ts";
-import type { ExpiryCodec } from "./effects/effect_codec.ts";
+import type { ExpiryCodec } from "./expiry_codec.ts";
 import type { NodeView } from "./node_view.ts";
 import type { Outage } from "./outage.ts";
 import type { ChangeCodec } from "./pubsub/key_changes.ts";

@@ -1,7 +1,7 @@
 /** A Redis or Memcached server as the local datastore, over TCP or a unix socket. */
 import type { Clock } from "../system/clock.ts";
 import { ChangeKind, type DataStore, type SnapshotService } from "../datastore.ts";
-import type { ExpiryCodec } from "../effects/effect_codec.ts";
+import type { ExpiryCodec } from "../expiry_codec.ts";
 import { Throttled } from "../net/backpressure.ts";
 import {
   DATASTORE_IDLE_MS,

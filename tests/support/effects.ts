@@ -1,11 +1,11 @@
 /**
- * Runs writes on one engine and their effects on another, and compares the data of both: see core/effects/effect_codec.ts.
+ * Runs writes on one engine and their effects on another, and compares the data of both: see protocols/redis/effects/effects.ts.
  *
  *     const pair = new EffectPair(await RespClient.connect(a), new RedisReplica(await RespClient.connect(b)));
  *     await pair.write("SPOP", "set", 2);      // runs SREM set ... on the other engine
  *     await pair.compare();                    // undefined, or the first difference
  */
-import { Needs } from "../../core/effects/effect_codec.ts";
+import { Needs } from "../../protocols/redis/effects/needs.ts";
 import { Reply, ReplyKind } from "../../core/reply.ts";
 import { Access, KeyList, type Request } from "../../core/request.ts";
 import { RedisProtocol } from "../../protocols/redis/mod.ts";

@@ -55,7 +55,7 @@ export interface Row extends Partial<CommandFields> {
 
   /** It writes, although Redis doesn't flag it as `write`. A script may write whatever it declares. */
   readonly writes?: true;
-  /** How a write is logged (core/effects/effect_codec.ts). Every write needs it. */
+  /** How a write is logged (protocols/redis/effects/effects.ts). Every write needs it. */
   readonly log?: EffectRule;
   /** How it is logged for other datacenters, if that differs (effects/remote.ts). */
   readonly remote?: "pop" | "pop of several" | "increment" | "as is";

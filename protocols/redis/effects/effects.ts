@@ -1,6 +1,28 @@
 /**
- * The effects of Redis commands: see core/effects/effect_codec.ts for their use, and commands/rows.ts for
- * the rule of each command.
+ * The effect of a write: a request that does to every equal copy what the write did to the primary's.
+ *
+ *     write                   reply    effect                        in other datacenters
+ *     INCR n                  6        INCR n
+ *     SET k v NX EX 10        OK       SET k v PXAT 1766000010000
+ *     SET k v NX EX 10        nil      none
+ *     LPOP jobs               "a"      LPOP jobs                     LREM jobs 1 a
+ *     INCRBYFLOAT n 0.1       0.3      SET n 0.3 KEEPTTL             INCRBYFLOAT n 0.1
+ *
+ * commands/rows.ts has the rule of each command. Returned requests are valid until the next call of the same method.
+ *
+ * An effect is an ordinary request, or a transaction if it has several commands (`TransactionCodec`). So it is sent,
+ * stored and executed like any other, and an effect in RESP can be parsed again as a request of another node. The
+ * primary of a key gets it in these steps:
+ *
+ *     write = effects.withAbsoluteTimes(request, now)     keep a copy if the reply comes later
+ *     needs = effects.needsOf(write)
+ *     run `write` on the datastore -> reply
+ *     if needs is State: run effects.queryFor(write) directly after it, before any other write -> state
+ *     effect = effects.effectOf(write, now, reply, state)
+ *
+ * With `Needs.Nothing` the last call can be left out: the effect is the write itself, unless the reply is an error.
+ *
+ * The same effects, applied in the same order, lead to equal data. Applying one twice may not: INCR counts twice.
  *
  * An error reply means that nothing has changed, except for a script, which may have failed in the middle. A
  * transaction has the effects of all its commands.
@@ -8,7 +30,7 @@
  * Effects use options of later versions of Redis: KEEPTTL (6.0), PXAT (6.2) and PEXPIRETIME (7.0).
  */
 import { decode } from "../../../core/lib/bytes.ts";
-import { type EffectCodec, Needs } from "../../../core/effects/effect_codec.ts";
+import { Needs } from "./needs.ts";
 import type { Reply } from "../../../core/reply.ts";
 import { Access, Request, Routing } from "../../../core/request.ts";
 import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
@@ -36,8 +58,11 @@ const EXPIRE_FIELD = "hpexpireat";
 /** The size of a database with hashes whose fields expire, as Redis 7.4 and Valkey 9 report it. */
 const EXPIRING_FIELDS = /,(?:subexpiry|keys_with_volatile_items)=[1-9]/;
 
-export class RedisEffects implements EffectCodec {
-  /** See ReplicaEffects. */
+export class RedisEffects {
+  /**
+   * Set if there are other datacenters. Then the removal of something that doesn't exist has an effect, too: it may not
+   * have arrived here yet.
+   */
   logsAbsent = false;
   readonly #table: CommandTable;
   readonly #times: RedisExpiry;
@@ -84,11 +109,16 @@ export class RedisEffects implements EffectCodec {
     return isChanged ? out.finish(write, true) : write;
   }
 
+  /**
+   * True for a script that may write, and for a transaction with such a script. Its text doesn't tell what it changes:
+   * a datastore that sees the commands inside it adds the effects of each.
+   */
   runsScript(write: Request): boolean {
     const { effect } = write.command as RedisCommand;
     return effect === "transaction" ? hasCommand(this.#table, write, this.#part, isScript) : effect === "script";
   }
 
+  /** Call it for each write once: it remembers scripts, which later requests name by their hash. */
   needsOf(write: Request): Needs {
     const { command } = write;
     if (command.ignoresDatabase === true) this.learn(write);
@@ -111,7 +141,7 @@ export class RedisEffects implements EffectCodec {
     if (!this.#hasExpiringFields || !this.expiresFields) return false;
     return hasCommand(this.#table, write, this.#part, isFieldIncrement);
   }
-  /** Takes note of the reply to INFO keyspace. */
+  /** Takes note of the reply to INFO keyspace: some effects depend on whether fields of hashes can expire. */
   learnKeyspace({ bytes, start, end }: Reply): void {
     this.#hasExpiringFields ||= EXPIRING_FIELDS.test(decode(bytes.subarray(start, end)));
   }
@@ -130,6 +160,7 @@ export class RedisEffects implements EffectCodec {
     return name === "evalsha" ? this.scripts.find(write) : this.scripts.findFunction(write);
   }
 
+  /** False if the scripts in it were quick so far. */
   mayTakeLong(write: Request): boolean {
     let mayTakeLong = false;
     this.#forEachScript(
@@ -138,6 +169,7 @@ export class RedisEffects implements EffectCodec {
     );
     return mayTakeLong;
   }
+  /** To be called when a write with a script has run. */
   ran(write: Request, wasQuick: boolean): void {
     this.#forEachScript(write, (script) => {
       const before = this.#quickRuns.get(script) ?? 0;
@@ -199,6 +231,7 @@ export class RedisEffects implements EffectCodec {
     }
   }
 
+  /** The reads that tell the state, for `Needs.State`: one transaction. */
   queryFor(write: Request): Request {
     const out = this.#query.clear();
     if (isFieldIncrement(write)) {
@@ -272,9 +305,17 @@ export class RedisEffects implements EffectCodec {
     return this.#part.command.access === Access.Write ? state : State.None;
   }
 
+  /**
+   * Returns the effect for the replicas of the same log, or undefined if the write changed nothing. `nowMs` is the time
+   * at which it ran. `state` is the reply to `queryFor`.
+   */
   effectOf(write: Request, nowMs: number, reply: Reply, state?: Reply): Request | undefined {
     return this.#write(write, nowMs, reply, state, false);
   }
+  /**
+   * Like `effectOf`, for datacenters whose copies may have changed meanwhile: a pop removes the elements that the reply
+   * names, and a float is added instead of set. Most effects are the same.
+   */
   remoteEffectOf(write: Request, nowMs: number, reply: Reply, state?: Reply): Request | undefined {
     return this.#write(write, nowMs, reply, state, true);
   }

@@ -9,7 +9,7 @@
  * A time that Redis would refuse stays, so that the client gets Redis' error.
  */
 import { ByteWriter, decode, digitsOf, equalsIgnoreCase } from "../../../core/lib/bytes.ts";
-import type { ExpiryCodec } from "../../../core/effects/effect_codec.ts";
+import type { ExpiryCodec } from "../../../core/expiry_codec.ts";
 import type { Reply } from "../../../core/reply.ts";
 import { type Command, Request } from "../../../core/request.ts";
 import { buildRequest, type CommandResolver, findWord } from "../wire/build_request.ts";

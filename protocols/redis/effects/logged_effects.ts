@@ -10,7 +10,7 @@ import { flag, integer } from "../../../core/lib/binary_codec.ts";
 import { type ByteWriter, decodeLatin1, digitsOf, encode } from "../../../core/lib/bytes.ts";
 import { EffectKind } from "../../../core/effects/effect.ts";
 import { type EffectList, writeEffect } from "../../../core/effects/effect_list.ts";
-import { Needs, type ReplicaEffects } from "../../../core/effects/effect_codec.ts";
+import { Needs } from "./needs.ts";
 import { Access, KeyList, Request, Routing } from "../../../core/request.ts";
 import type { Reply } from "../../../core/reply.ts";
 import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
@@ -52,7 +52,7 @@ function ownEffectOf({ name, row, effect, routing, firstKey, expiresFrom }: Redi
 const firstArg = new KeyList();
 firstArg.add(1);
 
-export class LoggedEffects extends RedisEffects implements ReplicaEffects {
+export class LoggedEffects extends RedisEffects {
   readonly #table: CommandTable;
   readonly #out: CommandWriter;
   readonly #part: Request;
@@ -90,10 +90,15 @@ export class LoggedEffects extends RedisEffects implements ReplicaEffects {
     if (this.#own[this.#hincrbyId] !== undefined && this.expiresFields) this.#own[this.#hincrbyId] = undefined;
   }
 
+  /**
+   * True for most writes: the write is its own effect, unless its reply is an error, and needs no absolute times. Then
+   * `writeOwnEffect` is a faster `addEffects`.
+   */
   isOwnEffect({ command: { id }, argCount }: Request): boolean {
     const own = (this.logsAbsent ? this.#ownIfShared : this.#own)[id];
     return own !== undefined && (own.argCount === 0 || own.argCount === argCount);
   }
+  /** Writes it in its binary form. */
   writeOwnEffect(write: Request, out: ByteWriter): void {
     const { kind, elementsFrom } = this.#own[write.command.id]!;
     const elements = this.#elements;
@@ -102,7 +107,7 @@ export class LoggedEffects extends RedisEffects implements ReplicaEffects {
     writeEffect(kind, write, write.database, firstArg, elements, false, out);
   }
 
-  /** Adds the effects of a write to `out`: none if it changed nothing. See `EffectCodec.effectOf`. */
+  /** Adds the effects of a write to `out`: none if it changed nothing. See `RedisEffects.effectOf`. */
   addEffects(write: Request, nowMs: number, reply: Reply, state: Reply | undefined, out: EffectList): void {
     if (write.command.publishesTo !== undefined) return addMessage(write, out);
     // They are logged as other datacenters need them: a pop removes the elements that it returned, a float is added.

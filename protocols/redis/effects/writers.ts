@@ -1,5 +1,5 @@
 /** The functions behind the rules of `Row.log` that depend on the reply. Streams have a file of their own. */
-import { Needs } from "../../../core/effects/effect_codec.ts";
+import { Needs } from "./needs.ts";
 import type { Request } from "../../../core/request.ts";
 import type { WrittenRule } from "../commands/row.ts";
 import type { CommandWriter } from "../wire/command_writer.ts";

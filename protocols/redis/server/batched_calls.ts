@@ -3,7 +3,7 @@
  * batched: one request, with one reply. They take no memory of their own.
  */
 import { ByteWriter } from "../../../core/lib/bytes.ts";
-import type { ReplicaEffects } from "../../../core/effects/effect_codec.ts";
+import type { LoggedEffects } from "../effects/logged_effects.ts";
 import type { EffectList } from "../../../core/effects/effect_list.ts";
 import type { ExecuteTask } from "../../../core/effects/replica_datastore.ts";
 import type { Command, Request } from "../../../core/request.ts";
@@ -65,7 +65,7 @@ export class BatchedCalls {
     this.#lengths[index] = request.end - request.start;
   }
   /** The write is its own effect. */
-  pushOwn(request: Request, effects: ReplicaEffects, task: ExecuteTask): void {
+  pushOwn(request: Request, effects: LoggedEffects, task: ExecuteTask): void {
     const index = this.#push(BatchedKind.KnownWrite, request, task);
     this.#makeRoom();
     const { length } = this.#out;

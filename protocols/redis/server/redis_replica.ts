@@ -15,7 +15,7 @@ import {
   isBlocking,
   type KeyName,
 } from "../../../core/effects/effect.ts";
-import { Needs } from "../../../core/effects/effect_codec.ts";
+import { Needs } from "../effects/needs.ts";
 import { EffectList } from "../../../core/effects/effect_list.ts";
 import type { RequestParser } from "../../../core/protocol.ts";
 import type {

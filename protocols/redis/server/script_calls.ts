@@ -3,7 +3,8 @@
  * changed keys of a watched script are copied, other commands wait, so that these values belong to its place in the log.
  */
 import type { KeyName } from "../../../core/effects/effect.ts";
-import { type ReplicaEffects, ScriptRun } from "../../../core/effects/effect_codec.ts";
+import { ScriptRun } from "../effects/needs.ts";
+import type { LoggedEffects } from "../effects/logged_effects.ts";
 import type { EffectList } from "../../../core/effects/effect_list.ts";
 import type { ExecuteTask } from "../../../core/effects/replica_datastore.ts";
 import { Reply, ReplyKind, type ReplySink } from "../../../core/reply.ts";
@@ -19,7 +20,7 @@ import { copyReply } from "./datastore_calls.ts";
 export interface ScriptParts {
   readonly link: WriteLink;
   readonly codec: RedisReplicaCodec;
-  readonly effects: ReplicaEffects;
+  readonly effects: LoggedEffects;
   readonly scripts: RedisScriptRecorder;
   readonly rights: ServerRights;
   readonly protocol: Protocol;

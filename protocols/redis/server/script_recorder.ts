@@ -8,7 +8,7 @@
  */
 import { ByteWriter, decode, decodeLatin1, encode, encodeLatin1 } from "../../../core/lib/bytes.ts";
 import type { KeyName } from "../../../core/effects/effect.ts";
-import { Needs, ScriptRun } from "../../../core/effects/effect_codec.ts";
+import { Needs, ScriptRun } from "../effects/needs.ts";
 import { Deque } from "../../../core/lib/deque.ts";
 import { EffectList } from "../../../core/effects/effect_list.ts";
 import { Reply, ReplyKind } from "../../../core/reply.ts";

@@ -8,7 +8,8 @@ import {
   isBlocking,
 } from "../../../../core/effects/effect.ts";
 import { Deque } from "../../../../core/lib/deque.ts";
-import { Needs, type ReplicaEffects } from "../../../../core/effects/effect_codec.ts";
+import { Needs } from "../../effects/needs.ts";
+import type { LoggedEffects } from "../../effects/logged_effects.ts";
 import { EffectList } from "../../../../core/effects/effect_list.ts";
 import { messageOf } from "../../../../core/system/logger.ts";
 import type { Protocol, RequestParser } from "../../../../core/protocol.ts";
@@ -36,7 +37,7 @@ export interface ReplicaParts {
   readonly engine: Engine;
   readonly executor: Executor;
   readonly protocol: Protocol;
-  readonly effects: ReplicaEffects;
+  readonly effects: LoggedEffects;
   readonly stats: Pick<DatastoreStats, "countRequest" | "countReply">;
   /** See `LogDatastore.onPause`. */
   pause(ms: number, run: () => void): void;

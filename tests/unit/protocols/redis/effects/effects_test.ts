@@ -1,6 +1,6 @@
 /** The effects of Redis commands as text. tests/integration/effects_test.ts compares the data of real engines. */
 import { assert, assertEquals } from "@std/assert";
-import { Needs, ScriptRun } from "../../../../../core/effects/effect_codec.ts";
+import { Needs, ScriptRun } from "../../../../../protocols/redis/effects/needs.ts";
 import { EffectKind } from "../../../../../core/effects/effect.ts";
 import { EffectList } from "../../../../../core/effects/effect_list.ts";
 import { Reply, ReplyKind } from "../../../../../core/reply.ts";

@@ -1,0 +1,20 @@
+import type { Reply } from "./reply.ts";
+import type { Request } from "./request.ts";
+
+/**
+ * Converts expiry times. Returned requests are either the argument itself, or belong to
+ * the codec: their bytes are valid until the next call of the same method.
+ */
+export interface ExpiryCodec {
+  /**
+   * Returns the write with relative expiry times replaced by absolute ones (`EX 10` by `PXAT 1766000010000`), so that
+   * it has the same result whenever it runs. The reply is the same. `nowMs` is Unix time, an integer. Invalid times
+   * stay, and the datastore replies with its error.
+   */
+  withAbsoluteTimes(write: Request, nowMs: number): Request;
+  /** The inverse, as far as older datastores need it. A time that is past becomes the shortest one. */
+  withRelativeTimes(write: Request, nowMs: number): Request;
+  /** A read that tells if a datastore knows absolute times. Undefined if all of them do. */
+  readonly supportQuery: Request | undefined;
+  isSupported(reply: Reply): boolean;
+}
