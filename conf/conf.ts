@@ -1,5 +1,8 @@
-// deno-fmt-ignore-file
-// `deno task docs` writes this file from the options of schema.ts.
+/**
+ * The options, as programs see them. A comment that begins with the name of an option is also its description in `--help`,
+ * the manual and all_options.yml: it says in whole sentences what the option does, and the effect of raising and
+ * lowering it. schema.ts has the defaults and the valid values.
+ */
 import type { Consistency } from "../core/consistency.ts";
 import type { OutputLimits } from "../core/output_limits.ts";
 import type { Address } from "../core/system/transport.ts";
@@ -70,9 +73,7 @@ export type Conf = {
    * hash tag, as in a rack of several nodes. It requires Linux.
    */
   readonly workers: number;
-  /**
-   * `data_store`: Protocol of the clients and the datastore: 0 or redis, 1 or memcached.
-   */
+  /** `data_store`: Protocol of the clients and the datastore: 0 or redis, 1 or memcached. */
   readonly dataStore: "redis" | "memcached";
   /**
    * `datastore_connections`: Connections to the datastore. Each client uses one of them, which keeps its requests in
@@ -80,17 +81,11 @@ export type Conf = {
    * share a system call.
    */
   readonly datastoreConnections: number;
-  /**
-   * `preconnect`: If true, the node connects to the datastore at startup; if false, at the first request.
-   */
+  /** `preconnect`: If true, the node connects to the datastore at startup; if false, at the first request. */
   readonly preconnect: boolean;
-  /**
-   * `datastore_user`: User name for a Redis server with access control lists.
-   */
+  /** `datastore_user`: User name for a Redis server with access control lists. */
   readonly datastoreUser: string | undefined;
-  /**
-   * `datastore_password`: Password for the Redis server, sent on every new connection.
-   */
+  /** `datastore_password`: Password for the Redis server, sent on every new connection. */
   readonly datastorePassword: string | undefined;
   /**
    * `datastore_database`: Database number to select in the Redis server. Clients see it as database 0, and can't select
@@ -119,10 +114,16 @@ export type Conf = {
    * noeviction and a data file, the least recently used values leave the memory and stay in the file. When no more
    * memory can be freed, commands that add data are refused.
    */
-  readonly maxMemoryPolicy: "noeviction" | "allkeys-lru" | "allkeys-lfu" | "allkeys-random" | "volatile-lru" | "volatile-lfu" | "volatile-random" | "volatile-ttl";
-  /**
-   * `datacenter`: The datacenter of this node. Each datacenter has all data, one copy per rack.
-   */
+  readonly maxMemoryPolicy:
+    | "noeviction"
+    | "allkeys-lru"
+    | "allkeys-lfu"
+    | "allkeys-random"
+    | "volatile-lru"
+    | "volatile-lfu"
+    | "volatile-random"
+    | "volatile-ttl";
+  /** `datacenter`: The datacenter of this node. Each datacenter has all data, one copy per rack. */
   readonly datacenter: string;
   /**
    * `rack`: The rack of this node. Each rack has one copy of the data, divided among its nodes by their tokens. Make
@@ -140,7 +141,21 @@ export type Conf = {
    * key to another node. redis_slots places keys by the slots of Redis Cluster, and implies hash_tag: {}; C Dynomite
    * doesn't have it.
    */
-  readonly hash: "one_at_a_time" | "md5" | "crc16" | "crc32" | "crc32a" | "fnv1_64" | "fnv1a_64" | "fnv1_32" | "fnv1a_32" | "hsieh" | "murmur" | "jenkins" | "murmur3" | "redis_slots";
+  readonly hash:
+    | "one_at_a_time"
+    | "md5"
+    | "crc16"
+    | "crc32"
+    | "crc32a"
+    | "fnv1_64"
+    | "fnv1a_64"
+    | "fnv1_32"
+    | "fnv1a_32"
+    | "hsieh"
+    | "murmur"
+    | "jenkins"
+    | "murmur3"
+    | "redis_slots";
   /**
    * `hash_tag`: Two characters, such as {}. If a key contains both, only the part between them is hashed, so that
    * related keys are on the same node. It must be the same on all nodes.
@@ -307,9 +322,7 @@ export type Conf = {
    * presents it to clients, other nodes and the datastore. SIGHUP reloads all certificate files.
    */
   readonly tlsCertFile: string | undefined;
-  /**
-   * `tls_key_file`: Private key of tls_cert_file in PEM format, without a passphrase.
-   */
+  /** `tls_key_file`: Private key of tls_cert_file in PEM format, without a passphrase. */
   readonly tlsKeyFile: string | undefined;
   /**
    * `tls_client_ca_file`: CA certificates for clients. If this option is set, clients of listen_tls need a certificate
@@ -348,9 +361,7 @@ export type Conf = {
    * certificates are in /etc/ssl/certs/ca-certificates.crt.
    */
   readonly datastoreCaFile: string | undefined;
-  /**
-   * `stats_tls`: If true, the stats port uses HTTPS. It requires tls_cert_file.
-   */
+  /** `stats_tls`: If true, the stats port uses HTTPS. It requires tls_cert_file. */
   readonly statsTls: boolean;
   /**
    * `dyn_seeds`: The other nodes, each as host:port:rack:datacenter:tokens with the port of its dyn_listen. A node with

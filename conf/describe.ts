@@ -1,12 +1,12 @@
 /** A configuration as text: the files that the program writes, and the settings that CONFIG GET returns. */
 import type { Setting } from "../core/node_view.ts";
-import { groups, type Option } from "./option.ts";
+import { docOf, groups, type Option } from "./option.ts";
 import { type Conf, optionRows } from "./schema.ts";
 import { wrap } from "./wrap.ts";
 
-/** The unit after a value; sizes in bytes have their own, such as `64mb`. */
-export function unitOf({ unit }: Option<unknown>): string {
-  return unit === undefined || unit === "bytes" ? "" : ` ${unit}`;
+/** The unit to write after a value, with a leading space. */
+export function unitOf({ type: { unit } }: Option<unknown>): string {
+  return unit === undefined ? "" : ` ${unit}`;
 }
 
 /** A configuration file to write. */
@@ -29,7 +29,7 @@ export function describeSample({ purpose, command, values, explained }: Sample):
     const rows = optionRows.filter(([, option]) => option.group === group && option.notice === undefined);
     if (explained && rows.length > 0) lines.push(`  # ---- ${group} ----`, "");
     for (const [, option] of rows) {
-      if (explained) lines.push(...wrap(option.doc, 98).map((line) => `  # ${line}`));
+      if (explained) lines.push(...wrap(docOf(option), 98).map((line) => `  # ${line}`));
       const value = values[option.key];
       if (value !== undefined) lines.push(...describeEntry(option.key, value));
       else if (explained) lines.push(`  #${option.key}:${describeDefault(option)}`);

@@ -1,4 +1,6 @@
 /** The rows of the option table (schema.ts), and the functions that make them. */
+import { assert } from "../core/lib/assert.ts";
+import confSource from "./conf.ts" with { type: "text" };
 import type { ValueType } from "./value_types.ts";
 
 /** The groups of the documentation, in order. */
@@ -19,74 +21,73 @@ export const groups = [
 export type Group = typeof groups[number];
 
 interface Row {
-  /** The option's name in files. */
-  readonly key: string;
-  readonly group: Group;
-  /** `ms`, `µs`, `bytes` or `messages/s`; none for counts. */
-  readonly unit?: string;
-  /** What the option does, and the effect of raising and lowering it. Whole sentences. */
-  readonly doc: string;
+  /** As written in a file, and parsed by the option's own type. Without it, the option is unset by default. */
+  readonly default?: string;
   /** Hidden from logs, errors and CONFIG GET. */
   readonly secret?: true;
-  /** C Dynomite takes 0 for unset: it is accepted, and the default applies. */
+  /** C Dynomite reads 0 as unset: it is accepted, and the default applies. */
   readonly zeroIsUnset?: true;
 }
 
 /** One option. `V` is the type of its field in `Conf`; `never` for deprecated options. */
 export interface Option<V> extends Row {
+  /** The option's name in files. */
+  readonly key: string;
   /** Parses one value; for a `list`, one item. */
   readonly type: ValueType<unknown>;
   /**
-   * `scalar`; `only item` of a list that has one, or one for each worker; `list`; or `comma list`: one text with commas, or a list whose
-   * items are joined to such a text.
+   * `only item` is a required list with one item, or with one for each worker. `comma list` is one string with commas, or
+   * a list whose items are joined to such a string.
    */
   readonly shape: "scalar" | "only item" | "list" | "comma list";
-  readonly required: boolean;
-  /** As written in a file; undefined when the option is unset by default. */
-  readonly default: string | undefined;
   /** For deprecated options: what is logged when a file sets it. */
-  readonly notice: string | undefined;
-  /** Carries the type; never set. */
-  readonly valueType?: V;
+  readonly notice?: string;
+  /** Lets the compiler compare the row with its field in `Conf`; never set. */
+  readonly parsed?: { readonly value: V };
 }
 
-type Presence = { readonly required: true } | { readonly default: string };
-
-/** One value. It is optional unless it is required or has a default. */
-export function scalar<T>(type: ValueType<T>, row: Row & Presence): Option<T>;
-export function scalar<T>(type: ValueType<T>, row: Row): Option<T | undefined>;
-export function scalar<T>(
-  type: ValueType<T>,
-  row: Row & Partial<{ required: true; default: string }>,
-): Option<T | undefined> {
-  return { ...row, type, shape: "scalar", required: row.required ?? false, default: row.default, notice: undefined };
+export interface GroupedOption<V> extends Option<V> {
+  readonly group: Group;
 }
 
-/** A list with one item, or one for each worker. */
-export function onlyItem<T>(type: ValueType<T>, row: Row): Option<T> {
-  return { ...row, type, shape: "only item", required: true, default: undefined, notice: undefined };
+/** Assigns the rows to a group of the documentation. */
+export function group<Rows extends Record<string, Option<unknown>>>(group: Group, rows: Rows) {
+  const entries = Object.entries(rows).map(([field, option]) => [field, { ...option, group }]);
+  return Object.fromEntries(entries) as { readonly [F in keyof Rows]: Rows[F] & { readonly group: Group } };
 }
 
-/** A list of any length. */
-export function list<T>(type: ValueType<T>, row: Row): Option<readonly T[]> {
-  return { ...row, type, shape: "list", required: false, default: undefined, notice: undefined };
+/** One value. Without a default, its field can be undefined. */
+export function scalar<T>(key: string, type: ValueType<T>, row: Row & { readonly default: string }): Option<T>;
+export function scalar<T>(key: string, type: ValueType<T>, row?: Row): Option<T | undefined>;
+export function scalar<T>(key: string, type: ValueType<T>, row?: Row): Option<T | undefined> {
+  return { ...row, key, type, shape: "scalar" };
 }
 
-/** A text such as `1,2,3`, or a list whose items are joined to one. */
-export function commaList<T>(
-  type: ValueType<readonly T[]>,
-  row: Row & { readonly default: string },
-): Option<readonly T[]> {
-  return { ...row, type, shape: "comma list", required: false, notice: undefined };
+export function onlyItem<T>(key: string, type: ValueType<T>): Option<T> {
+  return { key, type, shape: "only item" };
+}
+
+export function list<T>(key: string, type: ValueType<T>): Option<readonly T[]> {
+  return { key, type, shape: "list" };
+}
+
+export function commaList<T>(key: string, type: ValueType<T>, row: { readonly default: string }): Option<T> {
+  return { ...row, key, type, shape: "comma list" };
 }
 
 /** An option of an older version. Its value is still checked; `notice` is logged when a file sets it. */
-export function deprecated(
-  type: ValueType<unknown>,
-  key: string,
-  notice: string,
-  row: Pick<Row, "zeroIsUnset"> = {},
-): Option<never> {
-  const doc = `${notice[0]!.toUpperCase()}${notice.slice(1)}.`;
-  return { ...row, key, group: "Deprecated", doc, type, shape: "scalar", required: false, default: undefined, notice };
+export function deprecated(key: string, type: ValueType<unknown>, notice: string, row?: Row): Option<never> {
+  return { ...row, key, type, shape: "scalar", notice };
+}
+
+export function isRequired({ shape }: Option<unknown>): boolean {
+  return shape === "only item";
+}
+
+/** What the option does: the comment of its field in conf.ts, or the notice of a deprecated option. */
+export function docOf({ key, notice }: Option<unknown>): string {
+  if (notice !== undefined) return `${notice[0]!.toUpperCase()}${notice.slice(1)}.`;
+  const comment = new RegExp(`\\* \`${key}\`: (.*?)\\s*\\*/`, "s").exec(confSource)?.[1];
+  assert(comment !== undefined, `conf.ts describes ${key}`);
+  return comment.replaceAll(/\s*\n\s*\* /g, " ");
 }

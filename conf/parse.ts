@@ -9,7 +9,7 @@
 import { parse as parseYaml } from "@std/yaml";
 import { checkConf, type WrittenValue } from "./check.ts";
 import { ConfError, type ConfProblem, describeProblem } from "./conf_error.ts";
-import type { Option } from "./option.ts";
+import { isRequired, type Option } from "./option.ts";
 import { type Conf, type ConfField, findOption, optionRows, type Values } from "./schema.ts";
 import { suggest } from "./suggest.ts";
 import { findTextProblem } from "./text_problems.ts";
@@ -178,7 +178,7 @@ class ConfParser {
     }
     for (const [field, option] of optionRows) {
       if (field in values || invalid.has(field) || option.notice !== undefined) continue;
-      if (option.required) {
+      if (isRequired(option)) {
         this.#add(0, option.key, `missing; expected ${option.type.expected}`);
       } else {
         values[field] = option.default === undefined ? emptyOf(option) : option.type.parse(option.default);

@@ -1,13 +1,13 @@
 /**
- * Every configuration option, in one table. The `Conf` type, the parser, `--help`, the tables of docs/reference/options.md, the
- * annotated sample file and CONFIG GET are derived from it. To add an option, add its row here, run `deno task docs`,
- * and pass its value to the node in conf/setup.
+ * How each configuration option is parsed: its name in files, its type and its default. The parser, `--help`, the tables
+ * of docs/reference/options.md, the annotated sample file and CONFIG GET are derived from this table.
  *
- * Defaults are written as in a file and parsed by the option's own type.
+ * To add an option, add its row here and its field with the description to conf.ts, run `deno task docs`, and pass its
+ * value to the node in conf/setup.
  */
 import { linkSecurities } from "../core/link_security.ts";
 import type { Conf, Values } from "./conf.ts";
-import { commaList, deprecated, list, onlyItem, type Option, scalar } from "./option.ts";
+import { commaList, deprecated, group, type GroupedOption, list, onlyItem, type Option, scalar } from "./option.ts";
 import {
   anyAddress,
   autoOr,
@@ -50,658 +50,155 @@ export const hashNames = [
   "redis_slots",
 ] as const;
 
-export const options = {
-  listen: scalar(anyAddress, {
-    key: "listen",
-    group: "Addresses",
-    doc: "Address for clients. 0.0.0.0 listens on every interface; a path that starts with / is a unix socket. " +
-      "Required unless listen_tls is set.",
-  }),
-  listenTls: scalar(tcpAddress, {
-    key: "listen_tls",
-    group: "Addresses",
-    doc: "Address for clients that use TLS, in addition to listen or instead of it. It requires tls_cert_file.",
-  }),
-  announcedListen: scalar(tcpAddress, {
-    key: "announced_listen",
-    group: "Addresses",
-    doc: "Address that the node announces to clients that can't use the address of listen: behind NAT, or if a " +
-      "container publishes another port. Clients query it with SENTINEL and CLUSTER.",
-  }),
-  announcedListenTls: scalar(tcpAddress, {
-    key: "announced_listen_tls",
-    group: "Addresses",
-    doc: "Address that the node announces to TLS clients in place of listen_tls. Use a name that is in the " +
-      "certificate. Without this option, the node announces the host of announced_listen, if that is set.",
-  }),
-  redisCluster: scalar(boolean, {
-    key: "redis_cluster",
-    group: "Addresses",
-    default: "false",
-    doc: "If true, the node answers CLUSTER, so that Redis Cluster clients discover all nodes and fail over " +
-      "between them. Other clients aren't affected. With hash: redis_slots, cluster clients also save a hop.",
-  }),
-  redisClusterPortOffset: scalar(integer(0, 65534), {
-    key: "redis_cluster_port_offset",
-    group: "Addresses",
-    default: "10000",
-    doc: "With redis_cluster, the node also listens on the ports of listen and listen_tls plus this number. It " +
-      "directs cluster clients there to distinguish them from other clients. The offset is added to announced ports " +
-      "too. With 0 there are no such ports: no client gets MOVED, and every node answers DBSIZE, KEYS and SCAN for " +
-      "all keys.",
-  }),
-  sentinelMasters: list(text, {
-    key: "sentinel_masters",
-    group: "Addresses",
-    doc: "Master names that SENTINEL MASTERS lists, for clients such as redis-py that look for the cluster there. " +
-      "Without this option, the name is mymaster. Clients that query a master by name can use any name.",
-  }),
-  dynListen: scalar(tcpAddress, {
-    key: "dyn_listen",
-    group: "Addresses",
-    doc: "Address for other nodes; without it the node can't have peers. It gives access to all data: keep it on a " +
-      "private network, or set tls_ca_file.",
-  }),
-  statsListen: scalar(tcpAddress, {
-    key: "stats_listen",
-    group: "Addresses",
-    default: "0.0.0.0:22222",
-    doc: "Address of the HTTP server for statistics, metrics and admin commands. The default listens on every " +
-      "interface; 127.0.0.1:22222 restricts it to this machine. See also admin_token.",
-  }),
-  server: onlyItem(dataStoreAddress, {
-    key: "servers",
-    group: "Storage",
-    doc: "The datastore of this node. host:port:weight or /path/to.sock:weight is a Redis or Memcached server, with " +
-      "an optional name for the statistics; the weight has no effect and may be omitted. rediss://host:port is a " +
-      "server with TLS. embedded keeps the data in this process, embedded:/path/to.db also in a file. With " +
-      "workers, list one server for each.",
-  }),
-  workers: scalar(workerCount, {
-    key: "workers",
-    group: "Storage",
-    default: "1",
-    doc: "Number of processes that serve clients; auto is one for each core. Each worker has a part of this node's " +
-      "keys, in its own embedded engine or server. Raise it to use more cores; the keys of one command then need a " +
-      "common hash tag, as in a rack of several nodes. It requires Linux.",
-  }),
-  dataStore: scalar(oneOf(["redis", "memcached"], { "0": "redis", "1": "memcached" }), {
-    key: "data_store",
-    group: "Storage",
-    default: "0",
-    doc: "Protocol of the clients and the datastore: 0 or redis, 1 or memcached.",
-  }),
-  datastoreConnections: scalar(integer(1, 255), {
-    key: "datastore_connections",
-    zeroIsUnset: true,
-    group: "Storage",
-    default: "1",
-    doc: "Connections to the datastore. Each client uses one of them, which keeps its requests in order. Raise it " +
-      "for a datastore with several threads. With Redis one is usually fastest, because more requests share a " +
-      "system call.",
-  }),
-  preconnect: scalar(boolean, {
-    key: "preconnect",
-    group: "Storage",
-    default: "true",
-    doc: "If true, the node connects to the datastore at startup; if false, at the first request.",
-  }),
-  datastoreUser: scalar(text, {
-    key: "datastore_user",
-    group: "Storage",
-    doc: "User name for a Redis server with access control lists.",
-  }),
-  datastorePassword: scalar(text, {
-    key: "datastore_password",
-    group: "Storage",
-    secret: true,
-    doc: "Password for the Redis server, sent on every new connection.",
-  }),
-  datastoreDatabase: scalar(integer(0, 65535), {
-    key: "datastore_database",
-    group: "Storage",
-    default: "0",
-    doc: "Database number to select in the Redis server. Clients see it as database 0, and can't select others.",
-  }),
-  databases: scalar(integer(1, 1024), {
-    key: "databases",
-    group: "Storage",
-    default: "15",
-    doc: "Number of databases that Redis clients can select, numbered from 0. It must be the same on all nodes. A " +
-      "Redis server needs one more, because its last database is reserved for Dynomite; by default it has 16.",
-  }),
-  dataStoreSync: scalar(oneOf(["full", "normal", "off"]), {
-    key: "data_store_sync",
-    group: "Storage",
-    default: "normal",
-    doc: "When the embedded engine flushes its file to disk. Acknowledged writes always survive a crash of the " +
-      "process; the values differ for power failures. full flushes before it acknowledges and loses nothing; normal " +
-      "may lose the writes of the last second; off may lose more. Except with full, a replica has no vote after a " +
-      "crash until it has caught up.",
-  }),
-  maxMemoryBytes: scalar(byteSize(0, 1024 ** 4), {
-    key: "data_store_maxmemory",
-    group: "Storage",
-    default: "0",
-    doc: "Maximum memory for the keys of the embedded engine; 0 for no limit. data_store_maxmemory_policy selects " +
-      "what happens at the limit. CONFIG SET changes it while the node runs.",
-  }),
-  maxMemoryPolicy: scalar(
-    oneOf([
-      "noeviction",
-      "allkeys-lru",
-      "allkeys-lfu",
-      "allkeys-random",
-      "volatile-lru",
-      "volatile-lfu",
-      "volatile-random",
-      "volatile-ttl",
-    ]),
-    {
-      key: "data_store_maxmemory_policy",
-      group: "Storage",
-      default: "noeviction",
-      doc: "Which keys the embedded engine evicts at data_store_maxmemory, as in Redis. With noeviction and a data " +
-        "file, the least recently used values leave the memory and stay in the file. When no more memory can be " +
-        "freed, commands that add data are refused.",
-    },
-  ),
-  datacenter: scalar(locationName, {
-    key: "datacenter",
-    group: "Ring",
-    default: "localdc",
-    doc: "The datacenter of this node. Each datacenter has all data, one copy per rack.",
-  }),
-  rack: scalar(locationName, {
-    key: "rack",
-    group: "Ring",
-    default: "localrack",
-    doc: "The rack of this node. Each rack has one copy of the data, divided among its nodes by their tokens. Make " +
-      "each rack a failure domain, such as an availability zone.",
-  }),
-  tokens: commaList(tokenList, {
-    key: "tokens",
-    group: "Ring",
-    default: "0",
-    doc: "The positions of this node on the ring of its rack: an integer, a comma-separated list or a YAML list. A " +
-      "node owns the keys that hash to its token, or between the previous token and its own. dynomite " +
-      "--generate-tokens N prints tokens for N equal shares. Required if the node has peers.",
-  }),
-  hash: scalar(oneOf(hashNames), {
-    key: "hash",
-    group: "Ring",
-    default: "murmur",
-    doc: "Hash function that maps keys to tokens. It must be the same on all nodes; changing it assigns almost every " +
-      "key to another node. redis_slots places keys by the slots of Redis Cluster, and implies hash_tag: {}; C " +
-      "Dynomite doesn't have it.",
-  }),
-  hashTag: scalar(hashTag, {
-    key: "hash_tag",
-    group: "Ring",
-    doc: "Two characters, such as {}. If a key contains both, only the part between them is hashed, so that related " +
-      "keys are on the same node. It must be the same on all nodes.",
-  }),
-  hashTagPrefixes: list(text, {
-    key: "hash_tag_prefixes",
-    group: "Ring",
-    doc: "Key prefixes, such as rq:. If a key has one of them, only the prefix is hashed, so all keys with that " +
-      "prefix are on the same node. Use it for applications that use keys together but can't add a hash tag to " +
-      "them. It must be the same on all nodes; C Dynomite doesn't have it.",
-  }),
-  readConsistency: scalar(consistency, {
-    key: "read_consistency",
-    group: "Consistency",
-    default: "dc_one",
-    doc:
-      "What a read returns. dc_one: the value of the nearest replica. dc_quorum: the latest value; a majority of the " +
-      "racks in the local datacenter has to be up. dc_safe_quorum: the same with replication: ordered; see " +
-      "docs/concepts/leaderless.md for leaderless. dc_each_safe_quorum: also needs a majority in every other " +
-      "datacenter. Raise it to read the latest writes; lower it for shorter latency and to keep reading while racks " +
-      "are down.",
-  }),
-  writeConsistency: scalar(consistency, {
-    key: "write_consistency",
-    group: "Consistency",
-    default: "dc_one",
-    doc:
-      "How many replicas have a write before the client gets a reply. dc_one: one. dc_quorum and dc_safe_quorum: a " +
-      "majority of the racks in the local datacenter. dc_each_safe_quorum: a majority in every datacenter. The write " +
-      "always goes to every rack of every datacenter. Raise it so that acknowledged writes survive the loss of " +
-      "nodes; lower it for shorter latency and to keep writing while racks are down.",
-  }),
-  replication: scalar(oneOf(["leaderless", "ordered"]), {
-    key: "replication",
-    group: "Consistency",
-    default: "ordered",
-    doc: "How the replicas of a key get its writes. ordered: one replica, the primary, runs the writes in order " +
-      "and sends them to the others, so the replicas agree. It needs the embedded engine, Redis 7.0 or Memcached " +
-      "1.6 on all nodes. With C Dynomite nodes, replication is leaderless. leaderless: the node that " +
-      "a client is connected to sends each write to every rack in parallel. That saves a round trip, but replicas " +
-      "can diverge (docs/concepts/leaderless.md). In front of a Memcached server, the default is leaderless.",
-  }),
-  primaryTimeoutMs: scalar(duration(100, 60_000), {
-    key: "primary_timeout",
-    group: "Timeouts and failures",
-    unit: "ms",
-    default: "1000",
-    doc: "With replication: ordered, how long a primary may be silent before the other replicas fail over. If it " +
-      "refuses connections, they fail over at once. Raise it if load causes needless failovers; writes then wait " +
-      "longer when a machine fails.",
-  }),
-  readRepairsEnabled: scalar(boolean, {
-    key: "read_repairs_enabled",
-    group: "Consistency",
-    default: "false",
-    doc: "Accepted for C Dynomite's configuration files, but has no effect: there is no read repair. Use " +
-      "replication: ordered or dynomite verify --repair.",
-  }),
-  timeoutMs: scalar(duration(1, INT_MAX), {
-    key: "timeout",
-    zeroIsUnset: true,
-    group: "Timeouts and failures",
-    unit: "ms",
-    default: "5000",
-    doc: "How long a request waits for the datastore; for another node it waits slightly longer. Lower it to report " +
-      "a stuck datastore sooner; if it is too low, slow commands fail.",
-  }),
-  autoEjectHosts: scalar(boolean, {
-    key: "auto_eject_hosts",
-    group: "Timeouts and failures",
-    default: "true",
-    doc: "If true, a datastore or peer is ejected after server_failure_limit consecutive failures: until it responds " +
-      "again, requests go to another replica or fail immediately instead of after the timeout.",
-  }),
-  serverRetryTimeoutMs: scalar(duration(1, INT_MAX), {
-    key: "server_retry_timeout",
-    zeroIsUnset: true,
-    group: "Timeouts and failures",
-    unit: "ms",
-    default: "10000",
-    doc: "Interval between probes of an ejected datastore, and the longest delay between two attempts to connect to " +
-      "it. Lower it to use a recovered datastore sooner.",
-  }),
-  serverFailureLimit: scalar(integer(1, INT_MAX), {
-    key: "server_failure_limit",
-    zeroIsUnset: true,
-    group: "Timeouts and failures",
-    default: "3",
-    doc: "Consecutive failures (timeouts and failed connection attempts) before auto_eject_hosts ejects a datastore " +
-      "or peer. Raise it to tolerate brief failures; lower it to fail over sooner.",
-  }),
-  clientConnections: scalar(integer(0, INT_MAX), {
-    key: "client_connections",
-    group: "Limits",
-    default: "10000",
-    doc: "Maximum number of connected clients. Further clients get an error. The node accepts fewer if its process " +
-      "runs out of file descriptors (ulimit -n). 0: that limit only.",
-  }),
-  clientIdleTimeoutMs: scalar(duration(0, INT_MAX), {
-    key: "client_idle_timeout",
-    group: "Limits",
-    unit: "ms",
-    default: "0",
-    doc: "The node closes clients that are idle for this long and aren't waiting for a reply, like the timeout " +
-      "option of Redis. Set it if clients leave unused connections open. CONFIG SET changes it while the node runs. " +
-      "0: never.",
-  }),
-  clientRateLimit: scalar(integer(0, INT_MAX), {
-    key: "client_rate_limit",
-    group: "Limits",
-    default: "0",
-    doc: "Maximum requests per second of each client (client_identity) at this node, or at each of its workers. " +
-      "Further requests wait. Set it so that one application can't starve the others. 0: no limit.",
-  }),
-  clientIdentity: scalar(oneOf(["name", "user", "address"]), {
-    key: "client_identity",
-    group: "Limits",
-    default: "name",
-    doc: "How connections are grouped into clients for client_rate_limit and for statistics: by name (CLIENT " +
-      "SETNAME), user, or IP address. A connection without a name is identified by its user, and one of the default " +
-      "user by its address. Clients choose their names, so use user or address to enforce the limit.",
-  }),
-  clientOutputLimits: scalar(outputLimits, {
-    key: "client_output_buffer_limit",
-    group: "Limits",
-    default: "normal 64mb 16mb 60 pubsub 32mb 8mb 60",
-    doc: "Limits for clients that don't read their replies (normal) or messages (pubsub), as in Redis: for each " +
-      "class a hard limit, a soft limit and a number of seconds. The node closes a client whose unread bytes exceed " +
-      "the hard limit, or exceed the soft limit for that many seconds. A single reply may be larger. Raise it for " +
-      "deep pipelines with large replies or bursts of messages; a slow client then uses more memory. CONFIG SET " +
-      "client-output-buffer-limit changes it while the node runs. 0: no limit.",
-  }),
-  backlog: scalar(integer(1, 65535), {
-    key: "backlog",
-    zeroIsUnset: true,
-    group: "Limits",
-    default: "512",
-    doc: "Connections that the operating system queues until the node accepts them. Raise it if many clients connect " +
-      "at the same time.",
-  }),
-  maxRequestBytes: scalar(byteSize(1024, 512 * 1024 ** 2), {
-    key: "max_request_bytes",
-    group: "Limits",
-    unit: "bytes",
-    default: "64mb",
-    doc: "Maximum size of a value, and of a request without its command and key. Larger requests get an error. Raise " +
-      "it for larger values; a single client can then use more memory.",
-  }),
-  bufferBudgetBytes: scalar(autoOr(byteSize(1024 ** 2, 1024 ** 4)), {
-    key: "buffer_budget",
-    group: "Limits",
-    unit: "bytes",
-    default: "auto",
-    doc: "Memory for the buffers of all connections, at least max_request_bytes. When it is used up, large " +
-      "requests and replies wait, and the node closes the clients that have the most unread replies. Raise it for " +
-      "many clients with large values. auto is half of the JavaScript heap limit, at most 256mb. Replies that wait " +
-      "for other replies may use in addition a quarter of this budget or an eighth of the heap limit, whichever is " +
-      "larger.",
-  }),
-  maxClientPending: scalar(integer(1, 1048576), {
-    key: "max_client_pending",
-    group: "Limits",
-    default: "4096",
-    doc: "Maximum number of unanswered requests of one client; then the node stops reading from it until some are " +
-      "answered. Raise it for deeper pipelines; lower it to share the node more evenly among clients.",
-  }),
-  maxLinkPending: scalar(integer(1, 16777216), {
-    key: "max_link_pending",
-    group: "Limits",
-    default: "65536",
-    doc: "Maximum number of unanswered requests on one connection to the datastore or a peer. Further requests fail " +
-      "immediately as overloaded. Raise it to absorb bursts; lower it to use less memory when the other side is " +
-      "slow.",
-  }),
-  maxHeldWrites: scalar(integer(1, 16777216), {
-    key: "max_held_writes",
-    group: "Limits",
-    default: "1000000",
-    doc: "Maximum number of writes that a node in the state WRITES_ONLY defers until it resumes, with leaderless " +
-      "replication. The node misses further writes. Raise it if clients write a lot while you copy the data.",
-  }),
-  maxHeldBytes: scalar(byteSize(1024 ** 2, 1024 ** 4), {
-    key: "max_held_bytes",
-    group: "Limits",
-    unit: "bytes",
-    default: "256mb",
-    doc: "Memory for the deferred writes of max_held_writes. Each takes its own size and about 400 bytes.",
-  }),
-  copyRate: scalar(byteSize(1024, 1024 ** 4), {
-    key: "copy_rate",
-    group: "Limits",
-    unit: "bytes",
-    default: "32mb",
-    doc: "Maximum bytes per second that this node, or each of its workers, sends when it copies keys to other " +
-      "nodes. While the latency of clients is more than twice as high as before, the node slows down, to an eighth " +
-      "at most. Raise it to move keys faster; it must be well above the rate at which clients write.",
-  }),
-  requirepass: scalar(text, {
-    key: "requirepass",
-    group: "Access",
-    secret: true,
-    doc: "Password that clients must send before any other command: Redis clients with AUTH, Memcached clients with " +
-      "SASL PLAIN (binary protocol) or a first `set` whose value is `user password`. It is independent of " +
-      "datastore_password.",
-  }),
-  aclFile: scalar(text, {
-    key: "aclfile",
-    group: "Access",
-    doc: "File with the users of Redis clients, in the format of Redis' ACL files. It is read at startup and by " +
-      "ACL LOAD, and written by ACL SAVE. Changes that clients make to users are stored next to it, in " +
-      "FILE.changes. If no node has an ACL file, these changes are lost when all nodes have stopped.",
-  }),
-  enableDebugCommand: scalar(boolean, {
-    key: "enable_debug_command",
-    group: "Access",
-    default: "false",
-    doc: "If true, clients can send DEBUG to the datastore of the node that they are connected to. It is meant for " +
-      "tests: DEBUG can block or crash the datastore. A Redis server must allow it too, with its option " +
-      "enable-debug-command.",
-  }),
-  adminToken: scalar(bearerToken, {
-    key: "admin_token",
-    group: "Access",
-    secret: true,
-    doc: "Token for the stats port, sent as Authorization: Bearer TOKEN. It is required for paths that change the " +
-      "node or show details. If it isn't set, only clients on this machine can use these paths. " +
-      "docs/reference/http.md lists them.",
-  }),
-  tlsCertFile: scalar(text, {
-    key: "tls_cert_file",
-    group: "Encryption",
-    doc: "Certificate of this node in PEM format, followed by any intermediate CA certificates. The node presents " +
-      "it to clients, other nodes and the datastore. SIGHUP reloads all certificate files.",
-  }),
-  tlsKeyFile: scalar(text, {
-    key: "tls_key_file",
-    group: "Encryption",
-    doc: "Private key of tls_cert_file in PEM format, without a passphrase.",
-  }),
-  tlsClientCaFile: scalar(text, {
-    key: "tls_client_ca_file",
-    group: "Encryption",
-    doc: "CA certificates for clients. If this option is set, clients of listen_tls need a certificate signed by " +
-      "one of these CAs.",
-  }),
-  tlsCaFile: scalar(text, {
-    key: "tls_ca_file",
-    group: "Encryption",
-    doc: "CA certificates for nodes. If this option is set, nodes connect to each other with TLS 1.3, and each " +
-      "node needs a certificate for its host in dyn_seeds, signed by one of these CAs. Use a CA that signs nothing " +
-      "else. It requires secure_server_option: all. dynomite --generate-cluster --tls writes the files.",
-  }),
-  secureServerOption: scalar(oneOf(linkSecurities), {
-    key: "secure_server_option",
-    group: "Encryption",
-    default: "none",
-    doc:
-      "Which connections between nodes are encrypted: none, those between racks, those between datacenters, or all. " +
-      "It must be the same on all nodes. With all, a node accepts no other connections.",
-  }),
-  pemKeyFile: scalar(text, {
-    key: "pem_key_file",
-    group: "Encryption",
-    default: "conf/dynomite.pem",
-    doc:
-      "Private RSA key that all nodes share. Without tls_ca_file, nodes with the same key recognize each other by it " +
-      "and use TLS 1.3; connections to C Dynomite use its own encryption, which is weak. C Dynomite needs a key of " +
-      "1024 bits.",
-  }),
-  allowLegacyPeers: scalar(boolean, {
-    key: "allow_c_peers",
-    group: "Encryption",
-    default: "false",
-    doc: "If true, a node with tls_ca_file also accepts connections without TLS, and secure_server_option may have " +
-      "any value. Set it while you replace C Dynomite nodes or nodes without certificates.",
-  }),
-  mbufSize: scalar(integer(512, 512000, 16), {
-    key: "mbuf_size",
-    zeroIsUnset: true,
-    group: "Encryption",
-    unit: "bytes",
-    default: "16384",
-    doc: "Size of C Dynomite's buffers. It must match the setting of the C nodes, because they encrypt one buffer " +
-      "at a time. It has no other effect.",
-  }),
-  datastoreCaFile: scalar(text, {
-    key: "datastore_tls_ca_file",
-    group: "Encryption",
-    doc: "CA certificates for a datastore with TLS (rediss:// in servers). On Debian, the public CA certificates " +
-      "are in /etc/ssl/certs/ca-certificates.crt.",
-  }),
-  statsTls: scalar(boolean, {
-    key: "stats_tls",
-    group: "Encryption",
-    default: "false",
-    doc: "If true, the stats port uses HTTPS. It requires tls_cert_file.",
-  }),
-  dynSeeds: list(seedAddress, {
-    key: "dyn_seeds",
-    group: "Peers and gossip",
-    doc: "The other nodes, each as host:port:rack:datacenter:tokens with the port of its dyn_listen. A node with " +
-      "workers has a range of ports, such as 8201-8204 for four. A node ignores its own line, so all nodes can " +
-      "share one list. A host name that can't be resolved is retried later.",
-  }),
-  dynSeedProvider: scalar(oneOf(["simple_provider", "florida_provider", "dns_provider", "file_provider"]), {
-    key: "dyn_seed_provider",
-    group: "Peers and gossip",
-    default: "simple_provider",
-    doc: "Where the node finds peers besides dyn_seeds, at startup and while it runs. simple_provider: nowhere. " +
-      "florida_provider: an HTTP service. dns_provider: TXT, A or AAAA records. file_provider: the file " +
-      "dyn_seed_file. Environment variables configure the first two services; docs/operate/discovery.md lists them.",
-  }),
-  dynSeedFile: scalar(text, {
-    key: "dyn_seed_file",
-    group: "Peers and gossip",
-    doc: "File for file_provider, with lines as in dyn_seeds, or one line with | between the nodes. The node watches " +
-      "it for changes. Replace it atomically: write a new file and rename it.",
-  }),
-  startState: scalar(oneOf(["normal", "standby", "writes_only"]), {
-    key: "start_state",
-    group: "Peers and gossip",
-    default: "normal",
-    doc: "State of the node after startup, until an operator changes it on the stats port. With replication: " +
-      "ordered, an empty or stale node catches up automatically and needs no special state. With leaderless, use " +
-      "standby so that no client reads from such a node before you have copied the data. docs/operate/failures.md " +
-      "describes the states.",
-  }),
-  localPeerConnections: scalar(integer(1, 255), {
-    key: "local_peer_connections",
-    zeroIsUnset: true,
-    group: "Peers and gossip",
-    default: "1",
-    doc: "Connections to each peer in the same datacenter. Raise it only if one connection can't carry the traffic.",
-  }),
-  remotePeerConnections: scalar(integer(1, 255), {
-    key: "remote_peer_connections",
-    zeroIsUnset: true,
-    group: "Peers and gossip",
-    default: "1",
-    doc: "Connections to each peer in another datacenter. Raise it if the distance limits the throughput of one " +
-      "connection.",
-  }),
-  connMsgRate: scalar(integer(0, INT_MAX), {
-    key: "conn_msg_rate",
-    group: "Peers and gossip",
-    unit: "messages/s",
-    default: "50000",
-    doc: "Maximum message rate on one connection to a peer in another datacenter. Lower it to save bandwidth; " +
-      "replication then falls behind under load. 0: unlimited.",
-  }),
-  enableGossip: scalar(boolean, {
-    key: "enable_gossip",
-    group: "Peers and gossip",
-    default: "false",
-    doc: "If true, nodes exchange the list of nodes and their states. dyn_seeds then needs only a few nodes; nodes " +
-      "can join, move, be replaced and leave while the others run; and requests avoid nodes that are down. C " +
-      "Dynomite nodes don't take part: list them in dyn_seeds of every node, and keep their own gossip off.",
-  }),
-  gossipIntervalMs: scalar(duration(100, INT_MAX), {
-    key: "gos_interval",
-    zeroIsUnset: true,
-    group: "Peers and gossip",
-    unit: "ms",
-    default: "30000",
-    doc: "Interval between gossip rounds, and between requests to the seeds provider. Lower it to detect changes " +
-      "sooner, at the cost of more traffic.",
-  }),
-  phiThreshold: scalar(integer(3, 30), {
-    key: "gos_phi_threshold",
-    group: "Peers and gossip",
-    default: "8",
-    doc: "Phi at which the failure detector considers a silent node down. At 8 that takes about 18 times the usual " +
-      "interval between its heartbeats. Raise it for fewer false alarms on unreliable networks; lower it to " +
-      "detect failures sooner.",
-  }),
-  forgetAfterMs: scalar(duration(0, INT_MAX), {
-    key: "gos_forget_after",
-    group: "Peers and gossip",
-    unit: "ms",
-    default: "259200000",
-    doc: "With gossip, how long a node may be down before it is removed from the ring. The next node of its rack " +
-      "then owns its range; with replication: ordered, it gets the keys from the other racks, if there are any. " +
-      "Lower it if failed nodes aren't replaced. 0: never.",
-  }),
-  env: scalar(text, {
-    key: "env",
-    group: "Peers and gossip",
-    default: "aws",
-    doc: "Which environment variables have the public name and address of this host. aws: EC2_PUBLIC_HOSTNAME, " +
-      "EC2_PUBLIC_IPV4 and EC2_LOCAL_IPV4. Any other value: PUBLIC_HOSTNAME, PUBLIC_IPV4 and LOCAL_IPV4. The node " +
-      "uses them to recognize itself in the list of a seeds provider. With gossip it announces the first one that " +
-      "is set instead of the host of dyn_listen.",
-  }),
-  slowlogSlowerThanUs: scalar(duration(-1, INT_MAX, "µs"), {
-    key: "slowlog_log_slower_than",
-    group: "Monitoring",
-    unit: "µs",
-    default: "10000",
-    doc: "Requests that take longer than this are added to the slow log (SLOWLOG GET, or /slowlog on the stats " +
-      "port). 0: all requests, -1: none. CONFIG SET slowlog-log-slower-than changes it while the node runs.",
-  }),
-  slowlogLengthMax: scalar(integer(0, 1_000_000), {
-    key: "slowlog_max_len",
-    group: "Monitoring",
-    default: "128",
-    doc: "Maximum length of the slow log. Each entry takes up to 4 KB. CONFIG SET slowlog-max-len changes it while " +
-      "the node runs.",
-  }),
-  hotkeysSampleEvery: scalar(integer(0, 1_000_000), {
-    key: "hotkeys_sample_every",
-    group: "Monitoring",
-    default: "256",
-    doc: "One in this many client requests is sampled to find the most requested keys (/hotkeys on the stats " +
-      "port). Lower it to find them sooner, at the cost of CPU time. 1: every request, 0: none. CONFIG SET changes " +
-      "it while the node runs.",
-  }),
-  traceSampleEvery: scalar(integer(0, 1_000_000), {
-    key: "trace_sample_every",
-    group: "Monitoring",
-    default: "0",
-    doc: "One in this many client requests is traced with OpenTelemetry, with a span for each node and datastore " +
-      "involved. Lower it for more traces, at the cost of CPU time. 0: none. Set OTEL_DENO=true in the environment " +
-      "to export the traces. CONFIG SET changes it while the node runs.",
-  }),
-  logFormat: scalar(oneOf(["text", "json"]), {
-    key: "log_format",
-    group: "Logging",
-    default: "text",
-    doc: "Format of log lines. json is one object per line with time (ISO 8601, UTC), level, category, message, " +
-      "and the fields of the message, such as peer, rack or reason.",
-  }),
-  logAdminCommands: scalar(boolean, {
-    key: "log_admin_commands",
-    group: "Logging",
-    default: "false",
-    doc: "If true, the node logs each administrative command of a client, such as CONFIG SET, ACL SETUSER or " +
-      "FLUSHALL, even if it is then refused. The line has the client's user and address, but no passwords.",
-  }),
+const evictionPolicies = [
+  "noeviction",
+  "allkeys-lru",
+  "allkeys-lfu",
+  "allkeys-random",
+  "volatile-lru",
+  "volatile-lfu",
+  "volatile-random",
+  "volatile-ttl",
+] as const;
 
-  redis: deprecated(boolean, "redis", "use data_store instead: 0 for true, 1 for false"),
-  statsInterval: deprecated(
-    integer(0, INT_MAX),
-    "stats_interval",
-    "no effect: statistics are computed for each request",
-  ),
-  maxMsgs: deprecated(
-    integer(100000, 1000000),
-    "max_msgs",
-    "no effect: see max_client_pending and max_link_pending",
-    { zeroIsUnset: true },
-  ),
-  distribution: deprecated(text, "distribution", "no effect: keys are always distributed by token"),
-  serverConnections: deprecated(text, "server_connections", "no effect: see datastore_connections"),
-  dynReadTimeout: deprecated(integer(0, INT_MAX), "dyn_read_timeout", "no effect, as in C Dynomite: see timeout"),
-  dynWriteTimeout: deprecated(integer(0, INT_MAX), "dyn_write_timeout", "no effect, as in C Dynomite: see timeout"),
-  dynConnections: deprecated(
-    integer(0, INT_MAX),
-    "dyn_connections",
-    "no effect, as in C Dynomite: see local_peer_connections and remote_peer_connections",
-  ),
-  dynPort: deprecated(integer(0, 65535), "dyn_port", "no effect, as in C Dynomite: dyn_listen has the port"),
-  dynSecureListen: deprecated(tcpAddress, "dyn_secure_listen", "no effect: see secure_server_option"),
-  reconKeyFile: deprecated(text, "recon_key_file", "no effect, as in C Dynomite"),
-  reconIvFile: deprecated(text, "recon_iv_file", "no effect, as in C Dynomite"),
-} as const;
+const seedProviders = ["simple_provider", "florida_provider", "dns_provider", "file_provider"] as const;
+
+export const options = {
+  ...group("Addresses", {
+    listen: scalar("listen", anyAddress),
+    listenTls: scalar("listen_tls", tcpAddress),
+    announcedListen: scalar("announced_listen", tcpAddress),
+    announcedListenTls: scalar("announced_listen_tls", tcpAddress),
+    redisCluster: scalar("redis_cluster", boolean, { default: "false" }),
+    redisClusterPortOffset: scalar("redis_cluster_port_offset", integer(0, 65534), { default: "10000" }),
+    sentinelMasters: list("sentinel_masters", text),
+    dynListen: scalar("dyn_listen", tcpAddress),
+    statsListen: scalar("stats_listen", tcpAddress, { default: "0.0.0.0:22222" }),
+  }),
+  ...group("Storage", {
+    server: onlyItem("servers", dataStoreAddress),
+    workers: scalar("workers", workerCount, { default: "1" }),
+    dataStore: scalar("data_store", oneOf(["redis", "memcached"], { "0": "redis", "1": "memcached" }), {
+      default: "0",
+    }),
+    datastoreConnections: scalar("datastore_connections", integer(1, 255), { default: "1", zeroIsUnset: true }),
+    preconnect: scalar("preconnect", boolean, { default: "true" }),
+    datastoreUser: scalar("datastore_user", text),
+    datastorePassword: scalar("datastore_password", text, { secret: true }),
+    datastoreDatabase: scalar("datastore_database", integer(0, 65535), { default: "0" }),
+    databases: scalar("databases", integer(1, 1024), { default: "15" }),
+    dataStoreSync: scalar("data_store_sync", oneOf(["full", "normal", "off"]), { default: "normal" }),
+    maxMemoryBytes: scalar("data_store_maxmemory", byteSize(0, 1024 ** 4), { default: "0" }),
+    maxMemoryPolicy: scalar("data_store_maxmemory_policy", oneOf(evictionPolicies), { default: "noeviction" }),
+  }),
+  ...group("Ring", {
+    datacenter: scalar("datacenter", locationName, { default: "localdc" }),
+    rack: scalar("rack", locationName, { default: "localrack" }),
+    tokens: commaList("tokens", tokenList, { default: "0" }),
+    hash: scalar("hash", oneOf(hashNames), { default: "murmur" }),
+    hashTag: scalar("hash_tag", hashTag),
+    hashTagPrefixes: list("hash_tag_prefixes", text),
+  }),
+  ...group("Consistency", {
+    readConsistency: scalar("read_consistency", consistency, { default: "dc_one" }),
+    writeConsistency: scalar("write_consistency", consistency, { default: "dc_one" }),
+    replication: scalar("replication", oneOf(["leaderless", "ordered"]), { default: "ordered" }),
+    readRepairsEnabled: scalar("read_repairs_enabled", boolean, { default: "false" }),
+  }),
+  ...group("Timeouts and failures", {
+    primaryTimeoutMs: scalar("primary_timeout", duration(100, 60_000), { default: "1000" }),
+    timeoutMs: scalar("timeout", duration(1, INT_MAX), { default: "5000", zeroIsUnset: true }),
+    autoEjectHosts: scalar("auto_eject_hosts", boolean, { default: "true" }),
+    serverRetryTimeoutMs: scalar("server_retry_timeout", duration(1, INT_MAX), { default: "10000", zeroIsUnset: true }),
+    serverFailureLimit: scalar("server_failure_limit", integer(1, INT_MAX), { default: "3", zeroIsUnset: true }),
+  }),
+  ...group("Limits", {
+    clientConnections: scalar("client_connections", integer(0, INT_MAX), { default: "10000" }),
+    clientIdleTimeoutMs: scalar("client_idle_timeout", duration(0, INT_MAX), { default: "0" }),
+    clientRateLimit: scalar("client_rate_limit", integer(0, INT_MAX), { default: "0" }),
+    clientIdentity: scalar("client_identity", oneOf(["name", "user", "address"]), { default: "name" }),
+    clientOutputLimits: scalar("client_output_buffer_limit", outputLimits, {
+      default: "normal 64mb 16mb 60 pubsub 32mb 8mb 60",
+    }),
+    backlog: scalar("backlog", integer(1, 65535), { default: "512", zeroIsUnset: true }),
+    maxRequestBytes: scalar("max_request_bytes", byteSize(1024, 512 * 1024 ** 2), { default: "64mb" }),
+    bufferBudgetBytes: scalar("buffer_budget", autoOr(byteSize(1024 ** 2, 1024 ** 4)), { default: "auto" }),
+    maxClientPending: scalar("max_client_pending", integer(1, 1048576), { default: "4096" }),
+    maxLinkPending: scalar("max_link_pending", integer(1, 16777216), { default: "65536" }),
+    maxHeldWrites: scalar("max_held_writes", integer(1, 16777216), { default: "1000000" }),
+    maxHeldBytes: scalar("max_held_bytes", byteSize(1024 ** 2, 1024 ** 4), { default: "256mb" }),
+    copyRate: scalar("copy_rate", byteSize(1024, 1024 ** 4), { default: "32mb" }),
+  }),
+  ...group("Access", {
+    requirepass: scalar("requirepass", text, { secret: true }),
+    aclFile: scalar("aclfile", text),
+    enableDebugCommand: scalar("enable_debug_command", boolean, { default: "false" }),
+    adminToken: scalar("admin_token", bearerToken, { secret: true }),
+  }),
+  ...group("Encryption", {
+    tlsCertFile: scalar("tls_cert_file", text),
+    tlsKeyFile: scalar("tls_key_file", text),
+    tlsClientCaFile: scalar("tls_client_ca_file", text),
+    tlsCaFile: scalar("tls_ca_file", text),
+    secureServerOption: scalar("secure_server_option", oneOf(linkSecurities), { default: "none" }),
+    pemKeyFile: scalar("pem_key_file", text, { default: "conf/dynomite.pem" }),
+    allowLegacyPeers: scalar("allow_c_peers", boolean, { default: "false" }),
+    mbufSize: scalar("mbuf_size", integer(512, 512000, 16), { default: "16384", zeroIsUnset: true }),
+    datastoreCaFile: scalar("datastore_tls_ca_file", text),
+    statsTls: scalar("stats_tls", boolean, { default: "false" }),
+  }),
+  ...group("Peers and gossip", {
+    dynSeeds: list("dyn_seeds", seedAddress),
+    dynSeedProvider: scalar("dyn_seed_provider", oneOf(seedProviders), { default: "simple_provider" }),
+    dynSeedFile: scalar("dyn_seed_file", text),
+    startState: scalar("start_state", oneOf(["normal", "standby", "writes_only"]), { default: "normal" }),
+    localPeerConnections: scalar("local_peer_connections", integer(1, 255), { default: "1", zeroIsUnset: true }),
+    remotePeerConnections: scalar("remote_peer_connections", integer(1, 255), { default: "1", zeroIsUnset: true }),
+    connMsgRate: scalar("conn_msg_rate", { ...integer(0, INT_MAX), unit: "messages/s" }, { default: "50000" }),
+    enableGossip: scalar("enable_gossip", boolean, { default: "false" }),
+    gossipIntervalMs: scalar("gos_interval", duration(100, INT_MAX), { default: "30000", zeroIsUnset: true }),
+    phiThreshold: scalar("gos_phi_threshold", integer(3, 30), { default: "8" }),
+    forgetAfterMs: scalar("gos_forget_after", duration(0, INT_MAX), { default: "259200000" }),
+    env: scalar("env", text, { default: "aws" }),
+  }),
+  ...group("Monitoring", {
+    slowlogSlowerThanUs: scalar("slowlog_log_slower_than", duration(-1, INT_MAX, "µs"), { default: "10000" }),
+    slowlogLengthMax: scalar("slowlog_max_len", integer(0, 1_000_000), { default: "128" }),
+    hotkeysSampleEvery: scalar("hotkeys_sample_every", integer(0, 1_000_000), { default: "256" }),
+    traceSampleEvery: scalar("trace_sample_every", integer(0, 1_000_000), { default: "0" }),
+  }),
+  ...group("Logging", {
+    logFormat: scalar("log_format", oneOf(["text", "json"]), { default: "text" }),
+    logAdminCommands: scalar("log_admin_commands", boolean, { default: "false" }),
+  }),
+  ...group("Deprecated", {
+    redis: deprecated("redis", boolean, "use data_store instead: 0 for true, 1 for false"),
+    statsInterval: deprecated(
+      "stats_interval",
+      integer(0, INT_MAX),
+      "no effect: statistics are computed for each request",
+    ),
+    maxMsgs: deprecated(
+      "max_msgs",
+      integer(100000, 1000000),
+      "no effect: see max_client_pending and max_link_pending",
+      { zeroIsUnset: true },
+    ),
+    distribution: deprecated("distribution", text, "no effect: keys are always distributed by token"),
+    serverConnections: deprecated("server_connections", text, "no effect: see datastore_connections"),
+    dynReadTimeout: deprecated("dyn_read_timeout", integer(0, INT_MAX), "no effect, as in C Dynomite: see timeout"),
+    dynWriteTimeout: deprecated("dyn_write_timeout", integer(0, INT_MAX), "no effect, as in C Dynomite: see timeout"),
+    dynConnections: deprecated(
+      "dyn_connections",
+      integer(0, INT_MAX),
+      "no effect, as in C Dynomite: see local_peer_connections and remote_peer_connections",
+    ),
+    dynPort: deprecated("dyn_port", integer(0, 65535), "no effect, as in C Dynomite: dyn_listen has the port"),
+    dynSecureListen: deprecated("dyn_secure_listen", tcpAddress, "no effect: see secure_server_option"),
+    reconKeyFile: deprecated("recon_key_file", text, "no effect, as in C Dynomite"),
+    reconIvFile: deprecated("recon_iv_file", text, "no effect, as in C Dynomite"),
+  }),
+} satisfies { readonly [F in ConfField]: Option<Conf[F]> };
 
 export type { Conf, Values };
 
@@ -709,9 +206,11 @@ export type { Conf, Values };
 export type ConfField = Exclude<keyof Conf, "poolName" | "workerServers">;
 
 /** All options with the names of their fields, in the order of the documentation. */
-export const optionRows: readonly (readonly [field: string, option: Option<unknown>])[] = Object.entries(options);
+export const optionRows: readonly (readonly [field: string, option: GroupedOption<unknown>])[] = Object.entries(
+  options,
+);
 
 /** The option that files call `key`. */
-export function findOption(key: string): readonly [field: string, option: Option<unknown>] | undefined {
+export function findOption(key: string): readonly [field: string, option: GroupedOption<unknown>] | undefined {
   return optionRows.find(([, option]) => option.key === key);
 }

@@ -22,8 +22,8 @@ export class Problem {
 export interface ValueType<T> {
   /** The valid values, as a noun: `an integer from 1 to 65535`. */
   readonly expected: string;
-  /** `T` as conf.ts writes it. The types of flags have none. */
-  readonly typeName?: string;
+  /** The unit of a plain number, such as `ms`. Counts have none, and sizes are written with their own. */
+  readonly unit?: string;
   parse(text: string): T | Problem;
   format(value: T): string;
 }
@@ -81,7 +81,6 @@ export function integer(min: number, max: number, step = 1): ValueType<number> {
   const expected = `${step === 1 ? "an integer" : `a multiple of ${step}`} from ${min} to ${max}`;
   return {
     expected,
-    typeName: "number",
     parse(text) {
       const value = isDigits(min < 0 ? text.replace(/^-/, "") : text) ? Number(text) : NaN;
       return value >= min && value <= max && value % step === 0 ? value : mismatch(expected, text);
@@ -106,7 +105,7 @@ export function duration(min: number, max: number, unit: "ms" | "µs" = "ms"): V
   const expected = `${number.expected}, in ${unit} or with a unit, such as 5s or 2m`;
   return {
     expected,
-    typeName: "number",
+    unit,
     parse(text) {
       const [, digits, name] = /^([0-9]+)\s?([a-zµ]+)$/.exec(text.toLowerCase()) ?? [];
       const converted = Number(digits) * microseconds[name ?? ""]! / microseconds[unit]!;
@@ -122,7 +121,6 @@ export function byteSize(min: number, max: number): ValueType<number> {
   const expected = `a size from ${formatBytes(min)} to ${formatBytes(max)}, in bytes or with the unit kb, mb or gb`;
   return {
     expected,
-    typeName: "number",
     parse(text) {
       const value = parseBytes(text);
       return value >= min && value <= max ? value : mismatch(expected, text);
@@ -139,7 +137,6 @@ export function autoOr(size: ValueType<number>): ValueType<number> {
   const expected = `auto, or ${size.expected}`;
   return {
     expected,
-    typeName: "number",
     parse(text) {
       if (text === "auto") return AUTO;
       const value = size.parse(text);
@@ -156,7 +153,6 @@ export const canSharePorts: boolean = Deno.build.os === "linux";
 
 /** A number of workers. `auto` is one for each core that the process may use. */
 export const workerCount: ValueType<number> = {
-  typeName: "number",
   expected: `auto, or an integer from 1 to ${WORKERS_MAX}`,
   parse(text) {
     if (text === "auto") return canSharePorts ? Math.min(navigator.hardwareConcurrency, WORKERS_MAX) : 1;
@@ -168,7 +164,6 @@ export const workerCount: ValueType<number> = {
 
 /** `client-output-buffer-limit` as in a configuration file of Redis, without the name. */
 export const outputLimits: ValueType<OutputLimits> = {
-  typeName: "OutputLimits",
   expected: "normal or pubsub, a hard limit, a soft limit and its seconds, such as normal 64mb 16mb 60",
   parse(text) {
     const limits = parseOutputLimits(text, defaultOutputLimits);
@@ -179,7 +174,6 @@ export const outputLimits: ValueType<OutputLimits> = {
 
 /** `true` or `false`. The other booleans of YAML 1.1 (`yes`, `On`) are refused: YAML 1.2 reads them as text. */
 export const boolean: ValueType<boolean> = {
-  typeName: "boolean",
   expected: "true or false",
   parse: (text) => text === "true" ? true : text === "false" ? false : mismatch(boolean.expected, text),
   format: String,
@@ -190,7 +184,6 @@ export function oneOf<const W extends string>(words: readonly W[], aliases: Reco
   const expected = `one of ${[...words, ...Object.keys(aliases)].join(", ")}`;
   return {
     expected,
-    typeName: words.map((word) => `"${word}"`).join(" | "),
     parse(text) {
       const found = words.find((word) => word.toLowerCase() === text.toLowerCase()) ??
         (Object.hasOwn(aliases, text) ? aliases[text] : undefined);
@@ -202,7 +195,6 @@ export function oneOf<const W extends string>(words: readonly W[], aliases: Reco
 
 /** The name of a consistency level, in any case. */
 export const consistency: ValueType<Consistency> = {
-  typeName: "Consistency",
   expected: `one of ${consistencyNames.join(", ")}`,
   parse: (text) => parseConsistency(text) ?? mismatch(consistency.expected, text),
   format: (value) => consistencyNames[value],
@@ -212,7 +204,6 @@ export const consistency: ValueType<Consistency> = {
 function textLike(expected: string, pattern: RegExp): ValueType<string> {
   return {
     expected,
-    typeName: "string",
     parse: (text) => pattern.test(text) ? text : mismatch(expected, text),
     format: (value) => value,
   };
@@ -263,7 +254,6 @@ function parseHostPort(written: string): { host: string; port: number } | string
 
 /** `host:port` to listen on or connect to. */
 export const tcpAddress: ValueType<Address> = {
-  typeName: "Address",
   expected: "host:port, such as 127.0.0.1:8102 or [::1]:8102",
   parse(written) {
     const parts = parseHostPort(written);
@@ -274,7 +264,6 @@ export const tcpAddress: ValueType<Address> = {
 
 /** `host:port`, or the absolute path of a unix socket. */
 export const anyAddress: ValueType<Address> = {
-  typeName: "Address",
   expected: "host:port, such as 127.0.0.1:8102 or [::1]:8102, or the absolute path of a unix socket",
   parse(written) {
     if (written.startsWith("/")) return { kind: "unix", path: written };
@@ -286,7 +275,6 @@ export const anyAddress: ValueType<Address> = {
 
 /** Unsigned 32-bit integers separated by commas, in the order written. */
 export const tokenList: ValueType<readonly number[]> = {
-  typeName: "readonly number[]",
   expected: `integers from 0 to ${TOKEN_MAX}, separated by commas without spaces`,
   parse(written) {
     const tokens: number[] = [];
@@ -323,7 +311,6 @@ const TLS_SCHEME = "rediss://";
 
 /** A line of `servers`. The weight must be a number and has no effect: a node has one datastore. */
 export const dataStoreAddress: ValueType<DataStoreAddress> = {
-  typeName: "DataStoreAddress",
   expected: "host:port:weight [name], rediss://host:port [name], /path/to.sock:weight [name], embedded, or " +
     "embedded:/path/to.db",
   parse(written) {
@@ -363,7 +350,6 @@ export const dataStoreAddress: ValueType<DataStoreAddress> = {
  * A line of `dyn_seeds`, and a record of a seeds provider. Split from the right, because the host may contain colons.
  */
 export const seedAddress: ValueType<SeedAddress> = {
-  typeName: "SeedAddress",
   expected: "host:port:rack:datacenter:tokens [name], such as 10.0.0.2:8101:rack2:dc1:0",
   parse(written) {
     const invalid = (reason: string) => mismatch(seedAddress.expected, written, reason);

@@ -1,6 +1,6 @@
 /** The output of `--help`. */
 import { unitOf } from "../describe.ts";
-import { groups, type Option } from "../option.ts";
+import { docOf, groups, isRequired, type Option } from "../option.ts";
 import { optionRows } from "../schema.ts";
 import { wrap } from "../wrap.ts";
 import { describeCommonFlags, describeFlags } from "./flags.ts";
@@ -60,14 +60,14 @@ function describeOptions(width: number): string[] {
     `${group}:`,
     ...optionRows.filter(([, option]) => option.group === group).flatMap(([, option]) => [
       `  ${option.key} (${describeValue(option)})`,
-      ...wrap(option.doc, width - 6).map((line) => `      ${line}`),
+      ...wrap(docOf(option), width - 6).map((line) => `      ${line}`),
     ]),
   ]);
 }
 
 /** The valid values and the default: `an integer from 1 to 255; default 1`. */
 function describeValue(option: Option<unknown>): string {
-  const { default: value, required, shape, type } = option;
-  const use = required ? "; required" : value === undefined ? "" : `; default ${value}${unitOf(option)}`;
+  const { default: value, shape, type } = option;
+  const use = isRequired(option) ? "; required" : value === undefined ? "" : `; default ${value}${unitOf(option)}`;
   return `${shape === "list" ? "list of " : ""}${type.expected}${use}`;
 }

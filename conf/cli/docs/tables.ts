@@ -1,7 +1,7 @@
 /** The generated tables of the manual. */
 import { describeRoutes, routes } from "../../../core/admin/routes.ts";
 import { unitOf } from "../../describe.ts";
-import { groups } from "../../option.ts";
+import { docOf, groups, isRequired } from "../../option.ts";
 import { optionRows } from "../../schema.ts";
 import { describeFlags } from "../flags.ts";
 import { implementations } from "../mod.ts";
@@ -14,9 +14,9 @@ import { describeCommands } from "./describe_commands.ts";
 export function describeOptionsMarkdown(): string {
   const tables = groups.map((group) => {
     const rows = optionRows.filter(([, option]) => option.group === group).map(([, option]) => {
-      const { default: value, required } = option;
-      const shown = required ? "required" : value === undefined ? "" : `\`${value}\`${unitOf(option)}`;
-      return [`\`${option.key}\``, shown, cell(option.doc), cell(option.type.expected)];
+      const value = option.default;
+      const shown = isRequired(option) ? "required" : value === undefined ? "" : `\`${value}\`${unitOf(option)}`;
+      return [`\`${option.key}\``, shown, cell(docOf(option)), cell(option.type.expected)];
     });
     return `### ${group}\n\n${markdownTable(["option", "default", "description", "values"], rows)}`;
   });

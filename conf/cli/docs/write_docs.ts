@@ -1,6 +1,5 @@
-/** `deno task docs`: writes the sample configurations, the type `Conf`, and the generated tables of the manual. */
+/** `deno task docs`: writes the sample configurations and the generated tables of the manual. */
 import { describeSample } from "../../describe.ts";
-import { describeConfType } from "./describe_type.ts";
 import { samples } from "./samples.ts";
 import { generatedTables, replaceMarked } from "./tables.ts";
 
@@ -9,7 +8,6 @@ const root = new URL("../../../", import.meta.url);
 for (const [name, sample] of Object.entries(samples)) {
   await Deno.writeTextFile(new URL(`conf/${name}`, root), describeSample(sample));
 }
-await Deno.writeTextFile(new URL("conf/conf.ts", root), describeConfType());
 for (const { page, marker, content } of generatedTables()) {
   const url = new URL(page, root);
   await Deno.writeTextFile(url, replaceMarked(await Deno.readTextFile(url), marker, content));
