@@ -25,6 +25,31 @@ export interface OutlineKey {
 /** Flow collections that are nested deeper are skipped. */
 const FLOW_DEPTH_MAX = 64;
 
+// The tokens. Each pattern is sticky, and the text always ends with a line break.
+const DIRECTIVE_OR_DOCUMENT_MARKER = /%[^\n]*|(?:---|\.\.\.)(?=[ \t\n])/y;
+const SPACES = /[ \t]*/y;
+const REST_OF_LINE = /[^\n]*\n/y;
+const ITEM = /-(?=[ \t\n])/y;
+/** The indicators of an explicit key and its value, an anchor, or a tag. */
+const NODE_PREFIX = /[?:](?=[ \t\n])|[&!][^ \t\n]*/y;
+/** It may have several lines. */
+const QUOTED = /"(?:[^"\\]|\\[^])*"?|'(?:[^']|'')*'?/y;
+/** A plain scalar ends at a colon, a comment or the end of the line, and in a flow collection also at an indicator. */
+const BLOCK_PLAIN = /(?:(?!:[ \t\n]|(?<=[ \t])#)[^\n])*/y;
+const FLOW_PLAIN = /(?:(?!:[ \t\n,[\]{}]|(?<=[ \t])#)[^\n,[\]{}])*/y;
+const BLOCK_COLON = /[ \t]*:(?=[ \t\n])/y;
+const FLOW_COLON = /:/y;
+/** Spaces, line breaks and comments. */
+const FLOW_SPACES = /(?:[ \t\n]|#[^\n]*)*/y;
+const FLOW_COMMA = /,/y;
+const FLOW_START = /[[{]/y;
+const FLOW_END = /[\]}]|$/y;
+
+/** The header of a block scalar (`|` or `>`), and all lines that are empty or indented deeper than the parent. */
+function blockScalar(parentColumn: number): RegExp {
+  return new RegExp(`[|>][^\\n]*(?:\\n(?:[ \\t]{${parentColumn + 1}}[^\\n]*|[ \\t]*(?=\\n)))*`, "y");
+}
+
 /** All keys of `text` in their order. */
 export function outlineYaml(text: string): readonly OutlineKey[] {
   return new Outliner(text).walk();
@@ -40,196 +65,91 @@ class Outliner {
   #lineStart = 0;
 
   constructor(text: string) {
-    this.#text = text.replace(/^\ufeff/, "").replace(/\r\n?/g, "\n");
+    this.#text = `${text.replace(/^\ufeff/, "").replace(/\r\n?/g, "\n")}\n`;
   }
 
   walk(): readonly OutlineKey[] {
-    while (this.#offset < this.#text.length) {
-      this.#readBlockLine();
-      this.#skipLine();
-    }
+    do this.#readBlockLine(); while (this.#take(REST_OF_LINE) !== undefined);
     return this.#keys;
   }
 
-  get #column(): number {
-    return this.#offset - this.#lineStart;
-  }
-  #peek(ahead = 0): string {
-    return this.#text[this.#offset + ahead] ?? "\n";
-  }
-  /** Skips one character, which may be a line break. */
-  #advance(): void {
-    if (this.#text[this.#offset++] === "\n") {
-      this.#line++;
-      this.#lineStart = this.#offset;
-    }
-  }
-  #skipSpaces(): void {
-    while (this.#peek() === " " || this.#peek() === "\t") this.#offset++;
-  }
-  #skipLine(): void {
-    while (this.#offset < this.#text.length && this.#peek() !== "\n") this.#offset++;
-    this.#advance();
-  }
-  #isSpaceAt(ahead: number): boolean {
-    return /[ \t\n]/.test(this.#peek(ahead));
+  /** Consumes and returns the token at the current position, if it matches. */
+  #take(pattern: RegExp): string | undefined {
+    pattern.lastIndex = this.#offset;
+    const token = pattern.exec(this.#text)?.[0];
+    if (token === undefined) return undefined;
+    const lines = token.split("\n");
+    this.#offset += token.length;
+    this.#line += lines.length - 1;
+    if (lines.length > 1) this.#lineStart = this.#offset - lines.at(-1)!.length;
+    return token;
   }
 
-  /**
-   * Reads a line in block style. A flow collection, block scalar or quoted text that starts on it may have more lines.
-   */
+  /** Reads a line in block style. A flow collection, block scalar or quoted scalar that starts on it may have more lines. */
   #readBlockLine(): void {
-    if (this.#column === 0) {
-      if (this.#peek() === "%") return;
-      if (/^(?:---|\.\.\.)(?=[ \t\n]|$)/.test(this.#text.slice(this.#offset, this.#offset + 4))) this.#offset += 3;
-    }
-    // The column of the innermost `- ` or key on this line. A block scalar ends at the first line that isn't indented
-    // deeper.
+    this.#take(DIRECTIVE_OR_DOCUMENT_MARKER);
+    // The column of the innermost `- ` or key on this line.
     let parentColumn = -1;
     while (true) {
-      this.#skipSpaces();
-      const column = this.#column;
-      const first = this.#peek();
-      if (first === "\n" || first === "#") return;
-      if (first === "-" && this.#isSpaceAt(1)) {
-        this.#addItem(column);
-        parentColumn = column;
-        this.#offset++;
-      } else if ((first === "?" || first === ":") && this.#isSpaceAt(1)) {
-        this.#offset++;
-      } else if (first === "&" || first === "!") {
-        while (!this.#isSpaceAt(0)) this.#offset++;
-      } else if (first === "|" || first === ">") {
-        return this.#skipBlockScalar(parentColumn);
-      } else if (first === "{" || first === "[") {
-        return this.#readFlow(this.#open.at(-1)?.key, 0);
+      this.#take(SPACES);
+      const [first, line, column] = [this.#text[this.#offset], this.#line, this.#offset - this.#lineStart];
+      if (first === "#") return;
+      if (first === "|" || first === ">") return void this.#take(blockScalar(parentColumn));
+      if (this.#readFlow(this.#open.at(-1)?.key, 0)) return;
+      if (this.#take(NODE_PREFIX)) continue;
+      if (this.#take(ITEM)) {
+        // List items may have the same column as their key.
+        this.#closeKeysFrom(column + 1)?.items.push(line);
       } else {
-        const line = this.#line;
-        const name = first === '"' || first === "'" ? this.#readQuoted() : this.#readPlain("block");
-        this.#skipSpaces();
-        if (this.#peek() !== ":" || !this.#isSpaceAt(1)) return;
-        this.#offset++;
-        this.#addBlockKey(column, name, line);
-        parentColumn = column;
+        const name = this.#readScalar(BLOCK_PLAIN);
+        if (!this.#take(BLOCK_COLON)) return;
+        const key = this.#addKey(this.#closeKeysFrom(column), name, line);
+        this.#open.push({ column, key });
       }
+      parentColumn = column;
     }
   }
 
-  /** Skips the header of the scalar (`|` or `>`) and all lines that are indented deeper than the parent. */
-  #skipBlockScalar(parentColumn: number): void {
-    this.#skipLine();
-    while (this.#offset < this.#text.length) {
-      const start = this.#offset;
-      this.#skipSpaces();
-      if (this.#peek() !== "\n" && this.#column <= parentColumn) {
-        // The scalar has ended on the previous line: go back to its line break.
-        this.#offset = start - 1;
-        this.#line--;
-        return;
-      }
-      this.#skipLine();
-    }
+  /** Of the escapes in a quoted scalar, only those of quotes and backslashes are resolved. */
+  #readScalar(plain: RegExp): string {
+    const quoted = this.#take(QUOTED);
+    if (quoted === undefined) return this.#take(plain)!.trimEnd();
+    return quoted.slice(1, -1).replaceAll(quoted[0] === '"' ? /\\([^])/g : /'(')/g, "$1");
   }
 
-  /** A quoted scalar, which may have several lines. Of the escapes only `\"` and `\\` are resolved. */
-  #readQuoted(): string {
-    const quote = this.#peek();
-    let content = "";
-    this.#advance();
-    while (this.#offset < this.#text.length) {
-      if (this.#peek() === quote) {
-        if (quote === '"' || this.#peek(1) !== "'") break;
-        this.#advance();
-      } else if (quote === '"' && this.#peek() === "\\") {
-        this.#advance();
-      }
-      content += this.#peek();
-      this.#advance();
-    }
-    this.#advance();
-    return content;
-  }
-
-  /** A plain scalar: it ends at a colon, a comment or the end of the line, and in a flow collection at an indicator. */
-  #readPlain(context: "block" | "flow"): string {
-    const start = this.#offset;
+  /** Reads the flow collection that is the value of `parent`. Returns false if none starts here. */
+  #readFlow(parent: OutlineKey | undefined, depth: number): boolean {
+    const bracket = this.#take(FLOW_START);
+    if (bracket === undefined) return false;
+    if (depth > FLOW_DEPTH_MAX) this.#offset = this.#text.length;
     while (true) {
-      const character = this.#peek();
-      if (character === "\n") break;
-      if (character === "#" && /[ \t]/.test(this.#text[this.#offset - 1] ?? " ")) break;
-      if (context === "flow" && ",[]{}".includes(character)) break;
-      if (character === ":" && (this.#isSpaceAt(1) || (context === "flow" && ",[]{}".includes(this.#peek(1))))) {
-        break;
-      }
-      this.#offset++;
-    }
-    return this.#text.slice(start, this.#offset).trimEnd();
-  }
-
-  /** Reads the flow collection that is the value of `parent`, with its closing bracket. */
-  #readFlow(parent: OutlineKey | undefined, depth: number): void {
-    if (depth > FLOW_DEPTH_MAX) {
-      this.#offset = this.#text.length;
-      return;
-    }
-    const isList = this.#peek() === "[";
-    this.#advance();
-    while (this.#offset < this.#text.length) {
-      this.#skipFlowSpaces();
-      const first = this.#peek();
-      if (first === "]" || first === "}") return this.#advance();
-      if (first === ",") {
-        this.#advance();
-        continue;
-      }
+      this.#take(FLOW_SPACES);
+      if (this.#take(FLOW_END) !== undefined) return true;
+      if (this.#take(FLOW_COMMA)) continue;
       const line = this.#line;
-      if (isList) parent?.items.push(line);
-      const before = this.#offset;
+      if (bracket === "[") parent?.items.push(line);
       const name = this.#readFlowNode(parent, depth);
-      this.#skipFlowSpaces();
-      if (this.#peek() === ":") {
-        this.#advance();
-        this.#skipFlowSpaces();
-        const key = { path: [...(parent?.path ?? []), name], line, items: [] };
-        this.#keys.push(key);
-        if (!",]}".includes(this.#peek())) this.#readFlowNode(key, depth);
-      }
-      // Skip a character that starts no node, so that the loop always ends.
-      if (this.#offset === before) this.#advance();
+      if (this.#take(FLOW_COLON)) this.#readFlowNode(this.#addKey(parent, name, line), depth);
     }
   }
 
   /** Reads a scalar and returns its text, or a nested collection and returns "". */
   #readFlowNode(parent: OutlineKey | undefined, depth: number): string {
-    const first = this.#peek();
-    if (first === "[" || first === "{") {
-      this.#readFlow(parent, depth + 1);
-      return "";
-    }
-    if (first === '"' || first === "'") return this.#readQuoted();
-    return this.#readPlain("flow");
+    this.#take(FLOW_SPACES);
+    const text = this.#readFlow(parent, depth + 1) ? "" : this.#readScalar(FLOW_PLAIN);
+    this.#take(FLOW_SPACES);
+    return text;
   }
 
-  /** Skips spaces, line breaks and comments. */
-  #skipFlowSpaces(): void {
-    while (this.#offset < this.#text.length) {
-      this.#skipSpaces();
-      if (this.#peek() === "#") this.#skipLine();
-      else if (this.#peek() === "\n") this.#advance();
-      else return;
-    }
-  }
-
-  #addBlockKey(column: number, name: string, line: number): void {
-    while (this.#open.length > 0 && this.#open.at(-1)!.column >= column) this.#open.pop();
-    const key = { path: [...(this.#open.at(-1)?.key.path ?? []), name], line, items: [] };
+  #addKey(parent: OutlineKey | undefined, name: string, line: number): OutlineKey {
+    const key = { path: [...parent?.path ?? [], name], line, items: [] };
     this.#keys.push(key);
-    this.#open.push({ column, key });
+    return key;
   }
 
-  /** List items may have the same column as their key, so an item closes only the keys in deeper columns. */
-  #addItem(column: number): void {
-    while (this.#open.length > 0 && this.#open.at(-1)!.column > column) this.#open.pop();
-    this.#open.at(-1)?.key.items.push(this.#line);
+  /** Closes the keys in this column and deeper ones. Returns the innermost key that stays open. */
+  #closeKeysFrom(column: number): OutlineKey | undefined {
+    while (this.#open.length > 0 && this.#open.at(-1)!.column >= column) this.#open.pop();
+    return this.#open.at(-1)?.key;
   }
 }
