@@ -1,12 +1,10 @@
-import { dirname } from "node:path";
 import { equalBytes, NO_BYTES } from "../core/lib/bytes.ts";
 import { toUtf8 } from "../core/lib/text_encoding.ts";
-import { denoFileSystem } from "../core/system/deno_file_system.ts";
 import type { AclFile } from "../core/users.ts";
-import { storedName } from "./text_file.ts";
+import { replaceFile, storedName } from "./text_file.ts";
 
 /**
- * The file of the option `aclfile`. What clients change of it is in a file beside it. `worker` is the number of a
+ * The file of the option `aclfile`. Changes that clients make to users are stored in a file next to it. `worker` is the number of a
  * worker, which shares the files with the others.
  */
 export function aclFile(path: string, worker?: number): AclFile {
@@ -35,16 +33,4 @@ export function aclFile(path: string, worker?: number): AclFile {
     },
     writeChanges: (content) => replaceFile(changesPath, suffix, content),
   };
-}
-
-/** The new file replaces the old one at once, so that a crash or a power failure leaves one of them. */
-function replaceFile(path: string, suffix: string, content: Uint8Array): void {
-  const next = path + suffix;
-  Deno.writeFileSync(next, content, { mode: 0o600 });
-  {
-    using file = denoFileSystem.open(next, "write");
-    file.flush();
-  }
-  Deno.renameSync(next, path);
-  denoFileSystem.flushFolder(dirname(path));
 }

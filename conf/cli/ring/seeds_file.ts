@@ -1,9 +1,11 @@
-/** Changes the records of a seeds file (docs/operate/discovery.md), and keeps all else as it is. */
+/** Changes the records of a seeds file (docs/operate/discovery.md), and leaves everything else unchanged. */
 import { AdminError } from "../shared/admin_client.ts";
+import { replaceFile } from "../../text_file.ts";
+import { encode } from "../../../core/lib/bytes.ts";
 import { decodeText } from "../../../core/lib/text_encoding.ts";
 import { messageOf } from "../../../core/system/logger.ts";
 
-/** A record stands for its address: the file may have the tokens in another order. */
+/** Records are matched by their addresses, because the file may have the tokens in another order. */
 export function changeSeeds(text: string, removed: readonly string[], added: readonly string[]): string {
   const addressOf = (record: string) => /^(?:\[.*\]|[^:]*):\d+/.exec(record.trim())?.[0].toLowerCase();
   const addresses = new Set([...removed, ...added].map(addressOf));
@@ -17,7 +19,7 @@ export function changeSeeds(text: string, removed: readonly string[], added: rea
   return `${kept}${kept === "" || kept.endsWith("\n") ? "" : "\n"}${added.map((record) => `${record}\n`).join("")}`;
 }
 
-/** Replaces the file in one step, so that nodes never read half of it. The new one is UTF-8. */
+/** Replaces the file atomically, so that nodes never read half of it. The new one is UTF-8. */
 export async function changeSeedsFile(
   path: string,
   removed: readonly string[],
@@ -25,13 +27,11 @@ export async function changeSeedsFile(
 ): Promise<void> {
   try {
     const real = await Deno.realPath(path);
-    const next = `${real}.next`;
     const text = decodeText(await Deno.readFile(real));
     if (text === undefined) throw new Error("expected UTF-8 or UTF-16");
-    await Deno.writeTextFile(next, changeSeeds(text, removed, added));
     const { mode } = await Deno.stat(real);
-    if (mode !== null && Deno.build.os !== "windows") await Deno.chmod(next, mode & 0o777);
-    await Deno.rename(next, real);
+    const permissions = mode === null || Deno.build.os === "windows" ? undefined : mode & 0o777;
+    replaceFile(real, ".next", encode(changeSeeds(text, removed, added)), permissions);
   } catch (error) {
     throw new AdminError(`--seeds-file: can't change ${path}: ${messageOf(error)}`);
   }
