@@ -53,24 +53,28 @@ export type LogFields = Readonly<Record<string, string | number | boolean | unde
  */
 export type Logger = { readonly [S in Severity]: (message: string, fields?: LogFields) => void };
 
+/** The base of a logger that handles the lines of all severities in one method. */
+export abstract class BaseLogger implements Logger {
+  readonly error: Logger["error"] = (message, fields) => this.log("error", message, fields);
+  readonly warn: Logger["warn"] = (message, fields) => this.log("warn", message, fields);
+  readonly notice: Logger["notice"] = (message, fields) => this.log("notice", message, fields);
+  readonly info: Logger["info"] = (message, fields) => this.log("info", message, fields);
+  readonly debug: Logger["debug"] = (message, fields) => this.log("debug", message, fields);
+
+  protected abstract log(severity: Severity, message: string, fields: LogFields | undefined): void;
+}
+
+/** A logger that passes the lines of all severities to one function. */
+export function loggerOf(log: (severity: Severity, message: string, fields?: LogFields) => void): Logger {
+  return Object.fromEntries(severities.map((severity) => [severity, log.bind(undefined, severity)])) as Logger;
+}
+
 /** Drops every line. */
-export const silentLogger: Logger = {
-  error() {},
-  warn() {},
-  notice() {},
-  info() {},
-  debug() {},
-};
+export const silentLogger: Logger = loggerOf(() => {});
 
 /** A logger that adds `common` fields to every line. */
 export function withFields(logger: Logger, common: LogFields): Logger {
-  return {
-    error: (message, fields) => logger.error(message, { ...common, ...fields }),
-    warn: (message, fields) => logger.warn(message, { ...common, ...fields }),
-    notice: (message, fields) => logger.notice(message, { ...common, ...fields }),
-    info: (message, fields) => logger.info(message, { ...common, ...fields }),
-    debug: (message, fields) => logger.debug(message, { ...common, ...fields }),
-  };
+  return loggerOf((severity, message, fields) => logger[severity](message, { ...common, ...fields }));
 }
 
 const FIELD_LENGTH_MAX = 1_000;

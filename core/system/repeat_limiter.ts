@@ -11,7 +11,7 @@
  * period is limited too; those beyond it are counted together.
  */
 import type { Clock } from "./clock.ts";
-import { formatMessage, type LogFields, type Logger, type Severity } from "./logger.ts";
+import { BaseLogger, formatMessage, type LogFields, type Logger, type Severity } from "./logger.ts";
 
 /** Lines of one message per period. */
 export const LINES_MAX = 10;
@@ -29,7 +29,7 @@ interface Repeats {
   fields: LogFields | undefined;
 }
 
-export class RepeatLimiter implements Logger {
+export class RepeatLimiter extends BaseLogger {
   readonly #logger: Logger;
   readonly #clock: Clock;
   /** The repeats by severity and message, oldest first. Messages beyond the limit share one key: the severity. */
@@ -38,24 +38,9 @@ export class RepeatLimiter implements Logger {
   #closed = false;
 
   constructor(logger: Logger, clock: Clock) {
+    super();
     this.#logger = logger;
     this.#clock = clock;
-  }
-
-  error(message: string, fields?: LogFields): void {
-    this.#log("error", message, fields);
-  }
-  warn(message: string, fields?: LogFields): void {
-    this.#log("warn", message, fields);
-  }
-  notice(message: string, fields?: LogFields): void {
-    this.#log("notice", message, fields);
-  }
-  info(message: string, fields?: LogFields): void {
-    this.#log("info", message, fields);
-  }
-  debug(message: string, fields?: LogFields): void {
-    this.#log("debug", message, fields);
   }
 
   /** Logs the sums of the current period. Later lines aren't limited. */
@@ -66,7 +51,7 @@ export class RepeatLimiter implements Logger {
     this.#repeats.clear();
   }
 
-  #log(severity: Severity, message: string, fields: LogFields | undefined): void {
+  protected log(severity: Severity, message: string, fields: LogFields | undefined): void {
     if (this.#closed) return this.#logger[severity](message, fields);
     const repeats = this.#repeatsOf(severity, message);
     if (repeats.logged < LINES_MAX) {

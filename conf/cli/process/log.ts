@@ -1,14 +1,13 @@
 /**
- * The log of the process: implements the core's `Logger` with LogTape. Levels are C Dynomite's numbers and can change
+ * The log of the process: implements the core's `Logger`. Levels are C Dynomite's numbers and can change
  * at run time. Writes are synchronous, so that the last lines before an exit aren't lost.
  */
-import { configureSync, getLogger, type LogRecord, resetSync } from "@logtape/logtape";
 import {
+  BaseLogger,
   clipField,
   formatMessage,
   levelOf,
   type LogFields,
-  type Logger,
   LogLevel,
   messageOf,
   type Severity,
@@ -27,41 +26,35 @@ export interface LogOutput {
   close(): void;
 }
 
-/** LogTape's level of each severity. */
-const logTapeLevels = { error: "error", warn: "warning", notice: "info", info: "info", debug: "debug" } as const;
+export interface Line {
+  /** Milliseconds since 1970. */
+  readonly timestamp: number;
+  readonly severity: Severity;
+  /** The message with its placeholders filled in. */
+  readonly text: string;
+  readonly fields: LogFields;
+}
 
 const formats = { text: formatText, json: formatJson } as const;
-const category = "dynomite";
 
-/** LogTape has one configuration per process, so only one `Log` can be open at a time. */
-export class Log implements Logger {
+export class Log extends BaseLogger {
+  format: LogFormat;
   /** Called when the level was changed. */
   onLevel: (() => void) | undefined;
   readonly #output: LogOutput;
-  #format: (record: Line) => string;
   #level: number;
+  #isClosed = false;
   /** Lines that couldn't be written since the last successful write. */
   #lostCount = 0;
   #lostReason = "";
 
   constructor(output: LogOutput, level: number, format: LogFormat) {
+    super();
     this.#output = output;
     this.#level = level;
-    this.#format = formats[format];
-    configureSync({
-      reset: true,
-      sinks: { output: (record: LogRecord) => this.#write(record) },
-      loggers: [
-        { category, lowestLevel: "trace", sinks: ["output"] },
-        // LogTape would otherwise log its own messages to the console.
-        { category: ["logtape", "meta"], lowestLevel: "fatal", sinks: [] },
-      ],
-    });
+    this.format = format;
   }
 
-  set format(format: LogFormat) {
-    this.#format = formats[format];
-  }
   /** 0 to 11. Lines with a higher level are dropped. */
   get level(): number {
     return this.#level;
@@ -71,22 +64,6 @@ export class Log implements Logger {
     this.onLevel?.();
   }
 
-  error(text: string, fields?: LogFields): void {
-    this.#log("error", text, fields);
-  }
-  warn(text: string, fields?: LogFields): void {
-    this.#log("warn", text, fields);
-  }
-  notice(text: string, fields?: LogFields): void {
-    this.#log("notice", text, fields);
-  }
-  info(text: string, fields?: LogFields): void {
-    this.#log("info", text, fields);
-  }
-  debug(text: string, fields?: LogFields): void {
-    this.#log("debug", text, fields);
-  }
-
   /** See `LogOutput.reopen`. */
   reopen(): boolean {
     return this.#output.reopen();
@@ -94,69 +71,57 @@ export class Log implements Logger {
 
   /** Later lines are dropped. */
   close(): void {
-    resetSync();
+    this.#isClosed = true;
     this.#output.close();
   }
 
-  #log(severity: Severity, text: string, fields: LogFields = {}): void {
-    if (levelOf[severity] > this.#level) return;
-    const { category: subcategory, ...facts } = fields;
-    const logger = getLogger(subcategory === undefined ? category : [category, String(subcategory)]);
-    // LogTape would expand braces in a message as placeholders, so the text is a property.
-    logger[logTapeLevels[severity]]("{text}", { severity, text: formatMessage(text, facts), facts });
-  }
-
-  /**
-   * A failed write, such as to a full disk, drops the line. The next successful write reports how many were dropped.
-   */
-  #write(record: Line): void {
+  /** A failed write, such as to a full disk, drops the line. The next successful write reports how many were dropped. */
+  protected log(severity: Severity, message: string, fields: LogFields = {}): void {
+    if (this.#isClosed || levelOf[severity] > this.#level) return;
     try {
       if (this.#lostCount > 0) {
-        const text = `lost ${this.#lostCount} log lines: ${this.#lostReason}`;
-        const facts = { count: this.#lostCount, reason: this.#lostReason };
-        const properties = { severity: "error", text, facts };
-        this.#output.write(this.#format({ timestamp: record.timestamp, category: [category], properties }));
+        this.#write("error", "lost {count} log lines: {reason}", { count: this.#lostCount, reason: this.#lostReason });
         this.#lostCount = 0;
       }
-      this.#output.write(this.#format(record));
+      this.#write(severity, message, fields);
     } catch (error) {
       this.#lostCount++;
       this.#lostReason = messageOf(error);
     }
   }
+  #write(severity: Severity, message: string, fields: LogFields): void {
+    const line = { timestamp: Date.now(), severity, text: formatMessage(message, fields), fields };
+    this.#output.write(formats[this.format](line));
+  }
 }
-
-/** The properties are `severity`, `text` and `facts`. */
-type Line = Pick<LogRecord, "timestamp" | "category" | "properties">;
 
 /**
  * `[2026-11-23 08:29:00.123] notice: text`, in local time. Control characters and invisible formatting characters are escaped,
- * because texts from clients could otherwise add lines, control the terminal or reverse the text.
+ * because strings from clients could otherwise add lines, control the terminal or reverse the text.
  */
-export function formatText({ timestamp, properties }: Line): string {
+export function formatText({ timestamp, severity, text }: Line): string {
   const time = new Date(timestamp);
   const local = new Date(timestamp - time.getTimezoneOffset() * 60000).toISOString();
-  const text = String(properties.text).replaceAll(/[\p{Cc}\p{Cf}\u2028\u2029\ud800-\udfff]/gu, (character) => {
+  const escaped = text.replaceAll(/[\p{Cc}\p{Cf}\u2028\u2029\ud800-\udfff]/gu, (character) => {
     const code = character.codePointAt(0)!;
     return code < 256 ? `\\x${code.toString(16).padStart(2, "0")}` : `\\u{${code.toString(16)}}`;
   });
-  return `[${local.slice(0, 10)} ${local.slice(11, 23)}] ${String(properties.severity)}: ${text}\n`;
+  return `[${local.slice(0, 10)} ${local.slice(11, 23)}] ${severity}: ${escaped}\n`;
 }
 
 /** One JSON object per line: `time` in UTC, `level`, `category`, `message`, and the fields of the message. */
-export function formatJson({ timestamp, category, properties }: Line): string {
-  const { severity, text } = properties;
-  const facts = Object.entries(properties.facts as LogFields).map(([name, fact]) =>
-    [name, typeof fact === "string" ? clipField(fact) : fact] as const
-  );
+export function formatJson({ timestamp, severity, text, fields }: Line): string {
   const line = {
     time: new Date(timestamp).toISOString(),
     level: severity,
-    category: category.join("."),
+    category: fields.category === undefined ? "dynomite" : `dynomite.${fields.category}`,
     message: text,
   };
-  // The first spread puts the line's own fields first, the second keeps facts from replacing them.
-  return `${JSON.stringify({ ...line, ...Object.fromEntries(facts), ...line })}\n`;
+  const clipped = Object.entries(fields).map((
+    [name, value],
+  ) => [name, typeof value === "string" ? clipField(value) : value]);
+  // The first spread puts the line's own fields first, and the second keeps the message's fields from replacing them.
+  return `${JSON.stringify({ ...line, ...Object.fromEntries(clipped), ...line })}\n`;
 }
 
 export function stderrOutput(): LogOutput {
@@ -186,15 +151,11 @@ export function fileOutput(path: string): LogOutput {
   };
 }
 
-interface Writer {
-  writeSync(bytes: Uint8Array): number;
-}
-
 /**
  * Returns a function that writes a line, or throws. After a partial write, the next line starts with a line break, so
  * that it stays separate.
  */
-export function lineWriter(file: Writer): (line: string) => void {
+export function lineWriter(file: Pick<Deno.FsFile, "writeSync">): (line: string) => void {
   const encoder = new TextEncoder();
   let isPartial = false;
   return (line) => {

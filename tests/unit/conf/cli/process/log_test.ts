@@ -26,9 +26,8 @@ function logAll(log: Log): void {
   log.debug("a detail");
 }
 
-/** A record as LogTape makes it. */
 function record(text: string, facts = {}, timestamp = 0) {
-  return { timestamp, category: ["dynomite", "peers"], properties: { severity: "warn", text, facts } };
+  return { timestamp, severity: "warn", text, fields: { ...facts, category: "peers" } } as const;
 }
 
 Deno.test("Log writes the lines up to its level, numbered as in C Dynomite", () => {
