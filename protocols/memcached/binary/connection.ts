@@ -4,7 +4,7 @@
  *     client   -- SET k -->   translateRequest   -- ms k 1 ... -->   ClientConnection
  *              <-- 0 ------   translateReply     <-- HD ----------
  *
- * The first byte tells which protocol a client speaks. Those with the text protocol keep their connection.
+ * The first byte shows which protocol a client uses. Those with the text protocol keep their connection.
  */
 import { assert } from "../../../core/lib/assert.ts";
 import { ByteWriter } from "../../../core/lib/bytes.ts";

@@ -3,7 +3,7 @@
  *
  *     magic  opcode  key length (2)  extras length  0  status (2)  body length (4)  opaque (4)  CAS (8)  extras  key  value
  */
-import { type ByteWriter, encode } from "../../../core/lib/bytes.ts";
+import { type ByteWriter, encode, NO_BYTES } from "../../../core/lib/bytes.ts";
 
 export const HEADER_BYTES = 24;
 export const REQUEST = 0x80;
@@ -44,8 +44,6 @@ export interface Origin {
   readonly opaque: Uint8Array;
 }
 
-const NOTHING = new Uint8Array(0);
-
 export interface Response {
   readonly status?: Status;
   readonly cas?: bigint;
@@ -55,7 +53,7 @@ export interface Response {
 }
 
 export function writeResponse({ opcode, opaque }: Origin, response: Response, out: ByteWriter): void {
-  const { status = Status.Success, cas = 0n, extras = NOTHING, key = NOTHING, value = NOTHING } = response;
+  const { status = Status.Success, cas = 0n, extras = NO_BYTES, key = NO_BYTES, value = NO_BYTES } = response;
   const header = new Uint8Array(HEADER_BYTES);
   const view = new DataView(header.buffer);
   header[0] = RESPONSE;

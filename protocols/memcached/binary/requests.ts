@@ -106,8 +106,7 @@ function store(mode: string): Command["write"] {
     const [name, ...base64] = packet.name.split(" ");
     line(`ms ${name} ${[value.length, ...base64].join(" ")}${metadata} M${mode} c${cas === 0n ? "" : ` C${cas}`}`, out);
     out.copy(value);
-    out.ascii("\r\n");
-    return undefined;
+    return line("", out);
   };
 }
 /** A missing key gets the initial value, unless the expiry time is all ones. */
@@ -137,47 +136,37 @@ const logIn: Command["write"] = ({ key, value }, out) => {
   const login = encode(`${user} ${password}`);
   line(`set login 0 0 ${login.length}`, out);
   out.copy(login);
-  out.ascii("\r\n");
-  return undefined;
+  return line("", out);
 };
 
-const quiet = { isQuiet: true } as const;
-const commands: ReadonlyMap<number, Command> = new Map<number, Command>([
-  [0x00, { kind: "value", write: get("v f c") }],
-  [0x09, { kind: "value", write: get("v f c"), ...quiet }],
-  [0x0c, { kind: "value", write: get("v f c"), returnsKey: true }],
-  [0x0d, { kind: "value", write: get("v f c"), returnsKey: true, ...quiet }],
-  [0x1c, { kind: "touch", write: get("f c", 4) }],
-  [0x1d, { kind: "value", write: get("v f c", 4) }],
-  [0x1e, { kind: "value", write: get("v f c", 4), ...quiet }],
-  [0x23, { kind: "value", write: get("v f c", 4), returnsKey: true }],
-  [0x24, { kind: "value", write: get("v f c", 4), returnsKey: true, ...quiet }],
-  [0x01, { kind: "write", write: store("S") }],
-  [0x11, { kind: "write", write: store("S"), ...quiet }],
-  [0x02, { kind: "add", write: store("E") }],
-  [0x12, { kind: "add", write: store("E"), ...quiet }],
-  [0x03, { kind: "replace", write: store("R") }],
-  [0x13, { kind: "replace", write: store("R"), ...quiet }],
-  [0x0e, { kind: "join", write: store("A") }],
-  [0x19, { kind: "join", write: store("A"), ...quiet }],
-  [0x0f, { kind: "join", write: store("P") }],
-  [0x1a, { kind: "join", write: store("P"), ...quiet }],
-  [0x04, { kind: "write", write: remove }],
-  [0x14, { kind: "write", write: remove, ...quiet }],
-  [0x05, { kind: "number", write: count("I") }],
-  [0x15, { kind: "number", write: count("I"), ...quiet }],
-  [0x06, { kind: "number", write: count("D") }],
-  [0x16, { kind: "number", write: count("D"), ...quiet }],
-  [0x08, { kind: "done", write: flush }],
-  [0x18, { kind: "done", write: flush, ...quiet }],
-  [0x07, { kind: "done", write: fixed("mn\r\nquit") }],
-  [0x17, { kind: "done", write: fixed("mn\r\nquit"), ...quiet }],
-  [0x0a, { kind: "done", write: fixed("mn") }],
-  [0x0b, { kind: "version", write: fixed("version") }],
-  [0x10, { kind: "stats", write: ({ key }, out) => line(`stats ${decode(key).replace(/[^\w ]/g, "")}`.trim(), out) }],
-  [0x20, { kind: "done", write: () => ({ value: encode("PLAIN") }) }],
-  [0x21, { kind: "login", write: logIn }],
-]);
+/** Each command with its opcode, and with that of its quiet variant if it has one. */
+const table: readonly (readonly [opcodes: readonly number[], command: Command])[] = [
+  [[0x00, 0x09], { kind: "value", write: get("v f c") }],
+  [[0x0c, 0x0d], { kind: "value", write: get("v f c"), returnsKey: true }],
+  [[0x1c], { kind: "touch", write: get("f c", 4) }],
+  [[0x1d, 0x1e], { kind: "value", write: get("v f c", 4) }],
+  [[0x23, 0x24], { kind: "value", write: get("v f c", 4), returnsKey: true }],
+  [[0x01, 0x11], { kind: "write", write: store("S") }],
+  [[0x02, 0x12], { kind: "add", write: store("E") }],
+  [[0x03, 0x13], { kind: "replace", write: store("R") }],
+  [[0x0e, 0x19], { kind: "join", write: store("A") }],
+  [[0x0f, 0x1a], { kind: "join", write: store("P") }],
+  [[0x04, 0x14], { kind: "write", write: remove }],
+  [[0x05, 0x15], { kind: "number", write: count("I") }],
+  [[0x06, 0x16], { kind: "number", write: count("D") }],
+  [[0x08, 0x18], { kind: "done", write: flush }],
+  [[0x07, 0x17], { kind: "done", write: fixed("mn\r\nquit") }],
+  [[0x0a], { kind: "done", write: fixed("mn") }],
+  [[0x0b], { kind: "version", write: fixed("version") }],
+  [[0x10], { kind: "stats", write: ({ key }, out) => line(`stats ${decode(key).replace(/[^\w ]/g, "")}`.trim(), out) }],
+  [[0x20], { kind: "done", write: () => ({ value: encode("PLAIN") }) }],
+  [[0x21], { kind: "login", write: logIn }],
+];
+const commands = new Map<number, Command>(
+  table.flatMap(([opcodes, command]) =>
+    opcodes.map((opcode, i) => [opcode, { ...command, isQuiet: i === 1 }] as const)
+  ),
+);
 const LOGIN = 0x21;
 
 /** The header at `bytes[start]` says that the whole request has this length. */

@@ -1,3 +1,4 @@
+import { decodeLatin1 } from "../../../core/lib/bytes.ts";
 import type { ItemWriter } from "../../../core/reply_writer.ts";
 import type { Request } from "../../../core/request.ts";
 import type { Items } from "../../../core/storage/embedded/data_types/items.ts";
@@ -6,19 +7,20 @@ import type { Items } from "../../../core/storage/embedded/data_types/items.ts";
  * A Memcached command in execution. The protocol has validated the arguments. Reused for every command; arguments are
  * borrowed: they are valid until the handler returns.
  */
-export interface ItemCall {
-  readonly items: Items;
-  readonly out: ItemWriter;
-  readonly request: Request;
-  /** Limit of a key and its value together. */
-  readonly itemBytesMax: number;
+export class ItemCall {
+  declare request: Request;
   /** Wall ms. */
-  readonly now: number;
-  arg(index: number): Uint8Array;
+  now = 0;
+
+  /** `itemBytesMax` is the limit of a key and its value together. */
+  constructor(readonly items: Items, readonly out: ItemWriter, readonly itemBytesMax: number) {}
+
+  // Arrow functions, because handlers destructure them from the call.
+  readonly arg = (index: number): Uint8Array => this.request.arg(index);
   /** Argument `index` without its first `skip` characters, as a number. Inexact above 2^53. */
-  number(index: number, skip?: number): number;
+  readonly number = (index: number, skip = 0): number => Number(decodeLatin1(this.arg(index).subarray(skip)));
   /** Like `number`, but exact. */
-  unsigned(index: number, skip?: number): bigint;
+  readonly unsigned = (index: number, skip = 0): bigint => BigInt(decodeLatin1(this.arg(index).subarray(skip)));
 }
 
 export type ItemHandler = (call: ItemCall) => void;

@@ -1,10 +1,9 @@
-import { type ByteWriter, decodeLatin1 } from "../../../core/lib/bytes.ts";
+import type { ByteWriter } from "../../../core/lib/bytes.ts";
 import type { ItemWriter } from "../../../core/reply_writer.ts";
 import { Access, type Command, type Request } from "../../../core/request.ts";
-import type { Items } from "../../../core/storage/embedded/data_types/items.ts";
 import type { Executor } from "../../../core/storage/embedded/embedded_datastore.ts";
 import type { Engine } from "../../../core/storage/embedded/engine.ts";
-import type { ItemCall, ItemHandler } from "./call.ts";
+import { ItemCall, type ItemHandler } from "./call.ts";
 import { classicCommands } from "./classic_commands.ts";
 import { metaCommands } from "./meta_commands.ts";
 
@@ -32,13 +31,13 @@ export class MemcachedExecutor implements Executor {
   readonly #writer: ReusableItemWriter;
   /** The handlers by command id; undefined if the engine doesn't support the command. */
   readonly #handlers: readonly (ItemHandler | undefined)[];
-  readonly #call: RequestItemCall;
+  readonly #call: ItemCall;
 
   constructor(engine: Engine, { commands, writer, itemBytesMax = ITEM_BYTES_MAX }: MemcachedExecutorOptions) {
     this.#engine = engine;
     this.#writer = writer;
     this.#handlers = commands.map(({ name }) => Object.hasOwn(handlers, name) ? handlers[name] : undefined);
-    this.#call = new RequestItemCall(engine, writer, itemBytesMax);
+    this.#call = new ItemCall(engine.items, writer, itemBytesMax);
   }
 
   execute(request: Request, _replyFormat: number, out: ByteWriter): void {
@@ -70,23 +69,4 @@ export class MemcachedExecutor implements Executor {
     if ((name === "set" || name === "ms") && items.load(request.arg(1)) !== 0) items.remove(items.id);
     return denyOom === true;
   }
-}
-
-class RequestItemCall implements ItemCall {
-  declare request: Request;
-  now = 0;
-  readonly items: Items;
-  readonly out: ItemWriter;
-  readonly itemBytesMax: number;
-
-  constructor(engine: Engine, out: ItemWriter, itemBytesMax: number) {
-    this.items = engine.items;
-    this.out = out;
-    this.itemBytesMax = itemBytesMax;
-  }
-
-  // Arrow functions, because handlers destructure them from the call.
-  readonly arg = (index: number): Uint8Array => this.request.arg(index);
-  readonly number = (index: number, skip = 0): number => Number(decodeLatin1(this.arg(index).subarray(skip)));
-  readonly unsigned = (index: number, skip = 0): bigint => BigInt(decodeLatin1(this.arg(index).subarray(skip)));
 }

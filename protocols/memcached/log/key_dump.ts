@@ -102,7 +102,7 @@ export class KeyDumps {
   /** Returns false if the crawler is busy. */
   async #read(dump: KeyDump, isWanted: (key: string) => boolean, countMax: number): Promise<boolean> {
     const { transport, clock } = this.#parts;
-    if (this.#isClosed) throw new Error("the node stops");
+    if (this.#isClosed) throw new Error("the node is stopping");
     const connection = this.#connection = await transport.connect(this.#address, CONNECT_TIMEOUT_MS);
     try {
       for (let sent = 0; sent < DUMP.length;) sent += await connection.write(DUMP.subarray(sent));

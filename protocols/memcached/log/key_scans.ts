@@ -3,7 +3,7 @@ import type { Clock } from "../../../core/system/clock.ts";
 import type { Logger } from "../../../core/system/logger.ts";
 import type { KeyDump, KeyDumps } from "./key_dump.ts";
 
-/** A scan that isn't continued for this time is given up, and the oldest one if there are more than these. */
+/** A scan that isn't continued for this time is cancelled, and so is the oldest one if there are too many. */
 const IDLE_MS = 120_000;
 const SCANS_MAX = 64;
 

@@ -68,7 +68,7 @@ export class ServerLogs implements ServerReplicas, Server {
     await this.#opening;
   }
   async #open(): Promise<void> {
-    const { logger, clock, random } = this.parts;
+    const { logger, random } = this.parts;
     const writes = this.#host.stats.write_requests;
     try {
       const reply = await this.link.ask(requestOf(["mn"]));
@@ -85,11 +85,9 @@ export class ServerLogs implements ServerReplicas, Server {
           { datastore: formatAddress(this.#host.address), reason: messageOf(error) },
         );
       }
-      const cancel = clock.after(isRefused ? REFUSED_RETRY_MS : RETRY_MS, () => {
-        this.#cancels.delete(cancel);
+      return this.#after(isRefused ? REFUSED_RETRY_MS : RETRY_MS, () => {
         if (!this.isServing) this.link.reset();
       });
-      return void this.#cancels.add(cancel);
     }
     this.mask = new CasMask(random);
     this.storedLogs = [];
@@ -167,13 +165,15 @@ export class ServerLogs implements ServerReplicas, Server {
     }
   }
   #pause(ms: number): Promise<void> {
-    return new Promise((resolve) => {
-      if (this.#isClosed) return;
-      const cancel = this.parts.clock.after(ms, () => {
-        this.#cancels.delete(cancel);
-        resolve();
-      });
-      this.#cancels.add(cancel);
+    return new Promise((resolve) => this.#after(ms, resolve));
+  }
+  /** `task` doesn't run after `close`. */
+  #after(ms: number, task: () => void): void {
+    if (this.#isClosed) return;
+    const cancel = this.parts.clock.after(ms, () => {
+      this.#cancels.delete(cancel);
+      task();
     });
+    this.#cancels.add(cancel);
   }
 }

@@ -1,6 +1,6 @@
 /**
  * A Memcached server as the storage of a replica set's replica (core/effects/replica_datastore.ts). It evicts keys
- * without telling, so a replica can lack a key that others have. But it never has another value.
+ * without notice, so a replica can lack a key that others have. But it never has another value.
  */
 import { type ClientCommand, copyCommand, type Effect, type KeyName } from "../../../core/effects/effect.ts";
 import { EffectList } from "../../../core/effects/effect_list.ts";

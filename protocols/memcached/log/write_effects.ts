@@ -26,7 +26,7 @@ export interface Outcome {
   readonly existed: boolean;
   /** Of the item afterwards; 0 if each replica has its own. */
   readonly cas: number;
-  /** The datastore loses keys without telling. */
+  /** The datastore evicts keys without notice. */
   readonly evictsSilently: boolean;
 }
 
@@ -54,7 +54,7 @@ export function hasFlag(write: Request, letter: string): boolean {
   const first = firstFlagOf(write);
   return first !== Infinity && wordsOf(write).slice(first).some((word) => word[0] === letter);
 }
-/** It creates a missing item, and its reply doesn't tell if it has. */
+/** It creates a missing item, and its reply doesn't show whether it did. */
 export function mayCreate(write: Request): boolean {
   return hasFlag(write, "N");
 }
@@ -101,7 +101,7 @@ function repeat(
   const [vivify] = only("N");
   if (vivify !== undefined && !existed && (name !== "ms" || mode === "A" || mode === "P")) {
     const value = data ?? (name === "ma" ? encodeLatin1(`${BigInt(only("J")[0]?.slice(1) ?? 0)}`) : NO_BYTES);
-    // The later flag counts.
+    // The later flag takes precedence.
     const time = `T${(name === "ms" ? vivify : only("NT").at(-1)!).slice(1)}`;
     const kept = only(name === "ms" ? "bF" : "b");
     return [EffectKind.Overwrite, requestOf(["ms", key, `${value.length}`, time, ...kept], value)];
