@@ -15,7 +15,7 @@ const NAME_LENGTH_MAX = 100;
 const BURST_MS = 1000;
 const RATES_MIN = 1024;
 
-/** What tells a client. If a connection has no such name, the next one counts. */
+/** What identifies a client. If a connection has no such name, the next one in this list is used. */
 export type ClientIdentity = "name" | "user" | "address";
 
 export interface Usage {

@@ -8,7 +8,7 @@
  *     |-- previous ---|- current -|        40 % into the current window:
  *            |####### result ######|       60 % of the previous counts + the current ones
  */
-import { decode } from "../lib/bytes.ts";
+import { decode, encodeLatin1 } from "../lib/bytes.ts";
 import type { Clock } from "../system/clock.ts";
 import type { Random } from "../system/random.ts";
 import { Access, KeyList, type Request, Routing } from "../request.ts";
@@ -18,7 +18,7 @@ const WINDOW_MS = 60_000;
 /** Size of the table: a key that is in more than 1 of this many sampled requests is found. */
 const KEYS_MAX = 512;
 const LISTED_MAX = 100;
-/** Longer keys are cut, and told apart only by their length. */
+/** Longer keys are truncated, and distinguished only by their length. */
 const KEY_BYTES_MAX = 256;
 /** At most this many keys of a request are counted, starting at a random one. */
 const KEYS_PER_REQUEST_MAX = 64;
@@ -182,7 +182,7 @@ function nameOf(request: Request, arg: number): string {
 
 function keyOf(name: string): Pick<HotKey, "key" | "encoding"> {
   const [bytes = ""] = name.split(LENGTH_SEPARATOR);
-  const key = decode(Uint8Array.from(bytes, (character) => character.charCodeAt(0)));
+  const key = decode(encodeLatin1(bytes));
   return key.includes("\ufffd") ? { key: btoa(bytes), encoding: "base64" } : { key };
 }
 

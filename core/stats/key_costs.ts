@@ -9,7 +9,7 @@ import type { Random } from "../system/random.ts";
 
 /** Size of a table. A key with more than 1/500 of all costs is found. */
 const KEYS_MAX = 1024;
-/** Longer keys are cut. */
+/** Longer keys are truncated. */
 const KEY_BYTES_MAX = 256;
 
 /** The keys with the highest sums of weights: Misra and Gries (frequent_items.ts), with weights. No sum is too high. */

@@ -9,7 +9,7 @@
 import { copyBytes, decode, encode } from "../lib/bytes.ts";
 import type { Clock } from "../system/clock.ts";
 import { type Command, readText, type RequestText } from "../request.ts";
-import { RingBuffer } from "../lib/ring_buffer.ts";
+import { Deque } from "../lib/deque.ts";
 
 export interface SlowEntry {
   /** Rises by one with each entry, for the life of the process. */
@@ -51,34 +51,6 @@ const NO_TEXT = -1;
 const notRecorded = encode("... (arguments not recorded)");
 const redacted = encode("(redacted)");
 
-class StoredEntries {
-  readonly #ring = new RingBuffer((capacity) => this.#grow(capacity));
-  #entries = new Array<StoredEntry | undefined>(this.#ring.capacity);
-
-  get count(): number {
-    return this.#ring.count;
-  }
-  push(entry: StoredEntry): void {
-    const index = this.#ring.append() & this.#ring.mask;
-    this.#entries[index] = entry;
-  }
-  shift(): StoredEntry {
-    const entry = this.#entries[this.#ring.headIndex]!;
-    this.#entries[this.#ring.headIndex] = undefined;
-    this.#ring.removeHead();
-    return entry;
-  }
-  newest(count: number): StoredEntry[] {
-    return Array.from(
-      { length: Math.min(count, this.#ring.count) },
-      (_, i) => this.#entries[this.#ring.indexAt(this.#ring.count - 1 - i)]!,
-    );
-  }
-  #grow(capacity: number): void {
-    this.#entries = this.#ring.moved(this.#entries, new Array<StoredEntry | undefined>(capacity));
-  }
-}
-
 /** Memory for the arguments of requests in flight, all clients together. */
 const TEXT_BUDGET_BYTES = 16 * 1024 * 1024;
 
@@ -108,10 +80,10 @@ export class SlowLog {
   /** `SlowEntry.timestamp` for the tick that began at `#timestampTick`. */
   #timestamp = 0;
   #timestampTick = NaN;
-  #entries = new StoredEntries();
+  readonly #entries = new Deque<StoredEntry>();
   #nextId = 0;
 
-  /** `tick.now` tells when to read the wall time again. To read it for each entry would double the cost of `add`. */
+  /** `tick.now` determines when to read the wall time again. To read it for each entry would double the cost of `add`. */
   constructor(
     protocol: LoggedCommands,
     clock: Clock,
@@ -141,7 +113,7 @@ export class SlowLog {
     this.#updateThreshold();
   }
   get length(): number {
-    return this.#entries.count;
+    return this.#entries.length;
   }
 
   add(durationUs: number, commandId: number, text: RequestText, client: string, clientName: string): void {
@@ -151,8 +123,8 @@ export class SlowLog {
       this.#timestamp = Math.floor(this.#clock.wall() / 1000);
     }
     const entries = this.#entries;
-    while (entries.count > this.#lengthMax) entries.shift();
-    const entry = entries.count === this.#lengthMax ? entries.shift() : new StoredEntry();
+    while (entries.length > this.#lengthMax) entries.shift();
+    const entry = entries.length === this.#lengthMax ? entries.shift()! : new StoredEntry();
     entry.id = this.#nextId++;
     entry.timestamp = this.#timestamp;
     entry.durationUs = Math.round(durationUs);
@@ -170,7 +142,7 @@ export class SlowLog {
 
   /** The newest `count` entries, newest first. */
   newest(count: number): SlowEntry[] {
-    return this.#entries.newest(count).map((entry) => this.#read(entry));
+    return this.#entries.slice(Math.max(0, this.length - count)).reverse().map((entry) => this.#read(entry));
   }
 
   #read({ id, timestamp, durationUs, commandId, text, argCount, client, clientName }: StoredEntry): SlowEntry {
@@ -197,7 +169,7 @@ export class SlowLog {
 
   /** Removes all entries. Ids continue. */
   reset(): void {
-    this.#entries = new StoredEntries();
+    this.#entries.clear();
   }
 
   #updateThreshold(): void {

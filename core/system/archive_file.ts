@@ -1,3 +1,5 @@
+import { denoFileSystem } from "./deno_file_system.ts";
+import type { OpenFile } from "./file_system.ts";
 import type { ArchivedBytes, LogArchive } from "./log_archive.ts";
 import { type Logger, messageOf } from "./logger.ts";
 
@@ -9,7 +11,7 @@ const SLOT_BYTES = 2 ** 20;
  * only while something is in it.
  */
 export class ArchiveFile implements LogArchive {
-  #file: Deno.FsFile | undefined;
+  #file: OpenFile | undefined;
   #slotCount = 0;
   readonly #free: number[] = [];
   #hasWarned = false;
@@ -29,9 +31,7 @@ export class ArchiveFile implements LogArchive {
       for (let offset = 0; offset < bytes.length; offset += SLOT_BYTES) {
         const slot = this.#free.pop() ?? this.#slotCount++;
         slots.push(slot);
-        file.seekSync(slot * SLOT_BYTES, Deno.SeekMode.Start);
-        let rest = bytes.subarray(offset, offset + SLOT_BYTES);
-        while (rest.length > 0) rest = rest.subarray(file.writeSync(rest));
+        file.write(bytes.subarray(offset, offset + SLOT_BYTES), slot * SLOT_BYTES);
       }
     } catch (error) {
       this.#delete(slots);
@@ -42,12 +42,9 @@ export class ArchiveFile implements LogArchive {
     const { length } = bytes;
     return { length, read: () => this.#read(slots, length), delete: () => this.#delete(slots) };
   }
-  #open(): Deno.FsFile {
-    const path = Deno.makeTempFileSync({
-      prefix: "dynomite_log_",
-      ...this.folder !== undefined && { dir: this.folder },
-    });
-    const file = Deno.openSync(path, { read: true, write: true });
+  #open(): OpenFile {
+    const path = Deno.makeTempFileSync({ prefix: "dynomite_log_", dir: this.folder });
+    const file = denoFileSystem.open(path, "write");
     Deno.removeSync(path);
     return file;
   }
@@ -64,12 +61,9 @@ export class ArchiveFile implements LogArchive {
   #read(slots: readonly number[], length: number): Uint8Array<ArrayBuffer> {
     const bytes = new Uint8Array(length);
     for (const [i, slot] of slots.entries()) {
-      this.#file!.seekSync(slot * SLOT_BYTES, Deno.SeekMode.Start);
-      const end = Math.min(length, (i + 1) * SLOT_BYTES);
-      for (let offset = i * SLOT_BYTES; offset < end;) {
-        const count = this.#file!.readSync(bytes.subarray(offset, end));
-        if (count === null) throw new Error("the archive of the log is shorter than what was written");
-        offset += count;
+      const part = bytes.subarray(i * SLOT_BYTES, (i + 1) * SLOT_BYTES);
+      if (this.#file!.read(part, slot * SLOT_BYTES) < part.length) {
+        throw new Error("the archive of the log is shorter than what was written");
       }
     }
     return bytes;

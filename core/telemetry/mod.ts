@@ -8,7 +8,6 @@
  */
 import {
   type Attributes,
-  type Context,
   ROOT_CONTEXT,
   type Span,
   SpanKind,
@@ -16,7 +15,7 @@ import {
   trace,
   type Tracer as OpenTelemetryTracer,
 } from "@opentelemetry/api";
-import type { Hop, HopOutcome, HopTrace, RequestTrace, TracedRequest, Tracer } from "../tracer.ts";
+import type { HopOutcome, RequestTrace, TracedRequest, Tracer } from "../tracer.ts";
 
 /** Attributes of the node. */
 export interface TelemetryResource {
@@ -32,50 +31,40 @@ export function openTelemetry({ version, rack, datacenter }: TelemetryResource):
       // A span that never ends is never exported.
       return tracer.startSpan("probe", { root: true }).isRecording();
     },
-    start: (request) =>
-      new OpenTelemetryTrace(tracer, request, { "dynomite.rack": rack, "dynomite.datacenter": datacenter }),
+    start: (request) => startTrace(tracer, request, { "dynomite.rack": rack, "dynomite.datacenter": datacenter }),
   };
 }
 
-class OpenTelemetryTrace implements RequestTrace {
-  readonly #tracer: OpenTelemetryTracer;
-  readonly #span: Span;
-  readonly #context: Context;
-  readonly #protocol: string;
-
-  constructor(tracer: OpenTelemetryTracer, { command, protocol, bytes, client }: TracedRequest, resource: Attributes) {
-    this.#tracer = tracer;
-    this.#protocol = protocol;
-    const attributes = {
-      "db.system.name": protocol,
-      "db.operation.name": command,
-      "dynomite.request.bytes": bytes,
-      ...addressOf("client", client),
-      ...resource,
-    };
-    this.#span = tracer.startSpan(command, { kind: SpanKind.SERVER, root: true, attributes });
-    this.#context = trace.setSpan(ROOT_CONTEXT, this.#span);
-  }
-
-  startHop({ kind, address, rack, datacenter }: Hop): HopTrace {
-    const attributes = {
-      "db.system.name": this.#protocol,
-      "dynomite.hop": kind,
-      "dynomite.rack": rack,
-      "dynomite.datacenter": datacenter,
-      ...addressOf("server", address),
-    };
-    const span = this.#tracer.startSpan(kind, { kind: SpanKind.CLIENT, attributes }, this.#context);
-    return { end: (outcome, reason) => endHop(span, outcome, reason) };
-  }
-
-  end(error: string | undefined): void {
-    if (error !== undefined) {
-      this.#span.setAttribute("error.type", error);
-      this.#span.setStatus({ code: SpanStatusCode.ERROR, message: error });
-    }
-    this.#span.end();
-  }
+function startTrace(tracer: OpenTelemetryTracer, request: TracedRequest, resource: Attributes): RequestTrace {
+  const { command, protocol, bytes, client } = request;
+  const attributes = {
+    "db.system.name": protocol,
+    "db.operation.name": command,
+    "dynomite.request.bytes": bytes,
+    ...addressOf("client", client),
+    ...resource,
+  };
+  const span = tracer.startSpan(command, { kind: SpanKind.SERVER, root: true, attributes });
+  const context = trace.setSpan(ROOT_CONTEXT, span);
+  return {
+    startHop({ kind, address, rack, datacenter }) {
+      const attributes = {
+        "db.system.name": protocol,
+        "dynomite.hop": kind,
+        "dynomite.rack": rack,
+        "dynomite.datacenter": datacenter,
+        ...addressOf("server", address),
+      };
+      const hop = tracer.startSpan(kind, { kind: SpanKind.CLIENT, attributes }, context);
+      return { end: (outcome, reason) => endHop(hop, outcome, reason) };
+    },
+    end(error) {
+      if (error !== undefined) {
+        span.setAttribute("error.type", error).setStatus({ code: SpanStatusCode.ERROR, message: error });
+      }
+      span.end();
+    },
+  };
 }
 
 function endHop(span: Span, outcome: HopOutcome, reason: string | undefined): void {
