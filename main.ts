@@ -1,6 +1,6 @@
 /**
  * The program: parses the flags, reads the configuration, starts a node, and stops it on a signal. Commands such as
- * `dynomite top` are in conf/cli/status.
+ * `dynomite top` are in conf/cli.
  *
  * Exit codes: 0 after a clean stop, printed output or a valid configuration (`-t`); 1 for invalid flags or
  * configuration and a failed start, with the reason on stderr; 130 and 143 after another SIGINT or SIGTERM.
@@ -12,16 +12,16 @@ import { isCommand, runCommand } from "./conf/cli/mod.ts";
 import { ConfError } from "./conf/conf_error.ts";
 import { describeBriefly, describeUsage, shortUsage } from "./conf/cli/help.ts";
 import { FlagError, type Flags, parseFlags } from "./conf/cli/flags.ts";
-import { loadConf, loadDefaultConf } from "./conf/load.ts";
+import { loadProgramConf } from "./conf/load.ts";
 import { fileOutput, Log, type LogOutput, noOutput, stderrOutput } from "./conf/cli/process/log.ts";
 import { findOpenPorts } from "./conf/open_ports.ts";
 import type { ParsedConf } from "./conf/parse.ts";
-import { type BoundAddresses, startBanner } from "./conf/cli/process/banner.ts";
+import { startBanner } from "./conf/cli/process/banner.ts";
 import { programCommit } from "./conf/cli/process/commit.ts";
 import { reportReady, startDaemon } from "./conf/cli/process/daemon.ts";
 import { choosePorts } from "./conf/cli/process/free_ports.ts";
 import { PidFile } from "./conf/cli/process/pid_file.ts";
-import { handleSignals, refuseDebugger, systemSignals } from "./conf/cli/process/signals.ts";
+import { addSystemListener, handleSignals, refuseDebugger } from "./conf/cli/process/signals.ts";
 import { describeReload } from "./conf/reload.ts";
 import { summarizeRing } from "./conf/ring_summary.ts";
 import type { Values } from "./conf/schema.ts";
@@ -35,13 +35,12 @@ import { Worker } from "./conf/cli/workers/worker.ts";
 import { type Conf, type RunningNode, startNode, version } from "./mod.ts";
 
 /** A node, or the supervisor of several workers. */
-interface Running extends Pick<RunningNode, "stop" | "finished" | "reload" | "reloadCertificates"> {
-  readonly addresses: BoundAddresses;
+interface Running extends Pick<RunningNode, "addresses" | "stop" | "finished" | "reload" | "reloadCertificates"> {
   readonly keyCount: number | undefined;
 }
 
 interface NamedConf extends ParsedConf {
-  /** What it leaves open to everybody. */
+  /** The ports that it leaves unprotected. */
   readonly warnings: readonly string[];
   /** The file name, or the name of the built-in configuration. */
   readonly source: string;
@@ -111,32 +110,25 @@ async function generateCluster(flags: Flags, datacenters: readonly DatacenterLay
   }
 }
 
+/** Flags take precedence over the options of the file. */
+function applyFlags({ port, data, gossip, statsAddr, statsPort }: Flags, written: Values): Values {
+  const values = { ...written };
+  const { listen, statsListen } = written;
+  if (port !== undefined && listen?.kind === "tcp") values.listen = { ...listen, port };
+  if (data !== undefined) {
+    values.server = { kind: "embedded", path: data, name: "embedded" };
+    values.workerServers = undefined;
+  }
+  if (gossip) values.enableGossip = true;
+  if (statsListen?.kind === "tcp") {
+    values.statsListen = { kind: "tcp", host: statsAddr ?? statsListen.host, port: statsPort ?? statsListen.port };
+  }
+  return values;
+}
+
 /** The configuration with the flags applied, or undefined after printing its errors. */
 async function readConf(flags: Flags): Promise<NamedConf | undefined> {
-  const applyFlags = (values: Values): Values => {
-    const { listen, statsListen } = values;
-    return {
-      ...values,
-      ...(flags.port !== undefined && listen?.kind === "tcp" ? { listen: { ...listen, port: flags.port } } : {}),
-      ...(flags.data === undefined
-        ? {}
-        : { server: { kind: "embedded", path: flags.data, name: "embedded" }, workerServers: undefined }),
-      ...(flags.gossip ? { enableGossip: true } : {}),
-      ...(statsListen?.kind === "tcp"
-        ? {
-          statsListen: {
-            kind: "tcp",
-            host: flags.statsAddr ?? statsListen.host,
-            port: flags.statsPort ?? statsListen.port,
-          },
-        }
-        : {}),
-    };
-  };
-  const load = async () =>
-    flags.confFile === undefined
-      ? await loadDefaultConf(applyFlags)
-      : { ...await loadConf(flags.confFile, applyFlags), source: flags.confFile };
+  const load = () => loadProgramConf(flags.confFile, (values) => applyFlags(flags, values));
   try {
     const { conf: written, notices, source } = await load();
     const isBesideOthers = flags.port !== undefined && flags.confFile === undefined && !flags.testConf;
@@ -179,7 +171,7 @@ async function runNode(flags: Flags, { conf, notices, warnings, source, readAgai
     return await reloadNode(node, readAgain, log);
   };
   refuseDebugger();
-  handleSignals(systemSignals, log, {
+  handleSignals(addSystemListener, log, {
     stop: (code) => node === undefined ? Deno.exit(code) : void node.stop(),
     reload: () => void reload().catch(() => {}),
     exit: (code) => Deno.exit(code),
@@ -228,7 +220,7 @@ async function reloadNode(node: Running, read: () => Promise<Conf>, log: Log): P
     return changes;
   } catch (error) {
     log.error("can't use the new configuration, still using the old one: {reason}", { reason: messageOf(error) });
-    // A certificate is renewed whatever else is wrong.
+    // Renewed certificates are loaded even if the configuration is invalid.
     await node.reloadCertificates();
     throw error;
   }

@@ -1,10 +1,11 @@
 /**
- * The rules between options: what a single value can't tell. A rule is skipped when one of its values is invalid, so
+ * The rules between options: the errors that no single value shows. A rule is skipped when one of its values is invalid, so
  * that one mistake gives one error.
  */
 import { Consistency } from "../core/consistency.ts";
+import { isSamePlace, type Place, sharesToken } from "../core/ring/topology.ts";
 import { workersOf } from "../core/ring/worker_tokens.ts";
-import { type Address, formatAddress } from "../core/system/transport.ts";
+import { type Address, addressOf, formatAddress, isWildcard } from "../core/system/transport.ts";
 import { checkTls } from "./check_tls.ts";
 import type { ConfProblem } from "./conf_error.ts";
 import { type ConfField, options, type Values } from "./schema.ts";
@@ -40,7 +41,7 @@ export function checkConf(values: Values, written: WrittenValues): CheckedConf {
   check.gossip();
   check.replication();
   check.readRepairs();
-  check.encryption();
+  checkTls(values, check);
   check.accents();
   const dynSeeds = check.seeds();
   check.workerServers();
@@ -64,13 +65,14 @@ class Check {
     const line = item === undefined ? written?.line : written?.items[item]?.line;
     return { line: line ?? 0, key: options[field].key, text };
   }
-  #problem(field: ConfField, text: string, item?: number): void {
+  // Arrow functions, because checkTls destructures them.
+  readonly problem = (field: ConfField, text: string, item?: number): void => {
     this.problems.push(this.#describe(field, text, item));
-  }
+  };
   /** A notice, if the file sets the option. */
-  #noEffect(field: ConfField, reason: string): void {
+  readonly noEffect = (field: ConfField, reason: string): void => {
     if (this.#written.has(field)) this.notices.push(this.#describe(field, `no effect: ${reason}`));
-  }
+  };
 
   addresses(): void {
     const { listen, listenTls, dynListen, statsListen, server } = this.#values;
@@ -78,7 +80,7 @@ class Check {
     if (hasListen && listen === undefined && listenTls === undefined) {
       this.#missing("listen", "a node needs it or listen_tls");
     }
-    if (hasListen && listenTls === undefined) this.#noEffect("announcedListenTls", "listen_tls isn't set");
+    if (hasListen && listenTls === undefined) this.noEffect("announcedListenTls", "listen_tls isn't set");
     const listeners = [
       ["listen", listen],
       ["listenTls", listenTls],
@@ -90,12 +92,12 @@ class Check {
       for (const [otherField, other] of listeners.slice(0, index)) {
         if (other === undefined || !overlap(address, other)) continue;
         const taken = `${options[otherField].key} (${formatAddress(other)})`;
-        this.#problem(field, `expected an unused address, got ${formatAddress(address)}, which overlaps ${taken}`);
+        this.problem(field, `expected an unused address, got ${formatAddress(address)}, which overlaps ${taken}`);
       }
       // The node would send each request to itself forever.
       if (server && server.kind !== "embedded" && reaches(server, address)) {
         const own = `${formatAddress(server)}, this node's own ${options[field].key}`;
-        this.#problem("server", `expected the address of a Redis or Memcached server, got ${own}`);
+        this.problem("server", `expected the address of a Redis or Memcached server, got ${own}`);
       }
     }
   }
@@ -103,14 +105,14 @@ class Check {
   redisCluster(): void {
     const { redisCluster, redisClusterPortOffset: offset = 0, dataStore, hash, hashTag } = this.#values;
     if (hash === "redis_slots" && hashTag !== undefined && hashTag !== "{}") {
-      this.#problem("hashTag", `expected {}, as hash: redis_slots requires, got ${hashTag}`);
+      this.problem("hashTag", `expected {}, as hash: redis_slots requires, got ${hashTag}`);
     }
-    if (redisCluster === false) this.#noEffect("redisClusterPortOffset", "redis_cluster is false");
+    if (redisCluster === false) this.noEffect("redisClusterPortOffset", "redis_cluster is false");
     if (redisCluster !== true) return;
     const { listen, listenTls, dynListen, statsListen, server } = this.#values;
-    if (dataStore === "memcached") this.#problem("redisCluster", "requires data_store: redis");
+    if (dataStore === "memcached") this.problem("redisCluster", "requires data_store: redis");
     if (listen?.kind === "unix" && listenTls === undefined) {
-      this.#problem("redisCluster", "requires a TCP port for clients, but listen is a unix socket");
+      this.problem("redisCluster", "requires a TCP port for clients, but listen is a unix socket");
     }
     if (offset === 0) return;
     const field = this.#written.has("redisClusterPortOffset") ? "redisClusterPortOffset" : "redisCluster";
@@ -119,11 +121,11 @@ class Check {
       if (address?.kind !== "tcp") continue;
       const shifted = { ...address, port: address.port + offset };
       const sum = `the port of ${options[source].key} plus redis_cluster_port_offset is ${shifted.port}`;
-      if (shifted.port > 65535) this.#problem(field, `${sum}; expected at most 65535`);
+      if (shifted.port > 65535) this.problem(field, `${sum}; expected at most 65535`);
       if (source !== "listen" && source !== "listenTls") continue;
       const isTaken = [listen, listenTls, dynListen, statsListen].some((other) => other && overlap(shifted, other)) ||
         (server && server.kind !== "embedded" && reaches(server, shifted));
-      if (isTaken) this.#problem(field, `${sum}; expected a port that no other option has`);
+      if (isTaken) this.problem(field, `${sum}; expected a port that no other option has`);
     }
   }
 
@@ -137,15 +139,15 @@ class Check {
       : undefined;
     for (const field of ["datastoreUser", "datastorePassword", "datastoreDatabase"] as const) {
       // Database 0, the default, needs no SELECT.
-      if (other !== undefined && this.#values[field]) this.#problem(field, `requires a Redis server, but ${other}`);
+      if (other !== undefined && this.#values[field]) this.problem(field, `requires a Redis server, but ${other}`);
     }
     if (datastoreUser !== undefined && datastorePassword === undefined) {
-      this.#problem("datastoreUser", "requires datastore_password");
+      this.problem("datastoreUser", "requires datastore_password");
     }
     if (dataStore === "memcached") {
-      this.#noEffect("enableDebugCommand", "Memcached has no command DEBUG");
-      this.#noEffect("databases", "Memcached has no databases");
-    } else if (datastoreDatabase) this.#noEffect("databases", "clients can only use datastore_database");
+      this.noEffect("enableDebugCommand", "Memcached has no command DEBUG");
+      this.noEffect("databases", "Memcached has no databases");
+    } else if (datastoreDatabase) this.noEffect("databases", "clients can only use datastore_database");
   }
 
   embeddedEngine(): void {
@@ -154,17 +156,17 @@ class Check {
     if (server.kind === "embedded") {
       const forPeersToo = this.#hasPeers() ? [] : ["autoEjectHosts", "serverFailureLimit", "maxLinkPending"] as const;
       for (const field of ["datastoreConnections", "preconnect", "serverRetryTimeoutMs", ...forPeersToo] as const) {
-        this.#noEffect(field, "the embedded engine needs no connection");
+        this.noEffect(field, "the embedded engine needs no connection");
       }
     }
-    if (autoEjectHosts === false) this.#noEffect("serverFailureLimit", "auto_eject_hosts is false");
+    if (autoEjectHosts === false) this.noEffect("serverFailureLimit", "auto_eject_hosts is false");
     if (server.kind !== "embedded") {
       for (const field of ["maxMemoryBytes", "maxMemoryPolicy"] as const) {
-        this.#noEffect(field, "servers isn't the embedded engine");
+        this.noEffect(field, "servers isn't the embedded engine");
       }
     }
     if (server.kind !== "embedded" || server.path === undefined) {
-      this.#noEffect("dataStoreSync", "servers isn't an embedded engine with a file (embedded:/path/to.db)");
+      this.noEffect("dataStoreSync", "servers isn't an embedded engine with a file (embedded:/path/to.db)");
     }
   }
 
@@ -174,9 +176,9 @@ class Check {
     if (bufferBudgetBytes === AUTO || bufferBudgetBytes >= maxRequestBytes) return;
     const [budget, request] = [formatBytes(bufferBudgetBytes), formatBytes(maxRequestBytes)];
     if (this.#written.has("bufferBudgetBytes")) {
-      this.#problem("bufferBudgetBytes", `expected at least max_request_bytes (${request}), got ${budget}`);
+      this.problem("bufferBudgetBytes", `expected at least max_request_bytes (${request}), got ${budget}`);
     } else {
-      this.#problem("maxRequestBytes", `expected at most buffer_budget (${budget}), got ${request}`);
+      this.problem("maxRequestBytes", `expected at most buffer_budget (${budget}), got ${request}`);
     }
   }
 
@@ -195,16 +197,16 @@ class Check {
     return dynSeedProvider !== undefined && dynSeedProvider !== "simple_provider";
   }
   #missing(field: "listen" | "dynListen" | "tokens", reason = "a node with peers needs it"): void {
-    this.#problem(field, `missing, ${reason}; expected ${options[field].type.expected}`);
+    this.problem(field, `missing, ${reason}; expected ${options[field].type.expected}`);
   }
 
   seedFile(): void {
     const { dynSeedProvider, dynSeedFile } = this.#values;
     if (dynSeedProvider === undefined || !("dynSeedFile" in this.#values)) return;
     if (dynSeedProvider !== "file_provider") {
-      this.#noEffect("dynSeedFile", "dyn_seed_provider isn't file_provider");
+      this.noEffect("dynSeedFile", "dyn_seed_provider isn't file_provider");
     } else if (dynSeedFile === undefined) {
-      this.#problem("dynSeedProvider", "file_provider requires dyn_seed_file");
+      this.problem("dynSeedProvider", "file_provider requires dyn_seed_file");
     }
   }
 
@@ -212,29 +214,22 @@ class Check {
     if (this.#values.enableGossip !== false) return;
     const forProvidersToo = this.#usesProvider() ? [] : ["gossipIntervalMs", "env"] as const;
     for (const field of [...forProvidersToo, "phiThreshold", "forgetAfterMs"] as const) {
-      this.#noEffect(field, "enable_gossip is false");
+      this.noEffect(field, "enable_gossip is false");
     }
   }
 
   replication(): void {
-    if (this.#values.replication === "leaderless") this.#noEffect("primaryTimeoutMs", "replication is leaderless");
+    if (this.#values.replication === "leaderless") this.noEffect("primaryTimeoutMs", "replication is leaderless");
   }
 
   readRepairs(): void {
     const { readRepairsEnabled, readConsistency, writeConsistency } = this.#values;
     if (readRepairsEnabled !== true) return;
     if (readConsistency === Consistency.One || writeConsistency === Consistency.One) {
-      this.#noEffect("readRepairsEnabled", "read_consistency and write_consistency must both be above dc_one");
+      this.noEffect("readRepairsEnabled", "read_consistency and write_consistency must both be above dc_one");
     } else {
-      this.#noEffect("readRepairsEnabled", "read repair isn't implemented yet");
+      this.noEffect("readRepairsEnabled", "read repair isn't implemented yet");
     }
-  }
-
-  encryption(): void {
-    checkTls(this.#values, {
-      problem: (field, text) => this.#problem(field, text),
-      noEffect: (field, reason) => this.#noEffect(field, reason),
-    });
   }
 
   workerServers(): void {
@@ -243,21 +238,21 @@ class Check {
     if (workers === undefined || servers === undefined) return;
     const isEmbedded = servers.some(({ kind }) => kind === "embedded");
     if (workers === 1 || isEmbedded) {
-      if (servers.length > 1) this.#problem("server", `expected one entry, got ${servers.length}`, 1);
+      if (servers.length > 1) this.problem("server", `expected one entry, got ${servers.length}`, 1);
     } else if (servers.length !== workers) {
-      this.#problem("server", `expected ${workers} entries, one for each worker, got ${servers.length}`);
+      this.problem("server", `expected ${workers} entries, one for each worker, got ${servers.length}`);
     } else {
       const { listen, listenTls, dynListen, statsListen } = this.#values;
       const addresses = servers as readonly Address[];
       const taken = [listen, listenTls, dynListen, statsListen, addresses[0]].filter((one) => one !== undefined);
       for (const [index, address] of [...addresses.entries()].slice(1)) {
         if (taken.some((other) => reaches(address, other))) {
-          this.#problem("server", `expected a server of its own for each worker, got ${formatAddress(address)}`, index);
+          this.problem("server", `expected a server of its own for each worker, got ${formatAddress(address)}`, index);
         }
         taken.push(address);
       }
       if (new Set(servers.map((one) => one.kind === "tcp" && one.usesTls === true)).size > 1) {
-        this.#problem("server", "expected rediss:// in all entries or in none");
+        this.problem("server", "expected rediss:// in all entries or in none");
       }
     }
   }
@@ -267,14 +262,15 @@ class Check {
     const { workers = 1, listen, enableGossip, hash, redisCluster, redisClusterPortOffset } = this.#values;
     if (workers === 1 && seeds.every((seed) => seed.workers === undefined)) return;
     const refuse = (text: string) =>
-      workers > 1 ? this.#problem("workers", text) : this.#problem("dynSeeds", `a node with workers ${text}`);
+      workers > 1 ? this.problem("workers", text) : this.problem("dynSeeds", `a node with workers ${text}`);
     if (this.#usesProvider() && !enableGossip) refuse("requires enable_gossip for a dyn_seed_provider");
     if (hash === "crc32") refuse("requires a hash that uses the whole ring, but crc32 ends at token 32767");
-    const { rack = "", datacenter = "", tokens = [] } = this.#values;
-    const machines = [{ name: "this node", host: "", port: 0, rack, datacenter, tokens, workers }, ...seeds];
-    for (const machine of tokens.length === 0 ? [] : machines) {
+    const machines = [{ name: "this node", host: "", port: 0, ...this.#place, workers }, ...seeds];
+    for (const machine of this.#place.tokens.length === 0 ? [] : machines) {
       if (workersOf(machine, machines).every(({ tokens }) => tokens.length > 0)) continue;
-      refuse(`requires a token for each worker, but ${machine.name} owns fewer than ${machine.workers} in a row`);
+      refuse(
+        `requires a token for each worker, but ${machine.name} owns fewer than ${machine.workers} consecutive tokens`,
+      );
     }
     if (workers === 1) return;
     if (!canSharePorts) refuse("requires Linux, which spreads the connections to a port over several processes");
@@ -283,7 +279,7 @@ class Check {
     if (redisCluster && redisClusterPortOffset === 0) {
       refuse("requires a port for the cluster clients of each worker, but redis_cluster_port_offset is 0");
     } else this.#workerPorts(workers, hasPeers);
-    if (!hasPeers) this.#noEffect("dynListen", "without dyn_seeds or gossip, workers need no port for other nodes");
+    if (!hasPeers) this.noEffect("dynListen", "without dyn_seeds or gossip, workers need no port for other nodes");
   }
 
   /** Each worker has a port for other nodes and one for cluster clients: those that follow the first worker's. */
@@ -305,8 +301,8 @@ class Check {
         workerServers.some((other) => other && other.kind !== "embedded" && reaches(other, one))
       );
       if (used !== undefined) {
-        const problem = `${used.port} is ${used.port > 65535 ? "no port" : "used by another option"}`;
-        this.#problem("workers", `needs the ports ${first}-${first + workers - 1}, but ${problem}; change ${key}`);
+        const problem = `${used.port} is ${used.port > 65535 ? "not a valid port" : "used by another option"}`;
+        this.problem("workers", `needs the ports ${first}-${first + workers - 1}, but ${problem}; change ${key}`);
       }
       taken.push(...ports);
     }
@@ -320,9 +316,9 @@ class Check {
       const address = addressOf(seed);
       if (this.#isSelf(seed)) {
         // All nodes may share one list of seeds. Another location for this node would split the ring.
-        if (!this.#hasOwnLocation(seed)) {
+        if (!isSamePlace(seed, this.#place)) {
           const got = `${seed.rack}:${seed.datacenter}:${seed.tokens.join(",")}`;
-          this.#problem(
+          this.problem(
             "dynSeeds",
             `expected this node's own rack, datacenter and tokens for ${address}, got ${got}`,
             index,
@@ -331,17 +327,17 @@ class Check {
         const { workers } = this.#values;
         if (workers !== undefined && workers !== (seed.workers ?? 1)) {
           const ports = workers === 1 ? `port ${seed.port}` : `ports ${seed.port}-${seed.port + workers - 1}`;
-          this.#problem("dynSeeds", `expected ${ports} in this node's own line, because workers is ${workers}`, index);
+          this.problem("dynSeeds", `expected ${ports} in this node's own line, because workers is ${workers}`, index);
         }
         continue;
       }
       const same = others.find((other) => other.host === seed.host && other.port === seed.port);
-      if (same && sameLocation(same, seed)) {
+      if (same && isSamePlace(same, seed) && same.workers === seed.workers) {
         this.notices.push(this.#describe("dynSeeds", `no effect: ${address} is repeated`, index));
         continue;
       }
       if (same) {
-        this.#problem("dynSeeds", `expected one line per node, got two different ones for ${address}`, index);
+        this.problem("dynSeeds", `expected one line per node, got two different ones for ${address}`, index);
       } else {
         this.#checkTokens(seed, others, index);
       }
@@ -359,7 +355,7 @@ class Check {
         const first = forms.get(name.normalize()) ?? name;
         forms.set(name.normalize(), first);
         if (first === name) continue;
-        const text = `${name} counts as two names: in one, an accent is a character of its own; type it again`;
+        const text = `${name} is read as two different names, because one has a combining accent; type it again`;
         this.notices.push(this.#describe("dynSeeds", text, index));
       }
     }
@@ -367,22 +363,12 @@ class Check {
 
   /** The nodes of a rack can't share a token. */
   #checkTokens(seed: SeedAddress, others: readonly SeedAddress[], index: number): void {
-    const { rack, datacenter, tokens = [] } = this.#values;
-    const nodes = [
-      { name: "this node", rack, datacenter, tokens },
-      ...others.map((other) => ({ ...other, name: addressOf(other) })),
-    ];
-    for (const other of nodes) {
-      if (other.rack !== seed.rack || other.datacenter !== seed.datacenter) continue;
-      const shared = seed.tokens.find((token) => other.tokens.includes(token));
-      if (shared === undefined) continue;
-      const owner = `${other.name}, which is in the same rack`;
-      return this.#problem(
-        "dynSeeds",
-        `expected unused tokens for ${addressOf(seed)}, got ${shared} of ${owner}`,
-        index,
-      );
-    }
+    const named = others.map((other) => ({ ...other, name: addressOf(other) }));
+    const owner = [{ ...this.#place, name: "this node" }, ...named].find((other) => sharesToken(seed, other));
+    if (owner === undefined) return;
+    const shared = seed.tokens.find((token) => owner.tokens.includes(token));
+    const got = `${shared} of ${owner.name}, which is in the same rack`;
+    this.problem("dynSeeds", `expected unused tokens for ${addressOf(seed)}, got ${got}`, index);
   }
 
   /**
@@ -392,29 +378,13 @@ class Check {
   #isSelf(seed: SeedAddress): boolean {
     const { dynListen } = this.#values;
     if (dynListen?.kind !== "tcp" || dynListen.port !== seed.port) return false;
-    return dynListen.host === seed.host || (isEveryInterface(dynListen.host) && this.#hasOwnLocation(seed));
+    return dynListen.host === seed.host || (isWildcard(dynListen.host) && isSamePlace(seed, this.#place));
   }
-  #hasOwnLocation(seed: SeedAddress): boolean {
-    const { rack, datacenter, tokens = [] } = this.#values;
-    return seed.rack === rack && seed.datacenter === datacenter && sameTokens(seed.tokens, tokens);
+  /** Where this node is in the ring. Invalid values are empty, so that they match no seed. */
+  get #place(): Place {
+    const { rack = "", datacenter = "", tokens = [] } = this.#values;
+    return { rack, datacenter, tokens };
   }
-}
-
-function addressOf(seed: SeedAddress): string {
-  return formatAddress({ kind: "tcp", host: seed.host, port: seed.port });
-}
-
-function sameLocation(a: SeedAddress, b: SeedAddress): boolean {
-  return a.rack === b.rack && a.datacenter === b.datacenter && sameTokens(a.tokens, b.tokens) &&
-    a.workers === b.workers;
-}
-
-function sameTokens(a: readonly number[], b: readonly number[]): boolean {
-  return a.length === b.length && a.every((token) => b.includes(token));
-}
-
-function isEveryInterface(host: string): boolean {
-  return host === "0.0.0.0" || host === "::";
 }
 
 function normalizeHost(host: string): string {
@@ -425,7 +395,7 @@ function normalizeHost(host: string): string {
 function overlap(a: Address, b: Address): boolean {
   if (a.kind === "unix" || b.kind === "unix") return a.kind === "unix" && b.kind === "unix" && a.path === b.path;
   if (a.port !== b.port) return false;
-  return normalizeHost(a.host) === normalizeHost(b.host) || isEveryInterface(a.host) || isEveryInterface(b.host);
+  return normalizeHost(a.host) === normalizeHost(b.host) || isWildcard(a.host) || isWildcard(b.host);
 }
 
 /**
@@ -435,6 +405,6 @@ function overlap(a: Address, b: Address): boolean {
 function reaches(target: Address, listener: Address): boolean {
   if (!overlap(target, listener)) return false;
   if (target.kind === "unix" || listener.kind === "unix") return true;
-  return normalizeHost(target.host) === normalizeHost(listener.host) || isEveryInterface(target.host) ||
+  return normalizeHost(target.host) === normalizeHost(listener.host) || isWildcard(target.host) ||
     /^(?:127\.[0-9.]+|localhost|::1)$/.test(target.host);
 }

@@ -50,7 +50,7 @@ function describeDefault(option: Option<unknown>): string {
   return ` ${quote(option.default)}${unit === "" ? "" : ` #${unit}`}`;
 }
 
-/** Quotes a text that YAML wouldn't read as a plain scalar, such as `{}`. */
+/** Quotes a string that YAML wouldn't read as a plain scalar, such as `{}`. */
 function quote(value: string): string {
   return /^[\w./][\w./:,@ -]*$/.test(value) && !value.endsWith(":") ? value : JSON.stringify(value);
 }
@@ -65,7 +65,7 @@ export function describeConf(conf: Conf): readonly Setting[] {
   }));
 }
 
-/** A field of `Conf` as a file has it: the only text, or one text per item of a list. */
+/** A field of `Conf` as a file has it: the only string, or one string per item of a list. */
 export function formatField(option: Option<unknown>, value: unknown): readonly string[] {
   if (value === undefined) return [];
   if (option.shape === "list") return (value as unknown[]).map((item) => option.type.format(item));

@@ -16,27 +16,27 @@ const BUILT_IN_NAME = "conf/dynomite.yml (built in)";
  * @throws {ConfError} when the file can't be read, or with every problem in it.
  */
 export async function loadConf(path: string, adjust?: (values: Values) => Values): Promise<ParsedConf> {
-  return parseConf(await readText(path), path, adjust);
+  const text = await readTextFile(path).catch((error) => {
+    throw new ConfError(path, [{ line: 0, key: "", text: error.message }]);
+  });
+  return parseConf(text, path, adjust);
 }
 
-/** The configuration without `-c`: `conf/dynomite.yml` in the working directory, or else the built-in one. */
-export async function loadDefaultConf(
+/**
+ * The configuration of the program, and its name: the file of `-c`, or else `conf/dynomite.yml` in the working directory,
+ * or else the built-in one.
+ */
+export async function loadProgramConf(
+  path: string | undefined,
   adjust?: (values: Values) => Values,
 ): Promise<ParsedConf & { readonly source: string }> {
-  const exists = await Deno.stat(DEFAULT_PATH).then((info) => info.isFile, () => false);
-  if (exists) return { ...await loadConf(DEFAULT_PATH, adjust), source: DEFAULT_PATH };
+  const source = path ??
+    await Deno.stat(DEFAULT_PATH).then((info) => info.isFile && DEFAULT_PATH, () => false as const);
+  if (source) return { ...await loadConf(source, adjust), source };
   return { ...parseConf(builtInText, BUILT_IN_NAME, adjust), source: BUILT_IN_NAME };
 }
 
 /** The built-in configuration. */
 export function defaultConf(): Conf {
   return parseConf(builtInText, BUILT_IN_NAME).conf;
-}
-
-async function readText(path: string): Promise<string> {
-  try {
-    return await readTextFile(path);
-  } catch (error) {
-    throw new ConfError(path, [{ line: 0, key: "", text: (error as Error).message }]);
-  }
 }

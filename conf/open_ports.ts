@@ -3,7 +3,7 @@ import { formatAddress, isLocal } from "../core/system/transport.ts";
 import type { Conf } from "./schema.ts";
 import { areWorkersAlone } from "./worker_conf.ts";
 
-/** Returns a line for each such port. */
+/** Returns a warning for each such port. */
 export function findOpenPorts(conf: Conf): readonly string[] {
   const { dynListen, tlsCaFile, allowLegacyPeers } = conf;
   if (areWorkersAlone(conf)) return [];

@@ -46,10 +46,6 @@ export interface Option<V> extends Row {
   readonly parsed?: { readonly value: V };
 }
 
-export interface GroupedOption<V> extends Option<V> {
-  readonly group: Group;
-}
-
 /** Assigns the rows to a group of the documentation. */
 export function group<Rows extends Record<string, Option<unknown>>>(group: Group, rows: Rows) {
   const entries = Object.entries(rows).map(([field, option]) => [field, { ...option, group }]);

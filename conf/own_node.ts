@@ -16,6 +16,11 @@ export function describeSelf(conf: Conf): NodeDescription {
   };
 }
 
+/** The hash tag in effect: `hash: redis_slots` implies one. */
+export function hashTagOf({ hash, hashTag }: Conf): string | undefined {
+  return hash === "redis_slots" ? "{}" : hashTag;
+}
+
 /**
  * Parses a record of a seeds provider, which has the format of `dyn_seeds`. Returns the problem as text. Of a machine
  * with workers it returns the first; gossip brings the others.

@@ -7,6 +7,7 @@
  * Problems are collected and thrown together, in the order of their lines. Parsing resolves no name and opens no file.
  */
 import { parse as parseYaml } from "@std/yaml";
+import { messageOf } from "../core/system/logger.ts";
 import { checkConf, type WrittenValue } from "./check.ts";
 import { ConfError, type ConfProblem, describeProblem } from "./conf_error.ts";
 import { isRequired, type Option } from "./option.ts";
@@ -111,7 +112,7 @@ class ConfParser {
       // The outline finds repeated keys, so that they are reported together with the other problems.
       return parseYaml(text, { schema: "failsafe", allowDuplicateKeys: true });
     } catch (error) {
-      const message = error instanceof Error ? error.message : String(error);
+      const message = messageOf(error);
       // The parser's message has ` at line 3, column 5:` and then an excerpt of the file.
       const position = / at line ([0-9]+), column [0-9]+/.exec(message);
       const reason = error instanceof RangeError
@@ -171,7 +172,7 @@ class ConfParser {
       if (option.shape === "only item" && written.items.length > 1) values.workerServers = parsed;
     }
     this.#applyRedis(values, invalid);
-    // Logs need more of a Memcached server than older versions have, and empty it when its node is restarted.
+    // Ordered replication needs Memcached 1.6, and empties the server when its node is restarted.
     const isServer = (values.server as DataStoreAddress | undefined)?.kind !== "embedded";
     if (values.dataStore === "memcached" && isServer && !invalid.has("replication")) {
       values.replication ??= "leaderless";
@@ -181,13 +182,14 @@ class ConfParser {
       if (isRequired(option)) {
         this.#add(0, option.key, `missing; expected ${option.type.expected}`);
       } else {
-        values[field] = option.default === undefined ? emptyOf(option) : option.type.parse(option.default);
+        const unset = option.shape === "list" ? [] : undefined;
+        values[field] = option.default === undefined ? unset : option.type.parse(option.default);
       }
     }
     return values;
   }
 
-  /** The keys of the pool with their lines. Of a repeated key the last one counts, as in the YAML parser. */
+  /** The keys of the pool with their lines. Of a repeated key the last one takes precedence, as in the YAML parser. */
   #findKeys(pool: string, outline: readonly OutlineKey[]): Map<string, OutlineKey> {
     const keys = new Map<string, OutlineKey>();
     for (const outlined of outline) {
@@ -208,7 +210,7 @@ class ConfParser {
     value: unknown,
   ): WrittenValue | undefined {
     const items = Array.isArray(value) ? value as unknown[] : [value];
-    // The outline has more items when they are nested; then the line of the key has to do.
+    // The outline has more items when they are nested; then the line of the key is used.
     const lines = outlined?.items.length === items.length ? outlined.items : [];
     const nested = items.findIndex((item) => typeof item !== "string");
     const isScalar = option.shape === "scalar";
@@ -261,11 +263,6 @@ class ConfParser {
     }
     values.dataStore = dataStore;
   }
-}
-
-/** The value of an option that has no default and isn't set. */
-function emptyOf(option: Option<unknown>): unknown {
-  return option.shape === "list" ? [] : undefined;
 }
 
 function isMapping(value: unknown): value is Record<string, unknown> {

@@ -7,7 +7,7 @@ type Condition = (current: Conf, next: Conf, first: Conf) => boolean;
 
 const always: Condition = () => true;
 const isEmbedded: Condition = ({ server }) => server.kind === "embedded";
-/** Another file can take the place of one. Whether there is one decides which ports use TLS. */
+/** The option can name another file, but can't be added or removed, because that decides which ports use TLS. */
 const staysSet = (field: ConfField): Condition => (current, next) =>
   current[field] !== undefined && next[field] !== undefined;
 const hasWorkers = ({ workers, dynSeeds }: Conf) => workers > 1 || dynSeeds.some((seed) => seed.workers !== undefined);

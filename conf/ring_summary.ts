@@ -1,13 +1,13 @@
 /** The ring that a configuration describes, as `-t` prints it, and what is probably a mistake in it. */
 import { buildTopology, type Topology } from "../core/ring/topology.ts";
-import { formatAddress } from "../core/system/transport.ts";
+import { addressOf } from "../core/system/transport.ts";
 import { describeSelf } from "./own_node.ts";
 import type { Conf } from "./schema.ts";
 
 export interface RingSummary {
   /** `dc1  rack1  50.00% 10.0.0.1:8101 (this node), 50.00% 10.0.0.2:8101` */
   readonly racks: readonly string[];
-  /** One sentence for each. */
+  /** Probable mistakes, one sentence for each. */
   readonly doubts: readonly string[];
 }
 
@@ -25,10 +25,9 @@ export function summarizeRing(conf: Conf): RingSummary {
 function describeRacks({ datacenters, local }: Topology): string[] {
   return datacenters.flatMap(({ name, racks }) =>
     racks.map((rack) => {
-      const nodes = rack.nodes.slice(0, NODES_SHOWN).map((node) => {
-        const address = formatAddress({ kind: "tcp", host: node.host, port: node.port });
-        return `${percentOf(rack.ring.ownership(node.index))} ${address}${node === local ? " (this node)" : ""}`;
-      });
+      const nodes = rack.nodes.slice(0, NODES_SHOWN).map((node) =>
+        `${percentOf(rack.ring.ownership(node.index))} ${addressOf(node)}${node === local ? " (this node)" : ""}`
+      );
       const others = rack.nodes.length - nodes.length;
       return `${name}  ${rack.name}  ${nodes.join(", ")}${others > 0 ? ` and ${others} more` : ""}`;
     })
@@ -50,9 +49,10 @@ function findDoubts({ datacenters, nodes }: Topology): string[] {
       const least = rack.nodes.reduce((a, b) => rack.ring.ownership(a.index) < rack.ring.ownership(b.index) ? a : b);
       const share = rack.ring.ownership(least.index);
       if (share * rack.nodes.length < 0.5) {
-        const address = formatAddress({ kind: "tcp", host: least.host, port: least.port });
         doubts.push(
-          `${address} owns ${percentOf(share)} of the keys of ${rack.name}, which has ${rack.nodes.length} nodes; ` +
+          `${addressOf(least)} owns ${
+            percentOf(share)
+          } of the keys of ${rack.name}, which has ${rack.nodes.length} nodes; ` +
             `--generate-tokens ${rack.nodes.length} prints tokens for equal shares`,
         );
       }

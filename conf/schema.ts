@@ -6,8 +6,9 @@
  * value to the node in conf/setup.
  */
 import { linkSecurities } from "../core/link_security.ts";
+import { hashByName, type HashName } from "../core/ring/hash/mod.ts";
 import type { Conf, Values } from "./conf.ts";
-import { commaList, deprecated, group, type GroupedOption, list, onlyItem, type Option, scalar } from "./option.ts";
+import { commaList, deprecated, type Group, group, list, onlyItem, type Option, scalar } from "./option.ts";
 import {
   anyAddress,
   autoOr,
@@ -32,23 +33,7 @@ import {
 /** C Dynomite stores numbers as signed 32-bit integers. */
 const INT_MAX = 2147483647;
 
-/** Names of the hash functions; each is a file in core/ring/hash. */
-export const hashNames = [
-  "one_at_a_time",
-  "md5",
-  "crc16",
-  "crc32",
-  "crc32a",
-  "fnv1_64",
-  "fnv1a_64",
-  "fnv1_32",
-  "fnv1a_32",
-  "hsieh",
-  "murmur",
-  "jenkins",
-  "murmur3",
-  "redis_slots",
-] as const;
+const hashNames = Object.keys(hashByName) as HashName[];
 
 const evictionPolicies = [
   "noeviction",
@@ -205,12 +190,12 @@ export type { Conf, Values };
 /** The fields of `Conf` that are options. */
 export type ConfField = Exclude<keyof Conf, "poolName" | "workerServers">;
 
+type OptionRow = readonly [field: string, option: Option<unknown> & { readonly group: Group }];
+
 /** All options with the names of their fields, in the order of the documentation. */
-export const optionRows: readonly (readonly [field: string, option: GroupedOption<unknown>])[] = Object.entries(
-  options,
-);
+export const optionRows: readonly OptionRow[] = Object.entries(options);
 
 /** The option that files call `key`. */
-export function findOption(key: string): readonly [field: string, option: GroupedOption<unknown>] | undefined {
+export function findOption(key: string): OptionRow | undefined {
   return optionRows.find(([, option]) => option.key === key);
 }

@@ -19,12 +19,12 @@ function editDistance(from: string, to: string): number {
   return previous[to.length]!;
 }
 
-/** Longer texts aren't misspelled names, and would take long to compare. */
+/** Longer strings aren't misspelled names, and would take long to compare. */
 const NAME_LENGTH_MAX = 64;
 
 /**
  * The most similar name in `known`, or undefined when more than a third of the letters differ. A name that contains the
- * other also counts. Ignores case, and reads `-` as `_`.
+ * other also matches. Ignores case, and reads `-` as `_`.
  *
  * ```ts
  * import { assertEquals } from "@std/assert";

@@ -11,9 +11,10 @@ import {
   type OutputLimits,
   parseOutputLimits,
 } from "../core/output_limits.ts";
-import { type Address, formatAddress } from "../core/system/transport.ts";
+import type { NodeDescription } from "../core/ring/topology.ts";
+import { type Address, addressOf, formatAddress } from "../core/system/transport.ts";
 
-/** Why a text isn't a valid value: `expected an integer from 1 to 255, got "5x"`. */
+/** Why a string isn't a valid value: `expected an integer from 1 to 255, got "5x"`. */
 export class Problem {
   constructor(readonly text: string) {}
 }
@@ -28,7 +29,7 @@ export interface ValueType<T> {
   format(value: T): string;
 }
 
-/** The store behind a node: a server over TCP or a unix socket, or the embedded engine. */
+/** The datastore behind a node: a server over TCP or a unix socket, or the embedded engine. */
 export type DataStoreAddress =
   | {
     readonly kind: "tcp";
@@ -41,25 +42,13 @@ export type DataStoreAddress =
   /** `path` undefined: in memory only. */
   | { readonly kind: "embedded"; readonly path: string | undefined; readonly name: string };
 
-/** Another node, as a line of `dyn_seeds` or a record of a seeds provider describes it. */
-export interface SeedAddress {
-  /** The host of its `dyn_listen`. */
-  readonly host: string;
-  /** The port of its `dyn_listen`. */
-  readonly port: number;
-  /** The name of its rack. */
-  readonly rack: string;
-  /** The name of its datacenter. */
-  readonly datacenter: string;
-  /** At least one; unsigned 32-bit integers. */
-  readonly tokens: readonly number[];
-  /** The peer's name in the statistics and in the output of `dynomite describe`. */
-  readonly name: string;
+/** Another node, as a line of `dyn_seeds` or a record of a seeds provider describes it. It has at least one token. */
+export interface SeedAddress extends Omit<NodeDescription, "claimed" | "worker"> {
   /** The number of its workers, if it has several. They have `port` and the ports that follow. */
   readonly workers?: number;
 }
 
-/** Longer texts are cut in errors. */
+/** Longer values are truncated in errors. */
 const SHOWN_LENGTH_MAX = 120;
 
 /** `expected ..., got "..."`. `reason` says what is wrong where the two don't show it: `port out of range`. */
@@ -132,35 +121,29 @@ export function byteSize(min: number, max: number): ValueType<number> {
 /** The value of `auto`: the program chooses the size. */
 export const AUTO = 0;
 
-/** `auto`, or a size above 0. */
-export function autoOr(size: ValueType<number>): ValueType<number> {
-  const expected = `auto, or ${size.expected}`;
+/** `auto`, which stands for the number that `choose` returns, or a value of `type`. */
+export function autoOr(type: ValueType<number>, choose = () => AUTO): ValueType<number> {
+  const expected = `auto, or ${type.expected}`;
   return {
     expected,
     parse(text) {
-      if (text === "auto") return AUTO;
-      const value = size.parse(text);
+      const value = text === "auto" ? choose() : type.parse(text);
       return value instanceof Problem ? mismatch(expected, text) : value;
     },
-    format: (value) => value === AUTO ? "auto" : size.format(value),
+    format: (value) => value === AUTO ? "auto" : type.format(value),
   };
 }
 
-export const WORKERS_MAX = 128;
+const WORKERS_MAX = 128;
 
 /** Only Linux spreads the connections to a port over several processes. */
 export const canSharePorts: boolean = Deno.build.os === "linux";
 
 /** A number of workers. `auto` is one for each core that the process may use. */
-export const workerCount: ValueType<number> = {
-  expected: `auto, or an integer from 1 to ${WORKERS_MAX}`,
-  parse(text) {
-    if (text === "auto") return canSharePorts ? Math.min(navigator.hardwareConcurrency, WORKERS_MAX) : 1;
-    const value = integer(1, WORKERS_MAX).parse(text);
-    return value instanceof Problem ? mismatch(workerCount.expected, text) : value;
-  },
-  format: String,
-};
+export const workerCount: ValueType<number> = autoOr(
+  integer(1, WORKERS_MAX),
+  () => canSharePorts ? Math.min(navigator.hardwareConcurrency, WORKERS_MAX) : 1,
+);
 
 /** `client-output-buffer-limit` as in a configuration file of Redis, without the name. */
 export const outputLimits: ValueType<OutputLimits> = {
@@ -172,14 +155,14 @@ export const outputLimits: ValueType<OutputLimits> = {
   format: (limits) => formatOutputLimits(limits, formatBytes),
 };
 
-/** `true` or `false`. The other booleans of YAML 1.1 (`yes`, `On`) are refused: YAML 1.2 reads them as text. */
+/** `true` or `false`. The other booleans of YAML 1.1 (`yes`, `On`) are refused: YAML 1.2 reads them as strings. */
 export const boolean: ValueType<boolean> = {
   expected: "true or false",
   parse: (text) => text === "true" ? true : text === "false" ? false : mismatch(boolean.expected, text),
   format: String,
 };
 
-/** One of `words`, in any case. `aliases` are other texts for the same words. */
+/** One of `words`, in any case. `aliases` are other spellings of the same words. */
 export function oneOf<const W extends string>(words: readonly W[], aliases: Record<string, W> = {}): ValueType<W> {
   const expected = `one of ${[...words, ...Object.keys(aliases)].join(", ")}`;
   return {
@@ -200,8 +183,8 @@ export const consistency: ValueType<Consistency> = {
   format: (value) => consistencyNames[value],
 };
 
-/** A type whose values are the texts that `pattern` matches. */
-function textLike(expected: string, pattern: RegExp): ValueType<string> {
+/** The strings that `pattern` matches; by default, all but the empty one. */
+export function textLike(expected: string, pattern = /^[^]+$/): ValueType<string> {
   return {
     expected,
     parse: (text) => pattern.test(text) ? text : mismatch(expected, text),
@@ -209,7 +192,7 @@ function textLike(expected: string, pattern: RegExp): ValueType<string> {
   };
 }
 
-export const text: ValueType<string> = textLike("a non-empty string", /^[^]+$/);
+export const text: ValueType<string> = textLike("a non-empty string");
 
 /** The characters that an HTTP header can carry (RFC 6750). */
 export const bearerToken: ValueType<string> = textLike("letters, digits and - . _ ~ + / =", /^[\w.~+\/=-]+$/);
@@ -336,7 +319,7 @@ export const dataStoreAddress: ValueType<DataStoreAddress> = {
     if (typeof parts === "string") return mismatch(dataStoreAddress.expected, written, parts);
     const { host, port } = parts;
     // C Dynomite leaves Memcached's own port, 11211, out of the name, which is a key of the statistics.
-    const defaultName = port === 11211 ? host : formatAddress({ kind: "tcp", host, port });
+    const defaultName = port === 11211 ? host : addressOf(parts);
     return { kind: "tcp", host, port, name: name ?? defaultName };
   },
   format(value) {
@@ -374,9 +357,8 @@ export const seedAddress: ValueType<SeedAddress> = {
     return workers > 1 ? { ...seed, workers } : seed;
   },
   format(seed) {
-    const address = formatAddress({ kind: "tcp", host: seed.host, port: seed.port });
     const lastPort = (seed.workers ?? 1) === 1 ? "" : `-${seed.port + seed.workers! - 1}`;
-    return `${address}${lastPort}:${seed.rack}:${seed.datacenter}:${seed.tokens.join(",")}` +
+    return `${addressOf(seed)}${lastPort}:${seed.rack}:${seed.datacenter}:${seed.tokens.join(",")}` +
       (seed.name === seed.host ? "" : ` ${seed.name}`);
   },
 };

@@ -60,8 +60,9 @@ export function maxVersion({ heartbeat, values }: EndpointState): number {
  * ```ts
  * import { assertEquals } from "@std/assert";
  *
- * const older: EndpointState = { generation: 1, heartbeat: 5, values: new Map([[0, { version: 2, value: "NORMAL" }]])
- * }; const newer: EndpointState = { ...older, heartbeat: 9 }; assertEquals(merge(older, newer), merge(newer, older));
+ * const older = { generation: 1, heartbeat: 5, values: new Map([[0, { version: 2, value: "NORMAL" }]]) };
+ * const newer: EndpointState = { ...older, heartbeat: 9 };
+ * assertEquals(merge(older, newer), merge(newer, older));
  * ```
  */
 export function merge(a: EndpointState, b: EndpointState): EndpointState {

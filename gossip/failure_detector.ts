@@ -30,7 +30,6 @@ const LOG10_E = 1 / Math.LN10;
  */
 export class ArrivalWindow {
   readonly #intervals: number[] = [];
-  #next = 0;
   #sum = 0;
   #lastArrivalAt: number;
 
@@ -73,12 +72,7 @@ export class ArrivalWindow {
 
   #push(intervalMs: number): void {
     assert(intervalMs >= 0, "the failure detector's clock doesn't go back");
-    if (this.#intervals.length < SAMPLES_MAX) this.#intervals.push(intervalMs);
-    else {
-      this.#sum -= this.#intervals[this.#next]!;
-      this.#intervals[this.#next] = intervalMs;
-      this.#next = (this.#next + 1) % SAMPLES_MAX;
-    }
+    if (this.#intervals.push(intervalMs) > SAMPLES_MAX) this.#sum -= this.#intervals.shift()!;
     this.#sum += intervalMs;
   }
 }

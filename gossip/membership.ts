@@ -26,19 +26,20 @@ import { ApplicationState, type EndpointState, maxVersion, Status, valueOf } fro
 import type { FailureDetector } from "./failure_detector.ts";
 import { toNodeDescription } from "./node_description.ts";
 import type { PeerLists } from "./peer_selector.ts";
-import { type Candidate, type RingObserver, RingPublisher } from "./ring_publisher.ts";
+import type { RackClaim } from "./rack_workers.ts";
+import { type RingObserver, RingPublisher } from "./ring_publisher.ts";
 
 export const Liveness = { Alive: "alive", Suspect: "suspect", Down: "down", Left: "left" } as const;
 export type Liveness = typeof Liveness[keyof typeof Liveness];
 
 /** Must not throw. */
 export interface MembershipObserver extends RingObserver {
-  /** The node went down, or is up again. */
+  /** The node went down, or is up again. No request waits for a node that is down. */
   onDown(address: string, down: boolean): void;
   /** The node announced this state. */
   onState(address: string, state: NodeState): void;
   onForgotten(address: string): void;
-  /** The node started a moment ago. */
+  /** The node has just started, so its links should be retried now instead of after their backoff. */
   onStarted(address: string): void;
 }
 
@@ -47,7 +48,7 @@ export interface MembershipOptions {
   readonly generation: number;
   /** The nodes of `dyn_seeds`. They are in the ring until gossip reports them or a node replaces them. */
   readonly seeds: readonly NodeDescription[];
-  /** The other workers of this machine. They count as seeds, whatever the others are. */
+  /** The other workers of this machine. They are always among the seeds. */
   readonly siblings?: readonly NodeDescription[] | undefined;
   /** See rack_workers.ts. */
   readonly rackWorkers?: string | undefined;
@@ -339,7 +340,7 @@ export class Membership {
     if (!this.#isRingStale) return;
     this.#isRingStale = false;
     const { self, rackWorkers } = this.#options;
-    const candidates: Candidate[] = [
+    const candidates: RackClaim[] = [
       { node: self, generation: this.#generation, rackWorkers, isJoining: this.#isJoining },
     ];
     for (const seed of this.#unconfirmedSeeds.values()) candidates.push({ node: seed, generation: 0 });
@@ -425,7 +426,6 @@ export class Membership {
   }
 }
 
-/** Log fields. */
 /** How a message names a node; `rackOf` has the fields. */
 function subjectOf({ node }: Member): string {
   return node === undefined ? "node {peer}" : "node {peer} ({datacenter}/{rack})";

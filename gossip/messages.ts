@@ -60,7 +60,7 @@ function limitedText(bytesMax: number): Codec<string> {
       try {
         return decoder.decode(input.bytes.subarray(start, input.offset));
       } catch {
-        throw new BinaryError("a text isn't valid UTF-8");
+        throw new BinaryError("a string isn't valid UTF-8");
       }
     },
   };

@@ -11,48 +11,25 @@ import type { GossipDescription, GossipPort } from "../core/gossip_port.ts";
 import type { Logger } from "../core/system/logger.ts";
 import type { NodeState } from "../core/node_state.ts";
 import type { Random } from "../core/system/random.ts";
-import type { NodeDescription } from "../core/ring/topology.ts";
 import { addressOf } from "../core/system/transport.ts";
 import { ApplicationState, valueOf } from "./endpoint_state.ts";
-import { FailureDetector } from "./failure_detector.ts";
+import { FailureDetector, type FailureDetectorOptions } from "./failure_detector.ts";
 import { Gossiper } from "./gossiper.ts";
-import { Membership } from "./membership.ts";
+import { Membership, type MembershipObserver, type MembershipOptions, type MembershipParts } from "./membership.ts";
 import { decodeMessage, encodeMessage, type GossipMessage } from "./messages.ts";
 import { toApplicationStates } from "./node_description.ts";
 
-export interface GossipOptions {
+export interface GossipOptions extends Omit<MembershipOptions, "generation" | "keepLeftMs">, FailureDetectorOptions {
   /** The pool's name; nodes ignore gossip of other pools. */
   readonly cluster: string;
-  readonly self: NodeDescription;
-  readonly seeds: readonly NodeDescription[];
-  /** See `MembershipOptions`. */
-  readonly siblings?: readonly NodeDescription[] | undefined;
-  readonly rackWorkers?: string | undefined;
   /** Announced to the other nodes. */
   readonly version: string;
-  readonly intervalMs: number;
-  /** Phi above which a node is down. */
-  readonly threshold: number;
-  /** How long a node can be down before it is forgotten; 0 for never. */
-  readonly forgetAfterMs: number;
 }
 
-/** What gossip needs from its node. No method may throw. */
-export interface GossipNode {
+/** What gossip needs from its node. The functions don't use `this`, and must not throw. */
+export interface GossipNode extends Omit<MembershipObserver, "onForgotten">, Pick<MembershipParts, "lastReceivedAt"> {
   /** Sends to the node at `host:port`. False if no link to it is up, or if it is a C Dynomite node. */
   send(address: string, payload: Uint8Array): boolean;
-  /** When the link to this address last delivered a byte, monotonic ms; -Infinity if it isn't up. */
-  lastReceivedAt(address: string): number;
-  /** Replaces the ring. `contacts` are nodes outside of it to which links must be kept. */
-  setRing(self: NodeDescription, others: readonly NodeDescription[], contacts: readonly NodeDescription[]): void;
-  /** New owners of a key range get its data. */
-  movesData(): boolean;
-  /** No request waits for a node that is down. */
-  setDown(address: string, down: boolean): void;
-  /** The node at this address just started: retry its links now instead of after their back-off. */
-  reconnect(address: string): void;
-  /** The node at this address announced its state. */
-  setState(address: string, state: NodeState): void;
 }
 
 export interface GossipParts {
@@ -89,15 +66,8 @@ export class Gossip implements GossipPort {
       clock,
       logger,
       detector: this.#detector,
-      lastReceivedAt: (address) => node.lastReceivedAt(address),
-      observer: {
-        movesData: () => node.movesData(),
-        onRing: (self, others, contacts) => node.setRing(self, others, contacts),
-        onDown: (address, down) => node.setDown(address, down),
-        onState: (address, state) => node.setState(address, state),
-        onForgotten: (address) => this.gossiper.forget(address),
-        onStarted: (address) => node.reconnect(address),
-      },
+      lastReceivedAt: node.lastReceivedAt,
+      observer: { ...node, onForgotten: (address) => this.gossiper.forget(address) },
     });
     this.gossiper = new Gossiper(
       { cluster, address: addressOf(self), generation, values: toApplicationStates(self, version, rackWorkers) },
@@ -111,20 +81,12 @@ export class Gossip implements GossipPort {
     );
   }
 
-  /** Replaces the seeds before `start`. */
-  resetSeeds(seeds: readonly NodeDescription[]): void {
-    this.membership.resetSeeds(seeds);
-  }
-  /** Replaces the seeds while the node runs. */
-  updateSeeds(seeds: readonly NodeDescription[]): void {
-    this.membership.updateSeeds(seeds);
-  }
   get hasSeeds(): boolean {
     return this.membership.seeds.length > 0;
   }
 
   /**
-   * Joins the cluster through the seeds; settles when this node knows it, or after JOIN_MS_MAX. Rounds go on until
+   * Joins the cluster through the seeds; settles when this node knows it, or after JOIN_MS_MAX. Rounds continue until
    * `stop`. Throws if other nodes of its rack expect other workers there.
    */
   async start(): Promise<void> {

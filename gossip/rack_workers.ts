@@ -5,6 +5,7 @@
  */
 import type { NodeDescription } from "../core/ring/topology.ts";
 
+/** A node that claims tokens in its rack. */
 export interface RackClaim {
   readonly node: NodeDescription;
   /** 0 for a node that is only known from a list of seeds. It claims nothing. */
@@ -15,7 +16,7 @@ export interface RackClaim {
   readonly isJoining?: boolean;
 }
 
-/** Returns, for each claim that contradicts its rack, the one that counts there. */
+/** Returns, for each claim that contradicts its rack, the one that takes precedence there. */
 export function findContradictions<Claim extends RackClaim>(claims: readonly Claim[]): Map<Claim, Claim> {
   const contradictions = new Map<Claim, Claim>();
   const announced = claims.filter(({ generation }) => generation > 0);

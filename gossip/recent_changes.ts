@@ -12,10 +12,6 @@ export class RecentChanges {
   /** Insertion order: the latest change last. */
   readonly #roundsLeft = new Map<string, number>();
 
-  get size(): number {
-    return this.#roundsLeft.size;
-  }
-
   /** The state of `address` changed, in a cluster of `nodeCount` nodes. */
   add(address: string, nodeCount: number): void {
     this.#roundsLeft.delete(address);

@@ -3,9 +3,9 @@
  * another owner, so an operator must know which racks miss data now and what to do about it.
  */
 import { isContact, isSamePlace, type NodeDescription } from "../core/ring/topology.ts";
-import { formatAddress } from "../core/system/transport.ts";
+import { addressOf } from "../core/system/transport.ts";
 
-/** Longer enumerations are cut. */
+/** Longer lists are truncated. */
 const NODES_SHOWN = 20;
 const TOKENS_SHOWN = 4;
 
@@ -78,20 +78,17 @@ export function describeMissingData(
 
 /** Returns for each rack all its tokens with their owners, as a string to compare. */
 function tokenOwnersByRack(nodes: readonly NodeDescription[]): ReadonlyMap<string, string> {
-  const owners = new Map<string, string[]>();
-  for (const node of nodes) {
-    if (isContact(node)) continue;
-    const rack = `${node.datacenter}/${node.rack}`;
-    const entries = owners.get(rack) ?? [];
-    owners.set(rack, entries);
-    for (const token of node.tokens) entries.push(`${token} ${addressKey(node)}`);
-  }
-  return new Map([...owners].map(([rack, entries]) => [rack, entries.sort().join("\n")]));
+  const racks = Map.groupBy(
+    nodes.filter((node) => !isContact(node)),
+    ({ datacenter, rack }) => `${datacenter}/${rack}`,
+  );
+  const entriesOf = (node: NodeDescription) => node.tokens.map((token) => `${token} ${addressKey(node)}`);
+  return new Map([...racks].map(([rack, members]) => [rack, members.flatMap(entriesOf).sort().join("\n")]));
 }
 
 /** `host:port` in lower case: two lists may write one host name differently. */
 export function addressKey({ host, port }: NodeDescription): string {
-  return formatAddress({ kind: "tcp", host: host.toLowerCase(), port });
+  return addressOf({ host: host.toLowerCase(), port });
 }
 
 function describeNode(node: NodeDescription): string {

@@ -19,9 +19,6 @@ export interface RingObserver {
   onRing(self: NodeDescription, others: readonly NodeDescription[], contacts: readonly NodeDescription[]): void;
 }
 
-/** A node that claims tokens. */
-export type Candidate = RackClaim;
-
 export class RingPublisher {
   /** False while this node is still learning the ring: then a difference isn't a change of the cluster. */
   logsMissingData = false;
@@ -52,7 +49,7 @@ export class RingPublisher {
   }
 
   /** Computes the ring from all claims, this node's included, and publishes it if it changed. */
-  update(candidates: readonly Candidate[], seeds: readonly NodeDescription[]): void {
+  update(candidates: readonly RackClaim[], seeds: readonly NodeDescription[]): void {
     const contradictions = findContradictions(candidates);
     this.leftOut = new Set(contradictions.keys().map(({ node }) => addressOf(node)));
     this.#noteContradiction([...contradictions].find(([{ node }]) => addressOf(node) === this.#address)?.[1]);
@@ -75,7 +72,7 @@ export class RingPublisher {
     this.#observer.onRing(self, others, contacts);
   }
 
-  #noteContradiction(other: Candidate | undefined): void {
+  #noteContradiction(other: RackClaim | undefined): void {
     const wasLeftOut = this.contradiction !== undefined;
     this.contradiction = other &&
       `workers and dyn_seeds: ${addressOf(other.node)} expects other workers in ${other.node.rack}; list the same ` +
@@ -106,8 +103,8 @@ export interface TokenOwners {
 }
 
 /** Gives each token of a rack to the candidate with the highest generation. */
-export function resolveTokenOwners(candidates: readonly Candidate[]): TokenOwners {
-  const owners = new Map<string, Candidate>();
+export function resolveTokenOwners(candidates: readonly RackClaim[]): TokenOwners {
+  const owners = new Map<string, RackClaim>();
   for (const candidate of candidates) {
     for (const key of tokenKeys(candidate.node)) {
       const owner = owners.get(key);
@@ -131,7 +128,7 @@ function tokenKeys({ datacenter, rack, tokens }: NodeDescription): string[] {
   return tokens.map((token) => `${datacenter}:${rack}:${token}`);
 }
 
-function isNewer(a: Candidate, b: Candidate): boolean {
+function isNewer(a: RackClaim, b: RackClaim): boolean {
   if (a.generation !== b.generation) return a.generation > b.generation;
   return addressOf(a.node) > addressOf(b.node);
 }

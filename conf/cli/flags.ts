@@ -8,8 +8,10 @@ import type { ClusterSetting } from "../cluster/plan.ts";
 import { commands } from "./shared/command.ts";
 import {
   describeFlagRows,
+  fieldOf,
   FlagError,
   type FlagRow,
+  type HelpEntry,
   numberArgument,
   readArguments,
   textArgument,
@@ -19,6 +21,7 @@ import { integer, mismatch, Problem, tcpAddress, type ValueType } from "../value
 
 export { FlagError };
 
+/** Most fields have the long name of their flag, in camel case. */
 export interface Flags {
   readonly help: boolean;
   /** Help about everything: `--help options`. */
@@ -59,9 +62,6 @@ export interface Flags {
 }
 
 interface NodeFlagRow extends FlagRow {
-  readonly field?: Exclude<keyof Flags, "notices">;
-  /** Valid only together with --generate-cluster. */
-  readonly ofCluster?: true;
   /** For the short help, which has only the flags with it. */
   readonly brief?: string;
 }
@@ -98,28 +98,31 @@ const host: ValueType<string> = {
   format: (value) => value,
 };
 
-const rows: readonly NodeFlagRow[] = [
-  { short: "h", long: "help", field: "help", doc: "print a short help and exit; --help options prints everything" },
-  { short: "V", long: "version", field: "version", doc: "print the version and exit" },
+/** A flag that older scripts may still pass. `notice` says why it has no effect. */
+function obsolete(short: string, long: string, type: ValueType<number>, notice: string): FlagRow {
+  return { short, long, argument: numberArgument(type), doc: "no effect; accepted for older scripts", notice };
+}
+
+/** The flags of C Dynomite. Only these can be abbreviated. */
+const classicRows: readonly NodeFlagRow[] = [
+  { short: "h", long: "help", doc: "print a short help and exit; --help options prints everything" },
+  { short: "V", long: "version", doc: "print the version and exit" },
   {
     short: "t",
     long: "test-conf",
-    field: "testConf",
     doc: "check the configuration, print every problem in it and the ring, and exit",
     brief: "check the configuration, and exit",
   },
   {
     short: "d",
     long: "daemonize",
-    field: "daemonize",
     doc: "run as a daemon; returns when the node is ready or has failed to start",
     brief: "run as a daemon",
   },
-  { short: "D", long: "describe-stats", field: "describeStats", doc: "print a description of the statistics and exit" },
+  { short: "D", long: "describe-stats", doc: "print a description of the statistics and exit" },
   {
     short: "v",
     long: "verbosity",
-    field: "verbosity",
     argument: numberArgument(verbosity),
     doc: `log level from 0 to ${VERBOSITY_MAX} (default: ${VERBOSITY_DEFAULT}): 1 errors, 4 warnings, 5 notices, ` +
       "6 information, 7 and above debug lines",
@@ -127,7 +130,6 @@ const rows: readonly NodeFlagRow[] = [
   {
     short: "o",
     long: "output",
-    field: "output",
     argument: fileName,
     doc: "log file (default: stderr)",
     brief: "log file (default: stderr)",
@@ -135,153 +137,121 @@ const rows: readonly NodeFlagRow[] = [
   {
     short: "c",
     long: "conf-file",
-    field: "confFile",
     argument: fileName,
     doc: "configuration file (default: conf/dynomite.yml if it exists, else the built-in configuration)",
     brief: "configuration file",
   },
-  { short: "p", long: "pid-file", field: "pidFile", argument: fileName, doc: "pid file (default: none)" },
+  { short: "p", long: "pid-file", argument: fileName, doc: "pid file (default: none)" },
   {
     short: "s",
     long: "stats-port",
-    field: "statsPort",
     argument: numberArgument(integer(1, 65535)),
     doc: "port of the stats listener; overrides stats_listen",
   },
   {
     short: "a",
     long: "stats-addr",
-    field: "statsAddr",
     argument: { shown: "S", type: host },
     doc: "address of the stats listener; overrides stats_listen",
   },
-  { short: "g", long: "gossip", field: "gossip", doc: "enable gossip; the same as enable_gossip: true" },
-  {
-    short: "i",
-    long: "stats-interval",
-    argument: numberArgument(integer(0, 2147483647)),
-    doc: "no effect; accepted for older scripts",
-    notice: "statistics are computed for each request",
-  },
-  {
-    short: "m",
-    long: "mbuf-size",
-    argument: numberArgument(integer(512, 512000, 16)),
-    doc: "no effect; accepted for older scripts",
-    notice: "buffers grow and shrink by themselves; see the option buffer_budget",
-  },
-  {
-    short: "M",
-    long: "max-msgs",
-    argument: numberArgument(integer(100000, 1000000)),
-    doc: "no effect; accepted for older scripts",
-    notice: "see the options max_client_pending and max_link_pending",
-  },
-  {
-    short: "x",
-    long: "admin-operation",
-    argument: numberArgument(integer(1, 2147483647)),
-    doc: "no effect; accepted for older scripts",
-    notice: "there is no admin mode; every node routes every key to its owner",
-  },
+  { short: "g", long: "gossip", doc: "enable gossip; the same as enable_gossip: true" },
+  obsolete("i", "stats-interval", integer(0, 2147483647), "statistics are computed for each request"),
+  obsolete(
+    "m",
+    "mbuf-size",
+    integer(512, 512000, 16),
+    "buffers grow and shrink by themselves; see the option buffer_budget",
+  ),
+  obsolete("M", "max-msgs", integer(100000, 1000000), "see the options max_client_pending and max_link_pending"),
+  obsolete(
+    "x",
+    "admin-operation",
+    integer(1, 2147483647),
+    "there is no admin mode; every node routes every key to its owner",
+  ),
+];
+
+const addedRows: readonly NodeFlagRow[] = [
   {
     long: "port",
-    field: "port",
     argument: numberArgument(integer(1, 65535)),
     doc: "port for clients; overrides that of listen",
     brief: "port for clients (default: 8102)",
-    wholeName: true,
   },
   {
     long: "data",
-    field: "data",
     argument: fileName,
     doc: "keep the data in this file, with the embedded engine; overrides servers",
     brief: "keep the data in this file (default: in memory)",
-    wholeName: true,
   },
   {
     long: "generate-tokens",
-    field: "generateTokens",
     argument: numberArgument(integer(1, 65536)),
     doc: "print the tokens for a rack of N nodes with equal shares, one per line, and exit",
-    wholeName: true,
   },
   {
     long: "generate-cluster",
-    field: "generateCluster",
     argument: { shown: "S", type: clusterLayout },
     doc: "write a configuration file for each node of a cluster and exit. The cluster is described as " +
       "datacenter:RACKSxNODES, such as dc1:3x2,dc2:3x2",
-    wholeName: true,
   },
+];
+
+/** Valid only together with --generate-cluster. */
+const clusterRows: readonly FlagRow[] = [
   {
     long: "output-dir",
-    field: "outputDir",
     argument: textArgument("a folder"),
-    doc: "with --generate-cluster: the folder for the files; existing files are never overwritten",
-    ofCluster: true,
-    wholeName: true,
+    doc: "the folder for the files; existing files are never overwritten",
   },
   {
     long: "hosts",
-    field: "hosts",
     argument: textArgument(`${expectedHosts}, or @file with one host per line`),
-    doc: `with --generate-cluster: the hosts of the nodes (default: 127.0.0.1): ${expectedHosts}, or @file with one ` +
+    doc: `the hosts of the nodes (default: 127.0.0.1): ${expectedHosts}, or @file with one ` +
       "host per line. Placeholders: {n} is the number of the node in the cluster, {dc} of the datacenter, {rack} of the " +
       "rack in its datacenter, {node} of the node in its rack, all from 1; {datacenter} is the datacenter's name. Nodes " +
       "on the same host get ports 10 apart",
-    ofCluster: true,
-    wholeName: true,
   },
   {
     long: "tokens-per-node",
-    field: "tokensPerNode",
     argument: numberArgument(integer(1, 1024)),
-    doc: "with --generate-cluster: tokens (virtual nodes) per node (default: 1, the maximum of C Dynomite)",
-    ofCluster: true,
-    wholeName: true,
+    doc: "tokens (virtual nodes) per node (default: 1, the maximum of C Dynomite)",
   },
   {
     long: "set",
     field: "settings",
     argument: { shown: "key=value", type: setting },
-    doc:
-      "with --generate-cluster: an option for all nodes; may be repeated. The value can contain the placeholders of " +
+    doc: "an option for all nodes; may be repeated. The value can contain the placeholders of " +
       "--hosts, and {host}: --set servers=embedded:/var/lib/dynomite/{n}.db",
     repeated: true,
-    ofCluster: true,
-    wholeName: true,
   },
   {
     long: "tls",
-    field: "tls",
-    doc:
-      "with --generate-cluster: also write a certificate for each node, and the authority that signs them (ca.crt and " +
+    doc: "also write a certificate for each node, and the CA that signs them (ca.crt and " +
       "ca.key). The nodes connect to each other with TLS, and accept no others",
-    ofCluster: true,
-    wholeName: true,
   },
   {
     long: "redis-cluster",
-    field: "redisCluster",
-    doc:
-      "with --generate-cluster: set redis_cluster: true and hash: redis_slots, so that clients of Redis Cluster send " +
+    doc: "set redis_cluster: true and hash: redis_slots, so that clients of Redis Cluster send " +
       "each request to the node that runs it. The hash can't be changed later, and C Dynomite doesn't have it",
-    ofCluster: true,
-    wholeName: true,
   },
-  { long: "daemon-child", field: "daemonChild", doc: "", hidden: true },
-  { long: "worker-child", field: "workerChild", doc: "", hidden: true },
-  { long: "stop-with-stdin", field: "stopWithStdin", doc: "", hidden: true },
+];
+
+const rows: readonly NodeFlagRow[] = [
+  ...classicRows,
+  ...[...addedRows, ...clusterRows.map((row) => ({ ...row, doc: `with --generate-cluster: ${row.doc}` }))]
+    .map((row) => ({ ...row, wholeName: true } as const)),
+  { long: "daemon-child", doc: "", hidden: true },
+  { long: "worker-child", doc: "", hidden: true },
+  { long: "stop-with-stdin", doc: "", hidden: true },
 ];
 
 /** `-v, --verbosity=N` and what it does, for each visible flag. */
-export function describeFlags(): readonly { readonly usage: string; readonly doc: string }[] {
+export function describeFlags(): readonly HelpEntry[] {
   return describeFlagRows(rows);
 }
 /** Like `describeFlags`, for the flags that most people need. */
-export function describeCommonFlags(): readonly { readonly usage: string; readonly doc: string }[] {
+export function describeCommonFlags(): readonly HelpEntry[] {
   return describeFlagRows(rows.flatMap((row) => row.brief === undefined ? [] : [{ ...row, doc: row.brief }]));
 }
 
@@ -304,41 +274,14 @@ export function parseFlags(args: readonly string[]): Flags {
   });
   if (helpOptions && values.help !== true) throw unexpectedArgument("options");
   checkClusterFlags(values);
-  const flag = (field: string) => values[field] === true;
-  return {
-    help: flag("help"),
-    helpOptions,
-    version: flag("version"),
-    testConf: flag("testConf"),
-    daemonize: flag("daemonize"),
-    describeStats: flag("describeStats"),
-    gossip: flag("gossip"),
-    daemonChild: flag("daemonChild"),
-    workerChild: flag("workerChild"),
-    stopWithStdin: flag("stopWithStdin"),
-    verbosity: values.verbosity as number | undefined ?? VERBOSITY_DEFAULT,
-    output: values.output as string | undefined,
-    confFile: values.confFile as string | undefined,
-    pidFile: values.pidFile as string | undefined,
-    port: values.port as number | undefined,
-    data: values.data as string | undefined,
-    statsPort: values.statsPort as number | undefined,
-    statsAddr: values.statsAddr as string | undefined,
-    generateTokens: values.generateTokens as number | undefined,
-    generateCluster: values.generateCluster as Flags["generateCluster"],
-    outputDir: values.outputDir as string | undefined,
-    hosts: values.hosts as string | undefined,
-    tokensPerNode: values.tokensPerNode as number | undefined,
-    tls: flag("tls"),
-    redisCluster: flag("redisCluster"),
-    settings: (values.settings ?? []) as readonly ClusterSetting[],
-    notices,
-  };
+  const switches = Object.fromEntries(rows.filter((row) => !row.argument).map((row) => [fieldOf(row), false]));
+  const defaults: Partial<Flags> = { ...switches, verbosity: VERBOSITY_DEFAULT, settings: [] };
+  return { ...defaults, ...values, helpOptions, notices } as Flags;
 }
 
 function checkClusterFlags(values: Readonly<Record<string, unknown>>): void {
   if (values.generateCluster === undefined) {
-    const stray = rows.find((row) => row.ofCluster && values[row.field!] !== undefined);
+    const stray = clusterRows.find((row) => values[fieldOf(row)] !== undefined);
     if (stray !== undefined) throw new FlagError(`option --${stray.long} requires --generate-cluster`);
   } else if (values.generateTokens !== undefined) {
     throw new FlagError("options --generate-tokens and --generate-cluster can't be combined");

@@ -5,6 +5,7 @@ import { optionRows } from "../schema.ts";
 import { wrap } from "../wrap.ts";
 import { describeCommonFlags, describeFlags } from "./flags.ts";
 import { commands } from "./shared/command.ts";
+import { formatHelp } from "./shared/getopt.ts";
 
 /** The output of `--help` after the version: it fits a terminal of 80 columns and 24 lines. */
 export function describeBriefly(): string {
@@ -13,10 +14,10 @@ export function describeBriefly(): string {
     "       dynomite COMMAND [...]            run a command; each has its own --help",
     "",
     "Commands:",
-    ...describeList(commands.map(({ name, doc }) => ({ usage: name, doc: doc.split(/[:,]/)[0]! })), 80),
+    ...formatHelp(commands.map(({ name, doc }) => ({ usage: name, doc: doc.split(/[:,]/)[0]! })), 80),
     "",
     "Flags (dynomite --help options lists all, and those of configuration files):",
-    ...describeList(describeCommonFlags(), 80),
+    ...formatHelp(describeCommonFlags(), 80),
   ].join("\n");
 }
 
@@ -26,10 +27,10 @@ export function describeUsage(width = 100): string {
     shortUsage(),
     "",
     "Commands (each has its own --help):",
-    ...describeList(commands.map(({ name, doc }) => ({ usage: name, doc })), width),
+    ...formatHelp(commands.map(({ name, doc }) => ({ usage: name, doc })), width),
     "",
     "Options:",
-    ...describeList(describeFlags(), width),
+    ...formatHelp(describeFlags(), width),
     "",
     "Configuration options, written as `option: value` below `dyn_o_mite:` in the configuration file:",
     ...describeOptions(width),
@@ -44,14 +45,6 @@ export function shortUsage(): string {
     "       dynomite --generate-cluster layout --output-dir folder [--hosts hosts]\n" +
     "                [--tokens-per-node N] [--set key=value]... [--tls]\n" +
     commands.map(({ name, usage }) => `       dynomite ${name} ${usage}`).join("\n");
-}
-
-function describeList(rows: readonly { readonly usage: string; readonly doc: string }[], width: number): string[] {
-  const usageWidth = Math.max(...rows.map(({ usage }) => usage.length));
-  const indent = " ".repeat(usageWidth + 5);
-  return rows.map(({ usage, doc }) =>
-    `  ${usage.padEnd(usageWidth)} : ${wrap(doc, width - indent.length).join(`\n${indent}`)}`
-  );
 }
 
 function describeOptions(width: number): string[] {

@@ -1,18 +1,11 @@
-/** The certificates of a cluster: an authority, and one for each node (`--generate-cluster --tls`). */
+/** The certificates of a cluster: a CA certificate, and one for each node (`--generate-cluster --tls`). */
 import { createKey, pemOf, writeCertificate } from "../../core/system/certificate.ts";
 import { fileNameOf } from "./files.ts";
 import type { PlannedNode } from "./plan.ts";
 
 const YEARS = 10;
 
-export const authorityFile = "ca.crt";
-
-export interface CertificateFile {
-  readonly name: string;
-  readonly text: string;
-  /** Only its owner may read it. */
-  readonly isSecret: boolean;
-}
+const authorityFile = "ca.crt";
 
 /** `dc1-rack2-node1.crt` and `.key`. */
 function namesOf(node: PlannedNode): { readonly certificate: string; readonly key: string } {
@@ -32,29 +25,28 @@ export function withCertificate(node: PlannedNode): PlannedNode {
   return { ...node, values: { ...options, ...node.values } };
 }
 
-export async function createCertificates(nodes: readonly PlannedNode[]): Promise<readonly CertificateFile[]> {
+/** The content of each file in PEM format, by its name. The names of private keys end with `.key`. */
+export async function createCertificates(nodes: readonly PlannedNode[]): Promise<Record<string, string>> {
   const validFrom = new Date();
   const validUntil = new Date(validFrom);
   validUntil.setUTCFullYear(validFrom.getUTCFullYear() + YEARS);
   const validity = { validFrom, validUntil };
   const issuer = { name: "dynomite", key: createKey() };
-  const files: CertificateFile[] = [
-    {
-      name: authorityFile,
-      text: await writeCertificate({ ...issuer, hosts: [], isAuthority: true, ...validity }),
-      isSecret: false,
-    },
-    { name: "ca.key", text: pemOf(issuer.key), isSecret: true },
-  ];
+  const files: Record<string, string> = {
+    [authorityFile]: await writeCertificate({ ...issuer, hosts: [], isAuthority: true, ...validity }),
+    "ca.key": pemOf(issuer.key),
+  };
   for (const node of nodes) {
     const names = namesOf(node);
     const key = createKey();
-    const text = await writeCertificate({ name: node.host, hosts: [node.host], key, issuer, ...validity });
-    files.push({ name: names.certificate, text, isSecret: false }, {
-      name: names.key,
-      text: pemOf(key),
-      isSecret: true,
+    files[names.certificate] = await writeCertificate({
+      name: node.host,
+      hosts: [node.host],
+      key,
+      issuer,
+      ...validity,
     });
+    files[names.key] = pemOf(key);
   }
   return files;
 }

@@ -22,16 +22,8 @@ export function describeNode(
   purpose = purposeOf(node, nodes),
 ): Sample {
   const { datacenter, rack, tokens, values } = node;
-  const seeds = nodes.map(({ host, peerPort, rack, datacenter, tokens, values }) =>
-    seedAddress.format({
-      host,
-      port: peerPort,
-      rack,
-      datacenter,
-      tokens,
-      name: host,
-      workers: Number(values.workers ?? 1),
-    })
+  const seeds = nodes.map((other) =>
+    seedAddress.format({ ...other, port: other.peerPort, name: other.host, workers: Number(other.values.workers ?? 1) })
   );
   return { purpose, values: { ...values, datacenter, rack, tokens: tokens.join(","), dyn_seeds: seeds } };
 }

@@ -8,6 +8,10 @@ export interface DatacenterLayout {
   readonly nodes: number;
 }
 
+export function countNodes(datacenters: readonly DatacenterLayout[]): number {
+  return datacenters.reduce((sum, { racks, nodes }) => sum + racks * nodes, 0);
+}
+
 /** Every node's file lists all nodes, so the total size grows with the square of this. */
 const MAX_NODES = 500;
 
@@ -22,7 +26,6 @@ export const clusterLayout: ValueType<readonly DatacenterLayout[]> = {
   parse(text) {
     const refuse = (reason: string) => mismatch(expected, text, reason);
     const datacenters: DatacenterLayout[] = [];
-    let nodeCount = 0;
     for (const part of text.split(",")) {
       const match = pattern.exec(part);
       if (match === null) return refuse(`"${part}" isn't a datacenter`);
@@ -30,9 +33,8 @@ export const clusterLayout: ValueType<readonly DatacenterLayout[]> = {
       const [racks = 0, nodes = 0] = numbers.map(Number);
       if (racks < 1 || nodes < 1) return refuse(`${name} has no ${racks < 1 ? "racks" : "nodes"}`);
       if (datacenters.some((other) => other.name === name)) return refuse(`${name} is repeated`);
-      nodeCount += racks * nodes;
-      if (nodeCount > MAX_NODES) return refuse("too many nodes");
       datacenters.push({ name, racks, nodes });
+      if (countNodes(datacenters) > MAX_NODES) return refuse("too many nodes");
     }
     return datacenters;
   },

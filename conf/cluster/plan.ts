@@ -76,28 +76,30 @@ export function planCluster(request: ClusterRequest): readonly PlannedNode[] {
   const { datacenters, hosts = "127.0.0.1", tokensPerNode = 1 } = request;
   const settings = [...request.redisCluster ? redisClusterSettings : [], ...request.settings ?? []];
   for (const { key } of settings) checkKey(key);
-  const positions = datacenters.flatMap(positionsIn).map((position, index) => ({ ...position, n: index + 1 }));
+  const positions = datacenters.flatMap(positionsIn).map((position, index) => ({ n: index + 1, ...position }));
   if (positions.length * tokensPerNode > MAX_TOKENS) {
     const max = Math.floor(MAX_TOKENS / positions.length);
     throw new ClusterError(
       `--tokens-per-node: expected at most ${max} for ${positions.length} nodes, got ${tokensPerNode}`,
     );
   }
-  const assigned = assignHosts(hosts, positions.map(placeholderValues));
+  const assigned = assignHosts(hosts, positions);
   if (assigned instanceof Problem) throw new ClusterError(`--hosts: ${assigned.text}`);
   const ports = new PortAllocator();
   const nodes = positions.map((position, index) => {
     const host = assigned[index]!;
-    const values = optionValues(settings, { ...placeholderValues(position), host }, host);
+    const values = optionValues(settings, { ...position, host }, host);
     const addresses = addressKeys.map((key) => [key, ports.allocate(host, key, values[key]!)] as const);
     if (Number(values.workers) > PORT_STEP && assigned.indexOf(host) < index) {
       throw new ClusterError(`--set: workers: expected at most ${PORT_STEP} for nodes on the same host`);
     }
     const dynListen = addresses[addressKeys.indexOf("dyn_listen")]![1];
-    const { datacenter, rack, node, nodes } = position;
+    const { datacenter, dc, rack, node } = position;
+    const { racks, nodes } = datacenters[dc - 1]!;
     return {
       datacenter,
-      rack,
+      // C Dynomite sorts rack names by length first, so all names have the same length.
+      rack: `rack${String(rack).padStart(String(racks).length, "0")}`,
       number: node,
       tokens: evenTokens(nodes * tokensPerNode).filter((_, i) => i % nodes === node - 1),
       host,
@@ -112,28 +114,14 @@ export function planCluster(request: ClusterRequest): readonly PlannedNode[] {
   return nodes;
 }
 
-interface Position {
-  readonly datacenter: string;
-  readonly dc: number;
-  readonly rack: string;
-  readonly rackNumber: number;
-  readonly node: number;
-  /** In the rack. */
-  readonly nodes: number;
-}
-
-function positionsIn({ name, racks, nodes }: DatacenterLayout, index: number): Position[] {
-  // C Dynomite sorts rack names by length first, so all names have the same length.
-  const digits = String(racks).length;
-  return Array.from({ length: racks * nodes }, (_, i) => {
-    const rackNumber = Math.floor(i / nodes) + 1;
-    const rack = `rack${String(rackNumber).padStart(digits, "0")}`;
-    return { datacenter: name, dc: index + 1, rack, rackNumber, node: i % nodes + 1, nodes };
-  });
-}
-
-function placeholderValues({ datacenter, dc, rackNumber, node, n }: Position & { readonly n: number }) {
-  return { n, datacenter, dc, rack: rackNumber, node };
+/** The placeholder values of the nodes of a datacenter, except for `{n}`. */
+function positionsIn({ name, racks, nodes }: DatacenterLayout, index: number) {
+  return Array.from({ length: racks * nodes }, (_, i) => ({
+    datacenter: name,
+    dc: index + 1,
+    rack: Math.floor(i / nodes) + 1,
+    node: i % nodes + 1,
+  }));
 }
 
 function checkKey(key: string): void {

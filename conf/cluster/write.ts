@@ -2,7 +2,7 @@
 import { messageOf } from "../../core/system/logger.ts";
 import { ConfError } from "../conf_error.ts";
 import { findOption } from "../schema.ts";
-import { readTextFile } from "../text_file.ts";
+import { exists, readTextFile } from "../text_file.ts";
 import { createCertificates, withCertificate } from "./certificates.ts";
 import { clusterFiles, fileNameOf } from "./files.ts";
 import { ClusterError, type ClusterRequest, planCluster, type PlannedNode } from "./plan.ts";
@@ -20,26 +20,21 @@ export interface WrittenNode extends PlannedNode {
 export async function writeCluster(request: ClusterRequest, folder: string): Promise<readonly WrittenNode[]> {
   const planned = planCluster(request);
   const nodes = request.hasTls ? planned.map(withCertificate) : planned;
-  const certificates = request.hasTls ? await createCertificates(nodes) : [];
+  const certificates = request.hasTls ? await createCertificates(nodes) : {};
   try {
     await Deno.mkdir(folder, { recursive: true });
-    for (const name of [...nodes.map(fileNameOf), ...certificates.map(({ name }) => name)]) {
+    for (const name of [...nodes.map(fileNameOf), ...Object.keys(certificates)]) {
       const path = `${folder}/${name}`;
-      if (await exists(path)) {
+      if (exists(path)) {
         throw new ClusterError(`${path}: already exists; expected a folder without the files of a cluster`);
       }
     }
-    for (const { name, text, isSecret } of certificates) {
-      await Deno.writeTextFile(`${folder}/${name}`, text, { createNew: true, mode: isSecret ? 0o600 : 0o644 });
-    }
-    const written: WrittenNode[] = [];
+    const create = (name: string, text: string, isSecret = false) =>
+      Deno.writeTextFile(`${folder}/${name}`, text, { createNew: true, mode: isSecret ? 0o600 : 0o644 });
+    for (const [name, text] of Object.entries(certificates)) await create(name, text, name.endsWith(".key"));
     const hasSecret = request.settings?.some(({ key }) => findOption(key)?.[1].secret);
-    for (const { name, node, text } of clusterFiles(nodes)) {
-      const path = `${folder}/${name}`;
-      await Deno.writeTextFile(path, text, { createNew: true, mode: hasSecret ? 0o600 : 0o644 });
-      written.push({ ...node, path });
-    }
-    return written;
+    for (const { name, text } of clusterFiles(nodes)) await create(name, text, hasSecret);
+    return nodes.map((node) => ({ ...node, path: `${folder}/${fileNameOf(node)}` }));
   } catch (error) {
     if (error instanceof ClusterError) throw error;
     if (error instanceof ConfError) {
@@ -61,11 +56,4 @@ export async function readHosts(value: string | undefined): Promise<string | und
   } catch (error) {
     throw new ClusterError(`--hosts: file ${path}: ${messageOf(error)}`);
   }
-}
-
-async function exists(path: string): Promise<boolean> {
-  return await Deno.lstat(path).then(() => true, (error) => {
-    if (error instanceof Deno.errors.NotFound) return false;
-    throw error;
-  });
 }

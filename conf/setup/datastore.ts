@@ -42,11 +42,8 @@ export function openDataStore(
     const common = { protocol, clock, tick, logger, backpressure, replyBytesMax };
     return new EmbeddedDataStore({ engine, ...forEngine(engine, parts), ...common });
   }
-  const credentials = {
-    ...(conf.datastoreUser === undefined ? {} : { username: conf.datastoreUser }),
-    ...(conf.datastorePassword === undefined ? {} : { password: conf.datastorePassword }),
-    database: conf.datastoreDatabase,
-  };
+  const { datastoreUser: username, datastorePassword: password, datastoreDatabase: database } = conf;
+  const credentials = { username, password, database };
   const replyBytesMax = Math.max(conf.maxRequestBytes, DATASTORE_REPLY_BYTES_MAX);
   const messages = protocol.pubsub?.datastoreMessages;
   const databases = databasesOf(conf);
@@ -60,7 +57,7 @@ export function openDataStore(
       kind: datastoreLinks(protocol, credentials, replyBytesMax, databases),
       ratePerSecond: 0,
       timeoutMs: conf.timeoutMs,
-      // As long as it takes to find that the engine of a primary is silent.
+      // The time that it takes to detect that a primary's datastore doesn't respond.
       slowMsMax: conf.replication === "ordered" ? conf.primaryTimeoutMs / 2 : undefined,
       retryMsMax: conf.serverRetryTimeoutMs,
       pendingMax: conf.maxLinkPending,

@@ -1,4 +1,4 @@
-/** Lets programs go on that use names of the first release. mod.ts marks them as deprecated. */
+/** Keeps programs working that use the names of the first release. mod.ts marks them as deprecated. */
 import type { NodeDescription } from "../../core/ring/topology.ts";
 import type { ProcessInfo } from "../../core/system/process_info.ts";
 import type { Hop, HopTrace, TracedRequest, Tracer } from "../../core/tracer.ts";
@@ -51,7 +51,7 @@ export function currentTracer(tracer: Tracer | FormerTracer): Tracer {
   };
 }
 
-/** `real` has what `facts` lack. */
+/** Completes the deprecated override `facts` with the `runId` of the real process. */
 export function currentProcess(facts: Omit<ProcessInfo, "runId"> | undefined, real: ProcessInfo): ProcessInfo {
   if (facts === undefined) return real;
   const { pid, platform, hostname, runtime, heapLimitBytes } = facts;

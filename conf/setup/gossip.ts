@@ -3,7 +3,7 @@ import type { Conf } from "../schema.ts";
 import { Gossip, type GossipOptions, type GossipParts } from "../../gossip/mod.ts";
 import { namesFromEnvironment, readEnvironment } from "../../gossip/seeds/mod.ts";
 import { buildTopology } from "../../core/ring/topology.ts";
-import { addressOf } from "../../core/system/transport.ts";
+import { addressOf, isWildcard } from "../../core/system/transport.ts";
 import type { Node } from "../../core/node/node.ts";
 
 /** The public name of this host that gossip announces, if the environment variables have one. */
@@ -19,7 +19,7 @@ export function openGossip(
   nodeOf: () => Node,
 ): Gossip {
   const { self } = own;
-  if (self.host === "0.0.0.0" || self.host === "::") {
+  if (isWildcard(self.host)) {
     const address = addressOf(self);
     const variable = conf.env === "aws" ? "EC2_PUBLIC_HOSTNAME" : "PUBLIC_HOSTNAME";
     throw new Error(
@@ -42,10 +42,10 @@ export function openGossip(
         send: (address, payload) => nodeOf().peers.find(address)?.sendGossip(payload) ?? false,
         lastReceivedAt: (address) => nodeOf().peers.find(address)?.pool.upLinkByteAt ?? -Infinity,
         movesData: () => nodeOf().logs.hasLogs || nodeOf().logs.canHandOver,
-        setDown: (address, down) => nodeOf().peers.setDown(address, down),
-        reconnect: (address) => nodeOf().peers.find(address)?.pool.reconnectNow(),
-        setState: (address, state) => nodeOf().peers.setState(address, state),
-        setRing: (local, others, contacts) => {
+        onDown: (address, down) => nodeOf().peers.setDown(address, down),
+        onStarted: (address) => nodeOf().peers.find(address)?.pool.reconnectNow(),
+        onState: (address, state) => nodeOf().peers.setState(address, state),
+        onRing: (local, others, contacts) => {
           const node = nodeOf();
           node.changeTopology(buildTopology(node.latestTopology.version + 1, local, others), contacts);
         },

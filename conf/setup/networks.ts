@@ -1,5 +1,5 @@
 /** The networks of a node: which of its ports and connections use TLS, and with which certificates. */
-import { type CertificateFiles, readCertificateFiles } from "../certificate_files.ts";
+import { type CertificateField, readCertificateFiles } from "../certificate_files.ts";
 import type { Conf } from "../schema.ts";
 import { messageOf, withFields } from "../../core/system/logger.ts";
 import { findOwnRefusal } from "../../core/net/own_handshake.ts";
@@ -15,7 +15,7 @@ export interface NodeNetworks {
   readonly datastore: Transport;
   readonly stats: Transport;
   /**
-   * Reads the files of certificates that `conf` names, for all handshakes from now on. Open connections stay. Throws if
+   * Reads the certificate files that `conf` names, for all handshakes from now on. Open connections are kept. Throws if
    * they can't be used.
    */
   use(conf: Conf): Promise<void>;
@@ -27,10 +27,16 @@ export interface NodeNetworks {
 export async function openNetworks(conf: Conf, parts: PeerNetworkParts): Promise<NodeNetworks> {
   const { transport, logger } = parts;
   let files = await readCertificateFiles(conf);
-  const users: { readonly tls: Tls; readonly authorities: Authorities | undefined }[] = [];
-  const createTls = (authorities?: Authorities, minVersion?: "TLSv1.3") => {
-    const tls = new Tls(filesFor(files, authorities), minVersion);
-    users.push({ tls, authorities });
+  /** `caField` is the option with the CA certificates that the other side is checked against. */
+  const filesFor = (caField?: CertificateField) => ({
+    certificate: files.tlsCertFile,
+    key: files.tlsKeyFile,
+    authorities: caField && files[caField],
+  });
+  const users = new Map<Tls, CertificateField | undefined>();
+  const createTls = (caField?: CertificateField, minVersion?: "TLSv1.3") => {
+    const tls = new Tls(filesFor(caField), minVersion);
+    users.set(tls, caField);
     return tls;
   };
   const secure = (category: string, tls: Tls) => new TlsTransport(transport, tls, withFields(logger, { category }));
@@ -38,19 +44,19 @@ export async function openNetworks(conf: Conf, parts: PeerNetworkParts): Promise
   const { server, listenTls, tlsCaFile, tlsClientCaFile, statsTls } = conf;
   let tlsClients: Transport | undefined;
   if (listenTls !== undefined) {
-    const tls = createTls(tlsClientCaFile === undefined ? undefined : "clientAuthorities");
+    const tls = createTls(tlsClientCaFile === undefined ? undefined : "tlsClientCaFile");
     if (tlsClientCaFile !== undefined) await findOwnRefusal(tls, transport);
     tlsClients = secure("clients", tls);
   }
-  const nodeTls = tlsCaFile === undefined ? undefined : createTls("nodeAuthorities", "TLSv1.3");
+  const nodeTls = tlsCaFile === undefined ? undefined : createTls("tlsCaFile", "TLSv1.3");
   if (nodeTls !== undefined) {
     const reason = await findOwnRefusal(nodeTls, transport);
     if (reason !== undefined) throw new Error(`tls_cert_file: other nodes would refuse this node: ${reason}`);
   }
   const use = async (next: Conf) => {
-    if (users.length === 0) return;
+    if (users.size === 0) return;
     files = await readCertificateFiles(next);
-    for (const { tls, authorities } of users) tls.use(filesFor(files, authorities));
+    for (const [tls, caField] of users) tls.use(filesFor(caField));
     conf = next;
     logger.notice("certificates read again");
   };
@@ -58,7 +64,7 @@ export async function openNetworks(conf: Conf, parts: PeerNetworkParts): Promise
   return {
     tlsClients,
     peers: await openPeerNetwork(conf, nodeTls, parts),
-    datastore: usesTlsServer ? secure("datastore", createTls("datastoreAuthorities")) : transport,
+    datastore: usesTlsServer ? secure("datastore", createTls("datastoreCaFile")) : transport,
     stats: statsTls ? secure("admin", createTls()) : transport,
     use,
     async reload() {
@@ -70,10 +76,4 @@ export async function openNetworks(conf: Conf, parts: PeerNetworkParts): Promise
       }
     },
   };
-}
-
-type Authorities = "clientAuthorities" | "nodeAuthorities" | "datastoreAuthorities";
-
-function filesFor({ certificate, key, ...others }: CertificateFiles, authorities: Authorities | undefined) {
-  return { certificate, key, authorities: authorities && others[authorities] };
 }

@@ -1,6 +1,7 @@
 /** The options of a node, from its configuration. */
 import { aclFile } from "../acl_file.ts";
 import { describeConf } from "../describe.ts";
+import { hashTagOf } from "../own_node.ts";
 import type { Conf } from "../schema.ts";
 import { machinesOf } from "../worker_conf.ts";
 import { databasesOf, DATASTORE_REPLY_BYTES_MAX } from "./datastore.ts";
@@ -53,7 +54,7 @@ export function nodeOptions(
     hotKeys: { sampleEvery: conf.hotkeysSampleEvery },
     traceSampleEvery: conf.traceSampleEvery,
     hash: conf.hash,
-    hashTag: conf.hash === "redis_slots" ? "{}" : conf.hashTag,
+    hashTag: hashTagOf(conf),
     hashTagPrefixes: conf.hashTagPrefixes,
     topology,
     peers: {

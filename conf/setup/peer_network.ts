@@ -1,5 +1,5 @@
 /** Decides how nodes connect to each other: in clear text, with TLS, or as C Dynomite does (net/peer_transport.ts). */
-import { readSharedKey } from "../certificate_files.ts";
+import { readPemFile } from "../certificate_files.ts";
 import type { Conf } from "../schema.ts";
 import { DnodeEncryption } from "../../protocols/dnode/encryption.ts";
 import { SharedKey } from "../../protocols/dnode/cipher.ts";
@@ -46,18 +46,15 @@ export async function openPeerNetwork(conf: Conf, tls: Tls | undefined, parts: P
   }, logger);
 }
 
-interface SharedIdentity {
-  readonly key: SharedKey;
-  /** Accepts only nodes with the same key. */
-  readonly tls: Tls;
-}
-
-/** Returns undefined if the key can't be used, and no known node needs it. */
-async function openSharedKey(conf: Conf, parts: PeerNetworkParts): Promise<SharedIdentity | undefined> {
+/**
+ * Returns the key, and a `Tls` that accepts only nodes with the same key. Returns undefined if the key can't be used and
+ * no known node needs it.
+ */
+async function openSharedKey(conf: Conf, parts: PeerNetworkParts) {
   const { transport, logger } = parts;
   const isNeeded = conf.dynSeeds.some((seed) => isSecured(conf.secureServerOption, conf, seed));
   try {
-    const pem = await readSharedKey(conf);
+    const pem = (await readPemFile(conf, "pemKeyFile"))!;
     const key = new SharedKey(pem);
     const tls = new Tls(await deriveIdentity(pem), "TLSv1.3");
     await findOwnRefusal(tls, transport);

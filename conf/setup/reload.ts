@@ -17,7 +17,7 @@ export interface ReloadedParts {
 }
 
 export class Reloader {
-  /** The configuration of the machine that is in force. */
+  /** The configuration of the machine that is in effect. */
   conf: Conf;
   readonly #parts: ReloadedParts;
   readonly #first: Conf;

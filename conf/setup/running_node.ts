@@ -19,7 +19,7 @@ import type { Transport } from "../../core/system/transport.ts";
 /** Replacements for parts that depend on the machine. */
 export interface Overrides {
   /**
-   * Gets each line as a text with `{placeholders}` and their values, which `formatMessage` combines. Repeated lines are
+   * Receives each line as a message with `{placeholders}` and their values, which `formatMessage` combines. Repeated lines are
    * counted instead of logged. By default there is no log.
    */
   readonly logger?: Logger;
@@ -48,7 +48,7 @@ export interface Overrides {
   /** Keeps writes that another datacenter lacks, if they don't fit in memory. Default: a temporary file. */
   readonly archive?: LogArchive;
   /**
-   * Has the file of the embedded engine. Default: the files of this machine.
+   * The file system of the embedded engine. Default: the files of this machine.
    *
    * @internal
    */
@@ -81,19 +81,19 @@ export interface RunningNode {
   subscribe(listener: (event: NodeEvent) => void): () => void;
   /** Puts the node in a state, as `/state/<name>` does. Throws if an operator can't set it. */
   setState(state: NodeState): void;
-  /** The configuration that is in force. What clients change with CONFIG SET isn't in it. */
+  /** The configuration in effect. It doesn't include changes made with CONFIG SET. */
   readonly conf: Conf;
   /**
-   * Applies the options of `conf` that have changed, and can while a node runs. Reads the certificates again, and the ACL
+   * Applies the options of `conf` that have changed, if they can change while a node runs. Reads the certificates again, and the ACL
    * file if it has changed. Throws if one of these files can't be used; then nothing changes.
    */
   reload(conf: Conf): Promise<Reloaded>;
-  /** Reads the files of certificates again. Open connections stay. */
+  /** Reloads the certificate files. Open connections are kept. */
   reloadCertificates(): Promise<void>;
   /** Accepts no new client, sends the replies that are due, then closes everything. Can be called repeatedly. */
   stop(): Promise<void>;
   /**
-   * Removes the node from the ring for good; then stops it. With `replication: ordered`, other nodes get its keys
+   * Removes the node from the ring permanently, then stops it. With `replication: ordered`, other nodes get its keys
    * first. Otherwise they aren't moved, and it leaves the ring only with gossip.
    */
   leave(): Promise<void>;

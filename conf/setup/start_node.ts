@@ -58,12 +58,7 @@ export async function startNode(machine: Conf, overrides: Overrides = {}): Promi
   const transport = overrides.transport ?? new DenoTransport();
   const nodeProtocol = protocols[conf.dataStore]!();
   const { protocol } = nodeProtocol;
-  const networks = await openNetworks(conf, {
-    transport,
-    protocol,
-    logger,
-    locate,
-  });
+  const networks = await openNetworks(conf, { transport, protocol, logger, locate });
   const tick = new Tick(clock);
   const self = worker === undefined ? describeSelf(conf) : { ...describeSelf(conf), worker: worker.number };
   const seeds = openSeeds(
@@ -135,7 +130,7 @@ export async function startNode(machine: Conf, overrides: Overrides = {}): Promi
   ring = node;
   node.watchClients(conf);
   const useSeeds = (nodes: readonly NodeDescription[]) => {
-    if (gossip !== undefined) return gossip.updateSeeds(nodes);
+    if (gossip !== undefined) return gossip.membership.updateSeeds(nodes);
     const members = nodes.filter((node) => !isContact(node));
     node.changeTopology(buildTopology(node.latestTopology.version + 1, self, members));
   };
@@ -144,7 +139,8 @@ export async function startNode(machine: Conf, overrides: Overrides = {}): Promi
   const admin = statsListen?.kind === "tcp" && overrides.servesStats !== false
     ? new AdminServer(
       statsListen,
-      responderOf(node, {
+      responderOf({
+        node,
         host: statsListen.host,
         token: () => reloader.conf.adminToken,
         logLevel: overrides.logLevel,
@@ -153,6 +149,13 @@ export async function startNode(machine: Conf, overrides: Overrides = {}): Promi
       { ...parts, transport: networks.stats },
     )
     : undefined;
+  const closeParts = async () => {
+    await admin?.close();
+    ownArchive?.close();
+    descriptors.close();
+    remoteOutages.close();
+    logger.close();
+  };
   try {
     loadUsers(node, conf.aclFile);
     await node.start({
@@ -160,32 +163,24 @@ export async function startNode(machine: Conf, overrides: Overrides = {}): Promi
       async findNodes() {
         if (seeds === undefined) return undefined;
         await seeds.poll();
-        gossip?.resetSeeds(seeds.peers);
+        gossip?.membership.resetSeeds(seeds.peers);
         const members = [...siblings, ...seeds.peers].filter((node) => !isContact(node));
         return [buildTopology(node.latestTopology.version + 1, self, members), seeds.peers.filter(isContact)];
       },
     });
   } catch (error) {
-    await admin?.close();
-    descriptors.close();
-    remoteOutages.close();
-    logger.close();
+    await closeParts();
     throw error;
   }
   seeds?.start(useSeeds);
   const stopParts = async () => {
     await seeds?.close();
     await node.stop();
-    await admin?.close();
-    ownArchive?.close();
-    descriptors.close();
-    remoteOutages.close();
-    logger.close();
+    await closeParts();
   };
   let stopping: Promise<void> | undefined;
-  let finish: () => void;
-  const finished = new Promise<void>((resolve) => finish = resolve);
-  const stop = () => stopping ??= stopParts().finally(() => finish());
+  const { promise: finished, resolve: finish } = Promise.withResolvers<void>();
+  const stop = () => stopping ??= stopParts().finally(finish);
   const addressOfPort = (name: ClientPortName) => {
     const address = node.clientPort!.addresses[name];
     return address && formatAddress(address);
@@ -225,7 +220,7 @@ export async function startNode(machine: Conf, overrides: Overrides = {}): Promi
 /** Writes for a datacenter that can't be reached. */
 const ARCHIVE_BYTES_MAX = 2 ** 30;
 
-/** It is beside the file of the embedded engine, or among the system's temporary files. */
+/** It is next to the file of the embedded engine, or among the system's temporary files. */
 function openArchive({ server }: Conf, logger: Logger): ArchiveFile {
   const path = server?.kind === "embedded" ? server.path : undefined;
   return new ArchiveFile(ARCHIVE_BYTES_MAX, path && dirname(path), logger);
@@ -251,5 +246,5 @@ function loadUsers({ users, sharedUsers, options, dataStore, logger }: Node, pat
   });
 }
 
-/** Time for gossip to tell all others that this node leaves. */
+/** Time for gossip to announce to all other nodes that this one is leaving. */
 const LEAVE_MS = 1_000;

@@ -49,7 +49,7 @@ export interface Refusal {
 
 /** Returns undefined if the caller may use the route. */
 export function refusalOf(
-  { access, changes }: { readonly access: Access; readonly changes?: true },
+  { access = "operator", changes }: { readonly access?: Access; readonly changes?: true },
   caller: Caller,
   { token, hostNames }: AccessRules,
 ): Refusal | undefined {

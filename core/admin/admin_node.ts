@@ -1,5 +1,5 @@
 /**
- * The node as the stats port sees it, and the orders that operators can give it. mod.ts passes a `Node`, which has all
+ * The node as the stats port sees it, and the commands that operators can give it. conf/setup passes a `Node`, which has all
  * of this; nothing in this folder imports it.
  */
 import type { ClientAddress } from "../client_view.ts";
@@ -142,7 +142,7 @@ export interface AdminNode extends NodeView {
     stop(): void;
     /** Undefined before the first one. */
     readonly report: VerifyReport | undefined;
-    /** Of one copy of all keys; undefined if no rack can tell. */
+    /** Of one copy of all keys; undefined if no rack responds. */
     estimateSize(): Promise<{ readonly keys: number; readonly bytes: number } | undefined>;
   };
   readonly ringChanges: {

@@ -8,13 +8,12 @@
  */
 import { AcceptLoop, type AcceptParts } from "../system/accept_loop.ts";
 import type { InboundPort } from "../system/descriptor_reserve.ts";
-import { type LogLevelControl, messageOf } from "../system/logger.ts";
-import { type Address, addressError, type Connection, formatAddress, type Transport } from "../system/transport.ts";
-import type { AdminNode } from "./admin_node.ts";
+import { messageOf } from "../system/logger.ts";
+import { type Address, bind, type Connection, formatAddress, type Transport } from "../system/transport.ts";
 import { HttpConnection } from "./http_connection.ts";
 import type { HttpRequest } from "./http_request.ts";
 import { text } from "./responses.ts";
-import { type AdminRequest, type Reload, respond } from "./router.ts";
+import { type AdminRequest, type AdminTarget, respond } from "./router.ts";
 import { routes } from "./routes.ts";
 
 /** Further connections take the place of idle ones. */
@@ -22,20 +21,17 @@ const CONNECTIONS_MAX = 64;
 
 export type Responder = (request: AdminRequest) => Promise<Response>;
 
-export interface AdminOptions {
+export interface AdminOptions extends AdminTarget {
   /** The host of `stats_listen`. */
   readonly host: string;
   /** Returns the current `admin_token`. */
   token(): string | undefined;
-  readonly reload?: Reload | undefined;
-  /** Undefined if the log belongs to a program that embeds the node. */
-  readonly logLevel: LogLevelControl | undefined;
 }
 
 /** Answers requests about one node. */
-export function responderOf(node: AdminNode, { host, token, logLevel, reload }: AdminOptions): Responder {
-  const hostNames = [host, node.processInfo.hostname];
-  return (request) => respond(request, { table: routes, rules: { token: token(), hostNames }, node, logLevel, reload });
+export function responderOf({ host, token, ...target }: AdminOptions): Responder {
+  const hostNames = [host, target.node.processInfo.hostname];
+  return (request) => respond(request, { ...target, table: routes, rules: { token: token(), hostNames } });
 }
 
 export interface AdminParts extends AcceptParts {
@@ -65,13 +61,9 @@ export class AdminServer implements InboundPort {
   /** Throws if the address can't be bound. */
   async start(): Promise<void> {
     const { transport, descriptors } = this.#parts;
-    try {
-      const listener = await transport.listen(this.#address);
-      this.#address = listener.address as Address & { kind: "tcp" };
-      this.#accepting = new AcceptLoop(listener, this.#parts, (connection) => this.#open(connection));
-    } catch (error) {
-      throw addressError("stats_listen", this.address, error);
-    }
+    const listener = await bind(transport, "stats_listen", this.#address);
+    this.#address = listener.address as Address & { kind: "tcp" };
+    this.#accepting = new AcceptLoop(listener, this.#parts, (connection) => this.#open(connection));
     descriptors.addPort(this);
   }
 

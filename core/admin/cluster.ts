@@ -6,7 +6,7 @@ import { Kinds, type NodeState } from "../node_state.ts";
 import type { NodeReport } from "../node_report.ts";
 import type { ClientProblem, LogReport } from "../node_view.ts";
 import { describeOutage, type Outage } from "../outage.ts";
-import { addressOf } from "../system/transport.ts";
+import { addressOf, isWildcard } from "../system/transport.ts";
 import type { AdminNode, RingNode, RingNotice, Topology } from "./admin_node.ts";
 import { describeReplicaSet, replicasByNode } from "./replicas.ts";
 import { text } from "./responses.ts";
@@ -41,22 +41,7 @@ export interface RingView {
   readonly change?: RingNotice | undefined;
 }
 
-type RingSource = Pick<
-  AdminNode,
-  | "insight"
-  | "topology"
-  | "state"
-  | "stateOf"
-  | "dataStore"
-  | "peers"
-  | "missedWrites"
-  | "logs"
-  | "datacenters"
-  | "reachability"
-  | "ringChanges"
->;
-
-export function ringOf(node: RingSource): RingView {
+export function ringOf(node: AdminNode): RingView {
   const { topology, dataStore, peers, missedWrites, datacenters, reachability } = node;
   const outageOf = (one: RingNode) => one === topology.local ? dataStore.outage : peers.find(addressOf(one))?.outage;
   return {
@@ -183,7 +168,7 @@ export interface DynoEntry {
  * node that owns it in that rack. The owners stay the same, because no rack has a token between two neighbours of that
  * list.
  *
- * `addressOf` tells where clients connect to a node. For a node that hasn't reported it, such as one of C Dynomite, the
+ * `addressOf` returns where clients connect to a node. For a node that hasn't reported it, such as one of C Dynomite, the
  * ports of this node are given. Nodes that are down stay in the map, which would be rejected without them.
  */
 export function dynoTokenMap(
@@ -221,7 +206,7 @@ export function dynoTokenMap(
  */
 export function showSeeds(topology: Topology): Response {
   const { host } = topology.local;
-  if (host === "0.0.0.0" || host === "::") {
+  if (isWildcard(host)) {
     return text(`dyn_listen: expected an address that other nodes can connect to, got ${JSON.stringify(host)}\n`, 409);
   }
   return text(seedsList(topology));

@@ -4,6 +4,7 @@
  *     reading  -- end of the head -->  answering  -- sent -->  waiting  -- first byte -->  reading
  *                                                \-- last response sent -->  ending
  */
+import { STATUS_CODES } from "node:http";
 import { concatBytes, decodeLatin1, encode } from "../lib/bytes.ts";
 import type { Clock } from "../system/clock.ts";
 import type { Connection } from "../system/transport.ts";
@@ -14,21 +15,6 @@ const DEADLINE_MS = { reading: 10_000, answering: 30_000, waiting: 75_000, endin
 type HttpState = keyof typeof DEADLINE_MS;
 
 const READ_BYTES = 4096;
-
-const REASONS: Readonly<Record<number, string>> = {
-  200: "OK",
-  304: "Not Modified",
-  308: "Permanent Redirect",
-  400: "Bad Request",
-  401: "Unauthorized",
-  403: "Forbidden",
-  404: "Not Found",
-  405: "Method Not Allowed",
-  409: "Conflict",
-  431: "Request Header Fields Too Large",
-  500: "Internal Server Error",
-  503: "Service Unavailable",
-};
 
 export interface HttpParts {
   readonly clock: Clock;
@@ -125,7 +111,7 @@ export class HttpConnection {
   async #send(response: Response, isHead: boolean, keepAlive: boolean): Promise<void> {
     const body = new Uint8Array(await response.arrayBuffer());
     const { status, headers } = response;
-    const lines = [`HTTP/1.1 ${status} ${REASONS[status] ?? ""}`];
+    const lines = [`HTTP/1.1 ${status} ${STATUS_CODES[status] ?? ""}`];
     for (const [name, value] of headers) lines.push(`${name}: ${value}`);
     lines.push(`date: ${new Date(this.#parts.clock.wall()).toUTCString()}`);
     if (status !== 304) lines.push(`content-length: ${body.length}`);

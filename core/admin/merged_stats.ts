@@ -1,6 +1,6 @@
 /**
  * The statistics of a machine, from those of its workers. Counts and sizes are added. Of times, means and percentiles
- * the highest one counts; the histograms of `/metrics` are exact.
+ * the highest one is reported; the histograms of `/metrics` are exact.
  */
 import { type ClientUsageJson, usageFields } from "../stats/client_usage.ts";
 import type { Sample } from "../stats/history.ts";

@@ -1,5 +1,5 @@
 /**
- * `/metrics` for Prometheus: every field of `/info` except texts and windows, and metrics with labels: latency
+ * `/metrics` for Prometheus: every field of `/info` except strings and windows, and metrics with labels: latency
  * histograms by hop, requests by class and outcome, peers, the ring.
  *
  * Windows are left out because Prometheus computes quantiles from the histograms. Label values are names of nodes,
@@ -35,7 +35,7 @@ export function renderMetrics(node: AdminNode, showsClients = false): string {
   writeProcess(node, from, out);
   for (const { name, help, type, field } of tableMetrics) {
     const value = field.get(from);
-    if (typeof value === "number") out.family(name, type, help).add(value * scaleOf[field.unit]);
+    if (typeof value === "number") out.family(name, type, help).add(value * baseUnits[field.unit].factor);
   }
   writeRequests(node, out);
   writeLatencies(from, out);
@@ -44,22 +44,14 @@ export function renderMetrics(node: AdminNode, showsClients = false): string {
   return out.toString();
 }
 
-/** Factor to Prometheus' base unit. */
-const scaleOf: Readonly<Record<StatUnit, number>> = {
-  count: 1,
-  bytes: 1,
-  seconds: 1,
-  KB: 1024,
-  msec: 1 / 1000,
-  usec: 1 / MICROS,
-};
-const unitSuffix: Readonly<Record<StatUnit, string>> = {
-  count: "",
-  bytes: "_bytes",
-  seconds: "_seconds",
-  KB: "_bytes",
-  msec: "_seconds",
-  usec: "_seconds",
+/** The factor to Prometheus' base unit, and the suffix of that unit. */
+const baseUnits: Readonly<Record<StatUnit, { readonly factor: number; readonly suffix: string }>> = {
+  count: { factor: 1, suffix: "" },
+  bytes: { factor: 1, suffix: "_bytes" },
+  seconds: { factor: 1, suffix: "_seconds" },
+  KB: { factor: 1024, suffix: "_bytes" },
+  msec: { factor: 1 / 1000, suffix: "_seconds" },
+  usec: { factor: 1 / MICROS, suffix: "_seconds" },
 };
 
 interface TableMetric {
@@ -76,7 +68,7 @@ function metricOf(field: StatField, prefix = ""): TableMetric {
   const { name, kind, unit, doc } = field;
   let metric = `dynomite_${name.startsWith(prefix) ? "" : prefix}${name}`;
   if (kind === "timestamp") metric = `${metric.replace(/_at$/, "")}_timestamp`;
-  if (!metric.endsWith(unitSuffix[unit])) metric += unitSuffix[unit];
+  if (!metric.endsWith(baseUnits[unit].suffix)) metric += baseUnits[unit].suffix;
   if (kind === "counter") metric += "_total";
   const help = doc.replace(/^# /, "Number of ").replace(/ in (msec|KB)\b/, "");
   return { name: metric, help, type: kind === "counter" ? "counter" : "gauge", field };
@@ -116,7 +108,7 @@ function writeProcess(node: AdminNode, { memory }: StatsSnapshot, out: MetricsTe
 
 function writeRequests(node: AdminNode, out: MetricsText): void {
   const classOf = new Map(node.parts.protocol.commands.map(({ name, access }) => [name, classNames[access]]));
-  const counts = new Map(classNames.map((name) => [name, { ok: 0, failed: 0, rejected: 0 }]));
+  const counts = new Map(Object.values(classNames).map((name) => [name, { ok: 0, failed: 0, rejected: 0 }]));
   for (const { name, calls, failed, rejected } of node.commandStats.list()) {
     const count = counts.get(classOf.get(name)!)!;
     count.ok += calls - failed;
@@ -144,7 +136,7 @@ function writeRequests(node: AdminNode, out: MetricsText): void {
   }
 }
 
-/** What the names of the metrics of each client begin with. */
+/** The prefix of the per-client metrics. */
 export const CLIENT_USAGE = "dynomite_client_usage_";
 
 function writeClients(node: AdminNode, out: MetricsText): void {
@@ -158,10 +150,7 @@ function writeClients(node: AdminNode, out: MetricsText): void {
 }
 
 /** The label of each value of `Access`. */
-const classNames = [] as string[];
-classNames[Access.None] = "other";
-classNames[Access.Read] = "read";
-classNames[Access.Write] = "write";
+const classNames = { [Access.None]: "other", [Access.Read]: "read", [Access.Write]: "write" };
 
 function snakeCase(name: string): string {
   return name.replace(/(?<!^)[A-Z]/g, "_$&").toLowerCase();

@@ -3,31 +3,17 @@ import type { OwnerBody } from "../admin_bodies.ts";
 import { Consistency, consistencyNames } from "../consistency.ts";
 import { Access } from "../request.ts";
 import type { AdminNode, RingNode } from "./admin_node.ts";
-import { ringOf, type RingView } from "./cluster.ts";
+import type { RingView } from "./cluster.ts";
 import { badValue, json, text } from "./responses.ts";
 
 /** What decides where a key is read and written. */
-export interface KeyRules extends Pick<AdminNode, "levels">, Pick<AdminNode["insight"], "planKey"> {
-  /** Name of the hash in the configuration. */
-  readonly hash: string;
-  /** The part of a key that is hashed; undefined if that is the whole key. */
-  tagOf(key: Uint8Array): Uint8Array | undefined;
-  tokenOf(bytes: Uint8Array, start: number, end: number): number;
+export interface KeyRules extends Pick<AdminNode, "levels" | "partitioner"> {
+  readonly options: Pick<AdminNode["options"], "hash">;
+  readonly insight: Pick<AdminNode["insight"], "planKey">;
 }
 
 /** `encoding=base64` is for binary keys. */
-export function showOwners(query: URLSearchParams, node: AdminNode): Response {
-  const { partitioner, options: { hash }, levels } = node;
-  return answerQuery(query, ringOf(node), {
-    hash,
-    levels,
-    tagOf: (key) => partitioner.tagOf(key),
-    tokenOf: (bytes, start, end) => partitioner.tokenOf(bytes, start, end),
-    planKey: (key, access) => node.insight.planKey(key, access),
-  });
-}
-
-export function answerQuery(query: URLSearchParams, ring: RingView, rules: KeyRules): Response {
+export function showOwners(query: URLSearchParams, ring: RingView, rules: KeyRules): Response {
   const given = query.get("key");
   if (given === null) return text("key is missing: use /owner?key=K, and &encoding=base64 for a binary key\n", 400);
   const encoding = query.get("encoding") ?? "text";
@@ -47,7 +33,7 @@ function decodeBase64(value: string): Uint8Array | undefined {
 }
 
 export function describeOwners(key: Uint8Array, { topology, stateOf, logs }: RingView, rules: KeyRules) {
-  const token = rules.tokenOf(key, 0, key.length);
+  const token = rules.partitioner.tokenOf(key, 0, key.length);
   const { id, nearest } = topology.replicaSetOf(token);
   const primaries = logs?.replicaSets.filter(({ replicaSet }) => replicaSet === id).map(({ primary }) => primary);
   const ringOf = new Map(
@@ -59,9 +45,9 @@ export function describeOwners(key: Uint8Array, { topology, stateOf, logs }: Rin
     const tokens = [...ringOf.get(node)!.tokens];
     return tokens.find((own) => own >= token) ?? tokens[0]!;
   };
-  const reads = rules.planKey(key, Access.Read);
-  const writes = rules.planKey(key, Access.Write);
-  const tag = rules.tagOf(key);
+  const reads = rules.insight.planKey(key, Access.Read);
+  const writes = rules.insight.planKey(key, Access.Write);
+  const tag = rules.partitioner.tagOf(key);
   return {
     hashed: tag === undefined ? null : new TextDecoder().decode(tag),
     token: String(token),
@@ -93,7 +79,7 @@ function explain(
   hasTag: boolean,
   hasPrimary: boolean,
   needed: number,
-  { hash, levels }: KeyRules,
+  { options: { hash }, levels }: KeyRules,
 ): string {
   const reads = levels.read === Consistency.One
     ? "go to the nearest owner that is up, and to the next one if it fails or is slow"

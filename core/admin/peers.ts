@@ -1,4 +1,4 @@
-/** The other nodes as this one sees them, and what an operator can order for them. Orders affect this node alone. */
+/** The other nodes as this one sees them, and the admin commands for them, which affect this node alone. */
 import type { PeersBody } from "../admin_bodies.ts";
 import type { GossipDescription } from "../gossip_port.ts";
 import type { PeerOrder } from "../node_view.ts";
@@ -39,12 +39,12 @@ export function describePeers(node: AdminNode): PeersBody {
   });
 }
 
-const orders: readonly PeerOrder[] = ["up", "down", "reset"];
+const actions: readonly PeerOrder[] = ["up", "down", "reset"];
 
-/** `/peer/<order>/<name|all>`. C Dynomite treated every order for `all` as `reset`. */
-export function orderPeer(node: Pick<AdminNode, "topology" | "peers" | "setPeer">, order: string, name: string) {
-  const known = orders.find((one) => one === order);
-  if (known === undefined) return badValue("order", order, `one of ${orders.join(", ")}`);
+/** `/peer/<action>/<name|all>`. C Dynomite treated every action for `all` as `reset`. */
+export function controlPeer(node: Pick<AdminNode, "topology" | "peers" | "setPeer">, action: string, name: string) {
+  const known = actions.find((one) => one === action);
+  if (known === undefined) return badValue("action", action, `one of ${actions.join(", ")}`);
   const addresses = name === "all" ? node.peers.list().map((peer) => peer.name) : findPeer(node, name);
   if (typeof addresses === "string") return text(`${addresses}\n`, 400);
   for (const address of addresses) node.setPeer(address, known);

@@ -2,7 +2,7 @@
 import type { RingBody } from "../admin_bodies.ts";
 import { addressOf } from "../system/transport.ts";
 import type { AdminNode } from "./admin_node.ts";
-import { json, OK, text } from "./responses.ts";
+import { json } from "./responses.ts";
 
 /** `/ring` */
 export async function showRing({ options, parts, topology, ringChanges, verifier }: AdminNode): Promise<Response> {
@@ -18,10 +18,4 @@ export async function showRing({ options, parts, topology, ringChanges, verifier
     size: problem === null ? await verifier.estimateSize() ?? null : null,
   };
   return json(body);
-}
-
-/** `/ring/remove/<host:port>` */
-export function removeNode({ ringChanges }: Pick<AdminNode, "ringChanges">, address: string): Response {
-  const problem = ringChanges.remove(address);
-  return problem === undefined ? text(OK) : text(`${problem}\n`, 409);
 }

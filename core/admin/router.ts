@@ -9,13 +9,17 @@ import { text } from "./responses.ts";
 /** Reads the configuration again. Returns what has changed; throws if it can't be used. */
 export type Reload = () => Promise<string>;
 
-/** A request that a handler gets. */
-export interface AdminCall {
+/** What the handlers work on. */
+export interface AdminTarget {
   readonly node: AdminNode;
   /** Undefined if the log belongs to a program that embeds the node. */
   readonly logLevel: LogLevelControl | undefined;
-  /** See `RouterParts`. */
-  readonly reload?: Reload | undefined;
+  /** Undefined if the configuration belongs to a program that embeds the node. */
+  readonly reload: Reload | undefined;
+}
+
+/** A request that a handler gets. */
+export interface AdminCall extends AdminTarget {
   /** The caller may use the paths of operators. */
   readonly isOperator?: boolean;
   /** The decoded arguments of the path, in order. */
@@ -27,7 +31,8 @@ export interface AdminCall {
 export interface Route {
   /** Each part in <> is an argument: `/set_consistency/<read|write>/<level>`. */
   readonly path: string;
-  readonly access: Access;
+  /** Default: `operator`. */
+  readonly access?: Access;
   /** Changes the node. GET is accepted besides POST, because scripts written for C Dynomite use it. */
   readonly changes?: true;
   /** One sentence, for the table in docs/reference/http.md. */
@@ -73,13 +78,9 @@ export interface AdminRequest {
   readonly callerAddress: string;
 }
 
-export interface RouterParts {
+export interface RouterParts extends AdminTarget {
   readonly table: readonly Route[];
   readonly rules: AccessRules;
-  readonly node: AdminNode;
-  readonly logLevel: LogLevelControl | undefined;
-  /** Undefined if the configuration belongs to a program that embeds the node. */
-  readonly reload?: Reload | undefined;
 }
 
 const commonHeaders = {
@@ -97,10 +98,7 @@ export async function respond(request: AdminRequest, parts: RouterParts): Promis
   return response;
 }
 
-function dispatch(
-  request: AdminRequest,
-  { table, rules, node, logLevel, reload }: RouterParts,
-): Response | Promise<Response> {
+function dispatch(request: AdminRequest, { table, rules, ...target }: RouterParts): Response | Promise<Response> {
   const { method, headers, callerAddress } = request;
   if (!URL.canParse(request.url)) return text("invalid URL\n", 400);
   const url = new URL(request.url);
@@ -125,8 +123,8 @@ function dispatch(
   if (refusal !== undefined) return text(`${refusal.reason}\n`, refusal.status, refusal.headers);
   if (route.changes) {
     const fields = { category: "admin", method, path: url.pathname, client: callerAddress };
-    node.logger.notice("stats port: {method} {path} from {client}", fields);
+    target.node.logger.notice("stats port: {method} {path} from {client}", fields);
   }
   const isOperator = refusalOf({ access: "operator" }, { address: callerAddress, headers }, rules) === undefined;
-  return route.handle({ node, logLevel, reload, isOperator, args, query: url.searchParams, headers });
+  return route.handle({ ...target, isOperator, args, query: url.searchParams, headers });
 }

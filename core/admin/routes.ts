@@ -1,13 +1,12 @@
 /** The table of paths of the stats port. `/help`, the 404 response and the table in docs/reference/http.md are generated from it. */
-import type { Access } from "./access.ts";
 import type { RingNode } from "./admin_node.ts";
 import { describeCluster, describeTopology, dynoTokenMap, ringOf, showSeeds } from "./cluster.ts";
 import { metricsResponse } from "./metrics.ts";
 import { showOwners } from "./owner.ts";
-import { describePeers, orderPeer } from "./peers.ts";
-import { json, OK, text } from "./responses.ts";
-import { removeNode, showRing } from "./ring.ts";
-import { methodsOf, type Route } from "./router.ts";
+import { controlPeer, describePeers } from "./peers.ts";
+import { json, OK, okUnless, text } from "./responses.ts";
+import { showRing } from "./ring.ts";
+import type { Route } from "./router.ts";
 import {
   describeReadRepairs,
   moveLogLevel,
@@ -19,10 +18,10 @@ import {
   showTimeoutFactor,
   switchReadRepairs,
 } from "./settings.ts";
-import { setState, showCheck, showState } from "./state.ts";
+import { setState, showState } from "./state.ts";
 import { statsInfo } from "./stats_table.ts";
 import { serveFile, servePage } from "./ui/mod.ts";
-import { orderVerification, showVerification } from "./verify.ts";
+import { controlVerification, showVerification } from "./verify.ts";
 
 export const routes: readonly Route[] = [
   {
@@ -49,7 +48,6 @@ export const routes: readonly Route[] = [
   },
   {
     path: "/help",
-    access: "operator",
     doc: "List of these paths.",
     handle: () => text(routes.map(({ path }) => `${path}\n`).join("") + "\n"),
   },
@@ -70,13 +68,13 @@ export const routes: readonly Route[] = [
     access: "anyone",
     doc: "Readiness: `OK` if the node's replicas are complete and it serves all keys; otherwise 503 and the " +
       "reason.",
-    handle: ({ node }) => showCheck(node.insight.whyNotReady()),
+    handle: ({ node }) => okUnless(node.insight.whyNotReady(), 503),
   },
   {
     path: "/safe_to_stop",
     access: "anyone",
     doc: "`OK` if the other nodes can serve all keys without this node; otherwise 503 and the reason.",
-    handle: ({ node }) => showCheck(node.insight.whyNotSafeToStop()),
+    handle: ({ node }) => okUnless(node.insight.whyNotSafeToStop(), 503),
   },
   {
     path: "/cluster_describe",
@@ -103,83 +101,71 @@ export const routes: readonly Route[] = [
   },
   {
     path: "/topology",
-    access: "operator",
     doc: "The ring: racks, tokens, states, and the percentage of its rack's keys that each node owns. `notices` " +
       "lists unreachable datacenters, unavailable datastores and ring changes.",
     handle: ({ node }) => json(describeTopology(ringOf(node), node.options.hash, node.options.hashTag)),
   },
   {
     path: "/ring",
-    access: "operator",
     doc: "For `dynomite ring plan`: how nodes find each other, and an estimate of the number and size of all keys.",
     handle: ({ node }) => showRing(node),
   },
   {
     path: "/ring/remove/<host:port>",
-    access: "operator",
     changes: true,
     doc: "Removes the node with this `dyn_listen` from the ring, like `/state/leaving` on that node. With gossip, " +
       "the node may be down.",
-    handle: ({ node, args: [address] }) => removeNode(node, address!),
+    handle: ({ node, args: [address] }) => okUnless(node.ringChanges.remove(address!), 409),
   },
   {
     path: "/owner",
-    access: "operator",
     doc: "`/owner?key=K` shows the nodes that hold a key, the order in which reads use them, and why reads or " +
       "writes currently fail. Add `&encoding=base64` for binary keys.",
-    handle: ({ node, query }) => showOwners(query, node),
+    handle: ({ node, query }) => showOwners(query, ringOf(node), node),
   },
   {
     path: "/peers",
-    access: "operator",
     doc: "The other nodes as this one sees them: state, links, queues, phi, missed writes, last error.",
     handle: ({ node }) => json(describePeers(node)),
   },
   {
     path: "/history",
-    access: "operator",
     doc: "This node's statistics of the last hour, sampled every 5 seconds. `?after=T` returns only the samples " +
       "after a time in milliseconds.",
     handle: ({ node, query }) => json(node.measures.history.after(Number(query.get("after") ?? 0))),
   },
   {
     path: "/slowlog",
-    access: "operator",
     doc: "The slow log, newest first, as in `SLOWLOG GET`.",
     handle: ({ node }) => json(node.slowLog.list()),
   },
   {
     path: "/hotkeys",
-    access: "operator",
     doc: "The most requested keys, estimated from a sample of the last minute.",
     handle: ({ node }) => json(node.hotKeys.list()),
   },
   {
     path: "/clients",
-    access: "operator",
     doc: "Requests, bytes, errors and slow requests of each client (`client_identity`), the busiest first.",
     handle: ({ node }) => json(node.listClients()),
   },
   {
     path: "/reload",
-    access: "operator",
     changes: true,
     doc: "Reloads the configuration, as SIGHUP does, and reports what has changed.",
     handle: ({ reload }) => reloadConf(reload),
   },
   {
     path: "/verify",
-    access: "operator",
     doc: "The status of the current or last comparison of all copies; see `dynomite verify`.",
     handle: ({ node }) => showVerification(node),
   },
   {
     path: "/verify/<start|repair|stop>",
-    access: "operator",
     changes: true,
     doc: "Starts or stops a comparison of the copies of all keys. `repair` also repairs those that differ. " +
       "`?rate=N` limits it to N keys per second.",
-    handle: ({ node, args: [order], query }) => orderVerification(node, order!, query),
+    handle: ({ node, args: [action], query }) => controlVerification(node, action!, query),
   },
   {
     path: "/ui",
@@ -195,33 +181,28 @@ export const routes: readonly Route[] = [
   },
   {
     path: "/get_consistency",
-    access: "operator",
     doc: "The consistency levels of reads and writes.",
     handle: ({ node }) => showLevels(node.levels),
   },
   {
     path: "/set_consistency/<read|write>/<dc_one|dc_quorum|dc_safe_quorum|dc_each_safe_quorum>",
-    access: "operator",
     changes: true,
     doc: "Sets a consistency level, also for open connections, except those that set their own with `DYNO_CONFIG`.",
     handle: ({ node, args: [side, level] }) => setLevel(node.levels, side!, level!),
   },
   {
     path: "/get_timeout_factor",
-    access: "operator",
     doc: "The factor by which `timeout` is multiplied.",
     handle: ({ node }) => showTimeoutFactor(node),
   },
   {
     path: "/set_timeout_factor/<1-10>",
-    access: "operator",
     changes: true,
     doc: "Multiplies `timeout` for replies of the datastore and of peers, also for requests in flight.",
     handle: ({ node, args: [factor] }) => setTimeoutFactor(node, factor!),
   },
   {
     path: "/historeset",
-    access: "operator",
     changes: true,
     doc: "Resets the latencies and percentiles in `/info`. They are also reset every 5 minutes.",
     handle: ({ node }) => {
@@ -231,13 +212,11 @@ export const routes: readonly Route[] = [
   },
   {
     path: "/state/get_state",
-    access: "operator",
     doc: "The state of this node, such as `State: NORMAL`.",
     handle: ({ node }) => showState(node.state),
   },
   {
     path: "/state/<standby|writes_only|resuming|normal|leaving>",
-    access: "operator",
     changes: true,
     doc: "Sets the state of this node and announces it by gossip. `leaving` removes the node from the ring once " +
       "other nodes have its keys.",
@@ -245,59 +224,39 @@ export const routes: readonly Route[] = [
   },
   {
     path: "/peer/<up|down|reset>/<name|all>",
-    access: "operator",
     changes: true,
     doc: "`down` stops this node from sending requests to a peer; their replicas still share logs. `up` reverses " +
       "that, and `reset` also reconnects. Specify the peer by name, host or `host:port`.",
-    handle: ({ node, args: [order, name] }) => orderPeer(node, order!, name!),
+    handle: ({ node, args: [action, name] }) => controlPeer(node, action!, name!),
   },
   {
     path: "/setloglevel/<0-11>",
-    access: "operator",
     changes: true,
     doc: "Sets the log level, as `-v` does.",
     handle: ({ logLevel, args: [level] }) => setLogLevel(logLevel, level!),
   },
   {
     path: "/loglevelup",
-    access: "operator",
     changes: true,
     doc: "Raises the log level by one, as SIGTTIN does.",
     handle: ({ logLevel }) => moveLogLevel(logLevel, 1),
   },
   {
     path: "/logleveldown",
-    access: "operator",
     changes: true,
     doc: "Lowers the log level by one, as SIGTTOU does.",
     handle: ({ logLevel }) => moveLogLevel(logLevel, -1),
   },
   {
     path: "/read_repairs",
-    access: "operator",
     doc: "Names the replacements for C Dynomite's read repair: `replication: ordered` and `dynomite verify " +
       "--repair`.",
     handle: () => describeReadRepairs(),
   },
   {
     path: "/read_repairs/<enable|disable>",
-    access: "operator",
     changes: true,
     doc: "Replies like C Dynomite, for scripts written for it, but changes nothing.",
     handle: ({ args: [action] }) => switchReadRepairs(action!),
   },
 ];
-
-const callers: Readonly<Record<Access, string>> = { anyone: "anyone", operator: "operator", page: "browser" };
-
-/** The table as Markdown. `deno fmt` must not touch it: it would pad the cells. */
-export function describeRoutes(table: readonly Route[]): string {
-  const cell = (content: string) => content.replaceAll("|", "\\|");
-  const rows = table.map((route) => {
-    const { path, access, doc } = route;
-    return `| \`${cell(path)}\` | ${methodsOf(route).join(", ")} | ${callers[access]} | ${cell(doc)} |`;
-  });
-  return `<!-- deno-fmt-ignore-start -->\n\n| path | methods | access | description |\n| --- | --- | --- | --- |\n${
-    rows.join("\n")
-  }\n\n<!-- deno-fmt-ignore-end -->\n`;
-}

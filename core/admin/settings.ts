@@ -2,7 +2,7 @@
 import { consistencyNames, type Levels, parseConsistency } from "../consistency.ts";
 import { LogLevel, type LogLevelControl, messageOf } from "../system/logger.ts";
 import type { AdminNode } from "./admin_node.ts";
-import { badValue, OK, text } from "./responses.ts";
+import { badValue, OK, parseInteger, text } from "./responses.ts";
 import type { Reload } from "./router.ts";
 
 /** `/get_consistency` */
@@ -30,21 +30,16 @@ export function showTimeoutFactor({ timeoutFactor }: Pick<AdminNode, "timeoutFac
 
 /** `/set_timeout_factor/<1-10>` */
 export function setTimeoutFactor(node: Pick<AdminNode, "timeoutFactor">, value: string): Response {
-  const factor = Number(value);
-  if (!/^\d{1,2}$/.test(value) || factor < 1 || factor > FACTOR_MAX) {
-    return badValue("timeout factor", value, `an integer from 1 to ${FACTOR_MAX}`);
-  }
+  const factor = parseInteger("timeout factor", value, 1, FACTOR_MAX);
+  if (factor instanceof Response) return factor;
   node.timeoutFactor = factor;
   return text(OK);
 }
 
 /** `/setloglevel/<0-11>` */
 export function setLogLevel(control: LogLevelControl | undefined, value: string): Response {
-  const level = Number(value);
-  if (!/^\d{1,2}$/.test(value) || level > LogLevel.All) {
-    return badValue("log level", value, `an integer from ${LogLevel.Emergency} to ${LogLevel.All}`);
-  }
-  return changeLogLevel(control, () => level);
+  const level = parseInteger("log level", value, LogLevel.Emergency, LogLevel.All);
+  return level instanceof Response ? level : changeLogLevel(control, () => level);
 }
 
 /** `/loglevelup` and `/logleveldown`: one level more or less. */

@@ -78,7 +78,7 @@ const logFields: readonly StatField[] = [
   logs.counter("divergentMerged", "# entries of a former primary that were merged", "divergent_merged"),
   logs.counter(
     "divergentDiscarded",
-    "# entries of a former primary that were discarded, because no client was told of them",
+    "# entries of a former primary that were discarded, because they were never acknowledged to a client",
     "divergent_discarded",
   ),
   logs.counter("requestsRetried", "# client requests that were sent to this primary again", "requests_retried"),

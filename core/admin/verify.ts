@@ -4,7 +4,7 @@ import { decode, encodeLatin1 } from "../lib/bytes.ts";
 import { addressOf } from "../system/transport.ts";
 import type { VerifyReport } from "../verify_report.ts";
 import type { AdminNode, Topology } from "./admin_node.ts";
-import { badValue, json, OK, text } from "./responses.ts";
+import { badValue, json, OK, okUnless, parseInteger, text } from "./responses.ts";
 
 type VerifyingNode = Pick<AdminNode, "verifier" | "topology">;
 
@@ -14,7 +14,9 @@ const KEYS_PER_SECOND_MAX = 1_000_000;
 /** `/verify` */
 export function showVerification({ verifier, topology }: VerifyingNode): Response {
   const { report } = verifier;
-  return report === undefined ? text("no copies were compared yet\n", 409) : json(describeReport(report, topology));
+  return report === undefined
+    ? text("no verification has been started yet\n", 409)
+    : json(describeReport(report, topology));
 }
 
 function describeReport(report: VerifyReport, { nodes }: Topology): VerifyBody {
@@ -43,17 +45,13 @@ function describeReport(report: VerifyReport, { nodes }: Topology): VerifyBody {
 }
 
 /** `/verify/<start|repair|stop>?rate=N` */
-export function orderVerification({ verifier }: VerifyingNode, order: string, query: URLSearchParams): Response {
-  if (order === "stop") {
+export function controlVerification({ verifier }: VerifyingNode, action: string, query: URLSearchParams): Response {
+  if (action === "stop") {
     verifier.stop();
     return text(OK);
   }
-  if (order !== "start" && order !== "repair") return badValue("order", order, "one of start, repair, stop");
-  const rate = query.get("rate") ?? String(KEYS_PER_SECOND);
-  const keysPerSecond = Number(rate);
-  if (!/^\d+$/.test(rate) || keysPerSecond < 1 || keysPerSecond > KEYS_PER_SECOND_MAX) {
-    return badValue("rate", rate, `an integer from 1 to ${KEYS_PER_SECOND_MAX}`);
-  }
-  const problem = verifier.start({ repairs: order === "repair", keysPerSecond });
-  return problem === undefined ? text(OK) : text(`${problem}\n`, 409);
+  if (action !== "start" && action !== "repair") return badValue("action", action, "one of start, repair, stop");
+  const keysPerSecond = parseInteger("rate", query.get("rate") ?? `${KEYS_PER_SECOND}`, 1, KEYS_PER_SECOND_MAX);
+  if (keysPerSecond instanceof Response) return keysPerSecond;
+  return okUnless(verifier.start({ repairs: action === "repair", keysPerSecond }), 409);
 }

@@ -4,7 +4,7 @@
  *
  *     statistics      all; their answers are merged (merged_stats.ts)
  *     a check         all; the first that fails it answers
- *     an order        all; a worker that is started again gets it, too
+ *     a change        all; a worker that is restarted gets it, too
  *     all others      the first
  *     ?worker=N       that one alone
  */
@@ -18,7 +18,7 @@ import {
   mergeInfos,
   mergeSlowLogs,
 } from "./merged_stats.ts";
-import { badValue, OK, text } from "./responses.ts";
+import { OK, parseInteger, text } from "./responses.ts";
 import { type AdminRequest, findRoute, type FoundRoute } from "./router.ts";
 import { routes } from "./routes.ts";
 
@@ -54,7 +54,7 @@ export interface WorkersPortParts {
 
 /** A worker that takes longer is left out. */
 const ANSWER_MS = 5_000;
-/** Orders that one worker carries out for the machine. */
+/** Changes that one worker carries out for the machine. */
 const forOneWorker = /^\/(verify|reload|setloglevel|loglevel|ring\/remove)/;
 
 const checks = ["/readyz", "/safe_to_stop"];
@@ -72,20 +72,20 @@ const jsonMerges: Readonly<Record<string, (bodies: never[]) => unknown>> = {
 
 export class WorkersPort {
   /** The state that an operator has set, as the option start_state has it. */
-  orderedState: "normal" | "standby" | "writes_only" | undefined;
+  operatorState: "normal" | "standby" | "writes_only" | undefined;
   readonly #parts: WorkersPortParts;
   readonly #metrics: MergedMetrics;
   /** By path and arguments, the latest last. Only valid ones get here, which limits its size. */
-  readonly #orders = new Map<string, PlainRequest>();
+  readonly #changes = new Map<string, PlainRequest>();
 
   constructor(parts: WorkersPortParts) {
     this.#parts = parts;
     this.#metrics = new MergedMetrics(parts.count);
   }
 
-  /** The orders since the start, for a worker that has missed them. */
-  get orders(): readonly PlainRequest[] {
-    return [...this.#orders.values()];
+  /** The changes since the start, for a worker that has missed them. */
+  get changes(): readonly PlainRequest[] {
+    return [...this.#changes.values()];
   }
   /** A worker has ended, and its counters begin at 0. */
   onRestart(number: number): void {
@@ -100,9 +100,9 @@ export class WorkersPort {
     const { count, running, isServing } = this.#parts;
     const wanted = url?.searchParams.get("worker") ?? null;
     if (wanted !== null) {
-      const number = /^\d+$/.test(wanted) ? Number(wanted) : 0;
-      if (number < 1 || number > count) return badValue("worker", wanted, `an integer from 1 to ${count}`);
-      if (found?.route.changes) return text("worker: expected none, because an order is for all workers\n", 400);
+      const number = parseInteger("worker", wanted, 1, count);
+      if (number instanceof Response) return number;
+      if (found?.route.changes) return text("worker: expected none, because a change applies to all workers\n", 400);
       const [answer] = await this.#ask(running().filter((worker) => worker.number === number), request);
       return answer === undefined ? text(`worker ${number} doesn't respond\n`, 503) : responseOf(answer);
     }
@@ -110,16 +110,16 @@ export class WorkersPort {
     if (path === "/readyz" && !isServing()) {
       return text("the client port is closed: the node is starting or stopping\n", 503);
     }
-    const isOrder = found?.route.changes === true && !forOneWorker.test(path);
-    const isForAll = isOrder || path in jsonMerges || path === "/metrics" || checks.includes(path);
+    const isChange = found?.route.changes === true && !forOneWorker.test(path);
+    const isForAll = isChange || path in jsonMerges || path === "/metrics" || checks.includes(path);
     const asked = isForAll ? running() : running().slice(0, 1);
     const answers = await this.#ask(asked, request);
     const [first] = answers;
     if (first === undefined) return text("no worker responds: the node is starting, stopping or busy\n", 503);
-    if (isOrder && answers.some(({ status }) => status === 200)) this.#remember(found!, request, asked);
+    if (isChange && answers.some(({ status }) => status === 200)) this.#remember(found!, request, asked);
     const refusal = answers.find(({ status }) => status !== 200);
     if (refusal !== undefined) return responseOf(refusal);
-    if (checks.includes(path) || isOrder) {
+    if (checks.includes(path) || isChange) {
       const silent = asked.find(({ number }) => !answers.some((answer) => answer.number === number));
       if (silent !== undefined) return text(`worker ${silent.number} doesn't respond\n`, 503);
     }
@@ -130,11 +130,11 @@ export class WorkersPort {
 
   #remember({ route, args }: FoundRoute, request: PlainRequest, asked: readonly AskedWorker[]): void {
     const key = [route.path, ...args].join("/").toLowerCase();
-    this.#orders.delete(key);
-    this.#orders.set(key, request);
+    this.#changes.delete(key);
+    this.#changes.set(key, request);
     const [state] = args;
     if (route.path.startsWith("/state/")) {
-      this.orderedState = state === "standby" || state === "writes_only" ? state : "normal";
+      this.operatorState = state === "standby" || state === "writes_only" ? state : "normal";
     }
     // One may have begun to run in the meantime.
     const isNew = ({ number }: AskedWorker) => !asked.some((worker) => worker.number === number);

@@ -24,7 +24,7 @@ export interface SlotFacts {
 }
 
 export interface SlotMap {
-  /** The nodes that clients are told of, in the same order on all nodes. */
+  /** The nodes that are listed to clients, in the same order on all nodes. */
   readonly nodes: readonly number[];
   /** Empty if there are no such nodes. */
   readonly ranges: readonly SlotRange<number>[];

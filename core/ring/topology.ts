@@ -37,7 +37,7 @@ export interface NodeDescription {
   readonly worker?: number | undefined;
 }
 
-/** What tells a node from all others, whatever its address. */
+/** What identifies a node, whatever its address. */
 export type Place = Pick<NodeDescription, "datacenter" | "rack" | "tokens" | "claimed">;
 
 export interface TopologyNode extends NodeDescription {
@@ -152,7 +152,7 @@ function buildRack(datacenter: string, name: string, nodes: readonly TopologyNod
   return { name, datacenter, nodes, ring: new Ring(entries) };
 }
 
-/** Returns whether the node is only an address to connect to. It isn't in the ring until gossip tells its tokens. */
+/** Returns whether the node is only an address to connect to. It isn't in the ring until gossip reports its tokens. */
 export function isContact({ tokens }: NodeDescription): boolean {
   return tokens.length === 0;
 }

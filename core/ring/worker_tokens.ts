@@ -45,7 +45,7 @@ export function workersOf(machine: Machine, machines: readonly Machine[]): NodeD
     });
 }
 
-/** The machines with several workers, as a text that is equal on all nodes that agree on them. */
+/** The machines with several workers, as a string that is equal on all nodes that agree on them. */
 export function describeWorkers(machines: readonly Machine[]): string | undefined {
   const lines = machines.filter(({ workers = 1 }) => workers > 1).map((machine) => {
     const { workers, datacenter, rack, tokens } = machine;

@@ -55,7 +55,7 @@ export function pemOf(key: KeyObject): string {
 
 /**
  * An identity that all nodes with the same private key have. They accept only certificates of the key that is derived
- * from it, so no authority is needed.
+ * from it, so no CA is needed.
  */
 export async function deriveIdentity(privateKey: string) {
   const secret = createPrivateKey(privateKey).export({ type: "pkcs8", format: "der" }) as Buffer;

@@ -18,7 +18,7 @@ export interface Connection {
   read(into: Uint8Array): Promise<number | null>;
   /** Writes some of `bytes`, and returns how many. `bytes` must not change until it settles. One write at a time. */
   write(bytes: Uint8Array): Promise<number>;
-  /** Ends the stream to the other side. Reading goes on. */
+  /** Ends the stream to the other side. Reading continues. */
   closeWrite(): Promise<void>;
   /** Ends both directions. Pending reads and writes settle. May be called twice. */
   close(): void;
@@ -107,6 +107,16 @@ export function isLoopback(address: string): boolean {
     /^::ffff:7f[0-9a-f]{2}:[0-9a-f]{1,4}$/i.test(plain);
 }
 
+/** True for the hosts with which a listener accepts connections on every interface. */
+export function isWildcard(host: string): boolean {
+  return host === "0.0.0.0" || host === "::";
+}
+
+/** The host by which this machine reaches a listener: a loopback address in place of a wildcard. */
+export function reachableHost(host: string): string {
+  return host === "0.0.0.0" ? "127.0.0.1" : host === "::" ? "::1" : host;
+}
+
 /** True for unix sockets and loopback addresses. */
 export function isLocal(address: Address): boolean {
   return address.kind === "unix" || address.host === "localhost" || isLoopback(address.host);
@@ -117,7 +127,7 @@ export async function bind(
   transport: Transport,
   option: string,
   address: Address,
-  backlog: number,
+  backlog?: number,
 ): Promise<Listener> {
   try {
     return await transport.listen(address, { backlog });

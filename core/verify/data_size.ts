@@ -2,7 +2,7 @@
 import { decodeLatin1 } from "../lib/bytes.ts";
 import { type ClusterCopies, CopyError } from "./cluster_copies.ts";
 
-/** Of one copy of all keys. `bytes`: their names and values, without what a datastore needs besides. */
+/** Of one copy of all keys. `bytes`: their names and values, without the datastore's overhead. */
 export interface DataSize {
   readonly keys: number;
   readonly bytes: number;
@@ -15,7 +15,7 @@ const SAMPLE_BYTES_MAX = 4 * 2 ** 20;
 
 class SampleIsFull extends Error {}
 
-/** `racks`: the nodes of each rack. The first one counts whose nodes all answer; undefined if there is none. */
+/** `racks`: the nodes of each rack. The first rack whose nodes all respond is used; undefined if there is none. */
 export async function estimateSize(
   copies: ClusterCopies,
   racks: readonly (readonly number[])[],

@@ -1,7 +1,7 @@
 /**
  * Makes the copies of a key equal.
  *
- * With `replication: ordered`, the value of the primary counts. It logs that value again, so all replicas get it in the
+ * With `replication: ordered`, the value of the primary wins. It logs that value again, so all replicas get it in the
  * order of the log, and no client's write is lost. Otherwise, the value that most copies have is written to the
  * others. If several are equally frequent, the one in the first rack wins, and a value wins over none.
  */

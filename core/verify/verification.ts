@@ -5,7 +5,7 @@
  *       read the digests of all copies -> equal: done
  *                                      -> different: compare again a second later
  *
- * A write reaches the copies one after the other, so a difference counts only if no copy has changed in that second.
+ * A write reaches the copies one after the other, so a difference is reported only if no copy has changed in that second.
  */
 import { decodeLatin1 } from "../lib/bytes.ts";
 import type { KeyName } from "../effects/effect.ts";
@@ -24,13 +24,13 @@ const KEY_BYTES = 4096;
 /** Keys that count as one for the rate if they are only listed, because an earlier node has them, too. */
 const LISTED_KEYS = 16;
 const RECHECK_MS = 1000;
-/** A key that changes all the time is given up after as many comparisons. */
+/** A key that changes all the time is skipped after this many comparisons. */
 const COMPARISONS_MAX = 10;
 const REPAIRS_MAX = 3;
 /** Beyond it, no further keys are read until some of these are decided. */
 const SUSPECTS_MAX = 10_000;
 const EXAMPLES_MAX = 20;
-/** A node that doesn't answer is asked again as often. */
+/** A node that doesn't answer is asked this many times. */
 const ATTEMPTS = 3;
 
 /** A key whose copies differed. */

@@ -44,7 +44,7 @@ export class Verifier {
   /** Returns why that isn't possible, or undefined. */
   start(options: VerifyOptions): string | undefined {
     const { protocol, clock, logger, databases, cluster } = this.#parts;
-    if (this.#current?.isRunning) return "the copies are being compared already";
+    if (this.#current?.isRunning) return "a verification is already running";
     if (protocol.copies === undefined) return `the copies of ${protocol.name} can't be compared`;
     const copies = new ClusterCopies(protocol.copies, protocol, clock, cluster);
     const requests = { router: this.#parts.logs, protocol, clock, logger };
@@ -72,7 +72,7 @@ export class Verifier {
     await this.#current?.finished;
     return this.report?.state !== "stopped";
   }
-  /** Of one copy of all keys; undefined if no rack can tell. */
+  /** Of one copy of all keys; undefined if no rack responds. */
   async estimateSize(): Promise<DataSize | undefined> {
     const { protocol, clock, databases, cluster } = this.#parts;
     if (protocol.copies === undefined) return undefined;
@@ -101,7 +101,7 @@ export class Verifier {
       const restore = await read(node);
       if (!restore) continue;
       return void await copies.run(0, 0, restore).catch((error) =>
-        logger.warn("failed to copy the libraries of functions to this node: {reason}; load them again", {
+        logger.warn("failed to copy the function libraries to this node: {reason}; load them again", {
           reason: messageOf(error),
         })
       );

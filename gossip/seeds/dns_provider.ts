@@ -1,7 +1,7 @@
 /**
  * `dns_provider`: seeds from DNS.
  *
- * TXT records contain a seed list. All records and all their character-strings count. A string has at most 255 bytes,
+ * TXT records contain a seed list. All records and all their character-strings are used. A string has at most 255 bytes,
  * so a longer list is split anywhere and joined again here, unless each string is a valid list by itself.
  *
  * A and AAAA records, as a headless service of Kubernetes has them, contain only addresses. With gossip that is enough:
@@ -10,7 +10,8 @@
  * its owner when an address comes or goes.
  */
 import type { NodeDescription } from "../../core/ring/topology.ts";
-import { formatAddress } from "../../core/system/transport.ts";
+import { messageOf } from "../../core/system/logger.ts";
+import { addressOf } from "../../core/system/transport.ts";
 import { invalidVariable, parsePort, type ReadVariable } from "./environment.ts";
 import type { IsOwnAddress } from "./own_address.ts";
 import type { SeedsProvider } from "./provider.ts";
@@ -108,39 +109,17 @@ export interface Resolver {
   addresses(name: string, type: "A" | "AAAA", signal: AbortSignal): Promise<readonly string[]>;
 }
 
-export class DenoResolver implements Resolver {
-  readonly #nameServer: NameServer | undefined;
-
-  /** Undefined for the system's name servers. */
-  constructor(nameServer: NameServer | undefined) {
-    this.#nameServer = nameServer;
-  }
-
-  txt(name: string, signal: AbortSignal): Promise<string[][]> {
-    const options = this.#options(signal);
-    return this.#resolve(name, "TXT", signal, () => Deno.resolveDns(name, "TXT", options));
-  }
-  addresses(name: string, type: "A" | "AAAA", signal: AbortSignal): Promise<string[]> {
-    const options = this.#options(signal);
-    return this.#resolve(name, type, signal, () => Deno.resolveDns(name, type, options));
-  }
-
-  #options(signal: AbortSignal): Deno.ResolveDnsOptions {
-    return this.#nameServer === undefined ? { signal } : { signal, nameServer: this.#nameServer };
-  }
-
-  async #resolve<T>(name: string, type: string, signal: AbortSignal, query: () => Promise<T>): Promise<T> {
-    try {
-      return await query();
-    } catch (error) {
-      if (signal.aborted) throw signal.reason;
-      if (error instanceof Deno.errors.NotFound) throw new Error(`${name} has no ${type} record`, { cause: error });
-      const reason = error instanceof Error ? error.message : String(error);
-      const server = this.#nameServer;
-      const from = server === undefined
-        ? ""
-        : ` from ${formatAddress({ kind: "tcp", host: server.ipAddr, port: server.port })}`;
-      throw new Error(`failed to get the ${type} records of ${name}${from}: ${reason}`, { cause: error });
-    }
-  }
+/** Queries `nameServer`, or else the system's name servers. */
+export function denoResolver(nameServer: NameServer | undefined): Resolver {
+  const from = nameServer === undefined ? "" : ` from ${addressOf({ host: nameServer.ipAddr, port: nameServer.port })}`;
+  const failure = (name: string, type: string, signal: AbortSignal) => (error: unknown): never => {
+    if (signal.aborted) throw signal.reason;
+    if (error instanceof Deno.errors.NotFound) throw new Error(`${name} has no ${type} record`, { cause: error });
+    throw new Error(`failed to get the ${type} records of ${name}${from}: ${messageOf(error)}`, { cause: error });
+  };
+  return {
+    txt: (name, signal) => Deno.resolveDns(name, "TXT", { signal, nameServer }).catch(failure(name, "TXT", signal)),
+    addresses: (name, type, signal) =>
+      Deno.resolveDns(name, type, { signal, nameServer }).catch(failure(name, type, signal)),
+  };
 }

@@ -1,12 +1,13 @@
 /**
  * `file_provider`: seeds from a file that something else maintains, such as a Kubernetes ConfigMap, a template
- * datastore or a person.
+ * engine or a person.
  *
  * It watches the folder, because replacing a file isn't an event of the file itself. Many programs write a new file and
  * rename it, and a ConfigMap volume replaces the middle one of two links:
  *
  *     seeds.txt -> ..data/seeds.txt      ..data -> ..2026_11_24_20_00_00.1/      (later ..2026_11_24_20_05_00.2/)
  */
+import { dirname } from "node:path";
 import type { NodeDescription } from "../../core/ring/topology.ts";
 import type { SeedsProvider } from "./provider.ts";
 import { type ParseRecord, readSeedList } from "./seed_list.ts";
@@ -43,7 +44,7 @@ export class FileProvider implements SeedsProvider {
   watch(onChange: () => void): () => void {
     let watcher: Deno.FsWatcher;
     try {
-      watcher = Deno.watchFs(folderOf(this.#path), { recursive: false });
+      watcher = Deno.watchFs(dirname(this.#path), { recursive: false });
     } catch {
       return () => {};
     }
@@ -57,9 +58,4 @@ export class FileProvider implements SeedsProvider {
     })().catch(close);
     return close;
   }
-}
-
-function folderOf(path: string): string {
-  const slash = path.lastIndexOf("/");
-  return slash < 0 ? "." : path.slice(0, Math.max(1, slash));
 }

@@ -5,7 +5,7 @@
  * which supports chunked and compressed responses, redirects and proxies.
  */
 import type { NodeDescription } from "../../core/ring/topology.ts";
-import { formatAddress } from "../../core/system/transport.ts";
+import { addressOf } from "../../core/system/transport.ts";
 import { invalidVariable, parsePort, type ReadVariable } from "./environment.ts";
 import type { SeedsProvider } from "./provider.ts";
 import { type ParseRecord, readSeedList } from "./seed_list.ts";
@@ -26,7 +26,7 @@ export class FloridaProvider implements SeedsProvider {
     const host = read("DYNOMITE_FLORIDA_IP") ?? DEFAULT_HOST;
     const port = parsePort("DYNOMITE_FLORIDA_PORT", read("DYNOMITE_FLORIDA_PORT") ?? DEFAULT_PORT);
     this.#request = parseHttpRequest(read("DYNOMITE_FLORIDA_REQUEST") ?? defaultRequest);
-    this.#url = `http://${formatAddress({ kind: "tcp", host, port })}${this.#request.target}`;
+    this.#url = `http://${addressOf({ host, port })}${this.#request.target}`;
     if (!URL.canParse(this.#url)) throw invalidVariable("DYNOMITE_FLORIDA_IP", "an IP address or a host name", host);
     this.name = `florida_provider ${this.#url}`;
     this.#parse = parse;
@@ -36,13 +36,7 @@ export class FloridaProvider implements SeedsProvider {
     // A client per call leaves no idle connection open. `allowHost` lets the request set its own Host header.
     using client = Deno.createHttpClient({ allowHost: true, poolMaxIdlePerHost: 0 });
     const { method, headers, body } = this.#request;
-    const response = await fetch(this.#url, {
-      client,
-      signal,
-      method,
-      headers: headers.map(([name, value]) => [name, value]),
-      ...(body === undefined ? {} : { body }),
-    }).catch((error) => {
+    const response = await fetch(this.#url, { client, signal, method, headers, body }).catch((error) => {
       throw signal.aborted ? signal.reason : new Error(rootCause(error), { cause: error });
     });
     if (response.status !== 200 || response.body === null) {
@@ -65,7 +59,7 @@ export interface HttpRequest {
   readonly method: "GET" | "POST";
   /** Path and query. */
   readonly target: string;
-  readonly headers: readonly (readonly [name: string, value: string])[];
+  readonly headers: [name: string, value: string][];
   readonly body: string | undefined;
 }
 
@@ -94,10 +88,10 @@ export function parseHttpRequest(value: string): HttpRequest {
   const match = /^(GET|POST) (\/\S*)(?: HTTP\/1\.[01])?$/.exec(requestLine!.trim());
   if (match === null) throw invalid("a request line such as GET /seeds HTTP/1.1", requestLine!);
   const method = match[1] as HttpRequest["method"];
-  const headers = headerLines.map((line) => {
+  const headers = headerLines.map((line): [string, string] => {
     const header = /^([\w!#$%&'*+.^`|~-]+):[ \t]*(.*?)[ \t]*$/.exec(line);
     if (header === null) throw invalid("a header such as Host: seeds.example", line);
-    return [header[1]!, header[2]!] as const;
+    return [header[1]!, header[2]!];
   });
   return {
     method,

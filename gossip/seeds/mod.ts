@@ -1,7 +1,7 @@
 /** Seeds providers by their names in the configuration. */
 import type { NodeDescription } from "../../core/ring/topology.ts";
-import { DenoResolver, DnsProvider, readDnsSettings } from "./dns_provider.ts";
-import { readEnvironment, type ReadVariable } from "./environment.ts";
+import { denoResolver, DnsProvider, readDnsSettings } from "./dns_provider.ts";
+import { readEnvironment } from "./environment.ts";
 import { FileProvider } from "./file_provider.ts";
 import { FloridaProvider } from "./florida_provider.ts";
 import { interfaceAddresses, type IsOwnAddress, namesFromEnvironment, ownAddresses } from "./own_address.ts";
@@ -12,7 +12,6 @@ import { SeedsPoller, type SeedsPollerParts } from "./seeds_poller.ts";
 export { readEnvironment, seedVariables } from "./environment.ts";
 export { namesFromEnvironment } from "./own_address.ts";
 export type { SeedsProvider } from "./provider.ts";
-export { SeedsPoller } from "./seeds_poller.ts";
 
 export interface SeedsSettings {
   /** `dyn_seed_provider` */
@@ -39,29 +38,28 @@ export function openSeeds(
   settings: SeedsSettings,
   parts: SeedsPollerParts,
   customProvider?: SeedsProvider,
-  read: ReadVariable = readEnvironment,
 ): SeedsPoller | undefined {
   const { self, dynSeeds, intervalMs, environment } = settings;
   const names = customProvider === undefined && settings.provider !== "simple_provider"
-    ? namesFromEnvironment(environment, read)
+    ? namesFromEnvironment(environment, readEnvironment)
     : [];
   const isOwn = ownAddresses(self, names, interfaceAddresses);
-  const provider = customProvider ?? openProvider(settings, isOwn, read);
+  const provider = customProvider ?? openProvider(settings, isOwn);
   if (provider === undefined) return undefined;
   const local = { self, isOwn, dynSeeds };
   return new SeedsPoller({ provider, local, intervalMs, timeoutMs: TIMEOUT_MS }, parts);
 }
 
-function openProvider(settings: SeedsSettings, isOwn: IsOwnAddress, read: ReadVariable): SeedsProvider | undefined {
+function openProvider(settings: SeedsSettings, isOwn: IsOwnAddress): SeedsProvider | undefined {
   const { provider, file, self, parse, hasGossip } = settings;
   switch (provider) {
     case "simple_provider":
       return undefined;
     case "florida_provider":
-      return new FloridaProvider(read, parse);
+      return new FloridaProvider(readEnvironment, parse);
     case "dns_provider": {
-      const dns = readDnsSettings(read);
-      return new DnsProvider(dns, new DenoResolver(dns.nameServer), parse, { self, isOwn, hasGossip });
+      const dns = readDnsSettings(readEnvironment);
+      return new DnsProvider(dns, denoResolver(dns.nameServer), parse, { self, isOwn, hasGossip });
     }
     case "file_provider":
       return new FileProvider(file ?? "", parse);

@@ -3,6 +3,7 @@
  * it listens on all of them, every address of the machine is. Behind address translation, environment variables name
  * the public address.
  */
+import { isWildcard } from "../../core/system/transport.ts";
 import type { ReadVariable } from "./environment.ts";
 
 export type IsOwnAddress = (host: string, port: number) => boolean;
@@ -34,11 +35,11 @@ export function ownAddresses(
   getInterfaces: () => readonly string[],
 ): IsOwnAddress {
   const known = new Set([listen.host, ...names].map((name) => name.toLowerCase()));
-  const isWildcard = listen.host === "0.0.0.0" || listen.host === "::";
   return (host, port) => {
     if (port !== listen.port) return false;
     const name = host.toLowerCase();
     if (known.has(name)) return true;
-    return isWildcard && (name === "localhost" || name.startsWith("127.") || getInterfaces().includes(name));
+    return isWildcard(listen.host) &&
+      (name === "localhost" || name.startsWith("127.") || getInterfaces().includes(name));
   };
 }

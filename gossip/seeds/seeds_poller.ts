@@ -82,7 +82,7 @@ export class SeedsPoller {
     this.#isClosed = true;
     this.#cancelNext();
     this.#stopWatching();
-    this.#abort.abort(new Error("the node stops"));
+    this.#abort.abort(new Error("the node is stopping"));
     await this.#poll;
   }
 

@@ -46,7 +46,7 @@ Deno.test("names of racks that differ only in the form of an accent are reported
     )
       .notices;
   assertEquals(noticesOf("zürich"), []);
-  assertStringIncludes(noticesOf("zürich".normalize("NFD")).join(), "counts as two names");
+  assertStringIncludes(noticesOf("zürich".normalize("NFD")).join(), "is read as two different names");
 });
 
 Deno.test(

@@ -2,7 +2,7 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { DnsProvider, type DnsSettings } from "../../gossip/seeds/dns_provider.ts";
 import { ownAddresses } from "../../gossip/seeds/own_address.ts";
-import { DenoResolver } from "../../gossip/seeds/dns_provider.ts";
+import { denoResolver } from "../../gossip/seeds/dns_provider.ts";
 import { testSeedsProvider } from "../conformance/seeds_provider.ts";
 import { DnsServer } from "../support/dns_server.ts";
 import { node, parseSeed, recordsOf } from "../support/seed_records.ts";
@@ -18,7 +18,7 @@ function providerFor(server: DnsServer, type: DnsSettings["type"], name = NAME):
   const self = node("10.0.0.1:8101:rack1:dc1:0");
   const { address } = server;
   const isOwn = ownAddresses(self, [], () => []);
-  return new DnsProvider({ name, type, nameServer: address }, new DenoResolver(address), parseSeed, {
+  return new DnsProvider({ name, type, nameServer: address }, denoResolver(address), parseSeed, {
     self,
     isOwn,
     hasGossip: false,

@@ -196,7 +196,7 @@ testWith(["script"], "dynomite verify shows how far it is, and Ctrl-C ends it", 
   await until("it shows its progress", () => /\d+% {2}\d+ keys compared, 0 differ/.test(terminal.output), 30_000);
   const busy = await runProgram(["verify", host], ".");
   assertEquals(busy.code, 1);
-  assertMatch(busy.stderr, /failed with status 409: the copies are being compared already\n$/);
+  assertMatch(busy.stderr, /failed with status 409: a verification is already running\n$/);
   await terminal.type("\x03");
   assertEquals(await terminal.ended(), 130);
   assertEquals(node.running.node.verifier.report!.state, "stopped");

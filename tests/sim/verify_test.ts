@@ -100,7 +100,7 @@ Deno.test("verify says which nodes it couldn't compare, and stops when it is tol
   assertEquals([...report.missingNodes.keys()].length, 1);
   const { verifier } = cluster.nodes[0]!.running.node;
   assertEquals(verifier.start({ repairs: false, keysPerSecond: 2 }), undefined);
-  assertEquals(verifier.start({ repairs: false, keysPerSecond: 2 }), "the copies are being compared already");
+  assertEquals(verifier.start({ repairs: false, keysPerSecond: 2 }), "a verification is already running");
   await cluster.clock.run(20_000);
   assert(verifier.report!.comparedKeys < 100, "it keeps to the rate");
   let isRepaired: boolean | undefined;

@@ -111,6 +111,5 @@ function encodeName(name: string): string {
 function hashOf(integrity: string): { readonly alg: string; readonly content: string } {
   const dash = integrity.indexOf("-");
   const [algorithm, digest] = [integrity.slice(0, dash), integrity.slice(dash + 1)];
-  const content = Array.from(atob(digest), (byte) => byte.charCodeAt(0).toString(16).padStart(2, "0")).join("");
-  return { alg: algorithm.replace(/^sha/, "SHA-"), content };
+  return { alg: algorithm.replace(/^sha/, "SHA-"), content: Uint8Array.fromBase64(digest).toHex() };
 }

@@ -3,14 +3,12 @@
  * the pipe closes and the node stops.
  */
 import type { WrittenNode } from "../../cluster/write.ts";
+import { kill, readLines } from "../process/child.ts";
 import { startFlags } from "../process/start_task.ts";
+import { AdminClient } from "../shared/admin_client.ts";
 import { portsOf } from "./ports.ts";
 
 const program = new URL("../../../main.ts", import.meta.url).href;
-
-interface Info {
-  readonly dyn_o_mite: { readonly peer_connections: number };
-}
 
 const MAX_START_LINES = 50;
 /** A node that takes longer to answer its last requests is killed. */
@@ -53,12 +51,12 @@ export class DemoNode {
 
   /** It serves clients, and is connected to this many others: without them, writes would miss replicas. */
   async isReady(peers: number): Promise<boolean> {
-    const address = `http://127.0.0.1:${portsOf(this.plan).stats}`;
+    const client = new AdminClient({ kind: "tcp", host: "127.0.0.1", port: portsOf(this.plan).stats }, {
+      timeoutMs: 2_000,
+    });
     try {
-      const { dyn_o_mite: pool } = await (await fetch(`${address}/info`)).json() as Info;
-      const response = await fetch(`${address}/readyz`);
-      await response.body?.cancel();
-      return response.ok && pool.peer_connections >= peers;
+      await client.getText("/readyz");
+      return JSON.parse(await client.getText("/info")).dyn_o_mite.peer_connections >= peers;
     } catch {
       return false;
     }
@@ -66,30 +64,17 @@ export class DemoNode {
 
   /** Lets it answer the requests in flight, and returns when the process has ended. */
   async stop(): Promise<void> {
-    const timer = setTimeout(() => this.#kill(), STOP_MS);
+    const timer = setTimeout(() => kill(this.#child), STOP_MS);
     await this.#child.stdin.close().catch(() => {});
     await this.ended;
     clearTimeout(timer);
     await this.#log;
   }
 
-  #kill(): void {
-    try {
-      this.#child.kill("SIGKILL");
-    } catch {
-      // It has just ended.
-    }
-  }
-
   async #readLog(): Promise<void> {
-    let rest = "";
-    for await (const text of this.#child.stderr.pipeThrough(new TextDecoderStream())) {
-      const lines = (rest + text).split("\n");
-      rest = lines.pop()!;
-      for (const line of lines) {
-        if (this.onLog !== undefined) this.onLog(line);
-        else if (this.startLog.length < MAX_START_LINES) this.startLog.push(line);
-      }
+    for await (const line of readLines(this.#child.stderr)) {
+      if (this.onLog !== undefined) this.onLog(line);
+      else if (this.startLog.length < MAX_START_LINES) this.startLog.push(line);
     }
   }
 }

@@ -2,7 +2,7 @@
  * `deno task cluster`. Exit codes: 0 for --help and after SIGINT, SIGTERM or SIGHUP; 1 if the cluster fails to start or all its
  * nodes have ended.
  */
-import { clusterLayout, type DatacenterLayout } from "../../cluster/layout.ts";
+import { clusterLayout, countNodes, type DatacenterLayout } from "../../cluster/layout.ts";
 import { ClusterError } from "../../cluster/plan.ts";
 import { formatTable } from "../shared/text_table.ts";
 import { FlagError, type FlagRow, numberArgument, readArguments } from "../shared/getopt.ts";
@@ -30,8 +30,8 @@ Starts a cluster on this machine, with one process per node and all data in memo
   --port=N     client port of the first node (default: ${defaults.port}); the next nodes follow in steps of 10`;
 
 const options: readonly FlagRow[] = [
-  { short: "h", long: "help", field: "help", doc: "" },
-  { short: "p", long: "port", field: "port", argument: numberArgument(integer(1025, 65000)), doc: "" },
+  { short: "h", long: "help", doc: "" },
+  { short: "p", long: "port", argument: numberArgument(integer(1025, 65000)), doc: "" },
 ];
 
 /** @throws {FlagError} if an argument is invalid. */
@@ -43,7 +43,7 @@ export function parseDemoArguments(args: readonly string[]): DemoArguments {
   });
   const datacenters = clusterLayout.parse(layout ?? defaults.layout);
   if (datacenters instanceof Problem) throw new FlagError(`layout: ${datacenters.text}`);
-  const nodes = datacenters.reduce((sum, { racks, nodes }) => sum + racks * nodes, 0);
+  const nodes = countNodes(datacenters);
   if (nodes > MAX_NODES) throw new FlagError(`layout: expected at most ${MAX_NODES} nodes, got ${nodes}`);
   return { help: values.help === true, datacenters, port: values.port as number | undefined ?? defaults.port };
 }

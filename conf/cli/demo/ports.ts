@@ -5,9 +5,10 @@
  *     node 1   clients 8102   peers 8101   statistics 8103
  *     node 2   clients 8112   peers 8111   statistics 8113
  */
-import type { DatacenterLayout } from "../../cluster/layout.ts";
+import { countNodes, type DatacenterLayout } from "../../cluster/layout.ts";
 import { type ClusterRequest, planCluster, type PlannedNode } from "../../cluster/plan.ts";
 import { tcpAddress } from "../../value_types.ts";
+import { isTaken } from "../process/free_ports.ts";
 
 const MAX_ATTEMPTS = 50;
 
@@ -42,7 +43,7 @@ export function findPort(
   port: number,
   isFree: (port: number) => boolean,
 ): number | undefined {
-  const nodes = datacenters.reduce((sum, { racks, nodes }) => sum + racks * nodes, 0);
+  const nodes = countNodes(datacenters);
   const step = Math.ceil(nodes * 10 / 100) * 100;
   for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
     const first = port + attempt * step;
@@ -54,11 +55,5 @@ export function findPort(
 }
 
 export function isFree(port: number): boolean {
-  try {
-    Deno.listen({ hostname: "127.0.0.1", port }).close();
-    return true;
-  } catch (error) {
-    if (error instanceof Deno.errors.AddrInUse) return false;
-    throw error;
-  }
+  return !isTaken("127.0.0.1", port);
 }

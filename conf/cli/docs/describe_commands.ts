@@ -5,6 +5,7 @@ import { MemcachedProtocol } from "../../../protocols/memcached/mod.ts";
 import { groupOf, laterMetadata } from "../../../protocols/redis/commands/command_metadata.ts";
 import { CommandTable, type RedisCommand } from "../../../protocols/redis/commands/command_table.ts";
 import { RedisProtocol } from "../../../protocols/redis/mod.ts";
+import { markdownTable } from "./markdown.ts";
 
 /** The tables as Markdown, by the names of their markers in the document. */
 export function describeCommands(): Readonly<Record<string, string>> {
@@ -36,7 +37,7 @@ function describeDataTypes(commands: readonly RedisCommand[]): string {
       list("redis", members.filter(({ access }) => access !== Access.Read)),
     ];
   });
-  return table(["data type", "reads", "reads that vary", "writes"], rows);
+  return markdownTable(["data type", "reads", "reads that vary", "writes"], rows);
 }
 
 /** The nodes that execute a command. Commands with one key are left out: its owner executes them. */
@@ -50,14 +51,14 @@ function describeRouting({ name, commands }: Protocol): string {
     ["each node that may have subscribers: the node merges the replies", routed(Routing.Subscribers)],
     ["the node that gets the request", listLocal(name, commands)],
   ];
-  return table(["executed by", "commands"], rows.filter(([, names]) => names !== ""));
+  return markdownTable(["executed by", "commands"], rows.filter(([, names]) => names !== ""));
 }
 
 /** The refused commands by the error that clients get. */
 function describeRefusals({ name, commands }: Protocol): string {
   const refused = commands.filter(({ refusal, isPlaceholder }) => refusal !== undefined && !isPlaceholder);
   const rows = [...Map.groupBy(refused, reasonOf)].map(([reason, members]) => [list(name, members), reason]);
-  return table(["commands", "error"], rows);
+  return markdownTable(["commands", "error"], rows);
 }
 
 /** Memcached's refusals are error lines with the name in them. */
@@ -85,10 +86,4 @@ function list(protocol: string, commands: readonly Command[]): string {
 function format(protocol: string, names: readonly string[]): string {
   const shown = protocol === "redis" ? names.map((name) => name.toUpperCase().replace("|", " ")) : names;
   return [...new Set(shown)].sort().map((name) => `\`${name}\``).join(" ");
-}
-
-/** Returns a Markdown table without the padding that `deno fmt` would add. */
-function table(columns: readonly string[], rows: readonly (readonly string[])[]): string {
-  const lines = [columns, columns.map(() => "---"), ...rows].map((cells) => `| ${cells.join(" | ")} |`);
-  return `<!-- deno-fmt-ignore-start -->\n\n${lines.join("\n")}\n\n<!-- deno-fmt-ignore-end -->\n`;
 }

@@ -1,5 +1,6 @@
 /** The generated tables of the manual. */
-import { describeRoutes, routes } from "../../../core/admin/routes.ts";
+import { methodsOf } from "../../../core/admin/router.ts";
+import { routes } from "../../../core/admin/routes.ts";
 import { unitOf } from "../../describe.ts";
 import { docOf, groups, isRequired } from "../../option.ts";
 import { optionRows } from "../../schema.ts";
@@ -7,8 +8,9 @@ import { describeFlags } from "../flags.ts";
 import { implementations } from "../mod.ts";
 import { commonFlags, describePurpose } from "../shared/arguments.ts";
 import { commands } from "../shared/command.ts";
-import { describeFlagRows } from "../shared/getopt.ts";
+import { describeFlagRows, type HelpEntry } from "../shared/getopt.ts";
 import { describeCommands } from "./describe_commands.ts";
+import { markdownTable } from "./markdown.ts";
 
 /** The options as Markdown tables, one per group. */
 export function describeOptionsMarkdown(): string {
@@ -16,11 +18,11 @@ export function describeOptionsMarkdown(): string {
     const rows = optionRows.filter(([, option]) => option.group === group).map(([, option]) => {
       const value = option.default;
       const shown = isRequired(option) ? "required" : value === undefined ? "" : `\`${value}\`${unitOf(option)}`;
-      return [`\`${option.key}\``, shown, cell(docOf(option)), cell(option.type.expected)];
+      return [`\`${option.key}\``, shown, docOf(option), option.type.expected];
     });
     return `### ${group}\n\n${markdownTable(["option", "default", "description", "values"], rows)}`;
   });
-  return unformatted(tables.join("\n\n"));
+  return tables.join("\n\n");
 }
 
 /** A section for each command of the program, with what its `--help` prints. */
@@ -31,28 +33,19 @@ function describeProgramCommands(): string {
     const flags = flagTable(describeFlagRows(command.flags));
     return [`### ${name}`, synopsis, describePurpose(name, command), flags].join("\n\n");
   });
-  return unformatted(sections.join("\n\n"));
+  return sections.join("\n\n");
 }
 
-function flagTable(flags: ReturnType<typeof describeFlags>): string {
-  return markdownTable(
-    ["flag", "description"],
-    flags.map(({ usage, doc }) => [`\`${cell(usage.trim())}\``, cell(doc)]),
-  );
+function flagTable(flags: readonly HelpEntry[]): string {
+  return markdownTable(["flag", "description"], flags.map(({ usage, doc }) => [`\`${usage.trim()}\``, doc]));
 }
 
-function markdownTable(columns: readonly string[], rows: readonly (readonly string[])[]): string {
-  const lines = [columns, columns.map(() => "---"), ...rows];
-  return lines.map((cells) => `| ${cells.join(" | ")} |`).join("\n");
-}
-
-function cell(text: string): string {
-  return text.replaceAll("|", "\\|");
-}
-
-/** Keeps the formatter from padding the columns to the width of the longest cell. */
-function unformatted(markdown: string): string {
-  return `<!-- deno-fmt-ignore-start -->\n\n${markdown}\n\n<!-- deno-fmt-ignore-end -->\n`;
+function describeRoutes(): string {
+  const rows = routes.map((route) => {
+    const { path, access = "operator", doc } = route;
+    return [`\`${path}\``, methodsOf(route).join(", "), access === "page" ? "browser" : access, doc];
+  });
+  return markdownTable(["path", "methods", "access", "description"], rows);
 }
 
 export interface GeneratedTable {
@@ -66,17 +59,22 @@ export interface GeneratedTable {
 export function generatedTables(): readonly GeneratedTable[] {
   const protocolTables = describeCommands();
   const tables = (page: string, contents: Readonly<Record<string, string | undefined>>) =>
-    Object.entries(contents).map(([marker, content]) => ({ page: `docs/${page}.md`, marker, content: content! }));
+    Object.entries(contents).map(([marker, content]) => ({
+      page: `docs/${page}.md`,
+      marker,
+      // The formatter would pad the columns to the width of the longest cell.
+      content: `<!-- deno-fmt-ignore-start -->\n\n${content}\n\n<!-- deno-fmt-ignore-end -->\n`,
+    }));
   const commandTables = (page: string, ...markers: string[]) =>
     tables(page, Object.fromEntries(markers.map((marker) => [marker, protocolTables[marker]])));
   return [
     ...tables("reference/options", { options: describeOptionsMarkdown() }),
     ...tables("reference/cli", {
       commands: describeProgramCommands(),
-      "common-flags": unformatted(flagTable(describeFlagRows(commonFlags))),
-      flags: unformatted(flagTable(describeFlags())),
+      "common-flags": flagTable(describeFlagRows(commonFlags)),
+      flags: flagTable(describeFlags()),
     }),
-    ...tables("reference/http", { paths: describeRoutes(routes) }),
+    ...tables("reference/http", { paths: describeRoutes() }),
     ...commandTables("reference/redis", "redis-commands", "redis-refused"),
     ...commandTables("reference/memcached", "memcached-routing", "memcached-refused"),
     ...commandTables("concepts/embedded-engine", "redis-later"),

@@ -1,16 +1,7 @@
 /** The lines that a started node prints to stdout: its addresses, and how to connect. */
-import type { Address } from "../../../core/system/transport.ts";
+import { type Address, reachableHost } from "../../../core/system/transport.ts";
 import type { Conf } from "../../schema.ts";
-
-/** The addresses that the node listens on. */
-export interface BoundAddresses {
-  readonly listen: string;
-  readonly listenTls: string | undefined;
-  readonly cluster?: string | undefined;
-  readonly clusterTls?: string | undefined;
-  readonly dynListen: string | undefined;
-  readonly stats: string;
-}
+import type { RunningNode } from "../../setup/running_node.ts";
 
 /**
  * `source` is the name of the configuration, `keys` the number of keys if it is known. Each line ends with a line
@@ -20,9 +11,11 @@ export function startBanner(
   version: string,
   source: string,
   conf: Conf,
-  bound: BoundAddresses,
+  bound: RunningNode["addresses"],
   keys: number | undefined,
 ): string {
+  // Where a browser on this machine finds the dashboard.
+  const stats = bound.stats.replace(/^0\.0\.0\.0:/, "127.0.0.1:").replace(/^\[::\]:/, "[::1]:");
   return [
     `dynomite ${version} is ready, configured by ${source}`,
     ...(conf.listen === undefined ? [] : [`  clients  ${bound.listen}    try: ${connectCommand(conf, conf.listen)}`]),
@@ -30,16 +23,11 @@ export function startBanner(
     ...(bound.cluster === undefined ? [] : [`  cluster  ${bound.cluster}, where clients of Redis Cluster are sent`]),
     ...(bound.clusterTls === undefined ? [] : [`  cluster  ${bound.clusterTls}, with TLS`]),
     ...(bound.dynListen === undefined ? [] : [`  peers    ${bound.dynListen}`]),
-    ...(bound.stats === "" ? [] : [`  stats    ${conf.statsTls ? "https" : "http"}://${statsAddress(bound.stats)}/ui`]),
+    ...(bound.stats === "" ? [] : [`  stats    ${conf.statsTls ? "https" : "http"}://${stats}/ui`]),
     ...(conf.workers > 1 ? [`  workers  ${conf.workers}`] : []),
     `  data     ${describeStore(conf)}${keys === undefined ? "" : keys === 0 ? ", empty" : `, ${keys} keys`}`,
     "",
   ].join("\n");
-}
-
-/** Where a browser on this machine finds the dashboard. */
-function statsAddress(bound: string): string {
-  return bound.replace(/^0\.0\.0\.0:/, "127.0.0.1:").replace(/^\[::\]:/, "[::1]:");
 }
 
 function describeStore({ server, workerServers = [server], dataStore }: Conf): string {
@@ -49,15 +37,8 @@ function describeStore({ server, workerServers = [server], dataStore }: Conf): s
 
 /** A command that connects to the client port from this machine. */
 function connectCommand({ dataStore }: Conf, listen: Address): string {
-  if (dataStore === "memcached") {
-    return listen.kind === "unix" ? `nc -U ${listen.path}` : `nc ${hostOf(listen)} ${listen.port}`;
-  }
-  if (listen.kind === "unix") return `redis-cli -s ${listen.path}`;
-  const host = hostOf(listen);
+  if (listen.kind === "unix") return dataStore === "memcached" ? `nc -U ${listen.path}` : `redis-cli -s ${listen.path}`;
+  const host = reachableHost(listen.host);
+  if (dataStore === "memcached") return `nc ${host} ${listen.port}`;
   return host === "127.0.0.1" ? `redis-cli -p ${listen.port}` : `redis-cli -h ${host} -p ${listen.port}`;
-}
-
-function hostOf(address: Extract<Address, { kind: "tcp" }>): string {
-  if (address.host === "0.0.0.0") return "127.0.0.1";
-  return address.host === "::" ? "::1" : address.host;
 }

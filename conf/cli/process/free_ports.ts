@@ -1,6 +1,6 @@
 /**
- * `--port` without a configuration file starts another node beside those on this machine. They may have its other
- * ports, too. No other node knows these, so it takes the next free ones.
+ * `--port` without a configuration file starts another node next to those on this machine, which may already use
+ * its default ports for peers and statistics. No other node knows these ports, so it takes the next free ones.
  */
 import type { Address } from "../../../core/system/transport.ts";
 import type { Conf } from "../../conf.ts";
@@ -35,7 +35,7 @@ export function choosePorts(conf: Conf, keepsStats: boolean): ChosenPorts {
   return { addresses, notices };
 }
 
-function isTaken(hostname: string, port: number): boolean {
+export function isTaken(hostname: string, port: number): boolean {
   try {
     Deno.listen({ hostname, port }).close();
     return false;

@@ -5,11 +5,6 @@
 import process from "node:process";
 import { messageOf } from "../../../core/system/logger.ts";
 
-/** The pid file can't be created. The message is one line. */
-export class PidFileError extends Error {
-  override name = "PidFileError";
-}
-
 export class PidFile {
   readonly #path: string;
   #removed = false;
@@ -21,7 +16,7 @@ export class PidFile {
   /**
    * Writes the pid of this process to `path`.
    *
-   * @throws {PidFileError} when the process in an existing file is running, or the file can't be written.
+   * Throws if the process in an existing file is running, or the file can't be written.
    */
   static create(path: string): PidFile {
     // The second attempt follows the removal of a stale file. If it fails too, another node has created the file in
@@ -36,7 +31,7 @@ export class PidFile {
       const pid = readPid(path);
       // In containers every start may get the same pid, so a file with our own pid is stale.
       if (pid !== undefined && pid !== Deno.pid && isAlive(pid)) {
-        throw new PidFileError(`pid file ${path}: process ${pid} is already running`);
+        throw new Error(`pid file ${path}: process ${pid} is already running`);
       }
       try {
         Deno.removeSync(path);
@@ -44,7 +39,7 @@ export class PidFile {
         if (!(error instanceof Deno.errors.NotFound)) throw failure(path, "can't remove the stale file", error);
       }
     }
-    throw new PidFileError(`pid file ${path}: another process is using it`);
+    throw new Error(`pid file ${path}: another process is using it`);
   }
 
   /** Removes the file unless another process has replaced it. Never throws; safe to call twice. */
@@ -89,6 +84,6 @@ function isZombie(pid: number): boolean {
   }
 }
 
-function failure(path: string, what: string, error: unknown): PidFileError {
-  return new PidFileError(`pid file ${path}: ${what}: ${messageOf(error)}`);
+function failure(path: string, what: string, error: unknown): Error {
+  return new Error(`pid file ${path}: ${what}: ${messageOf(error)}`);
 }

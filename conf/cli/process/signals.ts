@@ -12,24 +12,17 @@ import { type Clock, SystemClock } from "../../../core/system/clock.ts";
 import { messageOf } from "../../../core/system/logger.ts";
 import type { Log } from "./log.ts";
 
-export interface SignalSource {
-  add(signal: Deno.Signal, handler: () => void): void;
-  remove(signal: Deno.Signal, handler: () => void): void;
-}
+/** Installs a handler for the life of the process. */
+export type AddSignalListener = (signal: Deno.Signal, handler: () => void) => void;
 
-export const systemSignals: SignalSource = {
-  add: (signal, handler) => ifSupported(() => Deno.addSignalListener(signal, handler)),
-  remove: (signal, handler) => ifSupported(() => Deno.removeSignalListener(signal, handler)),
-};
-
-/** Windows has few signals; Deno throws a TypeError for the others. */
-function ifSupported(act: () => void): void {
+export const addSystemListener: AddSignalListener = (signal, handler) => {
   try {
-    act();
+    Deno.addSignalListener(signal, handler);
   } catch (error) {
+    // Windows has few signals; Deno throws a TypeError for the others.
     if (Deno.build.os !== "windows" || !(error instanceof TypeError)) throw error;
   }
-}
+};
 
 const CLOSING_MS = 2_000;
 
@@ -38,9 +31,9 @@ const CLOSING_MS = 2_000;
  * It has no switch against that, so the port is closed at once. The runtime may see the signal after this handler, so
  * that is repeated for a while. The executable opens no such port.
  */
-export function refuseDebugger(source: SignalSource = systemSignals): void {
+export function refuseDebugger(): void {
   if (Deno.build.standalone) return;
-  source.add("SIGUSR1", () => {
+  addSystemListener("SIGUSR1", () => {
     inspector.close();
     const timer = setInterval(() => inspector.close(), 1);
     Deno.unrefTimer(timer);
@@ -64,13 +57,12 @@ type HandledSignal = keyof typeof numbers;
 /** Ctrl-C reaches a node under `deno task` twice: from the terminal, and from the task. */
 const REPEATED_MS = 1_000;
 
-/** Installs the handlers and returns a function that removes them. */
 export function handleSignals(
-  source: SignalSource,
-  log: SignalLog,
+  addListener: AddSignalListener,
+  log: Pick<Log, "level" | "reopen" | "notice" | "error">,
   actions: SignalActions,
   clock: Pick<Clock, "now"> = new SystemClock(),
-): () => void {
+): void {
   /** Time of the first signal. */
   let stoppedAt: number | undefined;
   const logSignal = (signal: HandledSignal, action: string) =>
@@ -112,11 +104,5 @@ export function handleSignals(
     SIGUSR2: () => logSignal("SIGUSR2", "ignored"),
     SIGHUP: reload,
   };
-  const entries = Object.entries(handlers) as [HandledSignal, () => void][];
-  for (const [signal, handler] of entries) source.add(signal, handler);
-  return () => {
-    for (const [signal, handler] of entries) source.remove(signal, handler);
-  };
+  for (const [signal, handler] of Object.entries(handlers)) addListener(signal as HandledSignal, handler);
 }
-
-export type SignalLog = Pick<Log, "level" | "reopen" | "notice" | "error">;

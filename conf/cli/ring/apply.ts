@@ -1,7 +1,8 @@
-/** Carries out a plan: does what can be done from here, tells the operator the rest, and waits for each step. */
+/** Carries out a plan: performs the actions that it can, prints the others for the operator, and waits for each step. */
 import { type RingBody, type TopologyBody, topologyBody } from "../../../core/admin_bodies.ts";
 import { addressOf } from "../../../core/system/transport.ts";
 import { type AdminClient, AdminError, type TcpAddress } from "../shared/admin_client.ts";
+import { LOG_INTERVAL_MS, showStatus } from "../shared/progress.ts";
 import { describeLag } from "../shared/replicas.ts";
 import { printable } from "../shared/text_table.ts";
 import { tcpAddress } from "../../value_types.ts";
@@ -10,13 +11,10 @@ import { type Action, actionsOf, describeAction } from "./plan_text.ts";
 import { changeSeedsFile } from "./seeds_file.ts";
 
 const POLL_MS = 250;
-/** Primaries tell the others once a second which replicas lack keys. */
+/** Primaries report once a second which replicas lack keys. */
 const REPORTED_MS = 2_500;
 /** Maximum time that the queried node may be unreachable, as during a restart. */
 const UNREACHABLE_MS_MAX = 300_000;
-/** Interval between lines of progress if the output isn't a terminal. */
-const LINE_MS = 10_000;
-const CLEAR_LINE = "\r\x1b[K";
 
 export async function applyPlan(plan: Plan, ring: RingBody, client: AdminClient, seedsFile?: string): Promise<void> {
   const say = (lines: readonly string[]) => console.log(lines.map(printable).join("\n"));
@@ -89,19 +87,17 @@ async function waitFor(client: AdminClient, find: (topology: TopologyBody) => st
 
 /** Shows what `poll` returns on stderr, until that is undefined. */
 async function showWhile(poll: () => Promise<string | undefined>): Promise<void> {
-  const isTerminal = Deno.stderr.isTerminal();
-  const write = (text: string) => Deno.stderr.writeSync(new TextEncoder().encode(CLEAR_LINE + text));
   let shownAt = performance.now();
   try {
     for (let text; (text = await poll()) !== undefined;) {
-      if (isTerminal) write(printable(text).slice(0, Deno.consoleSize().columns - 1));
-      else if (text !== "" && performance.now() - shownAt > LINE_MS) {
+      if (Deno.stderr.isTerminal()) showStatus(text);
+      else if (text !== "" && performance.now() - shownAt > LOG_INTERVAL_MS) {
         console.error(printable(text));
         shownAt = performance.now();
       }
       await new Promise((resolve) => setTimeout(resolve, POLL_MS));
     }
   } finally {
-    if (isTerminal) write("");
+    showStatus("");
   }
 }

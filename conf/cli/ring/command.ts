@@ -1,4 +1,4 @@
-/** `dynomite ring plan`: what a change of one rack moves, and how it is made. With `--apply` it is made. */
+/** `dynomite ring plan`: prints which keys a change of one rack moves, and its steps. `--apply` carries them out. */
 import { ringBody, topologyBody } from "../../../core/admin_bodies.ts";
 import { formatAddress } from "../../../core/system/transport.ts";
 import { AdminError, type TcpAddress } from "../shared/admin_client.ts";
@@ -33,19 +33,19 @@ const address = { shown: "ADDRESS", type: tcpAddress };
 export const ring: Command<RingFlags> = {
   operands: ["plan", "add, replace, remove or rebalance"],
   flags: [
-    { long: "rack", field: "rack", argument: textArgument("a rack"), doc: "add, rebalance: NAME or DATACENTER/NAME" },
-    { long: "new", field: "new", argument: address, doc: "add, replace: the dyn_listen of the new node" },
-    { long: "node", field: "node", argument: address, doc: "replace, remove: the dyn_listen of the node that leaves" },
-    { long: "apply", field: "apply", doc: "make the change, and wait until the keys have moved" },
+    { long: "rack", argument: textArgument("a rack"), doc: "add, rebalance: NAME or DATACENTER/NAME" },
+    { long: "new", argument: address, doc: "add, replace: the dyn_listen of the new node" },
+    { long: "node", argument: address, doc: "replace, remove: the dyn_listen of the node that leaves" },
+    { long: "apply", doc: "make the change, and wait until the keys have moved" },
     {
       long: "seeds-file",
-      field: "seedsFile",
       argument: textArgument("a file name"),
       doc: "with --apply: change this file, which all nodes read as their dyn_seed_file",
     },
-    { long: "lose-keys", field: "loseKeys", doc: "with --apply: give up a node that is down, and has the only copy" },
+    { long: "lose-keys", doc: "with --apply: remove a node that is down even if it has the only copy of its keys" },
   ],
-  details: "It starts and stops no node: it says when to do that, and waits. The nodes continue if it is interrupted.",
+  details: "The command doesn't start or stop nodes: it prints when to do that, and waits. If it is interrupted, the " +
+    "nodes continue to move the keys.",
   async run(given, client) {
     const change = changeOf(given);
     const ring = await client.getObject("/ring", ringBody);

@@ -62,14 +62,14 @@ export function tokensOf(nodes: readonly RingNode[]): RackTokens {
 export function planChange(topology: TopologyBody, change: Change): Plan {
   const racks = racksOf(topology);
   const rackOf = (node: string) => racks.find(({ nodes }) => nodes.some((other) => addressOf(other) === node));
-  if ("joining" in change && rackOf(change.joining)) throw new AdminError(`${change.joining} is in the ring already`);
+  if ("joining" in change && rackOf(change.joining)) throw new AdminError(`${change.joining} is already in the ring`);
   const leaving = "leaving" in change ? change.leaving : undefined;
   const rack = "rack" in change ? findRack(racks, change.rack, change.type === "add") : rackOf(change.leaving);
   if (rack === undefined) {
     throw new AdminError(`${leaving} isn't in the ring; expected an address that dynomite describe shows`);
   }
   const local = racks.filter(({ datacenter }) => datacenter === rack.datacenter);
-  checkCalm(topology, local, leaving);
+  checkIdle(topology, local, leaving);
   const isDown = rack.nodes.some((node) => addressOf(node) === leaving && node.state === "DOWN");
   const isOnlyRack = local.every((other) => other === rack);
   if (change.type === "remove" && racks.length === 1 && rack.nodes.length === 1) {
@@ -148,9 +148,9 @@ function findRack(racks: readonly Rack[], text: string, mayBeNew: boolean): Rack
 }
 
 /** One change at a time, and not while copies are missing. */
-function checkCalm({ notices }: TopologyBody, racks: readonly Rack[], leaving: string | undefined): void {
+function checkIdle({ notices }: TopologyBody, racks: readonly Rack[], leaving: string | undefined): void {
   const changing = notices.find(({ about }) => about === "ring");
-  if (changing !== undefined) throw new AdminError(`another change isn't done: ${changing.text}`);
+  if (changing !== undefined) throw new AdminError(`another change is in progress: ${changing.text}`);
   for (const node of racks.flatMap(({ nodes }) => nodes).filter((node) => addressOf(node) !== leaving)) {
     if (node.state !== "NORMAL") throw new AdminError(`${addressOf(node)} is ${node.state}; expected NORMAL`);
     if (typeof node.replicas?.keys_copied === "number") {

@@ -5,8 +5,9 @@
 import { type IncomingMessage, request } from "node:http";
 import { request as secureRequest } from "node:https";
 import { type GenericSchema, type InferOutput, safeParse } from "valibot";
+import { ByteWriter, decode } from "../../../core/lib/bytes.ts";
 import { messageOf } from "../../../core/system/logger.ts";
-import { type Address, formatAddress } from "../../../core/system/transport.ts";
+import { type Address, formatAddress, isRefusal } from "../../../core/system/transport.ts";
 
 export type TcpAddress = Extract<Address, { kind: "tcp" }>;
 
@@ -23,9 +24,9 @@ export interface AdminResponse {
 /** Enough for a cluster of thousands of nodes with many tokens. */
 const MAX_BODY_BYTES = 64 * 1024 * 1024;
 
-/** How to check the certificate of a node whose stats port speaks HTTPS (`stats_tls`). */
+/** How to check the certificate of a node whose stats port uses HTTPS (`stats_tls`). */
 export interface HttpsOptions {
-  /** The authorities to trust, in PEM format. */
+  /** The CA certificates to trust, in PEM format. */
   readonly ca: string;
   /** The certificate may be for another host: the node is reached over a loopback address. */
   readonly anyHost: boolean;
@@ -42,32 +43,29 @@ export class AdminClient {
   readonly address: TcpAddress;
   /** `host:port`. */
   readonly name: string;
-  readonly #token: string | undefined;
-  readonly #timeoutMs: number;
-  readonly #https: HttpsOptions | undefined;
+  readonly #options: AdminClientOptions;
 
-  constructor(address: TcpAddress, { token, timeoutMs, https }: AdminClientOptions) {
-    this.#https = https;
+  constructor(address: TcpAddress, options: AdminClientOptions) {
     this.address = address;
     this.name = formatAddress(address);
-    this.#token = token;
-    this.#timeoutMs = timeoutMs;
+    this.#options = options;
   }
 
   /** A client for another node, which doesn't get the token. */
   forNode(address: TcpAddress, maxTimeoutMs: number): AdminClient {
-    const https = this.#https && { ...this.#https, anyHost: false };
-    return new AdminClient(address, { timeoutMs: Math.min(maxTimeoutMs, this.#timeoutMs), https });
+    const https = this.#options.https && { ...this.#options.https, anyHost: false };
+    return new AdminClient(address, { timeoutMs: Math.min(maxTimeoutMs, this.#options.timeoutMs), https });
   }
 
   /** Returns a response with any status. Throws an AdminError if there is none. */
   async get(path: string): Promise<AdminResponse> {
-    const signal = AbortSignal.timeout(this.#timeoutMs);
+    const { timeoutMs } = this.#options;
+    const signal = AbortSignal.timeout(timeoutMs);
     try {
       return await this.#request(path, signal);
     } catch (error) {
-      const reason = signal.aborted ? `no response within ${this.#timeoutMs} ms` : describeFailure(error);
-      throw new AdminError(`can't reach ${this.name}: ${reason}`);
+      if (signal.aborted) throw new AdminError(`can't reach ${this.name}: no response within ${timeoutMs} ms`);
+      throw new AdminError(`can't reach ${this.name}: ${isRefusal(error) ? "connection refused" : messageOf(error)}`);
     }
   }
 
@@ -101,14 +99,15 @@ export class AdminClient {
 
   #request(path: string, signal: AbortSignal): Promise<AdminResponse> {
     const { host, port } = this.address;
-    const headers = this.#token === undefined ? {} : { authorization: `Bearer ${this.#token}` };
+    const { token, https } = this.#options;
+    const headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
     return new Promise((resolve, reject) => {
       const options = { host, port, path, headers, agent: false, signal } as const;
       const onResponse = (response: IncomingMessage) => {
         readBody(response).then((body) => resolve({ status: response.statusCode ?? 0, body }), reject);
       };
-      const { ca, anyHost } = this.#https ?? {};
-      const sent = this.#https === undefined
+      const { ca, anyHost } = https ?? {};
+      const sent = https === undefined
         ? request(options, onResponse)
         : secureRequest({ ...options, ca, ...(anyHost ? { checkServerIdentity: () => undefined } : {}) }, onResponse);
       sent.on("error", reject);
@@ -118,21 +117,14 @@ export class AdminClient {
 }
 
 async function readBody(response: IncomingMessage): Promise<string> {
-  const chunks: Uint8Array[] = [];
-  let bytes = 0;
+  const body = new ByteWriter();
   for await (const chunk of response as AsyncIterable<Uint8Array>) {
-    bytes += chunk.length;
-    if (bytes > MAX_BODY_BYTES) throw new Error(`the response exceeds ${MAX_BODY_BYTES} bytes`);
-    chunks.push(chunk);
+    if (body.length + chunk.length > MAX_BODY_BYTES) throw new Error(`the response exceeds ${MAX_BODY_BYTES} bytes`);
+    body.copy(chunk);
   }
-  return new TextDecoder().decode(await new Blob(chunks as Uint8Array<ArrayBuffer>[]).arrayBuffer());
+  return decode(body.take());
 }
 
 function withoutQuery(path: string): string {
   return path.replace(/\?.*$/, "");
-}
-
-function describeFailure(error: unknown): string {
-  const code = error instanceof Error && "code" in error ? error.code : undefined;
-  return code === "ECONNREFUSED" ? "connection refused" : messageOf(error);
 }

@@ -1,7 +1,8 @@
 /** The arguments that all commands share: the node to query, by address or by its configuration file, and its token. */
-import { describeFlagRows, FlagError, type FlagRow, readArguments, textArgument } from "./getopt.ts";
-import { loadConf, loadDefaultConf } from "../../load.ts";
+import { describeFlagRows, FlagError, type FlagRow, formatHelp, readArguments, textArgument } from "./getopt.ts";
+import { loadProgramConf } from "../../load.ts";
 import { describeReadError } from "../../../core/system/read_error.ts";
+import { reachableHost } from "../../../core/system/transport.ts";
 import { integer, Problem, tcpAddress } from "../../value_types.ts";
 import { wrap } from "../../wrap.ts";
 import { AdminClient, type TcpAddress } from "./admin_client.ts";
@@ -27,28 +28,25 @@ export const tokenVariable = "DYNOMITE_ADMIN_TOKEN";
 const DEFAULT_TIMEOUT_MS = 2_000;
 const HELP_WIDTH = 100;
 
-const helpFlag: FlagRow = { short: "h", long: "help", field: "help", doc: "show this help" };
+const helpFlag: FlagRow = { short: "h", long: "help", doc: "show this help" };
 /** The flags of every command that queries a node. */
 export const commonFlags: readonly FlagRow[] = [
   helpFlag,
   {
     short: "c",
     long: "conf-file",
-    field: "confFile",
     argument: textArgument("a file name"),
     doc: "query the node of this configuration file: stats_listen is its address and admin_token its token",
   },
   {
     long: "token",
-    field: "token",
     argument: textArgument("a token"),
     doc: `the admin_token of the node. Other users can see it in the list of processes: prefer ${tokenVariable} or -c`,
   },
   {
     long: "ca-file",
-    field: "caFile",
     argument: textArgument("a file name"),
-    doc: "CA certificates to trust, if the stats port speaks HTTPS (default: tls_ca_file with -c)",
+    doc: "CA certificates to trust, if the stats port uses HTTPS (default: tls_ca_file with -c)",
   },
   {
     long: "timeout",
@@ -103,15 +101,16 @@ export async function connect(given: CommonArguments): Promise<AdminClient> {
   const { address, isSecure, confFile, caFile, token, timeoutMs } = given;
   const options = { token: token ?? environmentToken(), timeoutMs: timeoutMs ?? DEFAULT_TIMEOUT_MS };
   const httpsWith = async (path: string | undefined, anyHost: boolean) => {
-    if (path === undefined) throw new FlagError("the stats port speaks HTTPS: expected --ca-file");
+    if (path === undefined) throw new FlagError("the stats port uses HTTPS: expected --ca-file");
     return { ca: await readCaFile(path), anyHost };
   };
   if (address !== undefined && confFile === undefined) {
     return new AdminClient(address, { ...options, https: isSecure ? await httpsWith(caFile, false) : undefined });
   }
-  const { conf } = confFile === undefined ? await loadDefaultConf() : await loadConf(confFile);
+  const { conf } = await loadProgramConf(confFile);
   const https = conf.statsTls ? await httpsWith(caFile ?? conf.tlsCaFile, address === undefined) : undefined;
-  const own = reachable(conf.statsListen as TcpAddress);
+  const listener = conf.statsListen as TcpAddress;
+  const own = { ...listener, host: reachableHost(listener.host) };
   return new AdminClient(address ?? own, { ...options, token: options.token ?? conf.adminToken, https });
 }
 
@@ -131,12 +130,6 @@ function environmentToken(): string | undefined {
   }
 }
 
-/** The address by which this machine reaches a listener: a loopback address if it listens on all interfaces. */
-export function reachable(address: TcpAddress): TcpAddress {
-  if (address.host === "0.0.0.0") return { ...address, host: "127.0.0.1" };
-  return address.host === "::" ? { ...address, host: "::1" } : address;
-}
-
 /** What a command does, in sentences. */
 export function describePurpose(name: CommandName, { details }: Described): string {
   const { doc } = commands.find((command) => command.name === name)!;
@@ -146,17 +139,12 @@ export function describePurpose(name: CommandName, { details }: Described): stri
 /** The text of `dynomite NAME --help`. */
 export function describeCommand(name: CommandName, command: Described): string {
   const { usage } = commands.find((command) => command.name === name)!;
-  const rows = describeFlagRows(flagsOf(command));
-  const width = Math.max(...rows.map((row) => row.usage.length));
-  const indent = " ".repeat(width + 5);
   return [
     `Usage: dynomite ${name} ${usage}`,
     "",
     ...wrap(describePurpose(name, command), HELP_WIDTH),
     "",
     "Options:",
-    ...rows.map((row) =>
-      `  ${row.usage.padEnd(width)} : ${wrap(row.doc, HELP_WIDTH - indent.length).join(`\n${indent}`)}`
-    ),
+    ...formatHelp(describeFlagRows(flagsOf(command)), HELP_WIDTH),
   ].join("\n");
 }

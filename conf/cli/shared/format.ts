@@ -1,6 +1,7 @@
 /** Values as text for a terminal. */
 import { count, threeDigits } from "../../../core/lib/amounts.ts";
-import { formatAddress } from "../../../core/system/transport.ts";
+import type { NodeDescription } from "../../../core/ring/topology.ts";
+import { addressOf } from "../../../core/system/transport.ts";
 import { printable } from "./text_table.ts";
 
 export { amount, bytes, count, duration } from "../../../core/lib/amounts.ts";
@@ -26,26 +27,18 @@ export function percent(value: number): string {
 export function countStates(
   nodes: readonly { readonly state: string; readonly replicas?: { readonly complete?: boolean | undefined } | null }[],
 ): string {
-  const counts = new Map<string, number>();
-  for (const node of nodes) {
-    const state = node.state === "NORMAL" && node.replicas?.complete === false ? "incomplete" : node.state;
-    counts.set(state, (counts.get(state) ?? 0) + 1);
-  }
+  const groups = Map.groupBy(
+    nodes,
+    ({ state, replicas }) => state === "NORMAL" && replicas?.complete === false ? "incomplete" : state,
+  );
   const normalFirst = (state: string) => state === "NORMAL" ? -1 : 0;
-  return [...counts].sort(([a, n], [b, m]) => normalFirst(a) - normalFirst(b) || m - n)
-    .map(([state, nodes]) => `${count(nodes)} ${printable(state)}`).join(", ");
+  return [...groups].sort(([a, n], [b, m]) => normalFirst(a) - normalFirst(b) || m.length - n.length)
+    .map(([state, nodes]) => `${count(nodes.length)} ${printable(state)}`).join(", ");
 }
 
-interface NamedNode {
-  readonly name: string;
-  readonly host: string;
-  /** 0 if other nodes can't connect to it. */
-  readonly port: number;
-}
-
-/** `host:port`, after the name if that is neither the host nor the address. */
-export function nodeName({ name, host, port }: NamedNode): string {
+/** `host:port`, after the name if that is neither the host nor the address. Port 0: other nodes can't connect to it. */
+export function nodeName({ name, host, port }: Pick<NodeDescription, "name" | "host" | "port">): string {
   if (port === 0) return name;
-  const address = formatAddress({ kind: "tcp", host, port });
+  const address = addressOf({ host, port });
   return name === host || name === address ? address : `${name} ${address}`;
 }

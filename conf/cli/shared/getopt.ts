@@ -4,7 +4,8 @@
  * flags. The caller passes the table of flags.
  */
 import { suggest } from "../../suggest.ts";
-import { mismatch, Problem, type ValueType } from "../../value_types.ts";
+import { Problem, textLike, type ValueType } from "../../value_types.ts";
+import { wrap } from "../../wrap.ts";
 
 /** An invalid command line. The message is one line. */
 export class FlagError extends Error {
@@ -16,7 +17,7 @@ export interface FlagRow {
   readonly long: string;
   /** What follows the flag, by the name that the usage shows; none for switches. */
   readonly argument?: { readonly shown: string; readonly type: ValueType<unknown> };
-  /** The field of `ReadArguments.values` that gets the value. */
+  /** The field of `ReadArguments.values` that gets the value. Default: the long name in camel case. */
   readonly field?: string;
   readonly doc: string;
   /** For flags without effect: why. */
@@ -38,14 +39,13 @@ export function numberArgument(type: ValueType<number>): NonNullable<FlagRow["ar
   return { shown: "N", type };
 }
 
-/** Any non-empty text; `expected` describes it in errors: `a file name`. */
+/** Any non-empty string; `expected` describes it in errors: `a file name`. */
 export function textArgument(expected: string): NonNullable<FlagRow["argument"]> {
-  const type: ValueType<string> = {
-    expected,
-    parse: (written) => written === "" ? mismatch(expected, written) : written,
-    format: (value) => value,
-  };
-  return { shown: "S", type };
+  return { shown: "S", type: textLike(expected) };
+}
+
+export function fieldOf({ field, long }: FlagRow): string {
+  return field ?? long.replaceAll(/-(.)/g, (_, letter) => letter.toUpperCase());
 }
 
 /**
@@ -64,14 +64,15 @@ export function readArguments(
 
   /** `written` is the flag as it was given: `-v` or `--verbosity`. */
   const set = (row: FlagRow, written: string, attached: string | undefined): void => {
+    const field = fieldOf(row);
     if (!row.argument) {
       if (attached !== undefined) throw new FlagError(`option ${written}: expected no value, got "${attached}"`);
-      if (row.field) values[row.field] = true;
+      values[field] = true;
       return;
     }
     const value = readValue(row.argument.type, written, attached ?? args[next++]);
-    if (row.field) values[row.field] = row.repeated ? [...(values[row.field] as unknown[] ?? []), value] : value;
     if (row.notice) notices.push(`${written} has no effect: ${row.notice}`);
+    else values[field] = row.repeated ? [...(values[field] as unknown[] ?? []), value] : value;
   };
 
   while (next < args.length) {
@@ -119,12 +120,25 @@ function findLong(rows: readonly FlagRow[], name: string): FlagRow {
   throw new FlagError(`unrecognized option '--${name}'${near === undefined ? "" : `; did you mean --${near}?`}`);
 }
 
-/** `-v, --verbosity=N` and what it does, for each visible flag. */
-export function describeFlagRows(
-  rows: readonly FlagRow[],
-): readonly { readonly usage: string; readonly doc: string }[] {
+/** A flag or a command in the help: `-v, --verbosity=N` and what it does. */
+export interface HelpEntry {
+  readonly usage: string;
+  readonly doc: string;
+}
+
+/** An entry for each visible flag. */
+export function describeFlagRows(rows: readonly FlagRow[]): readonly HelpEntry[] {
   return rows.filter((row) => !row.hidden).map((row) => ({
     usage: `${row.short ? `-${row.short}, ` : "    "}--${row.long}${row.argument ? `=${row.argument.shown}` : ""}`,
     doc: row.doc,
   }));
+}
+
+/** The entries in two columns, wrapped at `width`. */
+export function formatHelp(entries: readonly HelpEntry[], width: number): string[] {
+  const usageWidth = Math.max(...entries.map(({ usage }) => usage.length));
+  const indent = " ".repeat(usageWidth + 5);
+  return entries.map(({ usage, doc }) =>
+    `  ${usage.padEnd(usageWidth)} : ${wrap(doc, width - indent.length).join(`\n${indent}`)}`
+  );
 }

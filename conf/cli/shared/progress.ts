@@ -5,12 +5,18 @@ import { printable } from "./text_table.ts";
 import { sleep } from "../../../protocols/redis/client/client.ts";
 import type { Progress as TransferProgress } from "../../../protocols/redis/transfer/progress.ts";
 
-const CLEAR_LINE = "\r\x1b[K";
 const TERMINAL_INTERVAL_MS = 250;
 /** Without a terminal, each report is a line of its own. */
-const LOG_INTERVAL_MS = 10_000;
+export const LOG_INTERVAL_MS = 10_000;
 /** A transfer that was slower than its limit makes up for this much time at most. */
 const BURST_MS = 100;
+
+/** Replaces the current line of stderr, if that is a terminal. An empty string clears it. */
+export function showStatus(line: string): void {
+  // Without wrapping, so that the line is replaced in a narrow terminal too.
+  const text = line === "" ? "" : `\x1b[?7l${printable(line)}\x1b[?7h`;
+  if (Deno.stderr.isTerminal()) Deno.stderr.writeSync(encode(`\r\x1b[K${text}`));
+}
 
 /** A limit per second. */
 export interface Rate {
@@ -80,17 +86,17 @@ export class Progress implements TransferProgress, Disposable {
   }
 
   readonly notice = (text: string): void => {
-    this.#clear();
+    showStatus("");
     console.error(printable(text));
   };
   print(text: string): void {
-    this.#clear();
+    showStatus("");
     console.log(printable(text));
   }
 
   [Symbol.dispose](): void {
     clearInterval(this.#timer);
-    this.#clear();
+    showStatus("");
   }
 
   #show(): void {
@@ -98,11 +104,7 @@ export class Progress implements TransferProgress, Disposable {
     if (name === "") return;
     const step = describeStep({ ...this.#step, total: this.total, elapsedMs: performance.now() - since }, this.skipped);
     const line = [keys === 0 ? name : step, this.detail()].filter(Boolean).join(", ");
-    if (!this.#isTerminal) return console.error(line);
-    // Without wrapping, so that the line is replaced in a narrow terminal too.
-    Deno.stderr.writeSync(encode(`${CLEAR_LINE}\x1b[?7l${line}\x1b[?7h`));
-  }
-  #clear(): void {
-    if (this.#isTerminal) Deno.stderr.writeSync(encode(CLEAR_LINE));
+    if (this.#isTerminal) showStatus(line);
+    else console.error(line);
   }
 }

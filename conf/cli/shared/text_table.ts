@@ -15,7 +15,7 @@ export interface Column<Row> {
 
 const GAP = "  ";
 
-/** Number of columns of a text without control characters. A combining mark takes none. */
+/** Number of columns of a string without control characters. A combining mark takes none. */
 export function textWidth(text: string): number {
   let width = 0;
   for (const character of text) if (!/^\p{M}$/u.test(character)) width += eastAsianWidth(character.codePointAt(0)!);
@@ -45,7 +45,7 @@ function pad(text: string, width: number, alignRight = false): string {
   return alignRight ? blanks + text : text + blanks;
 }
 
-/** Replaces the end of a text that is wider than `maxWidth` by an ellipsis. */
+/** Replaces the end of a string that is wider than `maxWidth` by an ellipsis. */
 export function truncate(text: string, maxWidth: number): string {
   if (textWidth(text) <= maxWidth) return text;
   if (maxWidth < 1) return "";

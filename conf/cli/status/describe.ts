@@ -22,12 +22,11 @@ export const describe: Command<{ key: string; base64: true; json: true }> = {
     {
       short: "k",
       long: "key",
-      field: "key",
       argument: textArgument("a key"),
       doc: "print the nodes that hold this key",
     },
-    { long: "base64", field: "base64", doc: "the key is given in base64, for binary keys" },
-    { long: "json", field: "json", doc: "print the response of the node as JSON" },
+    { long: "base64", doc: "the key is given in base64, for binary keys" },
+    { long: "json", doc: "print the response of the node as JSON" },
   ],
   async run({ key, base64, json }, client) {
     const query = new URLSearchParams({ key: key ?? "", ...base64 ? { encoding: "base64" } : {} });

@@ -5,10 +5,9 @@ import type { Command } from "../shared/command.ts";
 
 export const healthcheck: Command<{ live: true; safeToStop: true }> = {
   flags: [
-    { long: "live", field: "live", doc: "check only that the process responds (/healthz instead of /readyz)" },
+    { long: "live", doc: "check only that the process responds (/healthz instead of /readyz)" },
     {
       long: "safe-to-stop",
-      field: "safeToStop",
       doc: "check that the other nodes can serve all keys without this one (/safe_to_stop)",
     },
   ],

@@ -4,43 +4,39 @@ import { integer } from "../../value_types.ts";
 import { AdminError } from "../shared/admin_client.ts";
 import type { Command } from "../shared/command.ts";
 import { amount, count } from "../shared/format.ts";
+import { showStatus } from "../shared/progress.ts";
 import { type Column, formatTable } from "../shared/text_table.ts";
 
 const POLL_MS = 500;
 const DEFAULT_RATE = 2000;
-const CLEAR_LINE = "\r\x1b[K";
 
 export const verify: Command<{ repair: true; rate: number; json: true }> = {
   flags: [
     {
       long: "repair",
-      field: "repair",
       doc: "make the copies equal. With replication: ordered, the value of the key's primary wins; otherwise that of " +
         "most copies",
     },
     {
       long: "rate",
-      field: "rate",
       argument: { shown: "N", type: integer(1, 1_000_000) },
       doc: `keys to compare per second (default: ${DEFAULT_RATE}). Large values count as several keys`,
     },
-    { long: "json", field: "json", doc: "print the result as JSON" },
+    { long: "json", doc: "print the result as JSON" },
   ],
   details: "Clients can use the cluster meanwhile. Exits with 0 if all copies are equal, otherwise with 1.",
   async run({ repair, rate = DEFAULT_RATE, json }, client) {
     await client.getText(`/verify/${repair ? "repair" : "start"}?rate=${rate}`);
     const stop = () => void client.get("/verify/stop").catch(() => {}).then(() => Deno.exit(130));
     Deno.addSignalListener("SIGINT", stop);
-    const isTerminal = Deno.stderr.isTerminal();
-    const print = (text: string) => isTerminal && Deno.stderr.writeSync(new TextEncoder().encode(CLEAR_LINE + text));
     try {
       let body = await client.getObject("/verify", verifyBody);
       while (body.state === "running") {
-        print(describeProgress(body));
+        showStatus(describeProgress(body));
         await new Promise((resolve) => setTimeout(resolve, POLL_MS));
         body = await client.getObject("/verify", verifyBody);
       }
-      print("");
+      showStatus("");
       if (json) console.log(JSON.stringify(body, null, 1));
       else console.log(describeResult(body).join("\n"));
       if (body.state === "stopped") throw new AdminError(`stopped: ${body.problem ?? "by an operator"}`);

@@ -24,7 +24,8 @@ export interface WorkerStart {
 export interface Changes {
   /** Names and values of CONFIG SET. */
   readonly settings: readonly string[];
-  readonly orders: readonly PlainRequest[];
+  /** Requests to the stats port. */
+  readonly requests: readonly PlainRequest[];
 }
 
 export interface WorkerCalls {

@@ -4,6 +4,7 @@
  */
 import { encode } from "../../../core/lib/bytes.ts";
 import { messageOf } from "../../../core/system/logger.ts";
+import { readLines } from "../process/child.ts";
 
 /** Calls fail while the other side hasn't read this many bytes, or hasn't answered this many calls. */
 const UNSENT_BYTES_MAX = 16 * 1024 * 1024;
@@ -41,8 +42,10 @@ export class Channel<Remote extends Calls<Remote>> {
     name: Name,
     value: ArgumentOf<Remote[Name]>,
   ): Promise<ResultOf<Remote[Name]>> {
-    if (this.#hasEnded) return Promise.reject(new Error("it has ended"));
-    if (this.#isFull || this.#pending.size >= CALLS_MAX) return Promise.reject(new Error("it doesn't respond"));
+    if (this.#hasEnded) return Promise.reject(new Error("the process has ended"));
+    if (this.#isFull || this.#pending.size >= CALLS_MAX) {
+      return Promise.reject(new Error("the process doesn't respond"));
+    }
     const id = this.#nextId++;
     const result = Promise.withResolvers<unknown>();
     this.#pending.set(id, result);
@@ -56,18 +59,12 @@ export class Channel<Remote extends Calls<Remote>> {
 
   /** Serves the calls of the other side in their order. Returns at the end of `input`. */
   async serve<Own extends Calls<Own>>(input: ReadableStream<Uint8Array<ArrayBuffer>>, own: Own): Promise<void> {
-    let rest = "";
     try {
-      for await (const text of input.pipeThrough(new TextDecoderStream())) {
-        const lines = text.split("\n");
-        lines[0] = rest + lines[0];
-        rest = lines.pop()!;
-        // The runtime may print something, too.
-        for (const line of lines) if (line.startsWith("{")) void this.#receive(JSON.parse(line), own);
-      }
+      // The runtime may print something, too.
+      for await (const line of readLines(input)) if (line.startsWith("{")) void this.#receive(JSON.parse(line), own);
     } finally {
       this.#hasEnded = true;
-      for (const { reject } of this.#pending.values()) reject(new Error("it has ended"));
+      for (const { reject } of this.#pending.values()) reject(new Error("the process has ended"));
       this.#pending.clear();
     }
   }

@@ -4,10 +4,11 @@
  *
  *     copy the keys to the next generation -> flush it -> replace layout.json -> delete the old files
  *
- * The process can end at any point: the old files count until layout.json is replaced, and the next start deletes what
+ * The process can end at any point: the old files stay in use until layout.json is replaced, and the next start deletes what
  * it doesn't name. The generation of a single worker is then renamed to `node.db`.
  */
 import { basename, dirname } from "node:path";
+import { hashTagOf } from "../../own_node.ts";
 import type { Conf } from "../../schema.ts";
 import type { DataStoreAddress } from "../../value_types.ts";
 import { ownWorkers } from "../../worker_conf.ts";
@@ -66,11 +67,11 @@ function arrange(files: FileSystem, path: string, conf: Conf, logger: Logger): L
     const missing = sources.find((source) => filesOf(files, source).length === 0);
     // Other racks can fill the file again.
     if (missing !== undefined && !sharesLogs(conf)) {
-      throw new Error(`${missing} is missing: restore it, or create an empty file to go on without its keys`);
+      throw new Error(`${missing} is missing: restore it, or create an empty file to continue without its keys`);
     }
   }
   const tokens = ownWorkers(conf).map(({ tokens }) => [...tokens].sort((a, b) => a - b));
-  const hashing = describeHashing({ ...conf, hashTag: conf.hash === "redis_slots" ? "{}" : conf.hashTag });
+  const hashing = describeHashing({ ...conf, hashTag: hashTagOf(conf) });
   if (before?.hashing === hashing && JSON.stringify(before.tokens) === JSON.stringify(tokens)) return before;
   if (sources.length > 0 && sharesLogs(conf)) {
     const was = sources.length === conf.workers ? "other tokens or another hash" : `workers: ${sources.length}`;
@@ -99,7 +100,7 @@ function arrange(files: FileSystem, path: string, conf: Conf, logger: Logger): L
   return finishChange(files, path, layout);
 }
 
-/** Does what is left of the last change. Returns the layout after that. */
+/** Completes the last change, which may have been interrupted. Returns the resulting layout. */
 function finishChange(files: FileSystem, path: string, layout: Layout | undefined): Layout | undefined {
   const folder = folderOf(path);
   // A process that was killed may have left a layout whose name isn't on the disk yet.

@@ -1,4 +1,5 @@
 /** Copies the keys of data files to those of other workers. */
+import { hashTagOf } from "../../own_node.ts";
 import type { Conf } from "../../schema.ts";
 import { hashByName } from "../../../core/ring/hash/mod.ts";
 import { Partitioner } from "../../../core/ring/replica_set.ts";
@@ -48,8 +49,7 @@ export function divideKeys(
       random: systemRandom(),
       logger,
     });
-  const hashTag = conf.hash === "redis_slots" ? "{}" : conf.hashTag;
-  const partitioner = new Partitioner(hashByName[conf.hash], hashTag, conf.hashTagPrefixes);
+  const partitioner = new Partitioner(hashByName[conf.hash], hashTagOf(conf), conf.hashTagPrefixes);
   const ring = new Ring(tokens.flatMap((own, node) => own.map((token) => ({ token, node }))));
   const startedAt = clock.now();
   let loggedAt = startedAt;

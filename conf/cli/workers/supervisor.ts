@@ -1,6 +1,6 @@
 /**
  * A machine with several workers (option workers). The supervisor has the log, the pid file, the signals and the stats
- * port. It starts the workers, and starts one again that has ended. It handles no request of a client.
+ * port. It starts the workers, and restarts those that end. It handles no request of a client.
  *
  *                        supervisor --- stats port
  *                stdin, stdout |  \
@@ -11,7 +11,7 @@
  *     start   ports are free -> data files -> all workers start -> all open the shared ports
  *     stop    all workers close their clients -> all stop
  */
-import type { BoundAddresses } from "../process/banner.ts";
+import type { RunningNode } from "../../setup/running_node.ts";
 import { planReload, type Reloaded } from "../../reload.ts";
 import type { Conf } from "../../schema.ts";
 import { areWorkersAlone } from "../../worker_conf.ts";
@@ -36,7 +36,7 @@ const RETRY_MS_MAX = 10_000;
 /** How long a worker waits for its links to the others: when all have just started, and when some may be down. */
 const LINKS_WAIT_MS = 30_000;
 const RESTART_LINKS_WAIT_MS = 1_000;
-/** Added to twice `timeout`, which a worker may wait for its clients and peers. It may hand on its keys, too. */
+/** Added to twice `timeout`, which a worker may wait for its clients and peers. It may hand over its keys, too. */
 const STOP_ALLOWANCE_MS = 90_000;
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
@@ -53,7 +53,7 @@ export type SupervisorLog = Logger & LogLevelControl & { onLevel: (() => void) |
 export class Supervisor {
   /** Settles when all workers have stopped. */
   readonly finished: Promise<void>;
-  /** Number of keys at the start; undefined if the datastores don't tell. */
+  /** Number of keys at the start; undefined if the datastores don't report it. */
   keyCount: number | undefined;
   #conf: Conf;
   readonly #log: SupervisorLog;
@@ -90,7 +90,7 @@ export class Supervisor {
     log.onLevel = () => this.#workers.forEach(({ channel }) => channel.tell("setLogLevel", log.level));
   }
 
-  get addresses(): BoundAddresses {
+  get addresses(): RunningNode["addresses"] {
     const { listen, listenTls, dynListen, statsListen, workers, redisCluster, redisClusterPortOffset } = this.#conf;
     const range = (address: Address | undefined, offset = 0) =>
       address?.kind === "tcp"
@@ -194,7 +194,7 @@ export class Supervisor {
     return this.#workers[number - 1] = new WorkerProcess(number, this.#args, (worker) => this.#callsOf(worker));
   }
   #startNode({ channel, number }: WorkerProcess, restarts = 0): Promise<number | undefined> {
-    const conf = { ...this.#conf, startState: this.#port.orderedState ?? this.#conf.startState };
+    const conf = { ...this.#conf, startState: this.#port.operatorState ?? this.#conf.startState };
     const shared = { conf, folder: this.#folder, logLevel: this.#log.level, ...this.#identity };
     return channel.call("start", { ...shared, number, restarts });
   }
@@ -202,7 +202,7 @@ export class Supervisor {
     if (worker.state === "starting") worker.state = "running";
     void this.#announceMonitors();
     const waitMs = this.#state === "starting" ? LINKS_WAIT_MS : RESTART_LINKS_WAIT_MS;
-    await worker.channel.call("open", { settings: [...this.#settings].flat(), orders: this.#port.orders, waitMs });
+    await worker.channel.call("open", { settings: [...this.#settings].flat(), requests: this.#port.changes, waitMs });
     this.#log.notice("worker {worker} is ready: pid {pid}", { worker: worker.number, pid: worker.pid });
   }
 

@@ -11,7 +11,7 @@ import { gossipHost } from "../../setup/gossip.ts";
 import type { Node } from "../../../core/node/node.ts";
 import type { WorkerRole } from "../../../core/node/workers.ts";
 import { denoProcess } from "../../../core/system/deno_process.ts";
-import { levelOf, type Logger, type LogLevelControl, severities } from "../../../core/system/logger.ts";
+import { levelOf, type Logger, loggerOf, type LogLevelControl } from "../../../core/system/logger.ts";
 import { addressOf } from "../../../core/system/transport.ts";
 import type { Changes, SupervisorCalls, WorkerCalls, WorkerStart } from "./calls.ts";
 import { Channel } from "./channel.ts";
@@ -36,12 +36,11 @@ export class Worker implements WorkerCalls {
     // Synchronous, so that the last lines before an exit aren't lost.
     const write = lineWriter(Deno.stdout);
     this.#supervisor = new Channel((bytes) => write(decode(bytes)));
-    const methods = severities.map((severity): [string, Logger["error"]] => [severity, (message, fields) => {
+    this.logger = loggerOf((severity, message, fields) => {
       // Workers that start together fail to reach each other at first.
       const logged = this.#awaited.includes(String(fields?.peer)) && severity !== "error" ? "debug" : severity;
       if (levelOf[logged] <= this.#logLevel) this.#supervisor.tell("log", { severity: logged, message, fields });
-    }]);
-    this.logger = Object.fromEntries(methods) as Logger;
+    });
   }
 
   /** Returns the exit code if the supervisor was killed. Then the worker ends like a killed node. */
@@ -96,7 +95,8 @@ export class Worker implements WorkerCalls {
       set: (level: number) => supervisor.tell("setLogLevel", this.#logLevel = level),
     }) as LogLevelControl;
     const host = conf.statsListen?.kind === "tcp" ? conf.statsListen.host : "";
-    this.#responder = responderOf(this.#node, {
+    this.#responder = responderOf({
+      node: this.#node,
       host,
       token: () => this.#running!.conf.adminToken,
       logLevel: control,
@@ -105,10 +105,10 @@ export class Worker implements WorkerCalls {
     return this.#node.dataStore.keyCount?.();
   }
 
-  async open({ settings, orders, waitMs }: Changes & { readonly waitMs: number }): Promise<void> {
+  async open({ settings, requests, waitMs }: Changes & { readonly waitMs: number }): Promise<void> {
     const { clock, workers } = this.#node;
     this.applySettings(settings);
-    await Promise.all(orders.map((order) => this.respond(order)));
+    await Promise.all(requests.map((request) => this.respond(request)));
     const deadline = clock.now() + waitMs;
     while (!workers!.areLinked && clock.now() < deadline) {
       await new Promise<void>((resolve) => void clock.after(CHECK_MS, resolve));

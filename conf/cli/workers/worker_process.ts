@@ -1,4 +1,5 @@
 /** A worker as its supervisor sees it: a child process, which ends when its stdin does. */
+import { kill } from "../process/child.ts";
 import { runtimeArguments } from "../process/daemon.ts";
 import { startFlags } from "../process/start_task.ts";
 import { seedVariables } from "../../../gossip/seeds/mod.ts";
@@ -42,10 +43,6 @@ export class WorkerProcess {
     return this.#child.pid;
   }
   kill(): void {
-    try {
-      this.#child.kill("SIGKILL");
-    } catch {
-      // It has already ended.
-    }
+    kill(this.#child);
   }
 }

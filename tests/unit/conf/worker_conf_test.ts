@@ -53,7 +53,7 @@ Deno.test("parseConf() refuses what doesn't work with workers", { ignore }, () =
       { dyn_seeds: other, dyn_listen: "10.0.0.1:8101" },
       "needs the ports 8101-8102, but 8102 is used by another option",
     ],
-    [{ dyn_seeds: other, dyn_listen: "10.0.0.1:65535" }, "but 65536 is no port; change dyn_listen"],
+    [{ dyn_seeds: other, dyn_listen: "10.0.0.1:65535" }, "but 65536 is not a valid port; change dyn_listen"],
     [{ dyn_seeds: "10.0.0.1:8201:localrack:localdc:0" }, "expected ports 8201-8202 in this node's own line"],
     [{ dyn_seeds: "10.0.0.2:8201:localrack:localdc:4294967295" }, "requires a token for each worker"],
     [{ dyn_seeds: "10.0.0.2:8202-8201:other:localdc:0" }, "a range has 1 to 128 ports"],

@@ -24,11 +24,11 @@ function setUp() {
     node: {
       send: (address) => sent.push(address) > 0,
       lastReceivedAt: () => -Infinity,
-      setRing() {},
+      onRing() {},
       movesData: () => false,
-      setDown() {},
-      reconnect() {},
-      setState() {},
+      onDown() {},
+      onStarted() {},
+      onState() {},
     },
   });
   return { clock, logger, gossip, sent };

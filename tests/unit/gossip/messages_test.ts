@@ -68,7 +68,7 @@ Deno.test("decodeMessage() checks each count and length against its limit before
   rejects("expected a length of at most 255, got 300", 1, 172, 2);
   rejects("a length of 50, 1 bytes left", 1, 50, 97);
   rejects("expected a length of at most 32, got 33", 0, 1, 1, 97, 0, 1, 1, 33);
-  rejects("a text isn't valid UTF-8", 1, 1, 255, 1, 1);
+  rejects("a string isn't valid UTF-8", 1, 1, 255, 1, 1);
   rejects("expected a length of at most 64, got 65", 0, 0, 65);
   assertThrows(() => decodeMessage(Uint8Array.of(2, 1)), BinaryError, "format: expected 1, got 2");
   assertThrows(() => decodeMessage(Uint8Array.of(1, 9)), BinaryError, "kind: expected 1 to 3, got 9");

@@ -2,6 +2,7 @@
  * `dynomite top`: a table of the cluster that is updated until q or Ctrl-C. With --once, or if stdout isn't a terminal, it takes
  * two samples, prints one table and exits.
  */
+import { setTimeout as sleep } from "node:timers/promises";
 import { integer, mismatch, type ValueType } from "../../../value_types.ts";
 import { AdminError } from "../../shared/admin_client.ts";
 import type { Command } from "../../shared/command.ts";
@@ -12,7 +13,7 @@ import { Screen } from "./screen.ts";
 const DEFAULT_INTERVAL_MS = 2_000;
 
 /** A number of seconds, with fractions, as milliseconds. */
-export function seconds(min: number, max: number): ValueType<number> {
+function seconds(min: number, max: number): ValueType<number> {
   const expected = `a number of seconds from ${min} to ${max}`;
   return {
     expected,
@@ -36,12 +37,10 @@ export const top: Command<{ intervalMs: number; once: true; statsPort: number }>
     {
       short: "1",
       long: "once",
-      field: "once",
       doc: "print the table once and exit; the default if stdout isn't a terminal",
     },
     {
       long: "stats-port",
-      field: "statsPort",
       argument: { shown: "N", type: integer(1, 65535) },
       doc: "stats port of the other nodes (default: as far from their peer port as on the queried node)",
     },
@@ -55,7 +54,7 @@ export const top: Command<{ intervalMs: number; once: true; statsPort: number }>
     if (!once && Deno.stdout.isTerminal()) {
       await showLive(sampler, first, intervalMs);
     } else {
-      await new Promise((resolve) => setTimeout(resolve, intervalMs));
+      await sleep(intervalMs);
       const frame = { time: timeOfDay(), hint: "", problem: "" };
       const page = renderPage(await sampler.sample(), frame, { columns: Infinity, rows: Infinity });
       console.log(page.map(({ text }) => text).join("\n"));
@@ -73,23 +72,15 @@ async function showLive(sampler: ClusterSampler, first: ClusterSample, intervalM
     screen.draw(renderPage(sample, frame, screen.size));
   };
   const screen = new Screen(draw);
-  let cancelTimer = () => {};
+  const timer = new AbortController();
   try {
-    let running = true;
-    void screen.closed.then(() => running = false);
-    while (running) {
+    while (true) {
       draw();
-      await Promise.race([
-        screen.closed,
-        new Promise<void>((resolve) => {
-          const timer = setTimeout(resolve, intervalMs);
-          cancelTimer = () => clearTimeout(timer);
-        }),
-      ]);
-      cancelTimer();
-      if (!running) break;
       try {
-        sample = await Promise.race([sampler.sample(), screen.closed.then(() => sample)]);
+        const sampled = sleep(intervalMs, undefined, { signal: timer.signal }).then(() => sampler.sample());
+        const next = await Promise.race([screen.closed, sampled]);
+        if (!next) return;
+        sample = next;
         problem = "";
       } catch (error) {
         if (!(error instanceof AdminError)) throw error;
@@ -97,12 +88,11 @@ async function showLive(sampler: ClusterSampler, first: ClusterSample, intervalM
       }
     }
   } finally {
-    cancelTimer();
+    timer.abort();
     screen.restore();
   }
 }
 
 function timeOfDay(): string {
-  const now = new Date();
-  return [now.getHours(), now.getMinutes(), now.getSeconds()].map((part) => String(part).padStart(2, "0")).join(":");
+  return new Date().toTimeString().slice(0, "00:00:00".length);
 }

@@ -16,7 +16,7 @@ import {
   topologyBody,
 } from "../../../../core/admin_bodies.ts";
 import { machineOf } from "../../../../core/ring/worker_tokens.ts";
-import { formatAddress } from "../../../../core/system/transport.ts";
+import { addressOf } from "../../../../core/system/transport.ts";
 import { AdminError, type TcpAddress } from "../../shared/admin_client.ts";
 import { type Counters, type Rates, ratesBetween, readCounters } from "./counters.ts";
 
@@ -131,7 +131,7 @@ export class ClusterSampler {
     const { now, statsPort } = this.#options;
     const port = statsPort ?? this.#client.address.port + node.port - (self?.port ?? node.port);
     const address = { kind: "tcp", host: node.host, port } as const;
-    const name = formatAddress(address);
+    const name = addressOf(address);
     if (port < 1 || port > 65535 || now() < (this.#retryAt.get(name) ?? -Infinity)) return undefined;
     const start = now();
     try {

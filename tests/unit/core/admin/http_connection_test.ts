@@ -15,6 +15,7 @@ async function setUp() {
     clock,
     respond: ({ method, url }) => {
       const path = new URL(url).pathname;
+      if (path === "/moved") return Promise.resolve(new Response(null, { status: 302 }));
       return Promise.resolve(new Response(path === "/large" ? "a".repeat(200_000) : `${method} ${path}`));
     },
     onAnswered() {},
@@ -99,5 +100,14 @@ Deno.test("HttpConnection refuses an endless head, and discards the rest so that
   );
   await client.send("a".repeat(500_000));
   await passed(2_000);
+  await run;
+});
+
+Deno.test("HttpConnection sends the reason phrase of a redirect", async () => {
+  const { client, run } = await setUp();
+  await client.send("GET /moved HTTP/1.1\r\n\r\n");
+  await settled();
+  assertMatch(client.received, /^HTTP\/1\.1 302 Found\r\n/);
+  client.connection.close();
   await run;
 });

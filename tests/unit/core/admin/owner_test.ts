@@ -1,5 +1,5 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
-import { answerQuery, describeOwners, type KeyRules } from "../../../../core/admin/owner.ts";
+import { describeOwners, type KeyRules, showOwners } from "../../../../core/admin/owner.ts";
 import { Consistency } from "../../../../core/consistency.ts";
 import type { LogReport } from "../../../../core/node_view.ts";
 import { Failure, FailureKind } from "../../../../core/reply.ts";
@@ -11,11 +11,13 @@ import { ringView } from "../../../support/ring_view.ts";
 const encode = (text: string) => new TextEncoder().encode(text);
 /** Each key is a number, which is also its token. */
 const numbered: KeyRules = {
-  hash: "murmur",
-  tagOf: () => undefined,
-  tokenOf: (bytes, start, end) => Number(new TextDecoder().decode(bytes.subarray(start, end))),
+  options: { hash: "murmur" },
+  partitioner: {
+    tagOf: () => undefined,
+    tokenOf: (bytes, start, end) => Number(new TextDecoder().decode(bytes.subarray(start, end))),
+  },
   levels: { read: Consistency.One, write: Consistency.One },
-  planKey: () => ({ nodes: [0, 2, 3], needed: 1, failure: undefined }),
+  insight: { planKey: () => ({ nodes: [0, 2, 3], needed: 1, failure: undefined }) },
 };
 const view = ringView([
   "a1:1:rack1:dc1:100",
@@ -80,7 +82,9 @@ Deno.test("describeOwners() returns what the planner says of reads and writes", 
   const answer = owners("5", {
     ...numbered,
     levels: { read: Consistency.Quorum, write: Consistency.Quorum },
-    planKey: (_, access) => ({ nodes: [2, 0], needed: 2, failure: access === Access.Write ? failure : undefined }),
+    insight: {
+      planKey: (_, access) => ({ nodes: [2, 0], needed: 2, failure: access === Access.Write ? failure : undefined }),
+    },
   });
   assertEquals(answer.owners.map(({ name, read_order }) => [name, read_order]), [["a1", 2], ["b1", 1], ["c1", null]]);
   assertEquals([answer.reads, answer.read_problem, answer.write_problem], [
@@ -91,15 +95,10 @@ Deno.test("describeOwners() returns what the planner says of reads and writes", 
   assertStringIncludes(answer.why, "Reads at dc_quorum go to all owners listed in reads, and need 2 replies.");
 });
 
-Deno.test("answerQuery() accepts keys as text or base64", async () => {
-  const partitioner = new Partitioner(murmur, "{}");
-  const rules: KeyRules = {
-    ...numbered,
-    tokenOf: (bytes, start, end) => partitioner.tokenOf(bytes, start, end),
-    tagOf: (key) => partitioner.tagOf(key),
-  };
+Deno.test("showOwners() accepts keys as text or base64", async () => {
+  const rules: KeyRules = { ...numbered, partitioner: new Partitioner(murmur, "{}") };
   const ask = async (query: Record<string, string>) => {
-    const response = answerQuery(new URLSearchParams(query), view, rules);
+    const response = showOwners(new URLSearchParams(query), view, rules);
     const body = await response.text();
     return { status: response.status, body, ...(response.status === 200 ? JSON.parse(body) : {}) };
   };

@@ -1,6 +1,6 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import type { AdminNode, PeerView } from "../../../../core/admin/admin_node.ts";
-import { nodesNamed, orderPeer } from "../../../../core/admin/peers.ts";
+import { controlPeer, nodesNamed } from "../../../../core/admin/peers.ts";
 import { ringView } from "../../../support/ring_view.ts";
 
 const { topology } = ringView([
@@ -10,7 +10,7 @@ const { topology } = ringView([
   "10.0.0.3:8102:rack4:dc1:0",
 ]);
 
-Deno.test("orderPeer() finds the peer by address, host or name, and says why it can't", async () => {
+Deno.test("controlPeer() finds the peer by address, host or name, and says why it can't", async () => {
   const given: string[] = [];
   const peers = ["10.0.0.2:8101", "10.0.0.3:8101", "10.0.0.3:8102"].map((name) => ({ name }) as PeerView);
   const node = {
@@ -19,7 +19,7 @@ Deno.test("orderPeer() finds the peer by address, host or name, and says why it 
     setPeer: (address: string, order: string) => void given.push(`${order} ${address}`),
   } as unknown as AdminNode;
   const ask = async (order: string, name: string) => {
-    const answer = orderPeer(node, order, name);
+    const answer = controlPeer(node, order, name);
     return [answer.status, await answer.text()] as const;
   };
   assertEquals(await ask("down", "10.0.0.2"), [200, "OK\r\n"]);
@@ -34,7 +34,7 @@ Deno.test("orderPeer() finds the peer by address, host or name, and says why it 
   ]);
   for (
     const [order, name, problem] of [
-      ["stop", "all", /order: expected one of up, down, reset, got "stop"/],
+      ["stop", "all", /action: expected one of up, down, reset, got "stop"/],
       ["down", "10.0.0.9", /got 10\.0\.0\.9/],
       ["down", "10.0.0.3", /matches 10\.0\.0\.3:8101, 10\.0\.0\.3:8102/],
       ["down", "10.0.0.1", /is this node/],

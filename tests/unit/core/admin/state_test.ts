@@ -1,8 +1,9 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
-import { setState, showCheck, showState } from "../../../../core/admin/state.ts";
+import { okUnless } from "../../../../core/admin/responses.ts";
+import { setState, showState } from "../../../../core/admin/state.ts";
 
-Deno.test("showCheck() returns 503 and the problem, if there is one", async () => {
-  const [good, bad] = [showCheck(undefined), showCheck("it is down")];
+Deno.test("okUnless() returns the status and the problem, if there is one", async () => {
+  const [good, bad] = [okUnless(undefined, 503), okUnless("it is down", 503)];
   assertEquals([good.status, await good.text(), bad.status, await bad.text()], [200, "OK\r\n", 503, "it is down\n"]);
 });
 

@@ -9,7 +9,14 @@ function bannerOf(listen: string, ...more: string[]): string[] {
   }`;
   const { conf } = parseConf(text, "test.yml");
   const listenTls = conf.listenTls && formatAddress(conf.listenTls);
-  const bound = { listen, listenTls, dynListen: undefined, stats: "0.0.0.0:22222" };
+  const bound = {
+    listen,
+    listenTls,
+    cluster: undefined,
+    clusterTls: undefined,
+    dynListen: undefined,
+    stats: "0.0.0.0:22222",
+  };
   return startBanner("1.2.3", "test.yml", conf, bound, 0).split("\n");
 }
 

@@ -1,14 +1,11 @@
 import { assertEquals } from "@std/assert";
 import { formatMessage, type LogFields } from "../../../../../core/system/logger.ts";
-import { handleSignals, type SignalSource } from "../../../../../conf/cli/process/signals.ts";
+import { handleSignals } from "../../../../../conf/cli/process/signals.ts";
 
-class FakeSignals implements SignalSource {
+class FakeSignals {
   readonly handlers = new Map<Deno.Signal, () => void>();
   add(signal: Deno.Signal, handler: () => void): void {
     this.handlers.set(signal, handler);
-  }
-  remove(signal: Deno.Signal, handler: () => void): void {
-    if (this.handlers.get(signal) === handler) this.handlers.delete(signal);
   }
   send(signal: Deno.Signal): void {
     this.handlers.get(signal)?.();
@@ -30,8 +27,8 @@ function setup(reopen: () => boolean = () => false) {
     reload: () => void events.push("reload"),
     exit: (code: number) => void events.push(`exit ${code}`),
   };
-  const release = handleSignals(signals, log, actions, clock);
-  return { events, signals, log, release, clock };
+  handleSignals(signals.add.bind(signals), log, actions, clock);
+  return { events, signals, log, clock };
 }
 
 Deno.test("handleSignals() stops on SIGINT or SIGTERM, and exits on another one after a second", () => {
@@ -78,11 +75,9 @@ Deno.test("handleSignals() reads the certificates again and reopens the log file
   ]);
 });
 
-Deno.test("handleSignals() ignores the user signals, and returns a function that removes the handlers", () => {
-  const { events, signals, release } = setup();
+Deno.test("handleSignals() ignores the user signals", () => {
+  const { events, signals } = setup();
   signals.send("SIGUSR1");
   signals.send("SIGUSR2");
   assertEquals(events, ["signal 10 (SIGUSR1) received: ignored", "signal 12 (SIGUSR2) received: ignored"]);
-  release();
-  assertEquals(signals.handlers.size, 0);
 });

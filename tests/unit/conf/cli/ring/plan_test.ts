@@ -80,9 +80,9 @@ Deno.test("planChange() refuses what is impossible now", () => {
   refuses(topologyOf(two), remove("x:1"), "x:1 isn't in the ring");
   refuses(topologyOf(two), { type: "rebalance", rack: "c" }, "expected one of dc/a, dc/b");
   refuses(topologyOf(two), { type: "add", rack: "c:d", joining: "x:1" }, "expected one of dc/a, dc/b");
-  refuses(topologyOf(two), { type: "add", rack: "a", joining: "b0:1" }, "b0:1 is in the ring already");
+  refuses(topologyOf(two), { type: "add", rack: "a", joining: "b0:1" }, "b0:1 is already in the ring");
   const notices = [{ about: "ring", name: null, state: "moving", problem: false, text: "it moves" }];
-  refuses({ ...topologyOf(two), notices }, remove("b0:1"), "another change isn't done: it moves");
+  refuses({ ...topologyOf(two), notices }, remove("b0:1"), "another change is in progress: it moves");
 });
 
 Deno.test("changeOf() demands the flags of the change, and no other", () => {

@@ -1,8 +1,9 @@
 import { assertEquals, assertStringIncludes, assertThrows } from "@std/assert";
-import { describeCommand, reachable, readCommand } from "../../../../../conf/cli/shared/arguments.ts";
+import { describeCommand, readCommand } from "../../../../../conf/cli/shared/arguments.ts";
 import { commands } from "../../../../../conf/cli/shared/command.ts";
 import { isCommand } from "../../../../../conf/cli/mod.ts";
 import { FlagError } from "../../../../../conf/cli/shared/getopt.ts";
+import { reachableHost } from "../../../../../core/system/transport.ts";
 
 function refused(args: string[], message: string): void {
   assertEquals(assertThrows(() => readCommand(args, { flags: [] }), FlagError).message, message);
@@ -61,7 +62,7 @@ Deno.test("isCommand() accepts only complete names", () => {
   assertEquals(names.map(isCommand), [true, true, true, false, false, false]);
 });
 
-Deno.test("reachable() replaces the address of all interfaces by a loopback address", () => {
-  const hosts = ["0.0.0.0", "::", "10.0.0.1"].map((host) => reachable({ kind: "tcp", host, port: 1 }).host);
+Deno.test("reachableHost() replaces the address of all interfaces by a loopback address", () => {
+  const hosts = ["0.0.0.0", "::", "10.0.0.1"].map(reachableHost);
   assertEquals(hosts, ["127.0.0.1", "::1", "10.0.0.1"]);
 });

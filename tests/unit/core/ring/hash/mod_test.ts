@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { encode } from "../../../../../core/lib/bytes.ts";
 import { hashByName, type HashName } from "../../../../../core/ring/hash/mod.ts";
-import { hashNames } from "../../../../../conf/schema.ts";
+import { options } from "../../../../../conf/schema.ts";
 import vectors from "../../../../fixtures/hash_vectors.json" with { type: "json" };
 
 function fromHex(hex: string): Uint8Array {
@@ -15,8 +15,11 @@ function tokenOf(name: HashName, key: Uint8Array): number {
   return hashByName[name](buffer, 3, 3 + key.length);
 }
 
-Deno.test("hashByName has every name that the configuration allows", () => {
-  assertEquals(Object.keys(hashByName).sort(), [...hashNames].sort());
+const hashNames = Object.keys(hashByName) as (keyof typeof hashByName)[];
+
+Deno.test("hashByName has the names that the configuration allows", () => {
+  assertEquals(options.hash.type.expected, `one of ${hashNames.join(", ")}`);
+  assertEquals(hashNames.toSorted(), [...vectors.names, "redis_slots"].toSorted());
 });
 
 for (const [column, name] of vectors.names.entries()) {

@@ -1,0 +1,7 @@
+/** Markdown for the generated parts of the manual. */
+
+/** A table without padding. Vertical bars in the cells are escaped. */
+export function markdownTable(columns: readonly string[], rows: readonly (readonly string[])[]): string {
+  const lines = [columns, columns.map(() => "---"), ...rows];
+  return lines.map((cells) => `| ${cells.map((cell) => cell.replaceAll("|", "\\|")).join(" | ")} |`).join("\n");
+}
