@@ -1,7 +1,8 @@
 /**
- * The log of the process: implements the core's `Logger`. Levels are C Dynomite's numbers and can change
+ * The log of the process: implements the core's `Logger` with LogTape. Levels are C Dynomite's numbers and can change
  * at run time. Writes are synchronous, so that the last lines before an exit aren't lost.
  */
+import { configureSync, getLogger, resetSync } from "@logtape/logtape";
 import {
   BaseLogger,
   clipField,
@@ -36,14 +37,15 @@ export interface Line {
 }
 
 const formats = { text: formatText, json: formatJson } as const;
+const logTapeLevels = { error: "error", warn: "warning", notice: "info", info: "info", debug: "debug" } as const;
 
+/** LogTape has one configuration per process, so only one `Log` can be open at a time. */
 export class Log extends BaseLogger {
   format: LogFormat;
   /** Called when the level was changed. */
   onLevel: (() => void) | undefined;
   readonly #output: LogOutput;
   #level: number;
-  #isClosed = false;
   /** Lines that couldn't be written since the last successful write. */
   #lostCount = 0;
   #lostReason = "";
@@ -53,6 +55,15 @@ export class Log extends BaseLogger {
     this.#output = output;
     this.#level = level;
     this.format = format;
+    configureSync({
+      reset: true,
+      sinks: { output: ({ timestamp, properties }) => this.#write({ ...properties, timestamp } as Line) },
+      loggers: [
+        { category: "dynomite", lowestLevel: "trace", sinks: ["output"] },
+        // LogTape would otherwise log its own messages to the console.
+        { category: ["logtape", "meta"], lowestLevel: "fatal", sinks: [] },
+      ],
+    });
   }
 
   /** 0 to 11. Lines with a higher level are dropped. */
@@ -71,27 +82,34 @@ export class Log extends BaseLogger {
 
   /** Later lines are dropped. */
   close(): void {
-    this.#isClosed = true;
+    resetSync();
     this.#output.close();
   }
 
-  /** A failed write, such as to a full disk, drops the line. The next successful write reports how many were dropped. */
   protected log(severity: Severity, message: string, fields: LogFields = {}): void {
-    if (this.#isClosed || levelOf[severity] > this.#level) return;
+    if (levelOf[severity] > this.#level) return;
+    // LogTape would expand braces in a message as placeholders, so the text is a property.
+    getLogger("dynomite")[logTapeLevels[severity]]("{text}", {
+      severity,
+      text: formatMessage(message, fields),
+      fields,
+    });
+  }
+  /** A failed write, such as to a full disk, drops the line. The next successful write reports how many were dropped. */
+  #write(line: Line): void {
+    const format = formats[this.format];
     try {
       if (this.#lostCount > 0) {
-        this.#write("error", "lost {count} log lines: {reason}", { count: this.#lostCount, reason: this.#lostReason });
+        const fields = { count: this.#lostCount, reason: this.#lostReason };
+        const text = `lost ${fields.count} log lines: ${fields.reason}`;
+        this.#output.write(format({ timestamp: line.timestamp, severity: "error", text, fields }));
         this.#lostCount = 0;
       }
-      this.#write(severity, message, fields);
+      this.#output.write(format(line));
     } catch (error) {
       this.#lostCount++;
       this.#lostReason = messageOf(error);
     }
-  }
-  #write(severity: Severity, message: string, fields: LogFields): void {
-    const line = { timestamp: Date.now(), severity, text: formatMessage(message, fields), fields };
-    this.#output.write(formats[this.format](line));
   }
 }
 
