@@ -57,7 +57,7 @@ import { errorName, isError, RedisReplyParser } from "./wire/reply_parser.ts";
 import { RedisRequestParser } from "./wire/request_parser.ts";
 import { scanCodec } from "./scan.ts";
 import { handshake, serverCodec } from "./server_codec.ts";
-import { RedisSession } from "./session.ts";
+import { RedisSession, Replies } from "./session.ts";
 import { datastoreChanges, trackingCodec } from "./tracking.ts";
 import { type QueuedTransaction, TransactionPool } from "./transaction.ts";
 import { countCommands, FIRST_COMMAND, readCommand, writeDiscarded, writeTransaction } from "./transaction_codec.ts";
@@ -179,7 +179,7 @@ export class RedisProtocol implements Protocol {
       request.command = this.table.denied;
       request.keyArg = 0;
     }
-    request.quiet = client.takeQuiet();
+    request.quiet = client.replies === Replies.All ? 0 : client.takeQuiet();
     if ((request.command as RedisCommand).namesDatabases && namesMissingDatabase(request, databases)) {
       request.command = this.table.missingDatabase;
     }
