@@ -9,7 +9,7 @@ import type { NodeView } from "../node_view.ts";
 import type { ReportedClientPorts } from "../node_report.ts";
 import { ChannelKind } from "../request.ts";
 import type { TopologyNode } from "../ring/topology.ts";
-import { type Address, addressOf, isLocal } from "../system/transport.ts";
+import { type Address, addressOf, isLocal, isWildcard } from "../system/transport.ts";
 import type { PeersNode } from "./peers.ts";
 import type { ClientPort, ClientPortName } from "./ports.ts";
 
@@ -179,7 +179,7 @@ function tcpOf(address: Address | undefined): ClientAddress | undefined {
 /** Undefined for an address of every interface, to which no client can connect. */
 function hostOf(address: Address | undefined): string | undefined {
   const host = tcpOf(address)?.host;
-  return host === "0.0.0.0" || host === "::" ? undefined : host;
+  return host === undefined || isWildcard(host) ? undefined : host;
 }
 
 function isLoopback(host: string): boolean {

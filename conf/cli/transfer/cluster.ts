@@ -1,7 +1,7 @@
 /** Finds the client ports of a cluster through the stats port of one node. */
 import { array, looseObject, string } from "valibot";
 import { type RingNode, type TopologyBody, topologyBody } from "../../../core/admin_bodies.ts";
-import { isLocal } from "../../../core/system/transport.ts";
+import { isLocal, isWildcard } from "../../../core/system/transport.ts";
 import type { AdminClient } from "../shared/admin_client.ts";
 import { TransferError } from "../../../protocols/redis/client/errors.ts";
 import { Client, type Retries } from "../../../protocols/redis/client/client.ts";
@@ -46,7 +46,6 @@ export function localNodesOf({ datacenters }: TopologyBody): LocalNode[] {
   return nodes.filter(({ datacenter }) => datacenter === nodes[0]!.datacenter);
 }
 
-const isWildcard = (host: string) => host === "0.0.0.0" || host === "::";
 const isOwnMachine = (host: string) => isWildcard(host) || isLocal({ kind: "tcp", host, port: 0 });
 
 async function findAddresses(admin: AdminClient, nodes: readonly LocalNode[], usesTls: boolean) {
