@@ -347,11 +347,6 @@ export interface Protocol extends ErrorCodec {
 
   // ---- Requests
   /**
-   * Called once with each parsed request of a client. If the client may not send it, replaces its command by one that
-   * `answer` refuses. `databases`: how many the client can select.
-   */
-  admit?(request: Request, session: Session, databases: number): void;
-  /**
    * Adds the argument indexes of all keys of a request (Routing.SameOwner and Split), in order. Sets `keys.complete` to
    * false if the request also reads keys that aren't its arguments.
    */

@@ -1,4 +1,5 @@
 import type { Consistency } from "./consistency.ts";
+import type { Request } from "./request.ts";
 
 /** A transaction selects the database. Its reply shows whether that has succeeded. */
 export const UNKNOWN_DATABASE = -1;
@@ -30,4 +31,9 @@ export interface Session {
   /** The levels of this connection; undefined for those of the node. */
   readConsistency: Consistency | undefined;
   writeConsistency: Consistency | undefined;
+  /**
+   * Called once with each parsed request of the client. If the client may not send it, replaces its command by one that
+   * `Protocol.answer` refuses. `databases`: how many the client can select.
+   */
+  admit?(request: Request, databases: number): void;
 }

@@ -310,7 +310,7 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
     const input = this.#in;
     const parser = this.#parser;
     const { request } = parser;
-    const { sink, stats, replies: { measures }, backpressure, protocol, node: { gate, options } } = this.#parts;
+    const { sink, stats, replies: { measures }, backpressure, node: { gate, options } } = this.#parts;
     const { session, replies } = this;
     const postponed = this.#postponed;
     const isPeer = this.kind === "peer";
@@ -337,7 +337,7 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
         this.#role.receiveNotice?.();
         continue;
       }
-      if (!isPeer && !wasPostponed) protocol.admit?.(request, session, options.databases);
+      if (!isPeer && !wasPostponed) session.admit?.(request, options.databases);
       // Watched keys and SCRIPT KILL have links of their own, so only replies show that earlier requests are done.
       const hasOwnLink = this.watchedKeys !== undefined || request.command.byPrimary === "watch" ||
         (!isPeer && request.command.interrupts === true);

@@ -25,7 +25,6 @@ import { answer } from "./answers/answer.ts";
 import { explainScriptError } from "./answers/denials.ts";
 import { writeMessage } from "./answers/pubsub.ts";
 import { datastoreMessages } from "./server/datastore_messages.ts";
-import { namesMissingDatabase } from "./databases.ts";
 import { closeFormerUsers } from "./answers/acl.ts";
 import { askNoTouch } from "./answers/client.ts";
 import { askKeysInSlot, slotCodec } from "./answers/cluster.ts";
@@ -57,7 +56,7 @@ import { errorName, isError, RedisReplyParser } from "./wire/reply_parser.ts";
 import { RedisRequestParser } from "./wire/request_parser.ts";
 import { scanCodec } from "./scan.ts";
 import { handshake, serverCodec } from "./server_codec.ts";
-import { RedisSession, Replies } from "./session.ts";
+import { RedisSession } from "./session.ts";
 import { datastoreChanges, trackingCodec } from "./tracking.ts";
 import { type QueuedTransaction, TransactionPool } from "./transaction.ts";
 import { countCommands, FIRST_COMMAND, readCommand, writeDiscarded, writeTransaction } from "./transaction_codec.ts";
@@ -171,18 +170,6 @@ export class RedisProtocol implements Protocol {
   }
   createSession(authenticated: boolean, users?: UserDirectory): RedisSession {
     return new RedisSession(authenticated, this.#transactions, ((users ?? this.#unrestricted) as Users).default);
-  }
-  admit(request: Request, session: Session, databases: number): void {
-    const client = session as RedisSession;
-    const { user, authenticated } = client;
-    if (!user.isUnrestricted && authenticated && !request.command.isPlaceholder && user.check(request) !== undefined) {
-      request.command = this.table.denied;
-      request.keyArg = 0;
-    }
-    request.quiet = client.replies === Replies.All ? 0 : client.takeQuiet();
-    if ((request.command as RedisCommand).namesDatabases && namesMissingDatabase(request, databases)) {
-      request.command = this.table.missingDatabase;
-    }
   }
   #forUser(request: Request, { localOnly, user }: RedisSession): Request {
     // Of a client that isn't logged in, or of a transaction, which EXEC looks after.

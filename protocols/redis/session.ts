@@ -1,7 +1,10 @@
 import type { ClientView } from "../../core/client_view.ts";
 import type { Consistency } from "../../core/consistency.ts";
+import type { Request } from "../../core/request.ts";
 import { NO_TOUCH, type Session } from "../../core/session.ts";
 import type { User } from "./acl/user.ts";
+import type { RedisCommand } from "./commands/command_table.ts";
+import { namesMissingDatabase } from "./databases.ts";
 import { isResp3, ReplyFormat } from "./wire/encode.ts";
 import type { QueuedTransaction, TransactionPool } from "./transaction.ts";
 
@@ -35,7 +38,7 @@ export class RedisSession implements Session {
   libraryVersion = "";
   noEvict = false;
   replies: Replies = Replies.All;
-  /** A restricted user's requests are checked by `Protocol.admit`. */
+  /** A restricted user's requests are checked by `admit`. */
   user: User;
   failedLogins = 0;
   #authenticated = false;
@@ -129,11 +132,17 @@ export class RedisSession implements Session {
     this.replies = Replies.All;
   }
 
-  /** `Request.quiet` for the request that was just parsed: 1 if it gets no reply. */
-  takeQuiet(): number {
-    if (this.replies === Replies.All) return 0;
+  admit(request: Request, databases: number): void {
+    const { user, transactions: { table } } = this;
+    if (!user.isUnrestricted && this.#authenticated && !request.command.isPlaceholder && user.check(request)) {
+      request.command = table.denied;
+      request.keyArg = 0;
+    }
+    request.quiet = this.replies === Replies.All ? 0 : 1;
     if (this.replies === Replies.SkipNext) this.replies = Replies.All;
-    return 1;
+    if ((request.command as RedisCommand).namesDatabases && namesMissingDatabase(request, databases)) {
+      request.command = table.missingDatabase;
+    }
   }
 }
 

@@ -115,7 +115,7 @@ export class QueuedTransaction implements Transaction {
 export class TransactionPool {
   readonly #pool: Pool<QueuedTransaction>;
 
-  constructor(table: CommandTable) {
+  constructor(readonly table: CommandTable) {
     this.#pool = new Pool(() => new QueuedTransaction(table), IDLE_MAX);
   }
 

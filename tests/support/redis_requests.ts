@@ -4,14 +4,13 @@ import { ScriptGuard } from "../../protocols/redis/acl/script_guard.ts";
 import { Users } from "../../protocols/redis/acl/users.ts";
 import { Scripts } from "../../protocols/redis/effects/scripts.ts";
 import { RedisRequestParser } from "../../protocols/redis/wire/request_parser.ts";
-import { RedisProtocol } from "../../protocols/redis/mod.ts";
+import { CommandTable } from "../../protocols/redis/commands/command_table.ts";
 import { RedisSession } from "../../protocols/redis/session.ts";
 import { TransactionPool } from "../../protocols/redis/transaction.ts";
 import { Request } from "../../core/request.ts";
 import { fromLatin1, latin1 } from "./resp_value.ts";
 
-const protocol = new RedisProtocol();
-export const { table } = protocol;
+export const table = new CommandTable();
 const transactions = new TransactionPool(table);
 
 /** The state of a new client. */
@@ -39,7 +38,7 @@ export function requestOf(...words: readonly string[]): Request {
   const bytes = fromLatin1(resp(...words));
   const end = parser.parse(bytes, 0, bytes.length);
   if (end !== bytes.length) throw new Error(`expected a single request: ${parser.problem}`);
-  protocol.admit(parser.request, session, 15);
+  session.admit(parser.request, 15);
   return parser.request;
 }
 

@@ -3,14 +3,14 @@ import { RedisProtocol } from "../../../../protocols/redis/mod.ts";
 import { resp } from "../../../support/redis_requests.ts";
 import { fromLatin1 } from "../../../support/resp_value.ts";
 
-Deno.test("RedisProtocol.admit() finds requests that name a database which clients can't use", () => {
+Deno.test("RedisSession.admit() finds requests that name a database which clients can't use", () => {
   const protocol = new RedisProtocol();
   const isRefused = (line: string, databases: number) => {
     const session = protocol.createSession(true);
     const parser = protocol.createRequestParser({ maxRequestBytes: 1000 }, session);
     const bytes = fromLatin1(resp(...line.split(" ")));
     parser.parse(bytes, 0, bytes.length);
-    protocol.admit(parser.request, session, databases);
+    session.admit(parser.request, databases);
     return parser.request.command === protocol.table.missingDatabase;
   };
   const lines = [
