@@ -12,7 +12,7 @@ export const Unblock = {
   Error: 1,
   /** The client has disconnected. Elements that were popped for it are put back. */
   Disconnected: 2,
-  /** The ring has changed: it goes on at the primary that its keys have now, if that is another one. */
+  /** The ring has changed: it continues at the primary that its keys have now, if that is another one. */
   Moved: 3,
 } as const;
 export type Unblock = typeof Unblock[keyof typeof Unblock];

@@ -14,7 +14,7 @@ export interface ExpiryCodec {
   withAbsoluteTimes(write: Request, nowMs: number): Request;
   /** The inverse, as far as older datastores need it. A time that is past becomes the shortest one. */
   withRelativeTimes(write: Request, nowMs: number): Request;
-  /** A read that tells if a datastore knows absolute times. Undefined if all of them do. */
+  /** A read that shows if a datastore knows absolute times. Undefined if all of them do. */
   readonly supportQuery: Request | undefined;
   isSupported(reply: Reply): boolean;
 }

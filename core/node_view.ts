@@ -34,8 +34,8 @@ export interface Setting {
   readonly value: string;
 }
 
-/** What an operator can order for one peer: `reset` also closes and reopens its links. */
-export type PeerOrder = "up" | "down" | "reset";
+/** What an operator can do to one peer: `reset` also closes and reopens its links. */
+export type PeerAction = "up" | "down" | "reset";
 
 /** Options that are fixed at the start. */
 export interface FixedOptions {

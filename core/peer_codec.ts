@@ -23,7 +23,7 @@ export const PeerMessage = {
   Publish: 6,
   /** About the logs of replica sets (replication/messages/message_codec.ts). */
   Log: 7,
-  /** What a node tells of itself (node_report.ts). */
+  /** What a node reports about itself (node_report.ts). */
   Report: 8,
 } as const;
 export type PeerMessage = typeof PeerMessage[keyof typeof PeerMessage];

@@ -131,7 +131,7 @@ export interface TransactionCodec {
   readonly unwatch: Request;
   /** The reply to a request that watches keys. */
   readonly watchReply: Uint8Array;
-  /** Returns a read that tells the state of the keys which this request watches. */
+  /** Returns a read that shows the state of the keys which this request watches. */
   findWatched(request: Request): Request;
   /** Reads the reply to `findWatched`. */
   readWatched(reply: Uint8Array): WatchedState;

@@ -98,7 +98,7 @@ export class RequestGate {
     return this.#monitors.size > 0;
   }
 
-  /** Lets requests wait for `ms`. A running pause is never shortened, and goes on for all requests if it did. */
+  /** Lets requests wait for `ms`. A running pause is never shortened, and continues for all requests if it did. */
   pause(ms: number, writesOnly: boolean): void {
     const before = this.#pause;
     const until = Math.max(this.#clock.now() + ms, before?.until ?? 0);

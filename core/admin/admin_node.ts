@@ -8,7 +8,7 @@ import type { DatacenterStatus } from "../datacenter_status.ts";
 import type { GossipPort } from "../gossip_port.ts";
 import type { NodeState } from "../node_state.ts";
 import type { NodeReport } from "../node_report.ts";
-import type { ClientProblem, FixedOptions, LogReport, NodeView, PeerOrder } from "../node_view.ts";
+import type { ClientProblem, FixedOptions, LogReport, NodeView, PeerAction } from "../node_view.ts";
 import type { Outage } from "../outage.ts";
 import type { Protocol } from "../protocol.ts";
 import type { Replica } from "../replica.ts";
@@ -199,5 +199,5 @@ export interface AdminNode extends NodeView {
   timeoutFactor: number;
   /** Returns why the state can't be set, or undefined. */
   setState(state: NodeState): string | undefined;
-  setPeer(address: string, order: PeerOrder): void;
+  setPeer(address: string, order: PeerAction): void;
 }

@@ -1,7 +1,7 @@
 /** The other nodes as this one sees them, and the admin commands for them, which affect this node alone. */
 import type { PeersBody } from "../admin_bodies.ts";
 import type { GossipDescription } from "../gossip_port.ts";
-import type { PeerOrder } from "../node_view.ts";
+import type { PeerAction } from "../node_view.ts";
 import { addressOf } from "../system/transport.ts";
 import type { AdminNode, RingNode } from "./admin_node.ts";
 import { ringOf } from "./cluster.ts";
@@ -39,7 +39,7 @@ export function describePeers(node: AdminNode): PeersBody {
   });
 }
 
-const actions: readonly PeerOrder[] = ["up", "down", "reset"];
+const actions: readonly PeerAction[] = ["up", "down", "reset"];
 
 /** `/peer/<action>/<name|all>`. C Dynomite treated every action for `all` as `reset`. */
 export function controlPeer(node: Pick<AdminNode, "topology" | "peers" | "setPeer">, action: string, name: string) {

@@ -1,6 +1,6 @@
 /**
  * A client's request that waits for a key, such as BLPOP, wherever the primary of the key is. When the ring changes, it
- * goes on at the new one:
+ * continues at the new one:
  *
  *     the ring changes -> the former primary ends the waiting -> no element -> the new primary
  *                                                             '-> an element -> the client
@@ -73,7 +73,7 @@ export class BlockedClient implements Pick<Replica, "block">, BlockedRequest, Re
 
   unblock(reason: Unblock): void {
     if (!this.isWaiting) return;
-    if (reason === Unblock.Moved) return this.#hasNoPrimary ? void this.#goOn() : this.#move();
+    if (reason === Unblock.Moved) return this.#hasNoPrimary ? void this.#sendToNewPrimary() : this.#move();
     this.#unblocked ??= reason;
     if (this.#hasNoPrimary) this.#answerUnblocked(reason);
     else this.#blocked.unblock(reason);
@@ -104,10 +104,10 @@ export class BlockedClient implements Pick<Replica, "block">, BlockedRequest, Re
     const leftMs = timeoutMs === 0 ? Infinity : this.#since + timeoutMs - clock.now();
     if (leftMs <= 0) return this.#answerUnblocked(Unblock.Timeout);
     if (leftMs < Infinity) this.#cancelTimeout ??= clock.after(leftMs, () => this.unblock(Unblock.Timeout));
-    return this.#goOn();
+    return this.#sendToNewPrimary();
   }
   /** Sends it to the new primary, or waits until there is one. */
-  #goOn(isLastAttempt = false): boolean {
+  #sendToNewPrimary(isLastAttempt = false): boolean {
     const request = this.#moving!;
     const primary = this.#findPrimary(request);
     if (!(primary instanceof Failure)) {
@@ -117,7 +117,7 @@ export class BlockedClient implements Pick<Replica, "block">, BlockedRequest, Re
       this.#primary = primary;
       this.#blocked = primary.block!(request, this, this.#target);
     } else if (isLastAttempt) this.onFailure(this.#target, primary);
-    else this.#cancelWait ??= this.#parts.clock.after(PRIMARY_WAIT_MS, () => this.#goOn(true));
+    else this.#cancelWait ??= this.#parts.clock.after(PRIMARY_WAIT_MS, () => this.#sendToNewPrimary(true));
     return true;
   }
   #answerUnblocked(reason: Unblock): boolean {

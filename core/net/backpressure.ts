@@ -5,7 +5,7 @@
  *     requests:  client -> ReadBuffer -> WriteBuffer -> datastore
  *     replies:   datastore -> ReadBuffer -> WriteBuffer -> client
  *
- * Links to datastores and peers go on reading, whether or not a client reads its replies: others wait for the replies
+ * Links to datastores and peers keep reading, whether or not a client reads its replies: others wait for the replies
  * behind them. The unread ones are charged to their connection. Above `Budget.connectionBytesMax` this node accepts no
  * further request from it. It closes the connection at `client_output_buffer_limit`, or when `buffer_budget` is full
  * and no other connection has more unread replies (eviction.ts).
@@ -127,7 +127,7 @@ export class Backpressure {
     return all! > 0 || (kind === "client" && clients! > 0);
   }
 
-  /** Lets the next requests of clients wait, or go on. */
+  /** Lets the next requests of clients wait, or continue. */
   pauseClients(isPaused: boolean): void {
     this.hasPausedClients = isPaused;
     if (!isPaused) this.wakeWaiters();

@@ -386,7 +386,7 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
     return this.#in.chargedBytes > 0 && !this.#role.isUrgent && this.#parts.backpressure.isCongested(this.kind);
   }
 
-  /** Settles when `#submitRequests` may go on. */
+  /** Settles when `#submitRequests` may continue. */
   async #waitToSubmit(): Promise<void> {
     const { replies } = this;
     const { chargedBytes } = this.#in;

@@ -8,7 +8,7 @@
  *
  * So no request runs in the wrong database. A server can refuse a SELECT, while a script keeps it busy for example.
  * Without a transaction it would run the commands behind it nevertheless. Only if it doesn't have the database at all,
- * a transaction goes on after the SELECT. So such requests wait until a link to the last database is open.
+ * a transaction continues after the SELECT. So such requests wait until a link to the last database is open.
  */
 import { type Failure, type Reply, ReplyKind, type ReplySink } from "../reply.ts";
 

@@ -26,7 +26,7 @@ export interface PeerOptions extends Omit<UpstreamPoolOptions, "kind" | "address
   readonly port: number;
   /** See Replica. */
   readonly rack: string;
-  /** Returns what this node tells it of itself, for a new connection. */
+  /** Returns what this node reports to it about itself, for a new connection. */
   readonly report?: () => Uint8Array;
   /** Called when that was sent. */
   readonly onConnected?: () => void;
@@ -48,7 +48,7 @@ export class Peer implements Replica {
   readonly #protocol: Protocol;
   readonly #codec: PeerCodec;
   readonly #logger: Logger;
-  /** What it has told of itself. */
+  /** What it has reported about itself. */
   report: NodeReport | undefined;
   #down = false;
   #disabled = false;

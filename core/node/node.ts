@@ -34,7 +34,7 @@ import type { ClientWatch, NodeOptions, NodeParts, StartSteps } from "./options.
 import { awaitPeers, createOwnReport, createPeer, sendReports, warnIfEmpty } from "./peers.ts";
 import { bindClients, bindPeers, type ClientPort, serveClients, servePeers } from "./ports.ts";
 import type { NodeState } from "../node_state.ts";
-import type { BufferUsage, ClientProblem, NodeView, PeerOrder } from "../node_view.ts";
+import type { BufferUsage, ClientProblem, NodeView, PeerAction } from "../node_view.ts";
 import type { Outage } from "../outage.ts";
 import type { OutputLimits } from "../output_limits.ts";
 import type { ProcessInfo } from "../system/process_info.ts";
@@ -290,7 +290,7 @@ export class Node implements NodeView {
     await this.localStore.close();
   }
 
-  /** The first step of `stop`, for a worker: it goes on serving other nodes. */
+  /** The first step of `stop`, for a worker: it keeps serving other nodes. */
   async drainClients(): Promise<void> {
     await this.#handOn();
     this.#stopping = true;
@@ -386,11 +386,11 @@ export class Node implements NodeView {
     this.parts.gossip?.announceState(state);
   }
 
-  /** Carries out an operator's order for the peer at `host:port`. Other nodes are not affected. */
-  setPeer(address: string, order: PeerOrder): void {
-    this.peers.setDisabled(address, order === "down");
-    if (order === "reset") this.peers.find(address)?.reset();
-    this.logger.notice("peer {peer} set to {order} by an operator", { peer: address, order });
+  /** Applies an operator's action to the peer at `host:port`. Other nodes are not affected. */
+  setPeer(address: string, action: PeerAction): void {
+    this.peers.setDisabled(address, action === "down");
+    if (action === "reset") this.peers.find(address)?.reset();
+    this.logger.notice("peer {peer} set to {order} by an operator", { peer: address, order: action });
   }
 
   #updateClientOutage(): void {

@@ -56,7 +56,7 @@ export interface NodeOptions extends FixedOptions {
   readonly hash: HashName;
   /** Two characters, or undefined. */
   readonly hashTag: string | undefined;
-  /** Beginnings of keys that are hashed without the rest. */
+  /** Key prefixes that are hashed without the rest. */
   readonly hashTagPrefixes: readonly string[];
   /** The ring at the start. */
   readonly topology: Topology;

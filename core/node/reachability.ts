@@ -7,7 +7,7 @@ import type { Clock } from "../system/clock.ts";
 import type { Logger } from "../system/logger.ts";
 import type { Peer } from "../net/peer.ts";
 
-/** The others tell something every 5 s (peers.ts). */
+/** The others send a report every 5 s (peers.ts). */
 const SILENCE_MS = 15_000;
 /** Time until the problem is logged: a node that has just started waits for the others. */
 const LOGGED_AFTER_MS = 5_000;
@@ -23,7 +23,7 @@ export class Reachability {
   /** What is wrong; undefined if nothing is. */
   problem: string | undefined;
   readonly #node: ReachabilityNode;
-  /** When another node has told something last. */
+  /** When another node has sent a report last. */
   #heardAt = -Infinity;
   #since = Infinity;
   #isLogged = false;

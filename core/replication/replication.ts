@@ -141,7 +141,7 @@ export class Replication {
       ...parts,
       peers: this.#peers,
       isPossible: () => this.#isPossible,
-      // After a restart of the whole cluster, what a datastore has stored decides how the logs go on.
+      // After a restart of the whole cluster, what a datastore has stored decides how the logs continue.
       offersLog: () => options.offersLog && datastore?.storedLogs !== undefined && (this.hasLogs || this.#isFilled),
       handsOver: options.offersLog && options.canChange && datastore !== undefined,
       hasGossip: options.hasGossip,
@@ -175,7 +175,7 @@ export class Replication {
   get canHandOver(): boolean {
     return this.#changes.canHandOver;
   }
-  /** The ring that requests should use, if they don't yet, and why the change doesn't go on. */
+  /** The ring that requests should use, if they don't yet, and why the change is stuck. */
   get change(): { readonly ring: Topology; readonly obstacle: string | undefined } | undefined {
     const { known: ring, handover: { obstacle }, mode } = this.#changes;
     const isPending = mode.next !== undefined ||
@@ -314,7 +314,7 @@ export class Replication {
     const canLeave = this.canHandOver && this.#peers.presentAnnouncementOf(node) !== undefined;
     return canLeave && this.#links.askToLeave(this.#peers.numberOf(node));
   }
-  /** Settles when a node that is leaving owns no keys any more, if other nodes are there to take them. */
+  /** Settles when a node that is leaving owns no keys any more, if other nodes are up to take them. */
   async handOver(limitMs: number): Promise<void> {
     const { clock } = this.#parts;
     const isDue = () =>
@@ -437,7 +437,7 @@ export class Replication {
     this.#links.announce(announcement);
   }
 
-  /** After a restart of the whole cluster, the logs go on with what the datastores have stored. */
+  /** After a restart of the whole cluster, the logs continue with what the datastores have stored. */
   get #storedMode(): Mode | undefined {
     const { known } = this.#changes;
     const storedLogs = this.#parts.datastore?.storedLogs ?? [];

@@ -1,5 +1,5 @@
 /**
- * A connection to the local datastore that gets what the datastore tells without a request: the messages which are
+ * A connection to the local datastore that gets what the datastore sends without a request: the messages which are
  * published there by scripts, by other programs and as keyspace notifications, or the names of changed keys. Clients
  * are connected to nodes, not to datastores, so without it they would miss them.
  */

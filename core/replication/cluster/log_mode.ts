@@ -4,7 +4,7 @@
  *
  *     a node sees that all others know the ring, and that another mode fits it
  *       -> its clients pause, and their requests in flight finish; then it says that it is ready
- *       -> all nodes that are up are ready: each of them changes, and its clients go on
+ *       -> all nodes that are up are ready: each of them changes, and its clients continue
  *
  * Each change has a number. A node that was away follows the others: the highest number counts.
  */

@@ -65,9 +65,9 @@ export interface ModeParts extends HandoverParts {
   readonly startedAt: number;
   /** Makes the copies of all keys equal, with the value that most of them have. Returns false if that has failed. */
   repair(): Promise<boolean>;
-  /** After a restart of the whole cluster: how the logs go on that the datastore has stored. */
+  /** After a restart of the whole cluster: how to resume the logs that the datastore has stored. */
   storedMode(): Mode | undefined;
-  /** Lets clients' next requests wait, or go on. */
+  /** Lets clients' next requests wait, or continue. */
   pauseClients(isPaused: boolean): void;
   /** No request of this node's clients is in flight. */
   isIdle(): boolean;
@@ -367,7 +367,7 @@ export class ModeChanges {
       return handover === undefined || handover.entered >= number;
     });
   }
-  /** Clients go on when their keys have primaries: requests that are sent again could overtake each other. */
+  /** Clients continue when their keys have primaries: requests that are sent again could overtake each other. */
   #resume(deadline: number): void {
     const { clock, hasPrimaries, pauseClients } = this.#parts;
     if (this.#isClosed || this.#change !== undefined) return;
@@ -390,7 +390,7 @@ export class ModeChanges {
     }
     const change = this.#change;
     if (change === undefined) return;
-    // A node that isn't ready gives up first: it must not find the others ready when their clients go on.
+    // A node that isn't ready gives up first: it must not find the others ready when their clients continue.
     if (now - change.since > PREPARE_MS_MAX * (change.isReady && this.canHandOver ? 2 : 1)) {
       logger.warn("another node isn't ready for a change of the logs; trying again in {ms} ms", { ms: PAUSE_MS });
       this.#notBefore = now + PAUSE_MS;

@@ -2,7 +2,7 @@
  * Copies keys to another datacenter, if the log no longer has all entries that it lacks: after a long cut, or when it
  * comes back empty. It gets the keys that changed or were settled here, or all keys, a few at a time. Those that
  * change meanwhile are copied again. The last values belong to one position of the log, behind which the stream of
- * entries goes on.
+ * entries continues.
  */
 import type { Effect, EntryId } from "../../effects/effect.ts";
 import { CopySize } from "../replica/key_copy.ts";

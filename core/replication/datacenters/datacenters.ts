@@ -275,7 +275,7 @@ export class Datacenters {
     // Entries that were sent to an earlier primary, or for an earlier pull, could leave a gap.
     return isPrimary && source?.peer === from && epoch === log.epoch.epoch && number === source.number;
   }
-  /** The datastore has answered all earlier commands, so the log tells which overwrites are newer. */
+  /** The datastore has answered all earlier commands, so the log shows which overwrites are newer. */
   #onPulled(from: number, message: Pulled): void {
     if (!this.#isExpected(from, message)) return;
     const { log, datastore } = this.#replica;

@@ -13,7 +13,7 @@ import type { Entry, EpochStart, LogBase, RequestId } from "../../effects/log_en
 import type { ReplicaLag } from "../../node_view.ts";
 import type { Announcement } from "../cluster/log_mode.ts";
 
-/** What a replica tells about its log in an election. */
+/** What a replica reports about its log in an election. */
 export interface LogSummary {
   readonly canVote: boolean;
   /** The last full epoch that this log followed. */
@@ -217,7 +217,7 @@ export type Message =
     readonly deletesExpired: boolean;
     /** The replica's log has no entries up to `shared`. It gets the last ones, for other datacenters. */
     readonly needsEarlier: boolean;
-    /** Set if a copy was interrupted. It goes on, unless the primary's version is too old for that. */
+    /** Set if a copy was interrupted. It continues, unless the primary's version is too old for that. */
     readonly partial: PartialCopy | undefined;
   }
   /** The answer to the last part of a `join`. Entries that don't fit into it follow as `append`, keys as `copy`. */
@@ -322,7 +322,7 @@ export type Outcome =
   | { readonly type: "retry" }
   /** It waits at the primary (`CommandKind.Block`). */
   | { readonly type: "waiting" }
-  /** It was sent long ago, and the log doesn't reach back far enough to tell whether it was done. */
+  /** It was sent long ago, and the log doesn't reach back far enough to know whether it was done. */
   | { readonly type: "unknown" }
   /**
    * It wasn't run: its level can't be met, and that has been so for a while. `unable`: the replicas that can't serve.

@@ -68,7 +68,7 @@ export class DatastoreLink implements ExecuteTask, ApplyTask, CopyTask {
   /** Later tasks wait for the answer to this call. */
   #exclusive: DatastoreCall | undefined;
   #isRunningHeld = false;
-  /** When the datastore answered last, or this process went on after a pause. */
+  /** When the datastore answered last, or this process resumed after a pause. */
   #heardAt = -Infinity;
 
   constructor(datastore: ReplicaDatastore, now: () => number) {

@@ -1,5 +1,5 @@
 /**
- * Copies the values of many keys to a follower, a few at a time, while the log goes on. Each value is that of a point
+ * Copies the values of many keys to a follower, a few at a time, while the log continues. Each value is that of a point
  * in the log, and the follower applies the entries before and behind it in order.
  *
  *     all keys        their values, in a scan

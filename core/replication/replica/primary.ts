@@ -225,7 +225,7 @@ export class Primary {
   }
 
   /**
-   * The datastore has answered all earlier commands. So the log tells whether the request was done, and whether watched
+   * The datastore has answered all earlier commands. So the log shows whether the request was done, and whether watched
    * keys have changed.
    */
   #lookUp(from: number, request: LogRequest): void {

@@ -23,7 +23,7 @@ export interface SharedReplica {
   readonly isPrimary: boolean;
   /** Number of the last `append` that it sent as primary or received as follower. */
   round: number;
-  /** The log reaches back far enough to tell if a request was done that is sent again. */
+  /** The log reaches back far enough to know if a request was done that is sent again. */
   readonly remembersRequests: boolean;
   /** Its clock is far from those of a majority of the replicas (clock_offsets.ts). */
   readonly hasWrongClock: boolean;

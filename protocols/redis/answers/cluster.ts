@@ -260,7 +260,7 @@ function ifEnabled(handler: Handler): Handler {
       : handler(call);
 }
 
-/** READONLY says that the client accepts what a replica has, so its reads don't go on to the primary. */
+/** READONLY says that the client accepts what a replica has, so its reads aren't forwarded to the primary. */
 function readsReplicas(isOn: boolean): Handler {
   return ({ session, node, out }) => {
     if (node.clusterClients !== undefined) {

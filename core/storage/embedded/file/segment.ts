@@ -281,7 +281,7 @@ export function isBlank(files: FileSystem, path: string): boolean {
 
 /**
  * The end of the batch at `start` in `bytes[0, length)`, which has the offset `offset` in its file. 0 if it is invalid.
- * A number above `length` if only its beginning is there.
+ * A number above `length` if it is incomplete.
  */
 function batchEnd(bytes: Uint8Array, start: number, length: number, offset: number): number {
   if (length - start < BATCH_HEAD_BYTES || readFixed(bytes, start + 8) !== offset) return 0;
