@@ -82,7 +82,9 @@ function explain(
   { options: { hash }, levels }: KeyRules,
 ): string {
   const reads = levels.read === Consistency.One
-    ? "go to the nearest owner that is up, and to the next one if it fails or is slow"
+    ? `go to the ${
+      hasPrimary ? "first owner listed in reads" : "nearest owner"
+    } that is up, and to the next one if it fails or is slow`
     : hasPrimary
     ? "go to the primary, too"
     : `go to all owners listed in reads, and need ${needed} replies`;

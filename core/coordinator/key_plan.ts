@@ -13,7 +13,7 @@ import type { ClusterView } from "./cluster_view.ts";
 import { Action, Plan, Planner } from "./planner.ts";
 
 export interface KeyPlan {
-  /** The nodes whose replies count, as indexes of the topology: those that are up first, then the nearest. */
+  /** The nodes whose replies count, as indexes of the topology: those that are up first, in the order in which they are asked. */
   readonly nodes: readonly number[];
   /** How many of them have to reply. */
   readonly needed: number;
@@ -53,13 +53,28 @@ export function planKey(key: Uint8Array, access: Access, node: PlanningNode): Ke
     const isUp = (index: number) => replicas[index]!.up && ((replicas[index]!.avoid ?? Kinds.None) & kind) === 0;
     return { nodes: [...nodes.filter(isUp), ...nodes.filter((index) => !isUp(index))], needed, failure };
   };
-  if (isLogged && (access === Access.Write || level !== Consistency.One)) {
-    const { primary } = node.logs.report()?.replicaSets.find((report) =>
-      report.replicaSet === replicaSet.id && replicaSet.local.includes(report.primary ?? -1)
+  if (isLogged) {
+    const { primary, replicas: members = [] } = node.logs.report()?.replicaSets.find((report) =>
+      report.replicaSet === replicaSet.id && replicaSet.local.includes(report.replicas[0]!.node)
     ) ?? {};
-    return answer(primary === undefined ? [] : [primary], 1);
+    const primaries = primary === undefined ? [] : [primary];
+    if (access === Access.Write || level !== Consistency.One) {
+      return answer(primaries, 1);
+    }
+    // A node without a replica asks the replicas in the order of their log.
+    const first = replicaSet.local.includes(0) ? [0, ...primaries] : [];
+    return answer(
+      [
+        ...new Set([
+          ...first,
+          ...members.map(({ node }) =>
+            node
+          ),
+        ]),
+      ].filter((node) => replicaSet.local.includes(node)),
+      1,
+    );
   }
-  if (isLogged) return answer(replicaSet.local, 1);
   if (plan.action !== Action.Several) return answer(plan.action === Action.One ? plan.candidates : [], 1);
   const { count, nodes, votes, voteCount, required } = plan.several;
   const voters = Array.from(nodes.subarray(0, count)).filter((_, target) => votes[target] !== NO_VOTE);

@@ -29,3 +29,20 @@ for (const replication of ["leaderless", "ordered"] as const) {
     assertEquals((await cluster.call(0, "GET", "k")).startsWith("-LOADING Dynomite: read needs 2 of 3 racks"), true);
   });
 }
+
+Deno.test("planKey() names the replica first that answers a read at dc_one, also at a node without one", async () => {
+  await using cluster = await SimCluster.start(racks(3, 2));
+  await cluster.ready();
+  const hits = () => cluster.nodes.map(({ running: { node } }) => node.dataStore.cacheFigures!().hits);
+  for (const key of ["a", "b", "c", "d"]) {
+    assertEquals(await cluster.call(0, "SET", key, "v"), "OK");
+    await cluster.clock.run(500);
+    for (const [index, { running: { node } }] of cluster.nodes.entries()) {
+      const before = hits();
+      assertEquals(await cluster.call(index, "GET", key), "v");
+      const reader = cluster.nodes[hits().findIndex((count, i) => count > before[i]!)]!.running.node;
+      const [first] = node.insight.planKey(encode(key), Access.Read).nodes;
+      assertEquals(node.topology.nodes[first!]!.host, reader.topology.local.host, `${key} at node ${index}`);
+    }
+  }
+});
