@@ -89,7 +89,7 @@ dyn_o_mite:
   #data_store_sync: normal
 
   # Maximum memory for the keys of the embedded engine; 0 for no limit. data_store_maxmemory_policy
-  # selects what happens at the limit. CONFIG SET changes it while the node runs.
+  # selects what happens at the limit. CONFIG SET maxmemory changes it at run time.
   #data_store_maxmemory: 0
 
   # Which keys the embedded engine evicts at data_store_maxmemory, as in Redis. With noeviction and a
@@ -127,7 +127,7 @@ dyn_o_mite:
 
   # ---- Consistency ----
 
-  # What a read returns. dc_one: the value of the nearest replica. dc_quorum: the latest value; a
+  # What a read returns. dc_one: the value of a single replica. dc_quorum: the latest value; a
   # majority of the racks in the local datacenter has to be up. dc_safe_quorum: the same with
   # replication: ordered; see docs/concepts/leaderless.md for leaderless. dc_each_safe_quorum: also
   # needs a majority in every other datacenter. Raise it to read the latest writes; lower it for

@@ -106,7 +106,7 @@ export type Conf = {
   readonly dataStoreSync: "full" | "normal" | "off";
   /**
    * `data_store_maxmemory`: Maximum memory for the keys of the embedded engine; 0 for no limit.
-   * data_store_maxmemory_policy selects what happens at the limit. CONFIG SET changes it while the node runs.
+   * data_store_maxmemory_policy selects what happens at the limit. CONFIG SET maxmemory changes it at run time.
    */
   readonly maxMemoryBytes: number;
   /**
@@ -168,7 +168,7 @@ export type Conf = {
    */
   readonly hashTagPrefixes: readonly string[];
   /**
-   * `read_consistency`: What a read returns. dc_one: the value of the nearest replica. dc_quorum: the latest value; a
+   * `read_consistency`: What a read returns. dc_one: the value of a single replica. dc_quorum: the latest value; a
    * majority of the racks in the local datacenter has to be up. dc_safe_quorum: the same with replication: ordered; see
    * docs/concepts/leaderless.md for leaderless. dc_each_safe_quorum: also needs a majority in every other datacenter.
    * Raise it to read the latest writes; lower it for shorter latency and to keep reading while racks are down.

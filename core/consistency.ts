@@ -3,7 +3,7 @@
  * are C Dynomite's.
  *
  *     level                 replicas that must answer          replies that differ
- *     dc_one                the nearest replica                -
+ *     dc_one                one replica                        -
  *     dc_quorum             a majority of the local racks      the first one is the answer
  *     dc_safe_quorum        a majority of the local racks      an error
  *     dc_each_safe_quorum   a majority in every datacenter     an error

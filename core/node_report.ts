@@ -1,6 +1,6 @@
 /**
- * What a node reports to the others about itself: as soon as it connects to them, so that they connect to it at once, and every
- * few seconds, for the dashboard. It is a notice with JSON (peer_codec.ts).
+ * What a node reports to the others: as soon as it connects to them, so that they connect to it at once, and every few
+ * seconds, for the dashboard. It is a notice with JSON (peer_codec.ts).
  */
 import {
   array,

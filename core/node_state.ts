@@ -1,6 +1,6 @@
 /**
- * The states of a node, and the requests that each allows. To warm up a node whose store is empty or stale, an operator
- * puts it through
+ * The states of a node, and the requests that each allows. With `replication: leaderless`, an operator warms up an
+ * empty or stale node by putting it through
  *
  *     STANDBY  ->  WRITES_ONLY  ->  (copy the data)  ->  RESUMING  ->  NORMAL
  *

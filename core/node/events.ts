@@ -12,7 +12,7 @@ export type NodeEvent =
   | { readonly type: "ring"; readonly version: number; readonly nodes: readonly string[] }
   /** The state of this or another node changed, as far as this node knows. */
   | { readonly type: "state"; readonly node: string; readonly state: NodeState; readonly before: NodeState }
-  /** Replicas missed `count` more writes; they are stale until repaired. */
+  /** Replicas missed `count` more writes. Without a log, they are stale until repaired. */
   | { readonly type: "missed_writes"; readonly count: number };
 
 export interface NodeSnapshot {

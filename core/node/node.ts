@@ -1,5 +1,5 @@
 /**
- * One node: builds the request path from the parts it is given, and starts and stops everything in order. mod.ts
+ * One node: builds the request path from the parts it is given, and starts and stops everything in order. conf/setup
  * decides which protocol, datastore, network and clock it gets; in tests that is the simulator.
  *
  *     start()  ports -> datastore -> peer port serves -> seeds -> links to peers -> gossip -> client port serves

@@ -12,7 +12,7 @@ export class Stats {
   client_non_quorum_w_responses = 0;
   client_non_quorum_r_responses = 0;
   fragments = 0;
-  /** Copies of writes that a replica did not take. It is stale until repaired. */
+  /** Copies of writes that a replica did not take. Without a log, it is stale until repaired. */
   missed_writes = 0;
   /** Writes sent to another rack of a remote datacenter because the preferred one was down. */
   remote_peer_failover_requests = 0;

@@ -40,7 +40,7 @@ export const commands = [
   },
   {
     name: "healthcheck",
-    usage: "[host:port] [--live]",
+    usage: "[host:port] [--live | --safe-to-stop]",
     doc: "exit with 0 if the node is ready for clients, otherwise with 1 and the reason",
   },
   {

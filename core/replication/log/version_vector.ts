@@ -102,7 +102,7 @@ export class VersionVector {
     }
   }
   /**
-   * Of this datacenter only: the epoch of another one may be older, and still continue. With as many epochs as it remembers,
+   * Of this datacenter only: the epoch of another one may be older, and still last. With as many epochs as it remembers,
    * there are no earlier ones, or an earlier version of this program has forgotten them.
    */
   #forgetOldest(datacenter: number): void {
