@@ -1,5 +1,5 @@
 /** Scripts that take longer than `primary_timeout`, on three racks. The node that runs one isn't replaced meanwhile. */
-import { assertEquals } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
 import { ProcessCluster } from "../support/process_cluster.ts";
 import { until } from "../support/program.ts";
 import { LOOPBACK_ADDRESSES, startRedis, testWith } from "../support/real_servers.ts";
@@ -28,11 +28,12 @@ for (const engine of ["Redis servers", "the embedded engine"]) {
         "timeout: 20000",
       ];
       await using cluster = await ProcessCluster.start(nodes, lines);
-      await waitForReplicas(cluster);
+      const primary = await waitForReplicas(cluster);
+      const countEpochs = () => Promise.all(nodes.map(async (_, node) => (await cluster.stats(node)).epochs));
       using first = await cluster.connect(0);
       await first.call("EVAL", SCRIPT, 1, "first", 50_000_000);
-      // Meanwhile, the first primary may have handed over to the node that should lead.
-      const primary = await waitForReplicas(cluster);
+      const epochs = await countEpochs();
+      assert(Number(epochs[primary]) > 0);
       using client = await cluster.connect((primary + 1) % 3);
       using writer = await cluster.connect((primary + 2) % 3);
       // How long a script takes depends on the load of the machine, so each counts twice as far as the last one.
@@ -44,7 +45,7 @@ for (const engine of ["Redis servers", "the embedded engine"]) {
         const [runs, written] = await Promise.all([running, writes]);
         duration = performance.now() - begunAt;
         assertEquals([runs.text, written.at(-1)!.text], [`${rounds}`, `${100 * rounds}`]);
-        assertEquals(await waitForReplicas(cluster), primary);
+        assertEquals(await countEpochs(), epochs);
       }
       for (const [node] of nodes.entries()) {
         using reader = await cluster.connect(node);

@@ -3,6 +3,7 @@ import { ProcessCluster } from "../support/process_cluster.ts";
 import { until } from "../support/program.ts";
 import { LOOPBACK_ADDRESSES, startRedis, testWith } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";
+import { waitForReplicas } from "../support/redis_racks.ts";
 
 const KEYS = 2000;
 const VALUE = "x".repeat(2000);
@@ -17,7 +18,7 @@ testWith([LOOPBACK_ADDRESSES, "redis-server"], "keys that one server evicts are 
     const stats = await Promise.all([0, 1, 2].map((node) => cluster.stats(node)));
     return stats.findIndex(({ placements_led }) => placements_led === 1);
   };
-  await until("there is a primary", async () => await ledBy() >= 0);
+  await waitForReplicas(cluster);
   using client = await cluster.connect(0);
   await client.pipeline(Array.from({ length: KEYS }, (_, i) => ["SET", `key ${i}`, VALUE]));
   const sizes = async () =>

@@ -4,8 +4,9 @@ import { until } from "./program.ts";
 import { type RealServer, startRedis } from "./real_servers.ts";
 import { RespClient } from "./resp_client.ts";
 
-/** The part of /topology that tells which replicas are getting copies of keys. */
+/** The part of /topology with the primary, and the replicas that are getting copies of keys. */
 interface Ring {
+  readonly placements: readonly { readonly primary: string | null; readonly replicas: readonly { node: string }[] }[];
   readonly datacenters: readonly {
     readonly racks: readonly {
       readonly nodes: readonly {
@@ -40,19 +41,22 @@ export async function withRedisRacks(body: (racks: RedisRacks) => Promise<void>)
 
 /**
  * Waits until all replicas of the only log have their first copy of the keys: before that, they don't count for a
- * majority. Returns the index of the primary.
+ * majority. Also waits until the first primary has handed over to the preferred one, and returns its index.
  */
 export async function waitForReplicas(cluster: ProcessCluster): Promise<number> {
+  const ringAt = async (node: number) => JSON.parse((await cluster.fetch(node, "/topology")).body) as Ring;
   let primary = -1;
-  await until("a node is the primary", async () => {
+  await until("the preferred replica is the primary", async () => {
     const stats = await Promise.all(cluster.nodes.map((_, node) => cluster.stats(node)));
-    return (primary = stats.findIndex(({ placements_led }) => placements_led === 1)) >= 0;
+    primary = stats.findIndex(({ placements_led }) => placements_led === 1);
+    const log = primary < 0 ? undefined : (await ringAt(primary)).placements[0];
+    return log !== undefined && log.primary === log.replicas[0]!.node;
   });
   using client = await cluster.connect(0);
   // A write shows which ones have joined.
   await client.pipeline([["SET", "first", ""], ["DEL", "first"]]);
   await until("all replicas are complete", async () => {
-    const { datacenters } = JSON.parse((await cluster.fetch(primary, "/topology")).body) as Ring;
+    const { datacenters } = await ringAt(primary);
     const all = datacenters.flatMap(({ racks }) => racks.flatMap(({ nodes }) => nodes));
     return all.every(({ replicas }) => replicas.lag_entries === 0 && replicas.keys_copied === null);
   });
