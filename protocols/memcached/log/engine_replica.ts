@@ -62,7 +62,7 @@ class ItemReplica extends EngineReplica {
     this.#range = range;
   }
 
-  execute(command: ClientCommand, task: ExecuteTask): void {
+  protected executeNow(command: ClientCommand, task: ExecuteTask): void {
     const { expiry, eviction } = this.#host.engine;
     expiry.mode = ExpiryMode.Remove;
     expiry.onRemoved = this.#onRemoved;
@@ -75,7 +75,7 @@ class ItemReplica extends EngineReplica {
   readonly #owns = (key: Uint8Array): boolean => this.#range.owns(key);
   readonly #onRemoved = (_: number, key: Uint8Array): void => this.#effects.add(deletionOf(decodeLatin1(key)));
 
-  read(command: ClientCommand, task: ExecuteTask): void {
+  protected readNow(command: ClientCommand, task: ExecuteTask): void {
     task.executed(this.#answer(command), this.#effects);
   }
 
@@ -138,7 +138,7 @@ class ItemReplica extends EngineReplica {
     return this.#reply.set(bytes, 0, bytes.length, ReplyKind.Error);
   }
 
-  apply(effects: EffectList, task: ApplyTask): void {
+  protected applyNow(effects: EffectList, task: ApplyTask): void {
     const { engine: { expiry, items, isFull }, onFailure } = this.#host;
     if (isFull && this.#addsData(effects)) return task.applied(true);
     expiry.mode = ExpiryMode.Ignore;

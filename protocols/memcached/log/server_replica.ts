@@ -2,7 +2,7 @@
  * A Memcached server as the storage of a replica set's replica (core/effects/replica_datastore.ts). It evicts keys
  * without notice, so a replica can lack a key that others have. But it never has another value.
  */
-import { type ClientCommand, copyCommand, type Effect, type KeyName } from "../../../core/effects/effect.ts";
+import type { ClientCommand, Effect, KeyName } from "../../../core/effects/effect.ts";
 import { EffectList } from "../../../core/effects/effect_list.ts";
 import type {
   ApplyTask,
@@ -11,8 +11,8 @@ import type {
   KeyRange,
   ReplicaDatastore,
 } from "../../../core/effects/replica_datastore.ts";
+import { type KeyFilter, SequentialReplica } from "../../../core/effects/sequential_replica.ts";
 import { decodeLatin1, encodeLatin1 } from "../../../core/lib/bytes.ts";
-import { Deque } from "../../../core/lib/deque.ts";
 import { ReplyKind } from "../../../core/reply.ts";
 import { Access, type Request } from "../../../core/request.ts";
 import type { Clock } from "../../../core/system/clock.ts";
@@ -41,21 +41,19 @@ export interface Server {
   slowCalls: number;
 }
 
-export class ServerReplica implements ReplicaDatastore {
+export class ServerReplica extends SequentialReplica implements ReplicaDatastore {
   readonly deletesExpired = true;
   readonly #server: Server;
   readonly #range: KeyRange;
   readonly #requests = new RequestReader();
-  /** Calls that wait for one that needs several steps; undefined if there is none. */
-  #held: Deque<() => void> | undefined;
 
   constructor(server: Server, range: KeyRange) {
+    super();
     this.#server = server;
     this.#range = range;
   }
 
-  execute(command: ClientCommand, task: ExecuteTask): void {
-    if (this.#held !== undefined) return this.#held.push(this.execute.bind(this, copyCommand(command), task));
+  protected executeNow(command: ClientCommand, task: ExecuteTask): void {
     const { link, parts: { clock } } = this.#server;
     const key = askedKey(command);
     if (key !== undefined) {
@@ -67,8 +65,8 @@ export class ServerReplica implements ReplicaDatastore {
     const time = flushTimeOf(request, now);
     this.#inSteps(() => this.#flush(time), () => task.executed(OK, EffectList.of([flushEffect(time)])), task);
   }
-  read(command: ClientCommand, task: ExecuteTask): void {
-    this.execute(command, task);
+  protected readNow(command: ClientCommand, task: ExecuteTask): void {
+    this.executeNow(command, task);
   }
   #run(request: Request, task: ExecuteTask): void {
     const { link, mask } = this.#server;
@@ -83,8 +81,7 @@ export class ServerReplica implements ReplicaDatastore {
     });
   }
 
-  apply(effects: EffectList, task: ApplyTask): void {
-    if (this.#held !== undefined) return this.#held.push(this.apply.bind(this, EffectList.of(effects.decode()), task));
+  protected applyNow(effects: EffectList, task: ApplyTask): void {
     for (effects.rewind(); effects.next();) {
       if (effects.hasKeys) continue;
       const all = effects.decode();
@@ -114,12 +111,10 @@ export class ServerReplica implements ReplicaDatastore {
     await link.ask(requestOf(["mn"]));
   }
 
-  copyKeys(keys: readonly KeyName[], task: CopyTask): void {
-    if (this.#held !== undefined) return this.#held.push(() => this.copyKeys(keys, task));
+  protected copyKeysNow(keys: readonly KeyName[], task: CopyTask): void {
     this.#copy(keys.map(({ key }) => key), undefined, task);
   }
-  copyNext(cursor: string | undefined, count: number, task: CopyTask): void {
-    if (this.#held !== undefined) return this.#held.push(() => this.copyNext(cursor, count, task));
+  protected copyNextNow(cursor: string | undefined, count: number, task: CopyTask): void {
     const page = this.#server.scans.next(cursor, Math.min(count, COPIED_KEYS_MAX), this.#owns);
     this.#copy(page.keys, page.cursor, task);
   }
@@ -131,14 +126,13 @@ export class ServerReplica implements ReplicaDatastore {
     link.whenAnswered((isAnswered) => isAnswered ? task.copied(values, cursor) : task.failed());
   }
 
-  clear(task: ApplyTask, isIncluded?: (key: Uint8Array) => boolean): void {
-    if (this.#held !== undefined) return this.#held.push(() => this.clear(task, isIncluded));
+  protected clearNow(task: ApplyTask, isIncluded?: KeyFilter): void {
     this.#inSteps(() => this.#removeKeys(isIncluded), () => task.applied(false), task);
   }
   async #flush(time: number): Promise<void> {
     await (time === 0 ? this.#removeKeys() : this.#server.link.ask(requestOf(["flush_all", `${time}`])));
   }
-  async #removeKeys(isIncluded?: (key: Uint8Array) => boolean): Promise<void> {
+  async #removeKeys(isIncluded?: KeyFilter): Promise<void> {
     const { link, dumps } = this.#server;
     const isAll = this.#range.isWhole && isIncluded === undefined;
     // The dump has to see the keys of earlier calls. A server can be started with an option that forbids flush_all.
@@ -161,14 +155,11 @@ export class ServerReplica implements ReplicaDatastore {
 
   /** Later calls wait until `run` has settled, and `answer` was called. */
   #inSteps(run: () => Promise<void>, answer: () => void, task: { failed(): void }): void {
-    const held = this.#held = new Deque<() => void>();
+    this.deferCalls();
     this.#server.slowCalls++;
     const end = (answer: () => void) => {
       this.#server.slowCalls--;
-      answer();
-      this.#held = undefined;
-      // One of them can need several steps itself. Then the others wait for it.
-      for (let call = held.shift(); call !== undefined; call = held.shift()) call();
+      this.resumeCalls(answer);
     };
     run().then(() => end(answer), () => end(() => task.failed()));
   }

@@ -1,14 +1,29 @@
 /** What the replicas of the embedded engine and of a server both do with the requests that they get. */
+import type { KeyRange } from "../../../core/effects/replica_datastore.ts";
 import type { ByteRange } from "../../../core/lib/bytes.ts";
 import type { Request } from "../../../core/request.ts";
 import type { RequestParser } from "../../../core/protocol.ts";
+import { syntaxError } from "../../../core/storage/embedded/command_error.ts";
 
-export const cannotSwap = "ERR SWAPDB needs racks whose nodes have equal tokens (option replication)";
+/**
+ * The databases that FLUSHDB or FLUSHALL empties, of `count`; undefined for other commands. A replica deletes only the
+ * keys of its replica set there.
+ */
+export function flushedBy({ command: { name }, database }: Request, count: number): readonly number[] | undefined {
+  return name === "flushdb" ? [database] : name === "flushall" ? allDatabases(count) : undefined;
+}
+export function allDatabases(count: number): readonly number[] {
+  return Array.from({ length: count }, (_, database) => database);
+}
 
-/** True if FLUSHDB or FLUSHALL has no option other than SYNC or ASYNC. */
-export function isValidFlush(request: Request): boolean {
-  return request.argCount === 1 ||
-    (request.argCount === 2 && (request.isWord(1, "sync") || request.isWord(1, "async")));
+/** The error for a command that affects whole databases, if a replica of `range` can't run it. */
+export function databasesRefusal(request: Request, range: KeyRange): string | undefined {
+  const { command: { name }, argCount } = request;
+  if (name === "swapdb" && !range.isWhole) {
+    return "ERR SWAPDB needs racks whose nodes have equal tokens (option replication)";
+  }
+  if ((name !== "flushdb" && name !== "flushall") || argCount === 1) return undefined;
+  return argCount === 2 && (request.isWord(1, "sync") || request.isWord(1, "async")) ? undefined : syntaxError;
 }
 
 /** Parses a command or an effect of the log. The result is valid until the parser is used again. */

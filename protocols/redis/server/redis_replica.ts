@@ -6,11 +6,9 @@
  * log with the next command that is answered: there it has the same place as in the data.
  */
 import { decode, encode, encodeLatin1 } from "../../../core/lib/bytes.ts";
-import { Deque } from "../../../core/lib/deque.ts";
 import {
   type ClientCommand,
   CommandKind,
-  copyCommand,
   type Effect,
   isBlocking,
   type KeyName,
@@ -27,6 +25,7 @@ import type {
   ReplicaDatastore,
   StoredReplica,
 } from "../../../core/effects/replica_datastore.ts";
+import { type KeyFilter, SequentialReplica } from "../../../core/effects/sequential_replica.ts";
 import { noSink, Reply, ReplyKind, type ReplySink } from "../../../core/reply.ts";
 import type { Request } from "../../../core/request.ts";
 import { NO_TOUCH } from "../../../core/session.ts";
@@ -43,9 +42,8 @@ import { SlowApply } from "./slow_apply.ts";
 import type { DeletedKey } from "./deleted_keys.ts";
 import { SCAN_START } from "./replica_codec.ts";
 import { asWrite, deletionOf } from "../effects/key_commands.ts";
-import { cannotSwap, isValidFlush, parseLogged } from "../effects/replica_requests.ts";
+import { allDatabases, databasesRefusal, flushedBy, parseLogged } from "../effects/replica_requests.ts";
 import { readOutage } from "../failures.ts";
-import { syntaxError } from "../../../core/storage/embedded/command_error.ts";
 
 export interface RedisReplicaParts extends ScriptParts {
   readonly journal: Journal;
@@ -65,7 +63,7 @@ const DELETED_KEYS_MAX = 1000;
 const LARGE_BYTES = 1024 * 1024;
 const SUCCESS = Reply.of(encode("+OK\r\n"));
 
-export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica, ReplySink {
+export class RedisReplica extends SequentialReplica implements ReplicaDatastore, CallOwner, ScriptReplica, ReplySink {
   readonly deletesExpired = true;
   readonly parts: RedisReplicaParts;
   readonly #range: KeyRange;
@@ -77,10 +75,9 @@ export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica,
   readonly #batched = new BatchedCalls();
   readonly #known = new EffectList();
   #keepsEntries = false;
-  /** Calls that wait for one that needs several steps; undefined if there is none. */
-  #held: Deque<() => void> | undefined;
 
   constructor(parts: RedisReplicaParts, range: KeyRange) {
+    super();
     this.parts = parts;
     this.#range = range;
     this.#parser = parts.protocol.createRequestParser({ maxRequestBytes: Infinity });
@@ -118,8 +115,7 @@ export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica,
   }
 
   // ---- Commands
-  execute(command: ClientCommand, task: ExecuteTask): void {
-    if (this.#held !== undefined) return this.#hold(command, (copy) => this.execute(copy, task));
+  protected executeNow(command: ClientCommand, task: ExecuteTask): void {
     const { link, journal, codec, effects, clock, rights } = this.parts;
     if (!link.isOpen) return task.failed();
     this.#reported.lead();
@@ -130,7 +126,10 @@ export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica,
       this.#batched.pushOwn(request, effects, task);
       return link.send(request, this, 0);
     }
-    if (!this.#isOrdinary(request)) return this.#executeInSteps(request.copy(), task);
+    const refusal = databasesRefusal(request, this.#range);
+    if (refusal !== undefined) return this.refuse(refusal, task);
+    const databases = flushedBy(request, this.parts.databases);
+    if (databases !== undefined) return this.#executeFlush(request.copy(), databases, task);
     if (effects.runsScript(request) && runScript(this, request, task)) return;
     const now = Math.floor(clock.wall());
     const write = codec.toServer(effects.withAbsoluteTimes(request, now));
@@ -175,8 +174,7 @@ export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica,
     this.#send(write.command.byPrimary === "block" ? protocol.blocking!.copy(write) : write, execution);
     if (needsState) link.send(effects.queryFor(write), execution, 0);
   }
-  read(command: ClientCommand, task: ExecuteTask): void {
-    if (this.#held !== undefined) return this.#hold(command, (copy) => this.read(copy, task));
+  protected readNow(command: ClientCommand, task: ExecuteTask): void {
     if (!this.parts.link.isOpen) return task.failed();
     this.#read(this.#parse(command), task, false);
   }
@@ -194,9 +192,6 @@ export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica,
     this.#batched.push(isAtPrimary ? BatchedKind.ReadAtPrimary : BatchedKind.Read, request, 0, task);
     if (request.command.cursorArg === undefined) this.#send(request, this);
     else this.#send(...this.parts.cursors.adapt(request, this));
-  }
-  #hold(command: ClientCommand, run: (copy: ClientCommand) => void): void {
-    this.#held!.push(run.bind(undefined, copyCommand(command)));
   }
 
   /** The server has answered the oldest batched command. */
@@ -339,11 +334,7 @@ export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica,
   }
 
   // ---- Effects
-  apply(effects: EffectList, task: ApplyTask): void {
-    if (this.#held !== undefined) {
-      const copies = EffectList.of(effects.decode());
-      return this.#held.push(() => this.apply(copies, task));
-    }
+  protected applyNow(effects: EffectList, task: ApplyTask): void {
     if (!this.parts.link.isOpen) return task.failed();
     effects.rewind();
     while (effects.next()) if (!effects.hasKeys) return this.#applyInSteps(effects.decode(), task);
@@ -368,19 +359,20 @@ export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica,
   }
 
   // ---- Keys
-  copyKeys(keys: readonly KeyName[], task: CopyTask): void {
-    if (this.#held === undefined) this.#copies.copyKeys(keys, task);
-    else this.#held.push(() => this.copyKeys(keys, task));
+  protected copyKeysNow(keys: readonly KeyName[], task: CopyTask): void {
+    this.#copies.copyKeys(keys, task);
   }
-  copyNext(cursor: string | undefined, count: number, task: CopyTask): void {
-    if (this.#held === undefined) this.#copies.copyNext(cursor, count, task);
-    else this.#held.push(() => this.copyNext(cursor, count, task));
+  protected copyNextNow(cursor: string | undefined, count: number, task: CopyTask): void {
+    this.#copies.copyNext(cursor, count, task);
   }
 
-  clear(task: ApplyTask, isIncluded?: (key: Uint8Array) => boolean): void {
-    if (this.#held !== undefined) return this.#held.push(() => this.clear(task, isIncluded));
+  protected clearNow(task: ApplyTask, isIncluded?: KeyFilter): void {
     if (!this.parts.link.isOpen) return task.failed();
-    this.inSteps(() => this.#removeKeys(this.#allDatabases, isIncluded), () => task.applied(false), task);
+    this.inSteps(
+      () => this.#removeKeys(allDatabases(this.parts.databases), isIncluded),
+      () => task.applied(false),
+      task,
+    );
   }
 
   // ---- Scripts
@@ -397,28 +389,17 @@ export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica,
   inSteps(run: () => Promise<void>, answer: () => void, task: { failed(): void }): void {
     this.willChangeAll();
     const { link } = this.parts;
-    const held = this.#held = new Deque<() => void>();
+    this.deferCalls();
     link.slowCalls++;
     const end = (answer: () => void) => {
       link.slowCalls--;
-      // Calls that are made meanwhile come behind those that wait.
-      this.#done(answer);
-      this.#held = undefined;
-      // One of them can need several steps itself. Then the others wait for it.
-      for (let call = held.shift(); call !== undefined; call = held.shift()) call();
+      this.resumeCalls(() => this.#done(answer));
     };
     run().then(() => end(answer), () => end(() => task.failed()));
   }
 
-  #isOrdinary({ command: { name } }: Request): boolean {
-    return name !== "flushdb" && name !== "flushall" && (name !== "swapdb" || this.#range.isWhole);
-  }
-  /** FLUSHDB and FLUSHALL must delete only the keys of this replica set. */
-  #executeInSteps(request: Request, task: ExecuteTask): void {
+  #executeFlush(request: Request, databases: readonly number[], task: ExecuteTask): void {
     const { codec, effects, clock } = this.parts;
-    const databases = this.#flushedBy(request);
-    if (databases === undefined) return this.refuse(cannotSwap, task);
-    if (!isValidFlush(request)) return this.refuse(syntaxError, task);
     let denial: Reply | undefined;
     this.inSteps(
       async () => {
@@ -438,7 +419,7 @@ export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica,
     let isRefused = false;
     const run = async () => {
       for (let i = 0; i < effects.length && !isRefused;) {
-        const databases = this.#flushedBy(this.#parse(asWrite(effects[i]!)));
+        const databases = flushedBy(this.#parse(asWrite(effects[i]!)), this.parts.databases);
         let end = i + 1;
         if (databases !== undefined) await this.#removeKeys(databases);
         else {
@@ -457,13 +438,6 @@ export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica,
     });
   }
 
-  get #allDatabases(): readonly number[] {
-    return Array.from({ length: this.parts.databases }, (_, database) => database);
-  }
-  /** The databases that FLUSHDB or FLUSHALL empties; undefined for other commands. */
-  #flushedBy({ command: { name }, database }: Request): readonly number[] | undefined {
-    return name === "flushdb" ? [database] : name === "flushall" ? this.#allDatabases : undefined;
-  }
   /** Returns the error of a server that denies FLUSHDB. */
   async #flush(databases: readonly number[]): Promise<Reply | undefined> {
     const { link, codec } = this.parts;
@@ -473,7 +447,7 @@ export class RedisReplica implements ReplicaDatastore, CallOwner, ScriptReplica,
     this.#check(reply);
     return undefined;
   }
-  async #removeKeys(databases: readonly number[], isIncluded?: (key: Uint8Array) => boolean): Promise<void> {
+  async #removeKeys(databases: readonly number[], isIncluded?: KeyFilter): Promise<void> {
     if (this.#range.isWhole && isIncluded === undefined && await this.#flush(databases) === undefined) return;
     this.#reported.clear();
     // The server has other keys too, or refuses FLUSHDB: the keys are deleted one by one.

@@ -5,17 +5,16 @@
  *
  * All replicas of a node share one engine, and each sees only its own keys.
  */
-import type { ClientCommand, Effect, KeyName } from "../../../effects/effect.ts";
-import type { EffectList } from "../../../effects/effect_list.ts";
+import type { Effect, KeyName } from "../../../effects/effect.ts";
 import type {
   ApplyTask,
   CopyTask,
-  ExecuteTask,
   KeyRange,
   ReplicaDatastore,
   ReplicaState,
   StoredReplica,
 } from "../../../effects/replica_datastore.ts";
+import { type KeyFilter, SequentialReplica } from "../../../effects/sequential_replica.ts";
 import { encodeLatin1 } from "../../../lib/bytes.ts";
 import type { Dataset } from "../dataset.ts";
 import type { ReplicaHost } from "../embedded_datastore.ts";
@@ -32,34 +31,28 @@ const PAGES_MAX = 512;
 type EngineReplicaParts = Pick<ReplicaHost, "engine" | "executor" | "onFailure">;
 
 /** A subclass has what depends on the protocol. */
-export abstract class EngineReplica implements ReplicaDatastore {
+export abstract class EngineReplica extends SequentialReplica implements ReplicaDatastore {
   readonly #parts: EngineReplicaParts;
   readonly #range: KeyRange;
   /** Undefined for an engine in memory: its log would be lost with it. */
   readonly #stored: StoredLogs | undefined;
 
   constructor(parts: EngineReplicaParts, range: KeyRange) {
+    super();
     this.#parts = parts;
     this.#range = range;
     this.#stored = parts.engine.file?.logs;
   }
 
-  abstract execute(command: ClientCommand, task: ExecuteTask): void;
-  abstract read(command: ClientCommand, task: ExecuteTask): void;
-  abstract apply(effects: EffectList, task: ApplyTask): void;
   /** Gives the key the value that it has now, or deletes it. */
   protected abstract copyOf(dataset: Dataset, key: Uint8Array): Effect;
-  /** Returns true if a call has to wait. Then it is made again later. */
-  protected postpones(_call: () => void): boolean {
-    return false;
-  }
 
   get keyCount(): number | undefined {
     const share = this.#range.isWhole ? 1 : this.#range.share;
     return share && Math.round(share * this.#parts.engine.keyCount);
   }
 
-  copyKeys(keys: readonly KeyName[], task: CopyTask): void {
+  protected copyKeysNow(keys: readonly KeyName[], task: CopyTask): void {
     this.#copy(task, () => {
       const { engine } = this.#parts;
       const values = keys.map(({ database, key }) => this.copyOf(engine.dataset(database), encodeLatin1(key)));
@@ -67,7 +60,7 @@ export abstract class EngineReplica implements ReplicaDatastore {
     });
   }
 
-  copyNext(cursor: string | undefined, count: number, task: CopyTask): void {
+  protected copyNextNow(cursor: string | undefined, count: number, task: CopyTask): void {
     this.#copy(task, () => {
       const { engine } = this.#parts;
       const values: Effect[] = [];
@@ -86,7 +79,6 @@ export abstract class EngineReplica implements ReplicaDatastore {
     });
   }
   #copy(task: CopyTask, read: () => [values: readonly Effect[], cursor: string | undefined]): void {
-    if (this.postpones(() => this.#copy(task, read))) return;
     const { expiry } = this.#parts.engine;
     let result;
     // Keys that have expired are copied, too: the primary logs their deletion later.
@@ -101,8 +93,7 @@ export abstract class EngineReplica implements ReplicaDatastore {
     task.copied(...result);
   }
 
-  clear(task: ApplyTask, isIncluded?: (key: Uint8Array) => boolean): void {
-    if (this.postpones(() => this.clear(task, isIncluded))) return;
+  protected clearNow(task: ApplyTask, isIncluded?: KeyFilter): void {
     try {
       this.removeKeys(this.#parts.engine.datasets, isIncluded);
     } catch (error) {
@@ -111,7 +102,7 @@ export abstract class EngineReplica implements ReplicaDatastore {
     task.applied(false);
   }
 
-  protected removeKeys(databases: readonly Dataset[], isIncluded?: (key: Uint8Array) => boolean): void {
+  protected removeKeys(databases: readonly Dataset[], isIncluded?: KeyFilter): void {
     const { engine, executor } = this.#parts;
     executor.changedAll?.();
     if (this.#range.isWhole && isIncluded === undefined) {

@@ -7,7 +7,6 @@ import {
   EffectKind,
   isBlocking,
 } from "../../../../core/effects/effect.ts";
-import { Deque } from "../../../../core/lib/deque.ts";
 import { Needs } from "../../effects/needs.ts";
 import type { LoggedEffects } from "../../effects/logged_effects.ts";
 import { EffectList } from "../../../../core/effects/effect_list.ts";
@@ -17,7 +16,6 @@ import type { ApplyTask, ExecuteTask, KeyRange } from "../../../../core/effects/
 import { Reply, ReplyKind } from "../../../../core/reply.ts";
 import { Access, KeyList, type Request } from "../../../../core/request.ts";
 import type { DatastoreStats } from "../../../../core/stats/upstream_stats.ts";
-import type { Dataset } from "../../../../core/storage/embedded/dataset.ts";
 import type { Executor, WriteRecorder } from "../../../../core/storage/embedded/embedded_datastore.ts";
 import type { Engine } from "../../../../core/storage/embedded/engine.ts";
 import { ExpiryMode } from "../../../../core/storage/embedded/expiry.ts";
@@ -25,8 +23,7 @@ import { copyOf } from "./key_copies.ts";
 import { EngineReplica } from "../../../../core/storage/embedded/replica/engine_replica.ts";
 import { ReplyFormat, RespWriter } from "../../wire/encode.ts";
 import { asWrite, deletionOf, overwrite } from "../../effects/key_commands.ts";
-import { cannotSwap, isValidFlush, parseLogged } from "../../effects/replica_requests.ts";
-import { syntaxError } from "../../../../core/storage/embedded/command_error.ts";
+import { databasesRefusal, flushedBy, parseLogged } from "../../effects/replica_requests.ts";
 
 /** Scripts are stopped after 5 s. */
 const PAUSE_MS = 6_000;
@@ -56,16 +53,10 @@ export class EmbeddedReplica extends EngineReplica {
   readonly #effects = new EffectList();
   /** The write inside a script or a transaction that is running. */
   #running: Request | undefined;
-  /** Calls that wait for a script; undefined if there is none. */
-  #held: Deque<() => void> | undefined;
   /** The command that was to be executed has to wait. */
   #isPostponed = false;
-  /** The other nodes are told. */
-  #isPausing = false;
-  /** They know that the next script can take long. */
+  /** The other nodes know that the next script can take long. */
   #isAnnounced = false;
-  /** The next call is one that has waited. */
-  #isReleased = false;
   #runningNeeds: Needs = Needs.Nothing;
   #runningSince = 0;
 
@@ -77,43 +68,16 @@ export class EmbeddedReplica extends EngineReplica {
   }
 
   // ---- Commands
-  /**
-   * A script that can take long runs a little later, when the other nodes know that this one will be silent. Later
-   * calls wait for it, also those that are made while it is answered: the answers have the order of the calls.
-   */
+  /** A script that can take long runs a little later, when the other nodes know that this one will be silent. */
   #executeLater(command: ClientCommand, task: ExecuteTask): void {
     const copy = copyCommand(command);
-    this.#held ??= new Deque<() => void>();
-    this.#isPausing = true;
+    this.deferCalls();
     this.#parts.pause(PAUSE_MS, () => {
-      this.#isPausing = false;
-      this.#isAnnounced = this.#isReleased = true;
-      this.execute(copy, task);
-      this.#release();
+      this.#isAnnounced = true;
+      this.resumeCalls(() => this.executeNow(copy, task));
     });
   }
-  /** One of the calls can be such a script itself. Then the others wait for it. */
-  #release(): void {
-    const held = this.#held;
-    if (held === undefined) return;
-    while (!this.#isPausing && held.length > 0) {
-      this.#isReleased = true;
-      held.shift()!();
-    }
-    if (!this.#isPausing) this.#held = undefined;
-  }
-  /** True if a call has to wait. It is false once for each call that is released. */
-  get #mustWait(): boolean {
-    if (this.#held === undefined) return false;
-    const mustWait = !this.#isReleased;
-    this.#isReleased = false;
-    return mustWait;
-  }
-  execute(command: ClientCommand, task: ExecuteTask): void {
-    if (this.#mustWait) {
-      const copy = copyCommand(command);
-      return this.#held!.push(() => this.execute(copy, task));
-    }
+  protected executeNow(command: ClientCommand, task: ExecuteTask): void {
     const { expiry, eviction } = this.#parts.engine;
     expiry.mode = ExpiryMode.Remove;
     expiry.onRemoved = this.#onExpired;
@@ -196,8 +160,10 @@ export class EmbeddedReplica extends EngineReplica {
     const refusal = this.#refusalOf(request);
     if (refusal !== undefined) return this.#answer(refusal);
     if (command.kind === CommandKind.Read) return this.#run(request);
-    const databases = this.#flushedBy(request);
-    if (databases !== undefined) return this.#flush(request, databases);
+    if (this.#flush(request)) {
+      this.#answer(undefined);
+      return effects.addEffects(request, engine.clock.wall(), this.#reply, undefined, this.#effects);
+    }
     if (effects.isOwnEffect(request)) {
       this.#run(request);
       if (this.#reply.kind === ReplyKind.Error) return;
@@ -260,7 +226,7 @@ export class EmbeddedReplica extends EngineReplica {
   #refusalOf(request: Request): string | undefined {
     const { engine, executor } = this.#parts;
     if (engine.isFull && executor.refuse(request)) return executor.refusalText(engine.file?.problem);
-    return request.command.name === "swapdb" && !this.#range.isWhole ? cannotSwap : undefined;
+    return databasesRefusal(request, this.#range);
   }
   /** Sets the reply to this error, or to OK. */
   #answer(error: string | undefined): void {
@@ -271,11 +237,7 @@ export class EmbeddedReplica extends EngineReplica {
     this.#reply.set(out.bytes, 0, out.length, error === undefined ? ReplyKind.Value : ReplyKind.Error);
   }
 
-  read(command: ClientCommand, task: ExecuteTask): void {
-    if (this.#mustWait) {
-      const copy = copyCommand(command);
-      return this.#held!.push(() => this.read(copy, task));
-    }
+  protected readNow(command: ClientCommand, task: ExecuteTask): void {
     this.#effects.clear();
     try {
       this.#run(this.#parseCommand(command));
@@ -286,11 +248,7 @@ export class EmbeddedReplica extends EngineReplica {
   }
 
   // ---- Effects and keys
-  apply(effects: EffectList, task: ApplyTask): void {
-    if (this.#mustWait) {
-      const copies = EffectList.of(effects.decode());
-      return this.#held!.push(() => this.apply(copies, task));
-    }
+  protected applyNow(effects: EffectList, task: ApplyTask): void {
     const { engine: { expiry, isFull }, executor } = this.#parts;
     const { refusesLaterWrites = false } = executor;
     expiry.mode = ExpiryMode.Ignore;
@@ -306,8 +264,7 @@ export class EmbeddedReplica extends EngineReplica {
     task.applied(false);
   }
   #apply(request: Request): void {
-    const databases = this.#flushedBy(request);
-    if (databases !== undefined) return this.removeKeys(databases);
+    if (this.#flush(request)) return;
     try {
       this.#run(request);
     } catch (error) {
@@ -328,25 +285,14 @@ export class EmbeddedReplica extends EngineReplica {
   }
 
   protected readonly copyOf = copyOf;
-  protected override postpones(call: () => void): boolean {
-    if (!this.#mustWait) return false;
-    this.#held!.push(call);
-    return true;
-  }
 
-  /** The databases that FLUSHDB or FLUSHALL empties; undefined for other commands. */
-  #flushedBy(request: Request): readonly Dataset[] | undefined {
-    const { name } = request.command;
-    if (name !== "flushdb" && name !== "flushall") return undefined;
+  /** Runs FLUSHDB or FLUSHALL. Returns false for other commands. */
+  #flush(request: Request): boolean {
     const { engine } = this.#parts;
-    return name === "flushdb" ? [engine.dataset(request.database)] : engine.datasets;
-  }
-  /** Deletes only the keys of this replica set. */
-  #flush(request: Request, databases: readonly Dataset[]): void {
-    const { engine, effects } = this.#parts;
-    const isValid = isValidFlush(request);
-    if (isValid) this.removeKeys(databases);
-    this.#answer(isValid ? undefined : syntaxError);
-    effects.addEffects(request, engine.clock.wall(), this.#reply, undefined, this.#effects);
+    const databases = flushedBy(request, engine.databases);
+    if (databases === undefined) return false;
+    // The engine creates a database when it is first used.
+    this.removeKeys(databases.length === 1 ? [engine.dataset(databases[0]!)] : engine.datasets);
+    return true;
   }
 }
