@@ -5,13 +5,10 @@
  * entries continues.
  */
 import type { Effect, EntryId } from "../../effects/effect.ts";
-import { CopySize } from "../replica/key_copy.ts";
-import { Copying } from "../replica/datastore_link.ts";
-import { effectBytes } from "../log/log_memory.ts";
+import { KeyWalk } from "../replica/key_walk.ts";
 import type { SharedReplica } from "../replica/shared.ts";
 import type { RecentChanges } from "./recent_changes.ts";
 import { namesOf } from "../log/merge.ts";
-import { toKeyName } from "../log/entry_log.ts";
 
 export interface CopyingReplica extends SharedReplica {
   readonly datacenters: {
@@ -36,37 +33,34 @@ export interface CopiedPart {
 export class DatacenterCopy {
   /** The next part. It is sent when its position can't be discarded any more. */
   part: CopiedPart | undefined;
-  /** Keys that were read. */
-  copiedKeys = 0;
   readonly #replica: CopyingReplica;
   readonly #epoch: number;
   readonly #hasAllKeys: boolean;
-  #isScanning: boolean;
-  #cursor: string | undefined;
-  readonly #names = new Set<string>();
+  readonly #walk: KeyWalk;
   /** The keys that this datacenter has changed since the entries that the other one has; undefined if unknown. */
   #changed: Set<string> | undefined;
-  /** `#names` has the keys that changed up to this position. */
+  /** The walk has the keys that changed up to this position. */
   #since: number;
   #isBusy = false;
-  readonly #size: CopySize;
 
   /** `position`: the other datacenter has what this one has logged up to there. */
   constructor(replica: CopyingReplica, position: number, hasAllKeys: boolean) {
     this.#replica = replica;
-    this.#size = new CopySize(replica.node.sizes.portion);
+    this.#walk = new KeyWalk(replica);
     this.#epoch = replica.log.epoch.epoch;
     this.#hasAllKeys = hasAllKeys;
     this.#changed = replica.datacenters.changedSince(position);
-    this.#isScanning = hasAllKeys || this.#changed === undefined;
-    const names = this.#isScanning ? [] : [...this.#changed!, ...replica.datacenters.settledSince(position)];
-    for (const name of names) this.#names.add(name);
+    if (hasAllKeys || this.#changed === undefined) this.#walk.isScanning = true;
+    else this.#walk.add([...this.#changed, ...replica.datacenters.settledSince(position)]);
     this.#since = replica.log.end;
   }
 
+  get copiedKeys(): number {
+    return this.#walk.sentKeys;
+  }
   /** Keys that are still to be read; undefined if their number is unknown. */
   get keysLeft(): number | undefined {
-    return this.#isScanning ? undefined : this.#names.size;
+    return this.#walk.isScanning ? undefined : this.#walk.namesLeft;
   }
 
   /** Reads the next part, unless there is one. */
@@ -77,30 +71,29 @@ export class DatacenterCopy {
     this.#replica.datastore.whenAnswered(() => this.#read(), () => this.#isBusy = false);
   }
   #read(): void {
-    const { datastore, log, datacenters } = this.#replica;
-    if (!this.#isScanning) {
+    const { log, datacenters } = this.#replica;
+    const walk = this.#walk;
+    if (!walk.isScanning) {
       const own = datacenters.changedSince(this.#since);
       const changed = this.#hasAllKeys ? log.changedKeys(this.#since) : own;
-      for (const name of [...changed ?? [], ...datacenters.settledSince(this.#since)]) this.#names.add(name);
+      walk.add([...changed ?? [], ...datacenters.settledSince(this.#since)]);
       if (own === undefined) this.#changed = undefined;
       for (const name of own ?? []) this.#changed?.add(name);
       this.#since = log.end;
       // The log doesn't know which ones changed.
-      this.#isScanning = changed === undefined;
+      walk.isScanning = changed === undefined;
     }
-    const call = (isLast: boolean) => new Copying((values, cursor) => this.#copied(values, cursor, isLast));
-    if (this.#isScanning) return datastore.copyNext(this.#cursor, this.#size.count, call(false));
-    const names = [...this.#names].slice(0, this.#size.count);
-    for (const name of names) this.#names.delete(name);
-    const isLast = this.#names.size === 0;
-    if (names.length === 0) this.#copied([], undefined, isLast);
-    else datastore.copyKeys(names.map(toKeyName), call(isLast));
+    if (walk.isDone) return this.#copied([], true);
+    // The keys that change during a scan follow it.
+    const wasScanning = walk.isScanning;
+    walk.read((copies, advance) => {
+      advance();
+      this.#copied(copies, !wasScanning && walk.isDone);
+    });
   }
-  #copied(copies: readonly Effect[], cursor: string | undefined, isLast: boolean): void {
+  #copied(copies: readonly Effect[], isLast: boolean): void {
     const { log, isPrimary, node, datacenters: { changes } } = this.#replica;
     if (!isPrimary || log.epoch.epoch !== this.#epoch) return;
-    this.#cursor = cursor;
-    if (cursor === undefined) this.#isScanning = false;
     const names = copies.map((copy) => namesOf(copy)[0]!);
     this.part = {
       position: log.end,
@@ -112,11 +105,7 @@ export class DatacenterCopy {
       hasAllKeys: this.#hasAllKeys,
       timestamp: node.timestamps.next(),
     };
-    node.counters.keysCopied += copies.length;
-    this.copiedKeys += copies.length;
-    const bytes = effectBytes(copies);
-    this.#size.note(copies, bytes);
-    node.after(node.copyPace.delayAfter(bytes, node.now), () => {
+    node.after(this.#walk.sent(copies), () => {
       this.#isBusy = false;
       if (this.#replica.isPrimary) this.#replica.scheduleFlush();
     });

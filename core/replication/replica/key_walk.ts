@@ -1,0 +1,72 @@
+/**
+ * Reads the values of many keys for another node, a part at a time: first the keys that it is given by name, then those
+ * of a scan. A part has about the size of one message, and the parts keep to `copy_rate`.
+ */
+import type { Effect } from "../../effects/effect.ts";
+import { toKeyName } from "../log/entry_log.ts";
+import { effectBytes } from "../log/log_memory.ts";
+import { Copying } from "./datastore_link.ts";
+import type { SharedReplica } from "./shared.ts";
+
+/** Keys that are read at once, at most. */
+const KEYS_MAX = 1024;
+const FIRST_KEYS = 16;
+
+export class KeyWalk {
+  /** The number of keys in the next part. It follows the size of the last values. */
+  count = FIRST_KEYS;
+  isScanning = false;
+  /** Keys sent so far, each time that they were. */
+  sentKeys = 0;
+  sentBytes = 0;
+  readonly #replica: SharedReplica;
+  readonly #names = new Set<string>();
+  #cursor: string | undefined;
+
+  constructor(replica: SharedReplica) {
+    this.#replica = replica;
+  }
+
+  /** The keys that were given by name and are still to be read. */
+  get namesLeft(): number {
+    return this.#names.size;
+  }
+  get isDone(): boolean {
+    return this.#names.size === 0 && !this.isScanning;
+  }
+  /** Must not be called while a part is read. */
+  add(names: Iterable<string>): void {
+    for (const name of names) this.#names.add(name);
+  }
+
+  /** Reads the next part. Unless `onRead` calls `advance`, the next call reads the same keys again. */
+  read(onRead: (copies: readonly Effect[], advance: () => void) => void): void {
+    const { datastore } = this.#replica;
+    const names = this.#names.values().take(this.count).toArray();
+    const isScan = this.isScanning && names.length === 0;
+    const call = new Copying((copies, cursor) =>
+      onRead(copies, () => {
+        for (const name of names) this.#names.delete(name);
+        if (!isScan) return;
+        this.#cursor = cursor;
+        this.isScanning = cursor !== undefined;
+      })
+    );
+    if (isScan) datastore.copyNext(this.#cursor, this.count, call);
+    else datastore.copyKeys(names.map(toKeyName), call);
+  }
+
+  /** Counts a part as sent. Returns the time to wait before the next one, in ms. */
+  sent(copies: readonly Effect[]): number {
+    const { node } = this.#replica;
+    const bytes = effectBytes(copies);
+    if (copies.length > 0) {
+      const fitting = Math.floor(copies.length * node.sizes.portion / Math.max(1, bytes));
+      this.count = Math.max(1, Math.min(KEYS_MAX, 2 * this.count, fitting));
+    }
+    this.sentKeys += copies.length;
+    this.sentBytes += bytes;
+    node.counters.keysCopied += copies.length;
+    return node.copyPace.delayAfter(bytes, node.now);
+  }
+}
