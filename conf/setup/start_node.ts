@@ -5,7 +5,7 @@ import { describeSelf, parseSeed } from "../own_node.ts";
 import { AUTO } from "../value_types.ts";
 import { machinesOf, workerConf } from "../worker_conf.ts";
 import { AdminServer, responderOf } from "../../core/admin/admin_server.ts";
-import { SystemClock, Tick } from "../../core/system/clock.ts";
+import { sleep, SystemClock, Tick } from "../../core/system/clock.ts";
 import { ArchiveFile } from "../../core/system/archive_file.ts";
 import { DescriptorReserve } from "../../core/system/descriptor_reserve.ts";
 import { type Logger, silentLogger, withFields } from "../../core/system/logger.ts";
@@ -208,7 +208,7 @@ export async function startNode(machine: Conf, overrides: Overrides = {}): Promi
     stop,
     async leave() {
       // Until the others know, they still send requests.
-      if (node.setState("LEAVING") === undefined) await new Promise<void>((resolve) => clock.after(LEAVE_MS, resolve));
+      if (node.setState("LEAVING") === undefined) await sleep(LEAVE_MS, clock);
       await node.logs.handOver(Infinity);
       await stop();
     },

@@ -10,6 +10,7 @@ import { describeHashing, type NodeReport, readReport, type ReportedClientPorts,
 import { addressOf } from "../system/transport.ts";
 import type { SharedUsers } from "./shared_users.ts";
 import type { Workers } from "./workers.ts";
+import { sleep } from "../system/clock.ts";
 
 /** What these functions need of their node. */
 export interface PeersNode extends Pick<NodeView, "clock" | "logger" | "measures" | "dataStore"> {
@@ -127,7 +128,7 @@ export async function awaitPeers(node: PeersNode, limitMs: number): Promise<void
   const deadline = clock.now() + limitMs;
   const isMissing = (peer: Peer) => peer.up && !peer.legacy && peer.report === undefined;
   while (node.peers.list().some(isMissing) && clock.now() < deadline) {
-    await new Promise<void>((resolve) => void clock.after(CHECK_MS, resolve));
+    await sleep(CHECK_MS, clock);
   }
   const problem = node.peers.list().map((peer) => hashingProblem(node, peer)).find((problem) => problem !== undefined);
   if (problem !== undefined) throw new Error(problem);

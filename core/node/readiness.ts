@@ -10,6 +10,7 @@ import { describeOutage } from "../outage.ts";
 import type { Replica } from "../replica.ts";
 import type { Replication } from "../replication/replication.ts";
 import type { Topology } from "../ring/topology.ts";
+import { sleep } from "../system/clock.ts";
 
 export interface ReadinessNode extends Pick<NodeView, "clientOutage" | "levels" | "clock" | "logger"> {
   readonly serving: boolean;
@@ -108,6 +109,6 @@ export async function flushWrites(node: ReadinessNode, limitMs: number): Promise
 
 async function until({ clock }: ReadinessNode, isDone: () => boolean, limitMs: number): Promise<void> {
   for (const end = clock.now() + limitMs; !isDone() && clock.now() < end;) {
-    await new Promise<void>((resolve) => void clock.after(CHECK_MS, resolve));
+    await sleep(CHECK_MS, clock);
   }
 }

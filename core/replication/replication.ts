@@ -46,6 +46,7 @@ import { VoteReports } from "./cluster/vote_reports.ts";
 import type { LogRequestSink, WaitingCommand } from "./requests/pending_request.ts";
 import { hasAllKeys, hasCaughtUp, markEntries, type OtherReplicas, otherReplicasOf } from "./replica/completeness.ts";
 import { noLog } from "./requests/request_failures.ts";
+import { sleep } from "../system/clock.ts";
 
 /** Interval of updates while the node starts. */
 const UPDATE_MS = 50;
@@ -283,7 +284,7 @@ export class Replication {
       const areAllReady = live.length === known.nodes.length - 1 && live.every((node) => node?.offersLog === true) &&
         this.#peers.areAllUp;
       if (clock.now() - startedAt > limitMs * (areAllReady ? 5 : 1)) break;
-      await this.#pause(UPDATE_MS);
+      await sleep(UPDATE_MS, this.#parts.clock);
     }
     // From now on, clients' writes bypass them.
     if (!this.hasLogs && this.#isDatastoreStarted) this.#parts.datastore!.deleteLogs();
@@ -298,11 +299,8 @@ export class Replication {
         (this.#peers.haveAllSpoken && isCurrent && (ownKeys.wasAsked || mode.ring.length > 0));
     };
     for (const end = clock.now() + MEET_MS_MAX; this.canHandOver && !isKnown() && clock.now() < end; this.update()) {
-      await this.#pause(UPDATE_MS / 10);
+      await sleep(UPDATE_MS / 10, this.#parts.clock);
     }
-  }
-  #pause(ms: number): Promise<void> {
-    return new Promise((resolve) => void this.#parts.clock.after(ms, resolve));
   }
   get #isDecided(): boolean {
     const { mode: { phase, ring, next }, known } = this.#changes;
@@ -321,7 +319,7 @@ export class Replication {
       this.#isLeaving && this.change?.ring.local.tokens.length === 0 && this.topology.local.tokens.length > 0 &&
       this.#peers.present.length > 0;
     if (isDue()) this.#parts.logger.notice("waiting until other nodes have the keys of this one", {});
-    for (const end = clock.now() + limitMs; isDue() && clock.now() < end;) await this.#pause(UPDATE_MS);
+    for (const end = clock.now() + limitMs; isDue() && clock.now() < end;) await sleep(UPDATE_MS, this.#parts.clock);
   }
   async close(): Promise<void> {
     this.#isClosed = true;

@@ -3,7 +3,7 @@
  * succeeds. Without free file descriptors the reserve provides some, so that the next connection can at least be
  * refused.
  */
-import type { Clock } from "./clock.ts";
+import { type Clock, sleep } from "./clock.ts";
 import type { DescriptorReserve } from "./descriptor_reserve.ts";
 import { type Logger, messageOf } from "./logger.ts";
 import { type Connection, formatAddress, type Listener } from "./transport.ts";
@@ -57,7 +57,7 @@ export class AcceptLoop {
           });
         }
         fails = true;
-        await new Promise<void>((resolve) => clock.after(RETRY_MS, resolve));
+        await sleep(RETRY_MS, clock);
       }
     }
   }

@@ -39,6 +39,11 @@ export class SystemClock implements Clock {
   }
 }
 
+/** Resolves after `ms`. Code that can run in the simulator passes its clock. */
+export function sleep(ms: number, clock: Pick<Clock, "after"> = new SystemClock()): Promise<void> {
+  return new Promise((resolve) => void clock.after(ms, resolve));
+}
+
 export interface Flushable {
   flush(): void;
 }

@@ -6,6 +6,7 @@ import { DemoNode } from "./demo_node.ts";
 import { EventLog } from "./event_log.ts";
 import { nameOf } from "./names.ts";
 import { demoRequest, findPort, isFree } from "./ports.ts";
+import { sleep } from "../../../core/system/clock.ts";
 
 const START_MS = 60_000;
 const POLL_MS = 50;
@@ -57,7 +58,7 @@ export class Demo {
       if (performance.now() > deadline) {
         throw new ClusterError(`the nodes weren't ready within ${START_MS / 1000} s`);
       }
-      await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+      await sleep(POLL_MS);
     }
   }
 

@@ -9,6 +9,7 @@ import { tcpAddress } from "../../value_types.ts";
 import { type Plan, racksOf, type Step, tokensOf } from "./plan.ts";
 import { type Action, actionsOf, describeAction } from "./plan_text.ts";
 import { changeSeedsFile } from "./seeds_file.ts";
+import { sleep } from "../../../core/system/clock.ts";
 
 const POLL_MS = 250;
 /** Primaries report once a second which replicas lack keys. */
@@ -95,7 +96,7 @@ async function showWhile(poll: () => Promise<string | undefined>): Promise<void>
         console.error(printable(text));
         shownAt = performance.now();
       }
-      await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+      await sleep(POLL_MS);
     }
   } finally {
     showStatus("");

@@ -2,7 +2,7 @@
 import { encode } from "../../../core/lib/bytes.ts";
 import { amount, bytes, count, duration } from "./format.ts";
 import { printable } from "./text_table.ts";
-import { sleep } from "../../../protocols/redis/client/client.ts";
+import { sleep } from "../../../core/system/clock.ts";
 import type { Progress as TransferProgress } from "../../../protocols/redis/transfer/progress.ts";
 
 const TERMINAL_INTERVAL_MS = 250;

@@ -6,6 +6,7 @@ import type { Command } from "../shared/command.ts";
 import { amount, count } from "../shared/format.ts";
 import { showStatus } from "../shared/progress.ts";
 import { type Column, formatTable } from "../shared/text_table.ts";
+import { sleep } from "../../../core/system/clock.ts";
 
 const POLL_MS = 500;
 const DEFAULT_RATE = 2000;
@@ -33,7 +34,7 @@ export const verify: Command<{ repair: true; rate: number; json: true }> = {
       let body = await client.getObject("/verify", verifyBody);
       while (body.state === "running") {
         showStatus(describeProgress(body));
-        await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+        await sleep(POLL_MS);
         body = await client.getObject("/verify", verifyBody);
       }
       showStatus("");

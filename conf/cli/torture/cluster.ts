@@ -16,7 +16,7 @@ import { type LinkPair, Links } from "./links.ts";
 import { NodeProcess } from "./node_process.ts";
 import { failPower } from "./power_failure.ts";
 import type { Fault } from "./schedule.ts";
-import { sleep } from "../../../protocols/redis/client/client.ts";
+import { sleep } from "../../../core/system/clock.ts";
 
 const DATACENTERS = [{ name: "dc1", racks: 3, nodes: 1 }, { name: "dc2", racks: 3, nodes: 1 }];
 /** Below the range from which systems take ports for connections, so that a node finds its port after a restart. */

@@ -8,7 +8,7 @@
  * sender has closed the connection meanwhile. Unlike there, a new connection seems to open during a cut; it is silent.
  * While a node doesn't run, the proxies in front of it don't listen, so that connections are refused.
  */
-import { sleep } from "../../../protocols/redis/client/client.ts";
+import { sleep } from "../../../core/system/clock.ts";
 
 /** What happens to bytes from some nodes to others, by index. */
 export interface LinkRule {

@@ -5,7 +5,7 @@
 import { FIXED_BYTES, readFixed } from "../../../core/lib/binary_codec.ts";
 import { Segment } from "../../../core/storage/embedded/file/segment.ts";
 import { denoFileSystem } from "../../../core/system/deno_file_system.ts";
-import { sleep } from "../../../protocols/redis/client/client.ts";
+import { sleep } from "../../../core/system/clock.ts";
 
 const POLL_MS = 5;
 const WRITE_MS_MAX = 1_000;

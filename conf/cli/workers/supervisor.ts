@@ -21,7 +21,7 @@ import type { Reload } from "../../../core/admin/router.ts";
 import { type AskedWorker, WorkersPort } from "../../../core/admin/workers_port.ts";
 import { DenoTransport } from "../../../core/net/deno_transport.ts";
 import { type NodeNetworks, openNetworks } from "../../setup/networks.ts";
-import { SystemClock } from "../../../core/system/clock.ts";
+import { sleep, SystemClock } from "../../../core/system/clock.ts";
 import { denoProcess } from "../../../core/system/deno_process.ts";
 import { DescriptorReserve } from "../../../core/system/descriptor_reserve.ts";
 import { type Logger, type LogLevelControl, messageOf } from "../../../core/system/logger.ts";
@@ -233,7 +233,7 @@ export class Supervisor {
         this.#log.error("worker {worker} failed to start: {reason}; retrying in {ms} ms", fields);
         this.#workers[number - 1]!.kill();
         await this.#workers[number - 1]!.ended;
-        await new Promise<void>((resolve) => void this.#clock.after(ms, resolve));
+        await sleep(ms, this.#clock);
       }
     }
     return false;

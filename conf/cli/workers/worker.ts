@@ -16,6 +16,7 @@ import { addressOf } from "../../../core/system/transport.ts";
 import type { Changes, SupervisorCalls, WorkerCalls, WorkerStart } from "./calls.ts";
 import { Channel } from "./channel.ts";
 import { SharedPorts, WorkerLinks } from "./networks.ts";
+import { sleep } from "../../../core/system/clock.ts";
 
 /** Time between two checks of the links to the other workers. */
 const CHECK_MS = 5;
@@ -111,7 +112,7 @@ export class Worker implements WorkerCalls {
     await Promise.all(requests.map((request) => this.respond(request)));
     const deadline = clock.now() + waitMs;
     while (!workers!.areLinked && clock.now() < deadline) {
-      await new Promise<void>((resolve) => void clock.after(CHECK_MS, resolve));
+      await sleep(CHECK_MS, clock);
     }
     this.#node.refreshOutage();
     this.#ports!.open();

@@ -14,7 +14,7 @@
  */
 import { BinaryError, BinaryReader, integer, latin1, struct, text } from "../../lib/binary_codec.ts";
 import type { ByteWriter } from "../../lib/bytes.ts";
-import type { Clock, Flushable, Tick } from "../../system/clock.ts";
+import { type Clock, type Flushable, sleep, type Tick } from "../../system/clock.ts";
 import type { RunningLogsLinks } from "../running_logs_links.ts";
 import { type Announcement, announcement } from "../cluster/log_mode.ts";
 import { type MessageReceiver, readMessages, writeMessage, writeNodeMessage } from "./message_codec.ts";
@@ -252,7 +252,7 @@ export class LogLinks implements RunningLogsLinks, Flushable {
   }
   /** Settles when all other connections were served. */
   nextTurn(): Promise<void> {
-    return new Promise((resolve) => void this.#parts.clock.after(0, resolve));
+    return sleep(0, this.#parts.clock);
   }
   heard(peer: PeerState): void {
     peer.heardAt = Math.max(peer.heardAt, this.#parts.clock.now());

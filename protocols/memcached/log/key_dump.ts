@@ -1,7 +1,7 @@
 /** The keys of a Memcached server, from its crawler (`lru_crawler metadump`). It has no cursor, and serves one client. */
 import { ByteWriter, decodeLatin1, encode, encodeLatin1 } from "../../../core/lib/bytes.ts";
 import { CONNECT_TIMEOUT_MS } from "../../../core/net/upstream_connection.ts";
-import type { Clock } from "../../../core/system/clock.ts";
+import { type Clock, sleep } from "../../../core/system/clock.ts";
 import type { Address, Connection, Transport } from "../../../core/system/transport.ts";
 
 /** `hash` finds each key once. `all` can miss one that is used meanwhile. */
@@ -76,7 +76,7 @@ export class KeyDumps {
     const ended = this.#last = this.#last.then(async () => {
       try {
         while (!await this.#read(dump, isWanted, countMax)) {
-          await new Promise<void>((resolve) => void this.#parts.clock.after(BUSY_MS, resolve));
+          await sleep(BUSY_MS, this.#parts.clock);
         }
         dump.state = "done";
       } catch (error) {

@@ -3,6 +3,7 @@ import { duration } from "../../../core/lib/amounts.ts";
 import { TransferError, Unavailable } from "./errors.ts";
 import { type Connection, isTemporary } from "./connection.ts";
 import { type Command, ErrorReply, type Reply, textOf } from "./resp.ts";
+import { sleep } from "../../../core/system/clock.ts";
 
 const RETRY_INTERVAL_MS = 500;
 /** Errors that all further commands would get too. */
@@ -10,10 +11,6 @@ const FATAL = /^(OOM|MISCONF|NOAUTH|NOPERM|DENIED) /;
 
 /** Says why replies are of no use, if a retry can change that. */
 type ProblemFinder = (replies: readonly Reply[]) => string | undefined;
-
-export function sleep(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms));
-}
 
 export class Retries {
   readonly #limitMs: number;

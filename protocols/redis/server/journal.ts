@@ -6,7 +6,7 @@
  * server accepts writes, and reads the records. Then the replicas continue where these say: that counts as a restart.
  */
 import { ByteWriter, decode, encode } from "../../../core/lib/bytes.ts";
-import type { Clock } from "../../../core/system/clock.ts";
+import { type Clock, sleep } from "../../../core/system/clock.ts";
 import type { EffectList } from "../../../core/effects/effect_list.ts";
 import type { KeyName } from "../../../core/effects/effect.ts";
 import type { Logger } from "../../../core/system/logger.ts";
@@ -84,7 +84,7 @@ export class Journal implements DatastoreStatus, ReplySink {
     if (id.kind === ReplyKind.Error && !this.#checkClosing(id)) throw new Error(reasonOf(id));
     let problem = await this.#begin(link, identity, own);
     while (problem !== undefined && !isRefusal(problem)) {
-      await new Promise<void>((resolve) => void clock.after(RETRY_MS, resolve));
+      await sleep(RETRY_MS, clock);
       problem = await this.#begin(link, identity, own);
     }
     await this.checkMemory(link);

@@ -4,11 +4,12 @@ import { duration } from "../../../core/lib/amounts.ts";
 import { ByteWriter, decodeLatin1 } from "../../../core/lib/bytes.ts";
 import { PayloadReader, writeString } from "../engine/dump/encoding.ts";
 import { type Entry, HEADER_BYTES, RdbParser, versionOfFile } from "../engine/dump/rdb_file.ts";
-import { type Client, sleep } from "../client/client.ts";
+import type { Client } from "../client/client.ts";
 import { elementsOf, ErrorReply, textOf } from "../client/resp.ts";
 import { TransferError } from "../client/errors.ts";
 import { countKeys, KeyReader, scanKeys, sum } from "./keys.ts";
 import type { Progress } from "./progress.ts";
+import { sleep } from "../../../core/system/clock.ts";
 
 /** Keys in one part of a snapshot. */
 const PART_KEYS = 2000;

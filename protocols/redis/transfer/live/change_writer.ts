@@ -6,12 +6,13 @@
  * The key is read together with the server's offset of replication, and its commands up to that offset are skipped.
  */
 import { decode } from "../../../../core/lib/bytes.ts";
-import { type Client, sleep } from "../../client/client.ts";
+import type { Client } from "../../client/client.ts";
 import { type Command, elementsOf, ErrorReply } from "../../client/resp.ts";
 import { Unavailable } from "../../client/errors.ts";
 import type { Job } from "../job.ts";
 import { idOf, type KeyReader, librariesOf, sum } from "../keys.ts";
 import { type Change, changesOf } from "./changes.ts";
+import { sleep } from "../../../../core/system/clock.ts";
 
 /** With more keys that are ahead of the changes, all keys count as such. */
 const COPIED_KEYS_MAX = 1_000_000;

@@ -1,7 +1,7 @@
 /** Imports from running servers, and follows their changes until the operator ends it. */
 import { randomUUID } from "node:crypto";
 import { amount, bytes } from "../../../../core/lib/amounts.ts";
-import { type Client, sleep } from "../../client/client.ts";
+import type { Client } from "../../client/client.ts";
 import { Connection } from "../../client/connection.ts";
 import { TransferError } from "../../client/errors.ts";
 import type { Job } from "../job.ts";
@@ -12,6 +12,7 @@ import { ReplicaFollower } from "./replica_follower.ts";
 import { Refused } from "./replica_link.ts";
 import { findMissingEvents, ScanFollower } from "./scan_follower.ts";
 import type { SourceServer } from "./servers.ts";
+import { sleep } from "../../../../core/system/clock.ts";
 
 /** Enough keys to have one at nearly every node of a rack. */
 const PROBE_KEYS = 200;

@@ -8,7 +8,7 @@
  * failovers and restarts of this program.
  */
 import { amount } from "../../../../core/lib/amounts.ts";
-import { Client, sleep } from "../../client/client.ts";
+import { Client } from "../../client/client.ts";
 import { Connection } from "../../client/connection.ts";
 import { Input } from "../../wire/input.ts";
 import { elementsOf, RespParser } from "../../client/resp.ts";
@@ -22,6 +22,7 @@ import type { Follower } from "./follower.ts";
 import { ReplicaLink } from "./replica_link.ts";
 import { hasFailedOver, type SourceServer } from "./servers.ts";
 import { Spool } from "./spool.ts";
+import { sleep } from "../../../../core/system/clock.ts";
 
 const BATCH_COMMANDS = 5000;
 const POLL_MS = 20;

@@ -11,7 +11,7 @@
  * While it prepares a snapshot, the server sends empty lines.
  */
 import { encode, equalBytes } from "../../../../core/lib/bytes.ts";
-import { sleep } from "../../client/client.ts";
+import { sleep } from "../../../../core/system/clock.ts";
 import { Connection, isTemporary } from "../../client/connection.ts";
 import type { Endpoint } from "../../client/endpoint.ts";
 import { ErrorReply } from "../../client/resp.ts";

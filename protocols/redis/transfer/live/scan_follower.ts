@@ -4,7 +4,7 @@
  * lost connection all keys are listed again.
  */
 import { decodeLatin1 } from "../../../../core/lib/bytes.ts";
-import { Client, sleep } from "../../client/client.ts";
+import { Client } from "../../client/client.ts";
 import { Connection } from "../../client/connection.ts";
 import { elementsOf, ErrorReply, textOf } from "../../client/resp.ts";
 import { Unavailable } from "../../client/errors.ts";
@@ -12,6 +12,7 @@ import type { Job } from "../job.ts";
 import { countKeys, idOf, KeyReader, librariesOf, scanKeys } from "../keys.ts";
 import type { Follower } from "./follower.ts";
 import { hasFailedOver, type SourceServer } from "./servers.ts";
+import { sleep } from "../../../../core/system/clock.ts";
 
 /** Bytes of the names of changed keys, with what each needs in memory. With more, all keys are listed again. */
 const CHANGED_BYTES_MAX = 256 * 1024 * 1024;
