@@ -1,15 +1,26 @@
 /** A cluster on this machine, to try out and to break: one process per node. */
 import type { DatacenterLayout } from "../../cluster/layout.ts";
 import { ClusterError } from "../../cluster/plan.ts";
-import { writeCluster } from "../../cluster/write.ts";
-import { DemoNode } from "./demo_node.ts";
-import { EventLog } from "./event_log.ts";
+import { writeCluster, type WrittenNode } from "../../cluster/write.ts";
+import { NodeProcess } from "../process/node_process.ts";
+import { AdminClient } from "../shared/admin_client.ts";
+import { EventLog, type LoggedNode } from "./event_log.ts";
 import { nameOf } from "./names.ts";
-import { demoRequest, findPort, isFree } from "./ports.ts";
+import { demoRequest, findPort, isFree, portsOf } from "./ports.ts";
 import { sleep } from "../../../core/system/clock.ts";
 
 const START_MS = 60_000;
 const POLL_MS = 50;
+const START_LINES_MAX = 50;
+/** A node that takes longer to answer its last requests is killed. */
+const STOP_MS = 5_000;
+
+export interface DemoNode extends LoggedNode {
+  readonly process: NodeProcess;
+  /** The first lines of its log. */
+  readonly startLog: string[];
+  readonly pid: number | undefined;
+}
 
 export class Demo {
   /** In the order of the layout. */
@@ -17,6 +28,8 @@ export class Demo {
   readonly #print: (line: string) => void;
   /** Temporary; holds the configuration files. */
   #folder: string | undefined;
+  /** Undefined until all nodes are ready. */
+  #log: EventLog | undefined;
   #stopping: Promise<void> | undefined;
 
   constructor(print: (line: string) => void) {
@@ -36,14 +49,28 @@ export class Demo {
     const plans = await writeCluster(demoRequest(datacenters, port), this.#folder);
     if (this.#stopping !== undefined) return;
     this.#print(`starting ${plans.length} nodes`);
-    for (const plan of plans) this.nodes.push(new DemoNode(plan, nameOf(plan, plans)));
+    for (const plan of plans) this.nodes.push(this.#startNode(plan, nameOf(plan, plans)));
     await this.#ready();
     // While the cluster stops, every node logs the end of the others.
-    const log = new EventLog(this.nodes, (line) => this.#stopping === undefined && this.#print(line));
-    for (const node of this.nodes) {
-      node.onLog = (line) => log.add(node, line);
-      void this.#reportEnd(node);
-    }
+    this.#log = new EventLog(this.nodes, (line) => this.#stopping === undefined && this.#print(line));
+  }
+
+  #startNode(plan: WrittenNode, name: string): DemoNode {
+    const process = new NodeProcess(plan.path, {
+      onLog: (line) => {
+        if (this.#log !== undefined) this.#log.add(node, line);
+        else if (node.startLog.length < START_LINES_MAX) node.startLog.push(line);
+      },
+      onEnd: (reason) => {
+        node.hasEnded = true;
+        if (this.#log === undefined || this.#stopping !== undefined) return;
+        this.#print(`${name} (pid ${node.pid}) ended: ${reason}`);
+        this.#print(`  start it again in another terminal: npx -y deno task start -c ${plan.path}`);
+      },
+    });
+    process.start();
+    const node: DemoNode = { plan, name, process, startLog: [], pid: process.pid, hasEnded: false };
+    return node;
   }
 
   async #ready(): Promise<void> {
@@ -53,7 +80,7 @@ export class Demo {
       if (failed !== undefined) {
         throw new ClusterError([`${failed.name} failed to start:`, ...failed.startLog].join("\n"));
       }
-      const areReady = await Promise.all(this.nodes.map((node) => node.isReady(this.nodes.length - 1)));
+      const areReady = await Promise.all(this.nodes.map((node) => isConnected(node.plan, this.nodes.length - 1)));
       if (areReady.every((isReady) => isReady)) return;
       if (performance.now() > deadline) {
         throw new ClusterError(`the nodes weren't ready within ${START_MS / 1000} s`);
@@ -62,16 +89,9 @@ export class Demo {
     }
   }
 
-  async #reportEnd(node: DemoNode): Promise<void> {
-    const { code, signal } = await node.ended;
-    if (this.#stopping !== undefined) return;
-    this.#print(`${node.name} (pid ${node.pid}) ended: ${signal ?? `exit code ${code}`}`);
-    this.#print(`  start it again in another terminal: npx -y deno task start -c ${node.plan.path}`);
-  }
-
   /** Resolves when every node has ended. */
   async ended(): Promise<void> {
-    await Promise.all(this.nodes.map((node) => node.ended));
+    await Promise.all(this.nodes.map((node) => node.process.finished));
   }
 
   /** Stops all nodes and removes their files. */
@@ -79,7 +99,18 @@ export class Demo {
     return this.#stopping ??= this.#stop();
   }
   async #stop(): Promise<void> {
-    await Promise.all(this.nodes.map((node) => node.stop()));
+    await Promise.all(this.nodes.map((node) => node.process.terminate(STOP_MS)));
     if (this.#folder !== undefined) await Deno.remove(this.#folder, { recursive: true });
+  }
+}
+
+/** The node serves clients, and is connected to this many others: without them, writes would miss replicas. */
+async function isConnected(plan: WrittenNode, peers: number): Promise<boolean> {
+  const client = new AdminClient({ kind: "tcp", host: "127.0.0.1", port: portsOf(plan).stats }, { timeoutMs: 2_000 });
+  try {
+    await client.getText("/readyz");
+    return JSON.parse(await client.getText("/info")).dyn_o_mite.peer_connections >= peers;
+  } catch {
+    return false;
   }
 }

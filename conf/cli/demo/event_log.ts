@@ -4,7 +4,7 @@
  * demo itself reports.
  */
 import { type Clock, SystemClock } from "../../../core/system/clock.ts";
-import type { DemoNode } from "./demo_node.ts";
+import type { WrittenNode } from "../../cluster/write.ts";
 import { portsOf } from "./ports.ts";
 
 /** Nodes notice the end of another one before the demo does, and some notice an event later than others. */
@@ -13,7 +13,11 @@ const REPEATED_MS = 30_000;
 
 const LINE = /^\[[^\]]*\] (\w+): (.*)$/;
 
-export type LoggedNode = Pick<DemoNode, "name" | "plan" | "hasEnded">;
+export interface LoggedNode {
+  readonly plan: WrittenNode;
+  readonly name: string;
+  hasEnded: boolean;
+}
 
 export class EventLog {
   readonly #print: (line: string) => void;

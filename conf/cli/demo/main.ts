@@ -7,8 +7,7 @@ import { ClusterError } from "../../cluster/plan.ts";
 import { formatTable } from "../shared/text_table.ts";
 import { FlagError, type FlagRow, numberArgument, readArguments } from "../shared/getopt.ts";
 import { integer, Problem } from "../../value_types.ts";
-import { Demo } from "./demo.ts";
-import type { DemoNode } from "./demo_node.ts";
+import { Demo, type DemoNode } from "./demo.ts";
 import { portsOf } from "./ports.ts";
 
 export interface DemoArguments {

@@ -1,9 +1,9 @@
 /** What the programs that start nodes and workers do with their child processes. */
 
-/** Sends SIGKILL, unless the process has already ended. */
-export function kill(child: Deno.ChildProcess): void {
+/** Sends a signal, unless the process has already ended. */
+export function kill(child: Deno.ChildProcess, signal: Deno.Signal = "SIGKILL"): void {
   try {
-    child.kill("SIGKILL");
+    child.kill(signal);
   } catch {
     // It has already ended.
   }

@@ -13,7 +13,7 @@ import { isFree, portsOf } from "../demo/ports.ts";
 import { describeSample } from "../../describe.ts";
 import { consistency } from "../../value_types.ts";
 import { type LinkPair, Links } from "./links.ts";
-import { NodeProcess } from "./node_process.ts";
+import { NodeProcess } from "../process/node_process.ts";
 import { failPower } from "./power_failure.ts";
 import type { Fault } from "./schedule.ts";
 import { sleep } from "../../../core/system/clock.ts";
@@ -44,6 +44,8 @@ export interface ClusterNode {
   readonly datacenter: string;
   readonly clientPort: number;
   readonly statsPort: number;
+  /** `data` is the folder of the embedded engine's files. */
+  readonly files: { readonly log: string; readonly data: string };
   readonly process: NodeProcess;
   readonly admin: AdminClient;
 }
@@ -110,7 +112,11 @@ export class Cluster {
         datacenter: plan.datacenter,
         clientPort: clients,
         statsPort: stats,
-        process: new NodeProcess(files, (reason) => onEnd(node, reason)),
+        files,
+        process: new NodeProcess(files.conf, {
+          onLog: (line) => Deno.writeTextFileSync(files.log, `${line}\n`, { append: true }),
+          onEnd: (reason) => onEnd(node, reason),
+        }),
         admin: new AdminClient({ kind: "tcp", host: "127.0.0.1", port: stats }, { timeoutMs: TIMEOUT_MS }),
       };
       nodes.push(node);
@@ -158,7 +164,7 @@ export class Cluster {
     const deadline = performance.now() + limitMs;
     while (!this.#isStopped) {
       const ended = this.nodes.find(({ process }) => !process.isRunning);
-      if (ended !== undefined) throw new ClusterError(`${ended.name} doesn't run; see ${ended.process.files.log}`);
+      if (ended !== undefined) throw new ClusterError(`${ended.name} doesn't run; see ${ended.files.log}`);
       const problem = await this.#problemOf(this.nodes);
       if (problem === undefined) return;
       if (performance.now() > deadline) {
@@ -225,11 +231,11 @@ export class Cluster {
     };
   }
   async #kill(nodes: readonly ClusterNode[], deletesData: boolean): Promise<() => Promise<void>> {
-    await Promise.all(nodes.map(async ({ index, process }) => {
+    await Promise.all(nodes.map(async ({ index, process, files }) => {
       const killed = process.kill();
       this.#links.setListening(index, false);
       await killed;
-      if (deletesData) await process.deleteData();
+      if (deletesData) await emptyFolder(files.data);
     }));
     return async () => void await Promise.all(nodes.map((node) => this.#start(node)));
   }
@@ -240,7 +246,7 @@ export class Cluster {
     const reconnect = behind &&
       this.#links.add({ from: [behind.index], to: down.map(({ index }) => index), effect: "refuse" });
     if (behind !== undefined) await sleep(BEHIND_MS);
-    const path = `${machine.process.files.data}/${DATA_FILE}`;
+    const path = `${machine.files.data}/${DATA_FILE}`;
     const lost = await failPower(path, async () => void await this.#kill(down, false));
     reconnect?.();
     report(`${machine.name} lost ${bytes(lost)} of its file that had not been flushed`);
@@ -255,14 +261,14 @@ export class Cluster {
   }
   /** Like an operator's script, it relies on `/readyz` alone to know that the next node may follow. */
   async #restart(node: ClusterNode, deletesData: boolean): Promise<void> {
-    const { name, index, process } = node;
+    const { name, index, process, files } = node;
     const problem = await process.terminate(STOP_MS);
     this.#links.setListening(index, false);
-    if (deletesData && !this.#isStopped) await process.deleteData();
+    if (deletesData && !this.#isStopped) await emptyFolder(files.data);
     const isReady = await this.#start(node);
     if (this.#isStopped || (isReady && problem === undefined)) return;
     const text = problem ?? `did not become ready within ${START_MS / 1000} s of its start`;
-    throw new ClusterError(`the rolling restart ended early: ${name} ${text}; see ${process.files.log}`);
+    throw new ClusterError(`the rolling restart ended early: ${name} ${text}; see ${files.log}`);
   }
   /** The other nodes of its datacenter have everything, so this one can lose its data. */
   async canLoseData(index: number): Promise<boolean> {
@@ -287,6 +293,11 @@ export class Cluster {
     this.#links.close();
     await Promise.all(this.nodes.map(({ process }) => process.kill()));
   }
+}
+
+async function emptyFolder(path: string): Promise<void> {
+  await Deno.remove(path, { recursive: true });
+  await Deno.mkdir(path);
 }
 
 function describeLag(replicas: RingNode["replicas"]): string | undefined {

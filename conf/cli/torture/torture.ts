@@ -17,7 +17,7 @@ import { describeFault } from "./describe_fault.ts";
 import { formatTime } from "./format_time.ts";
 import { Histories } from "./histories.ts";
 import { type Outcome, outcomeOf } from "./ledger.ts";
-import { canFreeze } from "./node_process.ts";
+import { canFreeze } from "../process/node_process.ts";
 import type { Results } from "./report.ts";
 import { ErrorReply } from "../../../protocols/redis/client/resp.ts";
 import type { Reply } from "./client.ts";
@@ -162,7 +162,7 @@ export class Torture {
   }
   #onEnd(node: ClusterNode, reason: string): void {
     if (this.#isStopped) return;
-    this.#fail(`${node.name} ended by itself: ${reason}; see ${node.process.files.log}`);
+    this.#fail(`${node.name} ended by itself: ${reason}; see ${node.files.log}`);
   }
   #fail(text: string): void {
     this.#failures.push(text);

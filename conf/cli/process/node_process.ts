@@ -1,8 +1,9 @@
 /**
- * One node of the cluster that is tortured: a process of this program, which is killed, frozen and started again. Its
- * stdin is a pipe, so it stops when this process ends, even by `kill -9`.
+ * A node in a child process, for the demo cluster and `torture`. It can be killed, frozen and started again. Its stdin
+ * is a pipe, so it stops when this process ends, even by `kill -9`.
  */
-import { startEnvironment, startFlags, unstableFlags } from "../process/start_task.ts";
+import { kill, readLines } from "./child.ts";
+import { startEnvironment, startFlags, unstableFlags } from "./start_task.ts";
 
 /** The npm package has bundles in place of the sources. */
 const program = import.meta.url.endsWith(".ts") ? new URL("../../../main.ts", import.meta.url).href : Deno.mainModule;
@@ -18,39 +19,37 @@ export async function canFreeze(): Promise<boolean> {
   }
 }
 
-function signal(child: Deno.ChildProcess, name: Deno.Signal): void {
-  try {
-    child.kill(name);
-  } catch {
-    // It has just ended.
-  }
-}
-
 function describeEnd({ code, signal }: Deno.CommandStatus): string {
   return signal ?? `exit code ${code}`;
 }
 
-export interface NodeFiles {
-  readonly conf: string;
-  readonly log: string;
-  /** The folder of the embedded engine's files. */
-  readonly data: string;
+export interface NodeEvents {
+  onLog(line: string): void;
+  /** The process has ended without `kill` or `terminate`. Its last log line came before. */
+  onEnd(reason: string): void;
 }
 
 export class NodeProcess {
-  readonly files: NodeFiles;
-  /** Called if the process ends without `kill` or `terminate`. */
-  readonly #onEnd: (reason: string) => void;
+  readonly #conf: string;
+  readonly #events: NodeEvents;
   #child: Deno.ChildProcess | undefined;
   #terminating: Deno.ChildProcess | undefined;
-  #finished: Promise<unknown> = Promise.resolve();
+  #finished = Promise.resolve();
   #guard: Deno.ChildProcess | undefined;
 
-  constructor(files: NodeFiles, onEnd: (reason: string) => void) {
-    this.files = files;
-    this.#onEnd = onEnd;
+  /** `conf` is the path of its configuration file. */
+  constructor(conf: string, events: NodeEvents) {
+    this.#conf = conf;
+    this.#events = events;
   }
 
+  get pid(): number | undefined {
+    return this.#child?.pid;
+  }
+  /** Resolves when the process that was started last has ended. */
+  get finished(): Promise<void> {
+    return this.#finished;
+  }
   get isRunning(): boolean {
     return this.#child !== undefined;
   }
@@ -58,7 +57,7 @@ export class NodeProcess {
   start(): void {
     const runtime = Deno.build.standalone ? [] : ["run", "--no-prompt", ...unstableFlags, ...startFlags, program];
     const child = new Deno.Command(Deno.execPath(), {
-      args: [...runtime, "-c", this.files.conf, "--stop-with-stdin"],
+      args: [...runtime, "-c", this.#conf, "--stop-with-stdin"],
       env: startEnvironment,
       // A process group of its own: Ctrl-C in the terminal reaches only the parent, which then ends its nodes.
       detached: true,
@@ -67,24 +66,21 @@ export class NodeProcess {
       stderr: "piped",
     }).spawn();
     this.#child = child;
-    this.#finished = Promise.all([this.#keepLog(child.stderr), this.#watch(child)]);
-  }
-  async #keepLog(from: ReadableStream<Uint8Array>): Promise<void> {
-    // The stream of a file would hold the lines back until the process ends.
-    for await (const chunk of from) await Deno.writeFile(this.files.log, chunk, { append: true });
+    this.#finished = this.#watch(child);
   }
   async #watch(child: Deno.ChildProcess): Promise<void> {
+    for await (const line of readLines(child.stderr)) this.#events.onLog(line);
     const status = await child.status;
     if (this.#child !== child || this.#terminating === child) return;
     this.#child = undefined;
-    this.#onEnd(describeEnd(status));
+    this.#events.onEnd(describeEnd(status));
   }
 
   /** Ends the process with SIGKILL, and returns when it has ended. */
   async kill(): Promise<void> {
     const child = this.#child;
     this.#child = undefined;
-    if (child !== undefined) signal(child, "SIGKILL");
+    if (child !== undefined) kill(child);
     await this.#finished;
     await child?.stdin.close().catch(() => {});
     await this.thaw();
@@ -102,7 +98,7 @@ export class NodeProcess {
     }, limitMs);
     // On Windows, every signal ends a process at once.
     if (Deno.build.os === "windows") await child.stdin.close();
-    else signal(child, "SIGTERM");
+    else kill(child, "SIGTERM");
     const status = await child.status;
     clearTimeout(timer);
     await this.kill();
@@ -129,11 +125,5 @@ export class NodeProcess {
     this.#guard = undefined;
     await guard?.stdin.close();
     await guard?.status;
-  }
-
-  /** Only while it doesn't run. */
-  async deleteData(): Promise<void> {
-    await Deno.remove(this.files.data, { recursive: true });
-    await Deno.mkdir(this.files.data);
   }
 }
