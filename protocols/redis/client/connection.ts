@@ -1,5 +1,6 @@
 /** A connection to a Redis server or a node. */
 import { messageOf } from "../../../core/system/logger.ts";
+import type { Connection as Stream } from "../../../core/system/transport.ts";
 import { TransferError, Unavailable } from "./errors.ts";
 import { type Endpoint, nameOf } from "./endpoint.ts";
 import { Input } from "../wire/input.ts";
@@ -24,18 +25,22 @@ function connectSocket({ host: hostname, port, usesTls, ca }: Endpoint): Promise
   });
 }
 
+type Socket = Pick<Stream, "read" | "write" | "close">;
+
 /** Its methods throw `Unavailable` when the connection is lost. */
 export class Connection implements Disposable {
   readonly name: string;
   readonly input: Input;
-  readonly #socket: Deno.Conn;
+  /** The server closes the connection after its next reply. Then `input` ends, and doesn't throw. */
+  expectsEnd = false;
+  readonly #socket: Socket;
   readonly #parser: RespParser;
   #writing: Promise<unknown> = Promise.resolve();
   #reading: Promise<unknown> = Promise.resolve();
   /** Why it was closed. */
   #problem: string | undefined;
 
-  private constructor(name: string, socket: Deno.Conn) {
+  constructor(name: string, socket: Socket) {
     this.name = name;
     this.#socket = socket;
     this.input = new Input({ read: (buffer) => this.#read(buffer) });
@@ -50,9 +55,12 @@ export class Connection implements Disposable {
       throw new Unavailable(`can't reach ${name}: ${reason}`);
     });
     const connection = new Connection(name, socket);
-    const { user, password } = endpoint;
-    if (password !== undefined) await connection.expect(["AUTH", ...user === undefined ? [] : [user], password]);
+    await connection.logIn(endpoint.user, endpoint.password);
     return connection;
+  }
+  /** Does nothing without a password. */
+  async logIn(user: string | undefined, password: string | undefined): Promise<void> {
+    if (password !== undefined) await this.expect(["AUTH", ...user === undefined ? [] : [user], password]);
   }
 
   /** Returns the replies. Calls can overlap; they are answered in order. */
@@ -90,6 +98,12 @@ export class Connection implements Disposable {
     }
     return replies;
   }
+  /** Reads a line of the reply to SYNC or PSYNC, which isn't RESP. */
+  async receiveLine(): Promise<string> {
+    const line = await this.input.line();
+    if (line === undefined) throw new TransferError(`${this.name} sent an invalid reply to a replica`);
+    return line;
+  }
 
   close(reason = "closed"): void {
     if (this.#problem !== undefined) return;
@@ -104,11 +118,11 @@ export class Connection implements Disposable {
     this.close();
   }
 
-  async #read(buffer: Uint8Array): Promise<number> {
+  async #read(buffer: Uint8Array): Promise<number | null> {
     const timer = setTimeout(() => this.close(`silent for ${SILENCE_MS_MAX / 1000} s`), SILENCE_MS_MAX);
     const count = await this.#socket.read(buffer).catch((error) => this.close(messageOf(error)));
     clearTimeout(timer);
-    if (typeof count === "number") return count;
+    if (typeof count === "number" || (count === null && this.expectsEnd)) return count;
     this.close("closed by the server");
     throw new Unavailable(`lost the connection to ${this.name}: ${this.#problem}`);
   }

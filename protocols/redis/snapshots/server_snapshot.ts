@@ -9,13 +9,12 @@
  */
 import type { Credentials } from "../../../core/protocol.ts";
 import { messageOf } from "../../../core/system/logger.ts";
-import type { Connection } from "../../../core/system/transport.ts";
+import type { Connection as Stream } from "../../../core/system/transport.ts";
+import { Connection } from "../client/connection.ts";
 import { Truncated } from "../engine/dump/encoding.ts";
 import { VERSION } from "../engine/dump/payload.ts";
 import { type Entry, HEADER_BYTES, RdbParser, versionOfFile } from "../engine/dump/rdb_file.ts";
-import { commandOf } from "../wire/build_request.ts";
 import { EntryQueue, type Snapshot } from "./snapshot.ts";
-import { Input } from "../wire/input.ts";
 
 /** Keys that wait to be taken, without those of the last read. */
 const QUEUED_BYTES_MAX = 2 * 1024 * 1024;
@@ -30,10 +29,12 @@ export class ServerSnapshot implements Snapshot {
   #onRoom: (() => void) | undefined;
 
   /** The keys are those of `databases` databases of the server, from `credentials.database` on. */
-  constructor(connect: () => Promise<Connection>, credentials: Credentials, databases: number) {
+  constructor(connect: () => Promise<Stream>, credentials: Credentials, databases: number) {
     this.#receive(connect, credentials, databases)
-      .catch((error) => error instanceof Truncated ? "it has closed the connection" : messageOf(error))
-      .then((reason) => this.problem = reason === undefined ? undefined : `the datastore sends no snapshot: ${reason}`)
+      .catch((error) => {
+        const reason = error instanceof Truncated ? "it has closed the connection" : messageOf(error);
+        this.problem = `the datastore sends no snapshot: ${reason}`;
+      })
       .finally(() => this.close());
   }
 
@@ -55,11 +56,17 @@ export class ServerSnapshot implements Snapshot {
     this.#onRoom = undefined;
   }
 
-  async #receive(connect: () => Promise<Connection>, credentials: Credentials, databases: number): Promise<void> {
-    const connection = this.#connection = await connect();
-    const read = (bytes: Uint8Array) => this.#isClosed ? Promise.resolve(null) : connection.read(bytes);
-    const input = new Input({ read });
-    await requestSnapshot(connection, input, credentials);
+  async #receive(connect: () => Promise<Stream>, credentials: Credentials, databases: number): Promise<void> {
+    const connection = this.#connection = new Connection("it", await connect());
+    if (this.#isClosed) return;
+    const { input } = connection;
+    await connection.logIn(credentials.username, credentials.password);
+    // A server accepts SYNC only when it has sent all replies.
+    await connection.expect(["REPLCONF", "capa", "eof", "rdb-only", "1"]);
+    connection.send([["SYNC"]]);
+    const line = await connection.receiveLine();
+    if (line.startsWith("-")) throw new Error(`it refused SYNC: ${line.slice(1)}`);
+    connection.expectsEnd = true;
     if (!await input.need(HEADER_BYTES)) throw new Truncated();
     const version = versionOfFile(input.take(HEADER_BYTES));
     if (version === undefined) throw new Error("expected an RDB file");
@@ -72,24 +79,5 @@ export class ServerSnapshot implements Snapshot {
       if (parser.hasEnded) return void (this.#hasEnded = true);
       if (this.#queue.bytes >= QUEUED_BYTES_MAX && !this.#isClosed) await new Promise<void>((go) => this.#onRoom = go);
     }
-  }
-}
-
-/** Returns when the file begins. */
-async function requestSnapshot(
-  connection: Connection,
-  input: Input,
-  { username, password }: Credentials,
-): Promise<void> {
-  const login = password === undefined ? [] : [["AUTH", ...username === undefined ? [] : [username], password]];
-  // A server accepts SYNC only when it has sent all replies.
-  for (const words of [...login, ["REPLCONF", "capa", "eof", "rdb-only", "1"], ["SYNC"]]) {
-    const command = commandOf(...words);
-    for (let sent = 0; sent < command.length;) sent += await connection.write(command.subarray(sent));
-    const reply = await input.line();
-    if (reply === undefined) {
-      throw input.unread.length > 0 ? new Error(`invalid reply to ${words[0]}`) : new Truncated();
-    }
-    if (reply.startsWith("-")) throw new Error(`it refused ${words[0]}: ${reply.slice(1)}`);
   }
 }

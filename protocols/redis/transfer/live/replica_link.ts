@@ -31,12 +31,6 @@ export interface StreamPosition {
   readonly offset: number;
 }
 
-async function readLine({ input, name }: Connection): Promise<string> {
-  const line = await input.line();
-  if (line === undefined) throw new TransferError(`${name}: invalid reply to PSYNC`);
-  return line;
-}
-
 export class ReplicaLink {
   /** `start`: where its changes begin. `hasSnapshot`: all keys come first. */
   private constructor(
@@ -54,7 +48,7 @@ export class ReplicaLink {
       const [role] = await connection.call([["ROLE"], ["REPLCONF", "capa", "eof", "capa", "psync2"]]);
       if (role instanceof ErrorReply) throw failure(connection, "ROLE", role);
       connection.send([known === undefined ? ["PSYNC", "?", "-1"] : ["PSYNC", known.id, String(known.offset + 1)]]);
-      const line = await readLine(connection);
+      const line = await connection.receiveLine();
       const [word, id, offset] = line.split(" ");
       if (word === "+FULLRESYNC") {
         return new ReplicaLink(endpoint, connection, { id: id!, offset: Number(offset) }, true);
@@ -72,7 +66,7 @@ export class ReplicaLink {
   /** Writes the snapshot to a file. `onBytes` gets the size of each part. */
   async receiveSnapshot(path: string, onBytes: (count: number) => void): Promise<void> {
     const { input, name } = this.connection;
-    const line = await readLine(this.connection);
+    const line = await this.connection.receiveLine();
     const [, markText, digits] = /^\$(?:EOF:(.{40})|(\d+))$/.exec(line) ?? [];
     if (markText === undefined && digits === undefined) throw new Unavailable(`${name} sent no snapshot: ${line}`);
     using file = await Deno.open(path, { create: true, write: true, truncate: true });
