@@ -30,10 +30,9 @@ const rules: Readonly<Record<string, readonly string[]>> = {
   "core/admin": [...base, "core/stats"],
   "core/node": belowNode,
   "gossip": [...base, "core/ring"],
-  "protocols/redis/client": [...base, "protocols"],
-  "protocols/redis/transfer": [...base, "core/storage", "protocols", "protocols/redis/client"],
+  "protocols/redis/transfer": [...base, "core/storage", "protocols"],
   "protocols": [...base, "core/stats", "core/pubsub", "core/net", "core/storage"],
-  "conf/cli": [...belowSetup, "conf/setup", "protocols/redis/client", "protocols/redis/transfer"],
+  "conf/cli": [...belowSetup, "conf/setup", "protocols/redis/transfer"],
   "conf/setup": belowSetup,
   "conf": [...base, "core/ring"],
 };
