@@ -33,7 +33,8 @@ export class BufferPool {
     const buffer = this.#idleBySize.get(size)?.pop();
     if (buffer !== undefined) {
       assert(this.#isMarked(buffer), "nothing writes to a released buffer");
-      buffer[0]! ^= 255;
+      // With a part of the mark left, a short read could complete it.
+      for (let i = 0; i < MARK_BYTES; i++) buffer[i]! ^= 255;
       this.idleBytes -= size;
       if (this.idleBytes < this.#idleBytesMin) this.#idleBytesMin = this.idleBytes;
       return buffer;

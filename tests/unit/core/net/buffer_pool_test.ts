@@ -75,3 +75,14 @@ Deno.test("BufferPool.acquire() throws if a buffer was written to after its rele
   buffer.fill(0);
   assertThrows(() => pool.acquire(5000), Error, "released buffer");
 });
+
+Deno.test("BufferPool.release() takes a reused buffer back, whatever few bytes were written to it", () => {
+  const pool = new BufferPool(1 << 20, () => 0);
+  pool.release(pool.acquire(4096));
+  for (let byte = 0; byte < 256; byte++) {
+    const buffer = pool.acquire(4096);
+    buffer[0] = byte;
+    pool.release(buffer);
+  }
+  assertEquals(pool.created, 1);
+});
