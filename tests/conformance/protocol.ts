@@ -7,7 +7,7 @@
  * calls, as in a connection. Random input is derived from the samples, because it gets deeper into a parser than noise.
  */
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import fc from "../support/properties.ts";
 import { ByteWriter } from "../../core/lib/bytes.ts";
 import { INCOMPLETE, INVALID, type Parser, type Protocol } from "../../core/protocol.ts";
 import { Failure, FailureKind, type Reply, ReplyKind } from "../../core/reply.ts";

@@ -1,5 +1,5 @@
 /** Arbitrary endpoint states for property tests. Few different numbers, so that versions collide. */
-import fc from "fast-check";
+import fc from "./properties.ts";
 import type { EndpointState } from "../../gossip/endpoint_state.ts";
 import type { Delta, Digest } from "../../gossip/digest.ts";
 

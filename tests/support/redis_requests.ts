@@ -1,5 +1,5 @@
 /** Redis requests for tests of the parsers. */
-import fc from "fast-check";
+import fc from "./properties.ts";
 import { ScriptGuard } from "../../protocols/redis/acl/script_guard.ts";
 import { Users } from "../../protocols/redis/acl/users.ts";
 import { Scripts } from "../../protocols/redis/effects/scripts.ts";

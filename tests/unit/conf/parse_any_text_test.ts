@@ -1,6 +1,6 @@
 /** parseConf() with generated configurations. */
 import { assert, assertEquals, assertThrows } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../support/properties.ts";
 import { parseConf } from "../../../conf/parse.ts";
 import { formatField } from "../../../conf/describe.ts";
 import { optionRows } from "../../../conf/schema.ts";

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../support/properties.ts";
 import { outlineYaml } from "../../../conf/yaml_outline.ts";
 
 const show = (text: string) => outlineYaml(text).map((key) => [key.line, key.path.join("/"), ...key.items].join(" "));

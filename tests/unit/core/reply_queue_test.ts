@@ -1,5 +1,5 @@
 import { assertEquals, assertMatch } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../support/properties.ts";
 import { encode } from "../../../core/lib/bytes.ts";
 import { Pool } from "../../../core/lib/pool.ts";
 import { Failure, FailureKind, Reply, type ReplySink } from "../../../core/reply.ts";

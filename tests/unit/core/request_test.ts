@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../support/properties.ts";
 import { decode, encode } from "../../../core/lib/bytes.ts";
 import { readText, TEXT_BYTES_MAX, textBytesMax, writeText } from "../../../core/request.ts";
 import { redisRequest } from "../../support/redis_request.ts";

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../support/properties.ts";
 import { apply, digestOf, reconcile } from "../../../gossip/digest.ts";
 import { type EndpointState, maxVersion } from "../../../gossip/endpoint_state.ts";
 import { arbitraryAddress, arbitraryState } from "../../support/endpoint_states.ts";

@@ -1,5 +1,5 @@
 import { assertEquals, assertStrictEquals } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../support/properties.ts";
 import { changesSince, maxVersion, merge } from "../../../gossip/endpoint_state.ts";
 import { arbitraryState } from "../../support/endpoint_states.ts";
 

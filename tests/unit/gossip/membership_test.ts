@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../support/properties.ts";
 import { addressOf } from "../../../core/system/transport.ts";
 import { FailureDetector } from "../../../gossip/failure_detector.ts";
 import { Liveness, Membership } from "../../../gossip/membership.ts";

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../support/properties.ts";
 import { SortedAddresses } from "../../../gossip/sorted_addresses.ts";
 
 function sorted(...addresses: string[]): SortedAddresses {

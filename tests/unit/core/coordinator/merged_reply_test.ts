@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../../support/properties.ts";
 import { MergedReply, type MergedReplyParts } from "../../../../core/coordinator/merged_reply.ts";
 import { Plan } from "../../../../core/coordinator/planner.ts";
 import { Pool } from "../../../../core/lib/pool.ts";

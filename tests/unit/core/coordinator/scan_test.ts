@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../../support/properties.ts";
 import { createClusterView } from "../../../../core/coordinator/cluster_view.ts";
 import { nextCursor, scanSteps } from "../../../../core/coordinator/scan.ts";
 import { buildTopology } from "../../../../core/ring/topology.ts";

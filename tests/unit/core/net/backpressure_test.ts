@@ -1,5 +1,5 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../../support/properties.ts";
 import { Backpressure, defaultBufferBudget, Throttled } from "../../../../core/net/backpressure.ts";
 import { Budget } from "../../../../core/net/budget.ts";
 import { BufferPool } from "../../../../core/net/buffer_pool.ts";

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../../support/properties.ts";
 import { decode } from "../../../../core/lib/bytes.ts";
 import { ChannelKind } from "../../../../core/request.ts";
 import { SeededRandom } from "../../../../core/system/random.ts";

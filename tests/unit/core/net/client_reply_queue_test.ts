@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../../support/properties.ts";
 import { decode, encode } from "../../../../core/lib/bytes.ts";
 import { ClientReplyQueue, PendingRequests } from "../../../../core/net/client_reply_queue.ts";
 import type { Protocol } from "../../../../core/protocol.ts";

@@ -1,5 +1,5 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../../support/properties.ts";
 import { EntryKind, InFlightQueue } from "../../../../core/net/in_flight_queue.ts";
 import { Failure, FailureKind, type ReplySink } from "../../../../core/reply.ts";
 import { Request } from "../../../../core/request.ts";

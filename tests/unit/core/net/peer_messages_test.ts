@@ -1,6 +1,6 @@
 /** Messages between nodes: malformed ones, errors that stand for failures, and gossip between requests and replies. */
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../../support/properties.ts";
 import { ByteWriter, decode, encode } from "../../../../core/lib/bytes.ts";
 import {
   countRequests,

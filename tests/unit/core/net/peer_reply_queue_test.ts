@@ -1,6 +1,6 @@
 /** Replies to another node, and the role that creates them. */
 import { assertEquals } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../../support/properties.ts";
 import { decode } from "../../../../core/lib/bytes.ts";
 import { silentLogger } from "../../../../core/system/logger.ts";
 import { clientRole, peerRole } from "../../../../core/net/inbound_role.ts";

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertLess } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../../support/properties.ts";
 import { encode } from "../../../../core/lib/bytes.ts";
 import { Budget } from "../../../../core/net/budget.ts";
 import { Tick } from "../../../../core/system/clock.ts";

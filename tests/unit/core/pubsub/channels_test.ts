@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../../support/properties.ts";
 import { encode } from "../../../../core/lib/bytes.ts";
 import { Channel, ChannelTable, hashName } from "../../../../core/pubsub/channels.ts";
 import { ChannelKind } from "../../../../core/request.ts";

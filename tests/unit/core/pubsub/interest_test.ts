@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../../support/properties.ts";
 import { encode } from "../../../../core/lib/bytes.ts";
 import { NOTICE_BYTES_MAX } from "../../../../core/peer_codec.ts";
 import { Channel, hashName } from "../../../../core/pubsub/channels.ts";

@@ -1,5 +1,5 @@
 import { assertEquals, assertStrictEquals } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../../support/properties.ts";
 import { hashByName } from "../../../../core/ring/hash/mod.ts";
 import { Partitioner } from "../../../../core/ring/replica_set.ts";
 import { buildTopology, type NodeDescription, type Topology } from "../../../../core/ring/topology.ts";

@@ -1,5 +1,5 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../../support/properties.ts";
 import { Ring } from "../../../../core/ring/ring.ts";
 import { hashByName, type HashName } from "../../../../core/ring/hash/mod.ts";
 import { Partitioner } from "../../../../core/ring/replica_set.ts";

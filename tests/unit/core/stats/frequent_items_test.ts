@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../../support/properties.ts";
 import { FrequentItems } from "../../../../core/stats/frequent_items.ts";
 
 Deno.test("FrequentItems counts are never too high, and too low by at most the documented bound", () => {

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertLessOrEqual } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../../support/properties.ts";
 import { Histogram } from "../../../../core/stats/histogram.ts";
 
 /** The reference: sort and pick. */

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertNotEquals } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../../support/properties.ts";
 import { SeededRandom, systemRandom } from "../../../../core/system/random.ts";
 
 /** xoshiro128** and its seeding once more, in the plain arithmetic of the paper. */

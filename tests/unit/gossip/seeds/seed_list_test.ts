@@ -1,5 +1,5 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../../support/properties.ts";
 import { parseSeedList } from "../../../../gossip/seeds/seed_list.ts";
 import { parseSeed, recordsOf } from "../../../support/seed_records.ts";
 

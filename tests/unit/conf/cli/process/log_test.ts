@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../../../support/properties.ts";
 import { formatJson, formatText, lineWriter, Log, type LogOutput } from "../../../../../conf/cli/process/log.ts";
 import { withFields } from "../../../../../core/system/logger.ts";
 

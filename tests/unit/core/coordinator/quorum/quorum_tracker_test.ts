@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../../../support/properties.ts";
 import { decode } from "../../../../../core/lib/bytes.ts";
 import { Consistency, majority } from "../../../../../core/consistency.ts";
 import { QuorumTracker } from "../../../../../core/coordinator/quorum/quorum_tracker.ts";

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../../../support/properties.ts";
 import { ByteWriter, encode } from "../../../../../core/lib/bytes.ts";
 import { ReplyFormat, RespWriter } from "../../../../../protocols/redis/wire/encode.ts";
 import { RedisReplyParser } from "../../../../../protocols/redis/wire/reply_parser.ts";

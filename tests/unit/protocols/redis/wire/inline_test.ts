@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../../../support/properties.ts";
 import { InlineArguments } from "../../../../../protocols/redis/wire/inline.ts";
 import { fromLatin1, latin1, quote } from "../../../../support/resp_value.ts";
 

@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../../../support/properties.ts";
 import { encode } from "../../../../../core/lib/bytes.ts";
 import { INCOMPLETE, INVALID } from "../../../../../core/protocol.ts";
 import { ReplyKind } from "../../../../../core/reply.ts";

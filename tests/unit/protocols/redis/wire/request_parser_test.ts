@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../../../support/properties.ts";
 import { INCOMPLETE, INVALID, REQUEST_HEAD_BYTES } from "../../../../../core/protocol.ts";
 import { RedisRequestParser } from "../../../../../protocols/redis/wire/request_parser.ts";
 import { hostileText, newSession, resp, table, wordsOf } from "../../../../support/redis_requests.ts";

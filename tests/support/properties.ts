@@ -1,0 +1,7 @@
+/** fast-check with the seed of seed.ts, so that a property test checks the same values in every run. */
+import fc from "fast-check";
+import { seed } from "./seed.ts";
+
+fc.configureGlobal({ seed });
+
+export default fc;
