@@ -64,11 +64,14 @@ async function converse(port: number, protocol: 2 | 3): Promise<string[]> {
 testWith(["redis-server-8.8"], "HOTKEYS replies like Redis 8.8, with the embedded engine and with Redis", async () => {
   await using redis = await startRedis({ program: "redis-server-8.8" });
   await using embedded = await startEmbeddedNode();
+  const expected = [await converse(redis.port, 2), await converse(redis.port, 3)];
+  // From now on the server also gets the node's probes, which are part of its totals.
   await using proxy = await startEngineNode(redis);
-  for (const protocol of [2, 3] as const) {
-    const expected = await converse(redis.port, protocol);
-    assertEquals(await converse(embedded.port, protocol), expected);
-    assertEquals(await converse(proxy.port, protocol), expected);
+  const withoutTotals = (replies: readonly string[]) =>
+    replies.map((line) => line.replace(/^(net-bytes-all-commands-all-slots|total-net-bytes): .*/, "$1"));
+  for (const [i, protocol] of ([2, 3] as const).entries()) {
+    assertEquals(await converse(embedded.port, protocol), expected[i]);
+    assertEquals(withoutTotals(await converse(proxy.port, protocol)), withoutTotals(expected[i]!));
   }
   using client = await RespClient.connect(proxy.port);
   const replies = await client.pipeline([["MULTI"], ["HOTKEYS", "RESET"], ["EXEC"]]);

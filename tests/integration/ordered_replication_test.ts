@@ -6,6 +6,7 @@ import { assert, assertEquals } from "@std/assert";
 import { ProcessCluster } from "../support/process_cluster.ts";
 import { until } from "../support/program.ts";
 import { LOOPBACK_ADDRESSES, type RealServer, startRedis, testWith } from "../support/real_servers.ts";
+import { waitForReplicas } from "../support/redis_racks.ts";
 import type { Args, RespClient } from "../support/resp_client.ts";
 import { show } from "../support/sim_cluster.ts";
 
@@ -16,14 +17,20 @@ const locations = ["r1", "r2", "r3"].map((rack) => ({ rack, tokens: [0] }));
 /** On a busy machine, a node could be taken for down. At dc_one both primaries would then give the same job. */
 const NO_TAKEOVER = ["primary_timeout: 30s"];
 
-function start(
+async function start(
   level: string,
   servers: readonly RealServer[] = [],
   lines: readonly string[] = [],
 ): Promise<ProcessCluster> {
   const levels = [`read_consistency: ${level}`, `write_consistency: ${level}`];
   const nodes = locations.map((location, i) => ({ ...location, redisPort: servers[i]?.port }));
-  return ProcessCluster.start(nodes, ["replication: ordered", ...levels, ...lines]);
+  const cluster = await ProcessCluster.start(nodes, ["replication: ordered", ...levels, ...lines]);
+  // A node that has waited in vain for the others serves without a log until all have begun one.
+  await waitForReplicas(cluster).catch(async (error) => {
+    await cluster[Symbol.asyncDispose]();
+    throw error;
+  });
+  return cluster;
 }
 
 interface Results {
