@@ -81,10 +81,15 @@ Deno.test("a datacenter gets the keys that changed during a cut that is longer t
   for (let i = 0; i < 10; i++) await client.pipeline(Array.from({ length: 50 }, (_, j) => ["SET", `key${i}.${j}`, j]));
   await cluster.clock.until(() => dc1.every((node) => reportOf(cluster, node).keyNames > 100), 1000);
   cut(cluster, false);
-  // Some of these are on their way while the key is copied.
-  for (let i = 0; i < 500; i++) await cluster.call(6, "INCR", "both");
+  // Some of these are on their way while the key is copied. More would leave the log of dc2 before they are sent.
+  let both = 8;
+  for (; await cluster.call(6, "DBSIZE") !== "504" && both < 48; both++) {
+    await cluster.call(6, "INCR", "both");
+    await cluster.clock.run(50);
+  }
+  assert(both > 8);
   await agreeOn(cluster, "504", "DBSIZE");
-  await agreeOn(cluster, "[nil new 1 1 508]", "MGET", "deleted", "old", "first", "second", "both");
+  await agreeOn(cluster, `[nil new 1 1 ${both}]`, "MGET", "deleted", "old", "first", "second", "both");
   assert(dc1.some((node) => reportOf(cluster, node).keysCopied > 0));
 });
 
