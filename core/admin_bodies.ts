@@ -166,6 +166,13 @@ export const verifyBody = looseObject({
   repaired_keys: number(),
   changing_keys: number(),
   missing_nodes: array(looseObject({ ...location, node: string(), reason: string() })),
+  /** Missing before 0.4.0. */
+  stray_keys: optional(array(looseObject({
+    ...location,
+    node: string(),
+    count: number(),
+    examples: array(looseObject({ database: number(), key: string() })),
+  }))),
   examples: array(looseObject({
     database: number(),
     key: string(),

@@ -16,8 +16,16 @@ export interface VerifyReport {
   readonly changingKeys: number;
   /** Nodes whose copies weren't all compared, and why. */
   readonly missingNodes: ReadonlyMap<number, string>;
+  /** By node: the keys that it has although it doesn't own them. Clients can't reach those. */
+  readonly strays: ReadonlyMap<number, StrayKeys>;
   /** The first keys that differ. */
   readonly examples: readonly DifferentKey[];
+}
+
+export interface StrayKeys {
+  readonly count: number;
+  /** The first ones. Their names are in latin-1. */
+  readonly examples: readonly { readonly database: number; readonly key: string }[];
 }
 
 export interface DifferentKey {

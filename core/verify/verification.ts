@@ -11,7 +11,7 @@ import { decodeLatin1 } from "../lib/bytes.ts";
 import type { KeyName } from "../effects/effect.ts";
 import { messageOf } from "../system/logger.ts";
 import type { Topology } from "../ring/topology.ts";
-import type { DifferentKey, VerifyOptions, VerifyReport } from "../verify_report.ts";
+import type { DifferentKey, StrayKeys, VerifyOptions, VerifyReport } from "../verify_report.ts";
 import { areEqual, type ClusterCopies, type Copy, CopyError } from "./cluster_copies.ts";
 import type { Repair } from "./repair.ts";
 
@@ -30,6 +30,7 @@ const REPAIRS_MAX = 3;
 /** Beyond it, no further keys are read until some of these are decided. */
 const SUSPECTS_MAX = 10_000;
 const EXAMPLES_MAX = 20;
+const STRAY_EXAMPLES_MAX = 3;
 /** A node that doesn't answer is asked this many times. */
 const ATTEMPTS = 3;
 
@@ -48,6 +49,8 @@ export interface VerificationParts {
   topology(): Topology;
   /** The nodes that have a key, always in the same order. */
   ownersOf(name: KeyName): readonly number[];
+  /** The nodes to which a key is moving. */
+  learnersOf(name: KeyName): readonly number[];
   readonly repair: Repair;
 }
 
@@ -61,6 +64,7 @@ export class Verification {
   #problem: string | undefined;
   #counts = { totalKeys: 0, scannedKeys: 0, comparedKeys: 0, differentKeys: 0, repairedKeys: 0, changingKeys: 0 };
   readonly #missingNodes = new Map<number, string>();
+  readonly #strays = new Map<number, StrayKeys>();
   readonly #examples: DifferentKey[] = [];
   #suspects: Suspect[] = [];
   /** When the work so far is done at the rate of the options. */
@@ -89,6 +93,7 @@ export class Verification {
       repairs: this.#options.repairs,
       ...this.#counts,
       missingNodes: this.#missingNodes,
+      strays: this.#strays,
       examples: this.#examples,
     };
   }
@@ -194,8 +199,10 @@ export class Verification {
   /** All keys have the same owners. One that an earlier owner has, too, is compared there. */
   async #compareGroup(node: number, names: readonly KeyName[]): Promise<number> {
     const owners = this.#parts.ownersOf(names[0]!);
-    // A ring change has left them on a node that no longer owns them.
-    if (!owners.includes(node)) return 0;
+    if (!owners.includes(node)) {
+      this.#addStrays(node, names.filter((name) => !this.#parts.learnersOf(name).includes(node)));
+      return 0;
+    }
     for (const earlier of owners.slice(0, owners.indexOf(node))) {
       names = await this.#ask(earlier, () => this.#parts.copies.missing(earlier, names)) ?? names;
     }
@@ -208,6 +215,14 @@ export class Verification {
     });
     const sizes = found.map((copies) => Math.max(0, ...copies.map(({ digest }) => digest?.bytes ?? 0)));
     return names.length + sizes.reduce((sum, bytes) => sum + bytes, 0) / KEY_BYTES;
+  }
+  #addStrays(node: number, names: readonly KeyName[]): void {
+    if (names.length === 0) return;
+    const { count = 0, examples = [] } = this.#strays.get(node) ?? {};
+    this.#strays.set(node, {
+      count: count + names.length,
+      examples: [...examples, ...names].slice(0, STRAY_EXAMPLES_MAX),
+    });
   }
   /** The copies of each key. All have the same owners. */
   async #read(names: readonly KeyName[]): Promise<readonly (readonly Copy[])[]> {

@@ -59,6 +59,7 @@ export class Verifier {
       databases,
       topology: () => cluster().topology,
       ownersOf: (name) => [...this.#replicaSetOf(name).nearest].sort((a, b) => a - b),
+      learnersOf: (name) => this.#replicaSetOf(name).learners ?? [],
       repair,
     });
     return undefined;

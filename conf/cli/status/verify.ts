@@ -5,7 +5,7 @@ import { AdminError } from "../shared/admin_client.ts";
 import type { Command } from "../shared/command.ts";
 import { amount, count } from "../shared/format.ts";
 import { showStatus } from "../shared/progress.ts";
-import { type Column, formatTable } from "../shared/text_table.ts";
+import { type Column, formatTable, printable } from "../shared/text_table.ts";
 import { sleep } from "../../../core/system/clock.ts";
 
 const POLL_MS = 500;
@@ -74,6 +74,10 @@ export function describeResult(body: VerifyBody): string[] {
   for (const { node, datacenter, rack, reason } of body.missing_nodes) {
     lines.push(`not compared: ${node} in ${datacenter}/${rack}: ${reason}`);
   }
+  for (const { node, datacenter, rack, count, examples } of body.stray_keys ?? []) {
+    const names = printable(examples.map(nameOf).join(", ")) + (count > examples.length ? ", ..." : "");
+    lines.push(`${node} in ${datacenter}/${rack} has ${amount(count, "key")} of other nodes: ${names}`);
+  }
   if (examples.length > 0) {
     lines.push("", ...formatTable(columnsFor(examples), examples));
     if (different > examples.length) lines.push(`and ${count(different - examples.length)} more`);
@@ -83,12 +87,16 @@ export function describeResult(body: VerifyBody): string[] {
 
 type Example = VerifyBody["examples"][number];
 
+function nameOf({ key, database }: Pick<Example, "key" | "database">): string {
+  return database === 0 ? key : `${key} (database ${database})`;
+}
+
 /** A column for each rack. Equal copies have the same letter. */
 function columnsFor(examples: readonly Example[]): readonly Column<Example>[] {
   const placeOf = ({ datacenter, rack }: Example["copies"][number]) => `${datacenter}/${rack}`;
   const places = [...new Set(examples.flatMap(({ copies }) => copies.map(placeOf)))].sort();
   return [
-    { title: "KEY", cell: ({ key, database }) => database === 0 ? key : `${key} (database ${database})` },
+    { title: "KEY", cell: nameOf },
     ...places.map((place) => ({
       title: place,
       cell({ copies }: Example) {

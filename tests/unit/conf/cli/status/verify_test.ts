@@ -47,3 +47,11 @@ Deno.test("describeResult() shows what was repaired, and describeProgress() how 
   assertEquals(describeResult(repaired), ["2 of 1,000 keys differed, 1 was repaired"]);
   assertEquals(describeProgress(repaired), "50%  1,000 keys compared, 2 differ");
 });
+
+Deno.test("describeResult() names the nodes that have keys of others", () => {
+  const examples = [{ database: 0, key: "a" }, { database: 2, key: "b" }];
+  const stray_keys = [{ datacenter: "dc1", rack: "r1", node: "10.0.0.1:8101", count: 7, examples }];
+  assertEquals(describeResult({ ...body, stray_keys }).slice(1), [
+    "10.0.0.1:8101 in dc1/r1 has 7 keys of other nodes: a, b (database 2), ...",
+  ]);
+});
