@@ -402,6 +402,11 @@ export class RunningLogs implements LogNode, Flushable {
     if (this.peers.includes(peer)) { for (const coordinator of this.#replicaSets.values()) coordinator.opened(peer); }
     else for (const { datacenters } of this.#replicas) datacenters.opened(peer);
   }
+  /** The peer has begun its logs, and has dropped the statuses that it got before. */
+  begun(peer: number): void {
+    if (this.#isStopped || !this.peers.includes(peer)) return;
+    for (const replica of this.#replicas) if (replica.isPrimary) replica.sendStatus(peer);
+  }
   /** The peer refuses connections. Everything that it had sent was received. */
   closed(peer: number): void {
     if (this.#isStopped) return;

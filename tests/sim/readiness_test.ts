@@ -144,3 +144,16 @@ Deno.test("a datacenter that has lost its data gets back its own quorum writes",
   await cluster.ready();
   assertEquals(await cluster.engines("GET", "n"), ["1", "1"]);
 });
+
+Deno.test("a node whose logs begin after its links have opened learns the primaries of the ranges that it lacks", async () => {
+  // A server takes several round trips to open, and the statuses of the others arrive meanwhile.
+  await using cluster = await SimCluster.start(racks(2, 2), { hasRedis: true });
+  await cluster.ready();
+  assertEquals(await cluster.call(0, "MSET", ...Array.from({ length: 40 }, (_, i) => `key${i}`)), "OK");
+  for (let round = 0; round < 3; round++) {
+    await cluster.clock.run(1000);
+    for (const index of cluster.nodes.keys()) await cluster.stop(index);
+    for (const index of cluster.nodes.keys()) await cluster.restart(index);
+    await cluster.ready(10_000);
+  }
+});

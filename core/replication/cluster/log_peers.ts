@@ -198,7 +198,11 @@ export class LogPeers {
           runningLogs()?.onPause(peer, ms);
         } else if (message.type === "progress") reports.receive(peer, message);
         else if (message.type === "leave") this.#parts.onAskedToLeave();
-        else announced(message.value);
+        else {
+          const hasChanged = this.#announcements.get(peer)?.mode.number !== message.value.mode.number;
+          announced(message.value);
+          if (hasChanged) runningLogs()?.begun(peer);
+        }
       },
       receive: (replicaSet, message) => runningLogs()?.receive(peer, replicaSet, message),
       heardPart: () => runningLogs()?.onPart(peer),
