@@ -3,7 +3,7 @@
  * `dynomite top` are in conf/cli.
  *
  * Exit codes: 0 after a clean stop, printed output or a valid configuration (`-t`); 1 for invalid flags or
- * configuration and a failed start, with the reason on stderr; 130 and 143 after another SIGINT or SIGTERM.
+ * configuration, a failed start and refused data, with the reason on stderr; 130 and 143 after another SIGINT or SIGTERM.
  */
 import type { DatacenterLayout } from "./conf/cluster/layout.ts";
 import { ClusterError } from "./conf/cluster/plan.ts";
@@ -37,6 +37,7 @@ import { type Conf, type RunningNode, startNode, version } from "./mod.ts";
 /** A node, or the supervisor of several workers. */
 interface Running extends Pick<RunningNode, "addresses" | "stop" | "finished" | "reload" | "reloadCertificates"> {
   readonly keyCount: number | undefined;
+  whyStopped?(): string | undefined;
 }
 
 interface NamedConf extends ParsedConf {
@@ -192,6 +193,11 @@ async function runNode(flags: Flags, { conf, notices, warnings, source, readAgai
     if (flags.daemonChild) reportReady();
     if (flags.stopWithStdin) void stopAtEndOfInput(node);
     await node.finished;
+    const refusal = node.whyStopped?.();
+    if (refusal !== undefined) {
+      log.error("stopped: {reason}", { reason: refusal });
+      return 1;
+    }
     log.notice("stopped: all requests were answered");
     return 0;
   } catch (error) {

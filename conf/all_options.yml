@@ -328,6 +328,12 @@ dyn_o_mite:
   # watches it for changes. Replace it atomically: write a new file and rename it.
   #dyn_seed_file:
 
+  # Ids of nodes whose data this node uses although it was stored by another node, with another hash,
+  # or in another cluster. A node that refuses its data names the id. The node deletes the cluster map
+  # and the logs of that data once; a cluster that has data then replaces its keys. See
+  # docs/concepts/map.md.
+  #adopt_data:
+
   # State of the node after startup, until an operator changes it on the stats port. With replication:
   # ordered, an empty or stale node catches up automatically and needs no special state. With
   # leaderless, use standby so that no client reads from such a node before you have copied the data.

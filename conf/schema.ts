@@ -26,6 +26,7 @@ import {
   seedAddress,
   tcpAddress,
   text,
+  textLike,
   tokenList,
   workerCount,
 } from "./value_types.ts";
@@ -136,6 +137,7 @@ export const options = {
     dynSeeds: list("dyn_seeds", seedAddress),
     dynSeedProvider: scalar("dyn_seed_provider", oneOf(seedProviders), { default: "simple_provider" }),
     dynSeedFile: scalar("dyn_seed_file", text),
+    adoptData: list("adopt_data", textLike("the id of a node: 16 hexadecimal digits", /^[0-9a-f]{16}$/)),
     startState: scalar("start_state", oneOf(["normal", "standby", "writes_only"]), { default: "normal" }),
     localPeerConnections: scalar("local_peer_connections", integer(1, 255), { default: "1", zeroIsUnset: true }),
     remotePeerConnections: scalar("remote_peer_connections", integer(1, 255), { default: "1", zeroIsUnset: true }),

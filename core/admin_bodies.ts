@@ -82,6 +82,8 @@ const notice = looseObject({
 /** The body of `/topology`. */
 export const topologyBody = looseObject({
   version: number(),
+  /** Missing until the cluster has one. */
+  cluster_id: optional(string()),
   hash: string(),
   hash_tag: nullable(string()),
   /** What fails for clients now. */

@@ -65,6 +65,8 @@ export interface DataStore extends Replica {
   scaleTimeout?(factor: number): void;
   /** Its data ends with the process: the embedded engine without a file. */
   readonly isVolatile?: boolean;
+  /** Rises whenever a server may be another process. */
+  readonly sessions?: number;
   /** Number of keys; the embedded engine alone knows it. */
   keyCount?(): number;
   /** Number of keys that were removed because they had expired; the embedded engine alone knows it. */

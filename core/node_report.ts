@@ -20,6 +20,7 @@ import {
 } from "valibot";
 import type { DatacenterLink } from "./datacenter_status.ts";
 import { decode, encode } from "./lib/bytes.ts";
+import { type Setting, settingSchema } from "./setting.ts";
 
 export interface NodeReport {
   /** The datacenter, the rack and one of its tokens tell the node from all others in the ring. */
@@ -28,6 +29,8 @@ export interface NodeReport {
   readonly token: number;
   /** How it maps keys to tokens. All nodes need the same: `hash: murmur, hash_tag: {}`. */
   readonly hashing: string;
+  /** The id of its cluster, if it has one (replication/membership/). */
+  readonly cluster?: string | undefined;
   /** The machines that it knows to have several workers. All nodes need the same. */
   readonly workers?: string | undefined;
   /** It takes part when keys move to their next owners (replication/cluster/handover.ts). */
@@ -44,6 +47,8 @@ export interface NodeReport {
   readonly links: readonly DatacenterLink[];
   /** A digest that is equal at nodes with the same users (node/shared_users.ts). Undefined: it doesn't share them. */
   readonly users?: string | undefined;
+  /** What clients have changed for the whole cluster; undefined for nothing. */
+  readonly settings?: readonly Setting[] | undefined;
   /** Where its clients connect. Without a host, that of its port for nodes. */
   readonly clients?: ReportedClientPorts | undefined;
 }
@@ -98,6 +103,7 @@ const report = object({
   rack: string(),
   token: number(),
   hashing: fallback(string(), ""),
+  cluster: orUndefined(string()),
   workers: orUndefined(string()),
   handsOver: orUndefined(boolean()),
   isFirst: fallback(boolean(), false),
@@ -107,6 +113,7 @@ const report = object({
   p99: orNull(number()),
   links: fallback(pipe(array(orUndefined(link)), transform((links) => links.filter((one) => one !== undefined))), []),
   users: orUndefined(string()),
+  settings: orUndefined(array(settingSchema)),
   clients: orUndefined(clientPorts),
 });
 

@@ -26,6 +26,7 @@ import type { Measures } from "./stats/measures.ts";
 import type { SlowLog } from "./stats/slow_log.ts";
 import type { Stats } from "./stats/stats.ts";
 import type { Address } from "./system/transport.ts";
+import type { SettingSharing } from "./setting.ts";
 import type { AclFile, UserDirectory, UserSharing } from "./users.ts";
 
 /** An option by its name in the configuration. */
@@ -206,6 +207,7 @@ export interface NodeView {
   /** Undefined for protocols without users. */
   readonly users: UserDirectory | undefined;
   readonly sharedUsers: UserSharing;
+  readonly sharedSettings: SettingSharing;
   readonly clientAddresses: {
     /**
      * Addresses of the ready nodes in the nearest datacenter that has some, the nearest first. `local`: see ClientView.

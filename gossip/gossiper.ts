@@ -137,7 +137,9 @@ export class Gossiper {
    */
   announceLeft(address: string): boolean {
     const { membership, links } = this.#parts;
-    const known = this.#states.get(address);
+    // A member of the stored map may not have run since all nodes were started. Its next start has a higher generation.
+    const unheard = membership.seeds.includes(address) ? { generation: 1, heartbeat: 0, values: new Map() } : undefined;
+    const known = this.#states.get(address) ?? unheard;
     if (known === undefined) return false;
     const version = Math.max(maxVersion(known), membership.downDigest(address)?.version ?? 0) + UNHEARD_VERSIONS;
     const values = new Map(known.values).set(ApplicationState.Status, { version, value: Status.Leaving });

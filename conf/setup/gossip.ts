@@ -2,7 +2,11 @@
 import type { Conf } from "../schema.ts";
 import { Gossip, type GossipOptions, type GossipParts } from "../../gossip/mod.ts";
 import { namesFromEnvironment, readEnvironment } from "../../gossip/seeds/mod.ts";
-import { buildTopology } from "../../core/ring/topology.ts";
+import type { Membership } from "../../gossip/membership.ts";
+import { seedsOf } from "../../core/replication/membership/cluster_map.ts";
+import type { MapKeeper } from "../../core/replication/membership/map_keeper.ts";
+import type { Logger } from "../../core/system/logger.ts";
+import { buildTopology, isContact, type NodeDescription } from "../../core/ring/topology.ts";
 import { addressOf, isWildcard } from "../../core/system/transport.ts";
 import type { Node } from "../../core/node/node.ts";
 
@@ -52,4 +56,47 @@ export function openGossip(
       },
     },
   );
+}
+
+/** Gives gossip its seeds: those that are listed, corrected by the cluster map. */
+export class GossipSeeds {
+  readonly #membership: Pick<Membership, "resetSeeds" | "updateSeeds">;
+  readonly #map: Pick<MapKeeper, "map" | "restored">;
+  readonly #logger: Logger;
+  /** Undefined until `start`. */
+  #listed: readonly NodeDescription[] | undefined;
+  #seeds: readonly NodeDescription[] = [];
+
+  constructor(membership: Membership, map: MapKeeper, logger: Logger) {
+    this.#membership = membership;
+    this.#map = map;
+    this.#logger = logger;
+  }
+
+  /** Returns the seeds of the first ring. */
+  start(listed: readonly NodeDescription[]): readonly NodeDescription[] {
+    this.#membership.resetSeeds(this.#correct(listed));
+    const outdated = listed.filter((seed) => !isContact(seed) && this.#isContact(addressOf(seed))).map(addressOf);
+    if (outdated.length > 0) {
+      this.#logger.warn(
+        "the seeds list {nodes}, which the stored cluster map has removed or replaced; the map takes precedence",
+        { nodes: outdated.join(", ") },
+      );
+    }
+    return this.#seeds;
+  }
+  #isContact(address: string): boolean {
+    return this.#seeds.some((seed) => addressOf(seed) === address && isContact(seed));
+  }
+  /** The list has changed, or the map. */
+  update(listed = this.#listed): void {
+    if (listed === undefined) return;
+    const before = JSON.stringify(this.#seeds);
+    if (JSON.stringify(this.#correct(listed)) !== before) this.#membership.updateSeeds(this.#seeds);
+  }
+  #correct(listed: readonly NodeDescription[]): readonly NodeDescription[] {
+    const { map, restored } = this.#map;
+    this.#listed = listed;
+    return this.#seeds = map === undefined ? listed : seedsOf(map, restored, listed);
+  }
 }

@@ -6,6 +6,7 @@ import type { Conf } from "../schema.ts";
 import { machinesOf } from "../worker_conf.ts";
 import { databasesOf, DATASTORE_REPLY_BYTES_MAX } from "./datastore.ts";
 import type { NodeOptions } from "../../core/node/options.ts";
+import type { FileSettings } from "../../core/node/shared_settings.ts";
 import type { WorkerRole } from "../../core/node/workers.ts";
 import { describeWorkers } from "../../core/ring/worker_tokens.ts";
 import { stateByPath } from "../../core/node_state.ts";
@@ -50,6 +51,7 @@ export function nodeOptions(
     password: conf.requirepass,
     aclFile: conf.aclFile === undefined ? undefined : aclFile(conf.aclFile, worker?.number),
     levels: { read: conf.readConsistency, write: conf.writeConsistency },
+    fileSettings: fileSettingsOf(machine),
     slowLog: { slowerThanUs: conf.slowlogSlowerThanUs, lengthMax: conf.slowlogLengthMax },
     hotKeys: { sampleEvery: conf.hotkeysSampleEvery },
     traceSampleEvery: conf.traceSampleEvery,
@@ -80,5 +82,17 @@ export function nodeOptions(
     deferredWrites: { count: conf.maxHeldWrites, bytes: conf.maxHeldBytes },
     configuration: describeConf(machine),
     workerLayout: describeWorkers(machinesOf(machine)),
+  };
+}
+
+/** The options that CONFIG SET changes for the whole cluster, by its names for them. */
+export function fileSettingsOf(machine: Conf): FileSettings {
+  return {
+    read_consistency: String(machine.readConsistency),
+    write_consistency: String(machine.writeConsistency),
+    requirepass: machine.requirepass,
+    maxmemory: String(machine.maxMemoryBytes),
+    "maxmemory-policy": machine.maxMemoryPolicy,
+    appendfsync: machine.dataStoreSync,
   };
 }

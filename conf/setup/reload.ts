@@ -7,6 +7,7 @@ import type { NodeDescription } from "../../core/ring/topology.ts";
 import { EmbeddedDataStore, type Engine } from "../../core/storage/embedded/mod.ts";
 import { messageOf } from "../../core/system/logger.ts";
 import type { NodeNetworks } from "./networks.ts";
+import { fileSettingsOf } from "./node_options.ts";
 import type { Node } from "../../core/node/node.ts";
 
 export interface ReloadedParts {
@@ -43,6 +44,7 @@ export class Reloader {
     await networks.use(plan.conf);
     this.conf = plan.conf;
     const own = workerConf(plan.conf, node.workers?.number ?? 1);
+    node.sharedSettings.useFile(fileSettingsOf(plan.conf));
     for (const field of plan.fields) this.#apply(field, own);
     node.options.configuration = describeConf(plan.conf);
     if (hasNewUsers) this.#loadUsers();
@@ -79,7 +81,8 @@ export class Reloader {
         return node.logs.copyPace.rateMax = conf.copyRate;
       case "requirepass":
         node.password = conf.requirepass;
-        return node.users?.setPassword(conf.requirepass);
+        node.users?.setPassword(conf.requirepass);
+        return node.sharedUsers.passwordReloaded();
       case "dynSeeds":
         return useSeeds!(conf.dynSeeds);
       case "slowlogSlowerThanUs":

@@ -99,6 +99,8 @@ export interface RunningNode {
   leave(): Promise<void>;
   /** Settles when the node has stopped. */
   readonly finished: Promise<void>;
+  /** Why the node has stopped by itself: it has found that its data belongs to another cluster. Otherwise undefined. */
+  whyStopped(): string | undefined;
   /** Same as `stop`. */
   [Symbol.asyncDispose](): Promise<void>;
 }

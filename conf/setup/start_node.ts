@@ -15,7 +15,7 @@ import { denoProcess } from "../../core/system/deno_process.ts";
 import { Backpressure, defaultBufferBudget, deferredRepliesBudget } from "../../core/net/backpressure.ts";
 import { DenoTransport } from "../../core/net/deno_transport.ts";
 import { currentProcess, currentProvider, currentTracer } from "./former_names.ts";
-import { gossipHost, openGossip } from "./gossip.ts";
+import { gossipHost, GossipSeeds, openGossip } from "./gossip.ts";
 import { Node } from "../../core/node/node.ts";
 import { openNetworks } from "./networks.ts";
 import { openDataStore } from "./datastore.ts";
@@ -107,8 +107,10 @@ export async function startNode(machine: Conf, overrides: Overrides = {}): Promi
   const ownArchive = overrides.archive === undefined
     ? openArchive(conf, withFields(logger, { category: "log" }))
     : undefined;
+  const address = addressOf({ ...self, host: publicHost ?? self.host });
+  const membership = hasPeers ? { address, adopted: conf.adoptData } : undefined;
   const node: Node = new Node(
-    nodeOptions(conf, buildTopology(1, self, [...siblings, ...conf.dynSeeds]), machine, worker),
+    { ...nodeOptions(conf, buildTopology(1, self, [...siblings, ...conf.dynSeeds]), machine, worker), membership },
     {
       ...parts,
       worker,
@@ -125,12 +127,15 @@ export async function startNode(machine: Conf, overrides: Overrides = {}): Promi
         overrides.tracer ?? openTelemetry({ version, rack: conf.rack, datacenter: conf.datacenter }),
       ),
       gossip,
+      onMapChange: () => gossipSeeds?.update(),
+      onRefused: () => void stop(),
     },
   );
   ring = node;
   node.watchClients(conf);
+  const gossipSeeds = gossip && new GossipSeeds(gossip.membership, node.map, withFields(logger, { category: "seeds" }));
   const useSeeds = (nodes: readonly NodeDescription[]) => {
-    if (gossip !== undefined) return gossip.membership.updateSeeds(nodes);
+    if (gossipSeeds !== undefined) return gossipSeeds.update(nodes);
     const members = nodes.filter((node) => !isContact(node));
     node.changeTopology(buildTopology(node.latestTopology.version + 1, self, members));
   };
@@ -161,11 +166,12 @@ export async function startNode(machine: Conf, overrides: Overrides = {}): Promi
     await node.start({
       onListening: () => admin?.start(),
       async findNodes() {
-        if (seeds === undefined) return undefined;
-        await seeds.poll();
-        gossip?.membership.resetSeeds(seeds.peers);
-        const members = [...siblings, ...seeds.peers].filter((node) => !isContact(node));
-        return [buildTopology(node.latestTopology.version + 1, self, members), seeds.peers.filter(isContact)];
+        await seeds?.poll();
+        const listed = seeds?.peers ?? conf.dynSeeds;
+        const found = gossipSeeds?.start(listed) ?? listed;
+        if (seeds === undefined && JSON.stringify(found) === JSON.stringify(listed)) return undefined;
+        const members = [...siblings, ...found].filter((node) => !isContact(node));
+        return [buildTopology(node.latestTopology.version + 1, self, members), found.filter(isContact)];
       },
     });
   } catch (error) {
@@ -213,6 +219,7 @@ export async function startNode(machine: Conf, overrides: Overrides = {}): Promi
       await stop();
     },
     finished,
+    whyStopped: () => node.map.refusal,
     [Symbol.asyncDispose]: stop,
   };
 }

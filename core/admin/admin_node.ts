@@ -145,6 +145,7 @@ export interface AdminNode extends NodeView {
     /** Of one copy of all keys; undefined if no rack responds. */
     estimateSize(): Promise<{ readonly keys: number; readonly bytes: number } | undefined>;
   };
+  readonly map: { readonly cluster: string | undefined };
   readonly ringChanges: {
     /** Why keys can't move in this cluster; undefined if they can. */
     readonly problem: string | undefined;

@@ -22,6 +22,8 @@ export function statusOf(state: NodeState, outage: Outage | undefined): NodeStat
 /** The ring, and what this node knows of the others. */
 export interface RingView {
   readonly topology: Topology;
+  /** Undefined or empty while the cluster has none. */
+  readonly clusterId?: string | undefined;
   stateOf(node: RingNode): NodeStatus;
   /** Why the node doesn't serve all requests; undefined if it does. */
   problemOf(node: RingNode): string | undefined;
@@ -46,6 +48,7 @@ export function ringOf(node: AdminNode): RingView {
   const outageOf = (one: RingNode) => one === topology.local ? dataStore.outage : peers.find(addressOf(one))?.outage;
   return {
     topology,
+    clusterId: node.map.cluster,
     logs: node.logs.report(),
     hasAllKeysAt: (one) => node.logs.hasAllKeysAt(one),
     change: node.ringChanges.notice,
@@ -125,6 +128,7 @@ export function describeTopology(view: RingView, hash: string, hashTag: string |
   const nameOf = (index: number) => addressOf(topology.nodes[index]!);
   return {
     version: topology.version,
+    ...view.clusterId ? { cluster_id: view.clusterId } : {},
     hash,
     hash_tag: hashTag ?? null,
     client_problems: (view.clientProblems ?? []).map(({ what, isForAllKeys, reason }) => ({

@@ -9,6 +9,7 @@ import type { ClientCommand, Effect, EntryId, KeyName } from "./effect.ts";
 import type { EffectList } from "./effect_list.ts";
 import type { EntryRange } from "./entry_codec.ts";
 import type { EpochStart, LogBase } from "./log_entry.ts";
+import type { MapStore } from "./map_store.ts";
 import type { Reply } from "../reply.ts";
 
 export interface ExecuteTask {
@@ -130,6 +131,8 @@ export interface KeyRange {
  * @internal
  */
 export interface LogDatastore extends DatastoreStatus {
+  /** It needs no `start`. */
+  readonly mapStore?: MapStore | undefined;
   /** Set by the node. A datastore that answers later calls it before its answers, and when its status has changed. */
   onAnswers?: (() => void) | undefined;
   /**

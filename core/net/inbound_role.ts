@@ -96,7 +96,10 @@ export function clientRole(requestStats: RequestStats, node: NodeView, limits: P
   };
 }
 
-/** Another node. It needs no password, and names the reply format in each request. */
+/**
+ * Another node. It needs no password, and names the reply format in each request. `receiveReport` returns a report if
+ * the sender belongs to another cluster: it gets that as the answer, and nothing else that it sends has an effect.
+ */
 export function peerRole(
   protocol: Protocol,
   codec: PeerCodec,
@@ -104,7 +107,7 @@ export function peerRole(
   announcer: Announcer,
   gossip?: GossipReceiver,
   openLogInput?: () => LogInput,
-  receiveReport?: (bytes: Uint8Array, start: number, end: number) => void,
+  receiveReport?: (bytes: Uint8Array, start: number, end: number) => Uint8Array | undefined,
 ): InboundRole {
   let out: Output | undefined;
   let owner: RoleOwner | undefined;
@@ -124,9 +127,14 @@ export function peerRole(
     },
   };
   const onNotice: NoticeHandler = (kind, bytes, start, end) => {
-    if (kind === PeerMessage.Interest) announcer.receive(watcher, bytes, start, end);
+    if (kind === PeerMessage.Report) {
+      const own = receiveReport?.(bytes, start, end);
+      if (own === undefined) return;
+      session.authenticated = false;
+      send(PeerMessage.Report, own);
+    } else if (!session.authenticated) return;
+    else if (kind === PeerMessage.Interest) announcer.receive(watcher, bytes, start, end);
     else if (kind === PeerMessage.Gossip) gossip?.receive(bytes, start, end, answer);
-    else if (kind === PeerMessage.Report) receiveReport?.(bytes, start, end);
     else {
       const problem = (logInput ??= openLogInput?.())?.receive(bytes, start, end);
       if (problem !== undefined) owner!.evict(problem);

@@ -3,7 +3,7 @@ import { type BlockedRequest, neverBlocked, PutBackSink } from "../blocked_reque
 import type { GossipReceiver } from "../gossip_port.ts";
 import type { Logger } from "../system/logger.ts";
 import { kindOf, Kinds, type NodeState, nodeStates, refusalOf } from "../node_state.ts";
-import type { NodeReport } from "../node_report.ts";
+import { type NodeReport, readReport } from "../node_report.ts";
 import type { Outage } from "../outage.ts";
 import { type NoticeHandler, type PeerCodec, PeerMessage } from "../peer_codec.ts";
 import type { Protocol } from "../protocol.ts";
@@ -32,6 +32,8 @@ export interface PeerOptions extends Omit<UpstreamPoolOptions, "kind" | "address
   readonly onConnected?: () => void;
   /** Called when its clients may be interested in other messages. */
   readonly onInterest?: () => void;
+  /** Called when it has said that it belongs to another cluster. */
+  readonly onForeign?: () => void;
   /** It is in this node's datacenter. */
   readonly sameDatacenter: boolean;
   /** Maximum size of one reply. */
@@ -52,6 +54,7 @@ export class Peer implements Replica {
   report: NodeReport | undefined;
   #down = false;
   #disabled = false;
+  #foreignCluster: string | undefined;
   #state: NodeState = "NORMAL";
   /** What its clients subscribe to. It announces that on the first link. */
   readonly #interest = new RemoteInterest();
@@ -79,6 +82,10 @@ export class Peer implements Replica {
     const onNotice: NoticeHandler = (kind, bytes, start, end) => {
       if (kind === PeerMessage.Interest) this.#readInterest(bytes, start, end);
       else if (kind === PeerMessage.Gossip) gossip?.receive(bytes, start, end, answer);
+      else if (kind === PeerMessage.Report && this.#foreignCluster === undefined) {
+        this.#setForeign(readReport(bytes, start, end)?.cluster);
+        options.onForeign?.();
+      }
     };
     const identity = this.#identity = { name: this.name, legacy: true };
     const kind: LinkKind = {
@@ -98,7 +105,9 @@ export class Peer implements Replica {
         if (hasInterest && link === this.#firstLink) this.#sendInterest(watchMessage);
       },
       onDown: (link) => {
-        if (link === this.#firstLink) this.#interest.clear();
+        if (link !== this.#firstLink) return;
+        this.#interest.clear();
+        this.#setForeign(undefined);
       },
       probeMs: Infinity,
     };
@@ -111,7 +120,7 @@ export class Peer implements Replica {
   }
 
   get up(): boolean {
-    return !this.#down && !this.#disabled && this.pool.up;
+    return !this.#down && !this.#disabled && this.#foreignCluster === undefined && this.pool.up;
   }
   get avoid(): Kinds {
     return (nodeStates[this.#state].avoid | this.pool.avoid) as Kinds;
@@ -137,6 +146,17 @@ export class Peer implements Replica {
     this.#disabled = disabled;
     this.#updateRefusal();
   }
+  /**
+   * The id of its cluster, if that isn't this node's. It then answers this node's report with its own, and gets nothing
+   * but reports until the link is lost.
+   */
+  get foreignCluster(): string | undefined {
+    return this.#foreignCluster;
+  }
+  #setForeign(cluster: string | undefined): void {
+    this.#foreignCluster = cluster;
+    this.#updateRefusal();
+  }
   /** What it can't serve; undefined while it serves everything. */
   get outage(): Outage | undefined {
     return this.#refusal ?? this.pool.outage;
@@ -153,8 +173,13 @@ export class Peer implements Replica {
 
   #updateRefusal(): void {
     const { refuses } = nodeStates[this.#state];
-    if (this.#down || this.#disabled) {
-      const action = this.#disabled ? "is disabled by the operator" : "is down";
+    const isForeign = this.#foreignCluster !== undefined;
+    if (this.#down || this.#disabled || isForeign) {
+      const action = isForeign
+        ? "belongs to another cluster"
+        : this.#disabled
+        ? "is disabled by the operator"
+        : "is down";
       const text = `Peer Node ${action} (${this.name})`;
       this.#refusal = { kinds: Kinds.All, failure: new Failure(FailureKind.NotConnected, "Peer", text, action) };
     } else if (refuses !== Kinds.None) this.#refusal = { kinds: refuses, failure: refusalOf(this.name, this.#state) };
@@ -175,7 +200,7 @@ export class Peer implements Replica {
 
   /** Returns false if the message can't be sent soon, or the peer is C Dynomite. */
   sendGossip(payload: Uint8Array): boolean {
-    return !this.#identity.legacy &&
+    return !this.#identity.legacy && this.#foreignCluster === undefined &&
       this.pool.sendNotice((out) => writeNotice(this.#codec, PeerMessage.Gossip, payload, out));
   }
 

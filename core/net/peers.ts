@@ -3,7 +3,7 @@
  * no more requests, and its links close when it has replied to the last one. Contacts are nodes outside the ring that
  * stay connected.
  */
-import type { Clock } from "../system/clock.ts";
+import { type Clock, within } from "../system/clock.ts";
 import type { NodeState } from "../node_state.ts";
 import type { Replica } from "../replica.ts";
 import { type QueueGauges, sumQueues, UpstreamStats } from "../stats/upstream_stats.ts";
@@ -144,11 +144,7 @@ export class Peers {
   async start(clock: Clock, limitMs: number): Promise<void> {
     this.#isStarted = true;
     const connected = Promise.all(this.list().map((peer) => peer.start()));
-    if (this.list().length === 0) return;
-    await new Promise<void>((resolve) => {
-      const cancel = clock.after(limitMs, resolve);
-      connected.then(cancel).then(resolve);
-    });
+    if (this.list().length > 0) await within(connected, limitMs, clock);
   }
   async close(): Promise<void> {
     await Promise.all([...this.list(), ...this.#leaving.keys()].map((peer) => peer.close()));

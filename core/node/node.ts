@@ -2,7 +2,7 @@
  * One node: builds the request path from the parts it is given, and starts and stops everything in order. conf/setup
  * decides which protocol, datastore, network and clock it gets; in tests that is the simulator.
  *
- *     start()  ports -> datastore -> peer port serves -> seeds -> links to peers -> gossip -> client port serves
+ *     start()  ports -> datastore -> map -> peer port serves -> seeds -> links to peers -> gossip -> client port serves
  *     stop()   last copies -> gossip -> client port (drained) -> peer port (drained) -> links to peers -> datastore
  */
 import { findClientProblems } from "../coordinator/client_problems.ts";
@@ -45,13 +45,16 @@ import { Reachability } from "./reachability.ts";
 import { flushWrites, handOn, whyNotReady, whyNotSafeToStop } from "./readiness.ts";
 import { RequestGate } from "../request_gate.ts";
 import { findClientOutage } from "../coordinator/quorum/availability.ts";
+import type { MapKeeper } from "../replication/membership/map_keeper.ts";
 import type { Replication } from "../replication/replication.ts";
 import { MissedWrites } from "../coordinator/quorum/missed_writes.ts";
 import { hashByName } from "../ring/hash/mod.ts";
 import { Partitioner } from "../ring/replica_set.ts";
 import type { NodeDescription, Topology, TopologyNode } from "../ring/topology.ts";
 import { RingChanges } from "./ring_changes.ts";
+import { SharedSettings } from "./shared_settings.ts";
 import { SharedUsers } from "./shared_users.ts";
+import { StoredMap } from "./stored_map.ts";
 import { ClientUsage, type ClientUsageJson } from "../stats/client_usage.ts";
 import { CommandStats } from "../stats/command_stats.ts";
 import { HotKeys } from "../stats/hot_keys.ts";
@@ -124,12 +127,15 @@ export class Node implements NodeView {
   password: string | undefined;
   readonly users: UserDirectory | undefined;
   readonly sharedUsers: SharedUsers = new SharedUsers(this);
+  readonly sharedSettings: SharedSettings;
   readonly clientAddresses: ClientAddresses = new ClientAddresses(this);
   readonly clusterClients: ClusterClients | undefined;
   clientsMax: number;
   clientIdleMsMax: number;
   outputLimits: OutputLimits;
   readonly missedWrites: MissedWrites;
+  readonly storedMap: StoredMap;
+  readonly map: MapKeeper;
   readonly logs: Replication;
   /** The latest ring. With logs, requests may still use the one before. */
   latestTopology: Topology;
@@ -197,6 +203,17 @@ export class Node implements NodeView {
     this.tracing = new RequestTracing({ protocol, tracer, random, memory, logger });
     this.tracing.sampleEvery = options.traceSampleEvery;
     this.partitioner = new Partitioner(hashByName[options.hash], options.hashTag, options.hashTagPrefixes);
+    this.storedMap = new StoredMap(this);
+    this.map = this.storedMap.keeper;
+    this.sharedSettings = new SharedSettings(options.fileSettings ?? {}, {
+      clock,
+      apply: (name, value) => protocol.applySettings?.([name, value], this, dataStore),
+      onChange: () => {
+        this.sharedUsers.preferNewerPassword();
+        this.storedMap.storeSettings();
+        sendReports(this);
+      },
+    });
     this.logs = createReplication(options, parts, this);
     const cluster = createClusterView(options.topology, this.peers.replicasOf(options.topology), protocol, memory);
     this.coordinator = new Coordinator(cluster, new Planner(protocol, this.partitioner, this.levels), {
@@ -228,7 +245,8 @@ export class Node implements NodeView {
 
   /**
    * Returns when the client port is open. Throws, with nothing left open, if a port can't be bound or the datastore
-   * can't be opened, or if other nodes have another hash or other workers; an unreachable Redis or Memcached server is no error.
+   * can't be opened, if the data doesn't fit, or if other nodes have another hash or other workers. An unreachable Redis or
+   * Memcached server is no error.
    */
   async start({ onListening, findNodes }: StartSteps = {}): Promise<void> {
     const { clock, dataStore } = this;
@@ -244,6 +262,8 @@ export class Node implements NodeView {
       this.#peerListener?.close();
       throw error;
     }
+    await this.storedMap.open();
+    await this.#abortIfRefused();
     this.localStore.enter(this.options.startState ?? "NORMAL");
     if (this.#peerListener !== undefined) this.#inboundPeers = servePeers(this, this.#peerListener);
     const found = await findNodes?.();
@@ -254,11 +274,11 @@ export class Node implements NodeView {
       await awaitPeers(this, PEERS_WAIT_MS);
       await this.#joinCluster();
     } catch (error) {
-      this.clientPort.listener.close();
-      await this.stop();
-      throw error;
+      await this.#abort(error);
     }
+    await this.#abortIfRefused();
     await this.logs.start(LOGS_WAIT_MS);
+    await this.#abortIfRefused();
     warnIfEmpty(this);
     this.refreshOutage();
     this.#clients = serveClients(this, this.clientPort.listener);
@@ -270,6 +290,16 @@ export class Node implements NodeView {
     );
   }
 
+  async #abortIfRefused(): Promise<void> {
+    if (this.map.refusal !== undefined) await this.#abort(new Error(this.map.refusal));
+  }
+  async #abort(error: unknown): Promise<never> {
+    this.clientPort!.listener.close();
+    if (this.#inboundPeers === undefined) this.#peerListener?.close();
+    await this.stop();
+    throw error;
+  }
+
   /** Accepts no new client, sends the replies that are due, then closes everything. */
   async stop(): Promise<void> {
     const { patienceMs } = this.options;
@@ -277,6 +307,7 @@ export class Node implements NodeView {
     await this.#handOn();
     this.#stopping = true;
     this.clientAddresses.reportChange();
+    this.storedMap.close();
     this.verifier.stop();
     this.parts.gossip?.stop();
     this.localStore.stop();
@@ -413,6 +444,7 @@ export class Node implements NodeView {
     this.refreshOutage();
     this.workers?.update();
     this.clientAddresses.update();
+    this.storedMap.update();
     this.logs.update();
     this.clusterClients?.update();
     const now = this.clock.now();

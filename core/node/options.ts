@@ -16,6 +16,7 @@ import type { ProcessInfo } from "../system/process_info.ts";
 import type { Protocol } from "../protocol.ts";
 import type { Random } from "../system/random.ts";
 import type { RemoteOutages } from "./remote_outages.ts";
+import type { FileSettings } from "./shared_settings.ts";
 import type { WorkerRole } from "./workers.ts";
 import type { HashName } from "../ring/hash/mod.ts";
 import type { NodeDescription, Topology } from "../ring/topology.ts";
@@ -49,6 +50,8 @@ export interface NodeOptions extends FixedOptions {
   readonly outputLimits: OutputLimits;
   readonly password: string | undefined;
   readonly levels: Levels;
+  /** Those of the options that clients can change for the whole cluster. */
+  readonly fileSettings?: FileSettings;
   readonly slowLog: SlowLogOptions;
   readonly hotKeys: HotKeysOptions;
   /** On average one client request out of this many is traced; 0 for none. */
@@ -71,6 +74,12 @@ export interface NodeOptions extends FixedOptions {
   };
   /** The machines with several workers (`describeWorkers`), on which all nodes have to agree. */
   readonly workerLayout?: string | undefined;
+  /** Undefined for a node that is configured to have no peers: it leaves the cluster map alone until it gets some. */
+  readonly membership?: {
+    /** Where other nodes reach this one: `host:port`. */
+    readonly address: string;
+    readonly adopted: readonly string[];
+  } | undefined;
   /** NORMAL by default. */
   readonly startState?: NodeState;
   readonly deferredWrites: DeferredWriteLimits;
@@ -131,6 +140,10 @@ export interface NodeParts {
   readonly worker?: WorkerRole | undefined;
   /** Undefined: the ring changes only through `changeTopology`. */
   readonly gossip?: GossipPort | undefined;
+  /** Called when the cluster map has been read, and after each change. */
+  onMapChange?(): void;
+  /** The data must not be used, so the node has to be stopped. While it starts, `start` throws instead. */
+  onRefused?(reason: string): void;
 }
 
 const INBOUND_PEERS_MIN = 256;

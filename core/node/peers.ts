@@ -7,7 +7,9 @@ import type { PeerNode, Peers } from "../net/peers.ts";
 import type { DatacenterWatches } from "./datacenters.ts";
 import { linkOptionsOf, type NodeOptions, type NodeParts } from "./options.ts";
 import { describeHashing, type NodeReport, readReport, type ReportedClientPorts, writeReport } from "../node_report.ts";
+import type { MapKeeper } from "../replication/membership/map_keeper.ts";
 import { addressOf } from "../system/transport.ts";
+import type { SharedSettings } from "./shared_settings.ts";
 import type { SharedUsers } from "./shared_users.ts";
 import type { Workers } from "./workers.ts";
 import { sleep } from "../system/clock.ts";
@@ -22,9 +24,12 @@ export interface PeersNode extends Pick<NodeView, "clock" | "logger" | "measures
   readonly workers: Workers | undefined;
   readonly timeoutMultiplier: number;
   readonly logs: { readonly hasLogs: boolean; readonly handsOver: boolean };
+  readonly map: MapKeeper;
+  readonly serving: boolean;
   readonly keyChanges: { update(): void };
   readonly reachability: { heard(): void };
   readonly sharedUsers: SharedUsers;
+  readonly sharedSettings: SharedSettings;
   readonly datacenters: DatacenterWatches<TopologyNode>;
   readonly clientAddresses: { readonly reported: ReportedClientPorts };
 }
@@ -43,6 +48,7 @@ export function createPeer(node: PeersNode, { host, port, rack, datacenter }: Pe
       hop: sameDatacenter ? measures.peers : measures.remotePeers,
       onInterest: () => node.keyChanges.update(),
       report: () => writeReport(createOwnReport(node, true)),
+      onForeign: () => onForeign(node, peer),
       onConnected: () => node.sharedUsers.compare(peer),
       ...linkOptionsOf(options.peers, sameDatacenter),
     },
@@ -59,11 +65,13 @@ export function createOwnReport(node: PeersNode, isFirst = false): NodeReport {
   const { topology, options, dataStore, measures, datacenters, sharedUsers, clientAddresses } = node;
   const { datacenter, rack, tokens, claimed = tokens } = topology.local;
   const { requests = null, errors = null, p99 = null } = measures.history.latest ?? {};
+  const settings = node.sharedSettings.all;
   return {
     datacenter,
     rack,
     token: claimed[0] ?? -1,
     hashing: describeHashing(options),
+    cluster: node.map.map?.cluster,
     ...(options.workerLayout === undefined ? {} : { workers: options.workerLayout }),
     handsOver: node.logs.handsOver,
     isFirst,
@@ -73,6 +81,7 @@ export function createOwnReport(node: PeersNode, isFirst = false): NodeReport {
     p99,
     links: [...datacenters.links],
     users: sharedUsers.digest,
+    ...(settings.length === 0 ? {} : { settings }),
     clients: clientAddresses.reported,
   };
 }
@@ -81,19 +90,44 @@ export function sendReports(node: PeersNode): void {
   for (const peer of node.peers.list()) peer.sendReport(report);
 }
 
-/** Another node has connected, so requests reach it, too. */
-export function receiveReport(node: PeersNode, bytes: Uint8Array, start: number, end: number): void {
+/** Returns this node's report if the sender belongs to another cluster. */
+export function receiveReport(node: PeersNode, bytes: Uint8Array, start: number, end: number): Uint8Array | undefined {
   const report = readReport(bytes, start, end);
   const sender = report &&
     node.latestTopology.nodes.find(({ datacenter, rack, tokens }) =>
       datacenter === report.datacenter && rack === report.rack && tokens.includes(report.token)
     );
   const peer = sender && node.peers.find(addressOf(sender));
+  // A node takes settings and users only from the cluster that it belongs to.
+  if (peer !== undefined) node.map.join(report!.cluster);
+  if (!node.map.isForeign(report?.cluster)) return void useReport(node, peer, report);
+  const own = writeReport(createOwnReport(node));
+  // The sender may only have the same tokens as this peer. If it is the peer, it answers.
+  if (peer !== undefined && peer.foreignCluster === undefined) {
+    peer.pool.reconnectNow();
+    peer.sendReport(own);
+  }
+  return own;
+}
+function onForeign(node: PeersNode, { name, foreignCluster }: Peer): void {
+  node.logger.error("peer {peer} is ignored: its data belongs to the cluster {theirs}, and this node's to {own}", {
+    category: "peers",
+    peer: name,
+    theirs: foreignCluster,
+    own: node.map.cluster,
+  });
+  const foreign = node.latestTopology.nodes.map((other) => ({ ...other, address: addressOf(other) }))
+    .filter(({ address }) => node.peers.find(address)?.foreignCluster !== undefined);
+  node.map.countForeign(foreign, !node.serving);
+}
+/** Another node has connected, so requests reach it, too. */
+function useReport(node: PeersNode, peer: Peer | undefined, report: NodeReport | undefined): void {
   const isOwnWorker = peer !== undefined && node.workers?.has(peer.name) === true;
   if (report !== undefined && !isOwnWorker) node.reachability.heard();
   if (peer === undefined) return;
   peer.report = report;
   peer.pool.reconnectNow();
+  node.sharedSettings.merge(report!.settings ?? []);
   node.sharedUsers.compare(peer);
   const problem = report!.isFirst ? hashingProblem(node, peer) : undefined;
   if (problem !== undefined) node.logger.error("clients can't find keys: {problem}", { category: "peers", problem });

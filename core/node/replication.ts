@@ -3,6 +3,7 @@ import { LogLink } from "../net/log_link.ts";
 import type { Peers } from "../net/peers.ts";
 import type { NodeOptions, NodeParts } from "./options.ts";
 import { logSizes } from "../replication/log_sizes.ts";
+import type { MapKeeper } from "../replication/membership/map_keeper.ts";
 import { Replication } from "../replication/replication.ts";
 import type { Partitioner } from "../ring/replica_set.ts";
 import type { Stats } from "../stats/stats.ts";
@@ -26,6 +27,7 @@ const OUTAGE_TIMEOUTS = 2;
 export interface ReplicationOwner {
   readonly peers: Peers;
   readonly partitioner: Partitioner;
+  readonly map: MapKeeper;
   /** Replica sets have got logs, or have them no longer. */
   useTopology(): void;
   closeClients(): void;
@@ -63,6 +65,8 @@ export function createReplication(options: NodeOptions, parts: NodeParts, owner:
     ...parts,
     logger,
     datastore,
+    map: owner.map,
+    isForeign: (node) => peerOf(node)?.foreignCluster !== undefined,
     isUp: (node) => peerOf(node)?.up === true,
     refusesConnections: (node) => peerOf(node)?.pool.isRefused === true,
     isReady(node) {

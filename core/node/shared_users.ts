@@ -7,7 +7,7 @@
  *     receive, save             another node tells that
  *     compare                   another node has other changes: one of the two was away
  *
- * A node with an ACL file stores the changes, too.
+ * The changes are stored in the cluster map, and beside the ACL file.
  */
 import { ChangeKind } from "../datastore.ts";
 import { decode, decodeLatin1, encodeLatin1 } from "../lib/bytes.ts";
@@ -17,6 +17,7 @@ import type { Peer } from "../net/peer.ts";
 import type { Protocol } from "../protocol.ts";
 import { SendFlags } from "../replica.ts";
 import { Reply, type ReplySink } from "../reply.ts";
+import type { SharedSettings } from "./shared_settings.ts";
 import { UserChanges } from "./user_changes.ts";
 import type { AclFile, UserDirectory, UserSharing } from "../users.ts";
 
@@ -28,6 +29,8 @@ export interface SharedUsersNode {
   readonly peers: { list(): readonly Peer[] };
   readonly clock: Clock;
   readonly logger: Logger;
+  readonly sharedSettings: Pick<SharedSettings, "changedPassword" | "newerPassword">;
+  readonly storedMap: { storeSettings(): void };
 }
 
 /** A message to the other nodes, until all have answered or failed. */
@@ -36,6 +39,8 @@ interface Telling {
   readonly waiting: (() => void)[];
 }
 
+/** The user whose password is `requirepass`. */
+const DEFAULT_USER = "default";
 const NO_REPLY = new Reply();
 
 export class SharedUsers implements UserSharing {
@@ -52,8 +57,11 @@ export class SharedUsers implements UserSharing {
   get digest(): string {
     return this.#changes.digest;
   }
+  get changes(): string {
+    return this.#changes.write();
+  }
 
-  /** Takes over the stored changes. To be called when the ACL file was loaded. Throws if they can't be read. */
+  /** Takes over the changes that are stored beside the ACL file. To be called when the ACL file was loaded. Throws if they can't be read. */
   restore(): void {
     const { options: { aclFile }, logger } = this.#node;
     const stored = aclFile?.readChanges();
@@ -73,8 +81,13 @@ export class SharedUsers implements UserSharing {
   changed(names: readonly string[]): void {
     const { users, clock } = this.#node;
     for (const name of names) this.#changes.set(name, users!.lineOf(name), clock.wall());
+    if (names.includes(DEFAULT_USER)) this.#node.sharedSettings.changedPassword(this.#changes.timeOf(DEFAULT_USER));
     this.#store();
     this.#tell(ChangeKind.Users, this.#changes.write(names));
+  }
+  /** A reload has set another password. An earlier change of the default user must not bring the old one back. */
+  passwordReloaded(): void {
+    if (this.#changes.timeOf(DEFAULT_USER) > 0) this.changed([DEFAULT_USER]);
   }
   loaded(): void {
     const { users, clock } = this.#node;
@@ -113,7 +126,7 @@ export class SharedUsers implements UserSharing {
     this.#send(peer, ChangeKind.Users, this.#changes.write(), { onReply: () => false, onFailure: () => {} });
   }
 
-  receive(text: string): readonly string[] {
+  receive(text: string, source = "another node"): readonly string[] {
     const { users, logger } = this.#node;
     if (users === undefined) return [];
     const { isLoaded, names } = this.#changes.merge(text);
@@ -122,8 +135,9 @@ export class SharedUsers implements UserSharing {
     if (isLoaded) this.#reload();
     const changed = isLoaded ? this.#changes.names : names;
     this.#apply(changed);
-    logger.notice("another node has changed users: {names}", {
+    logger.notice("{source} has changed users: {names}", {
       category: "clients",
+      source,
       names: isLoaded ? "ACL LOAD" : labelOf(names),
     });
     return changed;
@@ -139,6 +153,13 @@ export class SharedUsers implements UserSharing {
         problem,
       });
     }
+    this.preferNewerPassword();
+  }
+  /** A password that the file has got since the default user was changed replaces the user's passwords. */
+  preferNewerPassword(): void {
+    const { users, sharedSettings } = this.#node;
+    const password = sharedSettings.newerPassword(this.#changes.timeOf(DEFAULT_USER));
+    if (password !== undefined) users?.setPassword(password);
   }
   /** Files are deployed to each machine, so each node reads its own. */
   #reload(): void {
@@ -168,6 +189,7 @@ export class SharedUsers implements UserSharing {
 
   #store(): void {
     const { options: { aclFile }, logger } = this.#node;
+    this.#node.storedMap.storeSettings();
     try {
       aclFile?.writeChanges(encodeLatin1(this.#changes.write()));
       this.#cannotStore = false;
@@ -175,7 +197,7 @@ export class SharedUsers implements UserSharing {
       if (this.#cannotStore) return;
       this.#cannotStore = true;
       logger.warn(
-        "changes of users can't be stored beside the ACL file: they are lost when all nodes stop. {reason}",
+        "changes of users can't be stored beside the ACL file: unless the cluster map is stored, they are lost when all nodes stop. {reason}",
         { category: "clients", reason: messageOf(error) },
       );
     }

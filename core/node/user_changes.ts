@@ -46,6 +46,10 @@ export class UserChanges {
   lineOf(name: string): string | undefined {
     return this.#changes.get(name)?.line;
   }
+  /** When the user was changed last; 0 for never. */
+  timeOf(name: string): number {
+    return this.#changes.get(name)?.at ?? 0;
+  }
 
   /** A user was changed, or deleted if `line` is undefined. `now` is Unix time in ms. */
   set(name: string, line: string | undefined, now: number): void {

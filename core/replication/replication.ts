@@ -25,6 +25,7 @@ import { CopyReports } from "./reports/copy_reports.ts";
 import { CopyPace } from "./copy_pace.ts";
 import { mergeKeys } from "./cluster/key_merge.ts";
 import { type LogInput, LogLinks } from "./messages/log_links.ts";
+import { NO_CLUSTER } from "./membership/map_keeper.ts";
 import { ProtocolLevel } from "./messages/protocol_level.ts";
 import { describeRing, type Mode, Phase, ringId } from "./cluster/log_mode.ts";
 import { type InitialKeys, type LogReplicaSet, membersOf } from "./log_node.ts";
@@ -77,9 +78,12 @@ export class Replication {
   readonly #location: string;
   readonly #startedAt: number;
   #announced = "";
+  /** The ring that the map got last. */
+  #mapped: Topology | "none" | undefined;
   #isInService = true;
   #isLeaving = false;
   #hasStarted = false;
+  #hasMap: boolean;
   #isClosed = false;
   /** See HandoverState. */
   #entered = 0;
@@ -101,6 +105,7 @@ export class Replication {
     this.#options = options;
     this.#parts = parts;
     this.topology = topology;
+    this.#hasMap = parts.map.map !== undefined;
     this.copyPace = new CopyPace(options.copyRate);
     const { clock, tick, datastore } = parts;
     this.#location = locationOf(topology.local);
@@ -123,6 +128,7 @@ export class Replication {
         if (!isWritten) parts.onUnwritten();
         return isWritten;
       },
+      isForeign: (cluster) => parts.map.isForeign(cluster),
       observe: (peer) => this.#peers.observe(peer),
     });
     this.#reports = new LogReports(
@@ -152,6 +158,7 @@ export class Replication {
       entered: () => this.#entered,
       hasAllKeys: () => this.#runningLogs !== undefined && this.hasAllKeys,
       hasMerged: () => (this.hasLogs || this.#isPossible) && this.#isMerged,
+      cluster: () => parts.map.cluster,
       isFresh: () => this.#wasEmpty && parts.missedWrites() === 0,
       startedAt: this.#startedAt,
       storedMode: () => this.#storedMode,
@@ -373,10 +380,20 @@ export class Replication {
     this.update();
   }
 
+  /** The datastore commits the map, and the others hear of a new id. */
+  onMapChange(): void {
+    this.#links.scheduleFlush();
+    // A server that was down at the start has told the members only now.
+    if (!this.#hasMap) this.#changes.handover.held.presume(describeRing(this.#changes.listed));
+    this.#hasMap = true;
+    if (this.#hasStarted) this.update();
+  }
+
   /** Connects to the nodes that have come up, and starts or ends the logs. To be called often. */
   update(): void {
-    if (this.#isClosed) return;
+    if (this.#isClosed || this.#parts.map.refusal !== undefined) return;
     const changes = this.#changes;
+    this.#peers.compareClusters(this.#parts.map);
     const isWanted = this.hasLogs || (this.#isPossible && this.#isOffered);
     this.#peers.update([changes.listed, this.topology], isWanted || changes.handsOver);
     this.#runningLogs?.usePeers(this.#peers.numbersIn(this.topology.local.datacenter));
@@ -387,6 +404,7 @@ export class Replication {
     }
     this.#takeOverCopies();
     if (!(isWanted || this.#expectsHandover) || this.#startDatastore()) changes.decide();
+    this.#updateMap();
     this.#announce();
     this.#parts.datastore?.refuseLaterWrites?.(
       this.#peers.numbers.some((peer) => this.#peers.levelOf(peer) === ProtocolLevel.First),
@@ -394,6 +412,22 @@ export class Replication {
     if (this.#runningLogs !== undefined) this.#reportAndExpire(this.#runningLogs);
     this.#moveWaiting();
     this.#removeStrays();
+  }
+  /** Gives the map the ring that the nodes have agreed on. */
+  #updateMap(): void {
+    const { map } = this.#parts;
+    const { topology } = this;
+    const { number, phase, ring } = this.#changes.mode;
+    const isAgreed = ring.length > 0 && phase !== Phase.Merging;
+    const isLeaderless = ring.length === 0 && (number > 0 || this.#peers.hasOutsider);
+    const agreed = isAgreed ? topology : isLeaderless ? "none" : undefined;
+    if (agreed === undefined || map.map === undefined) return;
+    if (agreed !== this.#mapped) map.useRing(agreed === "none" ? [] : topology.owners);
+    this.#mapped = agreed;
+    if (!isAgreed || map.cluster !== NO_CLUSTER) return;
+    const [first, ...others] = topology.owners.toSorted((a, b) => locationOf(a) < locationOf(b) ? -1 : 1);
+    const hasNone = (node: TopologyNode) => this.#peers.presentAnnouncementOf(node)?.cluster === NO_CLUSTER;
+    if (first === topology.local && others.length > 0 && others.every(hasNone)) void map.found();
   }
   /** Until then, a single rack needs nothing of its datastore that logs need. */
   get #expectsHandover(): boolean {

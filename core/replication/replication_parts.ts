@@ -6,6 +6,7 @@ import type { Protocol } from "../protocol.ts";
 import type { Random } from "../system/random.ts";
 import type { LogDatastore } from "../effects/replica_datastore.ts";
 import type { TopologyNode } from "../ring/topology.ts";
+import type { MapKeeper } from "./membership/map_keeper.ts";
 import type { LogTimings } from "./log_node.ts";
 import type { LogSizes } from "./log_sizes.ts";
 import type { LogPeersParts } from "./cluster/log_peers.ts";
@@ -25,14 +26,17 @@ export interface ReplicationOptions {
   readonly requestBytesMax: number;
 }
 
-export interface ReplicationParts
-  extends
-    Pick<LogPeersParts, "isUp" | "isReady" | "lacksHandover" | "onAskedToLeave" | "connect" | "onHandshake">,
-    Pick<ModeParts, "pauseClients" | "repair"> {
+export interface ReplicationParts extends
+  Pick<
+    LogPeersParts,
+    "isUp" | "isReady" | "isForeign" | "lacksHandover" | "onAskedToLeave" | "connect" | "onHandshake"
+  >,
+  Pick<ModeParts, "pauseClients" | "repair"> {
   readonly clock: Clock;
   readonly tick: Tick;
   readonly random: Random;
   readonly logger: Logger;
+  readonly map: MapKeeper;
   /** The machine of the node answers, and the node isn't running there. */
   refusesConnections(node: TopologyNode): boolean;
   /** Keeps the entries that another datacenter lacks. */

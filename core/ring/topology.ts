@@ -89,6 +89,10 @@ export class Topology {
     this.replicaSets = new ReplicaSetTable(this.localRacks, this.remoteRacks, nextRacks);
   }
 
+  /** The nodes that own tokens. */
+  get owners(): readonly TopologyNode[] {
+    return this.nodes.filter(({ tokens }) => tokens.length > 0);
+  }
   /** Returns the same ring with this version. */
   withVersion(version: number): Topology {
     return version === this.version ? this : new Topology(version, this.nodes, this.datacenters, this.#nextRacks);

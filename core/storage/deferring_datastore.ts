@@ -31,6 +31,12 @@ const BATCH_BYTES_MAX = 1 << 20;
 /** Time until replay is retried on an unavailable datastore. */
 const RETRY_MS = 250;
 
+const unchecked = new Failure(
+  FailureKind.NotConnected,
+  "Storage",
+  "The cluster map of the datastore hasn't been read yet",
+);
+
 export interface DeferringParts {
   readonly clock: Clock;
   readonly logger: Logger;
@@ -47,6 +53,7 @@ export class DeferringDataStore implements Replica {
   readonly #writes: DeferredWrites;
   readonly #queueFull: Failure;
   #state: NodeState = "NORMAL";
+  #isChecked = true;
   /** Replayed writes without a reply. */
   #inFlight = 0;
   #cancelReplay: (() => void) | undefined;
@@ -75,7 +82,7 @@ export class DeferringDataStore implements Replica {
   /** True if this class adds nothing: no request is refused or deferred, and no write waits for replay. */
   get passesThrough(): boolean {
     const { refuses, defersWrites } = nodeStates[this.#state];
-    return refuses === Kinds.None && !defersWrites && !this.#replaying;
+    return refuses === Kinds.None && !defersWrites && !this.#replaying && this.#isChecked;
   }
   get #replaying(): boolean {
     return this.#writes.count > 0 || this.#inFlight > 0;
@@ -96,7 +103,9 @@ export class DeferringDataStore implements Replica {
   get outage(): Outage | undefined {
     const { state } = this;
     const { refuses, defersWrites } = nodeStates[state];
-    if (refuses === Kinds.None) return this.#datastore.outage;
+    if (refuses === Kinds.None) {
+      return this.#datastore.outage ?? (this.#isChecked ? undefined : { kinds: Kinds.All, failure: unchecked });
+    }
     return { kinds: defersWrites ? Kinds.All : refuses, failure: ownRefusals[state], state };
   }
 
@@ -104,6 +113,12 @@ export class DeferringDataStore implements Replica {
   enter(state: NodeState): void {
     this.#state = state;
     if (this.#mayReplay && this.#writes.count > 0) this.#replay();
+    this.#parts.onStateChange();
+  }
+  /** False until the node knows that the data is its own, and which ring it belongs to. Requests fail meanwhile. */
+  set isChecked(isChecked: boolean) {
+    if (isChecked === this.#isChecked) return;
+    this.#isChecked = isChecked;
     this.#parts.onStateChange();
   }
   get #mayReplay(): boolean {
@@ -115,6 +130,7 @@ export class DeferringDataStore implements Replica {
     const { refuses, defersWrites } = nodeStates[this.#state];
     const kind = kindOf(request.command.access);
     if ((refuses & kind) !== 0) return sink.onFailure(target, stateRefusal);
+    if (!defersWrites && !this.#isChecked) return sink.onFailure(target, this.#datastore.outage?.failure ?? unchecked);
     if (!defersWrites && !this.#replaying) return this.#datastore.send(request, sink, target, flags);
     if (kind === Kinds.Reads) return sink.onFailure(target, stateRefusal);
     // During replay the reply comes soon, so every client can wait for it.

@@ -68,6 +68,7 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
   #hasAsked = false;
   #convertsTimes: boolean;
 
+  sessions = 0;
   onMessage: ((message: Request) => void) | undefined;
   onChanges: ((changes: Request) => void) | undefined;
   snapshots: SnapshotService | undefined;
@@ -284,6 +285,7 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
   #sendQueries(): void {
     if (this.#isKnown) return;
     this.#isKnown = true;
+    this.sessions++;
     for (const { request, learn } of this.#protocol.server.queries) {
       this.send(request, {
         onReply: (_, reply) => {

@@ -44,6 +44,14 @@ export function sleep(ms: number, clock: Pick<Clock, "after"> = new SystemClock(
   return new Promise((resolve) => void clock.after(ms, resolve));
 }
 
+/** Resolves when `work` does, or after `limitMs`. */
+export function within(work: Promise<unknown>, limitMs: number, clock: Pick<Clock, "after">): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const cancel = clock.after(limitMs, resolve);
+    work.finally(cancel).then(() => resolve(), reject);
+  });
+}
+
 export interface Flushable {
   flush(): void;
 }

@@ -218,8 +218,9 @@ export class RedisProtocol implements Protocol {
       return node.dataStore.keyCount ? undefined : askNoTouch(args, session as RedisSession, this.table);
     }
     if (name.startsWith("cluster|")) return node.clusterClients && askKeysInSlot(args, replyFormat, this.table);
-    const ask = name === "info" ? askInfo : name.startsWith("config|") ? askSettings : undefined;
-    return ask?.(args, replyFormat, node, this.table);
+    if (name === "info") return askInfo(args, replyFormat, node, this.table);
+    const isRelayed = request.scope !== Scope.Ring;
+    return name.startsWith("config|") ? askSettings(args, replyFormat, node, this.table, isRelayed) : undefined;
   }
   findKeys(request: Request, keys: KeyList): void {
     if (request.command === this.table.transaction) this.#transactionKeys.find(request, keys);

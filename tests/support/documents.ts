@@ -8,6 +8,7 @@ import startLayouts from "../../docs/start/layouts.md" with { type: "text" };
 import startConfiguration from "../../docs/start/configuration.md" with { type: "text" };
 import conceptsCluster from "../../docs/concepts/cluster.md" with { type: "text" };
 import conceptsGuarantees from "../../docs/concepts/guarantees.md" with { type: "text" };
+import conceptsMap from "../../docs/concepts/map.md" with { type: "text" };
 import conceptsDatacenters from "../../docs/concepts/datacenters.md" with { type: "text" };
 import conceptsDatastores from "../../docs/concepts/datastores.md" with { type: "text" };
 import conceptsEmbeddedEngine from "../../docs/concepts/embedded-engine.md" with { type: "text" };
@@ -57,6 +58,7 @@ export const documents: Readonly<Record<string, string>> = {
   "docs/start/configuration.md": startConfiguration,
   "docs/concepts/cluster.md": conceptsCluster,
   "docs/concepts/guarantees.md": conceptsGuarantees,
+  "docs/concepts/map.md": conceptsMap,
   "docs/concepts/datacenters.md": conceptsDatacenters,
   "docs/concepts/datastores.md": conceptsDatastores,
   "docs/concepts/embedded-engine.md": conceptsEmbeddedEngine,

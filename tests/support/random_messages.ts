@@ -62,6 +62,7 @@ export class RandomMessages {
       hasOutsider: this.flag(),
       hasAllKeys: this.optional(() => this.flag()),
       level: this.integer(),
+      cluster: this.optional(() => this.integer().toString(16)),
       ring: this.integer(),
       mode: { number: this.integer(), phase: Phase.Running, ring, ...this.flag() ? { next: ring } : {} },
       ready: this.integer(),

@@ -12,6 +12,7 @@ import { Tracking } from "../../core/pubsub/tracking.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import { RequestGate } from "../../core/request_gate.ts";
 import { Reply, type ReplySink } from "../../core/reply.ts";
+import { SharedSettings } from "../../core/node/shared_settings.ts";
 import { SharedUsers } from "../../core/node/shared_users.ts";
 import { CommandStats } from "../../core/stats/command_stats.ts";
 import { HopStats } from "../../core/stats/hop_stats.ts";
@@ -87,6 +88,7 @@ export class TestNodeView implements NodeView {
   password: string | undefined;
   readonly users: UserDirectory | undefined;
   readonly sharedUsers: SharedUsers;
+  readonly sharedSettings: SharedSettings;
   hasLegacyPeers = false;
   readonly open: ClientView[] = [];
 
@@ -100,7 +102,9 @@ export class TestNodeView implements NodeView {
     );
     const users = this.users = protocol.users?.createDirectory(undefined);
     const peers = { list: () => [] };
-    this.sharedUsers = new SharedUsers({ users, options: {}, parts: { protocol }, peers, clock, logger });
+    const sharedSettings = this.sharedSettings = new SharedSettings({}, { clock, apply() {}, onChange() {} });
+    const shared = { users, options: {}, parts: { protocol }, peers, clock, logger, sharedSettings };
+    this.sharedUsers = new SharedUsers({ ...shared, storedMap: { storeSettings() {} } });
     this.gate = new RequestGate(protocol.gate, this.tracking, clock);
     this.pubsub = new PubSub(protocol, tick, 1 << 20);
     this.commandStats = new CommandStats(protocol.commands);

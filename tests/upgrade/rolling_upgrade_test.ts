@@ -164,6 +164,11 @@ for (const commit of ["cffb1bb", "e9b09821"]) {
         ];
         const counters = [0, last].map((index) => stack.use(new Writer(cluster, index, "n", () => ["INCR", "n"])));
         await upgrade(cluster, order, [...writers, ...counters], true);
+        await until("all nodes have the same id of their cluster", async () => {
+          const bodies = await Promise.all(racks.map((_, index) => cluster.fetch(index, "/topology")));
+          const ids = new Set(bodies.map(({ body }) => (JSON.parse(body) as TopologyBody).cluster_id));
+          return ids.size === 1 && !ids.has(undefined);
+        });
         let lists: string[][][] = [];
         await until("all replicas are equal", async () => {
           lists = await Promise.all(racks.map((_, index) => listsAt(cluster, index)));

@@ -91,6 +91,9 @@ export class Worker implements WorkerCalls {
       servesStats: false,
       worker,
     });
+    // The supervisor starts it again, and logs why that fails.
+    const { finished, whyStopped } = this.#running;
+    finished.then(() => whyStopped() !== undefined && Deno.exit(1));
     const control = Object.defineProperty({}, "level", {
       get: () => this.#logLevel,
       set: (level: number) => supervisor.tell("setLogLevel", this.#logLevel = level),

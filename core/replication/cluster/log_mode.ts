@@ -99,6 +99,8 @@ export interface Announcement {
   readonly hasAllKeys: boolean | undefined;
   /** Its `ProtocolLevel`, which may be a later one than this version knows. */
   readonly level: number;
+  /** See `MapKeeper.cluster`. Earlier versions don't say it. */
+  readonly cluster?: string | undefined;
 }
 
 const ringCodec = list(
@@ -135,6 +137,7 @@ const written = struct<WrittenAnnouncement>({
   })),
   hasAllKeys: added(flag),
   level: added(integer),
+  cluster: added(text),
 });
 
 export const announcement: Codec<Announcement> = converted<Announcement, WrittenAnnouncement>(

@@ -4,6 +4,7 @@ import { isSamePlace, type Place, type Topology, type TopologyNode } from "../..
 import { addressOf } from "../../system/transport.ts";
 import type { RunningLogs } from "../running_logs.ts";
 import type { LogHandshake, LogLinks, PeerLink, PeerObserver } from "../messages/log_links.ts";
+import type { MapKeeper } from "../membership/map_keeper.ts";
 import { ProtocolLevel } from "../messages/protocol_level.ts";
 import type { Announcement } from "./log_mode.ts";
 import { identityOf, locationOf } from "./locations.ts";
@@ -30,6 +31,8 @@ export interface LogPeersParts {
   isUp(node: TopologyNode): boolean;
   /** It is up, and not one of C Dynomite. */
   isReady(node: TopologyNode): boolean;
+  /** It has said that it belongs to another cluster. */
+  isForeign?(node: TopologyNode): boolean;
   /** Its reports show that it takes no part in handovers. */
   lacksHandover(node: TopologyNode): boolean;
   connect(address: LogHandshake["address"], owner: LinkOwner): StartedLink;
@@ -98,14 +101,15 @@ export class LogPeers {
       if (!nodes.some((other) => isSamePlace(node, other))) this.#guests.set(this.numberOf(node), node);
     }
     this.#nodes = nodes;
-    const numbers = new Set(isWanted ? nodes.map(this.numberOf) : []);
+    const wanted = isWanted ? nodes.filter((node) => !this.#parts.isForeign?.(node)) : [];
+    const numbers = new Set(wanted.map(this.numberOf));
     for (const guest of this.#guests.keys()) {
       if (numbers.has(guest) || this.#parts.links.handshakeOf(guest) === undefined) this.#guests.delete(guest);
       else if (isWanted) numbers.add(guest);
     }
     for (const number of this.#connections.keys()) if (!numbers.has(number)) this.#disconnect(number);
     if (isWanted) {
-      for (const node of nodes) {
+      for (const node of wanted) {
         const number = this.numberOf(node);
         // A node that has connected to this one is up, also if requests don't reach it yet.
         if (this.#parts.isReady(node) || this.#parts.links.handshakeOf(number) !== undefined) {
@@ -115,6 +119,15 @@ export class LogPeers {
       for (const [number, address] of this.#guests) this.#connect(number, address);
     }
     this.#findSilent();
+  }
+  /** Gives the map the ids that the others have announced, and forgets the nodes of other clusters. */
+  compareClusters(map: Pick<MapKeeper, "join" | "isForeign">): void {
+    for (const [peer, { cluster }] of this.#announcements) {
+      map.join(cluster);
+      if (!map.isForeign(cluster)) continue;
+      this.#announcements.delete(peer);
+      this.#parts.links.dismiss(peer);
+    }
   }
   #disconnect(number: number): void {
     const { link } = this.#connections.get(number)!;

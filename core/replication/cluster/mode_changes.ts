@@ -59,6 +59,7 @@ export interface ModeParts extends HandoverParts {
   /** See Announcement. */
   hasAllKeys(): boolean;
   hasMerged(): boolean;
+  cluster(): string | undefined;
   /** See Announcement. */
   isFresh(): boolean | undefined;
   /** When this process started, wall ms. */
@@ -163,6 +164,7 @@ export class ModeChanges {
       isFresh: this.#parts.isFresh(),
       level: ProtocolLevel.Current,
       hasAllKeys: this.#parts.hasAllKeys(),
+      cluster: this.#parts.cluster(),
       handover: !this.handsOver ? undefined : {
         isLeaving: this.#parts.isLeaving(),
         hasOwnKeys: this.handover.ownKeys.exist,

@@ -73,6 +73,8 @@ export interface LogLinksParts {
   handshake(): Omit<LogHandshake, "connection">;
   /** Writes the changes of this tick to the disk. Returns false if they still wait: then no message may leave. */
   commit(): boolean;
+  /** True for the id of another cluster. */
+  isForeign?(cluster: string | undefined): boolean;
   /** Called with the number of a node, for each event. */
   observe(peer: number): PeerObserver;
 }
@@ -237,11 +239,12 @@ export class LogLinks implements RunningLogsLinks, Flushable {
   openInput(): LogInput {
     return new LogInput(this, this.#parts.clock);
   }
-  /** Returns the sender; undefined if there is a later connection from it. */
-  accept(handshake: LogHandshake, input: LogInput): PeerState | undefined {
+  /** Returns the sender, or why the connection is refused. */
+  accept(handshake: LogHandshake, input: LogInput): PeerState | string {
+    if (this.#parts.isForeign?.(handshake.announcement.cluster)) return "it belongs to another cluster";
     const peer = this.#peers[this.numberOf(handshake.location)]!;
     const last = peer.handshake;
-    if (last !== undefined && isLater(last, handshake)) return undefined;
+    if (last !== undefined && isLater(last, handshake)) return "the same node has a later connection";
     peer.handshake = handshake;
     peer.input = input;
     peer.isRemote = handshake.address.datacenter !== this.#parts.handshake().address.datacenter;
@@ -249,6 +252,11 @@ export class LogLinks implements RunningLogsLinks, Flushable {
     peer.observer.opened();
     peer.observer.onHandshake(handshake);
     return peer;
+  }
+  /** Drops what still arrives on the node's connection. */
+  dismiss(peer: number): void {
+    const state = this.#peers[peer]!;
+    state.input = state.handshake = undefined;
   }
   /** Settles when all other connections were served. */
   nextTurn(): Promise<void> {
@@ -289,8 +297,8 @@ export class LogInput {
   receive(bytes: Uint8Array, start: number, end: number): string | undefined {
     try {
       if (this.#sender === undefined) {
-        this.#sender = this.#links.accept(handshakeCodec.read(new BinaryReader(bytes, start, end)), this);
-        return this.#sender === undefined ? "the same node has a later connection" : undefined;
+        const sender = this.#links.accept(handshakeCodec.read(new BinaryReader(bytes, start, end)), this);
+        return typeof sender === "string" ? sender : void (this.#sender = sender);
       }
       if (this.#sender.input !== this) return "the same node has a new connection";
       this.#byteCount += end - start;

@@ -2,7 +2,7 @@
  * CONFIG GET, SET and RESETSTAT: the node's own options by their names in the configuration, the Redis parameters that
  * clients and tools ask for, and the settings of the datastore (datastore_settings.ts).
  */
-import { decode } from "../../../core/lib/bytes.ts";
+import { decode, encode } from "../../../core/lib/bytes.ts";
 import { consistencyNames, parseConsistency } from "../../../core/consistency.ts";
 import type { NodeView } from "../../../core/node_view.ts";
 import { formatOutputLimits, parseOutputLimits } from "../../../core/output_limits.ts";
@@ -10,7 +10,7 @@ import type { Question } from "../../../core/question.ts";
 import type { Command, Request } from "../../../core/request.ts";
 import type { Replica } from "../../../core/replica.ts";
 import { noSink, ReplyKind } from "../../../core/reply.ts";
-import { usersOf } from "../acl/users.ts";
+import { DEFAULT, usersOf } from "../acl/users.ts";
 import { buildRequest } from "../wire/build_request.ts";
 import type { CommandTable } from "../commands/command_table.ts";
 import { datastoreSettings, hiddenSettings, readSettings } from "../datastore_settings.ts";
@@ -25,6 +25,7 @@ interface Parameter {
 }
 
 const INT_MAX = 2147483647;
+const OK = encode("+OK\r\n");
 
 const maxClients = integer(0, 1_000_000, (node) => node.clientsMax, (node, value) => node.clientsMax = value);
 const clientIdleMs = integer(
@@ -202,6 +203,15 @@ function parametersIn(
   return { own: own!, stored: stored! };
 }
 
+/** The parameters of the node that CONFIG SET changes at all nodes, as it does those of the datastore. */
+const clusterParameters = new Set(["read_consistency", "write_consistency", "requirepass"]);
+
+/** The names and values of a CONFIG SET that apply to all nodes. */
+function sharedSettingsIn(args: readonly string[]): readonly (readonly [name: string, value: string])[] {
+  const pairs = args.slice(2).flatMap((name, i) => i % 2 === 0 ? [[name.toLowerCase(), args[i + 3]!] as const] : []);
+  return pairs.filter(([name]) => clusterParameters.has(name) || datastoreSettings.has(name));
+}
+
 /** The names and values of a CONFIG SET that aren't for the datastore. */
 export function ownSettingsIn(args: readonly string[]): readonly string[] {
   return parametersIn(args).own;
@@ -293,12 +303,13 @@ export function askSettings(
   replyFormat: number,
   node: NodeView,
   table: CommandTable,
+  isRelayed = false,
 ): Question | undefined {
   switch (args[1]!.toLowerCase()) {
     case "get":
       return askValues(args, replyFormat, node, table);
     case "set":
-      return askToSet(args, node, table);
+      return askToSet(args, node, table, isRelayed);
     default:
       return {
         parts: [{ request: buildRequest(table.configSet, "CONFIG", "RESETSTAT"), isLocal: true }],
@@ -364,20 +375,26 @@ function askToSet(
   args: readonly string[],
   node: NodeView,
   table: CommandTable,
+  isRelayed: boolean,
 ): Question | undefined {
   const { own, stored } = parametersIn(args);
-  if (stored.length === 0 || args.length % 2 !== 0) return undefined;
+  const shared = sharedSettingsIn(args);
+  if (shared.length === 0 || args.length % 2 !== 0) return undefined;
   const restore = apply(own, node);
   // The answer is the error.
   if (typeof restore === "string") return undefined;
   return {
     // Clients see one database, wherever its keys are.
-    relayed: buildRequest(table.find("config|set")!, "CONFIG", "SET", ...stored),
-    parts: [{ request: storedSettingsRequest(stored, node, table), isLocal: true }],
+    relayed: buildRequest(table.find("config|set")!, "CONFIG", "SET", ...shared.flat()),
+    parts: stored.length === 0 ? [] : [{ request: storedSettingsRequest(stored, node, table), isLocal: true }],
     answer([reply], out) {
-      if (reply!.kind === ReplyKind.Error) restore();
-      else node.workers?.shareSettings(stored, false).catch(() => {});
-      out.copy(reply!.bytes);
+      out.copy(reply?.bytes ?? OK);
+      if (reply?.kind === ReplyKind.Error) return restore();
+      if (stored.length > 0) node.workers?.shareSettings(stored, false).catch(() => {});
+      if (isRelayed) return;
+      const settings = shared.filter(([name]) => name !== "requirepass");
+      node.sharedSettings.changed(settings);
+      if (settings.length < shared.length) node.sharedUsers.changed([DEFAULT]);
     },
   };
 }

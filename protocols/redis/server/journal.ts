@@ -5,7 +5,7 @@
  * still run what it was sent over the previous connection. So the journal closes that connection, waits until the
  * server accepts writes, and reads the records. Then the replicas continue where these say: that counts as a restart.
  */
-import { ByteWriter, decode, encode } from "../../../core/lib/bytes.ts";
+import { ByteWriter, decode, encode, NO_BYTES } from "../../../core/lib/bytes.ts";
 import { type Clock, sleep } from "../../../core/system/clock.ts";
 import type { EffectList } from "../../../core/effects/effect_list.ts";
 import type { KeyName } from "../../../core/effects/effect.ts";
@@ -18,7 +18,7 @@ import { KeyList, type Request } from "../../../core/request.ts";
 import { KeptEntries, withKeptEntries } from "./kept_entries.ts";
 import { readRecord, ReplicaJournal } from "./replica_journal.ts";
 import { isRefusal, reasonOf, settingOf } from "./server_rights.ts";
-import type { RedisJournalCodec } from "./journal_codec.ts";
+import { MAP, type RedisJournalCodec } from "./journal_codec.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
 import type { WriteLink } from "./write_link.ts";
 import { commandOf } from "../wire/build_request.ts";
@@ -33,6 +33,8 @@ export interface JournalParts {
   readonly logger: Logger;
   /** Address of the server, for the log. */
   readonly datastore: string;
+  /** See `MapStore.admits`. */
+  admits(map: Uint8Array): Promise<boolean>;
 }
 
 /** The field that names the server and the connection of this node. */
@@ -105,7 +107,9 @@ export class Journal implements DatastoreStatus, ReplySink {
     this.#stored.clear();
     let reply = await link.ask(codec.readCommand);
     if (reply.kind === ReplyKind.Error) return reply;
-    const [server, previous] = decode(codec.readFields(reply).get(LINK) ?? new Uint8Array(0)).split(" ");
+    const fields = codec.readFields(reply);
+    if (!await this.#parts.admits(fields.get(MAP) ?? NO_BYTES)) throw new Error("its cluster map doesn't fit");
+    const [server, previous] = decode(fields.get(LINK) ?? NO_BYTES).split(" ");
     // What it still sends must not get into the data behind the records.
     if (server === identity && previous !== undefined) {
       reply = await link.ask(commandOf("CLIENT", "KILL", "ID", previous));
@@ -116,6 +120,8 @@ export class Journal implements DatastoreStatus, ReplySink {
     reply = await link.ask(codec.readCommand);
     if (reply.kind === ReplyKind.Error) return reply;
     this.#stored = codec.readFields(reply);
+    this.#stored.delete(LINK);
+    this.#stored.delete(MAP);
     return undefined;
   }
   /** Takes an error of the commands that close the previous connection. Returns false if it is worth another try. */
@@ -134,7 +140,6 @@ export class Journal implements DatastoreStatus, ReplySink {
   async #readLists(link: JournalLink): Promise<void> {
     const { codec } = this.#parts;
     for (const name of this.#stored.keys()) {
-      if (name === LINK) continue;
       const reply = await link.ask(codec.entriesQuery(Number(name)));
       if (reply.kind === ReplyKind.Error) {
         if (!isRefusal(reply)) throw new Error(reasonOf(reply));
@@ -281,10 +286,8 @@ export class Journal implements DatastoreStatus, ReplySink {
   // ---- The logs: see ReplicaDatastore
   /** See LogDatastore. */
   get storedLogs(): readonly number[] | undefined {
-    return !this.#wasOpened
-      ? undefined
-      : [...this.#stored].filter(([name, record]) => name !== LINK && readRecord(record) !== undefined)
-        .map(([name]) => Number(name));
+    return !this.#wasOpened ? undefined : [...this.#stored].filter(([, record]) => readRecord(record) !== undefined)
+      .map(([name]) => Number(name));
   }
   /** `wrongKeys`: see ReplicaJournal. */
   load(replicaSet: number, log: LogPosition, wrongKeys: () => readonly KeyName[]): StoredReplica | undefined {

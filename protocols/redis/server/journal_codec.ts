@@ -3,6 +3,7 @@
  * clients can't select.
  *
  *     dynomite:journal    link -> the server's run id, and the id of the node's connection
+ *                         map -> the cluster map
  *                         281474976710655 -> the record of this replica set
  *
  *     dynomite:journal:281474976710655    a list of entries (kept_entries.ts)
@@ -23,12 +24,15 @@ import { hasCommand } from "../transaction_codec.ts";
 const SELECT = "redis.call('SELECT',KEYS[2])";
 const READ = `${SELECT}return redis.call('HGETALL',KEYS[1])`;
 const WRITE = `${SELECT}redis.call('HDEL',KEYS[1],'')redis.call('HSET',KEYS[1],unpack(ARGV))`;
-/** Keeps the field `link`, because the connection stays open without logs. */
-const DELETE = `${SELECT}local link=redis.call('HGET',KEYS[1],'link')redis.call('DEL',KEYS[1])` +
-  "if link then redis.call('HSET',KEYS[1],'link',link)end";
+/** Deletes the records, whose names are numbers, and the further fields that it is given. */
+const DELETE = `${SELECT}for _,name in ipairs(redis.call('HKEYS',KEYS[1]))do ` +
+  "if tonumber(name)or name==ARGV[1] then redis.call('HDEL',KEYS[1],name)end end";
+const READ_FIELD = `${SELECT}return redis.call('HGET',KEYS[1],ARGV[1])or''`;
 const ADD_ENTRIES = `${SELECT}if ARGV[1]=='1' then redis.call('DEL',KEYS[1])end ` +
   "if ARGV[2] then redis.call('RPUSH',KEYS[1],ARGV[2])end";
 const READ_ENTRIES = `${SELECT}return redis.call('LRANGE',KEYS[1],0,-1)`;
+/** The field of the cluster map. */
+export const MAP = "map";
 /** Commands, and replies. */
 const TRANSACTION_LENGTH = 5;
 
@@ -71,8 +75,24 @@ export class RedisJournalCodec {
     };
   }
 
-  /** Begins to write `count` fields, which follow. */
+  // ---- The cluster map, on any connection
+  get readMapRequest(): Request {
+    return this.#mapRequest(READ_FIELD);
+  }
+  writeMapRequest(map: Uint8Array): Request {
+    return this.#mapRequest(WRITE, map);
+  }
+  /** Deletes the map and all records. */
+  get eraseRequest(): Request {
+    return this.#mapRequest(DELETE);
+  }
+  /** With the row of EVAL, it would count as a write of keys, and as a command that can take long. */
+  #mapRequest(script: string, ...values: readonly Uint8Array[]): Request {
+    return buildRequest(this.sizeRequest.command, "EVAL", script, "2", this.#key, this.#database, MAP, ...values);
+  }
 
+  // ---- Records
+  /** Begins to write `count` fields, which follow. */
   beginWrite(count: number, hasMemoryLimit: boolean, out: ByteWriter): void {
     if (hasMemoryLimit) {
       out.ascii(`*${5 + 2 * count}\r\n`);

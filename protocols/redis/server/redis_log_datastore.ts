@@ -29,6 +29,7 @@ import { Journal } from "./journal.ts";
 import { RecentOverwrites } from "./recent_overwrites.ts";
 import { RedisReplica, type RedisReplicaParts } from "./redis_replica.ts";
 import { ServerCursors } from "./server_cursors.ts";
+import { ServerMapStore } from "./server_map_store.ts";
 import { isRefusal, reasonOf, ServerRights } from "./server_rights.ts";
 import { WriteLink, type WriteLinkOptions, type WriteLinkOwner } from "./write_link.ts";
 
@@ -70,6 +71,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
   /** Their number when it was asked last. */
   #checkedWrites = -1;
   readonly journal: Journal;
+  readonly mapStore: ServerMapStore;
   readonly #options: RedisLogDatastoreOptions;
   readonly #parts: UpstreamParts;
   /** The address of the server, for the log. */
@@ -116,7 +118,9 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
       onMessage: (key) => this.#report(key),
       onInterruption: () => this.#onEventsInterrupted(),
     }, parts);
-    this.journal = new Journal({ ...parts, codec: options.journalCodec, datastore: this.#address });
+    const stored = { ...parts, codec: options.journalCodec, datastore: this.#address };
+    this.mapStore = new ServerMapStore({ ...stored, ask: options.ask });
+    this.journal = new Journal({ ...stored, admits: (map) => this.mapStore.admits(map) });
   }
 
   /** Settles after the first attempt to connect, also if it failed. */

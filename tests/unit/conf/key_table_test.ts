@@ -363,6 +363,11 @@ const ours: readonly Row[] = [
   },
   { key: "max_link_pending", default: "65536", valid: [own("1"), own("16777216")], invalid: [...notIntegers, "0"] },
   {
+    key: "adopt_data",
+    valid: [own("0123456789abcdef"), own("1234567890123456")],
+    invalid: ["0123", "0123456789ABCDEFG", "true"],
+  },
+  {
     key: "start_state",
     default: "normal",
     valid: [own("normal"), own("standby"), own("writes_only")],

@@ -57,6 +57,11 @@ interface StoredLog {
 
 /** Entries that `move` looks at in a step. */
 const STEP_ENTRIES = 100;
+/**
+ * The cluster map is stored as the state of a log with this id, so the format of the file stays the same. To 0.3.0 it is
+ * a log of an unknown ring, which it deletes.
+ */
+const MAP = 2 ** 16;
 
 export class StoredLogs {
   /** The logs by the id of their replica set. */
@@ -75,7 +80,16 @@ export class StoredLogs {
 
   /** The replica sets that have a log. */
   get replicaSets(): readonly number[] {
-    return [...this.#logs].filter(([, { state }]) => state.length > 0).map(([replicaSet]) => replicaSet);
+    return [...this.#logs].filter(([id, { state }]) => id !== MAP && state.length > 0).map(([id]) => id);
+  }
+  /** The cluster map; no bytes for none. A change is flushed with this tick. */
+  get map(): Uint8Array {
+    return this.#logs.get(MAP)?.state ?? NO_BYTES;
+  }
+  set map(map: Uint8Array) {
+    if (map.length > 0) this.create(MAP, 0, map);
+    else this.delete(MAP);
+    this.#file.flushTick();
   }
 
   /** Returns undefined if there is none. */

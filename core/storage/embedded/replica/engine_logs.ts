@@ -6,11 +6,12 @@
  * others, it is down. It resumes when the file has all changes.
  */
 import type { ClientCommand, KeyName } from "../../../effects/effect.ts";
+import type { MapStore } from "../../../effects/map_store.ts";
 import type { DatastoreContent, KeyPage, KeyRange, ReplicaDatastore } from "../../../effects/replica_datastore.ts";
 import type { EmbeddedReplicas, ReplicaHost } from "../embedded_datastore.ts";
 import { ExpiryMode } from "../expiry.ts";
 import { scanKeys } from "./engine_replica.ts";
-import { decodeLatin1 } from "../../../lib/bytes.ts";
+import { decodeLatin1, NO_BYTES } from "../../../lib/bytes.ts";
 
 /** A subclass has what depends on the protocol. */
 export abstract class EngineLogs implements EmbeddedReplicas {
@@ -19,13 +20,24 @@ export abstract class EngineLogs implements EmbeddedReplicas {
   readonly isServing = true;
   readonly restarts = 0;
   storedLogs: readonly number[];
+  readonly mapStore: MapStore | undefined;
   readonly #parts: ReplicaHost;
   /** Replicas are open, so only their logs may change the data. */
   #hasReplicas = false;
 
   constructor(parts: ReplicaHost) {
     this.#parts = parts;
-    this.storedLogs = parts.engine.file?.logs.replicaSets ?? [];
+    const logs = parts.engine.file?.logs;
+    this.storedLogs = logs?.replicaSets ?? [];
+    this.mapStore = logs && {
+      read: () => Promise.resolve(logs.map),
+      write: (map) => void (logs.map = map),
+      erase: () => {
+        this.deleteLogs();
+        logs.map = NO_BYTES;
+        return Promise.resolve(true);
+      },
+    };
   }
 
   /** The stored log no longer belongs to the data. */

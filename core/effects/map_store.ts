@@ -1,0 +1,17 @@
+/**
+ * Where a datastore keeps the cluster map (replication/membership/): with the data, so that the two can't be separated.
+ * A datastore that loses its data at each restart has none.
+ */
+export interface MapStore {
+  /** Returns no bytes if there is no map, and undefined while the datastore is unavailable. */
+  read(): Promise<Uint8Array | undefined>;
+  /** Replaces the map. A failure shows at the next `read`. */
+  write(map: Uint8Array): void;
+  /** Deletes the map and the stored logs, but no keys. Returns false if the datastore hasn't done it. */
+  erase(): Promise<boolean>;
+  /**
+   * Set by the node. A server may have other data on each new connection, so it is used for logs only if this resolves
+   * to true for its map.
+   */
+  admits?: ((map: Uint8Array) => Promise<boolean>) | undefined;
+}

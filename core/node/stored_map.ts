@@ -1,0 +1,95 @@
+/** Connects the cluster map (replication/membership/) to the parts of a node that depend on it. */
+import type { DataStore } from "../datastore.ts";
+import { describeHashing } from "../node_report.ts";
+import { placeOf } from "../replication/membership/cluster_map.ts";
+import { MapKeeper } from "../replication/membership/map_keeper.ts";
+import type { Topology } from "../ring/topology.ts";
+import { within } from "../system/clock.ts";
+import { withFields } from "../system/logger.ts";
+import { addressOf } from "../system/transport.ts";
+import type { NodeOptions, NodeParts } from "./options.ts";
+import type { SharedSettings } from "./shared_settings.ts";
+import type { SharedUsers } from "./shared_users.ts";
+
+/** A server that is silent for longer is asked for the map after the start. */
+const READ_MS_MAX = 2_000;
+
+interface MapNode {
+  readonly options: NodeOptions;
+  readonly parts: NodeParts;
+  readonly dataStore: DataStore;
+  readonly latestTopology: Topology;
+  readonly serving: boolean;
+  readonly localStore: { isChecked: boolean };
+  readonly logs: { onMapChange(): void };
+  readonly sharedSettings: SharedSettings;
+  readonly sharedUsers: SharedUsers;
+  tellPeers(): void;
+}
+
+export class StoredMap {
+  readonly keeper: MapKeeper;
+  readonly #node: MapNode;
+  #isClosed = false;
+  /** Rises when the datastore may have restarted. */
+  #sessions = 0;
+
+  constructor(node: MapNode) {
+    this.#node = node;
+    const { options, parts, options: { topology: { local }, membership } } = node;
+    const address = membership?.address ?? addressOf(local);
+    const own = { ...placeOf(local), address, hashing: describeHashing(options) };
+    const isOrdered = options.logs?.areOffered ?? false;
+    this.keeper = new MapKeeper({ own, adopted: membership?.adopted ?? [], isOrdered }, {
+      ...parts,
+      datastore: parts.dataStore.logDatastore,
+      logger: withFields(parts.logger, { category: "log" }),
+      // The logs may be in the middle of a change, so this waits until they have returned.
+      onChange: () => queueMicrotask(() => this.#onChange()),
+      onRefused: (reason) => void (node.serving && parts.onRefused?.(reason)),
+    });
+  }
+
+  /** To be called when the datastore has started. If it doesn't answer, its keys aren't used until it has. */
+  async open(): Promise<void> {
+    const { options: { membership, logs }, parts: { clock }, localStore } = this.#node;
+    if (membership === undefined) return;
+    await within(this.keeper.check(), READ_MS_MAX, clock);
+    if (logs?.areOffered && this.keeper.map === undefined && this.keeper.refusal === undefined) {
+      localStore.isChecked = false;
+    }
+  }
+  close(): void {
+    this.#isClosed = true;
+  }
+
+  /** To be called a few times per second. */
+  update(): void {
+    const { options, latestTopology, sharedSettings, dataStore: { up, sessions = 0, logDatastore } } = this.#node;
+    if (options.membership !== undefined || latestTopology.nodes.length > 1) void this.keeper.check();
+    // Logs set the server's events when they connect, so the settings follow that, too.
+    const count = sessions + (logDatastore?.restarts ?? 0);
+    if (!up || count === this.#sessions) return;
+    this.#sessions = count;
+    sharedSettings.applyToDatastore();
+  }
+
+  #onChange(): void {
+    if (this.#isClosed) return;
+    const node = this.#node;
+    this.storeSettings();
+    node.parts.onMapChange?.();
+    node.logs.onMapChange();
+    node.localStore.isChecked = true;
+    node.tellPeers();
+  }
+  /** Makes the settings and users of the node and those of its map equal, with the later one of each. */
+  storeSettings(): void {
+    const { sharedSettings, sharedUsers } = this.#node;
+    const { map } = this.keeper;
+    if (map === undefined) return;
+    sharedSettings.merge(map.settings);
+    sharedUsers.receive(map.users, "the stored cluster map");
+    this.keeper.useSettings({ settings: sharedSettings.all, users: sharedUsers.changes });
+  }
+}

@@ -1,0 +1,226 @@
+/**
+ * Keeps the cluster map of a node (cluster_map.ts) in its datastore, and decides whether the node may use the data.
+ *
+ *     unread --- the datastore has no map, or one that fits ---> open
+ *        |                                                        |  most members belong to another cluster, or
+ *        |  its map doesn't fit                                   |  a server comes back with another cluster's data
+ *        '----------------------> refused <-----------------------'
+ *
+ * A node whose data is refused stops. Nothing is stored after that, so the data stays as it is.
+ *
+ * The first node of the ring gives the cluster its id, when it has keys and all members have said that they have no id.
+ * Every other node without an id takes the first one that it hears. Nodes with different ids ignore each other.
+ */
+import type { LogDatastore } from "../../effects/replica_datastore.ts";
+import { assert } from "../../lib/assert.ts";
+import { equalBytes, NO_BYTES } from "../../lib/bytes.ts";
+import type { NodeDescription, Place } from "../../ring/topology.ts";
+import type { Clock } from "../../system/clock.ts";
+import type { Logger } from "../../system/logger.ts";
+import type { Random } from "../../system/random.ts";
+import {
+  type ClusterMap,
+  emptyMap,
+  findMisfit,
+  isMember,
+  isOutvoted,
+  type OwnNode,
+  readMap,
+  withMembers,
+  writeMap,
+} from "./cluster_map.ts";
+
+/** What a node says in place of the id of its cluster while it has none. */
+export const NO_CLUSTER = "";
+
+/** A server can lose the map: by a restart, by eviction, or by FLUSHALL. */
+const CHECK_MS = 5_000;
+
+export interface MapOptions {
+  readonly own: OwnNode;
+  /** The option `adopt_data`: ids of nodes whose data is used as if it had no map. */
+  readonly adopted: readonly string[];
+  /** False with `replication: leaderless`, which takes its ring from the seeds alone. */
+  readonly isOrdered: boolean;
+}
+
+export interface MapParts {
+  readonly datastore: Pick<LogDatastore, "mapStore" | "inspect"> | undefined;
+  readonly clock: Pick<Clock, "now">;
+  readonly random: Random;
+  readonly logger: Logger;
+  /** The map was read, or has changed. */
+  onChange(): void;
+  /** The node has to stop. */
+  onRefused(reason: string): void;
+}
+
+type State =
+  | { readonly name: "unread" }
+  /** `restored`: the stored members, if their addresses can be trusted. */
+  | { readonly name: "open"; readonly map: ClusterMap; readonly restored: readonly NodeDescription[] }
+  | { readonly name: "refused"; readonly reason: string; readonly map: ClusterMap | undefined };
+
+export class MapKeeper {
+  readonly #options: MapOptions;
+  readonly #parts: MapParts;
+  #state: State = { name: "unread" };
+  /** What the datastore has, as far as this node knows. */
+  #stored: Uint8Array = NO_BYTES;
+  /** Infinity while a check runs. */
+  #checkAt = -Infinity;
+  #opening: Promise<void> | undefined;
+  #isFounding = false;
+
+  constructor(options: MapOptions, parts: MapParts) {
+    this.#options = options;
+    this.#parts = parts;
+    const store = parts.datastore?.mapStore;
+    if (store !== undefined) store.admits = (bytes) => this.#admits(bytes);
+    else this.#state = { name: "open", map: this.#newMap(), restored: [] };
+  }
+
+  /** Undefined until the datastore has answered. */
+  get map(): ClusterMap | undefined {
+    return this.#state.name === "unread" ? undefined : this.#state.map;
+  }
+  get restored(): readonly NodeDescription[] {
+    return this.#state.name === "open" ? this.#state.restored : [];
+  }
+  /** The id that this node announces; undefined until it knows whether it has one. */
+  get cluster(): string | undefined {
+    return this.map && (this.map.cluster ?? NO_CLUSTER);
+  }
+  get refusal(): string | undefined {
+    return this.#state.name === "refused" ? this.#state.reason : undefined;
+  }
+
+  // ---- The datastore
+  /** Reads the map if that is due: until the datastore has answered, and then every few seconds. */
+  async check(): Promise<void> {
+    const { datastore, clock } = this.#parts;
+    const store = datastore?.mapStore;
+    const isNeeded = this.#state.name === "unread" || (this.#state.name === "open" && this.#stored.length > 0);
+    if (store === undefined || !isNeeded || clock.now() < this.#checkAt) return;
+    this.#checkAt = Infinity;
+    const before = this.#state;
+    const bytes = await store.read();
+    if (bytes !== undefined && await this.#admits(bytes)) this.#store(this.#state === before ? bytes : this.#stored);
+    this.#checkAt = this.#state.name === "unread" ? -Infinity : clock.now() + CHECK_MS;
+  }
+  /** Leaves the state as it is if the datastore fails. */
+  async #open(bytes: Uint8Array): Promise<void> {
+    const { own, adopted, isOrdered } = this.#options;
+    const { datastore, logger } = this.#parts;
+    const stored = readMap(bytes);
+    if (bytes.length > 0 && stored === undefined) {
+      return this.#refuse("its cluster map is damaged, or was written by a later version");
+    }
+    if (stored === undefined || !isOrdered || !isMember(stored)) return this.#begin(this.#newMap(), [], bytes);
+    const misfit = findMisfit(stored, own);
+    const isAdopted = adopted.includes(stored.node.id);
+    if (misfit === undefined && !isAdopted) {
+      // At another address, this may be a copy of the data, which must not contact the original's cluster.
+      const restored = stored.node.address === own.address ? stored.members : [];
+      return this.#begin({ ...stored, node: { ...own, id: stored.node.id } }, restored, bytes);
+    }
+    const content = await datastore!.inspect(0);
+    if (content === undefined) return;
+    if (content.hasKeys && !isAdopted) return this.#refuse(`${misfit}. ${wayOut(stored)}`);
+    if (!await datastore!.mapStore!.erase()) return;
+    if (isAdopted) {
+      logger.warn("the data of node {id} belongs to no cluster any more (adopt_data)", { id: stored.node.id });
+    }
+    this.#begin(this.#newMap(), [], NO_BYTES);
+  }
+  #begin(map: ClusterMap, restored: readonly NodeDescription[], stored: Uint8Array): void {
+    assert(this.#state.name === "unread", "a map is opened once");
+    this.#state = { name: "open", map, restored };
+    this.#store(stored);
+    this.#parts.onChange();
+  }
+  #newMap(): ClusterMap {
+    return emptyMap({ ...this.#options.own, id: this.#parts.datastore?.mapStore === undefined ? "" : this.#newId() });
+  }
+  #newId(): string {
+    return Array.from({ length: 16 }, () => this.#parts.random.below(16).toString(16)).join("");
+  }
+  /** Takes the map that the datastore has now. Returns true if the node may use the data. */
+  async #admits(bytes: Uint8Array): Promise<boolean> {
+    if (this.#state.name === "unread") {
+      await (this.#opening ??= this.#open(bytes).finally(() => this.#opening = undefined));
+      return this.map !== undefined && this.refusal === undefined;
+    }
+    if (this.#state.name === "refused") return false;
+    const found = readMap(bytes);
+    if (found === undefined || !isMember(found) || !this.isForeign(found.cluster)) return true;
+    this.#refuse(`it now belongs to the cluster ${found.cluster}, not to ${this.cluster}. ${wayOut(found)}`);
+    return false;
+  }
+  /** Writes the map, unless the datastore has it. A node that was never in a ring stores nothing. */
+  #store(stored = this.#stored): void {
+    const state = this.#state;
+    if (state.name !== "open") return;
+    if (stored.length === 0 && state.map.members.length === 0) return void (this.#stored = stored);
+    const bytes = this.#stored = writeMap(state.map);
+    if (!equalBytes(stored, 0, stored.length, bytes)) this.#parts.datastore?.mapStore?.write(bytes);
+  }
+  #change(changeOf: (map: ClusterMap) => ClusterMap): void {
+    const state = this.#state;
+    if (state.name !== "open") return;
+    const map = changeOf(state.map);
+    if (JSON.stringify(map) === JSON.stringify(state.map)) return;
+    assert(state.map.cluster === undefined || map.cluster === state.map.cluster, "a node never changes its cluster");
+    this.#state = { ...state, map };
+    this.#store();
+    this.#parts.onChange();
+  }
+  #refuse(problem: string): void {
+    const reason = `the data can't be used: ${problem}`;
+    this.#state = { name: "refused", reason, map: this.map };
+    this.#parts.onRefused(reason);
+  }
+
+  // ---- The cluster
+  /** The nodes have agreed on this ring. It is empty if replication has become leaderless. */
+  useRing(ring: readonly NodeDescription[]): void {
+    this.#change((map) => withMembers(map, this.#options.isOrdered ? ring : []));
+  }
+  /** Clients have changed settings or users. */
+  useSettings(changes: Pick<ClusterMap, "settings" | "users">): void {
+    this.#change((map) => ({ ...map, ...changes }));
+  }
+  /** To be called while this node is the first of the ring, and all other members say `NO_CLUSTER`. */
+  async found(): Promise<void> {
+    const { datastore } = this.#parts;
+    // Nodes in memory can't get a wrong disk, and those that restart together would found a second cluster.
+    if (this.#isFounding || this.cluster !== NO_CLUSTER || datastore?.mapStore === undefined) return;
+    this.#isFounding = true;
+    // Groups that have started apart can still become one cluster, as long as they are empty.
+    if ((await datastore.inspect(0))?.hasKeys) this.join(this.#newId());
+    this.#isFounding = false;
+  }
+  /** Another node has announced this id. */
+  join(cluster: string | undefined): void {
+    if (!cluster || this.cluster !== NO_CLUSTER) return;
+    this.#parts.logger.notice("this node belongs to the cluster {cluster}", { cluster });
+    this.#change((map) => ({ ...map, cluster }));
+  }
+  /** True for the id of another cluster. */
+  isForeign(cluster: string | undefined): boolean {
+    return !!cluster && !!this.cluster && cluster !== this.cluster;
+  }
+  /** Takes the nodes of the ring that belong to other clusters. Data in memory is never the wrong one. */
+  countForeign(foreign: readonly (Place & { readonly address: string })[], isStarting: boolean): void {
+    const state = this.#state;
+    if (state.name !== "open" || this.#parts.datastore?.mapStore === undefined) return;
+    if (!isOutvoted(state.map, foreign, isStarting)) return;
+    const others = foreign.map(({ address }) => address).join(", ");
+    this.#refuse(`it belongs to the cluster ${this.cluster}, but that of ${others} doesn't. ${wayOut(state.map)}`);
+  }
+}
+
+function wayOut({ node }: ClusterMap): string {
+  return "Start this node with the data and the options that belong together, or without data. To use these keys " +
+    `anyway, set "adopt_data: ${node.id}"; a cluster that has data then replaces them with its own`;
+}
