@@ -151,12 +151,15 @@ export class SimDisk {
    */
   onStep: ((step: string) => void) | undefined;
   readonly #random: Random;
+  readonly #unitBytes: number;
   #volume = new Volume();
   #process: Process;
   #fileCount = 0;
 
-  constructor(random: Random) {
+  /** `unitBytes`: see `FileSystem`. By default it is so small that a few writes cause a compaction. */
+  constructor(random: Random, unitBytes = UNIT_BYTES) {
     this.#random = random;
+    this.#unitBytes = unitBytes;
     this.#process = this.#startProcess();
   }
 
@@ -175,7 +178,7 @@ export class SimDisk {
   }
   /** Returns another disk, with what a power failure could leave of this one now. This one stays as it is. */
   afterPowerFailure(survivalRate?: number): SimDisk {
-    const disk = new SimDisk(this.#random);
+    const disk = new SimDisk(this.#random, this.#unitBytes);
     disk.#volume = this.#remains(survivalRate);
     disk.#fileCount = this.#fileCount;
     disk.kill();
@@ -185,16 +188,21 @@ export class SimDisk {
     return this.#volume.remains(() => this.#random.next() < survivalRate);
   }
   #startProcess(): Process {
-    return new Process(this.#volume, (step) => this.onStep?.(step), () => new File(String(++this.#fileCount)));
+    const createFile = () => new File(String(++this.#fileCount));
+    return new Process(this.#volume, this.#unitBytes, (step) => this.onStep?.(step), createFile);
   }
 }
 
 class Process implements FileSystem {
-  readonly unitBytes = UNIT_BYTES;
   /** It can still read, so that its objects can be closed in the usual way. */
   hasEnded = false;
 
-  constructor(readonly volume: Volume, readonly onStep: (step: string) => void, readonly createFile: () => File) {}
+  constructor(
+    readonly volume: Volume,
+    readonly unitBytes: number,
+    readonly onStep: (step: string) => void,
+    readonly createFile: () => File,
+  ) {}
 
   step(step: string): void {
     if (!this.hasEnded) this.onStep(step);
