@@ -1,5 +1,6 @@
 /** `deno task sim`: runs the log of replica sets in simulated clusters. `--help` prints the options. */
 import { parseArgs } from "node:util";
+import { integer, main as runMembership } from "../membership/main.ts";
 import { BUG_TESTS } from "./bugs.ts";
 import { findBug } from "./find_bug.ts";
 import { describe, settingsOf } from "./settings.ts";
@@ -7,6 +8,7 @@ import { type Result, simulate } from "./simulate.ts";
 import { traceRun } from "./trace.ts";
 
 const HELP = `Usage: deno task sim [options]
+       deno task sim membership --help
 
   --seeds N       number of seeds to run (default 300)
   --from S        first seed (default 1)
@@ -53,11 +55,6 @@ async function main(): Promise<void> {
     console.log(`${describe(settings)}\n${problems.join("\n") || "no check failed"}`);
   } else if (args.bug !== undefined) await findBugs(args.bug, from, seeds);
   else runSeeds(from, seeds, args.datacenters ? 2 : 1);
-}
-
-function integer(name: string, text: string): number {
-  if (!/^\d+$/.test(text)) throw new Error(`--${name}: expected an integer, got "${text}"`);
-  return Number(text);
 }
 
 function runSeeds(from: number, seeds: number, datacentersMin: number): void {
@@ -111,7 +108,7 @@ async function findBugs(name: string, from: number, seeds: number): Promise<void
 }
 
 try {
-  await main();
+  await (Deno.args[0] === "membership" ? runMembership(Deno.args.slice(1)) : main());
 } catch (error) {
   console.error((error as Error).message);
   Deno.exitCode = 2;

@@ -1,0 +1,75 @@
+/** A Redis client that doesn't advance the clock, so that many can run at the same time. */
+import { decodeReply, type Reply } from "../../../conf/cli/torture/client.ts";
+import type { Clock } from "../../../core/system/clock.ts";
+import type { Address, Connection, Transport } from "../../../core/system/transport.ts";
+import { ErrorReply, RespParser } from "../../../protocols/redis/client/resp.ts";
+import { commandOf } from "../../../protocols/redis/wire/build_request.ts";
+import { Input } from "../../../protocols/redis/wire/input.ts";
+import { joined } from "../../support/resp_client.ts";
+
+/** Longer than the default `timeout` of a node. */
+const TIMEOUT_MS = 8_000;
+
+export type Command = readonly string[];
+
+export class Client implements Disposable {
+  readonly #connection: Connection;
+  readonly #clock: Clock;
+  readonly #input: Input;
+  readonly #parser: RespParser;
+
+  private constructor(connection: Connection, clock: Clock) {
+    this.#connection = connection;
+    this.#clock = clock;
+    this.#input = new Input(connection);
+    this.#parser = new RespParser(this.#input);
+  }
+
+  /** Returns undefined if the connection is refused. */
+  static async open(network: Transport, clock: Clock, address: Address): Promise<Client | undefined> {
+    const connection = await network.connect(address, TIMEOUT_MS).catch(() => undefined);
+    return connection && new Client(connection, clock);
+  }
+
+  /** Returns undefined if no reply arrives. The connection is closed then. */
+  async call(...command: Command): Promise<Reply | undefined> {
+    return (await this.pipeline([command]))[0];
+  }
+  /** Returns the replies that have arrived in time. */
+  async pipeline(commands: readonly Command[]): Promise<Reply[]> {
+    const bytes = joined(commands.map((command) => commandOf(...command)));
+    try {
+      for (let sent = 0; sent < bytes.length;) sent += await this.#connection.write(bytes.subarray(sent));
+    } catch {
+      return []; // The connection broke.
+    }
+    return await this.receive(commands.length);
+  }
+  async receive(count: number): Promise<Reply[]> {
+    const cancel = this.#clock.after(TIMEOUT_MS, () => this.close());
+    const replies: Reply[] = [];
+    while (replies.length < count) {
+      const reply = this.#parser.next();
+      if (reply !== undefined) replies.push(decodeReply(reply));
+      else if (!await this.#input.fill().catch(() => false)) break;
+    }
+    cancel();
+    return replies;
+  }
+
+  close(): void {
+    this.#connection.close();
+  }
+  [Symbol.dispose](): void {
+    this.close();
+  }
+}
+
+export function isFailure(reply: Reply | undefined): reply is ErrorReply | undefined {
+  return reply === undefined || reply instanceof ErrorReply;
+}
+
+export function describeReply(reply: Reply | undefined): string {
+  if (reply === undefined) return "no reply";
+  return reply instanceof ErrorReply ? `-${reply.text}` : String(reply ?? "nil").replace(/\.+$/, "");
+}

@@ -1,0 +1,238 @@
+/**
+ * One machine: its configuration, its store, and the process of its node. Nothing here advances the clock, so nodes can
+ * start and stop at the same time, and be killed while they do.
+ */
+import { defaultConf } from "../../../conf/mod.ts";
+import type { Conf } from "../../../conf/schema.ts";
+import { responderOf } from "../../../core/admin/admin_server.ts";
+import type { TopologyBody } from "../../../core/admin_bodies.ts";
+import { Consistency } from "../../../core/consistency.ts";
+import type { NodeDescription } from "../../../core/ring/topology.ts";
+import type { Clock } from "../../../core/system/clock.ts";
+import { formatMessage, type LogFields, type Logger, messageOf } from "../../../core/system/logger.ts";
+import { SeededRandom } from "../../../core/system/random.ts";
+import { type RunningNode, startNode } from "../../../mod.ts";
+import { MemoryArchive } from "../../support/memory_archive.ts";
+import { redisRequest } from "../../support/redis_request.ts";
+import { parseReply } from "../../support/resp_value.ts";
+import { SimHost } from "../../support/sim_host.ts";
+import { Client } from "./client.ts";
+import { hasGossip, type Place } from "./plan.ts";
+import type { Store } from "./stores.ts";
+import type { World } from "./world.ts";
+
+const PEER_PORT = 8101;
+const CLIENT_PORT = 8102;
+
+export interface Process {
+  readonly host: SimHost;
+  /** Undefined until it accepts clients. */
+  running?: RunningNode;
+  runningSince?: number;
+  /** Why `startNode` has failed. */
+  failure?: string;
+  /** Its timers no longer fire. */
+  hasEnded: boolean;
+}
+
+export class Machine {
+  /** What the operator wants it to be. A `lost` node is down for good, and not yet out of the ring. */
+  role: "member" | "leaving" | "lost" | "removed" = "member";
+  store: Store;
+  /** Its `dyn_seeds`, or its copy of the provider's list. */
+  seeds: readonly Machine[] = [];
+  /** Options that differ from those of the other nodes. */
+  options: Partial<Conf> = {};
+  /** The current or last one. */
+  process: Process | undefined;
+  readonly host: string;
+  readonly #world: World;
+
+  constructor(readonly number: number, readonly place: Place, world: World) {
+    this.host = `10.0.0.${number}`;
+    this.store = world.createStore();
+    this.#world = world;
+  }
+
+  get datacenter(): string {
+    return this.place[0];
+  }
+  get address(): string {
+    return `${this.host}:${PEER_PORT}`;
+  }
+  get isUp(): boolean {
+    return this.process?.hasEnded === false;
+  }
+  get #running(): RunningNode | undefined {
+    return this.isUp ? this.process!.running : undefined;
+  }
+  get isServing(): boolean {
+    return this.#running !== undefined;
+  }
+  toString(): string {
+    return `node ${this.number}`;
+  }
+
+  get #description(): NodeDescription {
+    const { host, place: [datacenter, rack, token] } = this;
+    return { name: host, host, port: PEER_PORT, datacenter, rack, tokens: [token] };
+  }
+  get #peers(): NodeDescription[] {
+    return this.seeds.filter((seed) => seed !== this).map((seed) => seed.#description);
+  }
+  get #conf(): Conf {
+    const { layout, password } = this.#world;
+    const { host, datacenter, rack, tokens } = this.#description;
+    return {
+      ...defaultConf(),
+      listen: { kind: "tcp", host, port: CLIENT_PORT },
+      dynListen: { kind: "tcp", host, port: PEER_PORT },
+      datacenter,
+      rack,
+      tokens,
+      server: this.store.server,
+      dynSeeds: layout.discovery === "provider" ? [] : this.#peers,
+      enableGossip: hasGossip(layout),
+      gossipIntervalMs: 1000,
+      readConsistency: Consistency.Quorum,
+      writeConsistency: Consistency.Quorum,
+      requirepass: password,
+      ...layout.copyRate === undefined ? {} : { copyRate: layout.copyRate },
+      ...this.options,
+    };
+  }
+
+  /** Returns at once. The process shows how the start has ended. */
+  start(): Process {
+    const world = this.#world;
+    const process: Process = this.process = { host: new SimHost(this.host, world.network), hasEnded: false };
+    world.applyCuts();
+    const seeds = { name: "list", getSeeds: () => Promise.resolve([this.#description, ...this.#peers]) };
+    startNode(this.#conf, {
+      archive: new MemoryArchive(),
+      files: this.store.disk?.files,
+      transport: process.host,
+      clock: this.#clockOf(process),
+      random: new SeededRandom(world.random.below(2 ** 32)),
+      servesStats: false,
+      ...world.isTraced ? { logger: this.#loggerOf(process) } : {},
+      ...world.layout.discovery === "provider" ? { seeds } : {},
+    }).then((running) => {
+      process.running = running;
+      process.runningSince = world.clock.now();
+    }, (error) => {
+      if (process.hasEnded) return;
+      process.failure = messageOf(error);
+      world.trace(`${this} failed to start: ${process.failure}`);
+      this.kill();
+    });
+    return process;
+  }
+  /** SIGKILL. The node isn't closed: without timers, network and disk it can do nothing more. */
+  kill(): void {
+    if (!this.isUp) return;
+    this.process!.hasEnded = true;
+    this.process!.host.crash();
+    this.store.disk?.kill();
+  }
+  /** SIGTERM. It ends a node that is still starting at once. */
+  async stop(): Promise<void> {
+    const { process } = this;
+    const running = this.#running;
+    if (running !== undefined) {
+      let hasStopped = false;
+      running.stop().then(() => hasStopped = true);
+      await this.#world.until(() => hasStopped || process!.hasEnded, Infinity, 10);
+    }
+    if (this.process === process) this.kill();
+  }
+  /** Returns false if an option needs a restart. */
+  async reload(): Promise<boolean> {
+    const reloaded = await this.#running?.reload(this.#conf);
+    return reloaded === undefined || reloaded.needsRestart.length === 0;
+  }
+
+  /** Requests a path of the stats port. Returns undefined if the node is down. */
+  async get(path: string): Promise<{ readonly isOk: boolean; readonly text: string } | undefined> {
+    const node = this.#running?.node;
+    if (node === undefined) return undefined;
+    const respond = responderOf({
+      node,
+      host: this.host,
+      token: () => undefined,
+      logLevel: undefined,
+      reload: undefined,
+    });
+    const url = `http://localhost${path}`;
+    const response = await respond({ method: "GET", url, headers: new Headers(), callerAddress: "127.0.0.1" });
+    return { isOk: response.ok, text: (await response.text()).trim() };
+  }
+  async isReady(): Promise<boolean> {
+    return (await this.get("/readyz"))?.isOk === true;
+  }
+  async topology(): Promise<TopologyBody | undefined> {
+    const response = await this.get("/topology");
+    return response && JSON.parse(response.text);
+  }
+
+  /** Returns a client that has logged in; undefined if the node or the password is refused. */
+  async connect(password = this.#world.password): Promise<Client | undefined> {
+    const { network, clock } = this.#world;
+    const client = await Client.open(network, clock, { kind: "tcp", host: this.host, port: CLIENT_PORT });
+    if (await client?.call("AUTH", password) === "OK") return client;
+    client?.close();
+  }
+
+  /** The keys in its own datastore that match `pattern`; undefined if that can't be read now. */
+  storedKeys(pattern: string): Promise<ReadonlySet<string> | undefined> {
+    const { promise, resolve } = Promise.withResolvers<ReadonlySet<string> | undefined>();
+    const dataStore = this.#running?.node.parts.dataStore;
+    if (dataStore === undefined) return Promise.resolve(undefined);
+    const cancel = this.#world.clock.after(100, () => resolve(undefined));
+    dataStore.send(redisRequest("KEYS", pattern), {
+      onReply(_, { bytes, start, end }) {
+        const keys = parseReply(bytes, start, end)!.items;
+        resolve(keys && new Set(keys.map(({ text }) => text)));
+        return true;
+      },
+      onFailure: () => resolve(undefined),
+    }, 0);
+    return promise.finally(cancel);
+  }
+
+  #clockOf(process: Process): Clock {
+    const { clock } = this.#world;
+    const set = (kind: "after" | "every") => (ms: number, task: () => void) => {
+      const cancel = clock[kind](ms, () => {
+        if (process.hasEnded) return cancel();
+        try {
+          task();
+        } catch (error) {
+          this.#world.report("crash", `${this}: ${(error as Error).stack}`);
+          this.kill();
+        }
+      });
+      return cancel;
+    };
+    return { now: () => clock.now(), wall: () => clock.wall(), after: set("after"), every: set("every") };
+  }
+  #loggerOf(process: Process): Logger {
+    const log = (text: string, fields?: LogFields) => {
+      if (!process.hasEnded) this.#world.trace(`  ${this}: ${formatMessage(text, fields)}`);
+    };
+    return { error: log, warn: log, notice: log, info: log, debug() {} };
+  }
+}
+
+/** The addresses of the nodes that have tokens, sorted. */
+export function ringOf({ datacenters }: TopologyBody): string[] {
+  const nodes = datacenters.flatMap(({ racks }) => racks.flatMap(({ nodes }) => nodes));
+  return nodes.filter(({ tokens }) => tokens.length > 0).map(({ host, port }) => `${host}:${port}`).sort();
+}
+
+/** What a node reports as unfinished: a notice, or a copy of keys. Undefined if there is nothing. */
+export function pendingOf({ notices, datacenters }: TopologyBody): string | undefined {
+  const nodes = datacenters.flatMap(({ racks }) => racks.flatMap(({ nodes }) => nodes));
+  const copying = nodes.find(({ replicas }) => typeof replicas?.keys_copied === "number");
+  return notices.find(({ about }) => about === "ring")?.text ?? (copying && `${copying.host} is copying keys`);
+}

@@ -1,0 +1,67 @@
+/**
+ * Runs one plan with whole nodes, at `dc_quorum`. The same plan and seed give the same run.
+ *
+ *     plan.ts --steps--> operator.ts --> world.ts: machines, network, clock <-- workload.ts: clients
+ *                                            ^
+ *                                        checks.ts: rings, datastores, settings
+ *
+ * The checks see what clients and operators see, so they don't depend on how the nodes agree on their members.
+ */
+import { ProcessEnded } from "../../support/sim_disk.ts";
+import { settled } from "../../support/settled.ts";
+import { watch } from "./checks.ts";
+import { Operator } from "./operator.ts";
+import { describe, type Plan } from "./plan.ts";
+import type { Violation } from "./violations.ts";
+import { Workload } from "./workload.ts";
+import { World } from "./world.ts";
+
+const RUN_MS_MAX = 3_600_000;
+/** Clients run for this time before the first step. */
+const WARM_UP_MS = 1_000;
+
+export interface Result {
+  /** The first one of each kind, in the order in which they were found. */
+  readonly violations: readonly Violation[];
+  readonly answered: number;
+  readonly virtualMs: number;
+}
+
+/** `print` gets the steps, the logs of the nodes, and the violations. Only one run at a time is possible. */
+export async function simulate({ layout, steps }: Plan, seed: number, print?: (line: string) => void): Promise<Result> {
+  const world = new World(layout, seed, print);
+  const workload = new Workload(world);
+  const operator = new Operator(world, workload);
+  const main = async () => {
+    await operator.found();
+    if (operator.isStuck) return;
+    workload.noteStep();
+    world.spawn(watch(world));
+    await world.sleep(WARM_UP_MS);
+    for (const step of steps.at(-1)?.do === "settle" ? steps : [...steps, { do: "settle" } as const]) {
+      world.trace(describe(step));
+      workload.noteStep();
+      await operator.perform(step);
+      if (operator.isStuck) break;
+    }
+    await workload.audit();
+  };
+  using _ = catchUncaught((error) => {
+    if (!(error instanceof ProcessEnded)) world.report("crash", error instanceof Error ? error.stack! : String(error));
+  });
+  await world.run(main(), RUN_MS_MAX);
+  await settled();
+  return { violations: world.violations, answered: workload.answered, virtualMs: world.elapsedMs };
+}
+
+/** Errors in microtasks and rejected promises would end the process of a real node. */
+function catchUncaught(onError: (error: unknown) => void): Disposable {
+  const abort = new AbortController();
+  const listener = (event: ErrorEvent | PromiseRejectionEvent) => {
+    event.preventDefault();
+    onError("reason" in event ? event.reason : event.error);
+  };
+  addEventListener("error", listener, abort);
+  addEventListener("unhandledrejection", listener, abort);
+  return { [Symbol.dispose]: () => abort.abort() };
+}

@@ -1,0 +1,68 @@
+/** Where a node has its data. A store outlives the node's process, and can be given to another node. */
+import type { Conf } from "../../../conf/schema.ts";
+import type { FileSystem } from "../../../core/system/file_system.ts";
+import type { Random } from "../../../core/system/random.ts";
+import type { MemoryNetwork } from "../../support/memory_transport.ts";
+import type { SimClock } from "../../support/sim_clock.ts";
+import { DATA_FILE } from "../../support/sim_cluster.ts";
+import { SimDisk } from "../../support/sim_disk.ts";
+import { SimRedis } from "../../support/sim_redis.ts";
+import { Client } from "./client.ts";
+
+export interface Store {
+  readonly server: Conf["server"];
+  readonly disk?: SimDisk;
+  /** All that it contains, as a text to compare. */
+  dump(): Promise<string>;
+}
+
+export function memoryStore(): Store {
+  return { server: { kind: "embedded", path: undefined, name: "embedded" }, dump: () => Promise.resolve("") };
+}
+
+/** Makes compactions rare: they are slow, and other tests cover them. */
+const UNIT_BYTES = 16 * 1024;
+
+export function fileStore(random: Random): Store {
+  const disk = new SimDisk(random, UNIT_BYTES);
+  return {
+    server: { kind: "embedded", path: DATA_FILE, name: "embedded" },
+    disk,
+    dump: () => Promise.resolve(dumpFolder(disk.files, "")),
+  };
+}
+
+function dumpFolder(files: FileSystem, folder: string): string {
+  return files.list(folder).sort().map((name) => {
+    const path = `${folder}/${name}`;
+    const { id, size } = files.stat(path)!;
+    // A simulated folder has its path as its id.
+    if (id === path) return dumpFolder(files, path);
+    using file = files.open(path, "read");
+    const bytes = new Uint8Array(size);
+    file.read(bytes, 0);
+    return `${path} ${bytes.toBase64()}`;
+  }).join("\n");
+}
+
+/** The database of the clients, and the one that is reserved for the node. */
+const DATABASES = ["0", "15"];
+
+/** `number` makes its address unique. */
+export function redisStore(network: MemoryNetwork, clock: SimClock, number: number): Store {
+  const server = { kind: "tcp", host: "127.0.0.1", port: 6379 + number, name: "redis" } as const;
+  new SimRedis(network, clock, server);
+  return {
+    server,
+    async dump() {
+      using client = (await Client.open(network, clock, server))!;
+      const contents = [];
+      for (const database of DATABASES) {
+        await client.call("SELECT", database);
+        const keys = (await client.call("KEYS", "*") as string[]).sort();
+        contents.push(keys, await client.pipeline(keys.map((key) => ["DUMP", key])));
+      }
+      return JSON.stringify(contents);
+    },
+  };
+}
