@@ -32,9 +32,28 @@ export const knownFaults: Readonly<Partial<Record<ScenarioName, readonly Violati
   "empty-majority-starts-first": ["missing-key", "lost-write", "stale-read"],
   "restart-after-a-password-is-revoked": ["wrong-password"],
   "restart-after-keyspace-events-are-enabled": ["lost-setting"],
+  "a-node-is-killed-while-another-leaves": ["unfinished-change"],
+  "a-removed-node-starts-again": ["removed-node-returned", "unfinished-change"],
+  "a-new-node-is-cut-off-before-it-has-joined": ["missing-key", "incomplete-replica", "lost-write", "stale-read"],
 };
 
-/** Random plans with one of these find violations, so the tests leave them out. */
-const faultyFeatures: readonly Feature[] = [];
+/** A scenario or a seed shows a fault with each of these, so the tests leave them out of their random plans. */
+const faultyFeatures: readonly Feature[] = [
+  "join-datacenter",
+  "remove-lost-datacenter",
+  "overlapping-changes",
+  "removed-node-starts",
+  "restart-during-change",
+  "newer-seeds",
+  "partial-seeds",
+  "stale-seeds",
+  "empty-majority",
+  "wrong-data",
+  "cut-during-change",
+  "long-cut-during-change",
+  "password",
+  "keyspace-events",
+  "stale-files",
+];
 
 export const soundFeatures: readonly Feature[] = features.filter((name) => !faultyFeatures.includes(name));

@@ -81,7 +81,7 @@ export class Machine {
     return this.seeds.filter((seed) => seed !== this).map((seed) => seed.#description);
   }
   get #conf(): Conf {
-    const { layout, password } = this.#world;
+    const { layout, password, copyRate } = this.#world;
     const { host, datacenter, rack, tokens } = this.#description;
     return {
       ...defaultConf(),
@@ -97,7 +97,7 @@ export class Machine {
       readConsistency: Consistency.Quorum,
       writeConsistency: Consistency.Quorum,
       requirepass: password,
-      ...layout.copyRate === undefined ? {} : { copyRate: layout.copyRate },
+      ...copyRate === undefined ? {} : { copyRate },
       ...this.options,
     };
   }
@@ -146,10 +146,11 @@ export class Machine {
     }
     if (this.process === process) this.kill();
   }
-  /** Returns false if an option needs a restart. */
-  async reload(): Promise<boolean> {
-    const reloaded = await this.#running?.reload(this.#conf);
-    return reloaded === undefined || reloaded.needsRestart.length === 0;
+  /** Gives a running node the current value of one option. Returns false if that needs a restart. */
+  async reload(field: keyof Conf): Promise<boolean> {
+    const [running, value] = [this.#running, this.#conf[field]];
+    if (running === undefined || running.conf[field] === value) return true;
+    return (await running.reload({ ...running.conf, [field]: value })).needsRestart.length === 0;
   }
 
   /** Requests a path of the stats port. Returns undefined if the node is down. */

@@ -111,14 +111,21 @@ export class Operator {
     const world = this.#world;
     let problem: string | undefined;
     const isAtRest = stableFor(world, async () => {
+      await this.#setCopyRate(undefined);
       const current = await findUnsettled(world);
       problem = current ?? problem;
       return current === undefined;
     });
-    if (await world.until(isAtRest, SETTLE_MS_MAX, 500)) return true;
-    world.report("unfinished-change", `${SETTLE_MS_MAX / 1000} s after the last fault, ${problem}`);
-    this.isStuck = true;
-    return false;
+    this.isStuck = !await world.until(isAtRest, SETTLE_MS_MAX, 500);
+    if (this.isStuck) world.report("unfinished-change", `${SETTLE_MS_MAX / 1000} s after the last fault, ${problem}`);
+    else await this.#setCopyRate(world.layout.copyRate);
+    return !this.isStuck;
+  }
+  async #setCopyRate(rate: number | undefined): Promise<void> {
+    const world = this.#world;
+    if (world.layout.copyRate === undefined) return;
+    world.copyRate = rate;
+    for (const machine of world.listed) await machine.reload("copyRate");
   }
   async #awaitRing(): Promise<void> {
     const { members } = this.#world;
@@ -143,7 +150,7 @@ export class Operator {
       machine.seeds = seeds;
       world.noteFaultEnded();
       await world.until(() => machine.isServing || !machine.isUp, START_MS_MAX, 50);
-      if (await machine.reload()) continue;
+      if (await machine.reload("dynSeeds")) continue;
       await machine.stop();
       await this.#start([machine]);
     }
@@ -236,7 +243,12 @@ export class Operator {
     const ready = await findReady();
     if (ready !== undefined) return world.report("wrong-data-accepted", `${ready} is ready with wrong data: ${data}`);
     await Promise.all(machines.map((machine) => machine.stop()));
-    if (await dump() !== before) world.report("refused-data-changed", `${machines.join(" or ")} has changed it`);
+    if (await dump() !== before) {
+      world.report(
+        "refused-data-changed",
+        `${machines.join(" or ")} isn't ready with wrong data, but has changed it: ${data}`,
+      );
+    }
     for (const [i, machine] of machines.entries()) {
       machine.store = own[i]!;
       machine.options = {};
@@ -264,7 +276,7 @@ export class Operator {
     if (!await this.#configure("ACL", "SETUSER", "default", `>${next}`)) return;
     world.revokedPasswords.push(world.password);
     world.password = next;
-    for (const machine of world.listed) await machine.reload();
+    for (const machine of world.listed) await machine.reload("requirepass");
   }
   async #enableEvents(): Promise<void> {
     // In the order in which CONFIG GET has the flags.

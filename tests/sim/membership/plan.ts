@@ -14,7 +14,7 @@ export interface Layout {
   readonly discovery: "reload" | "provider" | "gossip" | "gossip-one-seed";
   /** The network's delay in one direction. Default: 1. */
   readonly delayMs?: number;
-  /** Bytes per second. A low rate makes a move last for seconds. Default: that of `copy_rate`. */
+  /** Bytes per second until the next `settle`. A low rate makes a move last long enough to be hit by a fault. */
   readonly copyRate?: number;
 }
 

@@ -91,6 +91,18 @@ export const scenarios = {
     layout: layout(3, 2, "reload"),
     steps: [{ do: "enableEvents" }, settle, ...restartEach(2)],
   },
+  "a-node-is-killed-while-another-leaves": {
+    layout: layout(2, 2, "provider", { copyRate: 2048 }),
+    steps: [remove(1), wait(0.1), kill(4), start(4)],
+  },
+  "a-removed-node-starts-again": {
+    layout: layout(2, 1, "gossip"),
+    steps: [remove(2), settle, start(2), wait(10)],
+  },
+  "a-new-node-is-cut-off-before-it-has-joined": {
+    layout: layout(1, 1, "gossip", { copyRate: 2048, delayMs: 20 }),
+    steps: [join(2, 1, HALF), wait(0.8), { do: "cut", nodes: [1] }, wait(65)],
+  },
 
   "settings-change-without-a-restart": {
     layout: layout(3, 1, "reload"),

@@ -27,6 +27,8 @@ export class World {
   /** The `requirepass` of all configuration files. */
   password = "password0";
   readonly revokedPasswords: string[] = [];
+  /** The `copy_rate` of all configuration files; undefined for the default. */
+  copyRate: number | undefined;
   /** The value of `notify-keyspace-events` that a client has set. */
   keyspaceEvents: string | undefined;
   /** Rejects when a background task fails, which is a bug of the simulator. */
