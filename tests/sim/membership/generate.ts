@@ -258,7 +258,7 @@ const episodes = {
   "long-cut-during-change": cutDuringChange(longWait),
 
   "password": () => [{ do: "rotatePassword" }],
-  "keyspace-events": () => [{ do: "enableEvents" }],
+  "keyspace-events": ({ layout }) => layout.store === "redis" ? undefined : [{ do: "enableEvents" }],
 } satisfies Readonly<Record<string, Episode>>;
 
 /** `stale-files`: with gossip, the operator never updates `dyn_seeds`, and may list only one seed. */

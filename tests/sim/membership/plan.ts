@@ -47,7 +47,7 @@ export type Step =
   | { readonly do: "heal" }
   /** `ACL SETUSER default >NEW`, then `requirepass: NEW` in all files, and a reload. */
   | { readonly do: "rotatePassword" }
-  /** `CONFIG SET notify-keyspace-events` */
+  /** `CONFIG SET notify-keyspace-events`. Only with the embedded engine: a simulated Redis server ignores it. */
   | { readonly do: "enableEvents" }
   /** `pauseClients` returns when all replicas have had time to get every write. */
   | { readonly do: "pauseClients" | "resumeClients" }
