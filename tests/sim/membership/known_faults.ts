@@ -3,35 +3,16 @@ import { type Feature, features } from "./generate.ts";
 import type { ScenarioName } from "./scenarios.ts";
 import type { ViolationKind } from "./violations.ts";
 
-/** All kinds of violation that a scenario shows. */
+/** The kinds of violation that a scenario can show. */
 export const knownFaults: Readonly<Partial<Record<ScenarioName, readonly ViolationKind[]>>> = {
   "ring-changes-while-a-rack-is-cut-off": ["lost-write", "stale-read"],
   "datacenter-joins": ["missing-key", "incomplete-replica", "lost-write"],
-  "data-file-of-another-cluster": ["wrong-data-accepted", "foreign-key", "lost-write", "stale-read"],
-  "data-file-of-another-node": ["wrong-data-accepted", "missing-key", "incomplete-replica", "lost-write", "stale-read"],
-  "all-restart-with-another-hash": [
-    "wrong-data-accepted",
-    "missing-key",
-    "incomplete-replica",
-    "lost-write",
-    "stale-read",
-  ],
-  "first-node-restarts-alone": ["lost-write", "stale-read"],
-  "all-restart-with-gossip": ["unfinished-change"],
-  "all-restart-with-gossip-one-node-per-rack-first": [
-    "early-delete",
-    "incomplete-replica",
-    "missing-key",
-    "lost-write",
-    "stale-read",
-  ],
+  // The keys stay, but the node runs its logs until it has heard the others.
+  "data-file-of-another-cluster": ["refused-data-changed"],
   "restart-with-newer-seeds": ["unfinished-change"],
   "second-join-too-soon": ["missing-key", "lost-write"],
   "lost-datacenter-is-removed": ["unfinished-change"],
-  "removed-nodes-are-still-in-a-file": ["removed-node-returned", "unfinished-change"],
   "empty-majority-starts-first": ["missing-key", "lost-write", "stale-read"],
-  "restart-after-a-password-is-revoked": ["wrong-password"],
-  "restart-after-keyspace-events-are-enabled": ["lost-setting"],
   "a-node-is-killed-while-another-leaves": ["unfinished-change"],
   "a-removed-node-starts-again": ["removed-node-returned", "unfinished-change"],
   "a-new-node-is-cut-off-before-it-has-joined": ["missing-key", "incomplete-replica", "lost-write", "stale-read"],
@@ -51,8 +32,6 @@ const faultyFeatures: readonly Feature[] = [
   "wrong-data",
   "cut-during-change",
   "long-cut-during-change",
-  "password",
-  "keyspace-events",
   "stale-files",
 ];
 
