@@ -79,3 +79,18 @@ testWith(["redis-server"], "the map of a single rack is hidden from clients, and
   await client.call("FLUSHALL");
   await until("the server has the map again", async () => await clusterOf(servers[1]!.port) === id);
 });
+
+testWith(["redis-server"], "a client that tracks all keys isn't told of the journal and the map", async () => {
+  await withRedisRacks(async ({ cluster, client }) => {
+    using tracker = await RespClient.connect(cluster.nodes[0]!.port, 3);
+    await tracker.call("CLIENT", "TRACKING", "ON", "BCAST");
+    await client.pipeline([["CONFIG", "SET", "hz", "7"], ["SET", "first", ""]]);
+    const told = new Set<string>();
+    while (!told.has("last")) {
+      const [push] = await tracker.replies(1);
+      for (const { text } of push!.items![1]!.items ?? []) told.add(text);
+      await client.call("SET", "last", "");
+    }
+    assertEquals([...told].filter((key) => key !== "first"), ["last"]);
+  });
+});
