@@ -103,7 +103,11 @@ export function receiveReport(node: PeersNode, bytes: Uint8Array, start: number,
   if (!node.map.isForeign(report?.cluster)) return void useReport(node, peer, report);
   const own = writeReport(createOwnReport(node));
   // The sender may only have the same tokens as this peer. If it is the peer, it answers.
-  if (peer !== undefined && peer.foreignCluster === undefined) {
+  if (peer === undefined) {
+    const { datacenter, rack, token } = report!;
+    node.map.addStranger({ datacenter, rack, tokens: [token], name: `the node in ${datacenter}/${rack}` });
+    countForeign(node);
+  } else if (peer.foreignCluster === undefined) {
     peer.pool.reconnectNow();
     peer.sendReport(own);
   }
@@ -116,8 +120,11 @@ function onForeign(node: PeersNode, { name, foreignCluster }: Peer): void {
     theirs: foreignCluster,
     own: node.map.cluster,
   });
-  const foreign = node.latestTopology.nodes.map((other) => ({ ...other, address: addressOf(other) }))
-    .filter(({ address }) => node.peers.find(address)?.foreignCluster !== undefined);
+  countForeign(node);
+}
+function countForeign(node: PeersNode): void {
+  const foreign = node.latestTopology.nodes.map((other) => ({ ...other, name: addressOf(other) }))
+    .filter(({ name }) => node.peers.find(name)?.foreignCluster !== undefined);
   node.map.countForeign(foreign, !node.serving);
 }
 /** Another node has connected, so requests reach it, too. */

@@ -214,6 +214,18 @@ for (const conf of [{}, gossip]) {
   });
 }
 
+Deno.test("a node without seeds stops when the members connect and its file is of another cluster", async () => {
+  const disk = await foreignDisk(racks(3), 0);
+  // The node of the first rack has another address than in that cluster, so it doesn't use the stored members.
+  const locations = racks(3).toReversed();
+  await using cluster = await filled(locations, { hasDisks: true, conf: gossip, seedsOf: (i) => i === 2 ? [] : [2] });
+  await cluster.stop(2);
+  cluster.disks[2] = disk;
+  await cluster.restart(2);
+  await cluster.clock.until(() => cluster.nodes[2]!.running.whyStopped() !== undefined, 15_000);
+  assertEquals(await valuesAt(cluster, 0), "v");
+});
+
 Deno.test("in a single rack, no request reaches a node with the file of another cluster", async () => {
   const disk = await foreignDisk(racks(1, 3), 2);
   await using cluster = await filled(racks(1, 3), { hasDisks: true });

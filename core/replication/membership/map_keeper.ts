@@ -14,7 +14,7 @@
 import type { LogDatastore } from "../../effects/replica_datastore.ts";
 import { assert } from "../../lib/assert.ts";
 import { equalBytes, NO_BYTES } from "../../lib/bytes.ts";
-import type { NodeDescription, Place } from "../../ring/topology.ts";
+import { type NodeDescription, type Place, sharesToken } from "../../ring/topology.ts";
 import type { Clock } from "../../system/clock.ts";
 import type { Logger } from "../../system/logger.ts";
 import type { Random } from "../../system/random.ts";
@@ -55,6 +55,9 @@ export interface MapParts {
   onRefused(reason: string): void;
 }
 
+/** `name` is for messages. */
+type ForeignNode = Place & { readonly name: string };
+
 type State =
   | { readonly name: "unread" }
   /** `restored`: the stored members, if their addresses can be trusted. */
@@ -71,6 +74,7 @@ export class MapKeeper {
   #checkAt = -Infinity;
   #opening: Promise<void> | undefined;
   #isFounding = false;
+  readonly #strangers: ForeignNode[] = [];
 
   constructor(options: MapOptions, parts: MapParts) {
     this.#options = options;
@@ -211,12 +215,21 @@ export class MapKeeper {
     return !!cluster && !!this.cluster && cluster !== this.cluster;
   }
   /** Takes the nodes of the ring that belong to other clusters. Data in memory is never the wrong one. */
-  countForeign(foreign: readonly (Place & { readonly address: string })[], isStarting: boolean): void {
+  countForeign(inRing: readonly ForeignNode[], isStarting: boolean): void {
     const state = this.#state;
     if (state.name !== "open" || this.#parts.datastore?.mapStore === undefined) return;
+    const foreign = [...inRing, ...this.#strangers];
     if (!isOutvoted(state.map, foreign, isStarting)) return;
-    const others = foreign.map(({ address }) => address).join(", ");
+    const others = foreign.map(({ name }) => name).join(", ");
     this.#refuse(`it belongs to the cluster ${this.cluster}, but that of ${others} doesn't. ${wayOut(state.map)}`);
+  }
+  /**
+   * A node of another cluster has connected that isn't in the ring. It counts if it has the place of a stored member: a
+   * node without seeds learns only in this way which cluster expects it.
+   */
+  addStranger(node: ForeignNode): void {
+    const isThere = (other: Place) => sharesToken(other, node);
+    if (this.map?.members.some(isThere) && !this.#strangers.some(isThere)) this.#strangers.push(node);
   }
 }
 
