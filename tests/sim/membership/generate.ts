@@ -249,6 +249,9 @@ const episodes = {
     // A node that is alone with the data of another cluster is that cluster, at a new address.
     if (all.length < 2 && (data === "other-cluster" || data === "swapped")) return undefined;
     const nodes = all.slice(0, data === "other-cluster" ? 1 : data === "swapped" ? 2 : draft.pick([1, all.length]));
+    // With one node per rack, the hash places no keys.
+    const isSharded = all.some((node) => draft.rackOf(node).length > 1);
+    if (data.startsWith("other-hash") && !isSharded) return undefined;
     return [draft.end(draft.pick([all, nodes])), { do: "startWith", nodes, data }];
   },
 

@@ -32,6 +32,8 @@ const faultyFeatures: readonly Feature[] = [
   "wrong-data",
   "cut-during-change",
   "long-cut-during-change",
+  // With two datacenters, a subscriber can miss the events of keys that expire.
+  "keyspace-events",
   "stale-files",
 ];
 
