@@ -312,3 +312,10 @@ for (const hasDisks of [true, false]) {
     admin.close();
   });
 }
+
+Deno.test("a setting that wouldn't fit into the reports between nodes is refused", async () => {
+  await using cluster = await filled(racks(2), { hasDisks: true });
+  const reply = await cluster.call(0, "CONFIG", "SET", "notify-keyspace-events", "K".repeat(100_000));
+  assertStringIncludes(reply, "argument must have at most 256 characters");
+  assertEquals([nodeOf(cluster, 0).map.map!.settings, await valuesAt(cluster, 1)], [[], "v"]);
+});

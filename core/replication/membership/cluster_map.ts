@@ -111,7 +111,7 @@ export function seedsOf(
 }
 
 /**
- * True if so many members belong to other clusters that the data of this node must be the wrong one. A tie goes against
+ * True if most members belong to other clusters, so that the data of this node must be the wrong one. A tie goes against
  * a node that is starting, because the others already serve clients.
  */
 export function isOutvoted({ members }: ClusterMap, foreign: readonly Place[], isStarting: boolean): boolean {

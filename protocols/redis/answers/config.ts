@@ -206,6 +206,9 @@ function parametersIn(
 /** The parameters of the node that CONFIG SET changes at all nodes, as it does those of the datastore. */
 const clusterParameters = new Set(["read_consistency", "write_consistency", "requirepass"]);
 
+/** All shared settings have to fit into one report between nodes. */
+const SHARED_LENGTH_MAX = 256;
+
 /** The names and values of a CONFIG SET that apply to all nodes. */
 function sharedSettingsIn(args: readonly string[]): readonly (readonly [name: string, value: string])[] {
   const pairs = args.slice(2).flatMap((name, i) => i % 2 === 0 ? [[name.toLowerCase(), args[i + 3]!] as const] : []);
@@ -380,6 +383,12 @@ function askToSet(
   const { own, stored } = parametersIn(args);
   const shared = sharedSettingsIn(args);
   if (shared.length === 0 || args.length % 2 !== 0) return undefined;
+  const [tooLong] = shared.find(([name, value]) => name !== "requirepass" && value.length > SHARED_LENGTH_MAX) ?? [];
+  if (tooLong !== undefined) {
+    const problem = `argument must have at most ${SHARED_LENGTH_MAX} characters`;
+    const error = `ERR CONFIG SET failed (possibly related to argument '${tooLong}') - ${problem}`;
+    return { parts: [], answer: (_, out) => new RespWriter(out, 0).error(error) };
+  }
   const restore = apply(own, node);
   // The answer is the error.
   if (typeof restore === "string") return undefined;
