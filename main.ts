@@ -1,6 +1,6 @@
 /**
  * The program: parses the flags, reads the configuration, starts a node, and stops it on a signal. Commands such as
- * `dynomite top` are in conf/cli.
+ * `dynomite top` are in conf/cli. They and the workers are loaded only when they are used, which saves a node memory.
  *
  * Exit codes: 0 after a clean stop, printed output or a valid configuration (`-t`); 1 for invalid flags or
  * configuration, a failed start and refused data, with the reason on stderr; 130 and 143 after another SIGINT or SIGTERM.
@@ -8,7 +8,7 @@
 import type { DatacenterLayout } from "./conf/cluster/layout.ts";
 import { ClusterError } from "./conf/cluster/plan.ts";
 import { readHosts, writeCluster } from "./conf/cluster/write.ts";
-import { isCommand, runCommand } from "./conf/cli/mod.ts";
+import { isCommand } from "./conf/cli/shared/command.ts";
 import { ConfError } from "./conf/conf_error.ts";
 import { describeBriefly, describeUsage, shortUsage } from "./conf/cli/help.ts";
 import { FlagError, type Flags, parseFlags } from "./conf/cli/flags.ts";
@@ -30,8 +30,6 @@ import { type Logger, messageOf } from "./core/system/logger.ts";
 import { evenTokens } from "./core/ring/even_tokens.ts";
 import { seedVariables } from "./gossip/seeds/mod.ts";
 import { openDataFiles } from "./conf/cli/workers/data_files.ts";
-import { Supervisor } from "./conf/cli/workers/supervisor.ts";
-import { Worker } from "./conf/cli/workers/worker.ts";
 import { type Conf, type RunningNode, startNode, version } from "./mod.ts";
 
 /** A node, or the supervisor of several workers. */
@@ -56,7 +54,7 @@ function printError(text: string): void {
 /** Returns the exit code. */
 export async function main(args: readonly string[]): Promise<number> {
   const [first, ...others] = args;
-  if (isCommand(first)) return await runCommand(first, others);
+  if (isCommand(first)) return await (await import("./conf/cli/mod.ts")).runCommand(first, others);
   let flags: Flags;
   try {
     flags = parseFlags(args);
@@ -67,6 +65,7 @@ export async function main(args: readonly string[]): Promise<number> {
     return 1;
   }
   if (flags.workerChild) {
+    const { Worker } = await import("./conf/cli/workers/worker.ts");
     const worker = new Worker();
     exitOnUnhandledErrors(worker.logger);
     return await worker.run();
@@ -234,6 +233,7 @@ async function reloadNode(node: Running, read: () => Promise<Conf>, log: Log): P
 
 async function start(conf: Conf, log: Log, reload: () => Promise<string>): Promise<Running> {
   if (conf.workers > 1) {
+    const { Supervisor } = await import("./conf/cli/workers/supervisor.ts");
     const supervisor = new Supervisor(conf, log, reload);
     await supervisor.start();
     return supervisor;

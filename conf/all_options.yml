@@ -35,6 +35,10 @@ dyn_o_mite:
   # name.
   #sentinel_masters:
 
+  # If true, each node names itself as the master, which spreads sentinel clients over the nodes.
+  # Otherwise all name the same node, which clients need that ask several sentinels, such as Redisson.
+  #sentinel_spread: false
+
   # Address for other nodes; without it the node can't have peers. It gives access to all data: keep
   # it on a private network, or set tls_ca_file.
   dyn_listen: 127.0.0.1:8101
@@ -64,7 +68,7 @@ dyn_o_mite:
   # requests share a system call.
   #datastore_connections: 1
 
-  # If true, the node connects to the datastore at startup; if false, at the first request.
+  # If true, connections to the datastore open at startup; if false, at the first request.
   #preconnect: true
 
   # User name for a Redis server with access control lists.
@@ -110,6 +114,11 @@ dyn_o_mite:
   # list. A node owns the keys that hash to its token, or between the previous token and its own.
   # dynomite --generate-tokens N prints tokens for N equal shares. Required if the node has peers.
   #tokens: 0
+
+  # The tokens of each worker, beginning with the value of tokens. Without it, the workers divide the
+  # node's ranges equally, which then can't change. dynomite ring plan prints it. It requires
+  # enable_gossip.
+  #worker_tokens:
 
   # Hash function that maps keys to tokens. It must be the same on all nodes; changing it assigns
   # almost every key to another node. redis_slots places keys by the slots of Redis Cluster, and
@@ -368,8 +377,9 @@ dyn_o_mite:
   #gos_phi_threshold: 8
 
   # With gossip, how long a node may be down before it is removed from the ring. The next node of its
-  # rack then owns its range; with replication: ordered, it gets the keys from the other racks, if
-  # there are any. Lower it if failed nodes aren't replaced. 0: never.
+  # rack then owns its range; with replication: ordered, it gets the keys from the other racks, and a
+  # node without which they have no majority stays until an operator removes it. Lower it if failed
+  # nodes aren't replaced. 0: never.
   #gos_forget_after: 259200000 # ms
 
   # Which environment variables have the public name and address of this host. aws:

@@ -260,13 +260,14 @@ class Check {
   /** `seeds` are the other machines. */
   workers(seeds: readonly SeedAddress[]): void {
     const { workers = 1, listen, enableGossip, hash, redisCluster, redisClusterPortOffset } = this.#values;
+    const hasOwnTokens = this.#workerTokens();
     if (workers === 1 && seeds.every((seed) => seed.workers === undefined)) return;
     const refuse = (text: string) =>
       workers > 1 ? this.problem("workers", text) : this.problem("dynSeeds", `a node with workers ${text}`);
     if (this.#usesProvider() && !enableGossip) refuse("requires enable_gossip for a dyn_seed_provider");
     if (hash === "crc32") refuse("requires a hash that uses the whole ring, but crc32 ends at token 32767");
     const machines = [{ name: "this node", host: "", port: 0, ...this.#place, workers }, ...seeds];
-    for (const machine of this.#place.tokens.length === 0 ? [] : machines) {
+    for (const machine of this.#place.tokens.length === 0 || hasOwnTokens ? [] : machines) {
       if (workersOf(machine, machines).every(({ tokens }) => tokens.length > 0)) continue;
       refuse(
         `requires a token for each worker, but ${machine.name} owns fewer than ${machine.workers} consecutive tokens`,
@@ -280,6 +281,21 @@ class Check {
       refuse("requires a port for the cluster clients of each worker, but redis_cluster_port_offset is 0");
     } else this.#workerPorts(workers, hasPeers);
     if (!hasPeers) this.noEffect("dynListen", "without dyn_seeds or gossip, workers need no port for other nodes");
+  }
+
+  /** Returns false if the option isn't set. */
+  #workerTokens(): boolean {
+    const { workerTokens: lists = [], workers, enableGossip } = this.#values;
+    if (lists.length === 0) return false;
+    const all = lists.flat();
+    const repeated = all.find((token, i) => all.indexOf(token) < i);
+    if (enableGossip === false) this.problem("workerTokens", "requires enable_gossip");
+    else if (workers !== undefined && lists.length !== workers) {
+      this.problem("workerTokens", `expected one entry for each worker, ${workers} in all, got ${lists.length}`);
+    } else if (!isSamePlace(this.#place, { ...this.#place, tokens: lists[0]! })) {
+      this.problem("workerTokens", `expected the value of tokens as the first entry, got ${lists[0]}`, 0);
+    } else if (repeated !== undefined) this.problem("workerTokens", `expected each token once, got ${repeated} twice`);
+    return true;
   }
 
   /** Each worker has a port for other nodes and one for cluster clients: those that follow the first worker's. */

@@ -51,6 +51,11 @@ export type Conf = {
    */
   readonly sentinelMasters: readonly string[];
   /**
+   * `sentinel_spread`: If true, each node names itself as the master, which spreads sentinel clients over the nodes.
+   * Otherwise all name the same node, which clients need that ask several sentinels, such as Redisson.
+   */
+  readonly sentinelSpread: boolean;
+  /**
    * `dyn_listen`: Address for other nodes; without it the node can't have peers. It gives access to all data: keep it
    * on a private network, or set tls_ca_file.
    */
@@ -81,7 +86,7 @@ export type Conf = {
    * share a system call.
    */
   readonly datastoreConnections: number;
-  /** `preconnect`: If true, the node connects to the datastore at startup; if false, at the first request. */
+  /** `preconnect`: If true, connections to the datastore open at startup; if false, at the first request. */
   readonly preconnect: boolean;
   /** `datastore_user`: User name for a Redis server with access control lists. */
   readonly datastoreUser: string | undefined;
@@ -136,6 +141,11 @@ export type Conf = {
    * prints tokens for N equal shares. Required if the node has peers.
    */
   readonly tokens: readonly number[];
+  /**
+   * `worker_tokens`: The tokens of each worker, beginning with the value of tokens. Without it, the workers divide the
+   * node's ranges equally, which then can't change. dynomite ring plan prints it. It requires enable_gossip.
+   */
+  readonly workerTokens: readonly (readonly number[])[];
   /**
    * `hash`: Hash function that maps keys to tokens. It must be the same on all nodes; changing it assigns almost every
    * key to another node. redis_slots places keys by the slots of Redis Cluster, and implies hash_tag: {}; C Dynomite
@@ -427,8 +437,8 @@ export type Conf = {
   readonly phiThreshold: number;
   /**
    * `gos_forget_after`: With gossip, how long a node may be down before it is removed from the ring. The next node of
-   * its rack then owns its range; with replication: ordered, it gets the keys from the other racks, if there are any.
-   * Lower it if failed nodes aren't replaced. 0: never.
+   * its rack then owns its range; with replication: ordered, it gets the keys from the other racks, and a node without
+   * which they have no majority stays until an operator removes it. Lower it if failed nodes aren't replaced. 0: never.
    */
   readonly forgetAfterMs: number;
   /**

@@ -134,7 +134,7 @@ export function autoOr(type: ValueType<number>, choose = () => AUTO): ValueType<
   };
 }
 
-const WORKERS_MAX = 128;
+export const WORKERS_MAX = 128;
 
 /** Only Linux spreads the connections to a port over several processes. */
 export const canSharePorts: boolean = Deno.build.os === "linux";

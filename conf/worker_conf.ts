@@ -12,7 +12,8 @@ export function areWorkersAlone({ workers, dynSeeds, enableGossip }: Conf): bool
 /** This machine, then the others of `dyn_seeds`. Workers that are alone are named `localhost:1`, `localhost:2`, ... */
 export function machinesOf(conf: Conf): readonly [Machine, ...Machine[]] {
   const address = areWorkersAlone(conf) ? { name: "localhost", host: "localhost", port: 1 } : {};
-  return [{ ...describeSelf(conf), ...address, workers: conf.workers }, ...conf.dynSeeds];
+  const workerTokens = conf.workerTokens.length > 0 ? conf.workerTokens : undefined;
+  return [{ ...describeSelf(conf), ...address, workers: conf.workers, workerTokens }, ...conf.dynSeeds];
 }
 
 /** The workers of this machine, in the order of their numbers. `host`: its name in gossip, if that is another one. */
@@ -26,6 +27,9 @@ export function workerConf(conf: Conf, number: number): Conf {
   const machines = machinesOf(conf);
   if (!machines.some(({ workers = 1 }) => workers > 1)) return conf;
   const nodes = machines.flatMap((machine) => workersOf(machine, machines));
+  // The tokens of their workers don't follow from the list either, so gossip has to report them.
+  const isUnknown = ({ rack, datacenter }: NodeDescription) =>
+    conf.workerTokens.length > 0 && rack === conf.rack && datacenter === conf.datacenter;
   const index = number - 1;
   const { host, port, tokens } = nodes[index]!;
   const share = (total: number) => Math.ceil(total / conf.workers);
@@ -33,7 +37,7 @@ export function workerConf(conf: Conf, number: number): Conf {
     ...conf,
     dynListen: { kind: "tcp", host, port },
     tokens,
-    dynSeeds: nodes.slice(conf.workers),
+    dynSeeds: nodes.slice(conf.workers).map((node) => isUnknown(node) ? { ...node, tokens: [] } : node),
     server: conf.workerServers?.[index] ?? conf.server,
     redisClusterPortOffset: conf.redisClusterPortOffset + index,
     maxMemoryBytes: share(conf.maxMemoryBytes),

@@ -84,6 +84,8 @@ export const topologyBody = looseObject({
   version: number(),
   /** Missing until the cluster has one. */
   cluster_id: optional(string()),
+  /** Of this node, for `adopt_data`. Missing until it has stored a map. */
+  data_id: optional(string()),
   hash: string(),
   hash_tag: nullable(string()),
   /** What fails for clients now. */
@@ -107,6 +109,8 @@ export const ringBody = looseObject({
   problem: nullable(string()),
   /** An estimate for one copy of all keys; null if no rack can tell. */
   size: nullable(looseObject({ keys: number(), bytes: number() })),
+  /** By `host:port`: the free memory of the nodes whose datastores refuse writes at a limit. Not before 0.4.0. */
+  room: optional(record(string(), number())),
 });
 
 const owner = looseObject({

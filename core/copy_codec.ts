@@ -57,6 +57,11 @@ export interface CopyCodec {
   /** A write that changes nothing, but whose effect is the key's current value (effects/effect.ts). */
   logAgain(key: Uint8Array): Request;
 
+  /** How much more memory a datastore may use. */
+  askRoom(): Request;
+  /** Returns bytes; undefined if it has no limit, or evicts keys to keep it. */
+  readRoom(reply: Reply): number | undefined;
+
   /** The libraries of functions that a datastore has. */
   dumpLibraries(): Request;
   /** Loads those of a reply to `dumpLibraries`, in place of others with their names. Undefined if it has none. */

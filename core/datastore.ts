@@ -73,6 +73,8 @@ export interface DataStore extends Replica {
   readonly expiredKeys?: number;
   /** Keeps the embedded engine from removing expired keys on its own, or for a read. A log still removes them. */
   pauseExpiry?(isPaused: boolean): void;
+  /** A client has sent `bytes[start, end)`, and the requests in them are likely to follow. */
+  lookAhead?(bytes: Uint8Array, start: number, end: number, database: number): void;
   /** The memory of the embedded engine, and its hits, misses and evictions. */
   cacheFigures?(): CacheFigures;
   /** Sets the embedded engine's counters of keys to 0. */

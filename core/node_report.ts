@@ -33,7 +33,7 @@ export interface NodeReport {
   readonly cluster?: string | undefined;
   /** The machines that it knows to have several workers. All nodes need the same. */
   readonly workers?: string | undefined;
-  /** It takes part when keys move to their next owners (replication/cluster/handover.ts). */
+  /** It takes part when keys move to their next owners (replication/membership/next_mode.ts). */
   readonly handsOver?: boolean | undefined;
   /** True for the first report on a connection. */
   readonly isFirst: boolean;

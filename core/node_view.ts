@@ -58,6 +58,8 @@ export interface FixedOptions {
   readonly redisCluster?: { readonly portOffset: number } | undefined;
   /** The names under which clients look for this cluster with SENTINEL. */
   readonly sentinelMasters?: readonly string[];
+  /** Each node recommends itself to clients, instead of the same node as all others. */
+  readonly sentinelSpread?: boolean;
   /** Clients can send commands to the datastore that serve only tests (DEBUG). */
   readonly allowsDebug?: boolean;
   /** Every option as it was at the start or the last reload, without passwords. */
@@ -210,7 +212,8 @@ export interface NodeView {
   readonly sharedSettings: SettingSharing;
   readonly clientAddresses: {
     /**
-     * Addresses of the ready nodes in the nearest datacenter that has some, the nearest first. `local`: see ClientView.
+     * Addresses of the ready nodes in the nearest datacenter that has some, the one that clients should use first.
+     * `local`: see ClientView.
      */
     find(local: string): readonly ClientAddress[];
   };

@@ -72,4 +72,6 @@ export interface DedicatedLink {
   send(request: Request, sink: ReplySink, target: number, flags?: number): void;
   /** The client doesn't watch keys any more. It must not use the link afterwards. */
   release(): void;
+  /** In place of `release`: no other client gets the link. */
+  close?(): Promise<void>;
 }

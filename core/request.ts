@@ -36,7 +36,7 @@ export const Scope = {
   Ring: 0,
   /** A request from a node of another datacenter goes to the racks of this datacenter. */
   Datacenter: 1,
-  /** A request that another node has planned goes to this node's datastore, whichever keys it owns. */
+  /** A request that another node has planned goes to this node's datastore. */
   Node: 2,
 } as const;
 export type Scope = typeof Scope[keyof typeof Scope];
@@ -338,7 +338,8 @@ export interface RequestText {
 
 /** Upper bound for the size of this request's text. */
 export function textBytesMax(request: Request): number {
-  return Math.min(TEXT_BYTES_MAX, request.end - request.start + request.argCount * (1 + 4));
+  const count = Math.min(ARGS_MAX, request.argCount);
+  return Math.min(ARG_BYTES_MAX * count, request.end - request.start) + count * (1 + 4);
 }
 
 /** Writes the text of `request` to `target` at `offset`, and returns the offset behind it. */

@@ -2,6 +2,7 @@
  * What the requests of this node's clients pass before they are submitted, while a client uses one of these:
  *
  *     CLIENT PAUSE      they wait
+ *     a ring change     those for the ranges that change wait
  *     MONITOR           other clients get a copy of them
  *     CLIENT TRACKING   the keys that they read are remembered (pubsub/tracking.ts)
  *
@@ -50,6 +51,7 @@ export class RequestGate {
   /** Clients that are delayed after a failed login or above their rate limit, and what cancels the timer of each. */
   readonly #delayed = new Map<ClientView, () => void>();
   #pause: Pause | undefined;
+  #holds: ((request: Request, session: Session) => boolean) | undefined;
   /** Clients whose next request waits, and what wakes them. */
   readonly #waiting = new Map<ClientView, () => void>();
   readonly #line = new ByteWriter();
@@ -63,7 +65,8 @@ export class RequestGate {
   /** Returns false if the request has to wait: `wake` is called when it can be tried again. */
   admits(request: Request, client: ClientView, wake: () => void): boolean {
     const codec = this.#codec;
-    if (this.#pause !== undefined && codec?.waitsForPause(request, client.session, this.#pause.writesOnly)) {
+    const isPaused = this.#pause !== undefined && codec?.waitsForPause(request, client.session, this.#pause.writesOnly);
+    if (isPaused || this.#holds?.(request, client.session)) {
       this.#waiting.set(client, wake);
       return false;
     }
@@ -115,6 +118,14 @@ export class RequestGate {
     this.#pause?.cancel();
     this.#pause = undefined;
     this.onPause?.(false);
+    this.#wakeAll();
+  }
+  /** Lets the requests wait for which `holds` is true, until the next call. */
+  hold(holds: ((request: Request, session: Session) => boolean) | undefined): void {
+    this.#holds = holds;
+    this.#wakeAll();
+  }
+  #wakeAll(): void {
     this.update();
     const waiting = [...this.#waiting.values()];
     this.#waiting.clear();
@@ -158,6 +169,6 @@ export class RequestGate {
   /** To be called when a client begins or ends to use a feature. */
   update(): void {
     this.isActive = this.#pause !== undefined || this.#monitors.size > 0 || this.#delayed.size > 0 ||
-      this.#tracking.isActive || (this.onMonitored ?? this.limiter ?? this.onAdmitted) !== undefined;
+      this.#tracking.isActive || (this.#holds ?? this.onMonitored ?? this.limiter ?? this.onAdmitted) !== undefined;
   }
 }

@@ -3,6 +3,7 @@
  *
  *     syn         to a random live peer; sometimes also to a peer that is down, and to a seed, so that a healed partition is
  *                 noticed (the same selection as Cassandra's)
+ *     syn         to a seed that gossip hasn't reported yet
  *     syn         to a few suspects: an answer clears them before they count as down
  *     heartbeat   to this node's monitors: five random live peers, the same ones as long as they live
  *
@@ -48,7 +49,10 @@ export class PeerSelector {
     const random = this.#random;
     const peer = this.#sendToOne(live, syn);
     if (random.next() < down.length / (live.length + 1)) this.#sendToOne(down, syn);
-    if (peer !== undefined && seeds.includes(peer)) return;
+    // Otherwise two groups of seeds that have only heard of themselves would never meet.
+    const known = new Set([...live, ...down]);
+    const unheard = this.#sendToOne(seeds.filter((seed) => !known.has(seed)), syn);
+    if (unheard !== undefined || (peer !== undefined && seeds.includes(peer))) return;
     const isIsolated = live.length < seeds.length || live.length === 0;
     if (isIsolated || random.next() < seeds.length / (live.length + down.length)) this.#sendToOne(seeds, syn);
   }

@@ -1,9 +1,11 @@
 /**
  * The tokens of a machine's workers follow from the machines of its rack, as its own dyn_seeds lists them
  * (core/ring/worker_tokens.ts). If two machines of a rack list different ones, their workers would take each other's
- * ranges. So each node announces a digest of the workers in its rack, and the ring has only those with the same.
+ * ranges. So each node announces a digest of the workers in its rack, and the ring has only those with the same,
+ * and those with `worker_tokens`.
  */
 import type { NodeDescription } from "../core/ring/topology.ts";
+import { OWN_TOKENS } from "../core/ring/worker_tokens.ts";
 
 /** A node that claims tokens in its rack. */
 export interface RackClaim {
@@ -19,7 +21,7 @@ export interface RackClaim {
 /** Returns, for each claim that contradicts its rack, the one that takes precedence there. */
 export function findContradictions<Claim extends RackClaim>(claims: readonly Claim[]): Map<Claim, Claim> {
   const contradictions = new Map<Claim, Claim>();
-  const announced = claims.filter(({ generation }) => generation > 0);
+  const announced = claims.filter(({ generation, rackWorkers }) => generation > 0 && rackWorkers !== OWN_TOKENS);
   for (const rack of Map.groupBy(announced, ({ node }) => `${node.datacenter}:${node.rack}`).values()) {
     const [first] = rack.toSorted(byAuthority) as [Claim];
     for (const claim of rack) if (claim.rackWorkers !== first.rackWorkers) contradictions.set(claim, first);

@@ -76,7 +76,8 @@ export class RingPublisher {
     const wasLeftOut = this.contradiction !== undefined;
     this.contradiction = other &&
       `workers and dyn_seeds: ${addressOf(other.node)} expects other workers in ${other.node.rack}; list the same ` +
-        "machines of this rack on both, or wait until the cluster sees all former nodes of the rack as down";
+        "machines of this rack on both, set the worker_tokens that dynomite ring plan prints, or wait until the " +
+        "cluster sees all former nodes of the rack as down";
     if (other === undefined || wasLeftOut || !this.logsMissingData) return;
     this.#logger.error("this node is left out of the ring: {reason}", { reason: this.contradiction });
   }

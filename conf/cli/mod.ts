@@ -9,7 +9,7 @@ import { isSystemError, TransferError } from "../../protocols/redis/client/error
 import { importCommand, restoreCommand } from "./transfer/import_command.ts";
 import { AdminError } from "./shared/admin_client.ts";
 import { connect, describeCommand, readCommand } from "./shared/arguments.ts";
-import { type Command, type CommandName, commands, type LocalCommand } from "./shared/command.ts";
+import { type Command, type CommandName, type LocalCommand } from "./shared/command.ts";
 import { describe } from "./status/describe.ts";
 import { healthcheck } from "./status/healthcheck.ts";
 import { top } from "./status/top/mod.ts";
@@ -27,10 +27,6 @@ export const implementations: Readonly<Record<CommandName, Command | LocalComman
   healthcheck,
   torture,
 };
-
-export function isCommand(name: string | undefined): name is CommandName {
-  return commands.some((command) => command.name === name);
-}
 
 /** Runs a command and returns the exit code of the process: 1 if it fails, with the reason on stderr. */
 export async function runCommand(name: CommandName, args: readonly string[]): Promise<number> {

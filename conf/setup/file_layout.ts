@@ -5,7 +5,19 @@
  *     node.db-workers/3/1.db         generation 3, worker 1: a data file like that of a node
  *     node.db-workers/3/2.db
  */
-import { array, boolean, type InferOutput, integer, minValue, number, object, parse, pipe, string } from "valibot";
+import {
+  array,
+  boolean,
+  type InferOutput,
+  integer,
+  minValue,
+  number,
+  object,
+  optional,
+  parse,
+  pipe,
+  string,
+} from "valibot";
 import type { DataStoreAddress } from "../value_types.ts";
 import { decode, encode } from "../../core/lib/bytes.ts";
 import { denoFileSystem } from "../../core/system/deno_file_system.ts";
@@ -20,6 +32,8 @@ const layoutSchema = object({
   hashing: string(),
   /** `node.db` was divided, and is still to be deleted. */
   replacesFile: boolean(),
+  /** `node.db` is still to be renamed to the file of the first worker. */
+  takesFile: optional(boolean()),
 });
 export type Layout = InferOutput<typeof layoutSchema>;
 

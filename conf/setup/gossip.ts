@@ -66,6 +66,8 @@ export class GossipSeeds {
   /** Undefined until `start`. */
   #listed: readonly NodeDescription[] | undefined;
   #seeds: readonly NodeDescription[] = [];
+  /** Seeds that have answered while they weren't in the ring, and haven't joined it since. */
+  readonly #answered = new Set<string>();
 
   constructor(membership: Membership, map: MapKeeper, logger: Logger) {
     this.#membership = membership;
@@ -79,7 +81,7 @@ export class GossipSeeds {
     const outdated = listed.filter((seed) => !isContact(seed) && this.#isContact(addressOf(seed))).map(addressOf);
     if (outdated.length > 0) {
       this.#logger.warn(
-        "the seeds list {nodes}, which the stored cluster map has removed or replaced; the map takes precedence",
+        "the seeds list {nodes}, but the ring of the stored cluster map doesn't; the map takes precedence",
         { nodes: outdated.join(", ") },
       );
     }
@@ -87,6 +89,13 @@ export class GossipSeeds {
   }
   #isContact(address: string): boolean {
     return this.#seeds.some((seed) => addressOf(seed) === address && isContact(seed));
+  }
+  /** A node without gossip can't announce itself. */
+  onConnected(address: string): void {
+    if (!this.#isContact(address)) return;
+    this.#answered.add(address);
+    // The ring must not change while a link is opening.
+    queueMicrotask(() => this.update());
   }
   /** The list has changed, or the map. */
   update(listed = this.#listed): void {
@@ -97,6 +106,7 @@ export class GossipSeeds {
   #correct(listed: readonly NodeDescription[]): readonly NodeDescription[] {
     const { map, restored } = this.#map;
     this.#listed = listed;
-    return this.#seeds = map === undefined ? listed : seedsOf(map, restored, listed);
+    for (const member of map?.members ?? []) this.#answered.delete(addressOf(member));
+    return this.#seeds = map === undefined ? listed : seedsOf(map, restored?.members ?? [], listed, this.#answered);
   }
 }

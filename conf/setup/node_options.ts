@@ -46,6 +46,7 @@ export function nodeOptions(
     announcedListenTls: conf.announcedListenTls,
     redisCluster: conf.redisCluster ? { portOffset: conf.redisClusterPortOffset } : undefined,
     sentinelMasters: conf.sentinelMasters,
+    sentinelSpread: conf.sentinelSpread,
     allowsDebug: conf.enableDebugCommand,
     patienceMs: Math.max(1000, conf.timeoutMs),
     password: conf.requirepass,

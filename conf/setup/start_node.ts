@@ -110,7 +110,15 @@ export async function startNode(machine: Conf, overrides: Overrides = {}): Promi
   const address = addressOf({ ...self, host: publicHost ?? self.host });
   const membership = hasPeers ? { address, adopted: conf.adoptData } : undefined;
   const node: Node = new Node(
-    { ...nodeOptions(conf, buildTopology(1, self, [...siblings, ...conf.dynSeeds]), machine, worker), membership },
+    {
+      ...nodeOptions(
+        conf,
+        buildTopology(1, self, [...siblings, ...conf.dynSeeds.filter((seed) => !isContact(seed))]),
+        machine,
+        worker,
+      ),
+      membership,
+    },
     {
       ...parts,
       worker,
@@ -128,6 +136,7 @@ export async function startNode(machine: Conf, overrides: Overrides = {}): Promi
       ),
       gossip,
       onMapChange: () => gossipSeeds?.update(),
+      onPeerConnected: (address) => gossipSeeds?.onConnected(address),
       onRefused: () => void stop(),
     },
   );
@@ -169,8 +178,11 @@ export async function startNode(machine: Conf, overrides: Overrides = {}): Promi
         await seeds?.poll();
         const listed = seeds?.peers ?? conf.dynSeeds;
         const found = gossipSeeds?.start(listed) ?? listed;
-        if (seeds === undefined && JSON.stringify(found) === JSON.stringify(listed)) return undefined;
-        const members = [...siblings, ...found].filter((node) => !isContact(node));
+        const isSame = JSON.stringify(found) === JSON.stringify(listed) && !found.some(isContact);
+        if (seeds === undefined && isSame) return undefined;
+        // The stored map may have other tokens for the workers of this machine.
+        const others = found.filter((node) => !siblings.some((sibling) => addressOf(sibling) === addressOf(node)));
+        const members = [...siblings, ...others].filter((node) => !isContact(node));
         return [buildTopology(node.latestTopology.version + 1, self, members), found.filter(isContact)];
       },
     });

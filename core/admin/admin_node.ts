@@ -144,15 +144,17 @@ export interface AdminNode extends NodeView {
     readonly report: VerifyReport | undefined;
     /** Of one copy of all keys; undefined if no rack responds. */
     estimateSize(): Promise<{ readonly keys: number; readonly bytes: number } | undefined>;
+    /** By `host:port`: the free memory of the nodes that have a limit, bytes. */
+    findRoom(): Promise<Record<string, number>>;
   };
-  readonly map: { readonly cluster: string | undefined };
+  readonly map: { readonly cluster: string | undefined; readonly dataId: string | undefined };
   readonly ringChanges: {
     /** Why keys can't move in this cluster; undefined if they can. */
     readonly problem: string | undefined;
     /** What operators should know of a change that isn't done. */
     readonly notice: RingNotice | undefined;
     /** Takes the node at `host:port` out of the ring. Returns why that isn't possible, or undefined. */
-    remove(address: string): string | undefined;
+    remove(address: string, losesKeys: boolean, isOnlyWorker: boolean): string | undefined;
   };
   readonly insight: {
     /** What happens to a read or write of this key now. */

@@ -24,6 +24,8 @@ export interface RingView {
   readonly topology: Topology;
   /** Undefined or empty while the cluster has none. */
   readonly clusterId?: string | undefined;
+  /** For `adopt_data`. Undefined or empty if this node stores no map. */
+  readonly dataId?: string | undefined;
   stateOf(node: RingNode): NodeStatus;
   /** Why the node doesn't serve all requests; undefined if it does. */
   problemOf(node: RingNode): string | undefined;
@@ -49,6 +51,7 @@ export function ringOf(node: AdminNode): RingView {
   return {
     topology,
     clusterId: node.map.cluster,
+    dataId: node.map.dataId,
     logs: node.logs.report(),
     hasAllKeysAt: (one) => node.logs.hasAllKeysAt(one),
     change: node.ringChanges.notice,
@@ -129,6 +132,7 @@ export function describeTopology(view: RingView, hash: string, hashTag: string |
   return {
     version: topology.version,
     ...view.clusterId ? { cluster_id: view.clusterId } : {},
+    ...view.dataId ? { data_id: view.dataId } : {},
     hash,
     hash_tag: hashTag ?? null,
     client_problems: (view.clientProblems ?? []).map(({ what, isForAllKeys, reason }) => ({

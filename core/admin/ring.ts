@@ -16,6 +16,7 @@ export async function showRing({ options, parts, topology, ringChanges, verifier
     seed_file: provider === "file_provider" ? valueOf("dyn_seed_file") ?? null : null,
     problem,
     size: problem === null ? await verifier.estimateSize() ?? null : null,
+    room: problem === null ? await verifier.findRoom() : {},
   };
   return json(body);
 }

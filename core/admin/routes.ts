@@ -113,9 +113,14 @@ export const routes: readonly Route[] = [
   {
     path: "/ring/remove/<host:port>",
     changes: true,
-    doc: "Removes the node with this `dyn_listen` from the ring, like `/state/leaving` on that node. With gossip, " +
-      "the node may be down.",
-    handle: ({ node, args: [address] }) => okUnless(node.ringChanges.remove(address!), 409),
+    doc: "Removes the node with this `dyn_listen` from the ring, like `/state/leaving` on that node. If the node is " +
+      "down, the others stop waiting for it. Add `?lose_keys=true` to give up what only that node has. " +
+      "All workers of its machine leave, unless you add `?only_worker=true`.",
+    handle: ({ node, args: [address], query }) =>
+      okUnless(
+        node.ringChanges.remove(address!, query.get("lose_keys") === "true", query.get("only_worker") === "true"),
+        409,
+      ),
   },
   {
     path: "/owner",

@@ -3,6 +3,7 @@
  * view. Requests in flight finish with the one that they were planned with.
  */
 import type { Protocol } from "../protocol.ts";
+import { Failure, FailureKind } from "../reply.ts";
 import type { ReplyBudget } from "../reply_buffer.ts";
 import type { Replica } from "../replica.ts";
 import { hasPrimaries } from "./quorum/key_primary.ts";
@@ -30,8 +31,22 @@ export interface ClusterView {
    * then every replica gets each write.
    */
   readonly logs: readonly number[];
+  /** Why requests at a quorum level fail, if the replicas may all lack keys that another node has. */
+  readonly noQuorum: Failure | undefined;
+  /** The members have agreed on the ring, so a request for a key of another node was planned with an outdated one. */
+  readonly isAgreed: boolean;
+  /** This node may be about to join, so it has none of the keys that another node asks it for. */
+  readonly isNewcomer: boolean;
   /** The replica set of commands without a key. Its numbers are indexes of `racks`. */
   readonly everywhere: ReplicaSet;
+}
+
+/** What replication adds to the ring (replication/replication.ts). */
+export interface ClusterMode {
+  readonly ids: readonly number[];
+  readonly isAgreed?: boolean;
+  readonly isNewcomer?: boolean;
+  readonly awaited?: string | undefined;
 }
 
 /** `replicas` are by node index. `memory` is for the replies that a rack combines. */
@@ -40,12 +55,14 @@ export function createClusterView(
   replicas: readonly Replica[],
   protocol: Protocol,
   memory: ReplyBudget,
-  logs: readonly number[] = [],
+  { ids: logs, isAgreed = false, isNewcomer = false, awaited }: ClusterMode = { ids: [] },
 ): ClusterView {
   const racks: Rack[] = [];
-  // A node without a token has no keys, or those of others.
+  // A node without a token has no keys, or those of others. A rack with an excluded node lacks some.
+  const isWhole = (rack: Rack) =>
+    rack.nodes.every((node) => node.tokens.length === 0 || topology.voters.includes(node));
   const add = (some: readonly Rack[]) =>
-    some.filter(({ ring }) => ring.size > 0)
+    some.filter((rack) => rack.ring.size > 0 && isWhole(rack))
       .map((rack) => racks.push({ ...rack, nodes: rack.nodes.filter(({ tokens }) => tokens.length > 0) }) - 1);
   const local = add(topology.localRacks);
   const remote = topology.remoteRacks.map(add).filter(({ length }) => length > 0);
@@ -61,6 +78,13 @@ export function createClusterView(
     partitioned: topology.replicaSets.sole === undefined,
     hasPrimaries: hasPrimaries(topology),
     logs,
+    isAgreed,
+    isNewcomer,
+    noQuorum: awaited === undefined ? undefined : new Failure(
+      FailureKind.State,
+      "Dynomite",
+      `No quorum yet: the nodes that are up started without data, and ${awaited}, which may have it, hasn't answered`,
+    ),
     everywhere: { id: 0, local, remote, nearest: [...local, ...remote.flat()] },
   };
 }

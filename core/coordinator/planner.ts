@@ -2,7 +2,7 @@
  * Decides what happens to a request. Nothing downstream decides it again.
  *
  *     PING, INFO, a refused command, a client without its password  ->  Answer   this node answers
- *     a request that another node has planned                       ->  One      this node's data store
+ *     a request that another node has planned                       ->  One      this node's data store, if it has the keys
  *     WATCH, a transaction, BLPOP                                   ->  One      the primary of all keys
  *     one key, or several keys with the same owners                 ->  One      the nearest replica (a read at DC_ONE)
  *                                                                   ->  Several  the replicas of the key, with a quorum
@@ -28,7 +28,7 @@ import { noQuorum } from "./quorum/reply_comparison.ts";
 import { primaryOf } from "./quorum/key_primary.ts";
 import { firstUp, NO_VOTE, planQuorumRead, planWrite, Reach, ReplicaPlan } from "./quorum/replica_plan.ts";
 import { Access, type Command, KeyList, Merge, type Request, Routing, Scope, Span } from "../request.ts";
-import type { Partitioner, ReplicaSet } from "../ring/replica_set.ts";
+import { hasCopy, type Partitioner, type ReplicaSet } from "../ring/replica_set.ts";
 import type { Session } from "../session.ts";
 import type { ClusterView } from "./cluster_view.ts";
 import type { Reader } from "./latest_read.ts";
@@ -116,7 +116,7 @@ export class Planner {
     if (session.localOnly || routing === Routing.Local || routing === Routing.Refused) {
       plan.action = Action.Answer;
     } else if (routing === Routing.Subscribers) this.#planNotify(request, cluster, plan);
-    else if (request.scope === Scope.Node) this.#planLocal(request, cluster, plan);
+    else if (request.scope === Scope.Node) this.#planForwarded(request, cluster, plan);
     else if (routing === Routing.Owner) this.#planKey(request, request.keyArg, session, cluster, plan);
     else if (routing === Routing.AllNodes) this.#planAllNodes(request, session, cluster, plan);
     else this.#planKeys(request, session, cluster, plan);
@@ -125,10 +125,15 @@ export class Planner {
   /** Plans one part of a split request. All of its keys live at `replicaSet`. */
   planPart(part: Request, replicaSet: ReplicaSet, session: Session, cluster: ClusterView, plan: Plan): void {
     if (cluster.logs.length > 0) return this.#planLog(part, cluster.logs[replicaSet.id]!, session, cluster, plan);
+    if (this.#lacksQuorum(part, session, cluster)) return plan.refuse(cluster.noQuorum!);
     const reach = part.scope === Scope.Datacenter ? Reach.Datacenter : Reach.Cluster;
     const { cursorArg, readsAtPrimary } = part.command;
     const ordered = cursorArg !== undefined && readsAtPrimary === true ? byRackName(replicaSet, cluster) : replicaSet;
     this.#planReplicas(part, ordered, cluster.replicas, reach, session, plan);
+  }
+
+  #lacksQuorum(request: Request, session: Session, cluster: ClusterView): boolean {
+    return cluster.noQuorum !== undefined && this.#levelOf(request, session) !== Consistency.One;
   }
 
   #replicaSetOf(request: Request, arg: number, { topology: { replicaSets } }: ClusterView): ReplicaSet {
@@ -155,6 +160,26 @@ export class Planner {
     plan.replicas = replicas;
     plan.log = log;
     plan.level = this.#levelOf(part, session);
+  }
+
+  #planForwarded(request: Request, cluster: ClusterView, plan: Plan): void {
+    const { isAgreed, isNewcomer } = cluster;
+    if ((isAgreed || isNewcomer) && !this.#isOwn(request, cluster, plan.keys)) {
+      plan.refuse(isAgreed ? notOwner : notJoined);
+    } else this.#planLocal(request, cluster, plan);
+  }
+  /** The sender has grouped the keys by a ring of its own, so each of them has to be checked. */
+  #isOwn(request: Request, cluster: ClusterView, keys: KeyList): boolean {
+    const { routing } = request.command;
+    if (routing === Routing.Owner) return this.#owns(request, request.keyArg, cluster);
+    if (routing === Routing.AllNodes) return true;
+    keys.clear();
+    this.#protocol.findKeys(request, keys);
+    for (let i = 0; i < keys.count; i++) if (!this.#owns(request, keys.args[i]!, cluster)) return false;
+    return true;
+  }
+  #owns(request: Request, arg: number, cluster: ClusterView): boolean {
+    return !cluster.isNewcomer && hasCopy(this.#replicaSetOf(request, arg, cluster));
   }
 
   #planLocal({ command, scope, failsIfDeferred }: Request, { replicas, logs }: ClusterView, plan: Plan): void {
@@ -220,7 +245,7 @@ export class Planner {
         if (this.#replicaSetOf(request, keys.args[i]!, cluster) !== first) return plan.refuse(differentOwners);
       }
       const isForPrimary = request.command.byPrimary !== undefined && cluster.logs.length === 0;
-      if (isForPrimary) return this.#planPrimary(first, cluster, plan);
+      if (isForPrimary && !this.#lacksQuorum(request, session, cluster)) return this.#planPrimary(first, cluster, plan);
     }
     this.#planKey(request, keys.args[0]!, session, cluster, plan);
   }
@@ -261,6 +286,9 @@ export class Planner {
   #planAllNodes(request: Request, session: Session, cluster: ClusterView, plan: Plan): void {
     const { racks, topology, everywhere } = cluster;
     if (topology.nodes.length === 1) return this.#planLocal(request, cluster, plan);
+    if (request.command.spans === Span.Keys && this.#lacksQuorum(request, session, cluster)) {
+      return plan.refuse(cluster.noQuorum!);
+    }
     plan.level = this.#levelOf(request, session);
     if (request.command.merge === Merge.Cursor) return this.#planScan(request, cluster, plan);
     if (cluster.logs.length > 0 && changesKeys(request.command)) {
@@ -369,6 +397,16 @@ const bypassesLog = new Failure(
   FailureKind.State,
   "Dynomite",
   "The write bypasses the log of its key (option replication)",
+);
+const notOwner = new Failure(
+  FailureKind.State,
+  "Dynomite",
+  "The key has moved to another node, and the node that forwarded the request didn't know it yet; it was not done",
+);
+const notJoined = new Failure(
+  FailureKind.State,
+  "Dynomite",
+  "The node that should own the key hasn't joined the cluster yet; the request was not done",
 );
 const unknownCursor = new Failure(
   FailureKind.NotConnected,

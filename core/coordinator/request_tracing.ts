@@ -69,7 +69,7 @@ export class RequestTracing {
     const replicas = tracedReplicas(cluster, trace);
     // Racks are made of their nodes' replicas, and only commands without a key use them.
     return request.command.routing === Routing.AllNodes
-      ? createClusterView(cluster.topology, replicas, protocol, memory)
+      ? { ...cluster, replicas, racks: createClusterView(cluster.topology, replicas, protocol, memory).racks }
       : { ...cluster, replicas };
   }
 

@@ -55,6 +55,8 @@ export interface ClientCommand {
   readonly kind: CommandKind;
   /** The parsed command, as long as it is borrowed from the client; undefined if the datastore has to parse it. */
   readonly request?: Request | undefined;
+  /** A read that any replica with the same data can answer. */
+  readonly isRepeatable?: boolean;
   /** `bytes[start, end)` is one frame of the clients' protocol, as request parsers read it. So is a transaction. */
   readonly bytes: Uint8Array;
   readonly start: number;

@@ -41,6 +41,8 @@ export class EffectList {
   database = 0;
   /** See `Effect`. */
   readsOtherKeys = false;
+  /** The only effect has the bytes of the command that has run. */
+  isCommand = false;
   readonly #own = new ByteWriter();
   /** The effects are in these parts of the bytes: the start and the end of each. */
   #parts = new Uint32Array(16);
@@ -66,6 +68,7 @@ export class EffectList {
   clear(): void {
     this.#partsLength = 0;
     this.#own.length = 0;
+    this.isCommand = false;
   }
 
   /** Size in their binary form. */

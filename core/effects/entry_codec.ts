@@ -13,6 +13,7 @@ import {
   byteRange,
   type Codec,
   FIXED_BYTES,
+  integer,
   readFixed,
   readLength,
   writeFixed,
@@ -89,6 +90,12 @@ export function addEffects(bytes: Uint8Array, offset: number, list: EffectList):
   list.addPart(offset + EFFECTS, offset + EFFECTS + readLength(bytes, offset + EFFECTS_LENGTH));
 }
 
+/** The request of the first effect. */
+export function firstRequestOf(bytes: Uint8Array, offset: number): ByteRange {
+  const input = new BinaryReader(bytes, offset + EFFECTS + 1, endOfEntry(bytes, offset));
+  return { bytes, start: input.take(integer.read(input)), end: input.offset };
+}
+
 function replyStartOf(bytes: Uint8Array, offset: number): number {
   const start = offset + EFFECTS + readLength(bytes, offset + EFFECTS_LENGTH);
   return hasFlag(bytes, offset, EntryFlags.Operations) ? start + LENGTH_BYTES + readLength(bytes, start) : start;
@@ -154,13 +161,14 @@ export interface EntryRange extends ByteRange {
 }
 export const entryRange: Codec<EntryRange> = {
   write: byteRange.write,
-  read(input) {
-    const { bytes, start, end } = byteRange.read(input);
-    let count = 0;
-    for (let offset = start; offset < end; count++) offset = checkEntry(bytes, offset, end);
-    return { bytes, start, end, count };
-  },
+  read: (input) => checkEntries(byteRange.read(input)),
 };
+/** Throws `BinaryError` unless the bytes are entries. */
+export function checkEntries({ bytes, start, end }: ByteRange): EntryRange {
+  let count = 0;
+  for (let offset = start; offset < end; count++) offset = checkEntry(bytes, offset, end);
+  return { bytes, start, end, count };
+}
 /** Copies entries to an empty buffer. */
 export function storeEntries({ bytes, start, end, count }: EntryRange, buffer: ByteWriter): EntryRange {
   buffer.copy(bytes, start, end);

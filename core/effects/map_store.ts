@@ -3,10 +3,15 @@
  * A datastore that loses its data at each restart has none.
  */
 export interface MapStore {
-  /** Returns no bytes if there is no map, and undefined while the datastore is unavailable. */
-  read(): Promise<Uint8Array | undefined>;
-  /** Replaces the map. A failure shows at the next `read`. */
-  write(map: Uint8Array): void;
+  /**
+   * Returns no bytes if there is no map, and undefined while the datastore is unavailable. `isBrief`: a server is asked
+   * over a connection that is closed afterwards.
+   */
+  read(isBrief?: boolean): Promise<Uint8Array | undefined>;
+  /** Replaces the map. Resolves to true when other nodes may be told of it, and to false if the write has failed. */
+  write(map: Uint8Array): Promise<boolean>;
+  /** No power failure can undo a write. */
+  readonly isDurable: boolean;
   /** Deletes the map and the stored logs, but no keys. Returns false if the datastore hasn't done it. */
   erase(): Promise<boolean>;
   /**

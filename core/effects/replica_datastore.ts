@@ -192,6 +192,8 @@ export interface ReplicaDatastore {
   readonly keyCount?: number | undefined;
   /** `apply` can refuse effects. Otherwise it applies all of them, unless it fails. */
   readonly canRefuse?: boolean;
+  /** Answers a read at once, as it would at this wall time. The reply is borrowed; undefined if it would have to wait. */
+  readAt?(command: ClientCommand, wallMs: number): Reply | undefined;
   /** The datastore deletes expired keys by itself, also on a follower, perhaps before the log extends their lives. */
   readonly deletesExpired?: boolean;
   /**
@@ -220,8 +222,8 @@ export interface ReplicaDatastore {
    * exists all the time; others may be missing, or come twice.
    */
   copyNext(cursor: string | undefined, count: number, task: CopyTask): void;
-  /** Deletes all keys of the replica set, or those for which `isIncluded` is true. */
-  clear(task: ApplyTask, isIncluded?: (key: Uint8Array) => boolean): void;
+  /** Deletes all keys of the replica set. */
+  clear(task: ApplyTask): void;
 
   // The log. What is stored here is written in the same transaction as the changes of the data in the same tick, before
   // any message or reply of this tick leaves the node. If a power failure can undo that, `load` returns a state with

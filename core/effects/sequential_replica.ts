@@ -9,8 +9,6 @@ import { type ClientCommand, copyCommand, type KeyName } from "./effect.ts";
 import { EffectList } from "./effect_list.ts";
 import type { ApplyTask, CopyTask, ExecuteTask } from "./replica_datastore.ts";
 
-export type KeyFilter = (key: Uint8Array) => boolean;
-
 export abstract class SequentialReplica {
   /** `blocked`: a slow call has no answer yet. `resuming`: it is answered, or the deferred calls run. */
   #state: "idle" | "blocked" | "resuming" = "idle";
@@ -22,7 +20,7 @@ export abstract class SequentialReplica {
   protected abstract applyNow(effects: EffectList, task: ApplyTask): void;
   protected abstract copyKeysNow(keys: readonly KeyName[], task: CopyTask): void;
   protected abstract copyNextNow(cursor: string | undefined, count: number, task: CopyTask): void;
-  protected abstract clearNow(task: ApplyTask, isIncluded?: KeyFilter): void;
+  protected abstract clearNow(task: ApplyTask): void;
 
   execute(command: ClientCommand, task: ExecuteTask): void {
     if (this.#state === "idle") this.executeNow(command, task);
@@ -42,14 +40,17 @@ export abstract class SequentialReplica {
   copyNext(cursor: string | undefined, count: number, task: CopyTask): void {
     this.#inTurn(() => this.copyNextNow(cursor, count, task));
   }
-  clear(task: ApplyTask, isIncluded?: KeyFilter): void {
-    this.#inTurn(() => this.clearNow(task, isIncluded));
+  clear(task: ApplyTask): void {
+    this.#inTurn(() => this.clearNow(task));
   }
   #inTurn(call: () => void): void {
     if (this.#state === "idle") call();
     else this.#deferred.push(call);
   }
 
+  protected get isIdle(): boolean {
+    return this.#state === "idle";
+  }
   protected deferCalls(): void {
     assert(this.#state !== "blocked", "a call ran while a slow one had no answer");
     this.#state = "blocked";

@@ -9,7 +9,8 @@
  * bytes that are left, and throws `BinaryError` for everything that a writer can't have written.
  */
 import { assert } from "./assert.ts";
-import { type ByteRange, type ByteWriter, decode, decodeLatin1, encode, NO_BYTES } from "./bytes.ts";
+import { type ByteRange, ByteWriter, decode, decodeLatin1, encode, equalBytes, NO_BYTES } from "./bytes.ts";
+import { memoized } from "./memoized.ts";
 
 export class BinaryError extends Error {}
 
@@ -220,6 +221,34 @@ export function converted<T, W>(codec: Codec<W>, toWritten: (value: T) => W, fro
 }
 
 export type Fields<T> = { readonly [K in keyof T]-?: Codec<T[K]> };
+
+/** How many values `recurring` remembers. */
+const RECENT_MAX = 8;
+/** For large values that never change, and that many senders repeat: the same bytes are read only once. */
+export function recurring<T extends object>(codec: Codec<T>): Codec<T> {
+  const recent: { readonly bytes: Uint8Array; readonly value: T }[] = [];
+  const bytesOf = memoized((value: T) => {
+    const out = new ByteWriter();
+    codec.write(value, out);
+    return out.bytes.slice(0, out.length);
+  });
+  return {
+    write: (value, out) => out.copy(bytesOf(value)),
+    read(input) {
+      const { bytes, offset, end } = input;
+      const known = recent.find((one) =>
+        equalBytes(bytes, offset, Math.min(end, offset + one.bytes.length), one.bytes)
+      );
+      if (known !== undefined) {
+        input.take(known.bytes.length);
+        return known.value;
+      }
+      const value = codec.read(input);
+      if (recent.unshift({ bytes: bytes.slice(offset, input.offset), value }) > RECENT_MAX) recent.pop();
+      return value;
+    },
+  };
+}
 
 /** An object with these fields. */
 export function struct<T extends object>(fields: Fields<T>): Codec<T> {

@@ -23,12 +23,10 @@ import { ByteWriter } from "./bytes.ts";
 
 /** Removed bytes of which at least this many are in front are overwritten. */
 const GAP_MIN = 16 * 1024;
-/** A larger buffer is freed when the queue is empty. */
-const IDLE_BYTES_MAX = 256 * 1024;
 
 export class ByteQueue {
   /** New bytes are written here. */
-  out: ByteWriter = new ByteWriter();
+  readonly out: ByteWriter = new ByteWriter();
   /** Position of `out.bytes[0]`. */
   #base = 0;
   /** Index of the first byte in the queue. */
@@ -59,10 +57,8 @@ export class ByteQueue {
     const head = this.indexOf(position);
     assert(head >= this.#head && head <= out.length, "bytes leave a queue once");
     this.#head = head;
-    if (head === out.length) {
-      if (out.bytes.length > IDLE_BYTES_MAX) this.out = new ByteWriter();
-      else out.clear();
-    } else if (head > GAP_MIN && 2 * head > out.length) {
+    if (head === out.length) out.reset();
+    else if (head > GAP_MIN && 2 * head > out.length) {
       out.bytes.copyWithin(0, head, out.length);
       out.length -= head;
     } else return;

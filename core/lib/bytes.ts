@@ -158,6 +158,8 @@ export function copyRange({ bytes, start, end }: ByteRange): ByteRange {
 export class ByteWriter {
   bytes: Uint8Array<ArrayBuffer>;
   length = 0;
+  /** The memory that `reset` has given up. Under a steady load, it is needed again before it is collected. */
+  #released: WeakRef<Uint8Array<ArrayBuffer>> | undefined;
 
   constructor(capacity = 0) {
     this.bytes = capacity === 0 ? NO_BYTES : new Uint8Array(capacity);
@@ -171,14 +173,19 @@ export class ByteWriter {
   /** Like `clear`, but frees memory that a large content has needed. */
   reset(): void {
     this.length = 0;
-    if (this.bytes.length > RETAINED_BYTES_MAX) this.bytes = NO_BYTES;
+    if (this.bytes.length <= RETAINED_BYTES_MAX) return;
+    this.#released = new WeakRef(this.bytes);
+    this.bytes = NO_BYTES;
   }
 
   /** Makes room for `count` more bytes. */
   reserve(count: number): void {
     const needed = this.length + count;
-    if (needed <= this.bytes.length) return;
-    const grown = new Uint8Array(Math.max(needed, this.bytes.length * 2, 256));
+    if (needed > this.bytes.length) this.#grow(Math.max(needed, this.bytes.length * 2, 256));
+  }
+  #grow(size: number): void {
+    const released = size > RETAINED_BYTES_MAX / 4 ? this.#released?.deref() : undefined;
+    const grown = released !== undefined && released.length >= size ? released : new Uint8Array(size);
     grown.set(this.bytes.subarray(0, this.length));
     this.bytes = grown;
   }

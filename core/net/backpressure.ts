@@ -67,8 +67,6 @@ export class Backpressure {
   /** Not part of `limitBytes`. */
   readonly deferredReplies: ReplyBudget;
   readonly eviction: Eviction = new Eviction();
-  /** Clients' next requests wait. To be changed with `pauseClients`. */
-  hasPausedClients = false;
   /** Set by a busy link that gets a request. To be reset before requests are submitted. */
   busyLink: BusyLink | undefined;
   /** Number of congested links, by `Throttled`. */
@@ -128,11 +126,6 @@ export class Backpressure {
   }
 
   /** Lets the next requests of clients wait, or continue. */
-  pauseClients(isPaused: boolean): void {
-    this.hasPausedClients = isPaused;
-    if (!isPaused) this.wakeWaiters();
-  }
-
   /** Settles when the pause may be over: check again. */
   wait(): Promise<void> {
     return new Promise((resolve) => this.#waiters.push(resolve));

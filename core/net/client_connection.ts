@@ -75,6 +75,8 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
   #requestCount = 0;
   #readBytes = 0;
   #lastReadBytes = 0;
+  /** No request was submitted since the last read. */
+  #isNewRead = false;
   #queuedBytes = 0;
   /** Waits for the client to send, or for memory to read it. */
   #isReading = false;
@@ -191,6 +193,7 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
         if (count === null) break;
         this.#readBytes += count;
         this.#lastReadBytes = count;
+        this.#isNewRead = true;
         tick.begin();
         stats.bytes_in += count;
         this.lastRequestAt = tick.now;
@@ -320,7 +323,6 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
     const isLarge = input.chargedBytes > 0;
     const isNew = !isPeer && !replies.hasReplied;
     backpressure.busyLink = undefined;
-    if (!isPeer && backpressure.hasPausedClients) return input.start === input.end;
     while (input.start < input.end && this.#state === State.Open) {
       if (replies.count >= this.#pendingMax || this.#out.pendingBytes > unreadBytesMax) return false;
       if (this.#waitsForReplies || (this.#busyLink !== undefined && this.#isThrottled())) return false;
@@ -347,6 +349,10 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
         isEarly || this.#waitsForReplies ||
         (gate.isActive && !isPeer && !gate.admits(request, this, this.#onAdmitted))
       ) return postponed.begin(request, input, next);
+      if (this.#isNewRead) {
+        this.#isNewRead = false;
+        if (next < input.end) this.#parts.dataStore?.lookAhead?.(input.bytes, input.start, input.end, session.database);
+      }
       input.start = next;
       stats.client_requests++;
       this.#requestCount++;
@@ -394,7 +400,7 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
     // What is left may be small.
     if (this.#in.chargedBytes < chargedBytes) return;
     const { backpressure } = this.#parts;
-    if (this.#waitsForMemory || (this.kind === "client" && backpressure.hasPausedClients)) {
+    if (this.#waitsForMemory) {
       return await backpressure.wait();
     }
     if (this.#waitsForReplies) {

@@ -1,6 +1,7 @@
 /** The differences between the connections of clients and of peers. `ClientConnection` serves both. */
 import type { Tick } from "../system/clock.ts";
 import type { GossipReceiver } from "../gossip_port.ts";
+import type { DataStore } from "../datastore.ts";
 import type { NodeView } from "../node_view.ts";
 import { type Notice, type NoticeHandler, type PeerCodec, PeerMessage } from "../peer_codec.ts";
 import type { ParserLimits, Protocol, RequestParser } from "../protocol.ts";
@@ -70,6 +71,8 @@ export interface ClientParts {
   /** Called for each connection. */
   createRole(): InboundRole;
   readonly sink: RequestSink;
+  /** Is shown the pipelines of clients. */
+  readonly dataStore?: Pick<DataStore, "lookAhead"> | undefined;
   readonly node: NodeView;
   readonly tick: Tick;
   readonly backpressure: Backpressure;

@@ -9,11 +9,11 @@
  * this side from `onOpen`, the other one from the handshake with which each connection begins.
  */
 import { assert } from "../lib/assert.ts";
-import { ByteWriter } from "../lib/bytes.ts";
+import type { ByteWriter } from "../lib/bytes.ts";
 import { type Logger, messageOf } from "../system/logger.ts";
-import { type PeerCodec, PeerMessage } from "../peer_codec.ts";
+import type { PeerCodec } from "../peer_codec.ts";
 import { type Address, type Connection, formatAddress } from "../system/transport.ts";
-import { newEnvelope } from "./peer_messages.ts";
+import { LogPayloads } from "./log_payloads.ts";
 import { BackOff } from "./upstream_connection.ts";
 import type { UpstreamParts } from "./upstream_options.ts";
 import { WriteBuffer, type WriteOwner } from "./write_buffer.ts";
@@ -27,8 +27,6 @@ const RETRY_MS_MAX = 500;
  */
 const STUCK_MS_MAX = 5_000;
 const FREE_BYTES = 1024 * 1024;
-/** A payload ends behind the message that reaches this size. The other node handles each payload as it arrives. */
-const PAYLOAD_BYTES = 1024 * 1024;
 
 /** No call may throw. */
 export interface LogLinkOwner {
@@ -46,9 +44,8 @@ type State = typeof State[keyof typeof State];
 export class LogLink implements WriteOwner {
   readonly address: Address;
   /** Messages for the next `flush`. To be written only while the link is open. */
-  readonly payload: ByteWriter = new ByteWriter(4096);
+  readonly payload: LogPayloads;
   readonly #parts: UpstreamParts;
-  readonly #codec: PeerCodec;
   readonly #owner: LogLinkOwner;
   readonly #logger: Logger;
   readonly #backOff: BackOff;
@@ -63,12 +60,10 @@ export class LogLink implements WriteOwner {
   /** The time of the last flush that found that the connection had taken something, or had nothing to send. */
   #movedAt = -Infinity;
   #notedBytes = 0;
-  /** Where the payloads of this tick end, but for the last one. */
-  #ends: number[] = [];
 
   constructor(address: Address, codec: PeerCodec, parts: UpstreamParts, owner: LogLinkOwner) {
     this.address = address;
-    this.#codec = codec;
+    this.payload = new LogPayloads(codec, parts.backpressure.requests.memory);
     this.#parts = parts;
     this.#owner = owner;
     this.#logger = parts.logger;
@@ -79,7 +74,7 @@ export class LogLink implements WriteOwner {
     return this.#state === State.Open;
   }
   get unsentBytes(): number {
-    return this.payload.length + (this.#out?.pendingBytes ?? 0);
+    return this.payload.byteCount + (this.#out?.pendingBytes ?? 0);
   }
 
   /** Connects, and reconnects until `close`. */
@@ -103,14 +98,13 @@ export class LogLink implements WriteOwner {
   reset(reason: string): void {
     if (this.#state !== State.Open) return;
     this.#state = State.Connecting;
-    this.#clearPayload();
+    this.payload.clear();
     this.#logger.info("link to {peer} for logs reset: {reason}", { peer: formatAddress(this.address), reason });
     this.#connection!.close();
   }
 
   endMessage(): void {
-    const { length } = this.payload;
-    if (length - (this.#ends.at(-1) ?? 0) >= PAYLOAD_BYTES) this.#ends.push(length);
+    this.payload.endMessage();
   }
   /** To be called at the end of each tick in which something was sent. */
   flush(): void {
@@ -123,30 +117,8 @@ export class LogLink implements WriteOwner {
     } else if (now - this.#movedAt > STUCK_MS_MAX) {
       return this.reset(`it took none of ${out.pendingBytes} bytes for ${Math.round(now - this.#movedAt)} ms`);
     }
-    if (this.payload.length > 0) this.#writePayloads();
+    this.payload.moveTo(out);
     out.flush();
-  }
-  #writePayloads(): void {
-    let start = 0;
-    for (const end of this.#ends) {
-      this.#writePayload(start, end);
-      start = end;
-    }
-    const { length } = this.payload;
-    if (start < length) this.#writePayload(start, length);
-    this.#clearPayload();
-  }
-  #writePayload(start: number, end: number): void {
-    const envelope = newEnvelope(PeerMessage.Log, true);
-    envelope.payloadBytes = end - start;
-    this.#codec.write(envelope, this.#out!);
-    this.#out!.copy(this.payload.bytes, start, end);
-  }
-  #clearPayload(): void {
-    // The memory of a large one isn't kept.
-    if (this.payload.bytes.length > 2 * PAYLOAD_BYTES) this.payload.bytes = new Uint8Array(PAYLOAD_BYTES);
-    this.payload.clear();
-    if (this.#ends.length > 0) this.#ends = [];
   }
 
   async #run(): Promise<void> {
@@ -175,12 +147,12 @@ export class LogLink implements WriteOwner {
   async #serve(connection: Connection): Promise<void> {
     const { tick, backpressure, clock } = this.#parts;
     const out = this.#out = new WriteBuffer(connection, tick, backpressure.requests, this, FREE_BYTES);
-    this.#clearPayload();
+    this.payload.clear();
     tick.begin();
     this.#state = State.Open;
     this.openedAt = this.#movedAt = clock.now();
     this.#owner.sendHandshake(this.payload);
-    this.#writePayloads();
+    this.payload.moveTo(out);
     this.#owner.onOpen();
     out.scheduleFlush();
     const ignored = new Uint8Array(64);

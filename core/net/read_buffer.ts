@@ -15,6 +15,10 @@ import { pooledSize } from "./buffer_pool.ts";
 
 /** After this many bytes of a frame there is room for the rest of it at once. */
 const PROVEN_BYTES = 4 * 1024 * 1024;
+/** Until then a buffer is at most this many times larger than what has arrived, of this frame or of the last large one. */
+const GROWTH = 4;
+/** A connection that keeps a buffer of the usual size begins with this one: most links of a large cluster are idle. */
+const FIRST_BYTES = 4 * 1024;
 
 export class ReadBuffer {
   bytes: Uint8Array<ArrayBuffer>;
@@ -24,13 +28,16 @@ export class ReadBuffer {
   waiting = false;
   /** Bytes of memory charged to the budget. */
   chargedBytes = 0;
-  readonly #small: Uint8Array<ArrayBuffer>;
+  #small: Uint8Array<ArrayBuffer>;
+  readonly #keepsUsual: boolean;
   readonly #usualBytes: number;
   /** Maximum size of one read. The rest of a larger frame is read at once. */
   #readBytesMax: number;
   readonly #budget: Budget;
   readonly #trustsLengths: boolean;
   #frameBytes = 0;
+  /** Size of the buffer that the last large frame has filled, up to `PROVEN_BYTES`. */
+  #lastLargeBytes = 0;
   /** The last read filled the buffer: more has probably arrived. */
   #filled = false;
   #closed = false;
@@ -43,7 +50,8 @@ export class ReadBuffer {
     this.#trustsLengths = trustsLengths;
     this.#usualBytes = this.#readBytesMax = usualBytes;
     this.#budget = budget;
-    this.bytes = this.#small = new Uint8Array(smallBytes);
+    this.#keepsUsual = smallBytes === usualBytes;
+    this.bytes = this.#small = new Uint8Array(this.#keepsUsual ? Math.min(smallBytes, FIRST_BYTES) : smallBytes);
   }
 
   /**
@@ -68,11 +76,15 @@ export class ReadBuffer {
       if (this.#filled && this.bytes === this.#small) this.#resize(this.#usualBytes);
     } else if (this.end === this.bytes.length || this.start + frameBytes > this.bytes.length) {
       this.#compact();
-      if (this.end === this.bytes.length || (this.#trustsLengths && frameBytes > this.bytes.length)) {
+      if (this.end === this.bytes.length || (frameBytes > this.bytes.length && this.#trusts(frameBytes))) {
         return this.#grow(frameBytes, isUrgent);
       }
     }
     return undefined;
+  }
+
+  #trusts(frameBytes: number): boolean {
+    return this.#trustsLengths || frameBytes <= GROWTH * this.#lastLargeBytes;
   }
 
   limitReads(bytes: number): void {
@@ -134,7 +146,7 @@ export class ReadBuffer {
     const size = this.bytes.length;
     const doubled = size * 2;
     // Without trust it grows with what has arrived, not with what was announced.
-    const sizeMax = this.#trustsLengths || size >= PROVEN_BYTES ? frameBytes : size * 4;
+    const sizeMax = this.#trusts(frameBytes) || size >= PROVEN_BYTES ? frameBytes : size * GROWTH;
     const wanted = frameBytes > doubled ? Math.min(frameBytes, sizeMax) : Math.max(doubled, frameBytes);
     if (wanted <= this.#usualBytes) return this.#resize(this.#usualBytes);
     const charge = pooledSize(wanted) - this.chargedBytes;
@@ -154,6 +166,8 @@ export class ReadBuffer {
   /** Moves the unparsed bytes to a buffer of another size. A large one is charged already. */
   #resize(size: number): void {
     const { memory } = this.#budget;
+    const small = this.#small;
+    if (this.#keepsUsual && size === this.#usualBytes && size > small.length) this.#small = new Uint8Array(size);
     const next = size === this.#small.length ? this.#small : memory.acquire(size);
     next.set(this.bytes.subarray(this.start, this.end));
     this.end -= this.start;
@@ -161,9 +175,10 @@ export class ReadBuffer {
     const previous = this.bytes;
     this.bytes = next;
     if (size <= this.#usualBytes && this.chargedBytes > 0) {
+      this.#lastLargeBytes = Math.min(previous.length, PROVEN_BYTES);
       this.#releaseCharge();
       this.#budget.finish(this);
     }
-    if (previous !== this.#small) memory.release(previous);
+    if (previous !== small) memory.release(previous);
   }
 }

@@ -1,20 +1,22 @@
 /** Requests that are written during a tick and leave together at its end, behind others that are written then. */
-import { ByteWriter } from "../lib/bytes.ts";
 import { noSink, type ReplySink } from "../reply.ts";
-
-/** A buffer that has grown above this is freed. */
-const BUFFER_BYTES_MAX = 1024 * 1024;
+import type { BufferPool } from "./buffer_pool.ts";
+import { PooledWriter } from "./pooled_writer.ts";
 
 const IDLE_COUNT_MAX = 4096;
 
 export class RequestBatch {
-  readonly out: ByteWriter = new ByteWriter(4096);
+  readonly out: PooledWriter;
   /** Replies that are expected. */
   count = 0;
   /** The sink of each reply. */
   readonly sinks: ReplySink[] = [];
   targets: Int32Array<ArrayBuffer> = new Int32Array(64);
   areWrites: Uint8Array<ArrayBuffer> = new Uint8Array(64);
+
+  constructor(pool: BufferPool) {
+    this.out = new PooledWriter(pool);
+  }
 
   /** A request was written to `out`. `sink` gets `replyCount` replies, each with `target`. */
   add(isWrite: boolean, sink: ReplySink, target: number, replyCount = 1): void {
@@ -35,7 +37,6 @@ export class RequestBatch {
 
   clear(): void {
     this.out.clear();
-    if (this.out.bytes.length > BUFFER_BYTES_MAX) this.out.bytes = new Uint8Array(4096);
     // An array that is shortened has to grow again.
     if (this.count > IDLE_COUNT_MAX) this.sinks.length = 0;
     else this.sinks.fill(noSink, 0, this.count);

@@ -22,6 +22,7 @@ import { Failure, FailureKind, type ReplySink } from "../reply.ts";
 import type { Request } from "../request.ts";
 import type { HopStats } from "../stats/hop_stats.ts";
 import { type QueueGauges, sumQueues, type UpstreamStats } from "../stats/upstream_stats.ts";
+import { everyTogether } from "../system/clock.ts";
 import { formatAddress, isLocal } from "../system/transport.ts";
 import { DedicatedLinks } from "./dedicated_links.ts";
 import { OutageTracker } from "./outage_tracker.ts";
@@ -195,7 +196,7 @@ export class UpstreamPool implements UpstreamObserver {
   async start(): Promise<void> {
     const { timeoutMs, preconnect, kind: { usualFormats } } = this.#options;
     const periodMs = timeoutMs > 0 ? Math.max(SWEEP_MS_MIN, Math.min(SWEEP_MS_MAX, timeoutMs / 4)) : SWEEP_MS_MAX;
-    this.#stopSweep = this.#parts.clock.every(periodMs, () => this.#sweep());
+    this.#stopSweep = everyTogether(this.#parts.clock, periodMs, () => this.#sweep());
     await Promise.all(this.#all.map((link) => preconnect && link.replyFormat < usualFormats && link.start()));
   }
   async close(): Promise<void> {

@@ -81,10 +81,14 @@ export class WriteBuffer extends ByteWriter implements Flushable {
   override copy(source: Uint8Array, start = 0, end: number = source.length): void {
     if (this.#closed) return;
     if (end - start < CHUNK_BYTES_MIN) return super.copy(source, start, end);
-    this.#seal();
-    const length = end - start;
-    const memory = this.#budget.memory.acquire(length);
+    const memory = this.#budget.memory.acquire(end - start);
     memory.set(source.subarray(start, end));
+    this.adopt(memory, end - start);
+  }
+  /** Sends `memory[0, length)` without a copy. The memory is from the pool, and is released to it. */
+  adopt(memory: Uint8Array<ArrayBuffer>, length: number): void {
+    if (this.#closed) return;
+    this.#seal();
     this.#addChunk(memory, length);
   }
 

@@ -7,6 +7,7 @@ import { Kinds, type NodeState } from "../node_state.ts";
 import type { ClientAddress } from "../client_view.ts";
 import type { NodeView } from "../node_view.ts";
 import type { ReportedClientPorts } from "../node_report.ts";
+import { identityOf } from "../replication/cluster/locations.ts";
 import { ChannelKind } from "../request.ts";
 import type { TopologyNode } from "../ring/topology.ts";
 import { type Address, addressOf, isLocal, isWildcard } from "../system/transport.ts";
@@ -31,7 +32,7 @@ type AddressedNode = Pick<NodeView, "pubsub" | "clientOutage" | "clients"> & Omi
   readonly serving: boolean;
   readonly dataStore: Pick<DataStore, "outage">;
   readonly clientPort: ClientPort | undefined;
-  readonly logs: { heardAt(node: TopologyNode): number };
+  readonly logs: { heardAt(node: TopologyNode): number; readonly solePrimary: TopologyNode | undefined };
   tellPeers(): void;
 };
 
@@ -116,9 +117,10 @@ export class ClientAddresses {
     return this.#readyFor(this.endOf(local));
   }
   #readyFor(end: Omit<ClientEnd, "isClusterPort">): readonly ClientAddress[] {
-    const { localRacks, remoteRacks } = this.#node.topology;
+    const { topology: { localRacks, remoteRacks }, options, logs } = this.#node;
     for (const racks of [localRacks, ...remoteRacks]) {
-      const found = racks.flatMap(({ nodes }) => nodes).filter((node) => this.isReady(node))
+      const ready = racks.flatMap(({ nodes }) => nodes).filter((node) => this.isReady(node));
+      const found = (options.sentinelSpread ? ready : inCommonOrder(ready, logs.solePrimary))
         .flatMap((node) => this.addressOf(node, end) ?? []);
       // The workers of a machine have the same address.
       if (found.length > 0) return [...new Map(found.map((address) => [addressOf(address), address])).values()];
@@ -180,6 +182,12 @@ function tcpOf(address: Address | undefined): ClientAddress | undefined {
 function hostOf(address: Address | undefined): string | undefined {
   const host = tcpOf(address)?.host;
   return host === undefined || isWildcard(host) ? undefined : host;
+}
+
+/** The same order on all nodes. Requests at the primary save a hop, and a node without tokens has no keys. */
+function inCommonOrder(nodes: readonly TopologyNode[], primary: TopologyNode | undefined): TopologyNode[] {
+  const rankOf = (node: TopologyNode) => node === primary ? 0 : node.tokens.length > 0 ? 1 : 2;
+  return nodes.toSorted((a, b) => rankOf(a) - rankOf(b) || (identityOf(a) < identityOf(b) ? -1 : 1));
 }
 
 function isLoopback(host: string): boolean {

@@ -344,8 +344,8 @@ export class Node implements NodeView {
 
   /**
    * Replaces the ring: the next request uses the new one, requests in flight finish with the one they began with. Nodes
-   * that stay keep their links. With `replication: ordered`, all nodes begin to use the new ring together, and new
-   * owners get the data of their ranges; otherwise data isn't moved. `contacts` are nodes outside the ring that are kept
+   * that stay keep their links. With `replication: ordered`, it only asks for the ring: the members decide on it when
+   * new owners have the data of their ranges. Otherwise data isn't moved. `contacts` are nodes outside the ring that are kept
    * connected.
    */
   changeTopology(topology: Topology, contacts: readonly NodeDescription[] = []): void {
@@ -359,9 +359,9 @@ export class Node implements NodeView {
   /** The topology, this node's state or the logs have changed. */
   useTopology(): void {
     const { protocol, backpressure } = this.parts;
-    const { topology, ids } = this.logs;
+    const { topology } = this.logs;
     const replicas = this.peers.replicasOf(topology);
-    this.coordinator.cluster = createClusterView(topology, replicas, protocol, backpressure.deferredReplies, ids);
+    this.coordinator.cluster = createClusterView(topology, replicas, protocol, backpressure.deferredReplies, this.logs);
     const blocked = this.clients().filter(({ replies }) => replies.isBlocked);
     // Those that have waited longest are the first at the new primary, too.
     blocked.sort((a, b) => a.lastRequestAt - b.lastRequestAt);

@@ -74,7 +74,7 @@ export interface NodeOptions extends FixedOptions {
   };
   /** The machines with several workers (`describeWorkers`), on which all nodes have to agree. */
   readonly workerLayout?: string | undefined;
-  /** Undefined for a node that is configured to have no peers: it leaves the cluster map alone until it gets some. */
+  /** Undefined for a node that is configured to have no peers: it uses only a map that it has stored itself. */
   readonly membership?: {
     /** Where other nodes reach this one: `host:port`. */
     readonly address: string;
@@ -142,6 +142,8 @@ export interface NodeParts {
   readonly gossip?: GossipPort | undefined;
   /** Called when the cluster map has been read, and after each change. */
   onMapChange?(): void;
+  /** Called when the node at this address has answered on a new connection. */
+  onPeerConnected?(address: string): void;
   /** The data must not be used, so the node has to be stopped. While it starts, `start` throws instead. */
   onRefused?(reason: string): void;
 }

@@ -1,5 +1,6 @@
 /** The other nodes, as this node connects to them, and what they tell each other. */
 import type { NodeView } from "../node_view.ts";
+import type { Replication } from "../replication/replication.ts";
 import type { Topology, TopologyNode } from "../ring/topology.ts";
 import { withFields } from "../system/logger.ts";
 import { Peer } from "../net/peer.ts";
@@ -23,7 +24,10 @@ export interface PeersNode extends Pick<NodeView, "clock" | "logger" | "measures
   readonly peers: Peers;
   readonly workers: Workers | undefined;
   readonly timeoutMultiplier: number;
-  readonly logs: { readonly hasLogs: boolean; readonly handsOver: boolean };
+  readonly logs: Pick<
+    Replication,
+    "hasLogs" | "handsOver" | "isAgreed" | "topology" | "awaited" | "isNewcomer" | "update"
+  >;
   readonly map: MapKeeper;
   readonly serving: boolean;
   readonly keyChanges: { update(): void };
@@ -49,7 +53,12 @@ export function createPeer(node: PeersNode, { host, port, rack, datacenter }: Pe
       onInterest: () => node.keyChanges.update(),
       report: () => writeReport(createOwnReport(node, true)),
       onForeign: () => onForeign(node, peer),
-      onConnected: () => node.sharedUsers.compare(peer),
+      onConnected() {
+        node.sharedUsers.compare(peer);
+        parts.onPeerConnected?.(peer.name);
+        // Quorum requests may wait for this answer only: a node of C Dynomite announces nothing.
+        if (node.logs.awaited !== undefined && peer.legacy) queueMicrotask(() => node.logs.update());
+      },
       ...linkOptionsOf(options.peers, sameDatacenter),
     },
     parts.protocol,
@@ -99,7 +108,7 @@ export function receiveReport(node: PeersNode, bytes: Uint8Array, start: number,
     );
   const peer = sender && node.peers.find(addressOf(sender));
   // A node takes settings and users only from the cluster that it belongs to.
-  if (peer !== undefined) node.map.join(report!.cluster);
+  if (peer !== undefined && !node.logs.isAgreed) node.map.join(report!.cluster);
   if (!node.map.isForeign(report?.cluster)) return void useReport(node, peer, report);
   const own = writeReport(createOwnReport(node));
   // The sender may only have the same tokens as this peer. If it is the peer, it answers.
@@ -131,8 +140,11 @@ function countForeign(node: PeersNode): void {
 function useReport(node: PeersNode, peer: Peer | undefined, report: NodeReport | undefined): void {
   const isOwnWorker = peer !== undefined && node.workers?.has(peer.name) === true;
   if (report !== undefined && !isOwnWorker) node.reachability.heard();
+  if (report !== undefined) node.map.confirm();
   if (peer === undefined) return;
   peer.report = report;
+  // Its requests follow, which a new node must not answer from its empty datastore.
+  if (report!.isFirst && report!.handsOver && !node.logs.isAgreed && !node.logs.isNewcomer) node.logs.update();
   peer.pool.reconnectNow();
   node.sharedSettings.merge(report!.settings ?? []);
   node.sharedUsers.compare(peer);
@@ -140,7 +152,9 @@ function useReport(node: PeersNode, peer: Peer | undefined, report: NodeReport |
   if (problem !== undefined) node.logger.error("clients can't find keys: {problem}", { category: "peers", problem });
   const keys = node.dataStore.keyCount?.() ?? 0;
   if (isOwnWorker || !report!.isFirst || report!.keys !== 0 || keys === 0) return;
-  const next = node.logs.hasLogs ? "it gets a copy" : lackOf(node);
+  const { hasLogs, handsOver, topology } = node.logs;
+  const joins = handsOver && !topology.owners.some((owner) => addressOf(owner) === peer.name);
+  const next = hasLogs || joins ? "it gets a copy" : lackOf(node);
   const fields = { category: "peers", peer: peer.name, next };
   node.logger.warn("peer {peer} has no keys, unlike this node: {next}", fields);
 }
@@ -180,6 +194,8 @@ export function warnIfEmpty(node: PeersNode): void {
   const { dataStore, peers, logs, logger } = node;
   const machines = peers.list().filter(({ name }) => node.workers?.has(name) !== true);
   const others = Math.max(0, ...machines.map(({ report }) => report?.keys ?? 0));
-  if (dataStore.keyCount?.() !== 0 || others === 0 || logs.hasLogs) return;
+  // A node that owns no tokens yet gets its keys when it joins.
+  const getsKeys = logs.hasLogs || logs.topology.local.tokens.length === 0;
+  if (dataStore.keyCount?.() !== 0 || others === 0 || getsKeys) return;
   logger.warn("this node has no keys, and another one has {others}: {next}", { others, next: lackOf(node) });
 }

@@ -8,6 +8,7 @@ import type { Replication } from "../replication/replication.ts";
 import type { RequestSink } from "../request_sink.ts";
 import { inboundPeersMax } from "./options.ts";
 import { type PeersNode, receiveReport } from "./peers.ts";
+import type { DataStore } from "../datastore.ts";
 import type { InboundMeasures } from "../stats/measures.ts";
 import type { Stats } from "../stats/stats.ts";
 import { type Address, bind, type Listener } from "../system/transport.ts";
@@ -17,6 +18,7 @@ type PortsNode = NodeView & PeersNode & {
   readonly coordinator: Coordinator;
   readonly logs: Pick<Replication, "openInput">;
   readonly peerStats: Stats;
+  readonly dataStore: DataStore;
   readonly clusterClients: RequestSink | undefined;
 };
 
@@ -100,6 +102,7 @@ function serve(
   const replies = { protocol, measures, time: tick, early, retries };
   const hasClusterPort = options.kind === "client" && (node.options.redisCluster?.portOffset ?? 0) > 0;
   const sink = hasClusterPort ? node.clusterClients! : coordinator;
-  const parts = { protocol, createRole, sink, node, tick, backpressure, stats, replies };
+  const dataStore = options.kind === "client" ? node.dataStore : undefined;
+  const parts = { protocol, createRole, sink, dataStore, node, tick, backpressure, stats, replies };
   return new ClientListener(listener, options, parts, nodeParts);
 }

@@ -18,7 +18,10 @@ export interface ReadinessNode extends Pick<NodeView, "clientOutage" | "levels" 
   readonly dataStore: Pick<DataStore, "name" | "up" | "outage" | "keyCount" | "isVolatile">;
   readonly insight: { findClientProblems(): readonly ClientProblem[] };
   readonly coordinator: { readonly cluster: { readonly topology: Topology; readonly replicas: readonly Replica[] } };
-  readonly logs: Pick<Replication, "hasLogs" | "hasCaughtUp" | "canServe" | "copies" | "markWrites" | "copyPace">;
+  readonly logs: Pick<
+    Replication,
+    "hasLogs" | "hasCaughtUp" | "isJoining" | "canServe" | "copies" | "markWrites" | "copyPace"
+  >;
 }
 
 const CHECK_MS = 20;
@@ -38,6 +41,7 @@ export function whyNotReady(node: ReadinessNode): string | undefined {
       ? "the replicas of this node are catching up"
       : "no other node has answered yet, so this node may lack keys that they have";
   }
+  if (logs.isJoining) return "this node is joining the ring, and owns no keys yet";
   if (!logs.canServe(false)) return "some keys have no primary";
   return logs.canServe(needsMajority(node)) ? undefined : "some keys have no majority of complete replicas";
 }

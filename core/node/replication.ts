@@ -1,4 +1,5 @@
 /** Creates what a node needs for replica sets with a log: see replication/replication.ts. */
+import { memoized } from "../lib/memoized.ts";
 import { LogLink } from "../net/log_link.ts";
 import type { Peers } from "../net/peers.ts";
 import type { NodeOptions, NodeParts } from "./options.ts";
@@ -6,6 +7,11 @@ import { logSizes } from "../replication/log_sizes.ts";
 import type { MapKeeper } from "../replication/membership/map_keeper.ts";
 import { Replication } from "../replication/replication.ts";
 import type { Partitioner } from "../ring/replica_set.ts";
+import type { Protocol } from "../protocol.ts";
+import type { RangeHold } from "../replication/replication_parts.ts";
+import { KeyList, type Request, Routing } from "../request.ts";
+import type { RequestGate } from "../request_gate.ts";
+import type { Session } from "../session.ts";
 import type { Stats } from "../stats/stats.ts";
 import type { TopologyNode } from "../ring/topology.ts";
 import { addressOf } from "../system/transport.ts";
@@ -28,9 +34,11 @@ export interface ReplicationOwner {
   readonly peers: Peers;
   readonly partitioner: Partitioner;
   readonly map: MapKeeper;
+  readonly gate: RequestGate;
   /** Replica sets have got logs, or have them no longer. */
   useTopology(): void;
   closeClients(): void;
+  inboundPeers(): readonly unknown[];
   setState(state: "LEAVING"): unknown;
   readonly isIdle: boolean;
   /** The option timeout, as a multiple of its value at the start. */
@@ -43,7 +51,8 @@ export interface ReplicationOwner {
 export function createReplication(options: NodeOptions, parts: NodeParts, owner: ReplicationOwner): Replication {
   const { dataStore: { logDatastore: datastore }, peerCodec, processInfo, backpressure } = parts;
   const { peers, partitioner } = owner;
-  const peerOf = (node: Pick<TopologyNode, "host" | "port">) => peers.find(addressOf(node));
+  const nameOf = memoized(addressOf);
+  const peerOf = (node: Pick<TopologyNode, "host" | "port">) => peers.find(nameOf(node));
   const logger = withFields(parts.logger, { category: "log" });
   const primaryTimeout = options.logs?.primaryTimeoutMs ?? PRIMARY_TIMEOUT_MS;
   const timings = {
@@ -73,20 +82,39 @@ export function createReplication(options: NodeOptions, parts: NodeParts, owner:
       const peer = peerOf(node);
       return peer !== undefined && peer.up && !peer.legacy;
     },
-    lacksHandover(node) {
+    reportsMoves(node) {
       const report = peerOf(node)?.report;
-      return report !== undefined && report.handsOver !== true;
+      return report && report.handsOver === true;
     },
     connect: ({ host, port }, link) => new LogLink({ kind: "tcp", host, port }, peerCodec, { ...parts, logger }, link),
     onHandshake: (address) => peerOf(address)?.pool.reconnectNow(),
     onAskedToLeave: () => void owner.setState("LEAVING"),
     tokenOf: (key) => partitioner.tokenOf(key, 0, key.length),
     onBusy: (busy) => void (backpressure.busyLink = busy),
-    pauseClients: (isPaused) => backpressure.pauseClients(isPaused),
+    holdRequests: (hold) => owner.gate.hold(hold && holdsRequest(hold, parts.protocol, partitioner)),
+    isContacted: () => owner.inboundPeers().length > 0,
     isIdle: () => owner.isIdle,
     missedWrites: () => owner.stats.missed_writes,
     repair: () => owner.repairCopies(),
     onChange: () => owner.useTopology(),
     onUnwritten: () => owner.closeClients(),
   }, options.topology);
+}
+
+/** Returns a test for the requests that may concern a range that is changing. */
+function holdsRequest({ spares }: RangeHold, protocol: Protocol, partitioner: Partitioner) {
+  const keys = new KeyList();
+  return (request: Request, session: Session): boolean => {
+    const { routing, asksDatastores } = request.command;
+    if (spares === undefined || routing === Routing.AllNodes) return true;
+    // EXEC doesn't name the keys of its transaction.
+    if (routing === Routing.Local) return session.localOnly || asksDatastores === true;
+    if (routing === Routing.Refused || routing === Routing.Subscribers) return false;
+    const isSpared = (arg: number) =>
+      spares(partitioner.tokenOf(request.bytes, request.argStart(arg), request.argEnd(arg)));
+    if (routing === Routing.Owner) return !isSpared(request.keyArg);
+    keys.clear();
+    protocol.findKeys(request, keys);
+    return keys.count === 0 || !keys.complete || !keys.args.slice(0, keys.count).every(isSpared);
+  };
 }

@@ -1,4 +1,4 @@
-/** What a node does for changes of the ring, besides moving keys (replication/cluster/handover.ts). */
+/** What a node does for changes of the ring, besides moving keys (replication/membership/). */
 import type { GossipPort } from "../gossip_port.ts";
 import type { NodeState } from "../node_state.ts";
 import type { Peers } from "../net/peers.ts";
@@ -49,16 +49,19 @@ export class RingChanges {
     return { text: "the ring is changing; the current owners serve their keys until these have moved", isStuck: false };
   }
 
-  /** Takes the machine at `host:port` out of the ring. Returns why that isn't possible, or undefined. */
-  remove(address: string): string | undefined {
+  /** Takes the machine at `host:port` out of the ring, or only that worker. Returns why that isn't possible, or undefined. */
+  remove(address: string, losesKeys = false, isOnlyWorker = false): string | undefined {
     const { topology, logs } = this.#node;
     const nodes = [...topology.nodes, ...logs.change?.ring.nodes ?? []];
     const named = nodes.find((node) => addressOf(node) === address);
     if (named === undefined) return `expected the dyn_listen of a node of the ring, got ${JSON.stringify(address)}`;
+    if (isOnlyWorker) return this.#removeNode(named, losesKeys);
     const workers = Map.groupBy(nodes.filter((node) => machineOf(node) === machineOf(named)), addressOf);
-    return [...workers.values()].map(([node]) => this.#removeNode(node!)).find((problem) => problem !== undefined);
+    return [...workers.values()].map(([node]) => this.#removeNode(node!, losesKeys)).find((problem) =>
+      problem !== undefined
+    );
   }
-  #removeNode(node: TopologyNode): string | undefined {
+  #removeNode(node: TopologyNode, losesKeys: boolean): string | undefined {
     const { logs, peers, parts: { gossip } } = this.#node;
     const address = addressOf(node);
     if (node.index === 0) return this.#node.setState("LEAVING");
@@ -67,7 +70,8 @@ export class RingChanges {
         ? undefined
         : `${address} can't be asked to leave by this node; use its /state/leaving`;
     }
-    if (gossip?.announceLeft(address)) return undefined;
+    const isGivenUp = logs.giveUp(node, losesKeys);
+    if (gossip?.announceLeft(address) || isGivenUp) return undefined;
     return `${address} is down; take it out of the seeds of all nodes`;
   }
 

@@ -21,7 +21,7 @@ interface MapNode {
   readonly latestTopology: Topology;
   readonly serving: boolean;
   readonly localStore: { isChecked: boolean };
-  readonly logs: { onMapChange(): void };
+  readonly logs: { readonly topology: Topology; onMapChange(): void };
   readonly sharedSettings: SharedSettings;
   readonly sharedUsers: SharedUsers;
   tellPeers(): void;
@@ -30,6 +30,8 @@ interface MapNode {
 export class StoredMap {
   readonly keeper: MapKeeper;
   readonly #node: MapNode;
+  /** Whether the node uses its map. One without seeds may only be meant to open a copy of some data. */
+  #use: "yes" | "no" | "unknown" | "asking";
   #isClosed = false;
   /** Rises when the datastore may have restarted. */
   #sessions = 0;
@@ -38,6 +40,7 @@ export class StoredMap {
     this.#node = node;
     const { options, parts, options: { topology: { local }, membership } } = node;
     const address = membership?.address ?? addressOf(local);
+    this.#use = membership !== undefined ? "yes" : options.dynListen === undefined ? "no" : "unknown";
     const own = { ...placeOf(local), address, hashing: describeHashing(options) };
     const isOrdered = options.logs?.areOffered ?? false;
     this.keeper = new MapKeeper({ own, adopted: membership?.adopted ?? [], isOrdered }, {
@@ -52,12 +55,17 @@ export class StoredMap {
 
   /** To be called when the datastore has started. If it doesn't answer, its keys aren't used until it has. */
   async open(): Promise<void> {
-    const { options: { membership, logs }, parts: { clock }, localStore } = this.#node;
-    if (membership === undefined) return;
+    const { options: { logs }, parts: { clock }, localStore } = this.#node;
+    await within(this.#findUse(), READ_MS_MAX, clock);
+    if (this.#use !== "yes") return;
     await within(this.keeper.check(), READ_MS_MAX, clock);
-    if (logs?.areOffered && this.keeper.map === undefined && this.keeper.refusal === undefined) {
-      localStore.isChecked = false;
-    }
+    if (logs?.areOffered) localStore.isChecked = this.keeper.isOpen;
+  }
+  async #findUse(): Promise<void> {
+    if (this.#use !== "unknown") return;
+    this.#use = "asking";
+    const hasMap = await this.keeper.hasOwnMap();
+    this.#use = hasMap === undefined ? "unknown" : hasMap ? "yes" : "no";
   }
   close(): void {
     this.#isClosed = true;
@@ -65,11 +73,13 @@ export class StoredMap {
 
   /** To be called a few times per second. */
   update(): void {
-    const { options, latestTopology, sharedSettings, dataStore: { up, sessions = 0, logDatastore } } = this.#node;
-    if (options.membership !== undefined || latestTopology.nodes.length > 1) void this.keeper.check();
+    const { latestTopology, sharedSettings, dataStore: { up, sessions = 0, logDatastore } } = this.#node;
+    const hasCompany = latestTopology.nodes.length > 1 || this.#node.logs.topology.nodes.length > 1;
+    if (this.#use === "yes" || hasCompany) void this.keeper.check();
+    else if (up && sessions > 0) void this.#findUse();
     // Logs set the server's events when they connect, so the settings follow that, too.
     const count = sessions + (logDatastore?.restarts ?? 0);
-    if (!up || count === this.#sessions) return;
+    if (!up || this.keeper.isLocked || count === this.#sessions) return;
     this.#sessions = count;
     sharedSettings.applyToDatastore();
   }
@@ -80,7 +90,7 @@ export class StoredMap {
     this.storeSettings();
     node.parts.onMapChange?.();
     node.logs.onMapChange();
-    node.localStore.isChecked = true;
+    if (this.keeper.isOpen) node.localStore.isChecked = true;
     node.tellPeers();
   }
   /** Makes the settings and users of the node and those of its map equal, with the later one of each. */

@@ -8,6 +8,8 @@ const SHARE_MIN = 1 / 8;
 const TOLERANCE_US = 5_000;
 /** The period that a reported latency covers. */
 const WINDOW_MS = 15_000;
+/** The time that it has taken to read the keys counts as a part of the wait, up to this. */
+const READ_MS_MAX = 100;
 
 export class CopyPace {
   /** The configured limit, bytes per second. */
@@ -39,8 +41,8 @@ export class CopyPace {
   delayAfter(bytes: number, now: number): number {
     this.#sentAt = now;
     this.#bytes += bytes;
-    this.#freeAt = Math.max(this.#freeAt, now) + 1000 * bytes / this.rate;
-    return this.#freeAt - now;
+    this.#freeAt = Math.max(this.#freeAt, now - READ_MS_MAX) + 1000 * bytes / this.rate;
+    return Math.max(0, this.#freeAt - now);
   }
   /** To be called every few seconds with the latency of clients; undefined if there are none. */
   adapt(latencyUs: number | undefined, now: number): void {

@@ -21,8 +21,8 @@ export interface LogReplicaSet {
    */
   readonly replicas: readonly number[];
   /**
-   * Peers of this datacenter that follow the log because its keys move to them (cluster/handover.ts). They have no vote,
-   * and never become the primary.
+   * Peers that follow the log because its keys move to them (membership/next_mode.ts). They have no vote, and never become
+   * the primary.
    */
   readonly learners?: readonly number[];
   /** The number of this datacenter: its index among all that have replicas, by name. */
@@ -47,12 +47,10 @@ export interface RemoteReplica {
  * - `shared`: all keys. Other replicas have them, too.
  * - `only`: all keys, and no other replica does. `changed`: the names of those that changed while keys were merged;
  *   undefined if they aren't known.
- * - `part`: some of its keys, those for which `isGained` is false. Of the others, it may have old values.
  * - `merged`: keys that the replica with all keys had when they were merged (cluster/key_merge.ts).
  */
 export type InitialKeys =
   | { readonly type: "none" | "shared" | "merged" }
-  | { readonly type: "part"; readonly isGained: (key: Uint8Array) => boolean }
   | { readonly type: "only"; readonly changed: ReadonlySet<string> | undefined };
 
 /** All in ms. */
@@ -101,7 +99,7 @@ export function createCounters(): LogCounters {
 export interface LogNode {
   /** This node's number among its peers. */
   readonly self: number;
-  /** All other nodes of the datacenter. */
+  /** All other nodes that use the logs of this datacenter. */
   readonly peers: readonly number[];
   readonly timings: LogTimings;
   readonly sizes: LogSizes;
@@ -136,7 +134,7 @@ export interface LogNode {
   /** A random number of this process. */
   readonly origin: number;
   nextRequestId(): RequestId;
-  /** In place of `origin`, for batched requests: each replica set counts its own. */
+  /** In place of `origin`, for batched requests: each replica set counts its own. Only this one is odd. */
   readonly batchedOrigin: number;
   /** Size of the clients' requests that have no reply, without those that are blocked. */
   requestBytes: number;

@@ -19,14 +19,28 @@ export interface LogSizes {
    * wait, and so do the requests that lead to more of them.
    */
   readonly inFlight: number;
+  /** A request or reply of this size isn't sent to a follower that has it already (replica/own_values.ts). */
+  readonly value: number;
+  readonly moves: MoveLimits;
 }
+
+/** When the primary moves to the replica that sends most requests (replica/request_sources.ts). */
+export interface MoveLimits {
+  /** Requests are counted for at least this long, and until there are this many. */
+  readonly periodMs: number;
+  readonly requests: number;
+  /** It stays there for at least this long. */
+  readonly restMs: number;
+}
+export const SLOW_MOVES: MoveLimits = { periodMs: 2_000, requests: 10_000, restMs: 60_000 };
 
 const MB = 2 ** 20;
 
 /** `logBytes`: memory for the entries. */
 export function logSizes(logBytes: number): LogSizes {
   const inFlight = Math.min(16 * MB, logBytes / 4);
-  return checkSizes({ log: logBytes, keyNames: 1_000_000, portion: Math.min(MB, inFlight / 2), inFlight });
+  const portion = Math.min(MB, inFlight / 2);
+  return checkSizes({ log: logBytes, keyNames: 1_000_000, portion, inFlight, value: 16 * 1024, moves: SLOW_MOVES });
 }
 
 export function checkSizes(sizes: LogSizes): LogSizes {

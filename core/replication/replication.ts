@@ -1,33 +1,39 @@
 /**
- * Which replica sets of this node have a log, and when logs start, end, or move to another ring.
- *
- *     None ---- all nodes offer logs ----> Merging ---- all keys are merged ----> Running <--. the ring has changed
- *       ^                                                                          |  '------'
- *       '------------- no node offers them any more, or one can't use them --------'
- *
- * All nodes change together (cluster/log_mode.ts). A node that restarts takes part at once, so the logs end when the
- * last node has restarted without the option. After a change of the ring, new owners get a copy of their keys; before
- * it, if too few replicas would have them. A single rack has logs only for that (cluster/handover.ts).
+ * Runs the logs that the mode of the cluster asks for (membership/mode.ts), and passes clients' requests to them. Each
+ * mode has logs of its own, which begin with the keys of the former ones. A single rack has logs only while keys move.
  */
 import { encodeLatin1 } from "../lib/bytes.ts";
 import type { Consistency } from "../consistency.ts";
 import { type DatacenterBacklog, sumOfBacklogs } from "../datacenter_status.ts";
-import { type ClientCommand, CommandKind, type KeyName } from "../effects/effect.ts";
+import type { ClientCommand, KeyName } from "../effects/effect.ts";
 import type { RequestId } from "../effects/log_entry.ts";
-import { Kinds, type NodeState } from "../node_state.ts";
+import type { NodeState } from "../node_state.ts";
 import type { LogReport } from "../node_view.ts";
 import type { KeyPage, LogDatastore } from "../effects/replica_datastore.ts";
-import type { Failure, ReplySink } from "../reply.ts";
-import type { ReplicaSet } from "../ring/replica_set.ts";
+import { Failure, type ReplySink } from "../reply.ts";
+import { hasCopy, type ReplicaSet } from "../ring/replica_set.ts";
 import { isSamePlace, type Topology, type TopologyNode } from "../ring/topology.ts";
-import { RunningLogs } from "./running_logs.ts";
+import { createRunningLogs } from "./create_logs.ts";
+import type { RunningLogs } from "./running_logs.ts";
 import { CopyReports } from "./reports/copy_reports.ts";
 import { CopyPace } from "./copy_pace.ts";
 import { mergeKeys } from "./cluster/key_merge.ts";
 import { type LogInput, LogLinks } from "./messages/log_links.ts";
-import { NO_CLUSTER } from "./membership/map_keeper.ts";
 import { ProtocolLevel } from "./messages/protocol_level.ts";
-import { describeRing, type Mode, Phase, ringId } from "./cluster/log_mode.ts";
+import { isRepetition } from "./membership/abridged.ts";
+import {
+  compareModes,
+  haveSameOrigin,
+  includesPlace,
+  isAgreed,
+  type Mode,
+  NO_MODE,
+  Phase,
+  promotesLearners,
+  ringId,
+  ringOf,
+} from "./membership/mode.ts";
+import type { Announcement, LogEnd, Plan } from "./membership/announcement.ts";
 import { type InitialKeys, type LogReplicaSet, membersOf } from "./log_node.ts";
 import { LogPeers } from "./cluster/log_peers.ts";
 import { findInitialKeys, NO_KEYS } from "./cluster/initial_keys.ts";
@@ -37,22 +43,23 @@ import { awaitLatestWrites } from "./requests/latest_writes.ts";
 import { locationOf } from "./cluster/locations.ts";
 import { canShareLogs, logReplicaSetOf, ownShares, startOf } from "./cluster/log_replica_sets.ts";
 import type { ReplicationOptions, ReplicationParts } from "./replication_parts.ts";
-import { ModeChanges, type Transition } from "./cluster/mode_changes.ts";
-import { markAsJoining } from "./cluster/own_keys.ts";
+import { type DataStatus, ModeKeeper, type Transition } from "./membership/mode_keeper.ts";
 import { logRemovedKeys } from "./log/removed_keys.ts";
 import { MovedRequests } from "./cluster/moved_requests.ts";
-import { haveAllKeys, StrayKeys } from "./cluster/stray_keys.ts";
-import { LogReports, reportClock, reportDiscarded, reportMode } from "./reports/log_reports.ts";
+import { haveAllKeys, removeStrays } from "./cluster/stray_keys.ts";
+import { LogReports, reportMode } from "./reports/log_reports.ts";
 import { VoteReports } from "./cluster/vote_reports.ts";
 import type { LogRequestSink, WaitingCommand } from "./requests/pending_request.ts";
 import { hasAllKeys, hasCaughtUp, markEntries, type OtherReplicas, otherReplicasOf } from "./replica/completeness.ts";
-import { noLog } from "./requests/request_failures.ts";
+import { frozen, noLog } from "./requests/request_failures.ts";
 import { sleep } from "../system/clock.ts";
 
 /** Interval of updates while the node starts. */
 const UPDATE_MS = 50;
-/** Longest wait for what the other nodes of a single rack say: at the start, and after a handover. */
+/** Longest wait for what the other nodes of a single rack say: at the start, and after a move of keys. */
 const MEET_MS_MAX = 2_000;
+/** An update takes longer in a larger cluster, so announcements are collected for 1 ms per this many nodes. */
+const NODES_PER_MS = 32;
 
 async function hasKeys(datastore: LogDatastore): Promise<boolean> {
   let page: KeyPage | undefined;
@@ -68,25 +75,32 @@ export class Replication {
   ids: readonly number[] = [];
   /** The ring that requests use. With logs, all nodes begin to use a new one together. */
   topology: Topology;
+  /** See ModeKeeper. */
+  awaited: string | undefined;
+  isNewcomer = false;
   readonly copyPace: CopyPace;
   readonly #options: ReplicationOptions;
   readonly #parts: ReplicationParts;
   readonly #links: LogLinks;
   readonly #reports: LogReports;
   readonly #peers: LogPeers;
-  readonly #changes: ModeChanges;
+  readonly #modes: ModeKeeper;
   readonly #location: string;
   readonly #startedAt: number;
-  #announced = "";
-  /** The ring that the map got last. */
-  #mapped: Topology | "none" | undefined;
+  /** What the other nodes were told last. */
+  #announced: Announcement | undefined;
+  #cancelUpdate: (() => void) | undefined;
   #isInService = true;
   #isLeaving = false;
   #hasStarted = false;
-  #hasMap: boolean;
   #isClosed = false;
-  /** See HandoverState. */
-  #entered = 0;
+  /** The restarts of the datastore when the logs were frozen. After a further one, it may have other data. */
+  #restartsAtFreeze: number | undefined;
+  /** While clients wait for a change: the logs whose requests don't. */
+  #spared: readonly number[] | undefined;
+  /** What the datastores of the replicas ask about their ranges. */
+  #ranges = { isWhole: false, shares: new Map<number, number>() };
+  #isRemovingStrays = false;
   /** No logs start while an operator copies data to this node. */
   #isFilled = true;
   #startingDatastore: Promise<void> | undefined;
@@ -99,13 +113,11 @@ export class Replication {
   /** Requests that waited for a key in the former logs, and when they are moved at the latest. */
   #waiting: { readonly requests: readonly WaitingCommand[]; readonly until: number } | undefined;
   readonly #command = new BorrowedCommand();
-  readonly #strays = new StrayKeys();
 
   constructor(options: ReplicationOptions, parts: ReplicationParts, topology: Topology) {
     this.#options = options;
     this.#parts = parts;
     this.topology = topology;
-    this.#hasMap = parts.map.map !== undefined;
     this.copyPace = new CopyPace(options.copyRate);
     const { clock, tick, datastore } = parts;
     this.#location = locationOf(topology.local);
@@ -121,7 +133,7 @@ export class Replication {
         location: this.#location,
         address: topology.local,
         startedAt: this.#startedAt,
-        announcement: this.#changes.announcement,
+        announcement: this.#announced ?? this.#modes.announcement,
       }),
       commit() {
         const isWritten = datastore === undefined || datastore.commit();
@@ -141,29 +153,26 @@ export class Replication {
       links: this.#links,
       reports: this.#reports,
       now: () => clock.now(),
-      onAnnouncement: () => this.update(),
+      onAnnouncement: (announcement) => this.#onAnnouncement(announcement),
       runningLogs: () => this.#runningLogs,
     });
-    this.#changes = new ModeChanges({
+    this.#modes = new ModeKeeper({
+      isOrdered: options.offersLog,
+      movesKeys: this.#takesPart,
+      hasGossip: options.hasGossip,
+      startedAt: this.#startedAt,
+    }, {
       ...parts,
       peers: this.#peers,
-      isPossible: () => this.#isPossible,
-      // After a restart of the whole cluster, what a datastore has stored decides how the logs continue.
-      offersLog: () => options.offersLog && datastore?.storedLogs !== undefined && (this.hasLogs || this.#isFilled),
-      handsOver: options.offersLog && options.canChange && datastore !== undefined,
-      hasGossip: options.hasGossip,
+      status: () => this.#status,
       isLeaving: () => this.#isLeaving,
-      isComplete: () =>
-        this.#runningLogs?.areComplete ?? (this.#isDatastoreStarted && this.#isFilled && datastore!.isServing),
-      entered: () => this.#entered,
-      hasAllKeys: () => this.#runningLogs !== undefined && this.hasAllKeys,
-      hasMerged: () => (this.hasLogs || this.#isPossible) && this.#isMerged,
-      cluster: () => parts.map.cluster,
-      isFresh: () => this.#wasEmpty && parts.missedWrites() === 0,
-      startedAt: this.#startedAt,
-      storedMode: () => this.#storedMode,
-      isSettled: () => this.#runningLogs?.isSettled !== false,
-      hasPrimaries: () => this.#runningLogs?.hasPrimaries !== false,
+      modeOfLogs: () => this.#modeOfLogs,
+      logEnds: (plan) => this.#logEnds(plan),
+      onFrozen: () => this.#freeze(),
+      pauseClients: (kept) => this.#pause(kept),
+      isIdle: (kept) => kept.length > 0 ? this.#runningLogs!.isIdle(kept) : parts.isIdle(),
+      hasPrimaries: (kept) => this.#runningLogs?.hasPrimaries(kept) !== false,
+      drain: async () => this.#isDatastoreStarted && await datastore!.scanKeys(undefined, 1),
       update: () => this.update(),
       enter: (transition) => this.#enter(transition),
     }, topology);
@@ -174,24 +183,46 @@ export class Replication {
   }
 
   get hasLogs(): boolean {
-    return this.#changes.mode.phase !== Phase.None;
+    return this.#modes.mode.phase !== Phase.None;
   }
-  /** This node takes part in handovers; all nodes do. */
+  /** The members have agreed on a ring, which takes precedence over the seeds. */
+  get isAgreed(): boolean {
+    return isAgreed(this.#modes.mode);
+  }
+  /** This node can move keys in a single rack; all nodes can. */
   get handsOver(): boolean {
-    return this.#changes.handsOver;
+    return this.#modes.movesKeys;
   }
   get canHandOver(): boolean {
-    return this.#changes.canHandOver;
+    return this.#modes.movesKeys && this.#peers.allMoveKeys;
   }
   /** The ring that requests should use, if they don't yet, and why the change is stuck. */
   get change(): { readonly ring: Topology; readonly obstacle: string | undefined } | undefined {
-    const { known: ring, handover: { obstacle }, mode } = this.#changes;
-    const isPending = mode.next !== undefined ||
-      (mode.ring.length > 0 && ringId(this.topology.nodes) !== ringId(ring.nodes));
+    const { wishes: { ring }, obstacle, mode } = this.#modes;
+    const isPending = this.isFrozen || mode.next !== undefined ||
+      ringId(this.topology.nodes) !== ringId(ring.nodes);
     return isPending ? { ring, obstacle } : undefined;
   }
+  /** Its options and its datastore let it take part in changes of the ring, also without logs. */
+  get #takesPart(): boolean {
+    return this.#options.offersLog && this.#options.canChange && this.#parts.datastore !== undefined;
+  }
   get #isPossible(): boolean {
-    return this.#parts.datastore !== undefined && canShareLogs(this.#changes.known);
+    return this.#parts.datastore !== undefined && canShareLogs(this.#modes.wishes.ring);
+  }
+  get #status(): DataStatus {
+    const { datastore, missedWrites } = this.#parts;
+    const isServing = this.#isDatastoreStarted && this.#isFilled && datastore!.isServing;
+    // After a restart of the whole cluster, what a datastore has stored decides how the logs continue.
+    const isOffered = this.#options.offersLog && datastore?.storedLogs !== undefined &&
+      (this.hasLogs || this.#isFilled);
+    return {
+      offersLog: isOffered && this.#isPossible,
+      hasMerged: (this.hasLogs || this.#isPossible) && this.#isMerged,
+      isFresh: this.#wasEmpty && missedWrites() === 0,
+      hasAllKeys: this.#runningLogs !== undefined && this.hasAllKeys,
+      isComplete: isServing && this.#runningLogs?.areComplete !== false,
+    };
   }
   get #isMerged(): boolean {
     return this.#hasMerged || this.#parts.datastore?.isEmpty !== false;
@@ -206,10 +237,16 @@ export class Replication {
   get hasCaughtUp(): boolean {
     return this.#runningLogs?.replicas.every(hasCaughtUp) ?? !this.#mayMissLogs;
   }
+  /** It is getting its first ranges, or is about to. While an obstacle delays that, it only forwards requests. */
+  get isJoining(): boolean {
+    const { wishes: { ring, isDisplaced }, mode, obstacle } = this.#modes;
+    if (this.topology.local.tokens.length > 0 || ring.local.tokens.length === 0 || isDisplaced) return false;
+    return obstacle === undefined || includesPlace(mode.next, ring.local);
+  }
   /** It has started without logs, and the others may have some: none has said that it hasn't, and one may be running. */
   get #mayMissLogs(): boolean {
-    if (!this.#options.offersLog || !this.#isPossible || this.#changes.mode.number > 0) return false;
-    const others = this.#changes.known.nodes.slice(1);
+    if (!this.#options.offersLog || !this.#isPossible || this.#modes.mode.number > 0) return false;
+    const others = this.#modes.wishes.ring.nodes.slice(1);
     return !others.some((node) => this.#peers.announcementOf(node) !== undefined) && !this.#peers.hasOutsider &&
       !others.every(this.#parts.refusesConnections);
   }
@@ -220,7 +257,15 @@ export class Replication {
   }
   /** See RunningLogs. True without logs. */
   canServe(needsMajority: boolean): boolean {
-    return this.#runningLogs?.canServe(needsMajority) !== false;
+    const isStalled = this.isFrozen && !this.hasPausedClients;
+    return this.#runningLogs === undefined || (!isStalled && this.#runningLogs.canServe(needsMajority));
+  }
+  get hasPausedClients(): boolean {
+    return this.#spared !== undefined;
+  }
+  /** This node waits for a decision about the ring, and its logs of the ranges that would change are stopped. */
+  get isFrozen(): boolean {
+    return this.#modes.frozenLogs !== undefined;
   }
   /** One for each replica of this node that has a log and a vote. `isOwnComplete`: this node has all its keys. */
   get copies(): readonly (OtherReplicas & { readonly isOwnComplete: boolean })[] {
@@ -240,26 +285,29 @@ export class Replication {
   throttles(): boolean {
     return this.#runningLogs !== undefined && this.#runningLogs.requestBytes > this.#options.requestBytesMax / 2;
   }
-  /** Undefined if the request was planned before the ring changed. */
-  #logsFor(id: number): RunningLogs | undefined {
+  /** Fails if the request was planned before the ring changed, or while it isn't known whether it does. */
+  #logsFor(id: number): RunningLogs | Failure {
     const runningLogs = this.#runningLogs;
-    if (runningLogs?.coordinatorOf(id) === undefined) return undefined;
+    const coordinator = runningLogs?.coordinatorOf(id);
+    if (runningLogs === undefined || coordinator === undefined) return noLog;
+    if (coordinator.isFrozen) return frozen;
     this.#links.scheduleFlush();
     if (runningLogs.requestBytes > this.#options.requestBytesMax) this.#parts.onBusy(this);
     return runningLogs;
   }
   submit(id: number, command: ClientCommand, level: Consistency, sink: LogRequestSink): RequestId | undefined {
-    const runningLogs = this.#logsFor(id);
-    return runningLogs === undefined ? void sink.failed(noLog) : runningLogs.submit(id, command, level, sink);
+    const logs = this.#logsFor(id);
+    return logs instanceof Failure ? void sink.failed(logs) : logs.submit(id, command, level, sink);
   }
   send(id: number, request: Request, level: Consistency, sink: ReplySink, target: number): void {
-    const runningLogs = this.#logsFor(id);
-    if (runningLogs === undefined) sink.onFailure(target, noLog);
-    else runningLogs.submitBatched(id, this.#command.borrow(request), level, sink, target);
+    const logs = this.#logsFor(id);
+    if (logs instanceof Failure) sink.onFailure(target, logs);
+    else logs.submitBatched(id, this.#command.borrow(request), level, sink, target);
   }
   awaitLatestWrites(nodes: readonly number[], level: Consistency, done: (failure: Failure | undefined) => void): void {
     this.#links.scheduleFlush();
     if (this.#runningLogs === undefined) return done(noLog);
+    if (this.isFrozen) return done(frozen);
     awaitLatestWrites(this.#runningLogs, this.ids, this.topology, this.#peers.numberOf, nodes, level, done);
   }
   readsHere(id: number): boolean {
@@ -267,6 +315,11 @@ export class Replication {
   }
   leads(id: number): boolean {
     return this.#runningLogs?.coordinatorOf(id)?.replica?.isPrimary === true;
+  }
+  /** The last known primary of this datacenter, if it has the same one for all keys. */
+  get solePrimary(): TopologyNode | undefined {
+    const peer = this.ids.length === 1 ? this.#runningLogs?.coordinatorOf(this.ids[0]!)?.known.peer : undefined;
+    return peer === undefined ? undefined : this.topology.nodes.find((node) => this.#peers.numberOf(node) === peer);
   }
   cancel(id: number, request: RequestId): void {
     this.#links.scheduleFlush();
@@ -277,21 +330,19 @@ export class Replication {
 
   /** Connects to the other nodes. Settles when it is known if this node takes part in logs, or after `limitMs`. */
   async start(limitMs: number): Promise<void> {
-    this.#hasStarted = true;
-    this.update();
-    if (!this.#isPossible) await this.#meetOthers();
-    this.#changes.handover.hasMetOthers = true;
-    this.update();
-    if (!this.#options.offersLog || !this.#isPossible || this.#isDecided) return;
     const { clock } = this.#parts;
+    this.#hasStarted = true;
+    this.#modes.start();
+    this.update();
+    if (!this.#isPossible) return await this.#meetOthers();
+    if (!this.#options.offersLog) return;
     for (const startedAt = clock.now(); !this.#isDecided; this.update()) {
-      const { known } = this.#changes;
-      const live = this.#peers.liveOf(known);
       // If all are about to use logs, clients' writes would bypass them until then. Logs don't start without a node.
-      const areAllReady = live.length === known.nodes.length - 1 && live.every((node) => node?.offersLog === true) &&
-        this.#peers.areAllUp;
-      if (clock.now() - startedAt > limitMs * (areAllReady ? 5 : 1)) break;
-      await sleep(UPDATE_MS, this.#parts.clock);
+      const areAllReady = this.#modes.wishes.ring.nodes.slice(1).every((node) =>
+        this.#peers.presentAnnouncementOf(node)?.offersLog
+      );
+      if (clock.now() - startedAt > limitMs * (areAllReady && !this.isAgreed ? 5 : 1)) break;
+      await sleep(UPDATE_MS, clock);
     }
     // From now on, clients' writes bypass them.
     if (!this.hasLogs && this.#isDatastoreStarted) this.#parts.datastore!.deleteLogs();
@@ -300,19 +351,26 @@ export class Replication {
   async #meetOthers(): Promise<void> {
     const { clock } = this.#parts;
     const isKnown = () => {
-      const { listed, mode, handover: { ownKeys } } = this.#changes;
-      const isCurrent = this.#peers.present.every((node) => node.mode.number <= mode.number);
+      const { wishes: { listed }, mode, ownKeys } = this.#modes;
+      const isCurrent = this.#peers.all.every((node) => node.mode.number <= mode.number);
       return listed.nodes.length === 1 ||
         (this.#peers.haveAllSpoken && isCurrent && (ownKeys.wasAsked || mode.ring.length > 0));
     };
     for (const end = clock.now() + MEET_MS_MAX; this.canHandOver && !isKnown() && clock.now() < end; this.update()) {
-      await sleep(UPDATE_MS / 10, this.#parts.clock);
+      await sleep(UPDATE_MS / 10, clock);
     }
   }
+  /** This node knows the ring, and has its place in it, or gets its keys. */
   get #isDecided(): boolean {
-    const { mode: { phase, ring, next }, known } = this.#changes;
-    if (phase === Phase.None) return ring.length > 0;
-    return phase === Phase.Running && ringId(next ?? ring) === ringId(known.nodes);
+    const { mode, topology: { local } } = this.#modes;
+    return isAgreed(mode) && (includesPlace(mode.next ?? mode.ring, local) || mode.phase === Phase.None);
+  }
+  /** An operator says that this node, which is down, won't come back. Returns false if no ring was agreed on. */
+  giveUp(node: TopologyNode, losesKeys: boolean): boolean {
+    if (!this.isAgreed) return false;
+    this.#modes.wishes.giveUp(node, losesKeys);
+    this.update();
+    return true;
   }
   /** Tells another node to leave the ring. Returns false if it can't be told. */
   askToLeave(node: TopologyNode): boolean {
@@ -324,13 +382,14 @@ export class Replication {
     const { clock } = this.#parts;
     const isDue = () =>
       this.#isLeaving && this.change?.ring.local.tokens.length === 0 && this.topology.local.tokens.length > 0 &&
-      this.#peers.present.length > 0;
+      this.#peers.present.size > 0;
     if (isDue()) this.#parts.logger.notice("waiting until other nodes have the keys of this one", {});
     for (const end = clock.now() + limitMs; isDue() && clock.now() < end;) await sleep(UPDATE_MS, this.#parts.clock);
   }
   async close(): Promise<void> {
     this.#isClosed = true;
-    this.#changes.close();
+    this.#cancelUpdate?.();
+    this.#modes.close();
     this.#runningLogs?.stop();
     this.#runningLogs = undefined;
     await this.#peers.close();
@@ -340,9 +399,10 @@ export class Replication {
     if (this.#runningLogs === undefined) return undefined;
     return this.#reports.report(this.#runningLogs, this.ids, this.topology, this.#peers.numberOf);
   }
-  /** When the node was last heard over its link for logs, monotonic ms; -Infinity for never. */
+  /** When the node was last heard over its link for logs, or the end of its rest; monotonic ms, -Infinity for never. */
   heardAt(node: TopologyNode): number {
-    return this.#links.heardAt(this.#peers.numberOf(node));
+    const peer = this.#peers.numberOf(node);
+    return Math.max(this.#links.heardAt(peer), this.#runningLogs?.pace.restsUntil(peer) ?? -Infinity);
   }
   /**
    * What another datacenter lacks of the writes whose primary is this node. `cutMs`: how long ago it was cut off.
@@ -351,7 +411,7 @@ export class Replication {
   backlogOf(datacenter: string, cutMs: number): DatacenterBacklog | undefined {
     const runningLogs = this.#runningLogs;
     if (runningLogs === undefined) return undefined;
-    const peers = this.#peers.numbersIn(datacenter);
+    const peers = this.#peers.numbersIn((name) => name === datacenter);
     const backlogs = this.ids.flatMap((id) => {
       const replica = runningLogs.coordinatorOf(id)?.replica;
       const remote = replica?.isPrimary && replica.replicaSet.remote.find(({ peer }) => peers.includes(peer));
@@ -375,75 +435,57 @@ export class Replication {
 
   // ---- Changes
   useTopology(topology: Topology): void {
-    this.#changes.list(topology);
-    if (!this.#hasStarted) this.#changes.handover.held.presume(describeRing(topology));
+    this.#modes.wishes.list(topology);
     this.update();
   }
 
   /** The datastore commits the map, and the others hear of a new id. */
   onMapChange(): void {
     this.#links.scheduleFlush();
-    // A server that was down at the start has told the members only now.
-    if (!this.#hasMap) this.#changes.handover.held.presume(describeRing(this.#changes.listed));
-    this.#hasMap = true;
     if (this.#hasStarted) this.update();
   }
 
+  /** The next messages may be for the logs of a later mode. All else can wait for what the other nodes say. */
+  #onAnnouncement({ mode }: Announcement): void {
+    if (compareModes(mode, this.#modes.mode) > 0 || !haveSameOrigin(mode, this.#modes.mode)) return this.update();
+    this.#cancelUpdate ??= this.#parts.clock.after(Math.floor(this.topology.nodes.length / NODES_PER_MS), () => {
+      this.#cancelUpdate = undefined;
+      this.update();
+    });
+  }
   /** Connects to the nodes that have come up, and starts or ends the logs. To be called often. */
   update(): void {
-    if (this.#isClosed || this.#parts.map.refusal !== undefined) return;
-    const changes = this.#changes;
-    this.#peers.compareClusters(this.#parts.map);
+    const { map, datastore } = this.#parts;
+    if (this.#isClosed || map.isLocked) return;
+    const modes = this.#modes;
+    this.#peers.compareClusters(map, modes.mode);
     const isWanted = this.hasLogs || (this.#isPossible && this.#isOffered);
-    this.#peers.update([changes.listed, this.topology], isWanted || changes.handsOver);
-    this.#runningLogs?.usePeers(this.#peers.numbersIn(this.topology.local.datacenter));
-    changes.updateRings();
-    if (changes.topology !== this.topology) {
-      this.topology = changes.topology;
+    this.#peers.update([modes.wishes.listed, this.topology], isWanted || this.#takesPart);
+    this.#runningLogs?.usePeers(this.#homePeers);
+    modes.updateRings();
+    if (modes.topology !== this.topology || modes.awaited !== this.awaited || modes.isNewcomer !== this.isNewcomer) {
+      this.topology = modes.topology;
+      this.awaited = modes.awaited;
+      this.isNewcomer = modes.isNewcomer;
       this.#parts.onChange();
     }
-    this.#takeOverCopies();
-    if (!(isWanted || this.#expectsHandover) || this.#startDatastore()) changes.decide();
-    this.#updateMap();
+    // At rest, a single rack needs nothing of its datastore that logs need.
+    const needsDatastore = isWanted || (this.#takesPart && modes.expectsLogs);
+    if (needsDatastore ? this.#startDatastore() : this.#takesPart) modes.decide();
+    if (modes.mode.origin !== 0 && this.topology.local.tokens.length > 0) void map.found(modes.mode.origin);
     this.#announce();
-    this.#parts.datastore?.refuseLaterWrites?.(
+    datastore?.refuseLaterWrites?.(
       this.#peers.numbers.some((peer) => this.#peers.levelOf(peer) === ProtocolLevel.First),
     );
     if (this.#runningLogs !== undefined) this.#reportAndExpire(this.#runningLogs);
     this.#moveWaiting();
     this.#removeStrays();
   }
-  /** Gives the map the ring that the nodes have agreed on. */
-  #updateMap(): void {
-    const { map } = this.#parts;
+  /** The nodes that use the same logs as this one. */
+  get #homePeers(): readonly number[] {
     const { topology } = this;
-    const { number, phase, ring } = this.#changes.mode;
-    const isAgreed = ring.length > 0 && phase !== Phase.Merging;
-    const isLeaderless = ring.length === 0 && (number > 0 || this.#peers.hasOutsider);
-    const agreed = isAgreed ? topology : isLeaderless ? "none" : undefined;
-    if (agreed === undefined || map.map === undefined) return;
-    if (agreed !== this.#mapped) map.useRing(agreed === "none" ? [] : topology.owners);
-    this.#mapped = agreed;
-    if (!isAgreed || map.cluster !== NO_CLUSTER) return;
-    const [first, ...others] = topology.owners.toSorted((a, b) => locationOf(a) < locationOf(b) ? -1 : 1);
-    const hasNone = (node: TopologyNode) => this.#peers.presentAnnouncementOf(node)?.cluster === NO_CLUSTER;
-    if (first === topology.local && others.length > 0 && others.every(hasNone)) void map.found();
-  }
-  /** Until then, a single rack needs nothing of its datastore that logs need. */
-  get #expectsHandover(): boolean {
-    const { mode, known, handover, handsOver } = this.#changes;
-    if (!handsOver) return false;
-    const isChanging = (ring: number) => mode.ring.length > 0 && ring !== ringId(this.topology.nodes);
-    return handover.ownKeys.areCopies || isChanging(ringId(known.nodes)) ||
-      this.#peers.present.some((node) => node.mode.number > 0 || isChanging(node.ring));
-  }
-  /** No other node has the keys any more of which this one has copies. */
-  #takeOverCopies(): void {
-    const { handover: { ownKeys }, mode } = this.#changes;
-    if (!ownKeys.areCopies || this.hasLogs || !this.#isDatastoreStarted) return;
-    if (!mode.ring.some((node) => isSamePlace(node, this.topology.local))) return;
-    ownKeys.areCopies = false;
-    this.#parts.datastore!.deleteLogs();
+    const home = topology.homeOf(topology.local.datacenter);
+    return this.#peers.numbersIn((name) => topology.homeOf(name) === home);
   }
   /** Returns true when it has been started. */
   #startDatastore(): boolean {
@@ -459,172 +501,164 @@ export class Replication {
     this.update();
   }
   get #isOffered(): boolean {
-    return this.#options.offersLog || this.#peers.live.some((node) => node?.offersLog === true);
+    return this.#options.offersLog ||
+      this.#peers.all.some(({ offersLog, mode }) => offersLog || mode.phase !== Phase.None);
   }
   #announce(): void {
-    const { announcement } = this.#changes;
-    const text = JSON.stringify(announcement);
-    if (text === this.#announced) return;
-    this.#announced = text;
-    this.#links.announce(announcement);
+    const { announcement: value } = this.#modes;
+    if (this.#announced !== undefined && isRepetition(value, this.#announced)) return;
+    this.#announced = value;
+    this.#links.announce(value);
   }
 
-  /** After a restart of the whole cluster, the logs continue with what the datastores have stored. */
-  get #storedMode(): Mode | undefined {
-    const { known } = this.#changes;
+  /** Earlier versions stored no mode. The ids of their logs show it, if the seeds haven't changed. */
+  get #modeOfLogs(): Mode | undefined {
+    const { ring: wish } = this.#modes.wishes;
     const storedLogs = this.#parts.datastore?.storedLogs ?? [];
     if (storedLogs.length === 0 || !this.#isPossible) return undefined;
-    const mode = { number: Math.max(...storedLogs.map(startOf)), phase: Phase.Running, ring: describeRing(known) };
-    const own = this.#replicaSetsOf(known, mode).filter(({ replicas }) => replicas.includes(this.#self));
+    const number = Math.max(...storedLogs.map(startOf));
+    const mode = { ...NO_MODE, number, phase: Phase.Running, ring: ringOf(wish.owners) };
+    const own = this.#replicaSetsOf(wish, mode).filter(({ replicas }) => replicas.includes(this.#self));
     return own.length > 0 && own.every(({ id }) => storedLogs.includes(id)) ? mode : undefined;
   }
 
   get #self(): number {
     return this.#links.numberOf(this.#location);
   }
-  #replicaSetsOf(topology: Topology, { phase, number }: Pick<Mode, "phase" | "number">): readonly LogReplicaSet[] {
+  #replicaSetsOf(topology: Topology, mode: Mode): readonly LogReplicaSet[] {
     return topology.replicaSets.replicaSets.map((replicaSet) =>
-      logReplicaSetOf(replicaSet, topology, this.#peers.numberOf, number, phase === Phase.Merging)
+      logReplicaSetOf(replicaSet, topology, this.#peers.numberOf, mode, mode.phase === Phase.Merging)
     );
   }
 
-  #enter({ last, before, isPrepared, source }: Transition): void {
-    const { mode, topology, handover: { ownKeys } } = this.#changes;
-    const { clock, datastore, tokenOf } = this.#parts;
-    const former = { phase: last.phase, topology: before, ids: this.ids };
-    const initialKeys = source !== undefined
-      ? () => isSamePlace(source, topology.local) ? { type: "only", changed: undefined } as const : NO_KEYS
-      : isPrepared
-      ? findInitialKeys(topology, former, this.#runningLogs, tokenOf)
-      : () => undefined;
+  #pause(kept: readonly number[] | undefined): void {
+    if (kept === this.#spared || (kept?.length === 0 && this.#spared?.length === 0)) return;
+    this.#spared = kept;
+    const ids = new Set(kept);
+    const spares = (token: number) => ids.has(this.ids[this.topology.replicaSetOf(token).id]!);
+    this.#parts.holdRequests(kept && { spares: ids.size > 0 ? spares : undefined });
+  }
+  #logEnds({ mode, participants, isForced }: Plan): readonly LogEnd[] | undefined {
+    if (mode.ring.length === 0) return [];
+    if (this.#runningLogs === undefined) return mode.phase === Phase.None || this.#isDatastoreStarted ? [] : undefined;
+    const peers = new Set(participants.map((identity) => this.#links.numberOf(identity)));
+    const promotes = promotesLearners(this.#modes.mode, mode);
+    const needs = (peer: number, isLearner: boolean) => peers.has(peer) && (promotes || !isLearner);
+    return this.#runningLogs.findEnds(mode.kept ?? [], { needs, isForced });
+  }
+  #freeze(): void {
+    const { frozenLogs } = this.#modes;
+    if (this.#runningLogs === undefined) return;
+    this.#runningLogs.freeze(frozenLogs ?? []);
+    this.#restartsAtFreeze = frozenLogs && this.#parts.datastore!.restarts;
+    if (frozenLogs !== undefined) return;
+    this.#parts.datastore!.deleteLogs(new Set(this.ids));
+    this.#peers.resetAll("the change of the ring was cancelled");
+  }
+
+  #enter(transition: Transition): void {
+    const { mode, topology, frozenLogs } = this.#modes;
+    const { clock, logger, onChange } = this.#parts;
+    const initialKeys = this.#initialKeys(transition);
+    const logs = mode.phase === Phase.None ? [] : this.#replicaSetsOf(topology, mode);
+    const ids = logs.map(({ id }) => id);
+    // A node that has missed the change, or has missed that it failed, may have frozen logs that continue.
+    const wasThawed = transition.complete?.some((id) => ids.includes(id));
+    const waiting = this.#runningLogs?.keep(new Set(ids)) ?? [];
+    this.#runningLogs?.freeze([]);
+    this.#restartsAtFreeze = undefined;
     this.topology = topology;
-    const waiting = this.#runningLogs?.takeWaiting() ?? [];
-    this.#runningLogs?.stop();
-    this.#runningLogs = undefined;
+    this.awaited = undefined;
+    this.isNewcomer = false;
+    this.ids = ids;
+    this.#peers.update([this.#modes.wishes.listed, topology], true);
     this.#announce();
-    const isOwner = topology.local.tokens.length > 0;
-    const isJoining = !isOwner && mode.next?.some((node) => isSamePlace(node, topology.local)) === true;
-    // A node that was dropped while it was away may have the only copy of its keys.
-    const hasHandedOver = isPrepared && before.local.tokens.length > 0;
-    ownKeys.areCopies = !isOwner && (ownKeys.areCopies || isJoining || hasHandedOver);
-    const isHeld = mode.phase === Phase.None && mode.ring.length > 0;
-    if (mode.phase === Phase.None) this.#strays.reset(isHeld && (isOwner || ownKeys.areCopies) ? 0 : Infinity);
-    else if (last.phase === Phase.Running) this.#strays.ringChanged(clock.now());
-    // Logs of a handover that a restart has ended can have the same ids.
-    if (last.next !== undefined || (mode.next !== undefined && isPrepared)) datastore!.deleteLogs();
     if (mode.phase === Phase.None) this.#end();
-    else this.#startLogs(mode, initialKeys);
-    if (isJoining) this.#markAsJoining(mode);
-    reportMode(mode, last, before, topology, this.#parts.logger);
-    this.#noteEntered(mode.number, isHeld);
-    this.#parts.onChange();
+    else this.#startLogs(mode, logs, initialKeys);
+    if (frozenLogs !== undefined) this.#freeze();
+    if (wasThawed) this.#peers.resetAll("the logs are no longer frozen");
+    reportMode(mode, transition.last, transition.before, topology, logger);
+    onChange();
     this.#waiting = {
       requests: [...this.#waiting?.requests ?? [], ...waiting],
-      until: isHeld ? clock.now() + MEET_MS_MAX : 0,
+      until: mode.phase === Phase.None && isAgreed(mode) ? clock.now() + MEET_MS_MAX : 0,
     };
     this.#moveWaiting();
+  }
+  #initialKeys(transition: Transition): (replicaSet: ReplicaSet) => InitialKeys | undefined {
+    const { last, before, isPrepared, complete, source } = transition;
+    const { topology } = this.#modes;
+    if (source !== undefined) {
+      return () => isSamePlace(source, topology.local) ? { type: "only", changed: undefined } : NO_KEYS;
+    }
+    const [logs, ids, { restarts }] = [this.#runningLogs, this.ids, this.#parts.datastore!];
+    if (!isPrepared || restarts !== (this.#restartsAtFreeze ?? restarts)) return () => undefined;
+    return findInitialKeys(topology, {
+      phase: last.phase,
+      topology: before,
+      isComplete: (set) => logs === undefined || (complete?.includes(ids[set]!) ?? logs.isComplete(ids[set]!)),
+      changedKeys: (set) => logs!.changedKeys(ids[set]!),
+    });
   }
   /** A new owner that still has logs would refuse them. */
   #moveWaiting(): void {
     const waiting = this.#waiting;
-    if (waiting === undefined || (this.#parts.clock.now() < waiting.until && !this.#changes.haveAllEntered)) return;
+    if (waiting === undefined || (this.#parts.clock.now() < waiting.until && !this.#modes.haveAllEntered)) return;
     this.#waiting = undefined;
     this.#moved.move(waiting.requests);
   }
-  async #markAsJoining(mode: Mode): Promise<void> {
-    const datastore = this.#parts.datastore!;
-    markAsJoining(datastore);
-    // A server gets records in front of the commands of their tick, one of which deletes those of the former logs.
-    await datastore.scanKeys(undefined, 1);
-    if (this.#changes.mode === mode && !this.#isClosed) markAsJoining(datastore);
-  }
-  /** A server may still be running writes of the logs. Requests without logs use other connections. */
-  async #noteEntered(number: number, mustWait: boolean): Promise<void> {
-    if (mustWait) await this.#parts.datastore!.scanKeys(undefined, 1);
-    this.#entered = Math.max(this.#entered, number);
-    if (mustWait) this.update();
-  }
-  #startLogs(mode: Mode, initialKeys: (replicaSet: ReplicaSet) => InitialKeys | undefined): void {
+  #startLogs(
+    mode: Mode,
+    logs: readonly LogReplicaSet[],
+    initialKeys: (replicaSet: ReplicaSet) => InitialKeys | undefined,
+  ): void {
+    const { topology, ids } = this;
     const isMerging = mode.phase === Phase.Merging;
-    const logs = this.#replicaSetsOf(this.topology, mode);
-    this.ids = logs.map(({ id }) => id);
-    this.#parts.datastore!.deleteLogs(new Set(this.ids));
-    const peers = this.#peers.numbersIn(this.topology.local.datacenter);
+    const keys = new Map(topology.replicaSets.replicaSets.map((set, i) => [ids[i]!, initialKeys(set)]));
+    for (const id of [...this.#parts.datastore!.storedLogs ?? [], ...mode.kept ?? []]) keys.delete(id);
+    // A node that was killed while it entered the next mode may have stored logs of that one.
+    if (!this.isFrozen) this.#parts.datastore!.deleteLogs(new Set(ids));
     const replicas = logs.flatMap(membersOf);
     const isWhole = mode.next === undefined ? new Set(replicas).size === replicas.length : logs.length === 1;
-    const runningLogs = this.#runningLogs = this.#createRunningLogs(!isMerging && isWhole);
-    const { replicaSets } = this.topology.replicaSets;
-    const keys = new Map(replicaSets.map((replicaSet, i) => [this.ids[i]!, initialKeys(replicaSet)]));
-    runningLogs.start(this.#self, peers, logs, keys);
-    for (const peer of this.#peers.refusing) runningLogs.closed(peer);
+    const shares = new Map([...ownShares(topology)].map(([replicaSet, share]) => [ids[replicaSet]!, share]));
+    this.#ranges = { isWhole: isWhole && !isMerging, shares };
+    if (this.#runningLogs === undefined) {
+      this.#runningLogs = this.#createRunningLogs();
+      this.#runningLogs.start(this.#self, this.#homePeers, logs, keys);
+    } else {
+      this.#runningLogs.usePeers(this.#homePeers);
+      this.#runningLogs.use(logs, keys);
+    }
+    for (const peer of this.#peers.refusing) this.#runningLogs.closed(peer);
     this.#peers.askForStatuses();
-    if (isMerging) this.#merge(runningLogs, new Map(logs.map(({ id, replicas }) => [id, replicas[0]!])));
+    if (isMerging) this.#merge(new Map(logs.map(({ id, replicas }) => [id, replicas[0]!])));
   }
   #end(): void {
+    this.#runningLogs?.stop();
+    this.#runningLogs = undefined;
     this.#hasMerged = false;
-    this.ids = [];
     this.#parts.datastore?.deleteLogs();
   }
-  #createRunningLogs(isWhole: boolean): RunningLogs {
-    const { clock, random, datastore, protocol } = this.#parts;
-    const { timings, sizes } = this.#options;
-    const shares = new Map([...ownShares(this.topology)].map(([replicaSet, share]) => [this.ids[replicaSet]!, share]));
-    const isInService = () => this.#isInService;
-    const status = {
-      get isServing() {
-        return datastore!.isServing && isInService();
-      },
-      get restarts() {
-        return datastore!.restarts;
-      },
-      get patience() {
-        return datastore!.patience ?? 0;
-      },
-    };
-    return new RunningLogs({
-      clock,
-      tick: this.#links,
-      random,
+  #createRunningLogs(): RunningLogs {
+    return createRunningLogs(this.#options, this.#parts, {
       links: this.#links,
-      datastore: status,
-      datastoreOf: ({ id, remote }) =>
-        datastore!.openReplica({
-          replicaSet: id,
-          isWhole,
-          share: shares.get(id),
-          isShared: remote.length > 0,
-          owns: (key) => isWhole || this.#logOf(key) === id,
-        }),
-      timings,
-      sizes,
+      peers: this.#peers,
       copyPace: this.copyPace,
-      archive: this.#parts.archive,
-      keys: {
-        scan: async (replicaSet, cursor, count) => {
-          const { keys, cursor: next } = await datastore!.scanKeys(cursor, count);
-          return { keys: keys.filter(({ key }) => this.#logOf(encodeLatin1(key)) === replicaSet), cursor: next };
-        },
-        existsCommand: (key) => ({ ...datastore!.existsCommand(key), kind: CommandKind.Read }),
-        deleteCommand: (key) => datastore!.deleteCommand?.(key),
-      },
-      describe: this.#peers.describe,
-      levelOf: this.#peers.levelOf,
-      onDiscarded: (ids) => reportDiscarded(ids, this.#parts.logger),
-      onClockChange: (peer, ms, isFar) => reportClock(this.#peers.describe(peer).name, ms, isFar, this.#parts.logger),
-      isError: (bytes, start, end) => protocol.isError(bytes, start, end),
-      lateForm: (effect) => protocol.lateEffects?.lateForm(effect) ?? effect,
-      keysOf: (effect) => protocol.lateEffects?.keysOf(effect) ?? [],
-      isFull: (error) => protocol.readOutage(error)?.kinds === Kinds.Writes,
+      isInService: () => this.#isInService,
+      isWhole: () => this.#ranges.isWhole && !this.#modes.hasStrays,
+      shareOf: (id) => this.#ranges.shares.get(id),
+      logOf: (key) => this.#logOf(key),
     });
   }
   #logOf(key: Uint8Array): number {
     return this.ids[this.topology.replicaSetOf(this.#parts.tokenOf(key)).id]!;
   }
 
-  #merge(runningLogs: RunningLogs, preferred: ReadonlyMap<number, number>): void {
+  #merge(preferred: ReadonlyMap<number, number>): void {
     if (this.#isMerged) return;
     const self = this.#self;
-    const isCancelled = () => this.#runningLogs !== runningLogs;
+    const { ids } = this;
+    const isCancelled = () => this.ids !== ids || this.#isClosed;
     const merged = mergeKeys({
       datastore: this.#parts.datastore!,
       run: (key, command, level) =>
@@ -648,17 +682,25 @@ export class Replication {
     this.#reports.share(runningLogs, this.ids, this.#peers.numbers);
     this.#logRemovedKeys(runningLogs);
   }
-  #removeStrays(): void {
-    const { clock, datastore, tokenOf } = this.#parts;
-    if (!this.#strays.areDue(clock.now())) return;
-    if (this.hasLogs ? !haveAllKeys(this.report()!) : !this.#changes.haveAllEntered) return;
-    this.#strays.remove(datastore!, (key) => {
-      const { nearest, learners } = this.topology.replicaSetOf(tokenOf(key));
-      return nearest.includes(0) || learners?.includes(0) === true;
-    });
+  async #removeStrays(): Promise<void> {
+    const { datastore, tokenOf } = this.#parts;
+    const modes = this.#modes;
+    if (!modes.hasStrays || this.#isRemovingStrays || this.isFrozen || !this.#startDatastore()) return;
+    if (!modes.haveAllEntered || (this.hasLogs && !haveAllKeys(this.report()!))) return;
+    this.#isRemovingStrays = true;
+    // A server takes a while. If the ring changes meanwhile, other keys are left over, and some may be needed again.
+    const { number } = modes.mode;
+    const isCurrent = () => modes.mode.number === number;
+    const removing = removeStrays(
+      datastore!,
+      (key) => isCurrent() && !hasCopy(this.topology.replicaSetOf(tokenOf(key))),
+    );
     if (!this.hasLogs) datastore!.deleteLogs();
+    if (await removing && isCurrent()) modes.hasStrays = false;
+    this.#isRemovingStrays = false;
   }
   #logRemovedKeys(runningLogs: RunningLogs): void {
+    if (this.hasPausedClients || this.isFrozen) return;
     const logOf = ({ key }: KeyName) => this.#logOf(encodeLatin1(key));
     logRemovedKeys(
       this.#parts.datastore!,

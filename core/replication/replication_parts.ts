@@ -10,7 +10,12 @@ import type { MapKeeper } from "./membership/map_keeper.ts";
 import type { LogTimings } from "./log_node.ts";
 import type { LogSizes } from "./log_sizes.ts";
 import type { LogPeersParts } from "./cluster/log_peers.ts";
-import type { ModeParts } from "./cluster/mode_changes.ts";
+import type { ModeParts } from "./membership/mode_keeper.ts";
+
+export interface RangeHold {
+  /** True for the tokens of keys whose requests needn't wait. Undefined if all requests do. */
+  readonly spares: ((token: number) => boolean) | undefined;
+}
 
 export interface ReplicationOptions {
   /** `replication: ordered`. */
@@ -29,9 +34,9 @@ export interface ReplicationOptions {
 export interface ReplicationParts extends
   Pick<
     LogPeersParts,
-    "isUp" | "isReady" | "isForeign" | "lacksHandover" | "onAskedToLeave" | "connect" | "onHandshake"
+    "isUp" | "isReady" | "isForeign" | "reportsMoves" | "onAskedToLeave" | "connect" | "onHandshake"
   >,
-  Pick<ModeParts, "pauseClients" | "repair"> {
+  Pick<ModeParts, "repair" | "isContacted"> {
   readonly clock: Clock;
   readonly tick: Tick;
   readonly random: Random;
@@ -51,6 +56,8 @@ export interface ReplicationParts extends
   missedWrites(): number;
   /** No request of this node's clients is in flight, except for those that wait for a key. */
   isIdle(): boolean;
+  /** Lets clients' next requests wait; undefined to let them continue. */
+  holdRequests(hold: RangeHold | undefined): void;
   /** The topology has changed, or replica sets have got logs, or have them no longer. */
   onChange(): void;
   /** What clients are told in this tick isn't on the disk: they must not get it. */

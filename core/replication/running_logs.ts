@@ -29,10 +29,13 @@ import {
   type LogTimings,
   membersOf,
 } from "./log_node.ts";
+import type { LogEnd } from "./membership/announcement.ts";
+import { type Ending, findLogEnd } from "./replica/log_end.ts";
 import { LogReplica } from "./replica/log_replica.ts";
 import { checkSizes, type LogSizes } from "./log_sizes.ts";
 import type { LogRequestSink, WaitingCommand } from "./requests/pending_request.ts";
 import type { Heartbeat, Message } from "./messages/messages.ts";
+import { HeartbeatPace } from "./messages/heartbeat_pace.ts";
 import { PeerStates } from "./messages/peer_states.ts";
 import { Transfers } from "./messages/large_messages.ts";
 
@@ -92,7 +95,7 @@ export class RunningLogs implements LogNode, Flushable {
   readonly #options: RunningLogsOptions;
   readonly #memory: LogMemory;
   readonly #replicaSets = new IdMap<LogCoordinator>();
-  readonly #replicas: LogReplica[] = [];
+  #replicas: readonly LogReplica[] = [];
   #requestCount = 0;
   #datastoreRestarts: number;
   #isStopped = false;
@@ -109,6 +112,7 @@ export class RunningLogs implements LogNode, Flushable {
   /** Nodes of other datacenters that have replicas of the same replica sets. */
   #remotePeers: readonly number[] = [];
   readonly #states: PeerStates;
+  readonly pace: HeartbeatPace;
   readonly #transfers: Transfers;
 
   constructor(options: RunningLogsOptions) {
@@ -118,7 +122,8 @@ export class RunningLogs implements LogNode, Flushable {
     this.sizes = checkSizes(sizes);
     this.keys = options.keys;
     this.copyPace = options.copyPace ?? new CopyPace();
-    this.#states = new PeerStates(timings.primaryTimeout);
+    this.pace = new HeartbeatPace(timings);
+    this.#states = new PeerStates(timings.primaryTimeout, this.pace);
     this.#transfers = new Transfers(options.links);
     this.random = random;
     this.timestamps = new HybridClock(clock);
@@ -146,34 +151,74 @@ export class RunningLogs implements LogNode, Flushable {
     assert(this.#stopTimer === undefined, "the logs start once");
     this.self = self;
     this.peers = peers;
+    for (const peer of peers) this.#states.heard(peer, this.now);
+    this.use(replicaSets, keys);
+    this.#scheduleTimer(this.random.next() * this.timings.heartbeatInterval);
+  }
+  /** Ends all logs but these. Returns the requests that waited for a key in them. */
+  keep(ids: ReadonlySet<number>): WaitingCommand[] {
+    const ending = [...this.#replicaSets.values()].filter(({ replicaSet }) => !ids.has(replicaSet.id));
+    const waiting = ending.flatMap((coordinator) => coordinator.takeWaiting());
+    for (const coordinator of ending) {
+      coordinator.stop();
+      coordinator.replica?.end();
+      this.#replicaSets.delete(coordinator.replicaSet.id);
+    }
+    this.#replicas = this.#replicas.filter(({ replicaSet }) => ids.has(replicaSet.id));
+    return waiting;
+  }
+  /** Begins those of these logs that aren't running. */
+  use(replicaSets: readonly LogReplicaSet[], keys: ReadonlyMap<number, InitialKeys | undefined>): void {
+    const { self } = this;
+    this.wake();
     const own = replicaSets.filter(({ replicas }) => replicas.includes(self));
     this.#remotePeers = [...new Set(own.flatMap(({ remote }) => remote.map(({ peer }) => peer)))];
-    for (const peer of [...peers, ...this.#remotePeers]) this.#states.heard(peer, this.now);
+    for (const peer of this.#remotePeers) this.#states.add(peer, this.now);
+    const members = replicaSets.map(membersOf).filter((members) => members.includes(self));
+    this.pace.neighbors = new Set([...members.flat(), ...this.#remotePeers]);
+    for (const peer of this.pace.neighbors) this.pace.watch(peer, this.now);
     for (const replicaSet of replicaSets) {
+      if (this.#replicaSets.get(replicaSet.id) !== undefined) continue;
       const coordinator = new LogCoordinator(this, replicaSet);
       this.#replicaSets.set(replicaSet.id, coordinator);
       if (!membersOf(replicaSet).includes(self)) continue;
       const datastore = this.#options.datastoreOf(replicaSet);
-      coordinator.replica = new LogReplica(this, replicaSet, datastore, this.#memory, coordinator);
-      this.#replicas.push(coordinator.replica);
+      const replica = coordinator.replica = new LogReplica(this, replicaSet, datastore, this.#memory, coordinator);
+      this.#replicas = [...this.#replicas, replica];
+      if (this.isDatastoreDown) replica.datastoreDown();
       const initial = keys.get(replicaSet.id);
-      if (initial !== undefined) coordinator.replica.log.begin(initial);
+      if (initial === undefined) continue;
+      replica.log.begin(initial);
+      // Clients are waiting for the first primary.
+      if (initial.type === "shared" && replicaSet.replicas[0] === self) this.after(0, () => replica.election.start());
     }
-    this.#scheduleTimer(this.random.next() * this.timings.heartbeatInterval);
+  }
+  /** These logs drop their messages, and do nothing by themselves. When others thaw, all links have to begin again. */
+  freeze(ids: readonly number[]): void {
+    for (const coordinator of this.#replicaSets.values()) {
+      coordinator.isFrozen = ids.includes(coordinator.replicaSet.id);
+    }
+  }
+  #others(kept: readonly number[]): LogCoordinator[] {
+    const ids = new Set(kept);
+    return [...this.#replicaSets.values()].filter(({ replicaSet }) => !ids.has(replicaSet.id));
+  }
+  /** No request is in flight, except in these logs, and except for those that wait for a key. */
+  isIdle(kept: readonly number[]): boolean {
+    return this.#others(kept).every(({ isIdle }) => isIdle);
   }
   /** To be called when other nodes have joined the datacenter, or left it. */
   usePeers(peers: readonly number[]): void {
     this.peers = peers;
     for (const peer of peers) this.#states.add(peer, this.now);
   }
-  /** All replicas of the replica sets that this node leads have their entries, and it follows the other primaries. */
-  get isSettled(): boolean {
-    return this.isDatastoreDown || this.#replicas.every((replica) => {
-      const { isPrimary, role: { joinedEpoch }, primary, replicaSet, datacenters, log } = replica;
-      if (!isPrimary) return joinedEpoch >= 0 || replica.isLearner;
-      const isKnown = replicaSet.remote.length === 0 || datacenters.streams.haveAll(log.version.ids);
-      return primary.followers.replicated === log.end && isKnown;
-    });
+  /** The ends of the logs that the next mode builds on; undefined until all of them are settled. */
+  findEnds(kept: readonly number[], ending: Ending): readonly LogEnd[] | undefined {
+    this.wake();
+    const ends = this.#others(kept).flatMap(({ replica }) => replica ?? [])
+      .filter(({ isLearner }) => ending.needs(this.self, isLearner))
+      .map((replica) => findLogEnd(replica, ending));
+    return ends.every((end) => end !== undefined) ? ends : undefined;
   }
   /** The largest difference between this node's clock and that of a node that is up, ms. */
   get clockOffsetMs(): number {
@@ -190,8 +235,9 @@ export class RunningLogs implements LogNode, Flushable {
       !(needsMajority && (replica?.isPrimary ? replica.log.epoch.isDegraded : statuses.isDegraded(known.peer)))
     );
   }
-  get hasPrimaries(): boolean {
-    return [...this.#replicaSets.values()].every(({ known }) => known.live !== undefined);
+  /** All logs but these have primaries. */
+  hasPrimaries(kept: readonly number[]): boolean {
+    return this.#others(kept).every(({ known }) => known.live !== undefined);
   }
   /** This node has all keys of the replica set. */
   isComplete(replicaSet: number): boolean {
@@ -199,18 +245,12 @@ export class RunningLogs implements LogNode, Flushable {
     return replica !== undefined && !this.isDatastoreDown && !replica.log.isCopying &&
       (replica.isPrimary || (replica.role.joinedEpoch >= 0 && replica.log.canVote));
   }
-  /** All replicas of this node are complete, and so are the learners that follow it. */
   get areComplete(): boolean {
-    return this.#replicas.every(({ replicaSet: { id, learners = [] }, isPrimary, primary: { followers } }) =>
-      this.isComplete(id) && (!isPrimary || learners.every((peer) => followers.isComplete(peer) && !this.isDown(peer)))
-    );
+    return this.#replicas.every(({ replicaSet }) => this.isComplete(replicaSet.id));
   }
   /** The names of the keys that changed since the log of the replica set began; undefined if they aren't known. */
   changedKeys(replicaSet: number): ReadonlySet<string> | undefined {
     return this.#replicaSets.get(replicaSet)?.replica?.log.changedKeys(0);
-  }
-  takeWaiting(): WaitingCommand[] {
-    return [...this.#replicaSets.values()].flatMap((coordinator) => coordinator.takeWaiting());
   }
   /** Fails all requests. What arrives later is ignored. */
   stop(): void {
@@ -311,7 +351,9 @@ export class RunningLogs implements LogNode, Flushable {
   #tick(): void {
     const { patience = 0 } = this.#options.datastore;
     if (this.#datastoreSilence > Math.max(this.timings.primaryTimeout / 2, patience)) this.#setDatastoreDown(true);
-    this.#sendHeartbeats();
+    const isDown = (peer: number) => this.isDown(peer);
+    this.pace.findLosses(this.peers, isDown, this.now);
+    this.#sendHeartbeats(false);
     // To log what a long script has changed can block this node, too. By then it is too late to say so.
     const worksLong = patience > 0 && !this.isDatastoreDown && this.#datastoreSilence >= this.timings.heartbeatInterval;
     if (worksLong || this.#worksLong) {
@@ -319,17 +361,21 @@ export class RunningLogs implements LogNode, Flushable {
     }
     this.#worksLong = worksLong;
     this.#transfers.tick(this.peers, this.now, this.timings.heartbeatInterval);
-    const isDown = (peer: number) => this.isDown(peer);
-    for (const coordinator of this.#replicaSets.values()) coordinator.resend(isDown);
-    for (const replica of this.#replicas) replica.tick();
+    for (const coordinator of this.#replicaSets.values()) if (!coordinator.isFrozen) coordinator.resend(isDown);
+    for (const replica of this.#replicas) if (!replica.coordinator.isFrozen) replica.tick();
     this.#trimLogs();
   }
-  #sendHeartbeats(): void {
-    const { isDatastoreDown, timestamps: { wall } } = this;
-    for (const peer of [...this.peers, ...this.#remotePeers]) {
-      const clock = this.clocks.readingFor(peer, wall);
-      this.#options.links.sendHeartbeat(peer, { type: "heartbeat", isDatastoreDown, clock });
-    }
+  /** `isUrgent`: also to the nodes whose next one isn't due. */
+  #sendHeartbeats(isUrgent: boolean): void {
+    for (const peer of this.peers) this.#sendHeartbeat(peer, isUrgent);
+    for (const peer of this.#remotePeers) this.#sendHeartbeat(peer, isUrgent);
+  }
+  #sendHeartbeat(peer: number, isUrgent: boolean): void {
+    const pace = this.pace.next(peer, this.peers.length, this.now, isUrgent);
+    if (pace === undefined) return;
+    const clock = this.clocks.readingFor(peer, this.timestamps.wall);
+    const heartbeat = { type: "heartbeat", isDatastoreDown: this.isDatastoreDown, clock, pace } as const;
+    this.#options.links.sendHeartbeat(peer, heartbeat, this.pace.restsUntil(peer));
   }
 
   schedule(item: Flushable): void {
@@ -371,7 +417,7 @@ export class RunningLogs implements LogNode, Flushable {
       if (isDown) replica.datastoreDown();
       else replica.datastoreUp();
     }
-    this.#sendHeartbeats();
+    this.#sendHeartbeats(true);
   }
 
   // ---- Peers
@@ -385,6 +431,8 @@ export class RunningLogs implements LogNode, Flushable {
     return this.#options.links.sentBytes(peer);
   }
   send(peer: number, replicaSet: LogReplicaSet, message: Message): void {
+    // A status goes to all nodes, and asks for nothing.
+    if (message.type !== "status") this.pace.watch(peer, this.now);
     this.#options.links.send(peer, replicaSet.id, message);
   }
   onDiscarded(ids: readonly EntryId[]): void {
@@ -399,6 +447,7 @@ export class RunningLogs implements LogNode, Flushable {
     if (this.#isStopped) return;
     this.#heard(peer);
     this.#transfers.onMessage(peer);
+    this.pace.forget(peer);
     if (this.peers.includes(peer)) { for (const coordinator of this.#replicaSets.values()) coordinator.opened(peer); }
     else for (const { datacenters } of this.#replicas) datacenters.opened(peer);
   }
@@ -412,6 +461,7 @@ export class RunningLogs implements LogNode, Flushable {
     if (this.#isStopped) return;
     this.wake();
     this.#states.refused(peer);
+    this.pace.forget(peer);
     this.#lost(peer);
   }
   #lost(peer: number): void {
@@ -431,13 +481,14 @@ export class RunningLogs implements LogNode, Flushable {
   isTransferring(peer: number): boolean {
     return this.#transfers.has(peer);
   }
-  onHeartbeat(peer: number, { isDatastoreDown, clock }: Heartbeat): void {
+  onHeartbeat(peer: number, { isDatastoreDown, clock, pace }: Heartbeat): void {
     if (this.#isStopped) return;
     this.#heard(peer);
     this.#transfers.onMessage(peer);
+    if (this.pace.receive(peer, pace, this.now)) this.#sendHeartbeat(peer, true);
     if (clock !== undefined) this.clocks.receive(peer, clock, this.timestamps.wall);
     if (this.#states.setDatastore(peer, !isDatastoreDown, this.now)) this.#lost(peer);
-    for (const coordinator of this.#replicaSets.values()) coordinator.statuses.consider(peer);
+    for (const { statuses, isFrozen } of this.#replicaSets.values()) if (!isFrozen) statuses.consider(peer);
   }
   onPause(peer: number, ms: number): void {
     if (this.#isStopped) return;
@@ -465,7 +516,7 @@ export class RunningLogs implements LogNode, Flushable {
     this.#heard(peer);
     this.#transfers.onMessage(peer);
     const coordinator = this.#replicaSets.get(replicaSet);
-    if (coordinator === undefined) return;
+    if (coordinator === undefined || coordinator.isFrozen) return;
     if (!this.peers.includes(peer)) return coordinator.replica?.datacenters.receive(peer, message);
     switch (message.type) {
       case "request":
@@ -476,6 +527,10 @@ export class RunningLogs implements LogNode, Flushable {
         return coordinator.onReply(peer, message);
       case "replies":
         return coordinator.onReplies(peer, message);
+      case "appendOwn":
+        return coordinator.onAppendOwn(peer, message);
+      case "readOwn":
+        return coordinator.onReadOwn(peer, message);
       case "read":
         return coordinator.onRead(peer, message);
       case "busy":

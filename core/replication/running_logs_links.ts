@@ -10,7 +10,8 @@ import type { Heartbeat, Message } from "./messages/messages.ts";
 export interface RunningLogsLinks {
   /** Does nothing if there is no connection. All messages of a tick leave together. `replicaSet`: its id, 48 bits. */
   send(peer: number, replicaSet: number, message: Message): void;
-  sendHeartbeat(peer: number, heartbeat: Heartbeat): void;
+  /** `restsUntil`: the peer has said that it sends none before this time. */
+  sendHeartbeat(peer: number, heartbeat: Heartbeat, restsUntil: number): void;
   /** This node may be silent for `ms`; 0 when that has ended. */
   sendPause(peer: number, ms: number): void;
   /** Bytes that wait for this peer. */

@@ -84,9 +84,23 @@ export interface ReplicaSet {
   readonly learners?: readonly number[];
 }
 
+/** True if this node has a copy of its keys, or is getting one. */
+export function hasCopy({ nearest, learners }: ReplicaSet): boolean {
+  return nearest.includes(0) || learners?.includes(0) === true;
+}
+
 /** What the table needs of a rack of the topology. */
 interface Rack {
+  readonly datacenter: string;
   readonly ring: Ring;
+}
+
+/** Keys are moving to another ring. */
+export interface Move {
+  /** Its racks. They cut the ranges further. */
+  readonly racks: readonly Rack[];
+  /** Owners whose copies no longer count. A range that had no others begins empty at its next owners. */
+  readonly excluded: readonly number[];
 }
 
 export class ReplicaSetTable {
@@ -98,22 +112,26 @@ export class ReplicaSetTable {
   readonly #ends: Uint32Array;
   readonly #replicaSetOf: Int32Array;
 
-  /**
-   * Racks are in order of nearness. Those without a token own nothing, and are left out. `nextRacks`: those of the ring
-   * to which keys move. They cut the ranges further.
-   */
-  constructor(localRacks: readonly Rack[], remoteRacks: readonly (readonly Rack[])[], nextRacks: readonly Rack[] = []) {
+  /** Racks are in order of nearness. Those without a token own nothing, and are left out. */
+  constructor(localRacks: readonly Rack[], remoteRacks: readonly (readonly Rack[])[], move?: Move) {
+    const { racks: nextRacks = [], excluded = [] } = move ?? {};
     const racks = [...localRacks, ...remoteRacks.flat(), ...nextRacks];
     const ends = [...new Set(racks.flatMap((rack) => [...rack.ring.tokens]))].sort((a, b) => a - b);
     const ids = new Map<string, number>();
     const replicaSets: ReplicaSet[] = [];
     const ownersAt = (some: readonly Rack[], token: number) =>
       some.filter((rack) => rack.ring.size > 0).map((rack) => rack.ring.owner(token));
+    const votersAt = (some: readonly Rack[], token: number) => {
+      const owners = ownersAt(some, token);
+      const isLost = owners.length > 0 && owners.every((node) => excluded.includes(node));
+      const heirs = nextRacks.filter(({ datacenter }) => isLost && datacenter === some[0]!.datacenter);
+      return [...owners, ...ownersAt(heirs, token)].filter((node) => !excluded.includes(node));
+    };
     this.#ends = Uint32Array.from(ends);
     // Without any token there is one range without an owner.
     this.#replicaSetOf = Int32Array.from(ends.length > 0 ? ends : [0], (end) => {
-      const local = ownersAt(localRacks, end);
-      const remote = remoteRacks.map((some) => ownersAt(some, end)).filter((owners) => owners.length > 0);
+      const local = votersAt(localRacks, end);
+      const remote = remoteRacks.map((some) => votersAt(some, end)).filter((owners) => owners.length > 0);
       const nearest = [...local, ...remote.flat()];
       const learners = ownersAt(nextRacks, end).filter((node) => !nearest.includes(node));
       const name = [local, ...remote, learners].join("/");

@@ -14,7 +14,7 @@
  * So a lost rack isn't replaced by the same one everywhere. The preferred rack gets the writes for its datacenter, and
  * forwards them. It is the one that C Dynomite selects.
  */
-import { type ReplicaSet, ReplicaSetTable } from "./replica_set.ts";
+import { type Move, type ReplicaSet, ReplicaSetTable } from "./replica_set.ts";
 import { Ring } from "./ring.ts";
 
 /** A node as the configuration, a seeds provider or gossip describes it. */
@@ -68,34 +68,42 @@ export class Topology {
   /** Racks of each other datacenter, the preferred one first. */
   readonly remoteRacks: readonly (readonly Rack[])[];
   readonly replicaSets: ReplicaSetTable;
-  readonly #nextRacks: readonly Pick<Rack, "ring">[];
+  /** The nodes that own tokens. */
+  readonly owners: readonly TopologyNode[];
+  /** The nodes that own tokens, without those whose copies no longer count. */
+  readonly voters: readonly TopologyNode[];
+  readonly #move: Move | undefined;
+  /** The datacenters of the voters, sorted. */
+  readonly #homes: readonly string[];
 
-  /** `nextRacks`: those of the ring to which keys move. */
   constructor(
     version: number,
     nodes: readonly TopologyNode[],
     datacenters: readonly Datacenter[],
-    nextRacks: readonly Pick<Rack, "ring">[] = [],
+    move?: Move,
   ) {
     this.version = version;
     this.nodes = nodes;
-    this.#nextRacks = nextRacks;
+    this.#move = move;
+    this.owners = nodes.filter(({ tokens }) => tokens.length > 0);
+    this.voters = this.owners.filter(({ index }) => !move?.excluded.includes(index));
+    this.#homes = [...new Set(this.voters.map(({ datacenter }) => datacenter))].sort();
     this.local = nodes[0]!;
     this.datacenters = datacenters;
     const [here, ...others] = datacenters;
     const own = here!.racks.findIndex(({ name }) => name === this.local.rack);
     this.localRacks = startingAt(here!.racks, own);
     this.remoteRacks = others.map(({ racks }) => startingAt(racks, own % racks.length));
-    this.replicaSets = new ReplicaSetTable(this.localRacks, this.remoteRacks, nextRacks);
+    this.replicaSets = new ReplicaSetTable(this.localRacks, this.remoteRacks, move);
   }
 
-  /** The nodes that own tokens. */
-  get owners(): readonly TopologyNode[] {
-    return this.nodes.filter(({ tokens }) => tokens.length > 0);
+  /** The datacenter whose logs the nodes of this one use: itself, or the first one while it has no copies of its own. */
+  homeOf(datacenter: string): string {
+    return this.#homes.includes(datacenter) ? datacenter : this.#homes[0] ?? datacenter;
   }
   /** Returns the same ring with this version. */
   withVersion(version: number): Topology {
-    return version === this.version ? this : new Topology(version, this.nodes, this.datacenters, this.#nextRacks);
+    return version === this.version ? this : new Topology(version, this.nodes, this.datacenters, this.#move);
   }
   /** Returns the owners of keys with this token. */
   replicaSetOf(token: number): ReplicaSet {
@@ -105,7 +113,8 @@ export class Topology {
 
 /**
  * Builds a topology. `seeds` can contain this node, and duplicates: nodes with the same datacenter, rack and tokens are
- * one node. `next`: the nodes of the ring to which keys move; each is `self` or one of `seeds`.
+ * one node. `move.next`: the nodes of the ring to which keys move. `move.excluded`: owners whose copies don't count
+ * meanwhile. Each of these is `self` or one of `seeds`.
  *
  * ```ts
  * import { assertEquals } from "@std/assert";
@@ -127,12 +136,15 @@ export function buildTopology(
   version: number,
   self: NodeDescription,
   seeds: readonly NodeDescription[],
-  next: readonly Place[] = [],
+  move: { readonly next?: readonly Place[] | undefined; readonly excluded?: readonly Place[] | undefined } = {},
 ): Topology {
-  const nodes: TopologyNode[] = [{ ...self, index: 0 }];
-  for (const seed of seeds) {
-    if (!nodes.some((node) => isSamePlace(node, seed))) nodes.push({ ...seed, index: nodes.length });
+  const keyOf = ({ datacenter, rack, tokens, claimed = tokens }: Place) =>
+    JSON.stringify([datacenter, rack, claimed.toSorted((a, b) => a - b)]);
+  const byPlace = new Map<string, TopologyNode>();
+  for (const node of [self, ...seeds]) {
+    if (!byPlace.has(keyOf(node))) byPlace.set(keyOf(node), { ...node, index: byPlace.size });
   }
+  const nodes = [...byPlace.values()];
   const names = [...new Set(nodes.map((node) => node.datacenter))].sort();
   names.splice(names.indexOf(self.datacenter), 1);
   const datacenters = [self.datacenter, ...names].map((name) => {
@@ -140,10 +152,15 @@ export function buildTopology(
     const racks = [...new Set(members.map((node) => node.rack))].sort();
     return { name, racks: racks.map((rack) => buildRack(name, rack, members.filter((node) => node.rack === rack))) };
   });
-  const owners = next.map((place) => ({ ...nodes.find((node) => isSamePlace(node, place))!, tokens: place.tokens }));
+  if (move.next === undefined) return new Topology(version, nodes, datacenters);
+  const excluded = nodes.filter((node) => move.excluded?.some((other) => sharesToken(node, other)));
+  const owners = move.next.map((place) => ({
+    ...byPlace.get(keyOf(place))!,
+    tokens: place.tokens,
+  }));
   const nextRacks = [...Map.groupBy(owners, ({ datacenter, rack }) => `${datacenter}/${rack}`).values()]
     .map((members) => buildRack(members[0]!.datacenter, members[0]!.rack, members));
-  return new Topology(version, nodes, datacenters, nextRacks);
+  return new Topology(version, nodes, datacenters, { racks: nextRacks, excluded: excluded.map(({ index }) => index) });
 }
 
 /** The circle of racks, from this index on. */

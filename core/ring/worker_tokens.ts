@@ -6,7 +6,8 @@
  *     workers    ---- 100 A ------ 200 B3 ------ 300 B2 ---- 400 B1 ---
  *
  * The first worker has the machine's own tokens and port, and the others the ports that follow. Every node that knows
- * the machines of a rack derives the same workers.
+ * the machines of a rack derives the same workers. A machine can also name the tokens of its workers, which others learn
+ * through gossip. These then stay the same when machines join and leave, like those of any node.
  */
 import { encode } from "../lib/bytes.ts";
 import { addressOf } from "../system/transport.ts";
@@ -16,6 +17,8 @@ import type { NodeDescription } from "./topology.ts";
 export interface Machine extends NodeDescription {
   /** Default: 1. */
   readonly workers?: number | undefined;
+  /** For each worker. Default: equal parts of its ranges. */
+  readonly workerTokens?: readonly (readonly number[])[] | undefined;
 }
 
 const RING_SIZE = 2 ** 32;
@@ -33,7 +36,7 @@ const RING_SIZE = 2 ** 32;
  * ```
  */
 export function workersOf(machine: Machine, machines: readonly Machine[]): NodeDescription[] {
-  const { workers: count = 1, ...node } = machine;
+  const { workers: count = 1, workerTokens, ...node } = machine;
   if (count === 1) return [node];
   const ranges = rangesOf(machine, machines).filter(({ size }) => size >= count);
   return Array.from({ length: count }, (_, index) =>
@@ -41,7 +44,8 @@ export function workersOf(machine: Machine, machines: readonly Machine[]): NodeD
       ...node,
       worker: index + 1,
       port: node.port + index,
-      tokens: ranges.map(({ end, size }) => (end - Math.floor(size * index / count) + RING_SIZE) % RING_SIZE),
+      tokens: workerTokens?.[index] ??
+        ranges.map(({ end, size }) => (end - Math.floor(size * index / count) + RING_SIZE) % RING_SIZE),
     });
 }
 
@@ -55,9 +59,13 @@ export function describeWorkers(machines: readonly Machine[]): string | undefine
   return lines.length === 0 ? undefined : lines.sort().join(", ");
 }
 
+/** What a machine with `workerTokens` has in place of a digest: it depends on no other one. */
+export const OWN_TOKENS = "own";
+
 /** A digest of `describeWorkers` for the rack of the first machine. */
 export function digestRackWorkers(machines: readonly [Machine, ...Machine[]]): string | undefined {
   const [own] = machines;
+  if (own.workerTokens !== undefined) return OWN_TOKENS;
   const text = describeWorkers(machines.filter((one) => one.rack === own.rack && one.datacenter === own.datacenter));
   if (text === undefined) return undefined;
   const bytes = encode(text);

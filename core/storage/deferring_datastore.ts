@@ -34,7 +34,7 @@ const RETRY_MS = 250;
 const unchecked = new Failure(
   FailureKind.NotConnected,
   "Storage",
-  "The cluster map of the datastore hasn't been read yet",
+  "It isn't known yet whether the data belongs to this cluster",
 );
 
 export interface DeferringParts {

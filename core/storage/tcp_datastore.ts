@@ -29,8 +29,11 @@ export interface ServerHost extends UpstreamPoolOptions {
   heardAt(): number;
   /** The server works on a command of another connection that can take long. */
   worksElsewhere(): boolean;
-  /** Sends a request over a connection for clients. Returns the reply, copied; undefined after a failure. */
-  ask(request: Request): Promise<Reply | undefined>;
+  /**
+   * Sends a request over a connection for clients; with `isBrief`, over one that is closed afterwards. Returns the reply,
+   * copied; undefined after a failure.
+   */
+  ask(request: Request, isBrief?: boolean): Promise<Reply | undefined>;
 }
 export interface ServerReplicas extends LogDatastore {
   readonly isStarted: boolean;
@@ -139,11 +142,13 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
     const { stats, hop } = this;
     this.#scripts = replication?.scripts;
     const others = { heardAt: () => this.lastByteAt, worksElsewhere: () => this.#slowRequests > 0 };
-    this.logDatastore = replication?.open({ ...options, ...others, stats, hop, ask: (request) => this.#ask(request) });
+    this.logDatastore = replication?.open({ ...options, ...others, stats, hop, ask: this.#ask });
   }
-  #ask(request: Request): Promise<Reply | undefined> {
-    return new Promise((resolve) =>
-      this.send(request, {
+  readonly #ask = async (request: Request, isBrief = false): Promise<Reply | undefined> => {
+    const link = isBrief ? this.openLink(request.replyFormat, 0) : undefined;
+    if (link instanceof Failure) return undefined;
+    const reply = await new Promise<Reply | undefined>((resolve) =>
+      (link ?? this).send(request, {
         onReply(_, { bytes, start, end, kind }) {
           resolve(Reply.of(bytes.slice(start, end), kind));
           return true;
@@ -151,7 +156,9 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
         onFailure: () => resolve(undefined),
       }, 0)
     );
-  }
+    await link?.close?.();
+    return reply;
+  };
 
   get neededEvents(): string {
     return this.logDatastore?.isStarted === true ? "Exe" : "";

@@ -52,6 +52,28 @@ export function within(work: Promise<unknown>, limitMs: number, clock: Pick<Cloc
   });
 }
 
+interface SharedTimer {
+  readonly tasks: Set<() => void>;
+  cancel(): void;
+}
+/** By period. */
+const sharedTimers = new WeakMap<Clock, Map<number, SharedTimer>>();
+
+/** Like `Clock.every`, but tasks of the same period share one timer. So the first call can come early. */
+export function everyTogether(clock: Clock, periodMs: number, task: () => void): () => void {
+  const timers = sharedTimers.get(clock) ?? new Map<number, SharedTimer>();
+  sharedTimers.set(clock, timers);
+  const tasks = timers.get(periodMs)?.tasks ?? new Set();
+  const timer = timers.get(periodMs) ?? { tasks, cancel: clock.every(periodMs, () => tasks.forEach((run) => run())) };
+  timers.set(periodMs, timer);
+  tasks.add(task);
+  return () => {
+    if (!tasks.delete(task) || tasks.size > 0) return;
+    timer.cancel();
+    timers.delete(periodMs);
+  };
+}
+
 export interface Flushable {
   flush(): void;
 }

@@ -9,6 +9,7 @@ import type { Protocol } from "../protocol.ts";
 import type { Partitioner, ReplicaSet } from "../ring/replica_set.ts";
 import type { VerifyOptions, VerifyReport } from "../verify_report.ts";
 import { ClusterCopies } from "./cluster_copies.ts";
+import { addressOf } from "../system/transport.ts";
 import { type DataSize, estimateSize } from "./data_size.ts";
 import { Repair } from "./repair.ts";
 import { Verification } from "./verification.ts";
@@ -82,6 +83,21 @@ export class Verifier {
       cluster().rackNodes,
       databases,
     );
+  }
+  /** By `host:port`: the free memory of the nodes whose datastores refuse writes at a limit, bytes. */
+  async findRoom(): Promise<Record<string, number>> {
+    const { protocol, clock, cluster } = this.#parts;
+    if (protocol.copies === undefined) return {};
+    const view = cluster();
+    const copies = new ClusterCopies(protocol.copies, protocol, clock, () => view);
+    const { askRoom, readRoom } = copies.codec;
+    const found = await Promise.all(
+      view.topology.owners.filter(({ index }) => view.replicas[index]!.up).map(async (node) => {
+        const room = await copies.run(node.index, 0, askRoom()).then(readRoom, () => undefined);
+        return room === undefined ? [] : [[addressOf(node), room] as const];
+      }),
+    );
+    return Object.fromEntries(found.flat());
   }
   /**
    * Gives this node's datastore the libraries of functions that the nearest other owner of keys has. Without `replaces`,

@@ -109,6 +109,14 @@ export function copyCodec(table: CommandTable, toPortable: (payload: Uint8Array)
     },
     logAgain: (key) => resolvedRequest(table, ["EVAL", REPLACE, "1", key]),
 
+    askRoom: () => build("INFO memory"),
+    readRoom({ bytes, start, end }) {
+      const text = decode(bytes.subarray(start, end));
+      const field = (name: string) => new RegExp(`^${name}:(.*?)\r?$`, "m").exec(text)?.[1];
+      const [used, limit] = [Number(field("used_memory")), Number(field("maxmemory"))];
+      return limit > 0 && field("maxmemory_policy") === "noeviction" ? Math.max(0, limit - used) : undefined;
+    },
+
     dumpLibraries: () => build("FUNCTION DUMP"),
     restoreLibraries(dump) {
       const { bytes, start, end } = new ReplyCursor().begin(dump);

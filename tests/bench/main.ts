@@ -1,5 +1,6 @@
 /** `deno task bench NAME... [options]` runs benchmarks by name. They print tables; none of them passes or fails. */
 import { parseArgs } from "@std/cli/parse-args";
+import { sleep } from "../../core/system/clock.ts";
 import { benchBeyondMemory } from "./beyond_memory.ts";
 import { benchClusterClients } from "./cluster_clients.ts";
 import { baselineLauncher } from "./contenders.ts";
@@ -8,7 +9,9 @@ import { benchGossip } from "./gossip.ts";
 import { benchIdleClients } from "./idle_clients.ts";
 import { benchManyKeys } from "./many_keys.ts";
 import { benchOrdered } from "./ordered.ts";
+import { busyProcessors } from "./process_usage.ts";
 import { benchRacks } from "./racks.ts";
+import { benchReplicas } from "./replicas.ts";
 import { benchSingle } from "./single.ts";
 import { benchTransactions } from "./transactions.ts";
 import { benchTransfers } from "./transfers.ts";
@@ -33,6 +36,7 @@ export interface BenchFlags {
 type Benchmark = (flags: BenchFlags, stop: AbortSignal) => Promise<string>;
 
 const benchmarks: Readonly<Record<string, Benchmark>> = {
+  replicas: benchReplicas,
   single: benchSingle,
   embedded: benchEmbedded,
   two_racks: benchRacks(2, "dc_one", "dc_one"),
@@ -63,7 +67,7 @@ const usage = `deno task bench NAME... [options]
   --contenders a,b       only contenders whose name contains a or b
   --commands SET,GET     only these commands
   --loads 50x1,500x16    only these loads: CLIENTSxDEPTH
-  --output FILE          write the report to FILE
+  --output FILE          write the report to FILE; refused on a busy machine
   --quick                a few requests only, to see that everything runs
 DYNOMITE_C=/path/to/dynomite adds C Dynomite. twemproxy is added if nutcracker is in PATH or NUTCRACKER names it.
 SIGINT and SIGTERM end the run with a report of the rounds it finished.`;
@@ -96,6 +100,18 @@ CPU times; absolute rates depend on the machine.
 async function writeFormatted(path: string, text: string): Promise<void> {
   await Deno.writeTextFile(path, text);
   await new Deno.Command(Deno.execPath(), { args: ["fmt", "--quiet", path], stdout: "null", stderr: "null" }).output();
+}
+
+/** Other programs may use this many processors while figures are measured that get published. */
+const BUSY_MAX = 0.15;
+
+async function expectQuiet(): Promise<void> {
+  // The servers of a benchmark take a moment to end.
+  await sleep(3000);
+  const busy = await busyProcessors(2000);
+  if (busy <= BUSY_MAX) return;
+  console.error(`--output: expected a quiet machine, but other programs use ${busy.toFixed(1)} processors`);
+  Deno.exit(1);
 }
 
 function fail(message: string): never {
@@ -141,8 +157,11 @@ if (import.meta.main) {
   let file = preface(flags.baseline);
   for (const name of names) {
     if (stop.signal.aborted) break;
+    const isPublished = args.output !== undefined && !flags.quick;
+    if (isPublished) await expectQuiet();
     const report = `## ${name}\n\n${await benchmarks[name]!(flags, stop.signal)}`;
     console.log(report);
+    if (isPublished) await expectQuiet();
     file += `\n${report}`;
     // After each benchmark, so that a crash in the next one doesn't lose this report.
     if (args.output !== undefined) await writeFormatted(String(args.output), file);

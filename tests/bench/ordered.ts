@@ -5,6 +5,7 @@
  *
  * With a baseline, each round starts both clusters again: V8 optimizes the same code differently in each process.
  */
+import { sleep } from "../../core/system/clock.ts";
 import { freePort } from "../support/program.ts";
 import { startRedis } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";
@@ -90,7 +91,7 @@ async function primaryFirst(nodes: readonly Node[]): Promise<Node[]> {
       const primary = nodes[led.indexOf(true)]!;
       return [primary, ...nodes.filter((node) => node !== primary)];
     }
-    await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
+    await sleep(PAUSE_MS);
   }
   throw new Error("the nodes don't share a log");
 }
@@ -101,12 +102,27 @@ async function isPrimaryOfAll({ statsPort }: Node, _: number, nodes: readonly No
   if (placements?.[0]?.replicas.length !== nodes.length) return undefined;
   return /^dynomite_placements_led.* 1$/m.test(await (await fetch(`${stats}/metrics`)).text());
 }
+/** The primary would move to the node that the clients use, but not while keys are watched. */
+async function keepPrimary({ port }: Node, stack: AsyncDisposableStack): Promise<void> {
+  const client = stack.use(await RespClient.connect(port));
+  let isWanted = true;
+  const watching = (async () => {
+    for (; isWanted; await sleep(PAUSE_MS)) {
+      await client.call("WATCH", "watched");
+      await client.call("UNWATCH");
+    }
+  })();
+  stack.defer(() => {
+    isWanted = false;
+    return watching;
+  });
+}
 async function untilServing(nodes: readonly Node[]): Promise<void> {
   for (const { port } of nodes) {
     using client = await RespClient.connect(port);
     for (let i = 0; (await client.call("SET", "joined", "1")).type !== "+"; i++) {
       if (i === TRIES) throw new Error("a node refuses writes");
-      await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
+      await sleep(PAUSE_MS);
     }
   }
 }
@@ -160,6 +176,7 @@ async function compareClusters(
     const nodes = await startCluster(launcher, replication, engine, racks, folder, stack);
     await untilServing(nodes);
     clusters[side] = replication === "ordered" ? await primaryFirst(nodes) : nodes;
+    if (replication === "ordered") await keepPrimary(nodes[0]!, stack);
   }
   const loads = LOADS.filter(({ clients, depth }) => isSelected(flags.loads, `${clients}x${depth}`));
   for (const level of LEVELS) {

@@ -28,6 +28,18 @@ export function stolenTimeMs(): number {
   }
 }
 
+/** How many processors were busy during the next `ms`; 0 if unknown. */
+export async function busyProcessors(ms: number): Promise<number> {
+  const busyMs = () => {
+    if (Deno.build.os !== "linux") return 0;
+    const [, user, nice, system] = Deno.readTextFileSync("/proc/stat").split(/\s+/, 4).map(Number);
+    return 10 * (user! + nice! + system!);
+  };
+  const before = busyMs();
+  await new Promise((resolve) => setTimeout(resolve, ms));
+  return (busyMs() - before) / ms;
+}
+
 /** Resident memory in MB; NaN if unknown. */
 export function residentMb(pid: number): number {
   try {

@@ -51,6 +51,15 @@ export const dataCommands: Readonly<Record<string, Measure>> = {
   },
 };
 
+/** Values of this size, in this many keys. */
+export interface Values {
+  readonly bytes: number;
+  readonly keys: number;
+}
+export function measureValues(command: "SET" | "GET", { bytes, keys }: Values): Measure {
+  return measure(undefined, "-t", command, "-d", String(bytes), "-r", String(keys));
+}
+
 /** For a server that hangs. */
 const TIMEOUT_MS = 120_000;
 

@@ -1,5 +1,6 @@
 /**
- * Copies the results in results.md to the documents: all summary tables to the manual, the rows of one node to the README.
+ * Copies results to the documents: the summary tables of results.md to the manual, and the main rows of
+ * replicas_results.md to the README.
  *
  *     deno run --allow-read --allow-write tests/bench/write_readme.ts
  */
@@ -33,52 +34,44 @@ export function summaryOf(results: string): string {
   return [circumstances, ...tables].map((part) => part.trim()).join("\n\n") + "\n";
 }
 
-/** Only benchmarks that run with the defaults. */
-const headlines = [
-  ["one node, 50 clients", "single", "50 clients"],
-  ["one node, 50 clients, pipelines of 16 requests", "single", "50 clients, 16 deep"],
-  ["one node, 500 clients, pipelines of 16 requests", "single", "500 clients, 16 deep"],
-] as const;
+const LOADS = ["SET 100 B", "SET 100 B, 16 deep", "SET 100 KB", "GET 100 B", "GET 100 B, 16 deep", "GET 100 KB"];
+const CONTENDERS = ["embedded", "Redis, 2 replicas", "in front of Redis", "C Dynomite"];
 
-/** For README.md: requests per second of one node, compared, and how busy the machine was. */
+/** For README.md: three racks, compared, and how busy the machine was. `results`: those of `bench replicas`. */
 export function headlinesOf(results: string): string {
-  const summaries = summariesIn(results);
-  const requests = (benchmark: string, load: string, through: string) => {
-    const table = summaries.find((summary) => summary.benchmark === benchmark)!.table;
-    const rows = table.split("\n").map((row) => row.split("|").map((cell) => cell.trim()));
-    return rows.find((row) => row[1] === load && row[2] === through)![3]!;
-  };
-  const contenders = ["this node, Redis", "C Dynomite", "Redis, direct"];
-  const rows = headlines.map((
-    [setup, benchmark, load],
-  ) => [setup, ...contenders.map((through) => requests(benchmark, load, through))]);
-  const head = ["requests per second", "this program", "C Dynomite", "Redis alone"];
+  const cells = results.split("\n").map((row) => row.split("|").map((cell) => cell.trim()));
+  const rows = LOADS.map((load) => [
+    load,
+    ...CONTENDERS.map((name) => {
+      const [, , , rate, , cpuUs] = cells.find((row) => row[1] === load && row[2] === name)!;
+      return `${rate} (${cpuUs})`;
+    }),
+  ]);
+  const head = ["", ...CONTENDERS];
   const widths = head.map((title, i) => Math.max(title.length, ...rows.map((row) => row[i]!.length)));
   const format = (row: readonly string[]) =>
     `| ${row.map((cell, i) => i === 0 ? cell.padEnd(widths[i]!) : cell.padStart(widths[i]!)).join(" | ")} |`;
   const line = `| ${widths.map((width, i) => i === 0 ? "-".repeat(width) : `${"-".repeat(width - 1)}:`).join(" | ")} |`;
   // deno fmt may break a line anywhere between words.
   const text = results.replaceAll(/\s+/g, " ");
-  const [, date, version, cores, load] = /on ([\d-]+), commit \w+: (Deno [\d.]+), (\d+ cores), load average ([\d.]+)/
-    .exec(text)!;
+  const [, date, version, cores] = /on ([\d-]+), [^:]+: (Deno [\d.]+), (\d+ cores)/.exec(text)!;
   return [
-    `Medians of PING, SET, GET, INCR and SADD through one node in front of Redis, with the defaults, on ${date}.`,
+    "Three racks with the defaults, and 50 clients at one node: requests per second (microseconds of CPU time per request).",
     "",
-    `The machine had ${cores}, ${version}, and a load average of ${load} before the run.`,
+    `All servers and the clients shared ${cores} of a quiet machine, with ${version}, on ${date}.`,
     "",
     ...[format(head), line, ...rows.map(format)],
   ].join("\n") + "\n";
 }
 
 if (import.meta.main) {
-  const results = await Deno.readTextFile(new URL("results.md", import.meta.url));
-  for (
-    const [path, content] of [["../../docs/reference/benchmarks.md", summaryOf(results)], [
-      "../../README.md",
-      headlinesOf(results),
-    ]]
-  ) {
-    const readme = new URL(path!, import.meta.url);
-    await Deno.writeTextFile(readme, replaceMarked(await Deno.readTextFile(readme), "benchmarks", content!));
+  const read = (name: string) => Deno.readTextFile(new URL(name, import.meta.url));
+  const contents = {
+    "../../docs/reference/benchmarks.md": summaryOf(await read("results.md")),
+    "../../README.md": headlinesOf(await read("replicas_results.md")),
+  };
+  for (const [path, content] of Object.entries(contents)) {
+    const readme = new URL(path, import.meta.url);
+    await Deno.writeTextFile(readme, replaceMarked(await Deno.readTextFile(readme), "benchmarks", content));
   }
 }

@@ -16,6 +16,7 @@ import {
 import { ProcessCluster } from "../support/process_cluster.ts";
 import { freePort, until } from "../support/program.ts";
 import { isInstalled, LOOPBACK_ADDRESSES, startOnFreePort, testWith } from "../support/real_servers.ts";
+import { seesPreferredPrimaries } from "../support/redis_racks.ts";
 import { runTool } from "../support/run_tool.ts";
 
 /** Keeps the ports below those that the system chooses for connections. */
@@ -26,10 +27,14 @@ const GO_NEEDS = ["go", "golang-gopkg-redis.v5-dev"];
 
 type Node = ProcessCluster["nodes"][number];
 
-/** Waits until all nodes have the same map, with all of them. Returns the index of the master of the key `foo`. */
+/**
+ * Waits until all nodes have the same map, with all of them, and the first primaries have handed over to the preferred
+ * ones. Returns the index of the master of the key `foo`.
+ */
 async function findMaster(cluster: ProcessCluster): Promise<number> {
   let masters: string[] = [];
   await until("all nodes have the same map", async () => {
+    const arePreferred = await Promise.all(cluster.nodes.map((_, i) => seesPreferredPrimaries(cluster, i)));
     const maps = await Promise.all(cluster.nodes.map(async (_, i) => {
       using client = await cluster.connect(i);
       // A write waits until its key has a primary.
@@ -38,7 +43,7 @@ async function findMaster(cluster: ProcessCluster): Promise<number> {
     }));
     masters = maps.map((ranges) => ranges.map(({ items }) => items![2]!.items![0]!.text).join());
     const isWhole = maps.every((ranges) => ranges.length === 2 && ranges.every(({ items }) => items!.length === 5));
-    return isWhole && new Set(masters).size === 1;
+    return isWhole && new Set(masters).size === 1 && arePreferred.every(Boolean);
   });
   return cluster.nodes.findIndex(({ host }) => host === masters[0]!.split(",")[1]);
 }
@@ -107,6 +112,8 @@ testWith(
         "redis_cluster: true",
         `redis_cluster_port_offset: ${PORT_OFFSET}`,
         "hash: redis_slots",
+        // Sentinel clients use the first node of their list, which is the one that is killed.
+        "sentinel_spread: true",
         // A busy machine must not cause a takeover. That of a killed node doesn't wait for it.
         "primary_timeout: 10000",
         "read_consistency: dc_quorum",

@@ -94,6 +94,6 @@ def hold_locks(*urls):
 def ask_sentinels(*urls):
     addresses = [(url.hostname, url.port) for url in map(urlparse, urls)]
     sentinel = Sentinel(addresses)
-    assert sentinel.discover_master("mymaster") == addresses[0]
+    assert sentinel.discover_master("mymaster") in addresses
     sentinel.master_for("mymaster").set("{s}a", 1)
     assert sentinel.slave_for("mymaster").get("{s}a") == b"1"

@@ -52,6 +52,18 @@ if (Deno.build.os === "linux") {
   });
 }
 
+testWith(programs, "bench replicas compares three racks with Redis and its replicas", async () => {
+  const { rows } = await bench("replicas", "--commands", "SET 4 KB", "--contenders", "replicas,all nodes,in front");
+  const measured = rows.filter((row) => row[1] === "SET 4 KB" && Number(row[4]) > 0).map((row) => row[2]);
+  const names = [
+    "Redis, 2 replicas",
+    "embedded, clients at all nodes",
+    "Redis, 2 replicas, WAIT 1",
+    "in front of Redis",
+  ];
+  assertEquals(measured, names);
+});
+
 testWith(programs, "bench transfers prints an import and a backup of each size", async () => {
   const { rows } = await bench("transfers");
   assertEquals(rows.filter((row) => row[2] === "100").map((row) => row[1]), ["import", "backup", "import", "backup"]);

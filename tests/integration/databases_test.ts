@@ -46,8 +46,10 @@ testWith(redis, "a client that keeps its database costs the server no extra comm
   await using server = await startRedis();
   await using node = await startEngineNode(server);
   using client = await RespClient.connect(node.port);
+  // At its start, the node has looked for a cluster map.
+  const selects = await calls(server, "select");
   await replies(client, "SELECT 9", "SET k v", "GET k", "DEL k");
-  assertEquals([await calls(server, "multi"), await calls(server, "select")], [0, 1]);
+  assertEquals([await calls(server, "multi"), await calls(server, "select") - selects], [0, 1]);
   assertEquals(await replies(client, "SELECT 0", "SET k 0", "GET k"), ["+OK", "+OK", '$"0"']);
   assertEquals(await calls(server, "multi"), 2);
 });

@@ -40,7 +40,8 @@ const conversation = [
   ...["GET", "STOP", "RESET", "GET x"].map((words) => `HOTKEYS ${words}`),
   ...invalidStarts.map((words) => `HOTKEYS START ${words}`.trim()),
   ...["START METRICS 2 net cpu COUNT 2", "START METRICS 1 CPU", "RESET"].map((words) => `HOTKEYS ${words}`),
-  ...[`SET large ${"v".repeat(500)}`, "GET large", "SET small 1", "INCR small", "GET other"],
+  // Both keys have far more bytes than the probes that a node sends to its server meanwhile.
+  ...[`SET large ${"v".repeat(5000)}`, "GET large", `SET medium ${"v".repeat(5000)}`, "SET small 1", "INCR small"],
   ...["GET", "STOP", "STOP", "GET", "START METRICS 1 NET", "GET", "STOP", "RESET", "GET"]
     .map((words) => `HOTKEYS ${words}`),
 ];

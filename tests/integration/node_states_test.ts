@@ -9,6 +9,8 @@ import { RespClient } from "../support/resp_client.ts";
 /** A loaded machine takes long over everything. */
 const LIMIT_MS = 30_000;
 const REFUSED = "LOADING Dynomite: Dynomite's current state does not allow this request";
+/** What a client of C Dynomite gets. */
+const REFUSED_AT_C = REFUSED.replace("LOADING", "ERR");
 
 interface TopologyBody {
   readonly datacenters: readonly {
@@ -148,7 +150,7 @@ testWithOriginal(["redis-server"], "two racks with C Dynomite: what each does wi
   await until("the refusal is counted", async () => await missed() === before + 1, LIMIT_MS);
   assertEquals((await cStore.call("GET", "k")).text, "four");
   // C's own client is refused outright.
-  assertEquals((await atC.call("GET", "k")).text, REFUSED);
+  assertEquals((await atC.call("GET", "k")).text, REFUSED_AT_C);
   await enterState(original, "resuming");
   assertEquals((await atOurs.call("SET", "k", "six")).text, "OK");
   await arrives(cStore, "six");
@@ -170,7 +172,7 @@ testWithOriginal(
     const [ourKey, cKey] = [keys[held.indexOf(true)]!, keys[held.indexOf(false)]!];
     await enterState(own, "standby");
     for (const args of [["GET", ourKey], ["SET", ourKey, "v"]]) {
-      assertEquals((await atC.call(...args)).text, REFUSED);
+      assertEquals((await atC.call(...args)).text, REFUSED_AT_C);
     }
     assertEquals((await atC.call("SET", cKey, "v")).text, "OK");
     await enterState(own, "normal");

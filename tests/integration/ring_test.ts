@@ -2,11 +2,10 @@
  * `dynomite ring plan --apply` with real nodes, while clients count and read. The test is the operator: it does what the
  * command prints. RING_KEYS sets the number of keys; with RING_RACKS=3, all of three racks grow and shrink.
  */
-import { assert, assertEquals, assertStringIncludes } from "@std/assert";
-import { createInterface } from "node:readline";
-import { Readable } from "node:stream";
-import { freePort, ownCommand, ownEnvironment, Program, runProgram, until } from "../support/program.ts";
-import { startRedis, testWith } from "../support/real_servers.ts";
+import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import { newAddress, OperatedCluster } from "../support/operated_cluster.ts";
+import { runProgram, until } from "../support/program.ts";
+import { testWith } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";
 
 const KEYS = Number(Deno.env.get("RING_KEYS") ?? 5000);
@@ -16,116 +15,8 @@ const VALUE = "v".repeat(100);
 const SIZES = [0, 1_100_000, 5_000_000, 20_000_000];
 const LIBRARY = "#!lua name=counters\nredis.register_function('up', function(k) return redis.call('INCR', k[1]) end)";
 
-interface Options {
-  readonly seeds: "gossip" | "file" | "static";
-  readonly hasRedis?: boolean;
-  readonly lines?: readonly string[];
-}
-interface TestNode {
-  readonly port: number;
-  readonly stats: string;
-  readonly servers: string;
-  rack: string;
-  tokens: string;
-  program?: Program;
-}
-
-class Cluster extends AsyncDisposableStack {
-  readonly folder = Deno.makeTempDirSync({ prefix: "dynomite_ring_" });
-  /** By `dyn_listen`. */
-  readonly nodes = new Map<string, TestNode>();
-  /** What `--apply` has shown while it waited. */
-  progress = "";
-  readonly #options: Options;
-  #seeds: string[] = [];
-
-  constructor(options: Options) {
-    super();
-    this.#options = options;
-    this.defer(() => Deno.remove(this.folder, { recursive: true }));
-  }
-  get first(): TestNode {
-    return this.nodes.values().next().value!;
-  }
-  /** A node in each of these racks, with these tokens. */
-  async begin(...places: (readonly [rack: string, tokens: string])[]): Promise<string[]> {
-    const addresses = places.map(() => newAddress());
-    this.#seeds = places.map(([rack, tokens], i) => `${addresses[i]}:${rack}:localdc:${tokens}`);
-    await Deno.writeTextFile(`${this.folder}/seeds.txt`, `# all nodes\n${this.#seeds.join("\n")}\n`);
-    await Promise.all(places.map(([rack, tokens], i) => this.start(addresses[i]!, rack, tokens)));
-    return addresses;
-  }
-  async start(address: string, rack: string, tokens: string): Promise<void> {
-    const known = this.nodes.get(address);
-    const redis = known === undefined && this.#options.hasRedis ? this.use(await startRedis()) : undefined;
-    const servers = redis ? `127.0.0.1:${redis.port}:1` : `embedded:${this.folder}/${address.split(":")[1]}.db`;
-    const node = known ?? { port: freePort(), stats: newAddress(), servers, rack, tokens };
-    this.nodes.set(address, Object.assign(node, { rack, tokens }));
-    node.program = this.use(await Program.start(["-c", this.#writeConf(address)], this.folder));
-  }
-  async stop(address: string, signal: Deno.Signal = "SIGTERM"): Promise<void> {
-    const node = this.nodes.get(address)!;
-    node.program?.kill(signal);
-    await node.program?.ended();
-    delete node.program;
-  }
-  #writeConf(address: string): string {
-    const { port, stats, servers, rack, tokens } = this.nodes.get(address)!;
-    const { seeds, lines = [] } = this.#options;
-    const others = this.#seeds.filter((seed) => !seed.startsWith(`${address}:`));
-    const path = `${this.folder}/${port}.yml`;
-    const options = [
-      ...[`listen: 127.0.0.1:${port}`, `dyn_listen: ${address}`, `stats_listen: ${stats}`, `servers: [${servers}]`],
-      ...[`rack: ${rack}`, `tokens: "${tokens}"`, "gos_interval: 500", `enable_gossip: ${seeds === "gossip"}`],
-      ...["read_consistency: dc_quorum", "write_consistency: dc_quorum", ...lines],
-      ...seeds === "file" ? ["dyn_seed_provider: file_provider", `dyn_seed_file: ${this.folder}/seeds.txt`] : [],
-      ...seeds === "file" || others.length === 0 ? [] : [`dyn_seeds: ${JSON.stringify(others)}`],
-    ];
-    Deno.writeTextFileSync(path, `dyn_o_mite:\n${options.map((line) => `  ${line}\n`).join("")}`);
-    return path;
-  }
-
-  /** Runs `ring plan --apply`, and follows its instructions. */
-  async apply(...args: string[]): Promise<void> {
-    const [program, ...prefix] = ownCommand;
-    const file = this.#options.seeds === "file" ? ["--seeds-file", `${this.folder}/seeds.txt`] : [];
-    await using child = new Deno.Command(program!, {
-      args: [...prefix, "ring", "plan", ...args, "--apply", "--timeout=20000", ...file, this.first.stats],
-      env: { ...ownEnvironment },
-      stdout: "piped",
-      stderr: "piped",
-    }).spawn();
-    const stderr = new Response(child.stderr).text();
-    let [isApplying, address, rack] = [false, "", ""];
-    for await (const line of createInterface({ input: Readable.from(child.stdout) })) {
-      const [word, value = ""] = line.trim().replace(/\.$/, "").split(" ");
-      isApplying ||= word === "Applying";
-      if (!isApplying) continue;
-      if (word === "Stop" || word === "Restart") await this.stop(value);
-      if (word === "Start" || word === "Restart") [address, rack] = [value, this.nodes.get(value)?.rack ?? ""];
-      else if (word === "rack:") rack = value;
-      else if (word === "tokens:") await this.start(address, rack, value);
-      else if (word === "add" || word === "remove") {
-        this.#seeds = word === "add" ? [...this.#seeds, value] : this.#seeds.filter((seed) => seed !== value);
-        for (const [address, { program }] of this.nodes) if (program) this.#writeConf(address), program.kill("SIGHUP");
-      }
-    }
-    this.progress += await stderr;
-    assertEquals((await child.status).code, 0, this.progress);
-  }
-  async add(rack: string): Promise<string> {
-    const address = newAddress();
-    await this.apply("add", "--rack", rack, "--new", address);
-    return address;
-  }
-}
-
-function newAddress(): string {
-  return `127.0.0.1:${freePort()}`;
-}
-
 /** Fills the cluster, runs `body` while a client counts and reads, and then checks all keys. */
-async function underLoad(cluster: Cluster, body: () => Promise<void>): Promise<void> {
+async function underLoad(cluster: OperatedCluster, body: () => Promise<void>): Promise<void> {
   using client = await RespClient.connect(cluster.first.port);
   const batches = Array.from({ length: KEYS / 1000 }, (_, i) => Array.from({ length: 1000 }, (_, j) => `k${i}:${j}`));
   for (const keys of batches) {
@@ -160,7 +51,7 @@ async function underLoad(cluster: Cluster, body: () => Promise<void>): Promise<v
 }
 
 /** The racks grow to three nodes, one node is replaced, and they shrink again. */
-async function growAndShrink(cluster: Cluster, racks: readonly string[]): Promise<void> {
+async function growAndShrink(cluster: OperatedCluster, racks: readonly string[]): Promise<void> {
   const added: string[] = [];
   for (const rack of [...racks, ...racks]) added.push(await cluster.add(rack));
   const { stdout } = await runProgram(["describe", "--timeout=20000", cluster.first.stats], ".");
@@ -171,20 +62,20 @@ async function growAndShrink(cluster: Cluster, racks: readonly string[]): Promis
 }
 
 Deno.test("a single node grows to three, has one replaced, and shrinks again, by gossip", async () => {
-  await using cluster = new Cluster({ seeds: "gossip" });
+  await using cluster = new OperatedCluster({ seeds: "gossip" });
   await cluster.begin(["rack1", "0"]);
   await underLoad(cluster, () => growAndShrink(cluster, ["rack1"]));
 });
 
 testWith(["redis-server"], "a single rack of Redis servers does the same with a seeds file", async () => {
-  await using cluster = new Cluster({ seeds: "file", hasRedis: true });
+  await using cluster = new OperatedCluster({ seeds: "file", hasRedis: true });
   await cluster.begin(["rack1", "0"]);
   await underLoad(cluster, () => growAndShrink(cluster, ["rack1"]));
   assertEquals((await Deno.readTextFile(`${cluster.folder}/seeds.txt`)).split("\n").length, 3);
 });
 
 Deno.test("three racks grow, have a node replaced, and shrink again", async () => {
-  await using cluster = new Cluster({ seeds: "gossip" });
+  await using cluster = new OperatedCluster({ seeds: "gossip" });
   const racks = ["rack1", "rack2", "rack3"];
   await cluster.begin(...racks.map((rack) => [rack, "0"] as const));
   await underLoad(cluster, () => growAndShrink(cluster, racks.slice(0, CHANGED_RACKS)));
@@ -193,7 +84,7 @@ Deno.test("three racks grow, have a node replaced, and shrink again", async () =
 });
 
 Deno.test("a rack with dyn_seeds is rebalanced, and gets a second rack", async () => {
-  await using cluster = new Cluster({ seeds: "static" });
+  await using cluster = new OperatedCluster({ seeds: "static" });
   await cluster.begin(["rack1", "0"], ["rack1", "1000"]);
   await underLoad(cluster, async () => {
     await cluster.apply("rebalance", "--rack", "rack1");
@@ -203,8 +94,45 @@ Deno.test("a rack with dyn_seeds is rebalanced, and gets a second rack", async (
   assertEquals(stdout.match(/owns +50\.00%/g)?.length, 2, stdout);
 });
 
+const onLinux = { ignore: Deno.build.os !== "linux" };
+
+Deno.test("a rack with workers gets another machine, and loses it", onLinux, async () => {
+  await using cluster = new OperatedCluster({ seeds: "gossip", workers: 2 });
+  await cluster.begin(["rack1", "0"]);
+  await underLoad(cluster, async () => {
+    const added = await cluster.add("rack1");
+    const { stdout } = await runProgram(["describe", cluster.first.stats], ".");
+    assertEquals(stdout.match(/owns +25\.00%/g)?.length, 4, stdout);
+    await cluster.apply("remove", "--node", added);
+  });
+});
+
+Deno.test("a machine of three racks changes its number of workers, and keeps its files", onLinux, async () => {
+  await using cluster = new OperatedCluster({ seeds: "gossip", workers: 1 });
+  const [, , last] = await cluster.begin(["rack1", "0"], ["rack2", "0"], ["rack3", "0"]);
+  await underLoad(cluster, async () => {
+    for (const workers of [3, 2, 1]) await cluster.apply("workers", "--node", last!, "--workers", `${workers}`);
+  });
+  const { code, stdout } = await runProgram(["verify", "--rate=100000", cluster.first.stats], ".");
+  assertEquals(code, 0, stdout);
+});
+
+Deno.test("the only machine of a cluster with gossip changes its number of workers", onLinux, async () => {
+  await using cluster = new OperatedCluster({ seeds: "gossip", workers: 1 });
+  const [address] = await cluster.begin(["rack1", "0"]);
+  const keys = Array.from({ length: 500 }, (_, i) => `k${i * 7919}`);
+  for (const [round, workers] of [2, 3, 1, undefined].entries()) {
+    {
+      using client = await RespClient.connect(cluster.first.port);
+      const replies = await client.pipeline(keys.map((key) => ["INCR", key]));
+      assertEquals(new Set(replies.map(({ text }) => text)), new Set([`${round + 1}`]));
+    }
+    if (workers !== undefined) await cluster.apply("workers", "--node", address!, "--workers", `${workers}`);
+  }
+});
+
 Deno.test("describe shows a move at the speed of copy_rate, and a dead node is given up only on request", async () => {
-  await using cluster = new Cluster({ seeds: "gossip", lines: ["copy_rate: 30kb"] });
+  await using cluster = new OperatedCluster({ seeds: "gossip", lines: ["copy_rate: 30kb"] });
   await cluster.begin(["rack1", "0"]);
   using client = await RespClient.connect(cluster.first.port);
   await client.pipeline(Array.from({ length: 3000 }, (_, i) => ["SET", `k${i}`, VALUE]));
@@ -225,3 +153,41 @@ Deno.test("describe shows a move at the speed of copy_rate, and a dead node is g
   const replies = await client.pipeline(Array.from({ length: 20 }, (_, i) => ["SET", `k${i}`, "new"]));
   assertEquals(new Set(replies.map(({ text }) => text)), new Set(["OK"]));
 });
+
+Deno.test("a datacenter is added with all keys, and removed while it runs and after it was lost", async () => {
+  await using cluster = new OperatedCluster({ seeds: "file" });
+  await cluster.begin(["rack1", "0"], ["rack2", "0"]);
+  const add = async () => {
+    const address = newAddress();
+    await cluster.apply("add", "--datacenter", "west", "--rack", "rack1", "--new", address);
+    using client = await RespClient.connect(cluster.nodes.get(address)!.port);
+    assertEquals((await client.call("GET", "k0:7")).text, VALUE);
+    return address;
+  };
+  await underLoad(cluster, async () => {
+    await add();
+    await cluster.apply("remove", "--datacenter", "west");
+    await cluster.stop(await add(), "SIGKILL");
+    const plan = ["ring", "plan", "remove", "--datacenter", "west", cluster.first.stats];
+    await until("it is down", async () => (await runProgram(plan, ".")).stdout.includes("This may LOSE"), 30_000);
+    assertStringIncludes((await runProgram([...plan, "--apply"], ".")).stderr, "add --lose-keys");
+    await cluster.apply("remove", "--datacenter", "west", "--lose-keys");
+  });
+  assertEquals((await Deno.readTextFile(`${cluster.folder}/seeds.txt`)).includes("west"), false);
+});
+
+for (const hasRedis of [false, true]) {
+  const name = `a plan is refused if the node that gets the keys has no room (${hasRedis ? "Redis" : "embedded"})`;
+  testWith(hasRedis ? ["redis-server"] : [], name, async () => {
+    await using cluster = new OperatedCluster({ seeds: "gossip", hasRedis });
+    const [, second, third] = await cluster.begin(["rack1", "0"], ["rack1", "1000"], ["rack1", "4000000000"]);
+    using client = await RespClient.connect(cluster.first.port);
+    await client.pipeline(Array.from({ length: 800 }, (_, i) => ["SET", `k${i}`, "v".repeat(10_000)]));
+    assertEquals((await client.call("CONFIG", "SET", "maxmemory", "5mb")).text, "OK");
+    // The first node gets the keys. The command asks another one, which has to find that out.
+    const remove = ["ring", "plan", "remove", "--node", third!, "--apply", cluster.nodes.get(second!)!.stats];
+    const warning = /gets at least [\d.]+ MB, and has [\d.]+ MB left below maxmemory/;
+    await until("the plan warns", async () => warning.test((await runProgram(remove.toSpliced(5, 1), ".")).stdout));
+    assertMatch((await runProgram(remove, ".")).stderr, warning);
+  });
+}

@@ -152,7 +152,11 @@ testWith(
     }
     let [isOver, count] = [false, 0];
     const writing = (async () => {
-      for (; !isOver; count++) await client.call("INCR", "counter");
+      for (; !isOver; count++) {
+        await client.call("INCR", "counter");
+        // Otherwise the primary would move to this client's node, which has other values.
+        if (count % 1000 === 0) await client.pipeline([["WATCH", "text"], ["UNWATCH"]]);
+      }
     })();
     const repaired = await run(cluster, "--repair").finally(() => isOver = true);
     await writing;

@@ -84,8 +84,9 @@ for (const [name, store] of Object.entries(stores)) {
     for (const index of [0, 1]) await cluster.restart(index);
     await cluster.clock.run(5000);
     assertEquals([ownersAt(cluster, 0), await valuesAt(cluster, 0)], [[0, 1], "v"]);
-    assertStringIncludes(cluster.logger.lines.join("\n"), "the seeds list 10.0.0.3:8101, which the stored cluster map");
-    await cluster.restart(2);
+    assertStringIncludes(cluster.logger.lines.join("\n"), "the seeds list 10.0.0.3:8101, but the ring of the stored");
+    // It can also join without announcing itself.
+    await cluster.reconfigure(2, { enableGossip: name === "files" });
     await cluster.clock.until(() => ownersAt(cluster, 0).length === 3);
     await cluster.ready();
     assertEquals(await valuesAt(cluster, 2), "v");
@@ -209,7 +210,7 @@ for (const conf of [{}, gossip]) {
     await cluster.clock.run(70_000);
     assertMatch(cluster.nodes[2]!.running.whyStopped()!, /but that of 10.0.0.[12]:8101, 10.0.0.[12]:8101 doesn't/);
     assertEquals([await valuesAt(cluster, 0), await valuesAt(cluster, 1)], ["v", "v"]);
-    await cluster.reconfigure(2, { dynSeeds: [], enableGossip: false });
+    await cluster.reconfigure(2, { dynSeeds: [], enableGossip: false, dynListen: undefined });
     assertEquals(await valuesAt(cluster, 2), "foreign");
   });
 }
@@ -261,8 +262,10 @@ Deno.test("a copy of a file at another address doesn't contact the members that 
   cluster.disks[3] = copy;
   await cluster.restart(3);
   await cluster.clock.run(10_000);
-  assertEquals([ownersAt(cluster, 0), ownersAt(cluster, 3)], [[0, 1, 2], [3]]);
-  assertEquals(await valuesAt(cluster, 3), "v");
+  assertEquals(ownersAt(cluster, 0), [0, 1, 2]);
+  assertMatch(await cluster.call(3, "GET", keys[0]!), /^-LOADING .*whether the data belongs to this cluster/);
+  await cluster.reconfigure(3, { adoptData: [nodeOf(cluster, 3).map.map!.node.id] });
+  assertEquals([await valuesAt(cluster, 3), ownersAt(cluster, 3)], ["v", [3]]);
 });
 
 Deno.test("a change of a setting holds until the file changes the option, by a reload or a restart", async () => {

@@ -308,7 +308,7 @@ Deno.test(`the engine's file has what it must after a power failure at any step 
   for (const kind of ["create", "write", "flush", "rename", "remove"]) assertGreater(steps.get(kind) ?? 0, 0, kind);
 });
 
-Deno.test("a replica keeps its vote when it is started after an orderly stop, and loses it with the next crash", () => {
+Deno.test("a replica keeps its vote when it is started after an orderly stop, and loses it with a crash after a change", () => {
   const disk = new SimDisk(new SeededRandom(1));
   const open = () =>
     new Engine({
@@ -327,10 +327,35 @@ Deno.test("a replica keeps its vote when it is started after an orderly stop, an
   assert(canVote(open()));
   disk.losePower(0);
   engine = open();
+  assert(canVote(engine));
+  engine.libraries.put("library", encode("code"));
+  engine.commit();
+  disk.losePower(0);
+  engine = open();
   assert(!canVote(engine));
   // An orderly stop doesn't bring back what it may have forgotten.
   engine.close();
   assert(!canVote(open()));
+});
+
+Deno.test("a promise that is the first change after an orderly stop isn't forgotten by a replica with a vote", () => {
+  const disk = new SimDisk(new SeededRandom(1));
+  const open = () =>
+    new Engine({
+      files: disk.files,
+      path: PATH,
+      synchronous: "normal",
+      clock: new SimClock(),
+      random: new SeededRandom(1),
+    });
+  for (const promised of [1, 2]) {
+    const engine = open();
+    engine.file!.logs.saveState(REPLICA_SET, stateOf(promised));
+    engine.commit();
+    if (promised === 1) engine.close();
+    disk.losePower(0);
+  }
+  assert(!open().file!.logs.load(REPLICA_SET)!.state.canVote);
 });
 
 Deno.test("batches that a start has cut off don't come back with the next power failure", () => {

@@ -142,7 +142,10 @@ for (const { seed, replication, name } of runs) {
   });
 }
 
-for (const { seed, replication, name } of runs) {
+/** A primary refuses the first writes of a pipeline, and is elected again before their node has heard of it. */
+const reelected = { seed: 153, replication: "ordered", name: "ordered, with a primary that is elected again" } as const;
+
+for (const { seed, replication, name } of [...runs, reelected]) {
   Deno.test(`at DC_QUORUM a cluster loses no acknowledged write while a minority of racks fails: ${name}`, async () => {
     const random = new SeededRandom(seed * 7919);
     const rackCount = random.below(2) === 0 || !isLarge(seed) ? 3 : 5;

@@ -283,12 +283,12 @@ testOrdered("a node that gets another part of its rack's keys copies only those"
   await cluster.add({ datacenter: "dc1", rack: "rack2", tokens: [2 ** 31] }, [0, 1, 2]);
   await changeRing(cluster, [...all, describe(cluster, 3)]);
   await cluster.clock.run(1000);
-  // Node 1 still has the old values of keys that it no longer owns.
   await cluster.call(0, "MSET", ...keys.flatMap((key) => [key, "new"]));
+  const countCopied = () => cluster.nodes.reduce((sum, { running }) => sum + running.node.logs.report()!.keysCopied, 0);
+  const before = countCopied();
   await changeRing(cluster, all);
   await cluster.clock.run(2000);
-  const copied = [0, 1, 2].map((node) => cluster.nodes[node]!.running.node.logs.report()!.keysCopied);
-  const count = copied.reduce((a, b) => a + b);
+  const count = countCopied() - before;
   assert(count > 100 && count < 300, `${count} keys were copied`);
   for (const node of [0, 1, 2]) {
     for (const key of keys) assertEquals(await cluster.engine(node, "GET", key), "new", `${key} on node ${node}`);

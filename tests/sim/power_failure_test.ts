@@ -37,7 +37,10 @@ function untilComplete(cluster: SimCluster): Promise<void> {
   const isComplete = ({ primary, isDegraded, replicas }: ReplicaSetReport) =>
     primary !== undefined && !isDegraded && replicas.every(({ lag }) => lag === undefined);
   return cluster.clock.until(
-    () => cluster.nodes.every(({ running }) => running.node.logs.report()?.replicaSets.every(isComplete)),
+    () =>
+      cluster.nodes.every(({ running: { node: { logs } } }) =>
+        logs.hasCaughtUp && logs.report()?.replicaSets.every(isComplete)
+      ),
     30_000,
   );
 }

@@ -91,6 +91,41 @@ Deno.test("an empty node that reaches no other one is ready only if they aren't 
   await cluster.clock.until(() => nodeOf(cluster, 1).insight.whyNotReady() === undefined);
 });
 
+for (const [name, location] of [["a rack", racks(2)[1]!], ["a datacenter", racks(1, 1, "dc2")[0]!]] as const) {
+  Deno.test(`a new node is ready only when it serves its keys without their former owner: ${name}`, async () => {
+    await using cluster = await startFilled(racks(1), { enableGossip: true, gossipIntervalMs: 200 });
+    await cluster.add(location, [0]);
+    await cluster.clock.until(() => nodeOf(cluster, 1).insight.whyNotReady() === undefined);
+    assertEquals(nodeOf(cluster, 1).topology.local.tokens, location.tokens);
+    await cluster.crash(0);
+    await cluster.clock.run(100);
+    assertEquals(await countKeys(cluster, 1), KEYS.length);
+    assertEquals(await cluster.call(1, "SET", "k", "v"), "OK");
+  });
+}
+
+for (const delayMs of [1, 5]) {
+  Deno.test(`a new node answers no request for the keys of a single node that it meets late: ${delayMs} ms`, async () => {
+    await using cluster = await SimCluster.start(racks(1), { delayMs, hasRedis: true });
+    assertEquals(await cluster.call(0, "MSET", ...KEYS.flatMap((key) => [key, "v"])), "OK");
+    const location = racks(1, 2)[1]!;
+    const [old, added] = ["10.0.0.1", "10.0.0.2"].map((host) => ({ kind: "tcp", host, port: 8101 } as const));
+    for (const address of [old!, added!]) cluster.network.refuse(address, "no route to host");
+    await cluster.reconfigure(0, { dynSeeds: [{ ...location, ...added!, name: added!.host }] });
+    await cluster.add(location, [0]);
+    const client = await cluster.connect(0);
+    for (const address of [old!, added!]) cluster.network.restore(address);
+    for (let i = 0; !nodeOf(cluster, 0).logs.isAgreed; i++) {
+      client.send([["GET", KEYS[i % KEYS.length]!]]);
+      await cluster.clock.run(1);
+    }
+    await cluster.ready();
+    assertEquals(client.arrived.map(show).filter((reply) => reply !== "v" && !reply.startsWith("-")), []);
+    assertEquals(await countKeys(cluster, 1), KEYS.length);
+    client.close();
+  });
+}
+
 Deno.test("a node isn't ready while some keys have no replica", async () => {
   await using cluster = await startFilled(racks(1, 2));
   await cluster.crash(1);

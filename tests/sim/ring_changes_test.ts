@@ -2,9 +2,11 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import type { Conf } from "../../conf/schema.ts";
 import { Consistency } from "../../core/consistency.ts";
+import { decode, encode } from "../../core/lib/bytes.ts";
 import { haveAllKeys } from "../../core/replication/cluster/stray_keys.ts";
 import { buildTopology } from "../../core/ring/topology.ts";
 import { testOrdered } from "../support/ordered_cluster.ts";
+import { redisRequest } from "../support/redis_request.ts";
 import { racks, show, SimCluster } from "../support/sim_cluster.ts";
 
 const gossip = { enableGossip: true, gossipIntervalMs: 500 };
@@ -37,8 +39,6 @@ async function settle(cluster: SimCluster, nodes: readonly number[]): Promise<vo
   await cluster.clock.run(500);
 }
 async function countCopies(cluster: SimCluster, nodes: readonly number[]): Promise<number> {
-  // With logs, former owners delete their copies later.
-  if (nodeOf(cluster, nodes[0]!).logs.hasLogs) await cluster.clock.run(6000);
   let count = 0;
   for (const node of nodes) count += Number(await cluster.engine(node, "DBSIZE"));
   return count;
@@ -263,16 +263,26 @@ testOrdered("a node that stays after all has its keys, and the other one has no 
   await assertValues(cluster, [0, 1], "old");
 });
 
-testOrdered("a dead node's range is given up when it is no longer listed", async (start) => {
-  await using cluster = await start(racks(1, 2));
-  await fill(cluster, "old");
-  await cluster.crash(1);
-  list(cluster, [0], [0]);
-  await settle(cluster, [0]);
-  assertStringIncludes(cluster.logger.lines.join("\n"), "the keys of 10.0.0.2:8101 are lost");
-  await fill(cluster, "new");
-  await assertValues(cluster, [0], "new");
-});
+testOrdered(
+  "a dead node's range is given up when an operator accepts the loss, and not by a timeout",
+  async (start) => {
+    await using cluster = await start(racks(1, 2));
+    await fill(cluster, "old");
+    await cluster.crash(1);
+    list(cluster, [0], [0]);
+    const { logs, ringChanges } = nodeOf(cluster, 0);
+    for (const losesKeys of [undefined, false]) {
+      if (losesKeys !== undefined) assertEquals(ringChanges.remove("10.0.0.2:8101", losesKeys), undefined);
+      await cluster.clock.run(70_000);
+      assertStringIncludes(logs.change!.obstacle!, "give them up with /ring/remove/10.0.0.2:8101?lose_keys=true");
+    }
+    assertEquals(ringChanges.remove("10.0.0.2:8101", true), undefined);
+    await settle(cluster, [0]);
+    assertStringIncludes(cluster.logger.lines.join("\n"), "10.0.0.2:8101 left the ring while it was down");
+    await fill(cluster, "new");
+    await assertValues(cluster, [0], "new");
+  },
+);
 
 testOrdered("a node without logs joins a single rack without keys, and the log says so", async (start) => {
   await using cluster = await start(racks(1), gossip);
@@ -340,6 +350,28 @@ for (const [who, killed] of [["the new node", [1]], ["the old node", [0]], ["bot
   });
 }
 
+testDurable(
+  "an owner that restarts without the decision about its keys accepts no write",
+  2,
+  gossip,
+  async (cluster) => {
+    const key = keys.find((key) => cluster.ownerOf(key) === 1)!;
+    const { logs } = nodeOf(cluster, 1);
+    nodeOf(cluster, 1).setState("LEAVING");
+    await cluster.clock.until(() => isMoving(cluster, 1) && logs.isFrozen);
+    await cluster.clock.run(10);
+    cluster.cut(0, 1);
+    await cluster.crash(1);
+    await cluster.restart(1);
+    cluster.cut(0, 1);
+    await cluster.clock.run(70_000);
+    assertStringIncludes(await cluster.call(1, "SET", key, "new"), "The ring may be changing");
+    cluster.heal(0, 1);
+    await cluster.clock.run(15_000);
+    await assertValues(cluster, [0, 1], "old");
+  },
+);
+
 testDurable("a grown rack has all keys after a restart in any order", 1, gossip, async (cluster, add) => {
   await add(2 * QUARTER);
   await settle(cluster, [0, 1]);
@@ -382,6 +414,8 @@ testDurable("a node that is restarted with a further token gets its keys", 2, go
 testDurable("a node that was given up doesn't bring back its old values", 2, {}, async (cluster) => {
   await cluster.crash(1);
   list(cluster, [0], [0]);
+  await cluster.clock.run(1000);
+  nodeOf(cluster, 0).ringChanges.remove("10.0.0.2:8101", true);
   await settle(cluster, [0]);
   await fill(cluster, "new");
   await cluster.restart(1);
@@ -406,6 +440,128 @@ testOrdered("a node that was replaced doesn't own its range again when its succe
   await settle(cluster, [0, 1, 2]);
 });
 
+testOrdered("a move lets requests for its range wait briefly, and those for other ranges not at all", async (start) => {
+  await using cluster = await start(racks(3, 2), { ...gossip, ...quorum });
+  await fill(cluster, "old");
+  const { topology, partitioner, logs } = nodeOf(cluster, 0);
+  const [moved, other] = [QUARTER, 3 * QUARTER].map((token) =>
+    keys.find((key) => Math.abs(partitioner.tokenOf(encode(key), 0, key.length) - token + 2 ** 28) < 2 ** 28)!
+  ) as [string, string];
+  const otherLog = logs.ids[topology.replicaSetOf(3 * QUARTER).id];
+  /** Writes every few ms. Returns the longest wait for a reply. */
+  const watch = async (key: string) => {
+    const client = await cluster.connect(1);
+    const sentAt: number[] = [];
+    const cancel = cluster.clock.every(5, () => {
+      client.send([["SET", key, "new"]]);
+      sentAt.push(cluster.clock.now());
+    });
+    return async () => {
+      cancel();
+      await cluster.clock.until(() => client.arrived.length === sentAt.length);
+      assertEquals(new Set(client.arrived.map(show)), new Set(["OK"]));
+      client.close();
+      return Math.max(...client.arrivedAt.map((time, i) => time - sentAt[i]!));
+    };
+  };
+  const measure = async (action: () => Promise<void>) => {
+    const stops = [await watch(moved), await watch(other)];
+    await action();
+    return [await stops[0]!(), await stops[1]!()] as const;
+  };
+  await cluster.clock.run(1000);
+  const [, calmMs] = await measure(() => cluster.clock.run(500));
+  const [movedMs, otherMs] = await measure(async () => {
+    await cluster.add(at(1, QUARTER), [0]);
+    await settle(cluster, [...cluster.nodes.keys()]);
+  });
+  assert(movedMs > calmMs && movedMs <= 100, `requests for the range waited ${movedMs} ms`);
+  assert(otherMs <= calmMs, `other requests waited ${otherMs} ms, and ${calmMs} ms before`);
+  assertEquals(logs.ids[logs.topology.replicaSetOf(3 * QUARTER).id], otherLog);
+});
+
+testOrdered("a node with an outdated ring can't write a key to its former owner", async (start) => {
+  await using cluster = await start(racks(1), gossip);
+  await fill(cluster, "old");
+  await cluster.add(at(1, 2 * QUARTER), [0]);
+  await settle(cluster, [0, 1]);
+  const key = keys.find((key) => cluster.ownerOf(key) === 1)!;
+  let failure: unknown;
+  nodeOf(cluster, 1).peers.find("10.0.0.1:8101")!.send(redisRequest("SET", key, "new"), {
+    onFailure: (_, given) => failure = given,
+    onReply: (_, { bytes, start, end }) => !!(failure = decode(bytes.subarray(start, end))),
+  }, 0);
+  await cluster.clock.until(() => failure !== undefined);
+  assertStringIncludes(String(failure), "The key has moved to another node");
+  assertEquals(await cluster.engines("GET", key), ["nil", "old"]);
+});
+
+testOrdered(
+  "a new datacenter is filled before it is ready, and its nodes answer from the first one meanwhile",
+  async (start) => {
+    await using cluster = await start(racks(3), { ...gossip, ...quorum, copyRate: 4096 });
+    await fill(cluster, "old");
+    await cluster.add({ datacenter: "dc2", rack: "rack1", tokens: [0] }, [0]);
+    await cluster.clock.until(() => isMoving(cluster, 3));
+    assert(nodeOf(cluster, 3).insight.whyNotReady() !== undefined);
+    assertEquals(await cluster.call(3, "APPEND", keys.at(-1)!, "er"), "5");
+    await settle(cluster, [0, 1, 2, 3]);
+    await cluster.ready();
+    assertEquals(await cluster.engines("DBSIZE"), Array(4).fill(String(keys.length)));
+    assertEquals(await cluster.engines("GET", keys.at(-1)!), Array(4).fill("older"));
+  },
+);
+
+testOrdered(
+  "a datacenter that has lost the only copy of a range gets all keys again from another one",
+  async (start) => {
+    await using cluster = await start([...racks(1), ...racks(1, 2, "dc2")], gossip);
+    await fill(cluster, "old");
+    await cluster.clock.run(1000);
+    await cluster.crash(2);
+    await cluster.clock.run(1000);
+    assertEquals(nodeOf(cluster, 0).ringChanges.remove("10.0.0.3:8101", true), undefined);
+    await settle(cluster, [0, 1]);
+    assertEquals(await cluster.engine(1, "DBSIZE"), String(keys.length));
+    await assertValues(cluster, [0, 1], "old");
+  },
+);
+
+testOrdered(
+  "the survivor of a lost majority serves quorums again only after an operator accepts the loss",
+  async (start) => {
+    await using cluster = await start(racks(3), quorum);
+    await fill(cluster, "old");
+    await cluster.clock.run(500);
+    for (const index of [1, 2]) await cluster.crash(index);
+    await cluster.clock.run(1000);
+    const { logs, ringChanges } = nodeOf(cluster, 0);
+    const remove = (losesKeys: boolean) => [2, 3].map((host) => ringChanges.remove(`10.0.0.${host}:8101`, losesKeys));
+    list(cluster, [0], [0]);
+    assertEquals(remove(false), [undefined, undefined]);
+    await cluster.clock.run(70_000);
+    assertStringIncludes(logs.change!.obstacle!, "may have acknowledged writes that no other node has");
+    assertStringIncludes(await cluster.call(0, "GET", keys[0]!), "needs 2 of 3 racks");
+    remove(true);
+    await settle(cluster, [0]);
+    await assertValues(cluster, [0], "old");
+  },
+);
+
+testOrdered("with two racks, a dead node's range gets its copy back from the other rack", async (start) => {
+  await using cluster = await start([at(1, 0), at(1, 2 * QUARTER), at(2, QUARTER), at(2, 3 * QUARTER)], {
+    ...gossip,
+    ...quorum,
+  });
+  await fill(cluster, "old");
+  await cluster.crash(1);
+  await cluster.clock.run(1000);
+  assertEquals(nodeOf(cluster, 0).ringChanges.remove("10.0.0.2:8101"), undefined);
+  await settle(cluster, [0, 2, 3]);
+  await assertValues(cluster, [0, 2, 3], "old");
+  assertEquals(await countCopies(cluster, [0, 2, 3]), 2 * keys.length);
+});
+
 const DELAY_MS = 10;
 
 /** Cuts a node off while it joins or leaves: during the copy, or `steps` messages after clients have paused at its end. */
@@ -413,7 +569,7 @@ async function cutDuringMove(cluster: SimCluster, isLeaving: boolean, steps: num
   const others = [...cluster.nodes.keys()];
   const nodes = [...others, others.length];
   const [first, moving] = [nodeOf(cluster, 0), others.length];
-  const isPaused = () => first.parts.backpressure.hasPausedClients;
+  const isPaused = () => first.logs.hasPausedClients;
   await fill(cluster, "old");
   await cluster.add(at(1, 3 * QUARTER), [0]);
   if (isLeaving) {

@@ -1,6 +1,7 @@
 /** The data file is divided among workers, and joined again, on a disk that loses what wasn't flushed. */
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertThrows } from "@std/assert";
 import { defaultConf } from "../../conf/mod.ts";
+import type { Conf } from "../../conf/schema.ts";
 import { encode } from "../../core/lib/bytes.ts";
 import { Engine } from "../../core/storage/embedded/mod.ts";
 import { StringForm } from "../../core/storage/embedded/data_types/strings.ts";
@@ -18,9 +19,13 @@ function openEngine({ files }: SimDisk, path: string): Engine {
 }
 
 /** Does what a start with this number of workers does. Returns the paths of their files. */
-function arrange({ files }: SimDisk, workers: number): string[] {
+function arrange({ files }: SimDisk, workers: number, conf: Partial<Conf> = {}): string[] {
   const server = { kind: "embedded", path: PATH, name: "embedded" } as const;
-  const { servers = [server], close } = openDataFiles({ ...defaultConf(), server, workers }, silentLogger, files);
+  const { servers = [server], close } = openDataFiles(
+    { ...defaultConf(), server, workers, ...conf },
+    silentLogger,
+    files,
+  );
   close();
   return servers.map((address) => address.kind === "embedded" ? address.path! : "");
 }
@@ -82,3 +87,34 @@ for (const [before, after] of [[1, 2], [2, 3], [2, 1]] as const) {
     }
   });
 }
+
+const withTokens = (...workerTokens: number[][]) => ({ enableGossip: true, workerTokens });
+
+Deno.test("with gossip, the first worker keeps the file and its keys if the power fails at any step", () => {
+  const disk = filledDisk();
+  const expected = keysOf(disk, 1);
+  for (const tokens of [[[0], [1]], [[0], [1], [2]], [[0, 5], [1]], [[0]]]) {
+    const change = (disk: SimDisk) => arrange(disk, tokens.length, withTokens(...tokens));
+    const remains: [step: string, disk: SimDisk][] = [];
+    disk.onStep = (step) => void remains.push([step, disk.afterPowerFailure()]);
+    change(disk);
+    disk.onStep = () => {};
+    for (const [step, left] of [...remains, ["the end", disk] as const]) {
+      const keys = change(left).map((path) => {
+        const engine = openEngine(left, path);
+        const keys = contentsOf(engine).sort();
+        engine.close();
+        return keys;
+      });
+      assertEquals(keys, tokens.map((_, i) => i === 0 ? expected : []), `${tokens.length} workers, ${step}`);
+    }
+  }
+});
+
+Deno.test("with gossip, a start is refused if a worker with keys would be missing, or have other tokens", () => {
+  const disk = filledDisk();
+  const expected = keysOf(disk, 2);
+  assertThrows(() => arrange(disk, 1, withTokens([0])), Error, "it was written with workers: 2");
+  assertThrows(() => arrange(disk, 2, withTokens([0], [1])), Error, "it was written with other tokens");
+  assertEquals(keysOf(disk, 2), expected);
+});

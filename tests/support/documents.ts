@@ -26,6 +26,7 @@ import operateMonitoring from "../../docs/operate/monitoring.md" with { type: "t
 import operateFailures from "../../docs/operate/failures.md" with { type: "text" };
 import operateTorture from "../../docs/operate/torture.md" with { type: "text" };
 import operateResize from "../../docs/operate/resize.md" with { type: "text" };
+import operateDisasters from "../../docs/operate/disasters.md" with { type: "text" };
 import operateDiscovery from "../../docs/operate/discovery.md" with { type: "text" };
 import operateBackup from "../../docs/operate/backup.md" with { type: "text" };
 import operateImport from "../../docs/operate/import.md" with { type: "text" };
@@ -40,6 +41,7 @@ import referenceLimits from "../../docs/reference/limits.md" with { type: "text"
 import referenceBenchmarks from "../../docs/reference/benchmarks.md" with { type: "text" };
 import internalsArchitecture from "../../docs/internals/architecture.md" with { type: "text" };
 import internalsLog from "../../docs/internals/log.md" with { type: "text" };
+import internalsRingChanges from "../../docs/internals/ring-changes.md" with { type: "text" };
 import internalsDatacenters from "../../docs/internals/datacenters.md" with { type: "text" };
 import internalsTesting from "../../docs/internals/testing.md" with { type: "text" };
 import internalsBenchmarking from "../../docs/internals/benchmarking.md" with { type: "text" };
@@ -76,6 +78,7 @@ export const documents: Readonly<Record<string, string>> = {
   "docs/operate/failures.md": operateFailures,
   "docs/operate/torture.md": operateTorture,
   "docs/operate/resize.md": operateResize,
+  "docs/operate/disasters.md": operateDisasters,
   "docs/operate/discovery.md": operateDiscovery,
   "docs/operate/backup.md": operateBackup,
   "docs/operate/import.md": operateImport,
@@ -90,6 +93,7 @@ export const documents: Readonly<Record<string, string>> = {
   "docs/reference/benchmarks.md": referenceBenchmarks,
   "docs/internals/architecture.md": internalsArchitecture,
   "docs/internals/log.md": internalsLog,
+  "docs/internals/ring-changes.md": internalsRingChanges,
   "docs/internals/datacenters.md": internalsDatacenters,
   "docs/internals/testing.md": internalsTesting,
   "docs/internals/benchmarking.md": internalsBenchmarking,

@@ -6,6 +6,7 @@ import { EffectList } from "../../core/effects/effect_list.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import type { ReplicaDatastore } from "../../core/effects/replica_datastore.ts";
 import { Reply, ReplyKind } from "../../core/reply.ts";
+import { SLOW_MOVES } from "../../core/replication/log_sizes.ts";
 import { RunningLogs } from "../../core/replication/running_logs.ts";
 import type { KeyNames } from "../../core/replication/log/key_names.ts";
 import { SimClock } from "./sim_clock.ts";
@@ -94,7 +95,7 @@ export class LogCluster implements Disposable {
         readWait: HEARTBEAT_MS,
         outageWait: 20 * HEARTBEAT_MS,
       },
-      sizes: { log: 2 ** 20, keyNames: 1000, portion: 2 ** 16, inFlight: 2 ** 18 },
+      sizes: { log: 2 ** 20, keyNames: 1000, portion: 2 ** 16, inFlight: 2 ** 18, value: 2 ** 14, moves: SLOW_MOVES },
       keys: noKeys,
       isError: () => false,
       isFull: () => true,

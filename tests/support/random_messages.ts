@@ -7,7 +7,9 @@ import type { Entry, EpochStart, LogBase, RequestId } from "../../core/effects/l
 import type { Consistency } from "../../core/consistency.ts";
 import type { CommandKind, EffectKind } from "../../core/effects/effect.ts";
 import type { Random } from "../../core/system/random.ts";
-import { type Announcement, Phase } from "../../core/replication/cluster/log_mode.ts";
+import { abridge } from "../../core/replication/membership/abridged.ts";
+import { type Announcement, Stage } from "../../core/replication/membership/announcement.ts";
+import { type Mode, Phase } from "../../core/replication/membership/mode.ts";
 import type { Message, NodeMessage, Outcome } from "../../core/replication/messages/messages.ts";
 
 function rangeOf(entries: readonly Entry[]): EntryRange {
@@ -47,7 +49,7 @@ export class RandomMessages {
     return this.#random.below(256);
   }
 
-  #announcement(): Announcement {
+  announcement(): Announcement {
     const ring = this.list(() => ({
       host: `10.0.0.${this.integer()}`,
       port: this.integer(),
@@ -55,6 +57,22 @@ export class RandomMessages {
       datacenter: "dc",
       tokens: this.list(() => this.integer()),
     }));
+    const mode = (): Mode => ({
+      number: this.integer(),
+      attempt: this.integer(),
+      origin: this.integer(),
+      phase: Phase.Running,
+      ring,
+      next: this.optional(() => ring),
+      excluded: this.optional(() => ring),
+      kept: this.optional(() => this.list(() => this.integer())),
+    });
+    const logEnd = () => ({
+      id: this.integer(),
+      datacenter: this.integer(),
+      epoch: this.integer(),
+      end: this.integer(),
+    });
     return {
       offersLog: this.flag(),
       hasMerged: this.flag(),
@@ -64,10 +82,30 @@ export class RandomMessages {
       level: this.integer(),
       cluster: this.optional(() => this.integer().toString(16)),
       ring: this.integer(),
-      mode: { number: this.integer(), phase: Phase.Running, ring, ...this.flag() ? { next: ring } : {} },
+      mode: mode(),
       ready: this.integer(),
       isFresh: this.optional(() => this.flag()),
-      handover: this.optional(() => ({
+      membership: this.optional(() => ({
+        isOrdered: this.flag(),
+        movesKeys: this.flag(),
+        isElder: this.flag(),
+        missing: this.flag() ? "10.0.0.1:8101" : undefined,
+        vote: {
+          promised: this.integer(),
+          accepted: this.optional(() => ({ ballot: this.integer(), value: mode() })),
+          isSure: this.flag(),
+        },
+        call: this.optional(() => ({
+          mode: mode(),
+          participants: this.list(() => `dc/r/${this.integer()}`),
+          isForced: this.flag(),
+          ballot: this.integer(),
+          stage: Stage.Settled,
+        })),
+        answer: this.optional(() => ({ ballot: this.integer(), stage: Stage.Ready, logs: this.list(logEnd) })),
+        givenUp: this.list(() => ({ identity: `dc/r/${this.integer()}`, losesKeys: this.flag() })),
+      })),
+      status: this.optional(() => ({
         isLeaving: this.flag(),
         hasOwnKeys: this.optional(() => this.flag()),
         isComplete: this.flag(),
@@ -86,9 +124,11 @@ export class RandomMessages {
         type: "heartbeat",
         isDatastoreDown: this.flag(),
         clock: this.optional(() => ({ wall: this.integer(), receiverAheadMs: this.integer() })),
+        pace: this.optional(() => ({ restMs: this.integer(), attention: this.flag() ? 2 as const : 0 as const })),
       };
     }
-    if (this.flag()) return { type: "announcement", value: this.#announcement() };
+    if (this.flag()) return { type: "announcement", value: this.announcement() };
+    if (this.flag()) return { type: "abridged", ...abridge(this.announcement(), this.announcement()) };
     const replicaSets = this.list(() => ({
       replicaSet: this.integer(),
       isDegraded: this.flag(),
@@ -199,7 +239,13 @@ export class RandomMessages {
       outcome: this.outcome(),
       primary: this.optional(() => this.integer()),
     }),
-    requests: () => ({ type: "requests", origin: this.integer(), first: this.integer(), requests: this.range() }),
+    requests: () => ({
+      type: "requests",
+      origin: this.integer(),
+      first: this.integer(),
+      requests: this.range(),
+      oldest: this.integer(),
+    }),
     replies: () => ({
       type: "replies",
       origin: this.integer(),
@@ -248,7 +294,12 @@ export class RandomMessages {
       promised: this.integer(),
       primary: this.optional(() => this.integer()),
     }),
-    elected: () => ({ type: "elected", epoch: this.integer(), isDegraded: this.flag() }),
+    elected: () => ({
+      type: "elected",
+      epoch: this.integer(),
+      isDegraded: this.flag(),
+      isFavorite: this.optional(() => this.flag()),
+    }),
     join: () => ({
       type: "join",
       number: this.integer(),
@@ -262,6 +313,22 @@ export class RandomMessages {
       deletesExpired: this.flag(),
       needsEarlier: this.flag(),
       partial: this.optional(() => ({ since: this.integer(), lacksKeys: this.flag() })),
+    }),
+    appendOwn: () => ({
+      type: "appendOwn",
+      epoch: this.integer(),
+      after: this.integer(),
+      round: this.integer(),
+      isAwaited: this.flag(),
+      origin: this.integer(),
+      gaps: this.list(() => ({ offset: this.integer(), number: this.integer(), length: this.integer() })),
+      rest: this.range(),
+    }),
+    readOwn: () => ({
+      type: "readOwn",
+      id: { origin: this.integer(), number: this.integer() },
+      end: this.entryId(),
+      at: this.integer(),
     }),
     offer: () => ({ type: "offer", number: this.integer(), epoch: this.integer(), keys: this.list(this.keyName) }),
     wanted: () => ({

@@ -39,6 +39,12 @@ export async function withRedisRacks(body: (racks: RedisRacks) => Promise<void>)
   await body({ cluster, servers, engines, client, primary });
 }
 
+/** True if the node knows the preferred replica of every range as its primary. */
+export async function seesPreferredPrimaries(cluster: ProcessCluster, node: number): Promise<boolean> {
+  const { placements = [] } = JSON.parse((await cluster.fetch(node, "/topology")).body) as Partial<Ring>;
+  return placements.length > 0 && placements.every(({ primary, replicas }) => primary === replicas[0]!.node);
+}
+
 /**
  * Waits until all replicas of the only log have their first copy of the keys: before that, they don't count for a
  * majority. Also waits until the first primary has handed over to the preferred one, and returns its index.

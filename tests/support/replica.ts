@@ -1,5 +1,5 @@
 /** The embedded engine as the storage of a replica set's replica, in memory or in a file. */
-import { decode } from "../../core/lib/bytes.ts";
+import { decode, decodeLatin1 } from "../../core/lib/bytes.ts";
 import { Tick } from "../../core/system/clock.ts";
 import { type ClientCommand, CommandKind, type Effect } from "../../core/effects/effect.ts";
 import { EffectList } from "../../core/effects/effect_list.ts";
@@ -56,7 +56,7 @@ function withoutSeenTimes(effect: Uint8Array): string {
   parser.parse(effect, 0, effect.length);
   const { request } = parser;
   const value = request.command.name === "restore" ? readPayload(request.arg(3)) : undefined;
-  if (value?.stream === undefined) return String.fromCharCode(...effect);
+  if (value?.stream === undefined) return decodeLatin1(effect);
   const groups = value.stream.groups.map((group) => ({
     ...group,
     consumers: group.consumers.map((consumer) => ({ ...consumer, seenAt: 0 })),

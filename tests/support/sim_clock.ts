@@ -2,6 +2,7 @@
  * A clock that only the test advances. Timers fire in order of their time, and in the order in which they were set if
  * the time is equal. During its task a timer sees exactly its own time.
  */
+import { BinaryHeap } from "@std/data-structures/binary-heap";
 import type { Clock } from "../../core/system/clock.ts";
 import { settled } from "./settled.ts";
 
@@ -17,6 +18,8 @@ export class SimClock implements Clock {
   #wallOffset: number;
   #order = 0;
   readonly #timers = new Set<Timer>();
+  /** Also has cancelled ones. */
+  readonly #queue = new BinaryHeap<Timer>((a: Timer, b: Timer) => a.time - b.time || a.order - b.order);
 
   /** `now`: monotonic ms; `wall`: ms since 1970. */
   constructor(now = 1000, wall = 1_700_000_000_000) {
@@ -80,17 +83,13 @@ export class SimClock implements Clock {
   #set(delayMs: number, periodMs: number, task: () => void): () => void {
     const timer: Timer = { time: this.#now + Math.max(0, delayMs), order: this.#order++, periodMs, task };
     this.#timers.add(timer);
+    this.#queue.push(timer);
     return () => void this.#timers.delete(timer);
   }
 
   #next(): Timer | undefined {
-    let next: Timer | undefined;
-    for (const timer of this.#timers) {
-      if (next === undefined || timer.time < next.time || (timer.time === next.time && timer.order < next.order)) {
-        next = timer;
-      }
-    }
-    return next;
+    while (!this.#queue.isEmpty() && !this.#timers.has(this.#queue.peek()!)) this.#queue.pop();
+    return this.#queue.peek();
   }
 
   /** Fires the next timer if it is due by `end`. */
@@ -98,7 +97,9 @@ export class SimClock implements Clock {
     const timer = this.#next();
     if (timer === undefined || timer.time > end) return false;
     this.#now = Math.max(this.#now, timer.time);
-    if (timer.periodMs > 0) timer.time += timer.periodMs;
+    this.#queue.pop();
+    timer.time += timer.periodMs;
+    if (timer.periodMs > 0) this.#queue.push(timer);
     else this.#timers.delete(timer);
     timer.task();
     return true;

@@ -1,34 +1,37 @@
 /** Carries out a plan: performs the actions that it can, prints the others for the operator, and waits for each step. */
-import { type RingBody, type TopologyBody, topologyBody } from "../../../core/admin_bodies.ts";
+import { type RingBody, type RingNode, type TopologyBody, topologyBody } from "../../../core/admin_bodies.ts";
+import { machineOf } from "../../../core/ring/worker_tokens.ts";
 import { addressOf } from "../../../core/system/transport.ts";
 import { type AdminClient, AdminError, type TcpAddress } from "../shared/admin_client.ts";
 import { LOG_INTERVAL_MS, showStatus } from "../shared/progress.ts";
 import { describeLag } from "../shared/replicas.ts";
 import { printable } from "../shared/text_table.ts";
 import { tcpAddress } from "../../value_types.ts";
-import { type Plan, racksOf, type Step, tokensOf } from "./plan.ts";
-import { type Action, actionsOf, describeAction } from "./plan_text.ts";
+import { losesKeys, type Plan, racksOf, type Step, tokensOf } from "./plan.ts";
+import { type Action, actionsOf, describeAction, describeSeeds, removePath, retirePath } from "./plan_text.ts";
+import { type Removal, seedsActionOf } from "./removal.ts";
 import { changeSeedsFile } from "./seeds_file.ts";
 import { sleep } from "../../../core/system/clock.ts";
 
 const POLL_MS = 250;
+const REPEAT_MS = 2_000;
 /** Primaries report once a second which replicas lack keys. */
 const REPORTED_MS = 2_500;
 /** Maximum time that the queried node may be unreachable, as during a restart. */
 const UNREACHABLE_MS_MAX = 300_000;
 
 export async function applyPlan(plan: Plan, ring: RingBody, client: AdminClient, seedsFile?: string): Promise<void> {
-  const say = (lines: readonly string[]) => console.log(lines.map(printable).join("\n"));
   for (const step of plan.steps) {
     const actions = actionsOf(plan, step, ring);
     const wait = () => waitFor(client, (topology) => findPending(topology, plan, step));
     let isDone = false;
     for (const action of actions) {
       if (action.type === "leave") {
-        await client.getText(`/ring/remove/${encodeURIComponent(action.node)}`);
-        await wait();
+        await remove(client, [action.node], losesKeys(plan));
         isDone = true;
         say([`${action.node} has left the ring`]);
+      } else if (action.type === "retire") {
+        for (const worker of action.workers) await client.getText(retirePath(encodeURIComponent(worker)));
       } else if (action.type === "seeds" && seedsFile !== undefined) {
         await awaitStart(actions, step);
         await changeSeedsFile(seedsFile, action.removed, action.added);
@@ -37,8 +40,46 @@ export async function applyPlan(plan: Plan, ring: RingBody, client: AdminClient,
     }
     if (isDone) continue;
     await wait();
-    say([step.joining === undefined ? `${step.leaving} has left the ring` : `${step.joining} has its keys`]);
+    const left = step.retired ?? [step.leaving];
+    say(
+      step.joining === undefined ? left.map((node) => `${node} has left the ring`) : [`${step.joining} has its keys`],
+    );
   }
+}
+
+export async function applyRemoval(removal: Removal, ring: RingBody, client: AdminClient, seedsFile?: string) {
+  const { nodes, running, losses } = removal;
+  await remove(client, nodes, losses.length > 0);
+  say([`${nodes.join(", ")} ${nodes.length === 1 ? "has" : "have"} left the ring`]);
+  const seeds = seedsActionOf(removal, ring);
+  if (seeds !== undefined && seedsFile !== undefined) {
+    await changeSeedsFile(seedsFile, seeds.removed, []);
+    say([`changed ${seedsFile}`]);
+  } else if (seeds !== undefined) say(describeSeeds(seeds, ring));
+  for (const node of running) say([`Stop ${node}.`]);
+}
+
+export function say(lines: readonly string[]): void {
+  console.log(lines.map(printable).join("\n"));
+}
+
+/** Returns when the machines are out of the ring. The requests are repeated, because a node that restarts forgets them. */
+async function remove(client: AdminClient, machines: readonly string[], losesKeys: boolean): Promise<void> {
+  const request = (node: string, losesKeys: boolean) => client.getText(removePath(encodeURIComponent(node), losesKeys));
+  for (const node of machines) await request(node, losesKeys);
+  let repeatAt = performance.now() + REPEAT_MS;
+  await waitFor(client, (topology) => {
+    const left = racksOf(topology).flatMap(({ nodes }) => nodes).filter((node) => machines.includes(machineOf(node)));
+    if (performance.now() > repeatAt) {
+      repeatAt = performance.now() + REPEAT_MS;
+      // A node that is down only now may be restarting, so it isn't given up.
+      for (const node of left) if (node.state !== "DOWN") request(addressOf(node), false).catch(() => {});
+    }
+    // Without gossip, a node that was given up is listed until the seeds are changed.
+    const isListed = left.length === 0 && machines.some((node) => findNotice(topology)?.endsWith(`: ${node} is down`));
+    return findCopying(topology) ?? (isListed ? undefined : findNotice(topology)) ??
+      (left.length > 0 ? "waiting for the ring to change" : findWithoutPrimary(topology));
+  });
 }
 
 /** A node that is listed before it runs would count as a replica that is down. */
@@ -54,18 +95,28 @@ async function awaitStart(actions: readonly Action[], { joining }: Step): Promis
 
 /** What the step waits for; undefined if it is done. */
 export function findPending(topology: TopologyBody, plan: Plan, { after, joining }: Step): string | undefined {
-  const all = topology.datacenters.flatMap(({ racks }) => racks.flatMap(({ nodes }) => nodes));
-  const copying = all.filter(({ replicas }) => typeof replicas?.keys_copied === "number");
-  if (copying.length > 0) return copying.map((node) => `${addressOf(node)}: ${describeLag(node.replicas!)}`).join("; ");
-  const changing = topology.notices.find(({ about }) => about === "ring");
-  if (changing !== undefined) return changing.text;
+  const pending = findCopying(topology) ?? findNotice(topology);
+  if (pending !== undefined) return pending;
   const rack = racksOf(topology).find(({ datacenter, name }) => datacenter === plan.datacenter && name === plan.rack);
-  const now = tokensOf(rack?.nodes ?? []);
+  const now = tokensOf(rack?.workers ?? []);
   if (now.size !== after.size || [...after].some(([node, tokens]) => `${now.get(node)}` !== `${tokens}`)) {
     return joining === undefined ? "waiting for the ring to change" : `waiting for ${joining} to join with its tokens`;
   }
-  if (all.some((node) => addressOf(node) === joining && node.state !== "NORMAL")) return `waiting for ${joining}`;
-  return topology.placements?.some(({ primary }) => primary === null) ? "waiting for primaries" : undefined;
+  const isStarting = nodesOf(topology).some((node) => addressOf(node) === joining && node.state !== "NORMAL");
+  return isStarting ? `waiting for ${joining}` : findWithoutPrimary(topology);
+}
+function nodesOf({ datacenters }: TopologyBody): RingNode[] {
+  return datacenters.flatMap(({ racks }) => racks.flatMap(({ nodes }) => nodes));
+}
+function findCopying(topology: TopologyBody): string | undefined {
+  const copying = nodesOf(topology).filter(({ replicas }) => typeof replicas?.keys_copied === "number");
+  return copying.map((node) => `${addressOf(node)}: ${describeLag(node.replicas!)}`).join("; ") || undefined;
+}
+function findNotice({ notices }: TopologyBody): string | undefined {
+  return notices.find(({ about }) => about === "ring")?.text;
+}
+function findWithoutPrimary({ placements }: TopologyBody): string | undefined {
+  return placements?.some(({ primary }) => primary === null) ? "waiting for primaries" : undefined;
 }
 
 async function waitFor(client: AdminClient, find: (topology: TopologyBody) => string | undefined): Promise<void> {

@@ -1,14 +1,14 @@
-/** `dynomite ring plan`: prints which keys a change of one rack moves, and its steps. `--apply` carries them out. */
+/** `dynomite ring plan`: prints which keys a change of the ring moves, and its steps. `--apply` carries them out. */
 import { ringBody, topologyBody } from "../../../core/admin_bodies.ts";
 import { formatAddress } from "../../../core/system/transport.ts";
 import { AdminError, type TcpAddress } from "../shared/admin_client.ts";
 import type { Command } from "../shared/command.ts";
-import { printable } from "../shared/text_table.ts";
 import { FlagError, textArgument } from "../shared/getopt.ts";
-import { tcpAddress } from "../../value_types.ts";
-import { applyPlan } from "./apply.ts";
-import { type Change, planChange } from "./plan.ts";
-import { describePlan } from "./plan_text.ts";
+import { integer, tcpAddress, WORKERS_MAX } from "../../value_types.ts";
+import { applyPlan, applyRemoval, say } from "./apply.ts";
+import { type Change, hasWorkers, losesKeys, planChange } from "./plan.ts";
+import { describePlan, findShortages } from "./plan_text.ts";
+import { describeRemoval, planRemoval } from "./removal.ts";
 
 export interface RingFlags {
   /** `plan` and the change. */
@@ -16,33 +16,47 @@ export interface RingFlags {
   readonly rack: string;
   readonly node: TcpAddress;
   readonly new: TcpAddress;
+  readonly datacenter: string;
+  readonly down: true;
+  readonly workers: number;
   readonly apply: true;
   readonly seedsFile: string;
   readonly loseKeys: true;
 }
 
-/** The flags of each change. */
-const changes: Readonly<Record<Change["type"], readonly string[]>> = {
-  add: ["new", "rack"],
-  replace: ["node", "new"],
-  remove: ["node"],
-  rebalance: ["rack"],
+/** `datacenter`: undefined for all nodes that are down. */
+type Request = Change | { readonly type: "removeAll"; readonly datacenter: string | undefined };
+
+/** The flags of each change, in each of its forms. */
+const changes: Readonly<Record<Change["type"], readonly (readonly string[])[]>> = {
+  add: [["new", "rack"], ["new", "rack", "datacenter"]],
+  replace: [["node", "new"]],
+  remove: [["node"], ["datacenter"], ["down"]],
+  rebalance: [["rack"]],
+  workers: [["node", "workers"]],
 };
 const address = { shown: "ADDRESS", type: tcpAddress };
 
 export const ring: Command<RingFlags> = {
-  operands: ["plan", "add, replace, remove or rebalance"],
+  operands: ["plan", "add, replace, remove, rebalance or workers"],
   flags: [
     { long: "rack", argument: textArgument("a rack"), doc: "add, rebalance: NAME or DATACENTER/NAME" },
     { long: "new", argument: address, doc: "add, replace: the dyn_listen of the new node" },
-    { long: "node", argument: address, doc: "replace, remove: the dyn_listen of the node that leaves" },
+    { long: "node", argument: address, doc: "replace, remove, workers: the dyn_listen of the node" },
+    {
+      long: "workers",
+      argument: { shown: "N", type: integer(1, WORKERS_MAX) },
+      doc: "workers: their new number; add: those of the new node (default: as in its rack)",
+    },
+    { long: "datacenter", argument: textArgument("a datacenter"), doc: "add: a new datacenter; remove: all its nodes" },
+    { long: "down", doc: "remove: all nodes that are down" },
     { long: "apply", doc: "make the change, and wait until the keys have moved" },
     {
       long: "seeds-file",
       argument: textArgument("a file name"),
       doc: "with --apply: change this file, which all nodes read as their dyn_seed_file",
     },
-    { long: "lose-keys", doc: "with --apply: remove a node that is down even if it has the only copy of its keys" },
+    { long: "lose-keys", doc: "with --apply: remove nodes that are down even if only they have some keys or writes" },
   ],
   details: "The command doesn't start or stop nodes: it prints when to do that, and waits. If it is interrupted, the " +
     "nodes continue to move the keys.",
@@ -51,18 +65,36 @@ export const ring: Command<RingFlags> = {
     const ring = await client.getObject("/ring", ringBody);
     if (ring.problem !== null) throw new AdminError(`keys can't move in this cluster: ${ring.problem}`);
     const topology = await client.getObject("/topology", topologyBody);
+    const checkFlags = (leaving: readonly (string | undefined)[], mayLose: boolean) => {
+      if (mayLose && !given.loseKeys) {
+        throw new AdminError("no other node may have this data: start the node again, or add --lose-keys");
+      }
+      if (given.seedsFile !== undefined && (ring.seed_file === null || ring.gossip)) {
+        throw new AdminError("--seeds-file: expected nodes with dyn_seed_file, and without gossip");
+      }
+      if (leaving.includes(ring.self)) {
+        throw new AdminError(`${client.name} is the node that leaves; expected the stats port of one that stays`);
+      }
+    };
+    if (change.type === "removeAll") {
+      const removal = planRemoval(topology, change.datacenter);
+      say(describeRemoval(removal, ring));
+      if (!given.apply) return 0;
+      checkFlags(removal.nodes, removal.losses.length > 0);
+      console.log("\nApplying.");
+      await applyRemoval(removal, ring, client, given.seedsFile);
+      return 0;
+    }
     const plan = planChange(topology, change);
-    console.log(describePlan(plan, ring).map(printable).join("\n"));
+    if (hasWorkers(plan) && !ring.gossip) throw new AdminError("keys move to workers only with enable_gossip");
+    if (change.type === "workers" && plan.steps.length === 0) {
+      throw new AdminError(`--workers: expected another number than ${change.node} has, got ${change.workers}`);
+    }
+    say(describePlan(plan, ring));
     if (!given.apply || plan.steps.length === 0) return 0;
-    if (plan.isDown && plan.isOnlyRack && !given.loseKeys) {
-      throw new AdminError("no other node has these keys: start the node again, or add --lose-keys");
-    }
-    if (given.seedsFile !== undefined && (ring.seed_file === null || ring.gossip)) {
-      throw new AdminError("--seeds-file: expected nodes with dyn_seed_file, and without gossip");
-    }
-    if (plan.steps.some(({ leaving }) => leaving === ring.self) && change.type !== "rebalance") {
-      throw new AdminError(`${client.name} is the node that leaves; expected the stats port of one that stays`);
-    }
+    checkFlags("leaving" in change ? [change.leaving] : [], losesKeys(plan));
+    const [shortage] = findShortages(plan, ring);
+    if (shortage !== undefined) throw new AdminError(`${shortage}; raise it, or add a node first`);
     console.log("\nApplying.");
     await applyPlan(plan, ring, client, given.seedsFile);
     return 0;
@@ -70,23 +102,30 @@ export const ring: Command<RingFlags> = {
 };
 
 /** Throws a FlagError if the flags don't fit the change. */
-export function changeOf(given: Partial<RingFlags>): Change {
+export function changeOf(given: Partial<RingFlags>): Request {
   const [verb, name = ""] = given.operands ?? [];
   if (verb !== "plan" || !Object.hasOwn(changes, name)) {
-    throw new FlagError(`expected plan with add, replace, remove or rebalance, got "${verb} ${name}"`);
+    throw new FlagError(`expected plan with add, replace, remove, rebalance or workers, got "${verb} ${name}"`);
   }
   const type = name as Change["type"];
-  const needed = changes[type];
-  if (["rack", "new", "node"].some((flag) => flag in given !== needed.includes(flag))) {
-    throw new FlagError(`plan ${type}: expected ${needed.map((flag) => `--${flag}`).join(" and ")}, and no other`);
+  const forms = changes[type];
+  const fits = (form: readonly string[]) =>
+    ["rack", "new", "node", "datacenter", "down", ...type === "add" ? [] : ["workers"]]
+      .every((flag) => flag in given === form.includes(flag));
+  if (!forms.some(fits)) {
+    const expected = forms.map((form) => form.map((flag) => `--${flag}`).join(" and ")).join(", or ");
+    throw new FlagError(`plan ${type}: expected ${expected}, and no other`);
   }
   if (!given.apply && (given.seedsFile !== undefined || given.loseKeys)) {
     throw new FlagError("--seeds-file and --lose-keys need --apply");
   }
+  if (type === "remove" && given.node === undefined) return { type: "removeAll", datacenter: given.datacenter };
   return {
     type,
+    ...given.datacenter !== undefined && { datacenter: given.datacenter },
     ...given.rack !== undefined && { rack: given.rack },
-    ...given.node && { leaving: formatAddress(given.node) },
+    ...given.workers !== undefined && { workers: given.workers },
+    ...given.node && { [type === "workers" ? "node" : "leaving"]: formatAddress(given.node) },
     ...given.new && { joining: formatAddress(given.new) },
   } as Change;
 }

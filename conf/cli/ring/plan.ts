@@ -5,17 +5,28 @@ import { addressOf } from "../../../core/system/transport.ts";
 import { AdminError } from "../shared/admin_client.ts";
 import { balance, type RackTokens, RING_SIZE } from "./tokens.ts";
 
-/** `rack`: `name`, or `datacenter/name`. Nodes are the `host:port` of their `dyn_listen`. */
+/** `rack`: `name`, or `datacenter/name`. Machines are the `host:port` of their `dyn_listen`. */
 export type Change =
-  | { readonly type: "add"; readonly rack: string; readonly joining: string }
+  /** `datacenter`: a new one, which begins with this rack. `workers`: by default, as the rack's first machine has. */
+  | {
+    readonly type: "add";
+    readonly rack: string;
+    readonly joining: string;
+    readonly datacenter?: string;
+    readonly workers?: number;
+  }
+  | { readonly type: "workers"; readonly node: string; readonly workers: number }
   | { readonly type: "replace"; readonly leaving: string; readonly joining: string }
   | { readonly type: "remove"; readonly leaving: string }
   | { readonly type: "rebalance"; readonly rack: string };
 
-/** With both nodes, one is stopped, and the other one started in its place. They are the same for a restart. */
+/** With both machines, one is stopped, and the other one started in its place. They are the same for a restart. */
 export interface Step {
   readonly leaving: string | undefined;
   readonly joining: string | undefined;
+  /** Workers that leave without their machine. */
+  readonly retired?: readonly string[];
+  /** Each worker is a node. */
   readonly before: RackTokens;
   readonly after: RackTokens;
 }
@@ -24,16 +35,36 @@ export interface Plan {
   readonly datacenter: string;
   readonly rack: string;
   readonly steps: readonly Step[];
+  /** The nodes of each machine, before or after the steps. */
+  readonly machines: Machines;
   /** The node that leaves is down. */
   readonly isDown: boolean;
   /** No other rack of the datacenter has its keys. */
   readonly isOnlyRack: boolean;
+  readonly hasOtherDatacenters: boolean;
+}
+
+type Machines = ReadonlyMap<string, readonly string[]>;
+
+/** The tokens of each worker that a machine has in this rack. */
+export function workerTokensOf({ machines }: Pick<Plan, "machines">, rack: RackTokens, machine: string) {
+  return machines.get(machine)!.flatMap((node) => rack.has(node) ? [rack.get(node)!] : []);
+}
+
+export function hasWorkers({ machines }: Plan): boolean {
+  return machines.values().some(({ length }) => length > 1);
+}
+/** True if the node that leaves may have something that no other node has. */
+export function losesKeys({ isDown, isOnlyRack }: Plan): boolean {
+  return isDown && isOnlyRack;
 }
 
 export interface Rack {
   readonly datacenter: string;
   readonly name: string;
+  /** One for each machine. */
   readonly nodes: readonly RingNode[];
+  readonly workers: readonly RingNode[];
 }
 
 /** From this number of racks on, a majority is left while one node is stopped. */
@@ -42,12 +73,15 @@ const RACKS_FOR_RESTART = 3;
 /** Only the machines that own keys. */
 export function racksOf({ datacenters }: TopologyBody): Rack[] {
   return datacenters.flatMap(({ name: datacenter, racks }) =>
-    racks.map(({ name, nodes }) => ({ datacenter, name, nodes: machinesOf(nodes) }))
+    racks.map(({ name, nodes }) => {
+      const workers = nodes.filter(({ tokens }) => tokens.length > 0);
+      return { datacenter, name, nodes: machinesOf(workers), workers };
+    })
   ).filter(({ nodes }) => nodes.length > 0);
 }
 /** The first worker has the address and the tokens of its machine. It stands for those that aren't ready, too. */
 function machinesOf(nodes: readonly RingNode[]): RingNode[] {
-  return [...Map.groupBy(nodes.filter(({ tokens }) => tokens.length > 0), machineOf).values()].map((workers) => {
+  return [...Map.groupBy(nodes, machineOf).values()].map((workers) => {
     const first = workers.find(({ worker }) => worker === 1) ?? workers[0]!;
     const { state } = workers.find(({ state }) => state !== "NORMAL") ?? first;
     const { replicas } = workers.find(({ replicas }) => typeof replicas?.keys_copied === "number") ?? first;
@@ -64,70 +98,115 @@ export function planChange(topology: TopologyBody, change: Change): Plan {
   const rackOf = (node: string) => racks.find(({ nodes }) => nodes.some((other) => addressOf(other) === node));
   if ("joining" in change && rackOf(change.joining)) throw new AdminError(`${change.joining} is already in the ring`);
   const leaving = "leaving" in change ? change.leaving : undefined;
-  const rack = "rack" in change ? findRack(racks, change.rack, change.type === "add") : rackOf(change.leaving);
+  const named = change.type === "workers" ? change.node : leaving;
+  const rack = change.type === "add" && change.datacenter !== undefined
+    ? newDatacenter(racks, change.datacenter, change.rack)
+    : "rack" in change
+    ? findRack(racks, change.rack, change.type === "add")
+    : rackOf(named!);
   if (rack === undefined) {
-    throw new AdminError(`${leaving} isn't in the ring; expected an address that dynomite describe shows`);
+    throw new AdminError(`${named} isn't in the ring; expected an address that dynomite describe shows`);
   }
   const local = racks.filter(({ datacenter }) => datacenter === rack.datacenter);
-  checkIdle(topology, local, leaving);
   const isDown = rack.nodes.some((node) => addressOf(node) === leaving && node.state === "DOWN");
+  // A change may be waiting for this very node.
+  if (!isDown) checkNoChange(topology);
+  checkNodes(local.length > 0 ? local : racks, leaving);
   const isOnlyRack = local.every((other) => other === rack);
   if (change.type === "remove" && racks.length === 1 && rack.nodes.length === 1) {
     throw new AdminError(`${leaving} is the last node of the cluster`);
   }
-  const steps = stepsOf(change, tokensOf(rack.nodes), isDown || local.length >= RACKS_FOR_RESTART);
-  if (rack.nodes.some(({ worker }) => worker !== undefined) && !steps.every(keepsRanges)) {
-    throw new AdminError(
-      `the ranges of ${rack.name} can't change, because a machine there has several workers; add another rack, and ` +
-        "remove this one",
-    );
-  }
-  return { datacenter: rack.datacenter, rack: rack.name, steps, isDown, isOnlyRack };
+  const machines = machinesFor(change, rack);
+  const added = [...machines.values()].flat().filter((node) => !rack.workers.some((one) => addressOf(one) === node));
+  const taken = racks.flatMap(({ workers }) => workers.map(addressOf)).find((node) => added.includes(node));
+  if (taken !== undefined) throw new AdminError(`a worker needs the address ${taken}, which is already in the ring`);
+  const steps = stepsOf(change, machines, tokensOf(rack.workers), isDown || local.length >= RACKS_FOR_RESTART);
+  const hasOtherDatacenters = local.length < racks.length;
+  return { datacenter: rack.datacenter, rack: rack.name, steps, machines, isDown, isOnlyRack, hasOtherDatacenters };
 }
 
-/** The rack has the same tokens afterwards, or none. */
-function keepsRanges({ before, after }: Step): boolean {
-  const [old, now] = [before, after].map((rack) => [...rack.values()].flat().sort().join());
-  return old === now || now === "";
+function machinesFor(change: Change, { workers }: Rack): Machines {
+  const counts = new Map<string, number>();
+  for (const node of workers) counts.set(machineOf(node), Math.max(counts.get(machineOf(node)) ?? 0, node.worker ?? 1));
+  if (change.type === "add") counts.set(change.joining, change.workers ?? [...counts.values()][0] ?? 1);
+  else if (change.type === "replace") counts.set(change.joining, counts.get(change.leaving)!);
+  else if (change.type === "workers") counts.set(change.node, Math.max(counts.get(change.node)!, change.workers));
+  const workersAt = (machine: string, length: number) =>
+    Array.from({ length }, (_, i) => machine.replace(/\d+$/, (port) => `${Number(port) + i}`));
+  return new Map([...counts].map(([machine, count]) => [machine, workersAt(machine, count)]));
 }
 
-/** `mayStop`: a node can be stopped while it is in the ring. */
-function stepsOf(change: Change, start: RackTokens, mayStop: boolean): Step[] {
+/** `mayStop`: a machine can be stopped while it is in the ring. */
+function stepsOf(change: Change, machines: Machines, start: RackTokens, mayStop: boolean): Step[] {
   const steps: Step[] = [];
-  const step = (leaving: string | undefined, joining?: string, tokens: readonly number[] = []) => {
-    const before = steps.at(-1)?.after ?? start;
-    const after = new Map([...before].filter(([node]) => node !== leaving));
-    steps.push({ leaving, joining, before, after: joining === undefined ? after : after.set(joining, tokens) });
+  const without = (rack: RackTokens, nodes: readonly string[]) =>
+    new Map([...rack].filter(([one]) => !nodes.includes(one)));
+  const last = () => steps.at(-1)?.after ?? start;
+  const step = (leaving: string | undefined, joining?: string, tokens: readonly (readonly number[])[] = []) => {
+    const after = without(last(), leaving === undefined ? [] : machines.get(leaving)!);
+    tokens.forEach((own, i) => after.set(machines.get(joining!)![i]!, own));
+    steps.push({ leaving, joining, before: last(), after });
   };
+  /** The tokens with which these nodes have even shares. */
+  const balanced = (nodes: readonly string[]) => {
+    const rack = new Map([...nodes.map((node) => [node, []] as const), ...last()]);
+    if (last().size === 0) rack.set(nodes[0]!, [0]);
+    const result = balance(rack, nodes);
+    return nodes.map((node) => result.get(node)!);
+  };
+  const tokensIn = (rack: RackTokens, machine: string) => workerTokensOf({ machines }, rack, machine);
   if (change.type === "remove") step(change.leaving);
-  else if (change.type === "add") {
-    const { joining } = change;
-    step(undefined, joining, start.size === 0 ? [0] : balance(new Map(start).set(joining, []), [joining]).get(joining));
-  } else if (change.type === "replace") {
+  else if (change.type === "add") step(undefined, change.joining, balanced(machines.get(change.joining)!));
+  else if (change.type === "replace") {
     const { leaving, joining } = change;
-    if (mayStop) step(leaving, joining, start.get(leaving));
+    if (mayStop) step(leaving, joining, tokensIn(start, leaving));
     else {
-      step(undefined, joining, tokensBehind(start, leaving));
+      step(undefined, joining, tokensBehind(start, tokensIn(start, leaving)));
       step(leaving);
     }
+  } else if (change.type === "workers") {
+    const { node, workers } = change;
+    if (tokensIn(start, node).length === workers) return [];
+    const retired = machines.get(node)!.slice(workers);
+    const after = without(start, retired);
+    if (retired.length > 0) steps.push({ leaving: undefined, joining: undefined, retired, before: start, after });
+    step(node, node, balanced(machines.get(node)!.slice(0, workers)));
   } else {
-    for (const [node, tokens] of balance(start)) {
-      if (tokens.length === start.get(node)!.length) continue;
-      if (!mayStop) step(node);
-      step(mayStop ? node : undefined, node, tokens);
+    const result = balance(start);
+    for (const machine of machines.keys()) {
+      const tokens = tokensIn(result, machine);
+      if (tokens.flat().length === tokensIn(start, machine).flat().length) continue;
+      if (!mayStop) step(machine);
+      step(mayStop ? machine : undefined, machine, tokens);
     }
   }
   return steps;
 }
 
-/** The next free token behind each one of a node. Their owner gets the ranges of this node when that leaves. */
-function tokensBehind(rack: RackTokens, node: string): number[] {
+/** The next free token behind each one of these nodes. Their owners get the ranges of the nodes when these leave. */
+function tokensBehind(rack: RackTokens, nodes: readonly (readonly number[])[]): number[][] {
   const taken = new Set([...rack.values()].flat());
-  return rack.get(node)!.map((token) => {
-    while (taken.has(token)) token = (token + 1) % RING_SIZE;
-    taken.add(token);
-    return token;
-  }).sort((a, b) => a - b);
+  return nodes.map((tokens) =>
+    tokens.map((token) => {
+      while (taken.has(token)) token = (token + 1) % RING_SIZE;
+      taken.add(token);
+      return token;
+    }).sort((a, b) => a - b)
+  );
+}
+
+/** A record of a seeds list can't have other names. */
+const NAME = /^[^\s:|#]+$/;
+
+function newDatacenter(racks: readonly Rack[], datacenter: string, name: string): Rack {
+  if (racks.some((rack) => rack.datacenter === datacenter)) {
+    throw new AdminError(`--datacenter: ${datacenter} exists; add a node to it with --rack ${datacenter}/NAME`);
+  }
+  const invalid = [datacenter, name].find((text) => !NAME.test(text) || text.includes("/"));
+  if (invalid !== undefined) {
+    throw new AdminError(`expected a name without spaces and without : | # /, got "${invalid}"`);
+  }
+  return { datacenter, name, nodes: [], workers: [] };
 }
 
 function findRack(racks: readonly Rack[], text: string, mayBeNew: boolean): Rack {
@@ -139,20 +218,24 @@ function findRack(racks: readonly Rack[], text: string, mayBeNew: boolean): Rack
   const datacenter = named ?? racks[0]!.datacenter;
   const found = racks.find((rack) => rack.datacenter === datacenter && rack.name === name);
   if (found !== undefined) return found;
-  // A record of a seeds list can't have other names.
-  if (mayBeNew && datacenters.has(datacenter) && /^[^\s:|#]+$/.test(name!)) {
-    return { datacenter, name: name!, nodes: [] };
+  if (mayBeNew && datacenters.has(datacenter) && NAME.test(name!)) {
+    return { datacenter, name: name!, nodes: [], workers: [] };
   }
   const known = racks.map((rack) => `${rack.datacenter}/${rack.name}`).join(", ");
   throw new AdminError(`--rack: expected one of ${known}, got "${text}"`);
 }
 
-/** One change at a time, and not while copies are missing. */
-function checkIdle({ notices }: TopologyBody, racks: readonly Rack[], leaving: string | undefined): void {
+function checkNoChange({ notices }: TopologyBody): void {
   const changing = notices.find(({ about }) => about === "ring");
   if (changing !== undefined) throw new AdminError(`another change is in progress: ${changing.text}`);
+}
+/** No copy may be missing, except that of the node that leaves. */
+function checkNodes(racks: readonly Rack[], leaving: string | undefined): void {
   for (const node of racks.flatMap(({ nodes }) => nodes).filter((node) => addressOf(node) !== leaving)) {
-    if (node.state !== "NORMAL") throw new AdminError(`${addressOf(node)} is ${node.state}; expected NORMAL`);
+    const hint = node.state === "DOWN" && leaving !== undefined
+      ? " (remove --down removes all nodes that are down)"
+      : "";
+    if (node.state !== "NORMAL") throw new AdminError(`${addressOf(node)} is ${node.state}; expected NORMAL${hint}`);
     if (typeof node.replicas?.keys_copied === "number") {
       throw new AdminError(`${addressOf(node)} is copying keys; wait for it`);
     }

@@ -35,7 +35,7 @@ export const commands = [
   },
   {
     name: "ring",
-    usage: "plan add|replace|remove|rebalance [host:port] [--apply]",
+    usage: "plan add|replace|remove|rebalance|workers [host:port] [--apply]",
     doc: "change the nodes of a rack: choose tokens, print which keys move, and move them",
   },
   {
@@ -73,4 +73,8 @@ export interface LocalCommand<Flags = unknown> extends Pick<Command, "flags" | "
   readonly isLocal: true;
   /** Returns the exit code. */
   run(given: Partial<Flags>): Promise<number>;
+}
+
+export function isCommand(name: string | undefined): name is CommandName {
+  return commands.some((command) => command.name === name);
 }

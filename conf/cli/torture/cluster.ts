@@ -16,6 +16,7 @@ import { type LinkPair, Links } from "./links.ts";
 import { NodeProcess } from "../process/node_process.ts";
 import { failPower } from "./power_failure.ts";
 import type { Fault } from "./schedule.ts";
+import { messageOf } from "../../../core/system/logger.ts";
 import { sleep } from "../../../core/system/clock.ts";
 
 const DATACENTERS = [{ name: "dc1", racks: 3, nodes: 1 }, { name: "dc2", racks: 3, nodes: 1 }];
@@ -199,16 +200,28 @@ export class Cluster {
   }
 
   /**
-   * Begins a fault. Returns a function that ends it, and returns when the nodes are ready again. A rolling restart is
-   * over when this returns. `report` gets lines about what has happened.
+   * Begins a fault. Returns a function that ends it, and returns when the nodes are ready again. A rolling restart or
+   * a change of the ring is over when this returns. `report` gets lines about what has happened.
    *
-   * @throws {ClusterError} if a node of a rolling restart fails to stop, or to become ready.
+   * @throws {ClusterError} if a node of a rolling restart fails to stop or to become ready, or if the ring doesn't change.
    */
   async begin(fault: Fault, report: (line: string) => void): Promise<() => Promise<void>> {
     if (fault.kind === "power") return await this.#failPower(fault.nodes, report);
     if (fault.kind === "restart") {
       for (const index of fault.nodes) await this.#restart(this.nodes[index]!, fault.deletesData);
       return () => Promise.resolve();
+    }
+    if (fault.kind === "ring") {
+      const [leaving, killed] = fault.nodes.map((index) => this.nodes[index]) as [ClusterNode, ClusterNode];
+      for (const isMember of [false, true]) await this.#changeRing(leaving, isMember, killed, fault.delayMs);
+      return () => Promise.resolve();
+    }
+    if (fault.kind === "blackout") {
+      await this.#kill(this.nodes, false);
+      return async () => {
+        for (const index of fault.nodes) await this.#launch(this.nodes[index]!);
+        await this.awaitReplicas(START_MS);
+      };
     }
     if (fault.kind === "kill") {
       return await this.#kill(fault.nodes.map((index) => this.nodes[index]!), fault.deletesData);
@@ -269,6 +282,27 @@ export class Cluster {
     if (this.#isStopped || (isReady && problem === undefined)) return;
     const text = problem ?? `did not become ready within ${START_MS / 1000} s of its start`;
     throw new ClusterError(`the rolling restart ended early: ${name} ${text}; see ${files.log}`);
+  }
+  /** Returns when all nodes have a ring with this node, or without it. */
+  async #changeRing(node: ClusterNode, isMember: boolean, killed: ClusterNode, delayMs: number): Promise<void> {
+    await node.admin.get(`/state/${isMember ? "normal" : "leaving"}`).catch(() => {});
+    await sleep(delayMs);
+    await (await this.#kill([killed], false))();
+    const expected = this.nodes.length - (isMember ? 0 : 1);
+    const findPending = async ({ admin, name }: ClusterNode) => {
+      const { datacenters, notices } = await admin.getObject("/topology", topologyBody);
+      const all = datacenters.flatMap(({ racks }) => racks.flatMap(({ nodes }) => nodes));
+      const count = all.filter(({ tokens }) => tokens.length > 0).length;
+      return notices.find(({ about }) => about === "ring")?.text ??
+        (count === expected ? "" : `${name} has ${count} nodes`);
+    };
+    for (const deadline = performance.now() + START_MS; !this.#isStopped; await sleep(POLL_MS)) {
+      const pending = (await Promise.all(this.nodes.map((other) => findPending(other).catch(messageOf)))).find(Boolean);
+      if (pending === undefined) return;
+      if (performance.now() > deadline) {
+        throw new ClusterError(`the ring didn't change within ${START_MS / 1000} s: ${pending}`);
+      }
+    }
   }
   /** The other nodes of its datacenter have everything, so this one can lose its data. */
   async canLoseData(index: number): Promise<boolean> {

@@ -21,6 +21,11 @@ export function describeFault(fault: Fault, names: readonly string[], durationMs
     const how = fault.deletesData ? "each without its data" : "with their data";
     return `restarting the nodes of ${groupOf(fault.nodes, names)} one after the other, ${how}`;
   }
+  if (fault.kind === "blackout") return `killed all nodes; they restart in ${time}, ${names[fault.nodes[0]!]} first`;
+  if (fault.kind === "ring") {
+    const [leaving, killed] = fault.nodes.map((node) => names[node]);
+    return `${leaving} leaves the ring and joins it again; ${killed} is killed during both changes`;
+  }
   if (fault.kind === "freeze") return `froze ${groupOf(fault.nodes, names)} for ${time}`;
   const [from, to] = [groupOf(fault.from, names), groupOf(fault.to, names)];
   switch (fault.kind) {

@@ -119,6 +119,8 @@ function describeFaults(faults: readonly Fault[]): string {
     `${of("cut", "refuse", "slow")} in the network`,
     amount(of("power"), "power failure"),
     amount(of("restart"), "rolling restart"),
+    `${amount(of("blackout"), "restart")} of all nodes`,
+    amount(2 * of("ring"), "ring change"),
   ].join(", ");
 }
 

@@ -11,6 +11,8 @@
  * So a datacenter keeps two of its three racks, except when one fault hits all of them. A node that was killed finds its
  * data in its file. One node at a time loses its file, or the part that wasn't flushed, and only after all racks have
  * recovered from the last fault: the guarantees allow a loss if a majority loses its data at once.
+ *
+ * Faults of the whole cluster are in the first sequence. The other two wait for them.
  */
 import type { Random } from "../../../core/system/random.ts";
 
@@ -27,6 +29,10 @@ export type Fault =
   }
   /** A rolling restart: each node in turn gets SIGTERM and starts again, and the next one follows when it is ready. */
   | { readonly kind: "restart"; readonly nodes: readonly number[]; readonly deletesData: boolean }
+  /** All nodes of both datacenters are killed. They start again in this order, each when the one before is up. */
+  | { readonly kind: "blackout"; readonly nodes: readonly number[] }
+  /** A node leaves the ring and joins it again. `delayMs` after each of the two requests, `killed` is killed. */
+  | { readonly kind: "ring"; readonly nodes: readonly [leaving: number, killed: number]; readonly delayMs: number }
   /** Stops the process with SIGSTOP: its connections stay open, and it answers nothing. */
   | { readonly kind: "freeze"; readonly nodes: readonly number[] }
   /** Bytes from some nodes to others aren't delivered until the end of the fault. */
@@ -47,7 +53,7 @@ export type Fault =
 
 export interface ScheduledFault {
   readonly startMs: number;
-  /** A rolling restart takes as long as its nodes need, and may delay the next fault. */
+  /** A rolling restart or a change of the ring takes as long as its nodes need, and may delay the next fault. */
   readonly endMs: number;
   readonly fault: Fault;
 }
@@ -63,6 +69,10 @@ export interface ScheduleOptions {
 /** The fault destroys data, so the other racks must have a copy when it begins. */
 export function destroysData(fault: Fault): boolean {
   return fault.kind === "power" || ("deletesData" in fault && fault.deletesData);
+}
+/** No other fault may be active during this one. */
+export function isExclusive({ kind }: Fault): boolean {
+  return kind === "blackout" || kind === "ring";
 }
 /** What happens in place of such a fault if they have none. */
 export function keepingData(fault: Fault): Fault {
@@ -88,11 +98,21 @@ export function planFaults(random: Random, options: ScheduleOptions): readonly (
       return [{ kind: "cut", from, to, isOneWay: true }, 3_000, 8_000];
     },
     (random) => [{ kind: "slow", from: first, to: second, delayMs: 50 + 50 * random.below(6) }, 4_000, 8_000],
+    (random) => [{ kind: "blackout", nodes: shuffled(datacenters.flat(), random) }, 1_000, 2_000],
+    (random) => {
+      const [leaving, killed] = shuffled(datacenters.flat(), random);
+      return [{ kind: "ring", nodes: [leaving!, killed!], delayMs: random.below(60) }, 5_000, 5_000];
+    },
   ];
   return [
     plan(random, options.durationMs, network),
     ...datacenters.map((nodes) => plan(random, options.durationMs, nodeFaults(nodes, datacenters.flat(), canFreeze))),
   ];
+}
+
+function shuffled(nodes: readonly number[], random: Random): number[] {
+  const left = [...nodes];
+  return nodes.map(() => left.splice(random.below(left.length), 1)[0]!);
 }
 
 function nodeFaults(nodes: readonly number[], all: readonly number[], canFreeze: boolean): readonly Deal[] {

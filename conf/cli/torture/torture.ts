@@ -21,7 +21,7 @@ import { canFreeze } from "../process/node_process.ts";
 import type { Results } from "./report.ts";
 import { ErrorReply } from "../../../protocols/redis/client/resp.ts";
 import type { Reply } from "./client.ts";
-import { destroysData, type Fault, keepingData, planFaults, type ScheduledFault } from "./schedule.ts";
+import { destroysData, type Fault, isExclusive, keepingData, planFaults, type ScheduledFault } from "./schedule.ts";
 import { REQUEST_MS_MAX, Waits } from "./waits.ts";
 import { type ClientWorkload, Workload } from "./workload.ts";
 
@@ -67,6 +67,8 @@ export class Torture {
   readonly #counts: Record<Outcome | "reads", number> = { acknowledged: 0, unknown: 0, refused: 0, reads: 0 };
   /** The faults that have begun. */
   readonly #faults: Fault[] = [];
+  /** Each settles when its fault has ended. They include one that still waits for its turn. */
+  readonly #active = new Map<Fault, Promise<void>>();
   readonly #failures: string[] = [];
   /** Aborted by `stop`: ends every pause. */
   readonly #stopped = new AbortController();
@@ -170,32 +172,38 @@ export class Torture {
   }
 
   async #runFaults(sequence: readonly ScheduledFault[]): Promise<void> {
-    const cluster = this.#cluster!;
-    const names = cluster.nodes.map(({ name }) => name);
-    for (const { startMs, endMs, fault: planned } of sequence) {
+    for (const { startMs, endMs, fault } of sequence) {
       await this.#sleepUntil(startMs);
-      if (this.#now() > this.#options.durationMs + OVERTIME_MS_MAX) return;
-      const failed = "nodes" in planned ? planned.nodes : planned.from.length === 1 ? planned.from : [];
-      const fault = destroysData(planned) && !await this.#canLoseData(failed[0]!) ? keepingData(planned) : planned;
-      if (this.#isStopped) return;
-      this.#faults.push(fault);
-      this.#report(describeFault(fault, names, endMs - startMs));
-      const recovered = failed.length === 0 ? undefined : this.#waits.begin(
-        cluster.nodes[failed[0]!]!.datacenter,
-        failed.length === 1 || fault.kind === "restart" ? "degraded" : "down",
-        this.#now(),
-      );
-      try {
-        const end = await cluster.begin(fault, (line) => this.#report(line));
-        if (fault.kind !== "restart") await this.#sleep(endMs - startMs);
-        if (this.#isStopped) return;
-        await end();
-      } catch (error) {
-        if (!(error instanceof ClusterError)) throw error;
-        this.#fail(error.message);
-      }
-      if (recovered !== undefined) void this.#awaitRecovery(failed[0]!, recovered);
+      const earlier = [...this.#active].filter(([other]) => isExclusive(fault) || isExclusive(other));
+      const ended = Promise.all(earlier.map(([, ended]) => ended)).then(() => this.#runFault(fault, endMs - startMs));
+      this.#active.set(fault, ended);
+      await ended;
+      this.#active.delete(fault);
     }
+  }
+  async #runFault(planned: Fault, durationMs: number): Promise<void> {
+    const cluster = this.#cluster!;
+    if (this.#now() > this.#options.durationMs + OVERTIME_MS_MAX) return;
+    const failed = "nodes" in planned ? planned.nodes : planned.from.length === 1 ? planned.from : [];
+    const fault = destroysData(planned) && !await this.#canLoseData(failed[0]!) ? keepingData(planned) : planned;
+    if (this.#isStopped) return;
+    this.#faults.push(fault);
+    this.#report(describeFault(fault, cluster.nodes.map(({ name }) => name), durationMs));
+    const isDegraded = failed.length === 1 || fault.kind === "restart";
+    const hit = isExclusive(fault) ? cluster.datacenters.map(([first]) => first!) : failed.slice(0, 1);
+    const recoveries = hit.map((node) =>
+      [node, this.#waits.begin(cluster.nodes[node]!.datacenter, isDegraded ? "degraded" : "down", this.#now())] as const
+    );
+    try {
+      const end = await cluster.begin(fault, (line) => this.#report(line));
+      if (fault.kind !== "restart" && fault.kind !== "ring") await this.#sleep(durationMs);
+      if (this.#isStopped) return;
+      await end();
+    } catch (error) {
+      if (!(error instanceof ClusterError)) throw error;
+      this.#fail(error.message);
+    }
+    for (const [node, recovered] of recoveries) void this.#awaitRecovery(node, recovered);
   }
   /** Waits for a moment until the other racks have everything; returns false if they don't. */
   async #canLoseData(node: number): Promise<boolean> {

@@ -6,6 +6,8 @@
  *
  * The process can end at any point: the old files stay in use until layout.json is replaced, and the next start deletes what
  * it doesn't name. The generation of a single worker is then renamed to `node.db`.
+ *
+ * With gossip, the cluster moves the keys. Each worker then keeps its file, and further ones begin with an empty one.
  */
 import { basename, dirname } from "node:path";
 import { hashTagOf } from "../../own_node.ts";
@@ -13,11 +15,12 @@ import type { Conf } from "../../schema.ts";
 import type { DataStoreAddress } from "../../value_types.ts";
 import { ownWorkers } from "../../worker_conf.ts";
 import { describeHashing } from "../../../core/node_report.ts";
+import { hasHandedOver, readMap } from "../../../core/replication/membership/cluster_map.ts";
 import { AllocatedFile } from "../../../core/storage/embedded/file/allocated_file.ts";
 import { denoFileSystem } from "../../../core/system/deno_file_system.ts";
 import type { FileSystem } from "../../../core/system/file_system.ts";
 import { type Logger, messageOf } from "../../../core/system/logger.ts";
-import { divideKeys } from "./divide_keys.ts";
+import { divideKeys, openEngine } from "./divide_keys.ts";
 import {
   folderOf,
   isDivided,
@@ -74,10 +77,17 @@ function arrange(files: FileSystem, path: string, conf: Conf, logger: Logger): L
   const hashing = describeHashing({ ...conf, hashTag: hashTagOf(conf) });
   if (before?.hashing === hashing && JSON.stringify(before.tokens) === JSON.stringify(tokens)) return before;
   if (sources.length > 0 && sharesLogs(conf)) {
+    const keepsFiles = conf.enableGossip && (before === undefined || before.hashing === hashing) &&
+      (before?.tokens ?? []).every((own, i) => tokens[i]?.some((token) => own.includes(token)) ?? true) &&
+      !sources.slice(conf.workers).some((source) => hasOwnKeys(files, source, conf, logger));
+    if (keepsFiles) return changeWorkers(files, path, before, { tokens, hashing });
     const was = sources.length === conf.workers ? "other tokens or another hash" : `workers: ${sources.length}`;
+    const ways = conf.enableGossip
+      ? `make the change with dynomite ring plan. Its worker_tokens are ${JSON.stringify(before?.tokens.map(String))}`
+      : "stop all nodes and start them once with replication: leaderless";
     throw new Error(
       `it was written with ${was}, and its keys can't be redistributed while it shares logs with other racks. Start as ` +
-        "before, or stop all nodes and start them once with replication: leaderless",
+        `before, or ${ways}`,
     );
   }
   const layout = { generation: (before?.generation ?? 0) + 1, tokens, hashing, replacesFile: before === undefined };
@@ -100,6 +110,37 @@ function arrange(files: FileSystem, path: string, conf: Conf, logger: Logger): L
   return finishChange(files, path, layout);
 }
 
+/** Creates the files of further workers. Those of former ones are then deleted. */
+function changeWorkers(
+  files: FileSystem,
+  path: string,
+  before: Layout | undefined,
+  workers: Pick<Layout, "tokens" | "hashing">,
+): Layout | undefined {
+  const layout = { ...workers, generation: before?.generation ?? 1, replacesFile: false, takesFile: !before };
+  const generation = `${folderOf(path)}/${layout.generation}`;
+  if (before === undefined) files.createFolder(generation);
+  for (const added of workerPaths(path, layout).slice(before?.tokens.length ?? 1)) {
+    using file = files.open(added, "create");
+    file.flush();
+  }
+  for (const folder of [generation, folderOf(path), dirname(path)]) files.flushFolder(folder);
+  writeLayout(files, path, layout);
+  return finishChange(files, path, layout);
+}
+
+/** False if the worker of this file has left the ring, or has no keys. */
+function hasOwnKeys(files: FileSystem, path: string, conf: Conf, logger: Logger): boolean {
+  if (!hasData(files, path)) return false;
+  const engine = openEngine(files, path, conf.maxMemoryBytes, logger);
+  try {
+    const map = readMap(engine.file!.logs.map);
+    return engine.keyCount > 0 && (map === undefined || !hasHandedOver(map));
+  } finally {
+    engine.close();
+  }
+}
+
 /** Completes the last change, which may have been interrupted. Returns the resulting layout. */
 function finishChange(files: FileSystem, path: string, layout: Layout | undefined): Layout | undefined {
   const folder = folderOf(path);
@@ -117,13 +158,21 @@ function finishChange(files: FileSystem, path: string, layout: Layout | undefine
     files.flushFolder(dirname(path));
     writeLayout(files, path, layout = { ...layout, replacesFile: false });
   }
-  if (layout.tokens.length > 1) return layout;
-  const [only] = workerPaths(path, layout) as [string];
-  for (const file of filesOf(files, only)) files.rename(file, path + file.slice(only.length));
+  const [first] = workerPaths(path, layout) as [string];
+  const generation = dirname(first);
+  if (layout.takesFile) {
+    for (const file of filesOf(files, path)) files.rename(file, first + file.slice(path.length));
+    for (const changed of [generation, dirname(path)]) files.flushFolder(changed);
+    writeLayout(files, path, layout = { ...layout, takesFile: false });
+  }
+  const count = layout.tokens.length;
+  for (const name of files.list(generation)) if (parseInt(name) > count) files.remove(`${generation}/${name}`);
+  if (count > 1) return layout;
+  for (const file of filesOf(files, first)) files.rename(file, path + file.slice(first.length));
   files.flushFolder(dirname(path));
   files.remove(layoutPath(path));
   files.flushFolder(folder);
-  files.removeFolder(dirname(only));
+  files.removeFolder(generation);
   return undefined;
 }
 

@@ -37,18 +37,9 @@ export function divideKeys(
   logger: Logger,
 ): void {
   const clock = new SystemClock();
+  // Without an eviction policy, values that don't fit stay in the files.
   const open = (path: string, shares: number) =>
-    new Engine({
-      files: fileSystem,
-      path,
-      synchronous: "off",
-      databases: DATABASES_MAX,
-      // Without an eviction policy, values that don't fit stay in the files.
-      maxMemoryBytes: Math.ceil(conf.maxMemoryBytes / shares),
-      clock,
-      random: systemRandom(),
-      logger,
-    });
+    openEngine(fileSystem, path, Math.ceil(conf.maxMemoryBytes / shares), logger);
   const partitioner = new Partitioner(hashByName[conf.hash], hashTagOf(conf), conf.hashTagPrefixes);
   const ring = new Ring(tokens.flatMap((own, node) => own.map((token) => ({ token, node }))));
   const startedAt = clock.now();
@@ -89,6 +80,21 @@ export function divideKeys(
   const seconds = ((clock.now() - startedAt) / 1000).toFixed(1);
   const fields = { count, before: sources.length, workers: targets.length, seconds };
   logger.notice("redistributed {count} keys, from {before} to {workers} workers, in {seconds} s", fields);
+}
+
+/** Opens a data file outside of a node. */
+export function openEngine(files: FileSystem, path: string, maxMemoryBytes: number, logger: Logger): Engine {
+  const [clock, random] = [new SystemClock(), systemRandom()];
+  return new Engine({
+    files,
+    path,
+    synchronous: "off",
+    databases: DATABASES_MAX,
+    maxMemoryBytes,
+    clock,
+    random,
+    logger,
+  });
 }
 
 class NewFile {

@@ -1,27 +1,18 @@
 /** Names for nodes and rings that all nodes of a cluster have in common, whatever their own view of it is. */
 import { encode } from "../../lib/bytes.ts";
+import { memoized } from "../../lib/memoized.ts";
 import type { Place } from "../../ring/topology.ts";
 
 /** Where a node is in the ring, in latin-1. No other node has the same place. */
-export const locationOf: (place: Place) => string = memoized(({ datacenter, rack, tokens }) => {
+export const locationOf: (place: Place) => string = memoized(({ datacenter, rack, tokens }: Place) => {
   const ordered = [...tokens].sort((a, b) => a - b);
   return String.fromCharCode(...encode(`${datacenter}/${rack}/`)) + ordered.join(",");
 });
 
 /** The location by which a node names itself, whatever it owns at the moment. */
-export const identityOf: (place: Place) => string = memoized((place) =>
+export const identityOf: (place: Place) => string = memoized((place: Place) =>
   locationOf({ ...place, tokens: place.claimed ?? place.tokens })
 );
-
-/** Places never change, and each node needs the names of all others many times a second. */
-function memoized(nameOf: (place: Place) => string): (place: Place) => string {
-  const names = new WeakMap<Place, string>();
-  return (place) => {
-    let name = names.get(place);
-    if (name === undefined) names.set(place, name = nameOf(place));
-    return name;
-  };
-}
 
 /** 48 bits of FNV-1a, never 0. */
 export function hash48(text: string): number {

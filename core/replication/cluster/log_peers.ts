@@ -1,4 +1,5 @@
 /** The connections of the logs to all other nodes, and what each of these has announced. */
+import { memoized } from "../../lib/memoized.ts";
 import type { Replica } from "../../replica.ts";
 import { isSamePlace, type Place, type Topology, type TopologyNode } from "../../ring/topology.ts";
 import { addressOf } from "../../system/transport.ts";
@@ -6,7 +7,9 @@ import type { RunningLogs } from "../running_logs.ts";
 import type { LogHandshake, LogLinks, PeerLink, PeerObserver } from "../messages/log_links.ts";
 import type { MapKeeper } from "../membership/map_keeper.ts";
 import { ProtocolLevel } from "../messages/protocol_level.ts";
-import type { Announcement } from "./log_mode.ts";
+import { restore } from "../membership/abridged.ts";
+import type { Announcement } from "../membership/announcement.ts";
+import { haveSameOrigin, type Mode } from "../membership/mode.ts";
 import { identityOf, locationOf } from "./locations.ts";
 import type { LogReports } from "../reports/log_reports.ts";
 
@@ -33,15 +36,15 @@ export interface LogPeersParts {
   isReady(node: TopologyNode): boolean;
   /** It has said that it belongs to another cluster. */
   isForeign?(node: TopologyNode): boolean;
-  /** Its reports show that it takes no part in handovers. */
-  lacksHandover(node: TopologyNode): boolean;
+  /** Its reports show that it moves keys in a single rack; undefined if it has sent none. */
+  reportsMoves(node: TopologyNode): boolean | undefined;
   connect(address: LogHandshake["address"], owner: LinkOwner): StartedLink;
   /** The node has connected to this one, so requests should reach it, too. */
   onHandshake(address: LogHandshake["address"]): void;
   /** An operator has told another node that this one should leave. */
   onAskedToLeave(): void;
   /** A node has announced something. */
-  onAnnouncement(): void;
+  onAnnouncement(announcement: Announcement): void;
   /** Undefined while there are no logs. */
   runningLogs(): RunningLogs | undefined;
 }
@@ -50,9 +53,7 @@ export interface LogPeersParts {
  * A node that is up for this long without an announcement takes no part in logs: it runs C Dynomite, or an older
  * version.
  */
-const SILENCE_MS_MAX = 3_000;
-/** The limit for a node that took part. It is more likely overloaded, frozen or cut off than replaced. */
-const MEMBER_SILENCE_MS_MAX = 60_000;
+export const SILENCE_MS_MAX = 3_000;
 /** A node that says that it will be silent counts as up for this long. */
 const PAUSE_MS_MAX = 10_000;
 
@@ -64,11 +65,11 @@ export class LogPeers {
   readonly #refusing = new Set<number>();
   /** Nodes that are up and have announced nothing, and since when. */
   readonly #silentSince = new Map<number, number>();
-  /** Nodes that have sent a handshake, or that were in the ring when this process got its first logs. */
-  readonly #members = new Set<number>();
-  #hadLogs = false;
   readonly #datacenter: string;
+  #topologies: readonly Topology[] = [];
+  /** Their other nodes. */
   #nodes: readonly TopologyNode[] = [];
+  #byNumber: ReadonlyMap<number, TopologyNode> = new Map();
   /** Nodes that aren't in the ring, but use it: they have just started, or are leaving. */
   readonly #guests = new Map<number, LogHandshake["address"]>();
 
@@ -78,11 +79,11 @@ export class LogPeers {
     this.#parts = parts;
   }
 
-  readonly numberOf = (node: Place): number => this.#parts.links.numberOf(identityOf(node));
+  readonly numberOf: (node: Place) => number = memoized((node: Place) => this.#parts.links.numberOf(identityOf(node)));
 
   /** Names a peer in errors. */
   readonly describe = (peer: number): Pick<Replica, "name" | "rack"> => {
-    const node = this.#nodes.find((node) => this.numberOf(node) === peer);
+    const node = this.#byNumber.get(peer);
     if (node === undefined) return { name: "the datastore of this node" };
     const { rack, datacenter } = node;
     return { name: addressOf(node), rack: datacenter === this.#datacenter ? rack : `${datacenter}/${rack}` };
@@ -90,17 +91,8 @@ export class LogPeers {
 
   /** Connects to the nodes of these rings that have come up, and closes the connections to others. */
   update(topologies: readonly Topology[], isWanted: boolean): void {
-    const nodes: TopologyNode[] = [];
-    for (const { nodes: [self, ...others] } of topologies) {
-      nodes.push(
-        ...others.filter((node) => !nodes.some((other) => isSamePlace(node, other)) && !isSamePlace(node, self!)),
-      );
-    }
-    // One that has just left still has to hear of it.
-    for (const node of this.#nodes) {
-      if (!nodes.some((other) => isSamePlace(node, other))) this.#guests.set(this.numberOf(node), node);
-    }
-    this.#nodes = nodes;
+    if (topologies.some((topology, i) => topology !== this.#topologies[i])) this.#use(topologies);
+    const nodes = this.#nodes;
     const wanted = isWanted ? nodes.filter((node) => !this.#parts.isForeign?.(node)) : [];
     const numbers = new Set(wanted.map(this.numberOf));
     for (const guest of this.#guests.keys()) {
@@ -120,10 +112,24 @@ export class LogPeers {
     }
     this.#findSilent();
   }
+  #use(topologies: readonly Topology[]): void {
+    const nodes = new Map<number, TopologyNode>();
+    for (const { nodes: [self, ...others] } of topologies) {
+      for (const node of others) {
+        if (!nodes.has(this.numberOf(node)) && !isSamePlace(node, self!)) nodes.set(this.numberOf(node), node);
+      }
+    }
+    // One that has just left still has to hear of it.
+    for (const [number, node] of this.#byNumber) if (!nodes.has(number)) this.#guests.set(number, node);
+    this.#topologies = topologies;
+    this.#byNumber = nodes;
+    this.#nodes = [...nodes.values()];
+  }
   /** Gives the map the ids that the others have announced, and forgets the nodes of other clusters. */
-  compareClusters(map: Pick<MapKeeper, "join" | "isForeign">): void {
-    for (const [peer, { cluster }] of this.#announcements) {
-      map.join(cluster);
+  compareClusters(map: Pick<MapKeeper, "join" | "isForeign">, own: Mode): void {
+    for (const [peer, { cluster, mode }] of this.#announcements) {
+      // Otherwise this node has to take the other one's mode first.
+      if (haveSameOrigin(mode, own)) map.join(cluster);
       if (!map.isForeign(cluster)) continue;
       this.#announcements.delete(peer);
       this.#parts.links.dismiss(peer);
@@ -153,12 +159,11 @@ export class LogPeers {
   }
   #findSilent(): void {
     const now = this.#parts.now();
-    const isFirst = !this.#hadLogs && this.#parts.runningLogs() !== undefined;
-    this.#hadLogs ||= isFirst;
     for (const node of this.#nodes) {
       const number = this.numberOf(node);
-      if (isFirst) this.#members.add(number);
-      const isSilent = this.#parts.isUp(node) && this.#parts.links.handshakeOf(number) === undefined;
+      // One that moves keys is silent only because it was cut off.
+      const isSilent = this.#parts.isUp(node) && this.#parts.links.handshakeOf(number) === undefined &&
+        !this.#parts.reportsMoves(node);
       if (!isSilent) this.#silentSince.delete(number);
       else if (!this.#silentSince.has(number)) this.#silentSince.set(number, now);
     }
@@ -174,6 +179,13 @@ export class LogPeers {
       this.#connections.get(number)?.link.reset("logs have begun, and the other node has an earlier version");
     }
   }
+  /** Replaces all connections, so that the logs of both sides begin again with their statuses. */
+  resetAll(reason: string): void {
+    for (const { link } of this.#connections.values()) {
+      link.reset(reason);
+      link.reconnectNow();
+    }
+  }
   async close(): Promise<void> {
     await Promise.all([...this.#connections.values()].map(({ link }) => link.close()));
   }
@@ -183,7 +195,7 @@ export class LogPeers {
     const { runningLogs, onAnnouncement, onHandshake, reports } = this.#parts;
     const announced = (announcement: Announcement) => {
       this.#announcements.set(peer, announcement);
-      onAnnouncement();
+      onAnnouncement(announcement);
     };
     return {
       opened: () => {
@@ -197,8 +209,7 @@ export class LogPeers {
         runningLogs()?.closed(peer);
       },
       onHandshake: ({ announcement, address }) => {
-        this.#members.add(peer);
-        if (!this.#nodes.some((node) => this.numberOf(node) === peer)) this.#guests.set(peer, address);
+        if (!this.#byNumber.has(peer)) this.#guests.set(peer, address);
         this.#connections.get(peer)?.link.reconnectNow();
         onHandshake(address);
         announced(announcement);
@@ -212,9 +223,10 @@ export class LogPeers {
         } else if (message.type === "progress") reports.receive(peer, message);
         else if (message.type === "leave") this.#parts.onAskedToLeave();
         else {
-          const hasChanged = this.#announcements.get(peer)?.mode.number !== message.value.mode.number;
-          announced(message.value);
-          if (hasChanged) runningLogs()?.begun(peer);
+          const last = this.#announcements.get(peer);
+          const value = message.type === "abridged" ? restore(message, last) : message.value;
+          announced(value);
+          if (value.mode.number !== last?.mode.number) runningLogs()?.begun(peer);
         }
       },
       receive: (replicaSet, message) => runningLogs()?.receive(peer, replicaSet, message),
@@ -229,10 +241,10 @@ export class LogPeers {
   get refusing(): Iterable<number> {
     return this.#refusing;
   }
-  /** The nodes in this datacenter. */
-  numbersIn(datacenter: string): readonly number[] {
-    const guests = [...this.#guests].filter(([, address]) => address.datacenter === datacenter);
-    const nodes = this.#nodes.filter((node) => node.datacenter === datacenter);
+  /** The nodes in the datacenters for which `isIncluded` is true. */
+  numbersIn(isIncluded: (datacenter: string) => boolean): readonly number[] {
+    const guests = [...this.#guests].filter(([, address]) => isIncluded(address.datacenter));
+    const nodes = this.#nodes.filter((node) => isIncluded(node.datacenter));
     return [...nodes.map(this.numberOf), ...guests.map(([number]) => number)];
   }
   /** What the node said last, also if it is down now. */
@@ -247,60 +259,51 @@ export class LogPeers {
     return said === undefined ? false : said.hasAllKeys;
   };
   /** What the node has said, if it is up and connected. */
-  presentAnnouncementOf(place: Place): Announcement | undefined {
-    const node = this.#nodes.find((node) => isSamePlace(node, place));
-    const isPresent = node !== undefined && this.#parts.isUp(node) && this.startOf(node) !== undefined;
-    return isPresent ? this.announcementOf(node) : undefined;
+  presentAnnouncementOf(node: TopologyNode): Announcement | undefined {
+    return this.#parts.isUp(node) && this.startOf(node) !== undefined ? this.announcementOf(node) : undefined;
   }
-  /** The node is connected, and the logs don't treat it as down. */
-  isHeard(node: TopologyNode): boolean {
-    return this.startOf(node) !== undefined && this.#parts.runningLogs()?.isDown(this.numberOf(node)) !== true;
+  /** By identity: what all nodes have said that are up and connected, also those outside the ring. */
+  get present(): ReadonlyMap<string, Announcement> {
+    const { links, isUp } = this.#parts;
+    const present = new Map<string, Announcement>();
+    for (const peer of [...this.#nodes.filter(isUp).map(this.numberOf), ...this.#guests.keys()]) {
+      const [handshake, announcement] = [links.handshakeOf(peer), this.#announcements.get(peer)];
+      if (handshake !== undefined && announcement !== undefined) present.set(handshake.location, announcement);
+    }
+    return present;
   }
-  /** What all nodes have said that are up and connected, also those outside the ring. */
-  get present(): readonly Announcement[] {
-    const guests = [...this.#guests.keys()].map((number) => this.#announcements.get(number));
-    return [...this.#nodes.map((node) => this.presentAnnouncementOf(node)), ...guests].filter((node) => !!node);
+  /** What the nodes have said that are connected, also if requests don't reach them yet. */
+  get all(): readonly Announcement[] {
+    return [...this.#announcements].flatMap(([peer, said]) => this.#parts.links.handshakeOf(peer) ? said : []);
   }
   get hasGuests(): boolean {
     return this.#guests.size > 0;
   }
-  /** No node is known to take no part in handovers. */
-  get allHandOver(): boolean {
-    const { isUp, isReady, lacksHandover } = this.#parts;
-    return this.#nodes.every((node) => {
-      if (this.startOf(node) !== undefined) return this.announcementOf(node)?.handover !== undefined;
-      // A node counts as one of C Dynomite until it has answered.
-      return !lacksHandover(node) && !(isUp(node) && !isReady(node) && this.#isOutsider(node));
+  get hasEarlierVersion(): boolean {
+    return this.all.some(({ membership }) => membership === undefined);
+  }
+  /** No node is known to move no keys in a single rack. */
+  get allMoveKeys(): boolean {
+    return !this.hasLegacyNode && this.#nodes.every((node) => {
+      const said = this.startOf(node) === undefined ? undefined : this.announcementOf(node);
+      if (said === undefined) return this.#parts.reportsMoves(node) !== false;
+      return said.membership?.movesKeys ?? said.status !== undefined;
     });
+  }
+  /** A node that moves keys has connected for requests, and hasn't announced anything yet. */
+  get expectsAnnouncement(): boolean {
+    return this.#nodes.some((node) => this.announcementOf(node) === undefined && this.#parts.reportsMoves(node));
   }
   /** The nodes that are up have said which ring they use, or whether they have keys. */
   get haveAllSpoken(): boolean {
     return this.#nodes.filter((node) => this.#parts.isReady(node)).every((node) => {
       const said = this.presentAnnouncementOf(node);
-      return said !== undefined && (said.mode.ring.length > 0 || said.handover?.hasOwnKeys !== undefined);
+      return said !== undefined && (said.mode.ring.length > 0 || said.status?.hasOwnKeys !== undefined);
     });
   }
   /** When the process of the node started, wall ms; undefined if it isn't connected. */
   startOf(node: TopologyNode): number | undefined {
     return this.#parts.links.handshakeOf(this.numberOf(node))?.startedAt;
-  }
-  /** What the nodes that are up have announced; undefined for nothing yet. Without those that take no part in logs. */
-  get live(): readonly (Announcement | undefined)[] {
-    return this.#announcementsOf(this.#nodes);
-  }
-  /** The announcements of the live nodes of one ring. The nodes of another one may be leaving, and needn't agree. */
-  liveOf({ nodes }: Topology): readonly (Announcement | undefined)[] {
-    return this.#announcementsOf(nodes.slice(1));
-  }
-  #announcementsOf(nodes: readonly TopologyNode[]): readonly (Announcement | undefined)[] {
-    const { links, isUp, runningLogs } = this.#parts;
-    // A node that has connected to this one takes part, also if requests don't reach it.
-    const isLive = (node: TopologyNode) => {
-      const number = this.numberOf(node);
-      return isUp(node) || (links.handshakeOf(number) !== undefined && runningLogs()?.isDown(number) !== true);
-    };
-    return nodes.filter((node) => isLive(node) && !this.#isOutsider(node))
-      .map((node) => links.handshakeOf(this.numberOf(node)) && this.announcementOf(node));
   }
   /** Requests reach all nodes. */
   get areAllUp(): boolean {
@@ -310,21 +313,13 @@ export class LogPeers {
   isFirst({ nodes, local }: Topology): boolean {
     return nodes.every((node) => locationOf(node) >= locationOf(local));
   }
-  /** A node of each datacenter is up. */
-  get hasAllDatacenters(): boolean {
-    const { links, isUp } = this.#parts;
-    const live = this.#nodes.filter((node) => isUp(node) && links.handshakeOf(this.numberOf(node)) !== undefined);
-    return this.#nodes.every(({ datacenter }) =>
-      datacenter === this.#datacenter || live.some((node) => node.datacenter === datacenter)
-    );
-  }
-  #isOutsider(node: TopologyNode): boolean {
-    const number = this.numberOf(node);
-    const limit = this.#members.has(number) && this.#parts.isReady(node) ? MEMBER_SILENCE_MS_MAX : SILENCE_MS_MAX;
-    return this.#parts.now() - (this.#silentSince.get(number) ?? Infinity) > limit;
-  }
-  /** A node is up, and takes no part in logs. */
+  /** A node is up, and seems to take no part in logs. That delays the first ring, and decides nothing about a later one. */
   get hasOutsider(): boolean {
-    return this.#nodes.some((node) => this.#isOutsider(node));
+    const now = this.#parts.now();
+    return this.#nodes.some((node) => now - (this.#silentSince.get(this.numberOf(node)) ?? Infinity) > SILENCE_MS_MAX);
+  }
+  /** A node has answered as C Dynomite does. */
+  get hasLegacyNode(): boolean {
+    return this.#nodes.some((node) => this.#parts.isUp(node) && !this.#parts.isReady(node));
   }
 }

@@ -5,31 +5,69 @@ import type { LogReplicaSet } from "../log_node.ts";
 import { RACKS_MAX } from "../epochs.ts";
 import { hash48, identityOf, locationOf } from "./locations.ts";
 
-/** Every key has several copies, and one of them in each datacenter. */
+/** Every key has several copies, and epochs can number them. */
 export function canShareLogs({ datacenters }: Topology): boolean {
-  const owners = datacenters.map(({ racks }) => racks.filter(({ ring }) => ring.size > 0).length);
-  const isCounted = owners.length <= RACKS_MAX && owners.every((count) => count > 0 && count <= RACKS_MAX);
-  return isCounted && owners.reduce((sum, count) => sum + count) > 1;
+  const counts = datacenters.map(({ racks }) => racks.filter(({ ring }) => ring.size > 0).length);
+  const isCounted = counts.length <= RACKS_MAX && counts.every((count) => count <= RACKS_MAX);
+  return isCounted && counts.reduce((sum, count) => sum + count) > 1;
 }
 
 /** Ids are below 2 ** 48. Their last bits count how often the logs were started. */
 const START_COUNT = 2 ** 16;
 
-/**
- * The log of a replica set in this datacenter. `start` is the number of the mode (log_mode.ts) that it begins with.
- * `onlyPreferred`: each datacenter has only its preferred replica.
- */
+/** What the logs of a mode depend on (membership/mode.ts). */
+interface LogMode {
+  readonly number: number;
+  readonly kept?: readonly number[] | undefined;
+}
+
+/** The owners and the learners of a replica set, in the same order on all nodes. */
+function nodesOf({ nearest, learners = [] }: ReplicaSet, { nodes }: Topology): [TopologyNode[], TopologyNode[]] {
+  const sorted = (some: readonly number[]) =>
+    some.map((node) => nodes[node]!).sort((a, b) => compare(a.datacenter, b.datacenter) || compare(a.rack, b.rack));
+  return [sorted(nearest), sorted(learners)];
+}
+function hashOf(replicaSet: ReplicaSet, topology: Topology): number {
+  const [owners, learners] = nodesOf(replicaSet, topology);
+  // With excluded nodes, the same ones can be the voters of one range, and the voters and learners of another.
+  const separator = learners.length > 0 && topology.voters.length < topology.owners.length ? ["learners"] : [];
+  return Math.floor(
+    hash48([...owners.map(locationOf), ...separator, ...learners.map(identityOf)].join(";")) / START_COUNT,
+  );
+}
+/** The id of a replica set's log. It names the replicas, and the mode with which the log has begun. */
+export function logIdOf(replicaSet: ReplicaSet, topology: Topology, { number, kept }: LogMode): number {
+  const hash = hashOf(replicaSet, topology);
+  return kept?.find((id) => Math.floor(id / START_COUNT) === hash) ?? hash * START_COUNT + number % START_COUNT;
+}
+
+/** The replica sets of the ring `before` that have the same keys and the same replicas in the ring `after`. */
+export function findUnchanged(before: Topology, after: Topology): readonly ReplicaSet[] {
+  const names = new Map(
+    [before, after].flatMap((ring) =>
+      ring.replicaSets.replicaSets.map((set) => [set, `${hashOf(set, ring)} ${set.nearest.length}`] as const)
+    ),
+  );
+  const changed = new Set<string | undefined>();
+  for (const end of [...before.replicaSets.ends, ...after.replicaSets.ends]) {
+    const [former, next] = [before, after].map((ring) => names.get(ring.replicaSetOf(end)));
+    if (former !== next) changed.add(former).add(next);
+  }
+  return before.replicaSets.replicaSets.filter((set) => !changed.has(names.get(set)));
+}
+
+/** The log of a replica set in this datacenter. `onlyPreferred`: each datacenter has only its preferred replica. */
 export function logReplicaSetOf(
-  { nearest, learners: next = [] }: ReplicaSet,
-  { nodes, local }: Topology,
+  replicaSet: ReplicaSet,
+  topology: Topology,
   numberOf: (node: TopologyNode) => number,
-  start: number,
+  mode: LogMode,
   onlyPreferred = false,
 ): LogReplicaSet {
-  const [owners, learners] = [nearest, next].map((some) =>
-    some.map((node) => nodes[node]!).sort((a, b) => compare(a.datacenter, b.datacenter) || compare(a.rack, b.rack))
-  ) as [TopologyNode[], TopologyNode[]];
-  const hash = Math.floor(hash48([...owners.map(locationOf), ...learners.map(identityOf)].join(";")) / START_COUNT);
+  const home = topology.homeOf(topology.local.datacenter);
+  const [owners, learners] = nodesOf(replicaSet, topology);
+  const id = logIdOf(replicaSet, topology, mode);
+  const hash = Math.floor(id / START_COUNT);
   const datacenters = [...new Set(owners.map(({ datacenter }) => datacenter))].map((name) => {
     const replicas = owners.filter(({ datacenter }) => datacenter === name);
     // The first replica is the preferred primary: another one for each replica set.
@@ -37,11 +75,10 @@ export function logReplicaSetOf(
     const ordered = [...replicas.slice(first), ...replicas.slice(0, first)];
     return { name, peers: (onlyPreferred ? ordered.slice(0, 1) : ordered).map(numberOf) };
   });
-  const datacenter = datacenters.findIndex(({ name }) => name === local.datacenter);
+  const datacenter = datacenters.findIndex(({ name }) => name === home);
   const remote = datacenters.flatMap(({ peers }, index) => peers.map((peer) => ({ peer, datacenter: index })))
     .filter((replica) => replica.datacenter !== datacenter);
-  const id = hash * START_COUNT + start % START_COUNT;
-  const here = learners.filter(({ datacenter }) => datacenter === local.datacenter).map(numberOf);
+  const here = learners.filter(({ datacenter }) => topology.homeOf(datacenter) === home).map(numberOf);
   const replicas = datacenters[datacenter]?.peers ?? [];
   return { id, replicas, datacenter, remote, ...here.length > 0 ? { learners: here } : {} };
 }

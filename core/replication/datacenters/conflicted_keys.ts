@@ -204,6 +204,13 @@ export class ConflictedKeys {
     this.#remind();
     this.#settle();
   }
+  /** Settles keys without the usual pauses. Returns true if none is left. */
+  hurry(): boolean {
+    for (const name of this.#due.keys()) this.#due.set(name, 0);
+    this.tick();
+    const pending = this.#due.size + this.#requested.size + this.#received.size;
+    return pending === 0 && !this.#isCopying && this.#unsearched <= this.#replica.log.oldest;
+  }
   /** Repeats unanswered requests that the first datacenter has received: it can lose them in a takeover. */
   #remind(): void {
     const { datacenters: { streams }, node: { now } } = this.#replica;

@@ -92,6 +92,8 @@ export class LogStreams {
   #mark: Mark | undefined;
   #old: Mark | undefined;
   #isContinuing = false;
+  /** See `declareFinal`. */
+  #isFinal = false;
   /** By datacenter. */
   readonly #backlogs = new Map<number, BacklogCounter>();
 
@@ -103,6 +105,7 @@ export class LogStreams {
     this.#streams.clear();
     this.#backlogs.clear();
     this.#mark = this.#old = undefined;
+    this.#isFinal = false;
   }
   remove(peer: number): void {
     this.#streams.delete(peer);
@@ -119,6 +122,19 @@ export class LogStreams {
     } else stream.has.addAll(version);
     stream.received = new VersionVector(version);
     stream.isCommitted = isCommitted;
+  }
+
+  /** An operator has given up the replicas that this epoch lacks for a majority, so no full one will follow. */
+  declareFinal(): void {
+    const { log } = this.#replica;
+    if (!this.#isDoubtful) return;
+    this.#isFinal = true;
+    for (const stream of this.#streams.values()) stream.sent = Math.min(stream.sent, sharedEnd(log, stream.has));
+    this.#continue();
+  }
+  /** A later epoch may discard entries from before this one. */
+  get #isDoubtful(): boolean {
+    return this.#replica.log.epoch.isDegraded && !this.#isFinal;
   }
 
   /** Sends what can't be discarded any more. */
@@ -152,8 +168,8 @@ export class LogStreams {
    * them all later ones of their epochs: in a version vector, an entry stands for all before it.
    */
   #finalEntries(): (entry: EntryHead) => boolean {
-    const { epochs, epoch } = this.#replica.log;
-    if (!epoch.isDegraded) return () => true;
+    const { epochs } = this.#replica.log;
+    if (!this.#isDoubtful) return () => true;
     const lastFull = epochs.findLastIndex(({ isDegraded }) => !isDegraded);
     const degraded = new Set(epochs.slice(lastFull + 1).map(({ epoch }) => epoch));
     return ({ id, timestamp }) => degraded.has(id.epoch) && timestamp !== STANDS_FOR_COPIES;
@@ -173,7 +189,7 @@ export class LogStreams {
   #copyKeys(stream: LogStream, end: number): void {
     const { log } = this.#replica;
     // Values may include entries that only a full epoch can confirm.
-    if (log.epoch.isDegraded) return;
+    if (this.#isDoubtful) return;
     if (stream.copy === undefined) {
       const hasLostEntries = log.archiveBase.version.some((id) =>
         datacenterOf(id.epoch) === stream.datacenter && stream.lacks(id)
@@ -309,6 +325,11 @@ export class LogStreams {
     return this.#areAll(({ datacenter, received }) =>
       version.every((id) => datacenterOf(id.epoch) === datacenter || received.has(id))
     );
+  }
+  /** The primary of this other datacenter has these entries. */
+  hasAll(datacenter: number, version: readonly EntryId[]): boolean {
+    const received = this.#streamTo(datacenter)?.received;
+    return received !== undefined && version.every((id) => datacenterOf(id.epoch) === datacenter || received.has(id));
   }
   /** Age of the oldest entry of this datacenter that another one lacks, ms. */
   get lagMs(): number {

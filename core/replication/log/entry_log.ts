@@ -37,6 +37,9 @@ import { VersionVector } from "./version_vector.ts";
 const UNUSED_MAX = 100_000;
 /** A log with more entries knows far more requests than `DroppedRequests` could add, which would only cost time. */
 const FEW_ENTRIES = 50_000;
+const READ_AHEAD_ENTRIES = 64;
+const READ_AHEAD_BYTES_MAX = 32 * 1024;
+const CACHE_LINE_BYTES = 64;
 
 type EntryVisitor = (bytes: Uint8Array, offset: number, position: number) => void;
 
@@ -57,6 +60,8 @@ export class EntryLog {
   /** The position of the entry that is being dropped. */
   #droppedPosition = 0;
   readonly #operations = new EffectList();
+  /** Never read: without it, V8 would leave out the reads that fill the cache. */
+  #lastRead = 0;
 
   newestTimestamp = 0;
   /** The entries that the log has, or had. */
@@ -144,6 +149,10 @@ export class EntryLog {
   /** Returns where the next entries, of about this size, are written. `added` must follow for each of them. */
   protected next(byteCount: number): ByteWriter {
     return this.#entries.next(byteCount).out;
+  }
+  /** Bytes that `next` can return in one piece with the last entries. */
+  protected get room(): number {
+    return this.#entries.room;
   }
   /** There is a new entry at this offset. */
   protected added(bytes: Uint8Array, offset: number): void {
@@ -269,8 +278,19 @@ export class EntryLog {
       const segment = this.#entries.segmentOf(position);
       const { out: { bytes }, offsets, after: first } = segment;
       const last = Math.min(end, segment.end);
-      for (; position <= last; position++) visit(bytes, offsets[position - first - 1]!, position);
+      while (position <= last) {
+        const next = Math.min(position + READ_AHEAD_ENTRIES, last + 1);
+        this.#readAhead(bytes, segment.offsetOf(position), segment.offsetOf(next));
+        for (; position < next; position++) visit(bytes, offsets[position - first - 1]!, position);
+      }
     }
+  }
+  /** Brings small entries into the processor's cache, which then waits for all of them at once. */
+  #readAhead(bytes: Uint8Array, start: number, end: number): void {
+    if (end - start > READ_AHEAD_BYTES_MAX) return;
+    let read = 0;
+    for (let offset = start; offset < end; offset += CACHE_LINE_BYTES) read ^= bytes[offset]!;
+    this.#lastRead = read;
   }
 
   // ---- Keys

@@ -19,7 +19,7 @@ const FIRST_SEGMENT_BYTES = 1024;
 /** What an entry takes beside its bytes. */
 const OFFSET_BYTES = 4;
 /** This share of the segments is kept when their entries are dropped: new memory costs more than to write an entry. */
-const SPARE_PART = 1 / 8;
+const SPARE_PART = 1 / 4;
 /** Archived segments whose bytes are in memory: those that were read last. */
 const LOADED_MAX = 4;
 
@@ -76,12 +76,16 @@ export class EntryStore {
    */
   next(byteCount: number): EntrySegment {
     const last = this.#last;
-    const { length, bytes } = last.out;
+    const { length } = last.out;
     if (length === 0 || length + byteCount <= SEGMENT_BYTES) return last;
     const segment = (byteCount <= SEGMENT_BYTES ? this.#spare.pop() : undefined) ??
-      new EntrySegment(Math.min(bytes.length, SEGMENT_BYTES));
+      new EntrySegment(Math.max(byteCount, SEGMENT_BYTES));
     this.#segments.push(segment.begin(this.end));
     return this.#last = segment;
+  }
+  /** Bytes that the last segment still takes. */
+  get room(): number {
+    return SEGMENT_BYTES - this.#last.out.length;
   }
   /** The entry at `offset` of the last segment is written. */
   added(offset: number): void {

@@ -49,8 +49,6 @@ export class StoredLog extends EntryLog implements LogPosition {
   readonly #sent = new VersionVector();
   /** Set while the replica gets copies of keys. It isn't stored: after a restart, the copy begins again. */
   partial: PartialCopy | undefined;
-  /** Tells for which keys the datastore may have old values, from an earlier ring. Undefined if there are none. */
-  isGained: ((key: Uint8Array) => boolean) | undefined;
   /** A follower gets the entries behind this position soon, so they stay in the log. */
   neededAfter = Infinity;
   /** This replica is the primary, and there are other datacenters. */
@@ -141,12 +139,7 @@ export class StoredLog extends EntryLog implements LogPosition {
   /** Begins an empty log with the keys that the replica has. */
   begin(keys: InitialKeys): void {
     if (this.end > 0) return;
-    if (keys.type === "none" || keys.type === "part") this.update({ knowsPromises: true });
-    if (keys.type === "none") return;
-    if (keys.type === "part") {
-      this.partial = { since: 0, lacksKeys: true };
-      return void (this.isGained = keys.isGained);
-    }
+    if (keys.type === "none") return this.update({ knowsPromises: true });
     if (keys.type !== "shared") this.initialKeys = keys;
     if (keys.type !== "merged") this.update({ knowsPromises: true, canVote: true, isConsistent: true });
   }
@@ -179,7 +172,7 @@ export class StoredLog extends EntryLog implements LogPosition {
    * What was promised remains known.
    */
   recover(): void {
-    this.initialKeys = this.partial = this.isGained = undefined;
+    this.initialKeys = this.partial = undefined;
     const stored = this.#datastore.load(this);
     this.#setUncertain(stored);
     if (stored?.isLatest === true) return this.update({ candidateFor: -1, canVote: false });
@@ -221,11 +214,16 @@ export class StoredLog extends EntryLog implements LogPosition {
   }
   /** Appends entries in their binary form. */
   appendRange({ bytes, start, end }: ByteRange): void {
-    const out = this.next(end - start);
-    let offset = out.length;
-    out.copy(bytes, start, end);
-    for (const { length } = out; offset < length; offset = endOfEntry(out.bytes, offset)) {
-      this.#append(out.bytes, offset);
+    while (start < end) {
+      // Only segments of the usual size are used again.
+      const pieceEnd = end - start <= this.room ? end : endOfEntry(bytes, start);
+      const out = this.next(pieceEnd - start);
+      let offset = out.length;
+      out.copy(bytes, start, pieceEnd);
+      for (const { length } = out; offset < length; offset = endOfEntry(out.bytes, offset)) {
+        this.#append(out.bytes, offset);
+      }
+      start = pieceEnd;
     }
   }
   #append(bytes: Uint8Array, offset: number): void {
@@ -245,6 +243,11 @@ export class StoredLog extends EntryLog implements LogPosition {
     this.#setState({ ...this.#state, base });
     this.#datastore.saveState(this.#state);
     this.#datastore.trimEntries(after, after);
+  }
+  /** Frees the memory and the archive of a log that has ended. */
+  release(): void {
+    this.close();
+    this.clear(this.end, this.baseAtEnd);
   }
   /** Drops the oldest `count` entries. */
   drop(count: number): void {

@@ -4,11 +4,25 @@
  *
  * It is stored as JSON. A later version can add fields; one that changes their meaning raises `format`.
  */
-import { array, type GenericSchema, literal, number, object, optional, parse, string } from "valibot";
+import {
+  array,
+  boolean,
+  type GenericSchema,
+  literal,
+  number,
+  object,
+  optional,
+  parse,
+  picklist,
+  string,
+} from "valibot";
 import { decode, encode } from "../../lib/bytes.ts";
 import { isSamePlace, type NodeDescription, type Place, sharesToken } from "../../ring/topology.ts";
 import { type Setting, settingSchema } from "../../setting.ts";
 import { addressOf } from "../../system/transport.ts";
+import type { LogEnd } from "./announcement.ts";
+import type { Vote } from "./ballots.ts";
+import { includesPlace, type Mode, Phase, withAddresses } from "./mode.ts";
 
 /** A node as its configuration describes it. */
 export interface OwnNode extends Place {
@@ -16,6 +30,15 @@ export interface OwnNode extends Place {
   readonly address: string;
   /** How it maps keys to tokens (`describeHashing`). */
   readonly hashing: string;
+}
+
+/** What the members have agreed on, and this node's part in the next decision (ring_change.ts). */
+export interface Agreement {
+  readonly mode: Mode;
+  readonly vote: Vote<Mode>;
+  readonly frozen?: { readonly ballot: number; readonly change: number; readonly logs: readonly LogEnd[] } | undefined;
+  /** The datastore may have keys that belong to other nodes now. */
+  readonly hasStrays: boolean;
 }
 
 export interface ClusterMap {
@@ -26,23 +49,41 @@ export interface ClusterMap {
   readonly node: OwnNode & { readonly id: string };
   /** The nodes that own tokens. Empty if the nodes agree on no ring: replication is leaderless then. */
   readonly members: readonly NodeDescription[];
-  /** Former members, the latest last. */
-  readonly removed: readonly Place[];
+  readonly agreement?: Agreement | undefined;
   /** What clients have changed for all nodes: settings, and users in the form of node/user_changes.ts. */
   readonly settings: readonly Setting[];
   readonly users: string;
 }
 
-/** Older ones are forgotten. */
-const REMOVED_MAX = 1024;
-
 const place = { datacenter: string(), rack: string(), tokens: array(number()) };
+const ring = array(object({ ...place, host: string(), port: number() }));
+const mode = object({
+  number: number(),
+  attempt: number(),
+  origin: number(),
+  phase: picklist(Object.values(Phase)),
+  ring,
+  next: optional(ring),
+  excluded: optional(ring),
+  kept: optional(array(number())),
+});
+const logEnd = object({ id: number(), datacenter: number(), epoch: number(), end: number() });
+const agreement = object({
+  mode,
+  vote: object({
+    promised: number(),
+    accepted: optional(object({ ballot: number(), value: mode })),
+    isSure: boolean(),
+  }),
+  frozen: optional(object({ ballot: number(), change: number(), logs: array(logEnd) })),
+  hasStrays: boolean(),
+});
 const schema: GenericSchema<ClusterMap> = object({
   format: literal(1),
   cluster: optional(string()),
   node: object({ ...place, id: string(), address: string(), hashing: string() }),
   members: array(object({ ...place, name: string(), host: string(), port: number(), worker: optional(number()) })),
-  removed: array(object(place)),
+  agreement: optional(agreement),
   settings: array(settingSchema),
   users: string(),
 });
@@ -61,20 +102,39 @@ export function readMap(bytes: Uint8Array): ClusterMap | undefined {
 
 /** The map of a node that knows no cluster yet. */
 export function emptyMap(node: ClusterMap["node"]): ClusterMap {
-  return { format: 1, node, members: [], removed: [], settings: [], users: "" };
+  return { format: 1, node, members: [], settings: [], users: "" };
 }
 
-/** False for a node that hasn't got its keys yet, or has handed them over. Its data then binds it to nothing. */
-export function isMember({ node, members }: ClusterMap): boolean {
-  return members.some((member) => sharesToken(member, node));
+/** False for a node that hasn't got any keys yet, or has handed them over. Its data then binds it to nothing. */
+export function isMember({ node, members, agreement }: ClusterMap): boolean {
+  return members.some((member) => sharesToken(member, node)) || agreement?.hasStrays === true ||
+    includesPlace(agreement?.mode.next, node);
+}
+
+/** True for a node that has left the ring in order, and has yet to delete its copies. */
+export function hasHandedOver({ agreement, ...map }: ClusterMap): boolean {
+  return agreement?.hasStrays === true && !isMember({ ...map, agreement: { ...agreement, hasStrays: false } });
+}
+
+/** What a node that starts takes from its stored map. */
+export type Restored = Pick<ClusterMap, "members" | "agreement">;
+
+/** At another address, the data may be a copy, which must not contact the cluster of the original. */
+export function restoredAt(address: string, { node, members, agreement }: ClusterMap): Restored {
+  if (node.address === address) return { members, agreement };
+  if (agreement === undefined) return { members: [] };
+  const { mode } = agreement;
+  const unknown = [...mode.ring, ...mode.next ?? []].map((other, i) => ({
+    ...other,
+    host: `unknown-${i + 1}.invalid`,
+  }));
+  return { members: [], agreement: { ...agreement, mode: withAddresses(mode, unknown) } };
 }
 
 /** The map after the nodes have agreed on another ring. */
 export function withMembers(map: ClusterMap, ring: readonly NodeDescription[]): ClusterMap {
   const members = ring.map(({ name, host, port, worker, ...node }) => ({ ...placeOf(node), name, host, port, worker }));
-  const isGone = (node: Place) => !members.some((member) => isSamePlace(member, node));
-  const removed = [...map.removed, ...map.members].filter(isGone).map(placeOf).slice(-REMOVED_MAX);
-  return { ...map, members, removed: members.length === 0 ? [] : removed };
+  return { ...map, members };
 }
 export function placeOf({ datacenter, rack, tokens }: Place): Place {
   return { datacenter, rack, tokens };
@@ -94,19 +154,25 @@ function describePlace({ datacenter, rack, tokens }: Place): string {
 }
 
 /**
- * The seeds of gossip. The map takes precedence over the list: a member is in the ring even if it isn't listed, and a
- * former member is only an address to contact. `restored`: the members at the start; gossip reports all later ones.
+ * The seeds of gossip. The map takes precedence over the list: a member is in the ring even if it isn't listed, and any
+ * other node is only an address to contact, until it is among those that have `answered`. `restored`: the members at
+ * the start; gossip reports all later ones.
  */
 export function seedsOf(
-  { node, members, removed }: ClusterMap,
+  { node, members, agreement }: ClusterMap,
   restored: readonly NodeDescription[],
   listed: readonly NodeDescription[],
+  answered: ReadonlySet<string>,
 ): readonly NodeDescription[] {
   const isCurrent = (seed: NodeDescription) =>
     members.some((member) => isSamePlace(member, seed) && addressOf(member) === addressOf(seed));
   const known = restored.filter((seed) => !sharesToken(seed, node) && isCurrent(seed));
   const others = listed.filter((seed) => !known.some((member) => addressOf(member) === addressOf(seed)));
-  const isOutdated = (seed: Place) => [...removed, ...known].some((other) => isSamePlace(other, seed));
+  const { ring = members, next } = agreement?.mode ?? {};
+  const isInRing = (seed: Place) => ring.length === 0 || includesPlace(ring, seed) || includesPlace(next, seed);
+  const isWanted = (seed: NodeDescription) =>
+    isInRing(seed) || sharesToken(seed, node) || answered.has(addressOf(seed));
+  const isOutdated = (seed: NodeDescription) => !isWanted(seed) || includesPlace(known, seed);
   return [...known, ...others.map((seed) => isOutdated(seed) ? { ...seed, tokens: [] } : seed)];
 }
 

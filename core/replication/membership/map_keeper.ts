@@ -2,14 +2,16 @@
  * Keeps the cluster map of a node (cluster_map.ts) in its datastore, and decides whether the node may use the data.
  *
  *     unread --- the datastore has no map, or one that fits ---> open
- *        |                                                        |  most members belong to another cluster, or
- *        |  its map doesn't fit                                   |  a server comes back with another cluster's data
- *        '----------------------> refused <-----------------------'
+ *      |  |                                                      ^  |
+ *      |  '--- its address was another ---> moved --- a node ----'  |  most members belong to another cluster, or
+ *      |                                      |       agrees        |  a server comes back with another cluster's data
+ *      '--- its map doesn't fit ---------> refused <----------------'
  *
- * A node whose data is refused stops. Nothing is stored after that, so the data stays as it is.
+ * Data from another address may be that of another cluster, so it is neither used nor changed until a node is heard that
+ * has no other id. A node whose data is refused stops. Nothing is stored after that, so the data stays as it is.
  *
- * The first node of the ring gives the cluster its id, when it has keys and all members have said that they have no id.
- * Every other node without an id takes the first one that it hears. Nodes with different ids ignore each other.
+ * The id of a cluster is the origin of its mode. A node takes it when it has keys, or when it hears it from another one.
+ * Nodes with different ids ignore each other.
  */
 import type { LogDatastore } from "../../effects/replica_datastore.ts";
 import { assert } from "../../lib/assert.ts";
@@ -19,6 +21,7 @@ import type { Clock } from "../../system/clock.ts";
 import type { Logger } from "../../system/logger.ts";
 import type { Random } from "../../system/random.ts";
 import {
+  type Agreement,
   type ClusterMap,
   emptyMap,
   findMisfit,
@@ -26,6 +29,8 @@ import {
   isOutvoted,
   type OwnNode,
   readMap,
+  type Restored,
+  restoredAt,
   withMembers,
   writeMap,
 } from "./cluster_map.ts";
@@ -35,6 +40,8 @@ export const NO_CLUSTER = "";
 
 /** A server can lose the map: by a restart, by eviction, or by FLUSHALL. */
 const CHECK_MS = 5_000;
+const MOVED = "the data was stored at {address}, and isn't used until another node of the cluster {cluster} answers; " +
+  'to make it a new cluster, set "adopt_data: {id}"';
 
 export interface MapOptions {
   readonly own: OwnNode;
@@ -60,8 +67,7 @@ type ForeignNode = Place & { readonly name: string };
 
 type State =
   | { readonly name: "unread" }
-  /** `restored`: the stored members, if their addresses can be trusted. */
-  | { readonly name: "open"; readonly map: ClusterMap; readonly restored: readonly NodeDescription[] }
+  | { readonly name: "open" | "moved"; readonly map: ClusterMap; readonly restored?: Restored | undefined }
   | { readonly name: "refused"; readonly reason: string; readonly map: ClusterMap | undefined };
 
 export class MapKeeper {
@@ -72,6 +78,8 @@ export class MapKeeper {
   #stored: Uint8Array = NO_BYTES;
   /** Infinity while a check runs. */
   #checkAt = -Infinity;
+  /** The last write. It resolves to false if it has failed. */
+  #written = Promise.resolve(true);
   #opening: Promise<void> | undefined;
   #isFounding = false;
   readonly #strangers: ForeignNode[] = [];
@@ -81,19 +89,31 @@ export class MapKeeper {
     this.#parts = parts;
     const store = parts.datastore?.mapStore;
     if (store !== undefined) store.admits = (bytes) => this.#admits(bytes);
-    else this.#state = { name: "open", map: this.#newMap(), restored: [] };
+    else this.#state = { name: "open", map: this.#newMap() };
   }
 
   /** Undefined until the datastore has answered. */
   get map(): ClusterMap | undefined {
     return this.#state.name === "unread" ? undefined : this.#state.map;
   }
-  get restored(): readonly NodeDescription[] {
-    return this.#state.name === "open" ? this.#state.restored : [];
+  get restored(): Restored | undefined {
+    return "restored" in this.#state ? this.#state.restored : undefined;
+  }
+  /** The node may use its data. */
+  get isOpen(): boolean {
+    return this.#state.name === "open";
+  }
+  /** The data must stay as it is. */
+  get isLocked(): boolean {
+    return this.#state.name === "moved" || this.#state.name === "refused";
   }
   /** The id that this node announces; undefined until it knows whether it has one. */
   get cluster(): string | undefined {
     return this.map && (this.map.cluster ?? NO_CLUSTER);
+  }
+  /** The id that `adopt_data` takes; undefined until a map is stored. */
+  get dataId(): string | undefined {
+    return this.#stored.length > 0 ? this.map?.node.id : undefined;
   }
   get refusal(): string | undefined {
     return this.#state.name === "refused" ? this.#state.reason : undefined;
@@ -112,6 +132,15 @@ export class MapKeeper {
     if (bytes !== undefined && await this.#admits(bytes)) this.#store(this.#state === before ? bytes : this.#stored);
     this.#checkAt = this.#state.name === "unread" ? -Infinity : clock.now() + CHECK_MS;
   }
+  /** True if this very node has stored a map with other members; undefined if the datastore hasn't answered. */
+  async hasOwnMap(): Promise<boolean | undefined> {
+    const { own, isOrdered } = this.#options;
+    const store = this.#parts.datastore?.mapStore;
+    const bytes = isOrdered && store !== undefined ? await store.read(true) : NO_BYTES;
+    const map = bytes && readMap(bytes);
+    if (map === undefined) return bytes && false;
+    return map.node.address === own.address && map.members.length > 1 && findMisfit(map, own) === undefined;
+  }
   /** Leaves the state as it is if the datastore fails. */
   async #open(bytes: Uint8Array): Promise<void> {
     const { own, adopted, isOrdered } = this.#options;
@@ -120,13 +149,15 @@ export class MapKeeper {
     if (bytes.length > 0 && stored === undefined) {
       return this.#refuse("its cluster map is damaged, or was written by a later version");
     }
-    if (stored === undefined || !isOrdered || !isMember(stored)) return this.#begin(this.#newMap(), [], bytes);
+    if (stored === undefined || !isOrdered || !isMember(stored)) return this.#begin(this.#newMap(), undefined, bytes);
     const misfit = findMisfit(stored, own);
     const isAdopted = adopted.includes(stored.node.id);
     if (misfit === undefined && !isAdopted) {
-      // At another address, this may be a copy of the data, which must not contact the original's cluster.
-      const restored = stored.node.address === own.address ? stored.members : [];
-      return this.#begin({ ...stored, node: { ...own, id: stored.node.id } }, restored, bytes);
+      const { node: { id, address }, cluster, members } = stored;
+      const hasMoved = address !== own.address && cluster !== undefined && members.length > 1;
+      if (hasMoved) logger.notice(MOVED, { address, cluster, id });
+      const map = { ...stored, node: { ...own, id } };
+      return this.#begin(map, restoredAt(own.address, stored), bytes, hasMoved ? "moved" : "open");
     }
     const content = await datastore!.inspect(0);
     if (content === undefined) return;
@@ -135,11 +166,12 @@ export class MapKeeper {
     if (isAdopted) {
       logger.warn("the data of node {id} belongs to no cluster any more (adopt_data)", { id: stored.node.id });
     }
-    this.#begin(this.#newMap(), [], NO_BYTES);
+    this.#begin(this.#newMap(), undefined, NO_BYTES);
   }
-  #begin(map: ClusterMap, restored: readonly NodeDescription[], stored: Uint8Array): void {
+  #begin(map: ClusterMap, restored: Restored | undefined, stored: Uint8Array, name: "open" | "moved" = "open"): void {
     assert(this.#state.name === "unread", "a map is opened once");
-    this.#state = { name: "open", map, restored };
+    this.#state = { name, map, restored };
+    this.#stored = stored;
     this.#store(stored);
     this.#parts.onChange();
   }
@@ -153,9 +185,9 @@ export class MapKeeper {
   async #admits(bytes: Uint8Array): Promise<boolean> {
     if (this.#state.name === "unread") {
       await (this.#opening ??= this.#open(bytes).finally(() => this.#opening = undefined));
-      return this.map !== undefined && this.refusal === undefined;
+      return this.isOpen;
     }
-    if (this.#state.name === "refused") return false;
+    if (this.isLocked) return false;
     const found = readMap(bytes);
     if (found === undefined || !isMember(found) || !this.isForeign(found.cluster)) return true;
     this.#refuse(`it now belongs to the cluster ${found.cluster}, not to ${this.cluster}. ${wayOut(found)}`);
@@ -167,7 +199,8 @@ export class MapKeeper {
     if (state.name !== "open") return;
     if (stored.length === 0 && state.map.members.length === 0) return void (this.#stored = stored);
     const bytes = this.#stored = writeMap(state.map);
-    if (!equalBytes(stored, 0, stored.length, bytes)) this.#parts.datastore?.mapStore?.write(bytes);
+    const store = this.#parts.datastore?.mapStore;
+    if (store !== undefined && !equalBytes(stored, 0, stored.length, bytes)) this.#written = store.write(bytes);
   }
   #change(changeOf: (map: ClusterMap) => ClusterMap): void {
     const state = this.#state;
@@ -186,22 +219,29 @@ export class MapKeeper {
   }
 
   // ---- The cluster
-  /** The nodes have agreed on this ring. It is empty if replication has become leaderless. */
-  useRing(ring: readonly NodeDescription[]): void {
-    this.#change((map) => withMembers(map, this.#options.isOrdered ? ring : []));
+  /** The nodes have agreed on this ring; on none if replication is leaderless. Returns false if it isn't stored yet. */
+  async useRing(ring: readonly NodeDescription[], agreement: Agreement | undefined): Promise<boolean> {
+    const { isOrdered } = this.#options;
+    const before = this.#written;
+    this.#change((map) => ({
+      ...withMembers(map, isOrdered ? ring : []),
+      agreement: isOrdered ? agreement : undefined,
+    }));
+    if (this.#written === before && !await before) this.#store(NO_BYTES);
+    return this.#state.name === "open" && await this.#written;
   }
   /** Clients have changed settings or users. */
   useSettings(changes: Pick<ClusterMap, "settings" | "users">): void {
     this.#change((map) => ({ ...map, ...changes }));
   }
-  /** To be called while this node is the first of the ring, and all other members say `NO_CLUSTER`. */
-  async found(): Promise<void> {
+  /** To be called while this node is a member of a ring with this origin. */
+  async found(origin: number): Promise<void> {
     const { datastore } = this.#parts;
     // Nodes in memory can't get a wrong disk, and those that restart together would found a second cluster.
     if (this.#isFounding || this.cluster !== NO_CLUSTER || datastore?.mapStore === undefined) return;
     this.#isFounding = true;
     // Groups that have started apart can still become one cluster, as long as they are empty.
-    if ((await datastore.inspect(0))?.hasKeys) this.join(this.#newId());
+    if ((await datastore.inspect(0))?.hasKeys) this.join(origin.toString(16).padStart(16, "0"));
     this.#isFounding = false;
   }
   /** Another node has announced this id. */
@@ -210,6 +250,13 @@ export class MapKeeper {
     this.#parts.logger.notice("this node belongs to the cluster {cluster}", { cluster });
     this.#change((map) => ({ ...map, cluster }));
   }
+  /** A node was heard that belongs to no other cluster. */
+  confirm(): void {
+    if (this.#state.name !== "moved") return;
+    this.#state = { ...this.#state, name: "open" };
+    this.#store();
+    this.#parts.onChange();
+  }
   /** True for the id of another cluster. */
   isForeign(cluster: string | undefined): boolean {
     return !!cluster && !!this.cluster && cluster !== this.cluster;
@@ -217,7 +264,7 @@ export class MapKeeper {
   /** Takes the nodes of the ring that belong to other clusters. Data in memory is never the wrong one. */
   countForeign(inRing: readonly ForeignNode[], isStarting: boolean): void {
     const state = this.#state;
-    if (state.name !== "open" || this.#parts.datastore?.mapStore === undefined) return;
+    if (state.name === "unread" || state.name === "refused" || this.#parts.datastore?.mapStore === undefined) return;
     const foreign = [...inRing, ...this.#strangers];
     if (!isOutvoted(state.map, foreign, isStarting)) return;
     const others = foreign.map(({ name }) => name).join(", ");

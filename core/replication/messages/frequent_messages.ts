@@ -45,16 +45,18 @@ export const ack: CodecOf<"ack"> = {
 };
 
 export const requests: CodecOf<"requests"> = {
-  write({ origin, first, requests }, out) {
+  write({ origin, first, requests, oldest }, out) {
     integer.write(origin, out);
     integer.write(first, out);
     byteRange.write(requests, out);
+    integer.write(oldest, out);
   },
   read: (input) => ({
     type: "requests",
     origin: integer.read(input),
     first: integer.read(input),
     requests: byteRange.read(input),
+    oldest: input.offset < input.end ? integer.read(input) : Infinity,
   }),
 };
 

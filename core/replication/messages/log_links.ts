@@ -14,11 +14,13 @@
  */
 import { BinaryError, BinaryReader, integer, latin1, struct, text } from "../../lib/binary_codec.ts";
 import type { ByteWriter } from "../../lib/bytes.ts";
+import { memoized } from "../../lib/memoized.ts";
 import { type Clock, type Flushable, sleep, type Tick } from "../../system/clock.ts";
 import type { RunningLogsLinks } from "../running_logs_links.ts";
-import { type Announcement, announcement } from "../cluster/log_mode.ts";
+import { abridge } from "../membership/abridged.ts";
+import { type Announcement, announcement } from "../membership/announcement.ts";
 import { type MessageReceiver, readMessages, writeMessage, writeNodeMessage } from "./message_codec.ts";
-import type { Heartbeat, Message, Progress } from "./messages.ts";
+import type { Heartbeat, Message, NodeMessage, Progress } from "./messages.ts";
 
 /** What a node says about itself on each new connection. */
 export interface LogHandshake {
@@ -100,7 +102,11 @@ class PeerState {
   input: object | undefined;
   /** It is in another datacenter. */
   isRemote = false;
+  /** It has got a message in this tick. */
+  isWritten = false;
   heardAt = -Infinity;
+  /** The last announcement that was sent behind the handshake of the current connection. */
+  announced: Announcement | undefined;
 
   constructor(readonly observer: PeerObserver) {}
 }
@@ -109,6 +115,7 @@ export class LogLinks implements RunningLogsLinks, Flushable {
   readonly #parts: LogLinksParts;
   readonly #numbers = new Map<string, number>();
   readonly #peers: PeerState[] = [];
+  readonly #written: PeerState[] = [];
   #connections = 0;
   #isScheduled = false;
   /** The last heartbeat was sent, and the first one after a pause of this process. */
@@ -158,27 +165,45 @@ export class LogLinks implements RunningLogsLinks, Flushable {
     for (let i = 0; i < this.#prepared.length; i++) this.#prepared[i]!.flush();
     this.#prepared = [];
     this.#isScheduled = false;
-    const isWritten = this.#parts.commit();
-    for (const { link } of this.#peers) {
-      if (isWritten) link?.flush();
-      else link?.reset("the datastore can't write its changes to the disk");
+    const isCommitted = this.#parts.commit();
+    if (!isCommitted) {
+      for (const { link } of this.#peers) link?.reset("the datastore can't write its changes to the disk");
     }
+    for (let i = 0; i < this.#written.length; i++) {
+      const peer = this.#written[i]!;
+      peer.isWritten = false;
+      if (isCommitted) peer.link?.flush();
+    }
+    this.#written.length = 0;
+  }
+  /** The link to a node, which is flushed with this tick; undefined if it has no connection. */
+  #use(peer: PeerState): PeerLink | undefined {
+    const { link } = peer;
+    if (link === undefined || !link.isOpen) return undefined;
+    if (!peer.isWritten) {
+      peer.isWritten = true;
+      this.#written.push(peer);
+    }
+    this.scheduleFlush();
+    return link;
   }
 
   send(peer: number, replicaSet: number, message: Message): void {
-    const { link } = this.#peers[peer]!;
-    if (link === undefined || !link.isOpen) return;
+    const link = this.#use(this.#peers[peer]!);
+    if (link === undefined) return;
     writeMessage(replicaSet, message, link.payload);
     link.endMessage();
-    this.scheduleFlush();
+  }
+  /** Returns false if there is no connection. */
+  #tell(peer: number, message: NodeMessage): boolean {
+    const link = this.#use(this.#peers[peer]!);
+    if (link !== undefined) writeNodeMessage(message, link.payload);
+    return link !== undefined;
   }
   sendProgress(peer: number, progress: Progress): void {
-    const { link } = this.#peers[peer]!;
-    if (link === undefined || !link.isOpen) return;
-    writeNodeMessage(progress, link.payload);
-    this.scheduleFlush();
+    this.#tell(peer, progress);
   }
-  sendHeartbeat(peer: number, heartbeat: Heartbeat): void {
+  sendHeartbeat(peer: number, heartbeat: Heartbeat, restsUntil: number): void {
     const state = this.#peers[peer]!;
     const { link } = state;
     if (link === undefined || !link.isOpen) return;
@@ -186,24 +211,16 @@ export class LogLinks implements RunningLogsLinks, Flushable {
     // After a pause of this process, messages wait to be read.
     if (now - this.#beatAt > SILENCE_MS_MAX / 4) this.#resumedAt = now;
     this.#beatAt = now;
-    const silentMs = now - Math.max(state.heardAt, link.openedAt, this.#resumedAt);
+    const silentMs = now - Math.max(state.heardAt, restsUntil, link.openedAt, this.#resumedAt);
     if (silentMs > SILENCE_MS_MAX) return link.reset(`the other node was silent for ${Math.round(silentMs)} ms`);
-    writeNodeMessage(heartbeat, link.payload);
-    this.scheduleFlush();
+    this.#tell(peer, heartbeat);
   }
   sendPause(peer: number, ms: number): void {
-    const { link } = this.#peers[peer]!;
-    if (link === undefined || !link.isOpen) return;
-    writeNodeMessage({ type: "pause", ms }, link.payload);
-    this.scheduleFlush();
+    this.#tell(peer, { type: "pause", ms });
   }
   /** Returns false if there is no connection. */
   askToLeave(peer: number): boolean {
-    const { link } = this.#peers[peer]!;
-    if (link === undefined || !link.isOpen) return false;
-    writeNodeMessage({ type: "leave" }, link.payload);
-    this.scheduleFlush();
-    return true;
+    return this.#tell(peer, { type: "leave" });
   }
   /** The node has said that it may be silent for `ms`; 0 when that has ended. */
   expectSilence(peer: number, ms: number): void {
@@ -211,8 +228,11 @@ export class LogLinks implements RunningLogsLinks, Flushable {
   }
   /** Tells all other nodes what has changed on this one. */
   announce(value: Announcement): void {
-    for (const { link } of this.#peers) {
-      if (link?.isOpen) writeNodeMessage({ type: "announcement", value }, link.payload);
+    const after = memoized((last: Announcement) => ({ type: "abridged", ...abridge(value, last) } as const));
+    for (const [number, peer] of this.#peers.entries()) {
+      const { announced, handshake } = peer;
+      const isKnown = announced !== undefined && handshake?.announcement.membership !== undefined;
+      if (this.#tell(number, isKnown ? after(announced) : { type: "announcement", value })) peer.announced = value;
     }
     this.scheduleFlush();
   }
@@ -228,6 +248,7 @@ export class LogLinks implements RunningLogsLinks, Flushable {
     handshakeCodec.write({ ...this.#parts.handshake(), connection: ++this.#connections }, out);
   }
   opened(peer: number): void {
+    this.#peers[peer]!.announced = undefined;
     this.#peers[peer]!.observer.opened();
   }
   refused(peer: number): void {

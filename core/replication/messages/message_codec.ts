@@ -12,6 +12,7 @@ import {
   added,
   BinaryError,
   BinaryReader,
+  byteRange,
   byteString,
   choice,
   type Codec,
@@ -28,19 +29,22 @@ import { Consistency } from "../../consistency.ts";
 import { entry } from "../../effects/entry_codec.ts";
 import { clientCommand, effect, entryId, epochStart, keyName, logBase, requestId } from "../../effects/log_codec.ts";
 import type { CopyRate } from "../../node_view.ts";
-import { announcement } from "../cluster/log_mode.ts";
+import { announcement } from "../membership/announcement.ts";
 import * as frequent from "./frequent_messages.ts";
-import type {
-  ClockReading,
-  FollowerLag,
-  LogSummary,
-  Message,
-  NodeMessage,
-  Outcome,
-  PartialCopy,
-  PrimaryStatus,
-  Progress,
-  ReplicaSetProgress,
+import {
+  Attention,
+  type ClockReading,
+  type FollowerLag,
+  type Gap,
+  type LogSummary,
+  type Message,
+  type NodeMessage,
+  type Outcome,
+  type Pace,
+  type PartialCopy,
+  type PrimaryStatus,
+  type Progress,
+  type ReplicaSetProgress,
 } from "./messages.ts";
 
 const LENGTH_BYTES = 4;
@@ -63,7 +67,11 @@ type WrittenNodeMessage = Exclude<NodeMessage, Progress> | WrittenProgress;
 
 /** Messages about a node. Append only. */
 const nodeMessage: UnionCodec<WrittenNodeMessage> = union<WrittenNodeMessage>({
-  heartbeat: { isDatastoreDown: flag, clock: added(struct<ClockReading>({ wall: integer, receiverAheadMs: integer })) },
+  heartbeat: {
+    isDatastoreDown: flag,
+    clock: added(struct<ClockReading>({ wall: integer, receiverAheadMs: integer })),
+    pace: added(struct<Pace>({ restMs: integer, attention: choice<Attention>(Attention.Alarm) })),
+  },
   progress: {
     led: optional(list(integer)),
     replicaSets: list(struct<ReplicaSetProgress>({
@@ -82,6 +90,7 @@ const nodeMessage: UnionCodec<WrittenNodeMessage> = union<WrittenNodeMessage>({
   announcement: { value: announcement },
   pause: { ms: integer },
   leave: {},
+  abridged: { repeats: list(integer), value: announcement },
 });
 
 function toWritten(value: NodeMessage): WrittenNodeMessage {
@@ -136,7 +145,7 @@ const message: UnionCodec<Message> = union<Message>({
     }),
   },
   refused: { epoch: integer, promised: integer, primary: optional(integer) },
-  elected: { epoch: integer, isDegraded: flag },
+  elected: { epoch: integer, isDegraded: flag, isFavorite: added(flag) },
   join: {
     number: integer,
     epoch: integer,
@@ -184,6 +193,16 @@ const message: UnionCodec<Message> = union<Message>({
   busy: {},
   offer: { number: integer, epoch: integer, keys: list(keyName) },
   wanted: { number: integer, epoch: integer, indexes: list(integer) },
+  appendOwn: {
+    epoch: integer,
+    after: integer,
+    round: integer,
+    isAwaited: flag,
+    origin: integer,
+    gaps: list(struct<Gap>({ offset: integer, number: integer, length: integer })),
+    rest: byteRange,
+  },
+  readOwn: { id: requestId, end: entryId, at: integer },
 });
 
 /** Appends a message to the payload in `out`. */

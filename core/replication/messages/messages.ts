@@ -11,7 +11,8 @@ import type { ClientCommand, Effect, EntryId, KeyName } from "../../effects/effe
 import type { EntryRange } from "../../effects/entry_codec.ts";
 import type { Entry, EpochStart, LogBase, RequestId } from "../../effects/log_entry.ts";
 import type { ReplicaLag } from "../../node_view.ts";
-import type { Announcement } from "../cluster/log_mode.ts";
+import type { Abridged } from "../membership/abridged.ts";
+import type { Announcement } from "../membership/announcement.ts";
 
 /** What a replica reports about its log in an election. */
 export interface LogSummary {
@@ -63,7 +64,19 @@ export interface Heartbeat {
   readonly isDatastoreDown: boolean;
   /** Earlier versions don't send it. */
   readonly clock: ClockReading | undefined;
+  /** Nor this. */
+  readonly pace?: Pace | undefined;
 }
+
+/** See heartbeat_pace.ts. */
+export interface Pace {
+  /** The sender's next heartbeat comes after this time; 0 for the usual interval. */
+  readonly restMs: number;
+  readonly attention: Attention;
+}
+/** The sender wants every heartbeat of the receiver. With an alarm, the receiver should ask all others for the same. */
+export const Attention = { None: 0, Watching: 1, Alarm: 2 } as const;
+export type Attention = typeof Attention[keyof typeof Attention];
 
 /** A replica that lacks entries or keys. */
 export interface FollowerLag extends ReplicaLag {
@@ -95,8 +108,16 @@ export type NodeMessage =
   | { readonly type: "pause"; readonly ms: number }
   /** When something has changed that it says. Each connection begins with one, too. */
   | { readonly type: "announcement"; readonly value: Announcement }
+  | { readonly type: "abridged" } & Abridged
   /** An operator wants the receiver to leave the ring. */
   | { readonly type: "leave" };
+
+/** The place of the command with this number and length: behind `offset` bytes of the rest. */
+export interface Gap {
+  readonly offset: number;
+  readonly number: number;
+  readonly length: number;
+}
 
 /** Messages about one replica set. All nodes send and receive those of the first part, only replicas the others. */
 export type Message =
@@ -140,7 +161,14 @@ export type Message =
     readonly primary: number | undefined;
   }
   /** Batched requests (requests/batched_request.ts) of one tick, with the numbers `first`, `first + 1`, ... */
-  | { readonly type: "requests"; readonly origin: number; readonly first: number; readonly requests: ByteRange }
+  | {
+    readonly type: "requests";
+    readonly origin: number;
+    readonly first: number;
+    readonly requests: ByteRange;
+    /** The number of the oldest one without an outcome (requests/returned_requests.ts). Earlier versions don't say it. */
+    readonly oldest: number;
+  }
   /** Replies to batched requests (replica/waiting_replies.ts). */
   | {
     readonly type: "replies";
@@ -168,6 +196,24 @@ export type Message =
     /** Something waits for the `ack`. Otherwise the follower sends one only every heartbeat interval. */
     readonly isAwaited: boolean;
   }
+  /** An `append` without the large requests that the receiver has sent itself (replica/own_values.ts). */
+  | {
+    readonly type: "appendOwn";
+    readonly epoch: number;
+    readonly after: number;
+    readonly round: number;
+    readonly isAwaited: boolean;
+    /** The origin of these batched requests. */
+    readonly origin: number;
+    readonly gaps: readonly Gap[];
+    /** What is left of the entries. It is borrowed. */
+    readonly rest: ByteRange;
+  }
+  /**
+   * In place of a large reply to a batched read at a quorum level. The receiver has been sent the log up to `end`. It adds
+   * its vote, and reads its own copy as of the primary's wall time `at`.
+   */
+  | { readonly type: "readOwn"; readonly id: RequestId; readonly end: EntryId; readonly at: number }
   /** At most once per tick. */
   | {
     readonly type: "ack";
@@ -195,7 +241,13 @@ export type Message =
     /** The number of the primary that the sender still hears. */
     readonly primary: number | undefined;
   }
-  | { readonly type: "elected"; readonly epoch: number; readonly isDegraded: boolean }
+  | {
+    readonly type: "elected";
+    readonly epoch: number;
+    readonly isDegraded: boolean;
+    /** The receiver should stay the primary (replica/request_sources.ts). Earlier versions don't say it. */
+    readonly isFavorite?: boolean | undefined;
+  }
   // ---- Catch-up
   | {
     readonly type: "join";

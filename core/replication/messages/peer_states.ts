@@ -1,4 +1,6 @@
 /** Which other nodes are up, as far as this one knows. A primary asks for each request at a quorum level. */
+import type { HeartbeatPace } from "./heartbeat_pace.ts";
+
 interface PeerState {
   /**
    * When it was last heard; -Infinity if it refuses connections or has no datastore. In the future if it has said that
@@ -13,8 +15,10 @@ export class PeerStates {
   readonly #peers: (PeerState | undefined)[] = [];
   /** A node that was silent for longer is down, ms. */
   readonly #timeout: number;
+  readonly #pace: Pick<HeartbeatPace, "restsUntil">;
 
-  constructor(timeout: number) {
+  constructor(timeout: number, pace: Pick<HeartbeatPace, "restsUntil">) {
+    this.#pace = pace;
     this.#timeout = timeout;
   }
 
@@ -24,7 +28,9 @@ export class PeerStates {
   }
   isDown(peer: number, now: number): boolean {
     const state = this.#peers[peer];
-    return state === undefined || now - state.upAt > this.#timeout;
+    if (state === undefined) return true;
+    if (now - state.upAt <= this.#timeout) return false;
+    return state.upAt === -Infinity || now - this.#pace.restsUntil(peer) > this.#timeout;
   }
   heard(peer: number, now: number): void {
     this.add(peer, now);

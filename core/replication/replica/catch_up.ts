@@ -293,15 +293,10 @@ export class CatchUp {
     const effects = EffectList.of([...operations, ...copies]);
     datastore.follow();
     const applied = (isRefused: boolean) => isRefused ? this.#giveUp() : this.#use(from, { ...message, applyAfter });
-    const { isGained } = log;
-    if (!message.hasAllKeys && isGained === undefined) return datastore.apply(effects, new Applying(applied));
-    if (message.hasAllKeys) log.partial = undefined;
+    if (!message.hasAllKeys) return datastore.apply(effects, new Applying(applied));
+    log.partial = undefined;
     log.update({ isConsistent: false, isCopying: true, canVote: false, candidateFor: -1 });
-    const cleared = () => {
-      log.isGained = undefined;
-      datastore.apply(effects, new Applying(applied));
-    };
-    datastore.clear(new Applying(cleared), message.hasAllKeys ? undefined : isGained);
+    datastore.clear(new Applying(() => datastore.apply(effects, new Applying(applied))));
   }
   /** The datastore has no room. The next copy of all keys has to wait, because it costs the primary a lot. */
   #giveUp(): void {

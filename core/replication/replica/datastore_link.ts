@@ -83,6 +83,12 @@ export class DatastoreLink implements ExecuteTask, ApplyTask, CopyTask {
   get canRefuse(): boolean {
     return this.#datastore.canRefuse === true;
   }
+  get canReadAt(): boolean {
+    return this.#datastore.readAt !== undefined;
+  }
+  readAt(command: ClientCommand, wallMs: number): Reply | undefined {
+    return this.isDown || this.isBusy || this.isHolding ? undefined : this.#datastore.readAt?.(command, wallMs);
+  }
   takeWrongKeys(ageMs: number): readonly KeyName[] {
     return this.#datastore.takeWrongKeys?.(ageMs) ?? [];
   }
@@ -168,10 +174,10 @@ export class DatastoreLink implements ExecuteTask, ApplyTask, CopyTask {
     this.#sent(call);
     this.#datastore.apply(effects, this);
   }
-  clear(call: DatastoreCall, isIncluded?: (key: Uint8Array) => boolean): void {
+  clear(call: DatastoreCall): void {
     this.#exclusive = call;
     this.#sent(call);
-    this.#datastore.clear(this, isIncluded);
+    this.#datastore.clear(this);
   }
   copyKeys(keys: readonly KeyName[], call: DatastoreCall): void {
     this.#sent(call);

@@ -169,21 +169,26 @@ export class Election {
     const voters = [...promises.values()].filter(({ canVote }) => canVote).length;
     const isFull = voters >= replica.majority || promises.size === replicaSet.replicas.length;
     if (!isFull && peers.some((peer) => !promises.has(peer) && !node.isDown(peer))) return;
-    const winner = bestLog(promises, replicaSet.replicas, replica.majority);
-    if (winner === node.self) return this.#lead(epoch, !isFull);
+    const { replicas } = replicaSet;
+    const favorite = replica.isPrimary ? replica.sources.favorite : replicas[0]!;
+    const preferred = [favorite, ...replicas.filter((peer) => peer !== favorite)];
+    const winner = bestLog(promises, preferred, replica.majority);
+    const isFavorite = winner === favorite && replica.isPrimary && replica.sources.isChosen;
+    if (winner === node.self) return this.#lead(epoch, !isFull, isFavorite);
     this.#handOver();
-    replica.send(winner, { type: "elected", epoch, isDegraded: !isFull });
+    replica.send(winner, { type: "elected", epoch, isDegraded: !isFull, isFavorite });
   }
 
-  onElected({ epoch, isDegraded }: Message & { type: "elected" }): void {
+  onElected({ epoch, isDegraded, isFavorite = false }: Message & { type: "elected" }): void {
     const { node, log } = this.#replica;
     // If its datastore has restarted since its promise, it no longer has the log that it described.
-    if (epoch >= log.promised && log.candidateFor === epoch && !node.isDatastoreDown) this.#lead(epoch, isDegraded);
+    const isCandidate = epoch >= log.promised && log.candidateFor === epoch && !node.isDatastoreDown;
+    if (isCandidate) this.#lead(epoch, isDegraded, isFavorite);
   }
   /** A replica with a part of the keys doesn't lead while others are missing that may have all of them. */
-  #lead(epoch: number, isDegraded: boolean): void {
+  #lead(epoch: number, isDegraded: boolean, isFavorite: boolean): void {
     const { log, primary } = this.#replica;
-    if (!isDegraded || !log.isCopying) primary.begin(epoch, isDegraded);
+    if (!isDegraded || !log.isCopying) primary.begin(epoch, isDegraded, isFavorite);
   }
 }
 

@@ -20,7 +20,8 @@ type Append = Message & { type: "append" };
 
 /** Entries that are applied at once: above this, further ones wait for the next time. */
 const BYTES_MAX = 1024 * 1024;
-const BUFFERS_MAX = 2;
+/** As many as `LogSizes.inFlight` can fill. */
+const BUFFERS_MAX = 16;
 /** Most wrong keys expire on the primary soon, too, ms. */
 const REPLACE_AFTER = 1000;
 
@@ -88,8 +89,8 @@ export class Follower {
   }
   /** Nothing reads the buffer any more. */
   release(buffer: ByteWriter): void {
-    buffer.clear();
-    if (this.#buffers.length < BUFFERS_MAX && buffer.bytes.length <= 2 * BYTES_MAX) this.#buffers.push(buffer);
+    buffer.reset();
+    if (this.#buffers.length < BUFFERS_MAX) this.#buffers.push(buffer);
   }
   /** `buffer` has the entries, unless they are borrowed. */
   #append(from: number, message: Append, isAccepted: boolean, buffer?: ByteWriter): void {
@@ -241,7 +242,9 @@ export class Follower {
   }
   /** Every majority that this replica can have been part of includes a peer that reported; or all peers reported. */
   get #knowsPromises(): boolean {
-    const { replicaSet: { replicas }, majority, peers } = this.#replica;
+    const { replicaSet: { replicas }, majority, peers, isLearner } = this.#replica;
+    // A learner makes no promises.
+    if (isLearner) return true;
     const voters = [...this.#promiseReports.values()].filter((canVote) => canVote).length;
     return voters > replicas.length - majority || this.#promiseReports.size === peers.length;
   }

@@ -4,6 +4,7 @@ import { CommandKind } from "../../effects/effect.ts";
 import { noEntries } from "../../effects/entry_codec.ts";
 import type { Entry } from "../../effects/log_entry.ts";
 import type { KeyCopy } from "./key_copy.ts";
+import { withoutOwn } from "./own_values.ts";
 import type { SharedReplica } from "./shared.ts";
 import type { LogSizes } from "../log_sizes.ts";
 import type { LogRequest, Message } from "../messages/messages.ts";
@@ -19,7 +20,7 @@ type Append = Message & { type: "append" };
 const SLOW_TIMEOUTS = 2;
 const SLOW_SHARE = 1 / 4;
 /** In place of a position: the follower sees that it lacks entries, and joins again. */
-const GAP = Number.MAX_SAFE_INTEGER;
+export const GAP = Number.MAX_SAFE_INTEGER;
 
 class FollowerProgress {
   readonly peer: number;
@@ -42,6 +43,8 @@ class FollowerProgress {
   /** It has all keys. Only a learner then has no vote. */
   isComplete = false;
   remembersRequests = false;
+  /** Positions of unsent entries whose large requests it has itself. */
+  readonly own = new Set<number>();
   /** Keys that it still needs. */
   readonly copy: KeyCopy | undefined;
 
@@ -120,8 +123,9 @@ export class Followers {
   has(peer: number): boolean {
     return this.#find(peer) !== undefined;
   }
-  isComplete(peer: number): boolean {
-    return this.#find(peer)?.isComplete === true;
+  /** True if it has acknowledged the whole log. */
+  hasLog(peer: number): boolean {
+    return this.#find(peer)?.end === this.#replica.log.end;
   }
   /** True if it was sent the whole log. */
   isCurrent(peer: number): boolean {
@@ -140,6 +144,17 @@ export class Followers {
     const isComplete = follower?.isComplete === true || (isDegraded && follower?.copy?.isDone === true);
     const copy = follower === undefined ? this.#lastCopies.get(peer) : isComplete ? undefined : follower.copy;
     return { end: Math.min(end, logEnd), copy };
+  }
+
+  /** The effect of the last entry is a batched request of this node. */
+  noteOwn(peer: number): void {
+    this.#find(peer)?.own.add(this.#replica.log.end);
+  }
+  /** Sends it the whole log now, if its vote and that of the primary are a majority. Returns false if that fails. */
+  bringUpToDate(peer: number): boolean {
+    if (!this.canVote(peer) || !this.hasMajority(Infinity, Infinity, peer)) return false;
+    if (!this.isCurrent(peer)) this.sendRound();
+    return this.isCurrent(peer);
   }
 
   // ---- Rounds
@@ -199,7 +214,7 @@ export class Followers {
       const isSame = message?.after === follower.sent && (message.isAwaited || !isDue);
       const append: Append = isSame ? message! : this.#appendAfter(follower.sent, isDue);
       message = append;
-      this.#replica.send(follower.peer, append);
+      this.#replica.send(follower.peer, follower.own.size > 0 ? withoutOwn(append, follower.own) : append);
       follower.sent = append.after + append.entries.count;
       follower.inFlight += append.entries.end - append.entries.start;
     } while (follower.sent < log.end);
@@ -246,8 +261,8 @@ export class Followers {
    * Other datacenters, copies of keys and a replica that is about to take over need to know how far the followers are.
    */
   get #areAcksAwaited(): boolean {
-    const { replicaSet: { remote, replicas }, node: { self } } = this.#replica;
-    return remote.length > 0 || replicas[0] !== self || this.#followers.some(({ copy }) => copy?.isDone === false);
+    const { replicaSet: { remote }, sources, node: { self } } = this.#replica;
+    return remote.length > 0 || sources.favorite !== self || this.#followers.some(({ copy }) => copy?.isDone === false);
   }
   #appendAfter(after: number, isAwaited: boolean): Append {
     const { log, round } = this.#replica;

@@ -30,6 +30,7 @@ import { type LogNode, type LogReplicaSet, membersOf } from "../log_node.ts";
 import type { Message } from "../messages/messages.ts";
 import { StoredLog } from "../log/stored_log.ts";
 import { Primary } from "./primary.ts";
+import { RequestSources } from "./request_sources.ts";
 import { Role, RoleKind } from "./role.ts";
 import type { ReplicaCoordinator, SharedReplica } from "./shared.ts";
 
@@ -55,6 +56,7 @@ export class LogReplica implements SharedReplica {
   readonly datacenters: Datacenters;
 
   readonly role: Role = new Role();
+  readonly sources: RequestSources;
   round = 0;
   hasWrongClock = false;
   /** When its datastore last refused a write because its memory or disk is full. */
@@ -80,6 +82,7 @@ export class LogReplica implements SharedReplica {
     this.log = new StoredLog(datastore, memory);
     this.datastore = new DatastoreLink(datastore, () => node.now);
     this.coordinator = coordinator;
+    this.sources = new RequestSources(replicaSet.replicas, node.sizes.moves);
     this.known = coordinator.known;
     this.datacenters = new Datacenters(this);
     node.timestamps.observe(this.log.baseAtEnd.timestamp);
@@ -173,7 +176,7 @@ export class LogReplica implements SharedReplica {
       this.primary.tick();
       for (const peer of this.primary.blocked.nodes) if (this.node.isDown(peer)) this.primary.lost(peer);
       this.primary.sendReadyReplies();
-      if (this.primary.needsElection) this.election.start();
+      if (this.primary.findFavorite() || this.primary.needsElection) this.election.start();
       this.datacenters.tick();
     } else if (this.known.live === undefined) {
       if (this.peers.length === 0 || this.node.random.next() < 0.2) this.election.start();
@@ -204,6 +207,12 @@ export class LogReplica implements SharedReplica {
   datastoreDown(): void {
     this.leaveEpoch();
     this.datastore.setDown(true);
+  }
+  /** The log isn't used any more. Timers that are still set then find a replica that can do nothing. */
+  end(): void {
+    this.election.abandon();
+    this.datastoreDown();
+    this.log.release();
   }
   datastoreUp(): void {
     this.datastore.setDown(false);

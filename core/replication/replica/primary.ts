@@ -15,13 +15,15 @@ import { Reply, ReplyKind } from "../../reply.ts";
 import { BlockedRequests } from "./blocked_requests.ts";
 import { Copying } from "./datastore_link.ts";
 import { nameOf, textOf } from "../log/entry_log.ts";
+import { TIMESTAMPS_PER_MS, wallTimeOf } from "../log/hybrid_clock.ts";
 import { Execution } from "./execution.ts";
 import { FlowControl } from "./flow_control.ts";
 import { Followers } from "./followers.ts";
 import type { SharedReplica } from "./shared.ts";
 import type { LogRequest, Message, Outcome } from "../messages/messages.ts";
+import { ProtocolLevel } from "../messages/protocol_level.ts";
 import { Reading } from "./local_reads.ts";
-import { keepRequest } from "../requests/batched_request.ts";
+import { BatchedRequest, keepRequest } from "../requests/batched_request.ts";
 import { PrimaryReplies, type ReplyingReplica } from "./primary_replies.ts";
 import { RefusedRequests } from "./refused_requests.ts";
 import type { OtherRequest } from "./waiting_replies.ts";
@@ -64,6 +66,9 @@ export class Primary {
   /** When a majority was last found to be up: the requests of one event needn't ask again. */
   #majorityUpAt = -Infinity;
   readonly #refused = new RefusedRequests();
+  /** Those whose nodes haven't been told yet, and when the last one will be. */
+  readonly #refusals = new Deque<readonly [from: number, request: LogRequest]>();
+  #refusalsEndAt = -Infinity;
   /** Since when each level can't be met, by `Consistency`; Infinity if it can. */
   readonly #unmetSince = new Float64Array(Consistency.EachSafeQuorum + 1).fill(Infinity);
 
@@ -74,9 +79,13 @@ export class Primary {
     this.#flow = new FlowControl(replica, this.followers, this.replies, this.#execute.bind(this));
   }
 
-  /** Called after an election that this replica won. No other one could join it before its datastore has answered. */
-  begin(epoch: number, isDegraded: boolean): void {
-    const { datastore, log } = this.#replica;
+  /**
+   * Called after an election that this replica won. No other one could join it before its datastore has answered.
+   * `isFavorite`: it sends most requests (request_sources.ts).
+   */
+  begin(epoch: number, isDegraded: boolean, isFavorite: boolean): void {
+    const { datastore, log, sources, node } = this.#replica;
+    sources.begin(node.now, isFavorite ? node.self : undefined);
     datastore.whenAnswered(() => void (epoch >= log.promised && this.#begin(epoch, isDegraded)));
   }
   #begin(epoch: number, isDegraded: boolean): void {
@@ -143,6 +152,7 @@ export class Primary {
   // ---- Requests
   /** `from` is the node that sent it. A batched request is borrowed. */
   execute(from: number, request: LogRequest): void {
+    this.#replica.sources.count(from);
     if (!this.#flow.holds(from, request)) this.#execute(from, request);
   }
   #execute(from: number, request: LogRequest): void {
@@ -187,9 +197,18 @@ export class Primary {
       const unable = [...replicas.keys()].filter((replica) => !canServe(replicas[replica]!));
       return this.failed(from, request, { type: "unavailable", unable });
     }
+    this.refuseLater(from, request);
+  }
+  /** The node hears of it after a pause, because it sends the request again at once. Refusals keep their order. */
+  refuseLater(from: number, request: LogRequest): void {
+    const { node, isPrimary, coordinator } = this.#replica;
     const kept = keepRequest(request);
-    if (isPrimary) this.#refused.add(request.id, level, node.now);
-    node.after(this.#canMeet(level) ? 2 : 20, () => this.failed(from, kept, REFUSED));
+    if (isPrimary) this.#refused.add(request.id, request.level, node.now);
+    coordinator.returned.add(from, request.id);
+    const at = Math.max(this.#refusalsEndAt, node.now + (this.#canMeet(request.level) ? 2 : 20));
+    this.#refusalsEndAt = at;
+    this.#refusals.push([from, kept]);
+    node.after(at - node.now, () => this.failed(...this.#refusals.shift()!, REFUSED));
   }
   #mustRefuse({ id, level }: LogRequest): boolean {
     if (!this.#serves(level)) return true;
@@ -262,6 +281,8 @@ export class Primary {
     if (request.command.awaited.length === 0) {
       return this.replies.add(request.level, from, request, end, noReply, true);
     }
+    // Another primary would abort the transaction.
+    this.#replica.sources.restart(this.#replica.node.now);
     datastore.read(
       request.command,
       new Reading({
@@ -315,15 +336,38 @@ export class Primary {
       const timestamp = node.timestamps.next();
       if (kind === CommandKind.Read) log.appendWrite(flags, timestamp, undefined, last, undefined);
       else log.appendWrite(flags, timestamp, id, last, reply);
+      if (effects.isCommand && from !== node.self) this.#noteOwn(from, request, effects);
       if (this.blocked.count > 0) this.#noteChanges(effects.decode(), id);
       replica.scheduleFlush();
       if (!replica.isPrimary) log.update({ lateEntries: log.lateEntries + 1 });
     }
     if (isServed) {
+      if (reply.length >= node.sizes.value && this.#leavesRead(from, request)) return this.#serveBlocked();
       this.replies.add(level, from, request, log.end, reply, isLogged);
       this.#flow.replied(from, reply.length);
     } else if (!isLate) this.#answer(from, request, RETRY);
     this.#serveBlocked();
+  }
+  #noteOwn(from: number, request: LogRequest, effects: EffectList): void {
+    const { node } = this.#replica;
+    const isLarge = effects.byteCount >= node.sizes.value && request instanceof BatchedRequest;
+    if (isLarge && node.understands(from, ProtocolLevel.Current)) this.followers.noteOwn(from);
+  }
+  /** Has a follower answer its own read, if it can. A server may have keys expire that the log still has. */
+  #leavesRead(from: number, { id, level, command }: LogRequest): boolean {
+    const { log, node, datastore, replicaSet } = this.#replica;
+    const needsOthers = level === Consistency.EachSafeQuorum && replicaSet.remote.length > 0;
+    if (command.isRepeatable !== true || level === Consistency.One || needsOthers) return false;
+    if (datastore.deletesExpired || !this.followers.bringUpToDate(from)) return false;
+    this.replies.acknowledged = Math.max(this.replies.acknowledged, log.end);
+    const end = { epoch: log.epoch.epoch, position: log.end };
+    this.#replica.send(from, {
+      type: "readOwn",
+      id: { ...id },
+      end,
+      at: wallTimeOf(node.timestamps.wall * TIMESTAMPS_PER_MS),
+    });
+    return true;
   }
   /** The datastore has no room for writes. Returns false if that of no other replica has. */
   #startHandOver(): boolean {
@@ -447,14 +491,25 @@ export class Primary {
     this.#replica.scheduleFlush();
   }
 
+  /** Returns true if another replica should take over now, because it sends most requests. */
+  findFavorite(): boolean {
+    const { sources, node, log } = this.#replica;
+    // An earlier version would hand over to the first replica. Waiting clients of several nodes would lose their order.
+    const canLead = (peer: number) =>
+      peer === node.self || (
+        node.understands(peer, ProtocolLevel.Current) && this.followers.canTakeOver(peer, true) &&
+        !log.epoch.isDegraded && this.blocked.nodes.size <= 1
+      );
+    return sources.decide(node.now, canLead) && sources.favorite !== node.self;
+  }
   /** Its epoch no longer fits the situation, or a replica can take over that is preferred. */
   get needsElection(): boolean {
-    const { log: { epoch, promised }, replicaSet, isPrimary } = this.#replica;
+    const { log: { epoch, promised }, sources, isPrimary } = this.#replica;
     if (!isPrimary) return false;
     if (promised > epoch.epoch) return true;
     // A majority is back, or gone.
     if (epoch.isDegraded ? this.followers.canElectFull : !this.followers.isMajorityUp) return true;
-    const successors = this.#replica.hasWrongClock ? this.#replica.peers : replicaSet.replicas.slice(0, 1);
+    const successors = this.#replica.hasWrongClock ? this.#replica.peers : [sources.favorite];
     return successors.some((peer) => this.followers.canTakeOver(peer));
   }
 }

@@ -5,6 +5,7 @@ import type { LogNode, LogReplicaSet } from "../log_node.ts";
 import type { Message, Outcome } from "../messages/messages.ts";
 import type { DatastoreLink } from "./datastore_link.ts";
 import type { KnownPrimary } from "./known_primary.ts";
+import type { RequestSources } from "./request_sources.ts";
 import type { Role } from "./role.ts";
 
 export interface SharedReplica {
@@ -20,6 +21,7 @@ export interface SharedReplica {
   readonly known: KnownPrimary;
   readonly coordinator: ReplicaCoordinator;
   readonly role: Role;
+  readonly sources: RequestSources;
   readonly isPrimary: boolean;
   /** Number of the last `append` that it sent as primary or received as follower. */
   round: number;
@@ -49,9 +51,11 @@ export interface SharedReplica {
 /** What a replica needs of the `LogCoordinator` of its node. */
 export interface ReplicaCoordinator {
   readonly known: KnownPrimary;
+  readonly isFrozen: boolean;
   /** What the other replicas have said last. */
   readonly statuses: { canVote(peer: number): boolean; isFit(peer: number): boolean; consider(from: number): void };
   readonly vote: { retry(): void };
+  readonly returned: { add(peer: number, id: RequestId): void };
   /** Tells a node, maybe this one, what became of its request. */
   answer(to: number, id: RequestId, attempt: number, outcome: Outcome): void;
   answerBatched(to: number, replies: Message & { type: "replies" }): void;

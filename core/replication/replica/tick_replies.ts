@@ -10,9 +10,6 @@ import { requestsOf, writeBatchedReply } from "../requests/batched_reply.ts";
 import { BatchedRequest } from "../requests/batched_request.ts";
 import { type OtherRequest, otherRequest } from "./waiting_replies.ts";
 
-/** A larger buffer is freed. */
-const IDLE_BYTES_MAX = 256 * 1024;
-
 interface OtherReply extends OtherRequest {
   readonly reply: Uint8Array;
   readonly entry: number | undefined;
@@ -56,8 +53,7 @@ export class TickReplies {
       this.#spare = undefined;
       const replies = { bytes: out.bytes, start: 0, end: out.length };
       coordinator.answerBatched(to, { type: "replies", origin: this.#origin, entry, missingVote: undefined, replies });
-      if (out.bytes.length > IDLE_BYTES_MAX) out.bytes = new Uint8Array(0);
-      out.clear();
+      out.reset();
       this.#spare = out;
     }
     if (this.#others.length === 0) return;

@@ -2,9 +2,9 @@
 import type { EntryId } from "../../effects/effect.ts";
 import type { Logger } from "../../system/logger.ts";
 import type { LogReport, ReplicaSetReport } from "../../node_view.ts";
-import { isSamePlace, type Topology, type TopologyNode } from "../../ring/topology.ts";
+import { type Topology, type TopologyNode } from "../../ring/topology.ts";
 import { addressOf } from "../../system/transport.ts";
-import { type Mode, Phase, ringId } from "../cluster/log_mode.ts";
+import { includesPlace, isAgreed, type Mode, Phase, ringId } from "../membership/mode.ts";
 import { membersOf } from "../log_node.ts";
 import type { RunningLogs } from "../running_logs.ts";
 import type { CopyReports } from "./copy_reports.ts";
@@ -127,32 +127,34 @@ export class LogReports {
 
 /** Logs what a change of the mode means. `before`, `now`: the rings of both modes. */
 export function reportMode(mode: Mode, last: Mode, before: Topology, now: Topology, logger: Logger): void {
-  if (mode.next !== undefined) {
-    const learners = new Set(now.replicaSets.replicaSets.flatMap(({ learners = [] }) => learners));
-    const nodes = [...learners].map((node) => addressOf(now.nodes[node]!)).sort().join(", ") || "their replicas";
-    return logger.notice("moving keys to {nodes}; their current owners serve them meanwhile", { nodes });
+  const namesOf = (nodes: readonly TopologyNode[]) => [...new Set(nodes.map(addressOf))].sort().join(", ");
+  const lost = before.voters.filter((node) => includesPlace(mode.excluded, node) && !includesPlace(mode.next, node));
+  if (isAgreed(last) && lost.length > 0) {
+    logger.warn("{nodes} left the ring while it was down; what only it had is lost", { nodes: namesOf(lost) });
   }
-  const hasMoved = last.next !== undefined && ringId(last.next) === ringId(mode.ring);
-  const isHeld = mode.phase === Phase.None && mode.ring.length > 0;
-  const lost = before.nodes.filter((node) =>
-    node.tokens.length > 0 && !now.nodes.some((other) => isSamePlace(node, other))
-  );
-  const hadOneCopy = before.replicaSets.replicaSets.every(({ nearest }) => nearest.length === 1);
-  if (hasMoved) logger.notice("the keys have moved; requests use the new ring", {});
-  else if (isHeld && hadOneCopy && lost.length > 0 && mode.number === last.number + 1 && last.ring.length > 0) {
-    logger.error("the keys of {nodes} are lost: it was down when it left the ring", {
-      nodes: lost.map(addressOf).join(", "),
-    });
+  if (mode.next !== undefined) {
+    const learners = now.replicaSets.replicaSets.flatMap(({ learners = [] }) => learners);
+    const nodes = namesOf(learners.map((node) => now.nodes[node]!)) || "their next owners";
+    logger.notice("moving keys to {nodes}; their current owners serve them meanwhile", { nodes });
+  } else if (last.next !== undefined && ringId(last.next) === ringId(mode.ring)) {
+    logger.notice("the keys have moved; requests use the new ring", {});
   } else if (last.next !== undefined) {
-    logger.notice("the move of keys was interrupted; they stay with their owners", {});
-  } else if (isHeld) logger.notice("the cluster is a single rack: each key has one copy", {});
-  else if (mode.phase === Phase.None) {
+    logger.notice("the move of keys was cancelled; they stay with their owners", {});
+  } else if (mode.phase === Phase.None && mode.ring.length > 0) {
+    logger.notice("the cluster is a single rack: each key has one copy", {});
+  } else if (mode.phase === Phase.None && last.phase === Phase.None) {
+    warnOfLeaderless(logger);
+  } else if (mode.phase === Phase.None) {
     logger.notice("replicas share no log any more: each of them gets every write", {});
   } else {
     const isMerging = mode.phase === Phase.Merging;
     const next = isMerging ? "merging the keys of this node first" : "writes go through the primary of their key";
     logger.notice("replicas share a log: {next}", { next });
   }
+}
+
+export function warnOfLeaderless(logger: Logger): void {
+  logger.warn("the ring changes without its keys: a node has an earlier version, or replication: leaderless", {});
 }
 
 export function reportDiscarded(ids: readonly EntryId[], logger: Logger): void {

@@ -3,7 +3,7 @@
  * no objects. Those of a tick travel in one message (`requests`), and a reader uses one object for all of them:
  *
  *     request      flags | database, reply format (if not 0) | length | frame
- *     flags        level (2 bits) | is a write | has database and reply format
+ *     flags        level (2 bits) | is a write | has database and reply format | its node can repeat it
  */
 import { type BinaryReader, integer } from "../../lib/binary_codec.ts";
 import { type ByteWriter, NO_BYTES } from "../../lib/bytes.ts";
@@ -15,15 +15,19 @@ import type { LogRequest } from "../messages/messages.ts";
 const LEVEL = 3;
 const WRITE = 4;
 const SETTINGS = 8;
+const REPEATABLE = 16;
 const NO_KEYS: readonly KeyName[] = [];
 
+/** `isRepeatable`: a read that the replica of the sender can answer, too. */
 export function writeBatchedRequest(
   { kind, bytes, start, end, database, replyFormat }: ClientCommand,
   level: Consistency,
+  isRepeatable: boolean,
   out: ByteWriter,
 ): void {
   const hasSettings = database !== 0 || replyFormat !== 0;
-  out.byte(level | (kind === CommandKind.Write ? WRITE : 0) | (hasSettings ? SETTINGS : 0));
+  const use = kind === CommandKind.Write ? WRITE : isRepeatable ? REPEATABLE : 0;
+  out.byte(level | use | (hasSettings ? SETTINGS : 0));
   if (hasSettings) {
     integer.write(database, out);
     integer.write(replyFormat, out);
@@ -35,6 +39,7 @@ export function writeBatchedRequest(
 export class BorrowedCommand implements ClientCommand {
   kind: CommandKind = CommandKind.Read;
   request: Request | undefined = undefined;
+  isRepeatable = false;
   bytes: Uint8Array = NO_BYTES;
   start = 0;
   end = 0;
@@ -46,6 +51,9 @@ export class BorrowedCommand implements ClientCommand {
   borrow(request: Request): this {
     this.kind = request.command.access === Access.Write ? CommandKind.Write : CommandKind.Read;
     this.request = request;
+    const { scripts, byPrimary, cursorArg } = request.command;
+    this.isRepeatable = this.kind === CommandKind.Read && scripts === undefined && byPrimary === undefined &&
+      cursorArg === undefined;
     this.bytes = request.bytes;
     this.start = request.start;
     this.end = request.end;
@@ -79,6 +87,7 @@ export class BatchedRequest implements LogRequest {
     this.level = level;
     command.kind = source.kind;
     command.request = source.request;
+    command.isRepeatable = false;
     command.bytes = source.bytes;
     command.start = source.start;
     command.end = source.end;
@@ -95,6 +104,7 @@ export class BatchedRequest implements LogRequest {
     this.level = (flags & LEVEL) as Consistency;
     command.kind = (flags & WRITE) === 0 ? CommandKind.Read : CommandKind.Write;
     command.request = undefined;
+    command.isRepeatable = (flags & REPEATABLE) !== 0;
     const hasSettings = (flags & SETTINGS) !== 0;
     command.database = hasSettings ? integer.read(input) : 0;
     command.replyFormat = hasSettings ? integer.read(input) : 0;
@@ -109,6 +119,7 @@ export class BatchedRequest implements LogRequest {
     this.id.number = id.number;
     this.level = level;
     this.command.kind = command.kind;
+    this.command.isRepeatable = false;
     return this;
   }
   /** Returns a copy that stays valid. */

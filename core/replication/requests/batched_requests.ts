@@ -22,6 +22,7 @@ import type { LogReplica } from "../replica/log_replica.ts";
 import type { LogNode } from "../log_node.ts";
 import type { LogRequest, Message } from "../messages/messages.ts";
 import { BatchedReply } from "./batched_reply.ts";
+import type { ReturnedRequests } from "./returned_requests.ts";
 import { BatchedRequest, writeBatchedRequest } from "./batched_request.ts";
 
 type Requests = Message & { readonly type: "requests" };
@@ -47,6 +48,7 @@ interface BatchOwner {
   readonly batchedTarget: number | undefined;
   readonly awaitsElection: boolean;
   readonly orderedCount: number;
+  readonly returned: Pick<ReturnedRequests, "isUnknownTo">;
   send(to: number, message: Message): void;
   sendAlone(request: TakenRequest): void;
   onRequest(from: number, request: LogRequest): void;
@@ -78,7 +80,7 @@ export class BatchedRequests implements Flushable {
   // For the request or reply in progress.
   readonly #request = new BatchedRequest();
   readonly #batchedReply = new BatchedReply();
-  readonly #reply = new Reply();
+  readonly #sentReply = new Reply();
 
   constructor(node: LogNode, coordinator: BatchOwner) {
     this.#node = node;
@@ -98,13 +100,17 @@ export class BatchedRequests implements Flushable {
   get nextNumber(): number {
     return this.#first + this.#ring.count;
   }
+  get isEmpty(): boolean {
+    return this.#ring.count === 0;
+  }
 
   /** Copies the command. It is sent at the end of the tick, or runs at once if this node is the primary. */
   add(command: ClientCommand, level: Consistency, sink: ReplySink, target: number): void {
     const node = this.#node;
     const ring = this.#ring;
     const start = this.#bytes.end;
-    writeBatchedRequest(command, level, this.#bytes.out);
+    const isRepeatable = command.isRepeatable === true && this.#coordinator.replica?.datastore.canReadAt === true;
+    writeBatchedRequest(command, level, isRepeatable, this.#bytes.out);
     const { end } = this.#bytes;
     node.requestBytes += end - start;
     const number = this.#first + ring.count;
@@ -113,7 +119,10 @@ export class BatchedRequests implements Flushable {
     this.#targets[index] = target;
     this.#sentAt[index] = node.now;
     this.#ends[index] = end;
-    if (this.#unsentCount === 0 && this.#coordinator.replica?.isPrimary === true && this.#mayFollow(node.self)) {
+    const { replica, returned } = this.#coordinator;
+    const runsHere = this.#unsentCount === 0 && replica?.isPrimary === true &&
+      !returned.isUnknownTo(node.self, node.batchedOrigin, this.#first);
+    if (runsHere && this.#mayFollow(node.self)) {
       this.#peers[index] = node.self;
       this.#sentCount++;
       return this.#coordinator.onRequest(node.self, this.#request.set(node.batchedOrigin, number, command, level));
@@ -164,20 +173,20 @@ export class BatchedRequests implements Flushable {
     let requests: ByteRange = { bytes: out.bytes, start: this.#bytes.indexOf(this.#unsentStart), end: out.length };
     // One that is refused at once leaves the queue, which can move its bytes.
     if (target === self) requests = copyRange(requests);
-    const message = { type: "requests", origin: batchedOrigin, first, requests } as const;
+    const message = { type: "requests", origin: batchedOrigin, first, requests, oldest: this.#first } as const;
     if (target === self) coordinator.onRequests(self, message);
     else if (requests.end - requests.start <= sizes.portion) coordinator.send(target, message);
     else this.#sendPortions(target, message);
   }
   /** The primary can begin with the first ones while the others are on their way. */
-  #sendPortions(target: number, { origin, first, requests: { bytes, start, end } }: Requests): void {
+  #sendPortions(target: number, { origin, first, oldest, requests: { bytes, start, end } }: Requests): void {
     const { sizes: { portion } } = this.#node;
     const endOf = (number: number) => this.#bytes.indexOf(this.#ends[this.#ring.indexAt(number - this.#first)]!);
     while (start < end) {
       let next = first + 1;
       while (endOf(next - 1) < end && endOf(next) - start <= portion) next++;
       const requests = { bytes, start, end: endOf(next - 1) };
-      this.#coordinator.send(target, { type: "requests", origin, first, requests });
+      this.#coordinator.send(target, { type: "requests", origin, first, requests, oldest });
       [first, start] = [next, requests.end];
     }
   }
@@ -193,23 +202,44 @@ export class BatchedRequests implements Flushable {
   onReplies(from: number, message: Replies): void {
     const { bytes, start, end } = message.replies;
     const input = new BinaryReader(bytes, start, end);
-    const ring = this.#ring;
     const reply = this.#batchedReply;
     while (input.offset < end) {
       const { number, start, end } = reply.read(input);
-      const offset = number - this.#first;
-      const index = ring.indexAt(offset);
-      if (offset < 0 || offset >= ring.count || this.#peers[index] !== from) {
-        this.#coordinator.onLateReply(from, number, bytes.slice(start, end), message);
-        continue;
-      }
-      const sink = this.#sinks[index]!;
-      this.#peers[index] = DONE;
-      this.#sinks[index] = noSink;
-      this.#sentCount--;
-      const kind = this.#node.isError(bytes, start, end) ? ReplyKind.Error : ReplyKind.Value;
-      sink.onReply(this.#targets[index]!, this.#reply.set(bytes, start, end, kind));
+      if (this.#isAt(from, number)) this.#reply(number, bytes, start, end);
+      else this.#coordinator.onLateReply(from, number, bytes.slice(start, end), message);
     }
+    this.#removeReplied();
+  }
+  /** Passes on a reply of this node's own replica, to a request that `commandOf` has just found. */
+  onOwnReply(number: number, { bytes, start, end }: Reply): void {
+    this.#reply(number, bytes, start, end);
+    this.#removeReplied();
+  }
+  /** Borrows the command of a request that this node has sent to `peer`; undefined if it was taken out. */
+  commandOf(number: number, peer: number): ClientCommand | undefined {
+    return this.#isAt(peer, number) ? this.#read(number).command : undefined;
+  }
+  #isAt(peer: number, number: number): boolean {
+    const offset = number - this.#first;
+    return offset >= 0 && offset < this.#ring.count && this.#peers[this.#ring.indexAt(offset)] === peer;
+  }
+  #read(number: number): BatchedRequest {
+    const offset = number - this.#first;
+    const start = offset === 0 ? this.#bytes.start : this.#ends[this.#ring.indexAt(offset - 1)]!;
+    const { out } = this.#bytes;
+    const input = new BinaryReader(out.bytes, this.#bytes.indexOf(start), out.length);
+    return this.#request.read(this.#node.batchedOrigin, number, input);
+  }
+  #reply(number: number, bytes: Uint8Array, start: number, end: number): void {
+    const index = this.#ring.indexAt(number - this.#first);
+    const sink = this.#sinks[index]!;
+    this.#peers[index] = DONE;
+    this.#sinks[index] = noSink;
+    this.#sentCount--;
+    const kind = this.#node.isError(bytes, start, end) ? ReplyKind.Error : ReplyKind.Value;
+    sink.onReply(this.#targets[index]!, this.#sentReply.set(bytes, start, end, kind));
+  }
+  #removeReplied(): void {
     this.#removeDone();
     if (this.#sentCount === 0) this.resume();
   }
@@ -241,11 +271,8 @@ export class BatchedRequests implements Flushable {
       this.#unsentCount--;
       this.#unsentStart = this.#ends[index]!;
     } else if (peer !== UNSENT) this.#sentCount--;
-    const start = offset === 0 ? this.#bytes.start : this.#ends[ring.indexAt(offset - 1)]!;
-    const { out } = this.#bytes;
-    const input = new BinaryReader(out.bytes, this.#bytes.indexOf(start), out.length);
     const taken = {
-      request: this.#request.read(this.#node.batchedOrigin, number, input).keep(),
+      request: this.#read(number).keep(),
       sink: this.#sinks[index]!,
       target: this.#targets[index]!,
       peer: peer === UNSENT ? undefined : peer,

@@ -9,8 +9,11 @@ import { BinaryReader } from "../../lib/binary_codec.ts";
 import { copyRange, NO_BYTES } from "../../lib/bytes.ts";
 import { Consistency } from "../../consistency.ts";
 import { type ClientCommand, CommandKind, emptyCommand, type EntryId, isBlocking } from "../../effects/effect.ts";
+import { noEntries } from "../../effects/entry_codec.ts";
 import type { RequestId } from "../../effects/log_entry.ts";
 import { textOf } from "../log/entry_log.ts";
+import { GAP } from "../replica/followers.ts";
+import { withOwn } from "../replica/own_values.ts";
 import { KnownPrimary } from "../replica/known_primary.ts";
 import type { LogNode, LogReplicaSet } from "../log_node.ts";
 import type { LogReplica } from "../replica/log_replica.ts";
@@ -21,6 +24,7 @@ import { BatchedReply } from "./batched_reply.ts";
 import { BatchedRequest } from "./batched_request.ts";
 import { BatchedRequests, type TakenRequest } from "./batched_requests.ts";
 import { ReplicaStatuses } from "./replica_statuses.ts";
+import { ReturnedRequests } from "./returned_requests.ts";
 import { Relay, relayTimeout } from "./relay.ts";
 import { cutOff, failureOf, forgotten, noLog, type Refusal, stopped } from "./request_failures.ts";
 
@@ -42,6 +46,9 @@ export class LogCoordinator {
   readonly vote: OwnVote;
   readonly #pending = new Map<number | string, PendingRequest>();
   readonly batched: BatchedRequests;
+  readonly returned: ReturnedRequests = new ReturnedRequests();
+  /** See `RunningLogs.freeze`. */
+  isFrozen = false;
   /** Number of requests that later ones mustn't overtake (`PendingRequest.isOrdered`). */
   orderedCount = 0;
   /** How many of them are deferred. */
@@ -81,6 +88,10 @@ export class LogCoordinator {
   /** This node's replica has every write that the node has acknowledged to clients. */
   get readsHere(): boolean {
     return this.replica !== undefined && !this.#node.isDatastoreDown && this.replica.reads.canRead(this.lastWrite);
+  }
+  /** No request is in flight, except for those that wait for a key. */
+  get isIdle(): boolean {
+    return this.batched.isEmpty && this.#pending.values().every(({ isBlocked }) => isBlocked);
   }
   get replicaSet(): LogReplicaSet {
     return this.#replicaSet;
@@ -403,10 +414,13 @@ export class LogCoordinator {
   send(to: number, message: Message): void {
     this.#node.send(to, this.#replicaSet, message);
   }
-  onRequests(from: number, { origin, first, requests: { bytes, start, end } }: Message & { type: "requests" }): void {
-    const input = new BinaryReader(bytes, start, end);
-    for (let number = first; input.offset < end; number++) {
-      this.onRequest(from, this.#request.read(origin, number, input));
+  onRequests(from: number, { origin, first, oldest, requests }: Message & { type: "requests" }): void {
+    const input = new BinaryReader(requests.bytes, requests.start, requests.end);
+    const wouldOvertake = this.returned.isUnknownTo(from, origin, oldest) && this.replica?.isPrimary === true;
+    for (let number = first; input.offset < input.end; number++) {
+      const request = this.#request.read(origin, number, input);
+      if (wouldOvertake) this.replica!.primary.refuseLater(from, request);
+      else this.onRequest(from, request);
     }
   }
   /** The request may be a batched one, and borrowed. */
@@ -427,6 +441,7 @@ export class LogCoordinator {
   }
   /** Tells a node what became of its request. */
   answer(to: number, id: RequestId, attempt: number, outcome: Outcome): void {
+    if (outcome.type === "refused" || outcome.type === "retry") this.returned.add(to, id);
     if (to === this.#node.self) return this.#complete(to, id, attempt, outcome);
     const primary = this.known.live === undefined ? undefined : this.#replicaSet.replicas.indexOf(this.known.live);
     this.#node.send(to, this.#replicaSet, { type: "reply", id, attempt, outcome, primary });
@@ -447,6 +462,29 @@ export class LogCoordinator {
     this.#repliedAt = this.#node.now;
     this.#noteWrite(replies.entry);
     this.batched.onReplies(from, replies);
+  }
+  /** Without one of its requests, the replica sees a gap in the log, and joins again. */
+  onAppendOwn(from: number, message: Message & { type: "appendOwn" }): void {
+    const { origin, epoch, round } = message;
+    const find = (number: number) =>
+      origin !== this.#node.batchedOrigin
+        ? undefined
+        : this.batched.commandOf(number, from) ?? this.#pending.get(this.#keyOf({ origin, number }))?.command;
+    const append = withOwn(message, find);
+    this.replica?.follower.onAppend(
+      from,
+      append ?? { type: "append", epoch, after: GAP, entries: noEntries, round, isAwaited: true },
+    );
+  }
+  onReadOwn(from: number, { id, end, at }: Message & { type: "readOwn" }): void {
+    if (id.origin !== this.#node.batchedOrigin) return;
+    const { replica, batched } = this;
+    const command = batched.commandOf(id.number, from);
+    const isEqual = command !== undefined && this.vote.completes(end) && replica!.log.end === end.position;
+    const reply = isEqual ? replica!.datastore.readAt(command, at) : undefined;
+    if (reply === undefined) return this.#complete(from, id, 1, RETRY);
+    this.#repliedAt = this.#node.now;
+    batched.onOwnReply(id.number, reply);
   }
   #retryAll(from: number, { origin, replies: { bytes, start, end } }: Replies): void {
     const input = new BinaryReader(bytes, start, end);

@@ -10,6 +10,11 @@ export const noLog = new Failure(
   "Dynomite",
   "The ring changed before the request was sent; it was not done",
 );
+export const frozen = new Failure(
+  FailureKind.NotConnected,
+  "Dynomite",
+  "The ring may be changing, and too few nodes are reachable to decide it; the request was not done",
+);
 export const forgotten = new Failure(
   FailureKind.Timeout,
   "Dynomite",

@@ -10,7 +10,7 @@
  * for the client, the result is unknown, as after a lost connection.
  */
 import { type ByteWriter, decodeLatin1 } from "../../lib/bytes.ts";
-import type { Clock, Tick } from "../../system/clock.ts";
+import { type Clock, everyTogether, type Tick } from "../../system/clock.ts";
 import { type CacheFigures, ChangeKind, type DataStore, type SnapshotService } from "../../datastore.ts";
 import { type Logger, messageOf } from "../../system/logger.ts";
 import type { Backpressure } from "../../net/backpressure.ts";
@@ -23,6 +23,7 @@ import { Access, type Request } from "../../request.ts";
 import { HopStats } from "../../stats/hop_stats.ts";
 import type { CostMeter } from "../../stats/key_costs.ts";
 import { DatastoreStats, noQueues, type QueueGauges } from "../../stats/upstream_stats.ts";
+import { ComingKeys } from "./coming_keys.ts";
 import { outOfMemory } from "./command_error.ts";
 import type { Engine } from "./engine.ts";
 import { ExpiryMode } from "./expiry.ts";
@@ -49,6 +50,8 @@ export interface WriteRecorder {
 export interface Executor {
   /** `watch` has the watched keys of a client that has a link of its own. */
   execute(request: Request, replyFormat: number, out: ByteWriter, watch?: Watch): void;
+  /** Adds the keys of the requests in `bytes[start, end)`, which aren't parsed yet. It may miss some, or add others. */
+  findComingKeys?(bytes: Uint8Array, start: number, end: number, keys: ComingKeys): void;
   /** Called while the disk is full or fails. Returns true if the request may add data and must not be executed. */
   refuse(request: Request, watch?: Watch): boolean;
   /** Set by the data store: called with each message that a script publishes, as a borrowed request. */
@@ -124,6 +127,7 @@ export class EmbeddedDataStore implements DataStore {
   readonly #outcome = new Reply();
   #executed = 0;
   readonly #largeReads: LargeReads;
+  readonly #comingKeys = new ComingKeys();
   readonly #endTick = () => this.#commitAndDeliver();
   #batch: ReplyBatch;
   /** Takes the requests that are sent during a delivery. */
@@ -203,7 +207,7 @@ export class EmbeddedDataStore implements DataStore {
   }
 
   start(): Promise<void> {
-    this.#stopSweep ??= this.#parts.clock.every(SWEEP_PERIOD_MS, () => this.#maintain());
+    this.#stopSweep ??= everyTogether(this.#parts.clock, SWEEP_PERIOD_MS, () => this.#maintain());
     return Promise.resolve();
   }
 
@@ -262,6 +266,13 @@ export class EmbeddedDataStore implements DataStore {
 
   send(request: Request, sink: ReplySink, target: number, flags: number = SendFlags.None): void {
     this.#run(request, sink, target, flags);
+  }
+
+  lookAhead(bytes: Uint8Array, start: number, end: number, database: number): void {
+    const { engine, executor } = this.#parts;
+    if (database >= engine.databases) return;
+    executor.findComingKeys?.(bytes, start, end, this.#comingKeys);
+    this.#comingKeys.prefetch(engine.dataset(database));
   }
 
   /** Not for writes to a file, nor while there are changes for it: their replies wait for the commit. */

@@ -28,6 +28,8 @@ export class Expiry {
   onFieldsRemoved: ((database: number, key: Uint8Array, fields: readonly Uint8Array[]) => void) | undefined;
   /** Gets every hash whose expired fields were removed. `isEmpty`: the key went with them. `key` is borrowed. */
   onFieldsExpired: ((database: number, key: Uint8Array, isEmpty: boolean) => void) | undefined;
+  /** The only fields of a hash that the running write can see; undefined if it may see all of them. */
+  visibleFields: () => readonly Uint8Array[] | undefined = () => undefined;
   readonly #clock: Clock;
   /** While time stands still. */
   #stoppedAt: number | undefined;
@@ -39,6 +41,10 @@ export class Expiry {
   /** Stands still in 1970 while nothing expires. */
   wall(): number {
     return this.mode === ExpiryMode.Ignore ? 0 : this.#stoppedAt ?? this.#clock.wall();
+  }
+  /** True if a key with this time has expired, also while that is ignored. 0 is no time. */
+  hasPassed(expiresAt: number): boolean {
+    return expiresAt !== 0 && expiresAt <= (this.#stoppedAt ?? this.#clock.wall());
   }
   /** Stops the clock at this time. Undefined lets it run again. */
   stopAt(wallMs: number | undefined): void {

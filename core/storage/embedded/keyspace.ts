@@ -33,8 +33,8 @@ import { KeyType } from "./schema.ts";
 const HIDDEN_KEYS_MAX = 100;
 /** Expired fields are removed and reported this many at a time. */
 const FIELDS_AT_ONCE = 1000;
-/** A read removes at most this many, and hides the others. */
-const FIELDS_PER_READ = 3000;
+/** A lookup removes at most this many, unless a write could see the others. */
+const FIELDS_PER_LOOKUP = 3000;
 
 /** What a lookup needs of the hash `id`, which has fields that expire. `now`: wall ms. */
 export interface ExpiringFields {
@@ -43,6 +43,8 @@ export interface ExpiringFields {
   countExpired(id: number, now: number): number;
   /** Removes up to `limit` fields and returns their names. The caller updates the key's count. */
   removeExpired(id: number, now: number, limit: number): Uint8Array[];
+  /** Removes those of these fields that have expired, and returns their names. */
+  removeIfExpired(id: number, now: number, fields: readonly Uint8Array[]): Uint8Array[];
   /** Until the next call, reads don't see its fields that expire before `now`. An `id` of 0 hides none. */
   hide(id: number, now: number): void;
 }
@@ -157,7 +159,7 @@ export class Keyspace {
 
   /**
    * Removes or hides the expired fields of the hash that a lookup has found. Returns 0 if no other field is left. A write
-   * removes all of them, because the replicas that repeat it don't know the time.
+   * removes all that it can see, because the replicas that repeat it don't know the time.
    */
   #expireFields(id: number): number {
     const { expiry, usage } = this.#parts;
@@ -166,26 +168,37 @@ export class Keyspace {
     if (this.fields.nextExpiry(id) >= now) return id;
     const expired = this.fields.countExpired(id, now);
     const left = this.count - expired;
-    let removed = 0;
-    if (!this.#hidesExpired) {
-      const key = this.records.nameOf(id);
-      if (left === 0 && expired > FIELDS_PER_READ) {
-        this.remove(id);
-        expiry.onRemoved?.(this.#database, key);
-      } else {
-        while (removed < (usage.isReading ? Math.min(expired, FIELDS_PER_READ) : expired)) {
-          const names = this.fields.removeExpired(id, now, FIELDS_AT_ONCE);
-          expiry.onFieldsRemoved?.(this.#database, key, names);
-          removed += names.length;
-        }
-        this.setCount(id, left + expired - removed);
-      }
-      expiry.onFieldsExpired?.(this.#database, key, left === 0);
-    }
+    const removed = this.#hidesExpired ? 0 : this.#removeFields(id, now, expired);
     if (left === 0) return this.#clearResult();
-    if (removed < expired) this.fields.hide(id, now);
+    if (removed === expired || !(usage.isReading || this.#hidesExpired)) return id;
+    this.fields.hide(id, now);
     this.count = left;
     return id;
+  }
+  /** Returns how many of the `expired` fields it has removed. */
+  #removeFields(id: number, now: number, expired: number): number {
+    const { expiry, usage } = this.#parts;
+    const { count, fields } = this;
+    const key = this.records.nameOf(id);
+    const isMany = expired > FIELDS_PER_LOOKUP;
+    let removed = 0;
+    if (isMany && expired === count) {
+      this.remove(id);
+      expiry.onRemoved?.(this.#database, key);
+      removed = expired;
+    } else {
+      const report = (names: readonly Uint8Array[]) => {
+        if (names.length > 0) expiry.onFieldsRemoved?.(this.#database, key, names);
+        removed += names.length;
+      };
+      const visible = !isMany ? undefined : usage.isReading ? [] : expiry.visibleFields();
+      if (visible !== undefined) report(fields.removeIfExpired(id, now, visible));
+      const wanted = visible === undefined ? expired : FIELDS_PER_LOOKUP;
+      while (removed < wanted) report(fields.removeExpired(id, now, FIELDS_AT_ONCE));
+      this.setCount(id, count - removed);
+    }
+    expiry.onFieldsExpired?.(this.#database, key, expired === count);
+    return removed;
   }
 
   get #hidesExpired(): boolean {

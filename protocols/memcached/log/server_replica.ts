@@ -11,7 +11,7 @@ import type {
   KeyRange,
   ReplicaDatastore,
 } from "../../../core/effects/replica_datastore.ts";
-import { type KeyFilter, SequentialReplica } from "../../../core/effects/sequential_replica.ts";
+import { SequentialReplica } from "../../../core/effects/sequential_replica.ts";
 import { decodeLatin1, encodeLatin1 } from "../../../core/lib/bytes.ts";
 import { ReplyKind } from "../../../core/reply.ts";
 import { Access, type Request } from "../../../core/request.ts";
@@ -126,19 +126,19 @@ export class ServerReplica extends SequentialReplica implements ReplicaDatastore
     link.whenAnswered((isAnswered) => isAnswered ? task.copied(values, cursor) : task.failed());
   }
 
-  protected clearNow(task: ApplyTask, isIncluded?: KeyFilter): void {
-    this.#inSteps(() => this.#removeKeys(isIncluded), () => task.applied(false), task);
+  protected clearNow(task: ApplyTask): void {
+    this.#inSteps(() => this.#removeKeys(), () => task.applied(false), task);
   }
   async #flush(time: number): Promise<void> {
     await (time === 0 ? this.#removeKeys() : this.#server.link.ask(requestOf(["flush_all", `${time}`])));
   }
-  async #removeKeys(isIncluded?: KeyFilter): Promise<void> {
+  async #removeKeys(): Promise<void> {
     const { link, dumps } = this.#server;
-    const isAll = this.#range.isWhole && isIncluded === undefined;
+    const isAll = this.#range.isWhole;
     // The dump has to see the keys of earlier calls. A server can be started with an option that forbids flush_all.
     if (await link.ask(requestOf([isAll ? "flush_all" : "mn"])) === "OK") return;
     for (let isCut = true; isCut;) {
-      const { dump, ended } = dumps.begin((key) => this.#owns(key) && isIncluded?.(encodeLatin1(key)) !== false);
+      const { dump, ended } = dumps.begin((key) => this.#owns(key));
       await ended;
       if (dump.state === "failed") {
         // Some keys may be gone, and no entry says so. With a new connection, the replica gets a copy.

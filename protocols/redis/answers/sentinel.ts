@@ -1,6 +1,6 @@
 /**
- * SENTINEL, for programs that were configured with the addresses of sentinels: they name nodes instead. Every node is a
- * master, so each answers with its own address, and with that of another one while it can't serve clients.
+ * SENTINEL, for programs that were configured with the addresses of sentinels: they name nodes instead. Any node serves
+ * all requests, so the master is only a recommendation (core/node/client_addresses.ts).
  */
 import { createHash } from "node:crypto";
 import type { ClientAddress } from "../../../core/client_view.ts";

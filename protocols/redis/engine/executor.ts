@@ -24,6 +24,7 @@ import type { Snapshots } from "../snapshots/snapshots.ts";
 import { Call, type Handler } from "./call.ts";
 import { KeyspaceEvents } from "./keyspace_events.ts";
 import { refuseLaterWrite } from "./later_writes.ts";
+import { findComingKeys } from "./look_ahead.ts";
 import { Scripts } from "./scripts/eval.ts";
 import { Functions } from "./scripts/functions.ts";
 import { RecordedReply } from "./scripts/recorded_reply.ts";
@@ -31,6 +32,13 @@ import type { ScriptHost } from "./scripts/redis_library.ts";
 import { ReplyFormat, RespWriter } from "../wire/encode.ts";
 
 const createWriter = () => new RespWriter(new ByteWriter(), ReplyFormat.Resp2);
+
+/** Writes that see no other fields of a hash than those that their arguments name. */
+const seesNamedFields = new Set([
+  ...["hset", "hmset", "hsetnx", "hsetex", "hdel", "hgetdel", "hgetex", "hincrby", "hincrbyfloat"],
+  ...["hexpire", "hpexpire", "hexpireat", "hpexpireat", "hpersist"],
+  ...["expire", "pexpire", "expireat", "pexpireat", "persist", "del", "unlink", "set"],
+]);
 
 const changesAll = new Set(["flushall", "flushdb", "swapdb"]);
 
@@ -82,6 +90,8 @@ export class RedisExecutor implements Executor {
   readonly #events: KeyspaceEvents;
   /** One command of a transaction. */
   readonly #part: Request;
+  /** The command whose handler is running; of a script, only while it calls one. */
+  #running: Request | undefined;
   /** `#time` is running. */
   #isTimed = false;
   readonly #timedKeys = new KeyList();
@@ -105,6 +115,11 @@ export class RedisExecutor implements Executor {
       onChange: (key) => this.onChange?.(key),
     });
     this.#call.onEvent = this.#scriptCall.onEvent = this.#events.notify;
+    engine.expiry.visibleFields = () => {
+      const request = this.#running;
+      if (request === undefined || !seesNamedFields.has(request.command.name)) return undefined;
+      return Array.from({ length: request.argCount - 2 }, (_, i) => request.arg(i + 2));
+    };
     const { clock, settings } = engine;
     const host: ScriptHost = {
       clock,
@@ -125,6 +140,8 @@ export class RedisExecutor implements Executor {
     };
     this.#handlers = commands.map(({ name, row }) => row.run ?? others[name]);
   }
+
+  readonly findComingKeys = findComingKeys;
 
   execute(request: Request, replyFormat: number, out: ByteWriter, watch?: Watch): void {
     const { settings, keyCosts } = this.#engine;
@@ -259,6 +276,7 @@ export class RedisExecutor implements Executor {
     const start = out.length;
     const { watches, usage } = this.#engine;
     usage.isReading = request.command.access === Access.Read;
+    this.#running = request;
     const observer = usage.isReading ? undefined : this.observer;
     observer?.willWrite(request);
     // The commands of a script note their own changes.
@@ -287,6 +305,7 @@ export class RedisExecutor implements Executor {
     }
     observer?.wrote(request);
     if (changeCount >= 0) watches.onCommand(request, changeCount, this.#protocol.findWrittenKeys, sizes);
+    this.#running = undefined;
   }
   changedAll(): void {
     this.onChange?.();

@@ -10,6 +10,7 @@
 import { compareBytes, concatBytes, decode, encode } from "../../../core/lib/bytes.ts";
 import { KeyList, type Request } from "../../../core/request.ts";
 import type { Engine } from "../../../core/storage/embedded/engine.ts";
+import { ExpiryMode } from "../../../core/storage/embedded/expiry.ts";
 import { KeyType } from "../../../core/storage/embedded/schema.ts";
 import type { RedisCommand } from "../commands/command_table.ts";
 import { allClasses } from "./commands/config.ts";
@@ -26,12 +27,14 @@ export interface EventTarget {
   onChange(key: Uint8Array): void;
 }
 
+type Found = readonly [id: number, count: number, expiresAt: number];
+
 export class KeyspaceEvents {
   readonly #engine: Engine;
   readonly #target: EventTarget;
   readonly #keys = new KeyList();
-  /** For each written key: its id, or 0, and its number of elements before the command. */
-  readonly #before: (readonly [id: number, count: number])[] = [];
+  /** For each written key: its id, or 0, its number of elements and its expiry before the command. */
+  readonly #before: Found[] = [];
   #changes = -1;
 
   constructor(engine: Engine, target: EventTarget) {
@@ -66,12 +69,13 @@ export class KeyspaceEvents {
     if (name === "move") return this.#endMove(request.arg(1), database, Number(decode(request.arg(2))));
     const [kind, ...names] = (request.command as RedisCommand).row.event!.split(" ");
     const { args, count } = this.#keys;
+    const { expiry } = this.#engine;
     // LMOVE from a list to itself.
     const isRotation = count === 2 && compareBytes(request.arg(args[0]!), request.arg(args[1]!)) === 0;
     for (let turn = 0; turn < count; turn++) {
       // Between lists, the element is added before it is removed.
       const i = kind === "l" && names.length === 2 ? 1 - turn : turn;
-      const [id, length] = this.#before[i]!;
+      const [id, length, wasDueAt] = this.#before[i]!;
       const [newId, newLength] = this.#find(request, i);
       const { type, expiresAt } = this.#engine.dataset(database).keyspace;
       if (id === 0 && newId === 0) continue;
@@ -80,6 +84,11 @@ export class KeyspaceEvents {
       const key = request.arg(args[i]!);
       const publish = (kind: string, event: string) => this.#publish(kind, event, database, key);
       if (id === 0) publish("n", "new");
+      // The primary of another datacenter has found it expired first.
+      if (name === "del" && expiry.mode === ExpiryMode.Ignore && expiry.hasPassed(wasDueAt)) {
+        publish("x", "expired");
+        continue;
+      }
       if (events !== undefined) {
         this.#target.onChange(key);
         for (const event of events) publish(event[0]!, event.slice(2));
@@ -103,10 +112,10 @@ export class KeyspaceEvents {
     this.#publish("g", "move_to", to, key);
   }
 
-  #find(request: Request, index: number): readonly [id: number, count: number] {
+  #find(request: Request, index: number): Found {
     const { keyspace } = this.#engine.dataset(request.database);
     const id = keyspace.peek(request.arg(this.#keys.args[index]!));
-    return [id, id === 0 ? 0 : keyspace.count];
+    return id === 0 ? [0, 0, 0] : [id, keyspace.count, keyspace.expiresAt];
   }
 
   #publish(kind: string, event: string, database: number, key: Uint8Array): void {

@@ -16,6 +16,8 @@ export const BatchedKind = {
   Write: 2,
   /** A write whose effects don't depend on the reply. */
   KnownWrite: 3,
+  /** One that is its own effect. */
+  OwnWrite: 4,
 } as const;
 export type BatchedKind = typeof BatchedKind[keyof typeof BatchedKind];
 
@@ -66,7 +68,7 @@ export class BatchedCalls {
   }
   /** The write is its own effect. */
   pushOwn(request: Request, effects: LoggedEffects, task: ExecuteTask): void {
-    const index = this.#push(BatchedKind.KnownWrite, request, task);
+    const index = this.#push(BatchedKind.OwnWrite, request, task);
     this.#makeRoom();
     const { length } = this.#out;
     effects.writeOwnEffect(request, this.#out);

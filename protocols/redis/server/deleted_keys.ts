@@ -41,6 +41,8 @@ export class DeletedKeys {
   /** The server lacks them, and the log still has them. */
   readonly #missing = new Map<string, DeletedKey>();
   readonly #wrong = new Map<string, KeyName>();
+  /** Those of both kinds that the last effects replace. */
+  #replaced: KeyName[] = [];
   #isFound = false;
   /** When the first of them became wrong. */
   #wrongSince = 0;
@@ -73,10 +75,12 @@ export class DeletedKeys {
   clear(): void {
     this.#missing.clear();
     this.#wrong.clear();
+    this.#replaced = [];
   }
 
   /** Effects of the log are sent to the server. Finds out which keys they make wrong, or right. */
   sent(effects: EffectList): void {
+    if (this.#replaced.length > 0) this.#replaced = [];
     if (!this.#concern(effects)) return;
     for (const effect of effects.decode()) {
       const { database, readsOtherKeys } = effect;
@@ -84,11 +88,15 @@ export class DeletedKeys {
       const needed = readsOtherKeys ? this.#parts.keysReadBy(effect) : this.#replacesKeys(effect) ? [] : keys;
       const isWrong = needed.some((key) => this.#missing.has(nameOf(key)) || this.#wrong.has(nameOf(key)));
       for (const key of keys) {
-        this.#missing.delete(nameOf(key));
+        const wasMissing = this.#missing.delete(nameOf(key));
         if (isWrong) this.addWrong(key);
-        else this.#wrong.delete(nameOf(key));
+        else if (this.#wrong.delete(nameOf(key)) || wasMissing) this.#replaced.push(key);
       }
     }
+  }
+  /** The server had no room for the last effects, and the log may never get them. */
+  refused(): void {
+    for (const key of this.#replaced.splice(0)) this.addWrong(key);
   }
   #replacesKeys({ kind, bytes }: Effect): boolean {
     if (kind !== EffectKind.Exact) return kind === EffectKind.Overwrite;

@@ -25,7 +25,7 @@ import type {
   ReplicaDatastore,
   StoredReplica,
 } from "../../../core/effects/replica_datastore.ts";
-import { type KeyFilter, SequentialReplica } from "../../../core/effects/sequential_replica.ts";
+import { SequentialReplica } from "../../../core/effects/sequential_replica.ts";
 import { noSink, Reply, ReplyKind, type ReplySink } from "../../../core/reply.ts";
 import type { Request } from "../../../core/request.ts";
 import { NO_TOUCH } from "../../../core/session.ts";
@@ -207,7 +207,7 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
       if (kind === BatchedKind.Write) {
         effects.addEffects(this.#parse(batched), batched.now, reply, undefined, changes);
         this.#noteDerived(changes);
-      } else if (kind === BatchedKind.KnownWrite && reply.kind !== ReplyKind.Error) changes = this.#withKnown(changes);
+      } else if (kind >= BatchedKind.KnownWrite && reply.kind !== ReplyKind.Error) changes = this.#withKnown(changes);
       task.executed(codec.toClientReply(command!, argCount, replyFormat, reply), changes);
     }
     if (kind >= BatchedKind.Write) journal.answered(this.#range.replicaSet);
@@ -215,10 +215,11 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
   }
   /** Adds the effects of the batched call that was answered. */
   #withKnown(deletions: EffectList): EffectList {
-    const { bytes, start, end } = this.#batched;
+    const { bytes, start, end, kind } = this.#batched;
     const known = this.#known;
     known.borrow(bytes);
     known.addPart(start, end);
+    known.isCommand = kind === BatchedKind.OwnWrite;
     if (deletions.isEmpty) return known;
     for (const effect of known.decode()) deletions.add(effect);
     return deletions;
@@ -354,7 +355,8 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
   }
   applied(isRefused: boolean, reply: Reply, { task, hasUncheckedValues }: Applying): void {
     if (hasUncheckedValues) this.parts.codec.countRefused(reply);
-    if (!isRefused) this.#reported.applied(reply);
+    if (isRefused) this.#reported.refused();
+    else this.#reported.applied(reply);
     this.#done(() => task.applied(isRefused));
   }
 
@@ -366,10 +368,10 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
     this.#copies.copyNext(cursor, count, task);
   }
 
-  protected clearNow(task: ApplyTask, isIncluded?: KeyFilter): void {
+  protected clearNow(task: ApplyTask): void {
     if (!this.parts.link.isOpen) return task.failed();
     this.inSteps(
-      () => this.#removeKeys(allDatabases(this.parts.databases), isIncluded),
+      () => this.#removeKeys(allDatabases(this.parts.databases)),
       () => task.applied(false),
       task,
     );
@@ -447,8 +449,8 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
     this.#check(reply);
     return undefined;
   }
-  async #removeKeys(databases: readonly number[], isIncluded?: KeyFilter): Promise<void> {
-    if (this.#range.isWhole && isIncluded === undefined && await this.#flush(databases) === undefined) return;
+  async #removeKeys(databases: readonly number[]): Promise<void> {
+    if (this.#range.isWhole && await this.#flush(databases) === undefined) return;
     this.#reported.clear();
     // The server has other keys too, or refuses FLUSHDB: the keys are deleted one by one.
     const { codec, link } = this.parts;
@@ -461,7 +463,7 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
           scan,
           this.#check(await link.run(codec.copyRequest([], scan, DELETED_KEYS_MAX))),
         );
-        const owned = page.names.filter((name) => this.owns(name) && isIncluded?.(encodeLatin1(name.key)) !== false);
+        const owned = page.names.filter((name) => this.owns(name));
         if (owned.length > 0) this.#check(await link.run(codec.deleteRequest(owned)));
         cursor = page.cursor;
       } while (cursor !== SCAN_START);

@@ -272,6 +272,9 @@ export class ReportedKeys {
     this.#unlogged.delete(name);
     this.#add(unlogged.key);
   };
+  refused(): void {
+    this.#deleted.refused();
+  }
   /** The server has applied them, with this reply. */
   applied(reply: Reply): void {
     if (this.#sent.isEmpty) return;

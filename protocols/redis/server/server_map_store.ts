@@ -17,6 +17,7 @@ export interface ServerMapParts extends Pick<ServerHost, "ask"> {
 
 export class ServerMapStore implements MapStore {
   admits = (_map: Uint8Array): Promise<boolean> => Promise.resolve(true);
+  readonly isDurable = false;
   readonly #parts: ServerMapParts;
   #hasWarned = false;
 
@@ -24,24 +25,27 @@ export class ServerMapStore implements MapStore {
     this.#parts = parts;
   }
 
-  async read(): Promise<Uint8Array | undefined> {
+  async read(isBrief = false): Promise<Uint8Array | undefined> {
     const { ask, codec } = this.#parts;
-    const reply = await ask(codec.readMapRequest);
+    const reply = await ask(codec.readMapRequest, isBrief);
     if (reply === undefined) return undefined;
     if (reply.kind !== ReplyKind.Error) return new ReplyCursor().begin(reply).value;
     // A server that forbids the script, or lacks the database, has no map.
     return isRefusal(reply) ? NO_BYTES : undefined;
   }
-  async write(map: Uint8Array): Promise<void> {
+  async write(map: Uint8Array): Promise<boolean> {
     const { ask, codec, logger, datastore } = this.#parts;
     const reply = await ask(codec.writeMapRequest(map));
-    if (reply === undefined || !isRefusal(reply) || this.#hasWarned) return;
+    if (reply === undefined || !isRefusal(reply)) return reply !== undefined && reply.kind !== ReplyKind.Error;
+    // The node then takes part like one with its data in memory.
+    if (this.#hasWarned) return true;
     this.#hasWarned = true;
     logger.warn(
       "datastore {datastore} can't store the cluster map: {reason}. After a restart, this node knows only its " +
         "configuration, and doesn't notice data of another cluster",
       { datastore, reason: reasonOf(reply) },
     );
+    return true;
   }
   async erase(): Promise<boolean> {
     const { ask, codec } = this.#parts;

@@ -81,8 +81,8 @@ export class WriteLink implements UpstreamObserver, Flushable {
   readonly #framing: LinkFraming;
   readonly #transactions: TransactionCodec;
   readonly #stats: DatastoreStats;
-  readonly #batch = new RequestBatch();
-  readonly #record = new RequestBatch();
+  readonly #batch: RequestBatch;
+  readonly #record: RequestBatch;
   #state: State = State.Down;
   #session: UpstreamSession | undefined;
   #isScheduled = false;
@@ -100,6 +100,8 @@ export class WriteLink implements UpstreamObserver, Flushable {
     this.#owner = owner;
     this.#transactions = protocol.transactions!;
     this.#stats = stats;
+    this.#batch = new RequestBatch(parts.backpressure.requests.memory);
+    this.#record = new RequestBatch(parts.backpressure.requests.memory);
     const framing: LinkFraming = this.#framing = {
       parser: new EventReplyParser(replyBytesMax, (message) => owner.onMessage(message)),
       numbered: false,

@@ -35,6 +35,9 @@ const BULK_FRAME_BYTES_MAX = 15;
 /** An integer of 64 bits with its type, sign and line end. */
 const INTEGER_BYTES_MAX = 23;
 
+/** The reply to most writes. */
+const OK = encode("+OK\r\n");
+
 export class RespWriter implements ValueWriter {
   out: ByteWriter;
   replyFormat: number;
@@ -45,7 +48,8 @@ export class RespWriter implements ValueWriter {
   }
 
   status(text: string): void {
-    this.#line(STATUS, text);
+    if (text === "OK") this.out.copy(OK, 0, OK.length);
+    else this.#line(STATUS, text);
   }
   error(text: string): void {
     this.#line(ERROR, text);

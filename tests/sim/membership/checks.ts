@@ -35,6 +35,8 @@ export async function watch(world: World): Promise<void> {
     const removed = world.machines.filter(({ role }) => role === "removed");
     for (const machine of removed.length > 0 ? world.members : []) {
       const topology = await machine.topology();
+      // A node without data has only its seeds, until it reaches one that has the map.
+      if (topology?.cluster_id === undefined && world.calmMs === 0) continue;
       const returned = topology && removed.find(({ address }) => ringOf(topology).includes(address));
       if (returned) world.report("removed-node-returned", `${machine} has ${returned} in its ring again`);
     }

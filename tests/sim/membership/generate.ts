@@ -142,6 +142,14 @@ const cutDuringChange = (wait: (draft: Draft) => Step): Episode => (draft) => {
     : [...steps, draft.wait(100, 1000, 4000), cut(draft, [...new Set([...before, ...draft.nodes])]), wait(draft)];
 };
 
+/** `fault` gets the nodes from before and after the change. */
+const atDecision = (fault: (draft: Draft, nodes: readonly number[]) => Step[]): Episode => (draft) => {
+  const before = draft.nodes;
+  const steps = change(draft);
+  const moment = { do: "awaitFrozen", count: draft.pick([1, 2, 2]), messages: draft.random.below(5) } as const;
+  return steps && [...steps, moment, ...fault(draft, [...new Set([...before, ...draft.nodes])])];
+};
+
 function startAll(draft: Draft, nodes: readonly number[]): Step {
   return { do: "start", nodes: draft.shuffled(nodes), gapMs: draft.pick([0, 300, 2000, 6000]) };
 }
@@ -151,7 +159,7 @@ const episodes = {
   "join-rack": joinRack,
   "remove-node": removeNode,
   "remove-dead-node": (draft) => {
-    const node = draft.pickRemovable(3);
+    const node = draft.pickRemovable(draft.isDurable ? 2 : 3);
     if (node === undefined) return undefined;
     draft.drop(node);
     return [draft.end([node]), draft.wait(5000), { do: "remove", node }];
@@ -176,14 +184,8 @@ const episodes = {
     return first && [...first, draft.wait(0, 1000, 5000), ...change(draft) ?? []];
   },
   "removed-node-starts": (draft) => {
-    // In memory it would be a new node that asks to join.
-    const node = draft.isDurable ? draft.pickRemovable() : undefined;
-    if (node === undefined) return undefined;
-    draft.drop(node);
-    return [{ do: "remove", node }, settle, { do: "stop", nodes: [node] }, { do: "start", nodes: [node] }, {
-      do: "wait",
-      ms: 10_000,
-    }];
+    const node = draft.pickRemovable();
+    return node === undefined ? undefined : [{ do: "remove", node }, settle, { do: "rejoin", node }];
   },
 
   "restart-node": (draft) => [draft.end([draft.pick(draft.nodes)!]), draft.wait(0, 3000, 20_000)],
@@ -203,6 +205,15 @@ const episodes = {
     const nodes = draft.isDurable && draft.pick([true, false, false]) ? all : [draft.pick(all)!];
     return [...steps, draft.wait(100, 1000, 4000), draft.end(nodes), draft.wait(0, 5000), startAll(draft, nodes)];
   },
+  "kill-at-decision": atDecision((draft, all) => {
+    const nodes = draft.shuffled(all).slice(0, draft.isDurable ? 1 + draft.random.below(all.length) : 1);
+    return [{ do: "kill", nodes }, draft.wait(0, 8000), startAll(draft, nodes)];
+  }),
+  "cut-at-decision": atDecision((draft, all) => [cut(draft, all), shortWait(draft)]),
+  "cut-and-kill-at-decision": atDecision((draft, all) => {
+    const nodes = draft.shuffled(all).slice(0, draft.isDurable ? 1 + draft.random.below(all.length) : 1);
+    return [cut(draft, all), { do: "kill", nodes }, startAll(draft, nodes), shortWait(draft)];
+  }),
   "newer-seeds": (draft) => {
     const node = draft.pick(draft.nodes)!;
     const steps = joinNode(draft);
@@ -247,7 +258,8 @@ const episodes = {
     const all = draft.shuffled(draft.nodes);
     const data = draft.pick(["other-cluster", "swapped", "other-hash", "other-hash-tag"]);
     // A node that is alone with the data of another cluster is that cluster, at a new address.
-    if (all.length < 2 && (data === "other-cluster" || data === "swapped")) return undefined;
+    // Of two nodes, neither can tell which one has the wrong data.
+    if (all.length < (data === "other-cluster" ? 3 : data === "swapped" ? 2 : 1)) return undefined;
     const nodes = all.slice(0, data === "other-cluster" ? 1 : data === "swapped" ? 2 : draft.pick([1, all.length]));
     // With one node per rack, the hash places no keys.
     const isSharded = all.some((node) => draft.rackOf(node).length > 1);
@@ -261,7 +273,9 @@ const episodes = {
   "long-cut-during-change": cutDuringChange(longWait),
 
   "password": () => [{ do: "rotatePassword" }],
-  "keyspace-events": ({ layout }) => layout.store === "redis" ? undefined : [{ do: "enableEvents" }],
+  // A node that was never in a cluster stores no settings, like Redis.
+  "keyspace-events": ({ layout, nodes }) =>
+    layout.store === "redis" || nodes.length < 2 ? undefined : [{ do: "enableEvents" }],
 } satisfies Readonly<Record<string, Episode>>;
 
 /** `stale-files`: with gossip, the operator never updates `dyn_seeds`, and may list only one seed. */

@@ -26,6 +26,7 @@ const CLIENT_PORT = 8102;
 
 export interface Process {
   readonly host: SimHost;
+  readonly store: Store;
   /** Undefined until it accepts clients. */
   running?: RunningNode;
   runningSince?: number;
@@ -69,6 +70,16 @@ export class Machine {
   get isServing(): boolean {
     return this.#running !== undefined;
   }
+  /** Its node waits for a decision about the ring. No check depends on it, only the time of a fault. */
+  get isFrozen(): boolean {
+    return this.#running?.node.logs.isFrozen === true;
+  }
+  /** It has run before, and its next process may find no map of the cluster. */
+  get mayLackMap(): boolean {
+    const { process, store, role } = this;
+    return process !== undefined &&
+      (process.store !== store || role !== "member" || this.#world.layout.store === "memory");
+  }
   toString(): string {
     return `node ${this.number}`;
   }
@@ -105,7 +116,8 @@ export class Machine {
   /** Returns at once. The process shows how the start has ended. */
   start(): Process {
     const world = this.#world;
-    const process: Process = this.process = { host: new SimHost(this.host, world.network), hasEnded: false };
+    const host = new SimHost(this.host, world.network);
+    const process: Process = this.process = { host, store: this.store, hasEnded: false };
     world.applyCuts();
     const seeds = { name: "list", getSeeds: () => Promise.resolve([this.#description, ...this.#peers]) };
     startNode(this.#conf, {

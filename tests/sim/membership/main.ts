@@ -1,7 +1,7 @@
 /** `deno task sim membership`: runs whole nodes through changes of their members. `--help` prints the options. */
 import { parseArgs } from "node:util";
 import { type Feature, features, generate, type RandomPlan } from "./generate.ts";
-import { soundFeatures } from "./known_faults.ts";
+import { joinLargeCluster } from "./large_cluster.ts";
 import { describePlan, type Plan } from "./plan.ts";
 import { scenarios } from "./scenarios.ts";
 import { type Result, simulate } from "./simulate.ts";
@@ -11,11 +11,12 @@ const HELP = `Usage: deno task sim membership [options]
 
   --seeds N         number of seeds to run (default 100; 1 with --scenario, --trace or --shrink)
   --from S          first seed (default 1)
-  --only A,B        only these features; "sound" for those without a known fault
+  --only A,B        only these features
   --scenario NAME   a fixed plan in place of random ones; "all" for one after the other
   --trace           print the steps and the logs of the nodes
   --shrink          leave out the episodes that the first violation of a seed doesn't need
   --quiet           print one line for a seed that fails
+  --large N         add a node to a cluster of N nodes, and count the messages
   --list            print the names of the features and scenarios`;
 
 export async function main(argv: string[]): Promise<void> {
@@ -29,12 +30,18 @@ export async function main(argv: string[]): Promise<void> {
       trace: { type: "boolean" },
       shrink: { type: "boolean" },
       quiet: { type: "boolean" },
+      large: { type: "string" },
       list: { type: "boolean" },
       help: { type: "boolean", short: "h" },
     },
   });
   if (args.help) return console.log(HELP);
   if (args.list) return console.log(["Features:", ...features, "\nScenarios:", ...Object.keys(scenarios)].join("\n"));
+  if (args.large !== undefined) {
+    const { ms, announcements, announcedBytes } = await joinLargeCluster(integer("large", args.large), console.log);
+    const kilobytes = Math.round(announcedBytes / 1000);
+    return console.log(`${ms} ms; each node has sent ${Math.round(announcements)} announcements, ${kilobytes} KB`);
+  }
   const count = integer("seeds", args.seeds ?? (args.scenario || args.trace || args.shrink ? "1" : "100"));
   const from = integer("from", args.from);
   const allowed = featuresOf(args.only);
@@ -63,7 +70,7 @@ export function integer(name: string, text: string): number {
 
 function featuresOf(text: string | undefined): readonly Feature[] {
   if (text === undefined) return features;
-  const names: readonly string[] = text.split(",").flatMap((name) => name === "sound" ? soundFeatures : name);
+  const names = text.split(",");
   const unknown = names.find((name) => !features.includes(name as Feature));
   if (unknown !== undefined) throw new Error(`--only: unknown feature "${unknown}"; --list prints the names`);
   return features.filter((name) => names.includes(name));

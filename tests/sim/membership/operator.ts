@@ -18,6 +18,7 @@ const START_MS_MAX = 10_000;
 const REFUSAL_MS = 10_000;
 /** A new node is added to the lists when its ports are open. */
 const LISTEN_MS = 100;
+const FROZEN_MS_MAX = 5_000;
 const REPEAT_MS = 2_000;
 /** Time for a write or a setting to reach all nodes. */
 const SPREAD_MS = 2_000;
@@ -59,6 +60,8 @@ export class Operator {
         return await this.#remove([world.machine(step.node)]);
       case "removeDatacenter":
         return await this.#removeDatacenter(step.datacenter);
+      case "rejoin":
+        return await this.#admit(world.machine(step.node));
       case "replace":
         return await this.#replace(world.machine(step.node), step.by);
       case "stop":
@@ -92,6 +95,8 @@ export class Operator {
         return await world.sleep(step.ms);
       case "awaitRing":
         return await this.#awaitRing();
+      case "awaitFrozen":
+        return await this.#awaitFrozen(step.count, step.messages);
       case "settle":
         return await this.settle();
     }
@@ -135,6 +140,18 @@ export class Operator {
     }, SETTLE_MS_MAX);
   }
 
+  /** A decision takes a few messages, so faults at random times would rarely hit one. */
+  async #awaitFrozen(count: number, messages: number): Promise<void> {
+    const world = this.#world;
+    const delayMs = world.layout.delayMs ?? 1;
+    const isFrozen = () => world.machines.some(({ isFrozen }) => isFrozen);
+    for (let i = 0; i < count; i++) {
+      await world.until(() => !isFrozen(), FROZEN_MS_MAX, delayMs);
+      await world.until(isFrozen, FROZEN_MS_MAX, delayMs);
+    }
+    await world.sleep(messages * delayMs);
+  }
+
   /** The seeds that a configuration file gets now. */
   get #seeds(): Machine[] {
     const { layout, listed, members } = this.#world;
@@ -156,13 +173,15 @@ export class Operator {
     }
   }
 
-  /** Skips those that are up. */
+  /** Skips those that are up, and those that were removed. */
   async #start(machines: readonly Machine[], gapMs = 0): Promise<void> {
     await Promise.all(machines.map(async (machine, i) => {
       await this.#world.sleep(i * gapMs);
-      if (machine.isUp) return;
+      if (machine.isUp || machine.role === "removed") return;
+      // Without seeds and without a map, it would be a new cluster.
+      if (machine.mayLackMap && machine.seeds.every((seed) => seed === machine)) machine.seeds = this.#world.listed;
       const { failure } = await this.#launch(machine);
-      if (failure === undefined || machine.role === "removed") return;
+      if (failure === undefined) return;
       this.#world.report("failed-start", `${machine} refuses its own data: ${failure}`);
     }));
   }
@@ -174,8 +193,14 @@ export class Operator {
 
   async #join(number: number, place: Place): Promise<void> {
     const machine = this.#world.add(number, place);
-    machine.seeds = this.#seeds;
     this.#workload.addClient(machine);
+    await this.#admit(machine);
+  }
+  async #admit(machine: Machine): Promise<void> {
+    await machine.stop();
+    const others = this.#world.members.filter((other) => other !== machine);
+    machine.role = "member";
+    machine.seeds = this.#world.layout.discovery === "gossip-one-seed" ? others.slice(0, 1) : this.#seeds;
     this.#world.spawn(this.#start([machine]));
     await this.#world.sleep(LISTEN_MS);
     await this.#publishSeeds();
@@ -189,16 +214,16 @@ export class Operator {
   async #removeDatacenter(name: string): Promise<void> {
     const machines = this.#world.members.filter(({ datacenter }) => datacenter === name);
     if (!machines.every(({ isUp }) => isUp)) this.#workload.forget(name);
-    await this.#remove(machines);
+    await this.#remove(machines, "?lose_keys=true");
   }
   /** As `dynomite ring plan remove` says. The request is repeated, because a node that restarts may forget it. */
-  async #remove(machines: readonly Machine[]): Promise<void> {
+  async #remove(machines: readonly Machine[], flags = ""): Promise<void> {
     const world = this.#world;
     for (const machine of machines) machine.role = machine.isUp ? "leaving" : "lost";
     const request = async () => {
       const queried = world.members.find(({ isServing }) => isServing);
       for (const { role, address } of machines) {
-        if (role === "leaving" || hasGossip(world.layout)) await queried?.get(`/ring/remove/${address}`);
+        await queried?.get(`/ring/remove/${address}${role === "lost" ? flags : ""}`);
       }
     };
     await this.#publishSeeds();

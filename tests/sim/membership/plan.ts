@@ -28,6 +28,8 @@ export type Step =
   /** Asks the node to leave, and stops it when it is out of the ring. If it is down now, it stays down. */
   | { readonly do: "remove"; readonly node: number }
   | { readonly do: "removeDatacenter"; readonly datacenter: string }
+  /** Starts a node that was removed, with the disk that it has left. */
+  | { readonly do: "rejoin"; readonly node: number }
   /** Stops the node for good, and starts an empty one with its rack and tokens. */
   | { readonly do: "replace"; readonly node: number; readonly by: number }
   /** SIGTERM or SIGKILL, to all of them at once. */
@@ -54,6 +56,8 @@ export type Step =
   | { readonly do: "wait"; readonly ms: number }
   /** Waits until the oldest member reports all members and no change, as `dynomite ring plan` requires. */
   | { readonly do: "awaitRing" }
+  /** Waits until a node has frozen its logs for the `count`-th time, and then for `messages` network delays. */
+  | { readonly do: "awaitFrozen"; readonly count: number; readonly messages: number }
   /** Ends all faults, waits until all nodes are ready and agree on the members, and checks their settings. */
   | { readonly do: "settle" };
 

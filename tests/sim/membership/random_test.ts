@@ -1,17 +1,16 @@
-/** Random plans without the features that have a known fault. `DYNOMITE_SIM_SEEDS=200` runs 200 seeds. */
+/** Random plans. `DYNOMITE_SIM_SEEDS=200` runs 200 seeds. */
 import { assert, assertEquals } from "@std/assert";
 import { simSeeds } from "../../support/sim_seeds.ts";
 import { features, generate } from "./generate.ts";
-import { soundFeatures } from "./known_faults.ts";
 import { describePlan } from "./plan.ts";
 import { simulate } from "./simulate.ts";
 import { describeViolation } from "./violations.ts";
 
 for (const seed of simSeeds(4)) {
   Deno.test(`random changes and faults break no invariant (seed ${seed})`, async () => {
-    const plan = generate(seed, soundFeatures);
+    const plan = generate(seed);
     const { violations, answered } = await simulate(plan, seed);
-    const more = `more: deno task sim membership --only sound --from ${seed} --trace`;
+    const more = `more: deno task sim membership --from ${seed} --trace`;
     assertEquals(violations.map(describeViolation), [], `${describePlan(plan)}\n${more}`);
     assert(answered > 0, "no request was answered");
   });

@@ -1,4 +1,4 @@
-/** Fixed plans: ordinary days of an operator. known_faults.ts lists those that the product doesn't survive yet. */
+/** Fixed plans: ordinary days of an operator. */
 import type { Layout, Plan, Step } from "./plan.ts";
 
 const QUARTER = 2 ** 30;
@@ -16,6 +16,7 @@ const join = (node: number, rack: number, token = 0, datacenter = "dc1"): Step =
   node,
   at: [datacenter, `rack${rack}`, token],
 });
+const frozen = (count: number, messages: number): Step => ({ do: "awaitFrozen", count, messages });
 const restartEach = (...nodes: number[]) => nodes.flatMap((node) => [stop(node), start(node), settle]);
 
 function layout(racks: number, nodes: number, discovery: Layout["discovery"], more: Partial<Layout> = {}): Layout {
@@ -91,19 +92,52 @@ export const scenarios = {
     layout: layout(3, 2, "reload"),
     steps: [{ do: "enableEvents" }, settle, ...restartEach(2)],
   },
+  "a-dead-node-of-two-racks-is-removed-in-one-of-two-datacenters": {
+    layout: { datacenters: [[2, 2], [2, 1]], store: "file", discovery: "provider", delayMs: 5 },
+    steps: [wait(0.01), kill(1), wait(3), remove(1)],
+  },
+  "a-node-restarts-alone-without-seeds": {
+    layout: layout(1, 2, "reload"),
+    steps: [stop(1, 2), { do: "setSeeds", node: 2, seeds: [] }, start(2), wait(5)],
+  },
+  "keys-expire-in-two-datacenters": {
+    layout: { datacenters: [[3, 1], [3, 1]], store: "memory", discovery: "gossip" },
+    steps: [{ do: "enableEvents" }, settle, wait(0.05), settle],
+  },
   "a-node-is-killed-while-another-leaves": {
     layout: layout(2, 2, "provider", { copyRate: 2048 }),
     steps: [remove(1), wait(0.1), kill(4), start(4)],
   },
   "a-removed-node-starts-again": {
     layout: layout(2, 1, "gossip"),
-    steps: [remove(2), settle, start(2), wait(10)],
+    steps: [remove(2), settle, { do: "rejoin", node: 2 }],
   },
   "a-new-node-is-cut-off-before-it-has-joined": {
     layout: layout(1, 1, "gossip", { copyRate: 2048, delayMs: 20 }),
     steps: [join(2, 1, HALF), wait(0.8), { do: "cut", nodes: [1] }, wait(65)],
   },
-
+  "a-rack-is-cut-off-with-a-new-node": {
+    layout: layout(3, 1, "provider"),
+    steps: [{ do: "cut", nodes: [1, 4] }, wait(2), join(4, 2, HALF), wait(25), { do: "heal" }],
+  },
+  "the-old-owner-is-cut-off-at-the-decision": {
+    layout: layout(1, 2, "gossip", { delayMs: 20 }),
+    steps: [remove(2), frozen(2, 2), { do: "cut", nodes: [2] }, wait(15)],
+  },
+  "a-node-of-a-single-rack-is-killed-while-it-leaves": {
+    layout: layout(1, 3, "gossip", { copyRate: 512 }),
+    steps: [remove(3), wait(0.3), kill(3), wait(15), start(3)],
+  },
+  "all-restart-with-seeds-that-lack-a-member": {
+    layout: layout(1, 3, "reload"),
+    steps: [
+      stop(1, 2, 3),
+      { do: "setSeeds", node: 1, seeds: [1, 2] },
+      { do: "setSeeds", node: 2, seeds: [1, 2] },
+      start(1, 2),
+      wait(15),
+    ],
+  },
   "settings-change-without-a-restart": {
     layout: layout(3, 1, "reload"),
     steps: [{ do: "rotatePassword" }, { do: "enableEvents" }],
@@ -123,6 +157,19 @@ export const scenarios = {
   "one-node-restarts-with-another-hash": {
     layout: layout(1, 2, "reload"),
     steps: [stop(1), { do: "startWith", nodes: [1], data: "other-hash" }],
+  },
+  "a-later-member-restarts-with-a-removed-node-in-its-seeds": {
+    layout: layout(3, 1, "gossip"),
+    steps: [
+      remove(1),
+      join(4, 3, HALF),
+      settle,
+      stop(2, 3, 4),
+      { do: "setSeeds", node: 4, seeds: [1, 2, 3] },
+      start(2, 3, 4),
+      settle,
+      join(5, 2, HALF),
+    ],
   },
   "a-node-gets-an-empty-disk": {
     layout: layout(3, 1, "reload"),

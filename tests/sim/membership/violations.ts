@@ -37,7 +37,3 @@ export interface Violation {
 export function describeViolation({ kind, atMs, text }: Violation): string {
   return `${kind} at ${(atMs / 1000).toFixed(1)} s: ${text}\n  invariant: ${invariants[kind]}`;
 }
-
-export function kindsOf(violations: readonly Violation[]): ViolationKind[] {
-  return violations.map(({ kind }) => kind).sort();
-}

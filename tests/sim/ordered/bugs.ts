@@ -3,10 +3,8 @@
  * safety rule. `deno task sim --bug NAME` runs one.
  */
 import { Consistency } from "../../../core/consistency.ts";
+import type { Edit } from "../../support/planted_bugs.ts";
 import type { Settings } from "./settings.ts";
-
-/** Replaces code that occurs once in a file of core/replication. In the replacement, `$&` is that code. */
-export type Edit = readonly [file: string, code: string, replacement: string];
 
 export interface BugTest {
   readonly name: string;
@@ -145,7 +143,7 @@ export const BUG_TESTS: readonly BugTest[] = [
     description: "the longest log wins an election, whatever its epochs are",
     edits: [[
       "replica/election.ts",
-      "bestLog(promises, replicaSet.replicas, replica.majority)",
+      "bestLog(promises, preferred, replica.majority)",
       "[...promises].reduce((best, other) => other[1].end > best[1].end ? other : best)[0]",
     ]],
   },
@@ -203,7 +201,11 @@ export const BUG_TESTS: readonly BugTest[] = [
     name: "elect-after-pause",
     isRare: true,
     description: "a replica that was frozen becomes the primary by the votes of before",
-    edits: [["replica/log_replica.ts", "this.election.abandon();", ""]],
+    edits: [[
+      "replica/log_replica.ts",
+      "this.primary.confirm();\n    this.election.abandon();",
+      "this.primary.confirm();",
+    ]],
     settings: { level: Consistency.One, racks: 2, faults: "processes", isStorm: true },
   },
   {
@@ -386,7 +388,7 @@ export const BUG_TESTS: readonly BugTest[] = [
     name: "skip-waiting-entries",
     isRare: true,
     description: "an entry that has to wait doesn't hold back later ones of its epoch",
-    edits: [["datacenters/log_streams.ts", "if (!epoch.isDegraded) return () => true;", "return () => true;"]],
+    edits: [["datacenters/log_streams.ts", "if (!this.#isDoubtful) return () => true;", "return () => true;"]],
     settings: { ...datacenters, level: Consistency.One },
   },
   {

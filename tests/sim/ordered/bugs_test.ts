@@ -1,7 +1,8 @@
 /** The checks of the simulation notice broken safety rules. */
 import { assert, assertEquals } from "@std/assert";
+import { editSources } from "../../support/planted_bugs.ts";
 import { BUG_TESTS } from "./bugs.ts";
-import { editSources, findBug } from "./find_bug.ts";
+import { findBug } from "./find_bug.ts";
 
 const SEEDS = 300;
 

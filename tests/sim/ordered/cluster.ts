@@ -10,6 +10,7 @@
  */
 import { Consistency } from "../../../core/consistency.ts";
 import type { Random } from "../../../core/system/random.ts";
+import { SLOW_MOVES } from "../../../core/replication/log_sizes.ts";
 import type { LogReplicaSet } from "../../../core/replication/log_node.ts";
 import { DatastoreProcess, type LogStorage } from "./datastore.ts";
 import { Network } from "./network.ts";
@@ -18,6 +19,7 @@ import type { Settings } from "./settings.ts";
 
 const SMALL_SIZES = { portion: 1000, inFlight: 4000 };
 const LARGE_SIZES = { portion: 10_000, inFlight: 20_000 };
+const QUICK_MOVES = { periodMs: 20, requests: 1, restMs: 150 };
 const BYTES_PER_MS = 500;
 
 export class Cluster {
@@ -86,7 +88,14 @@ export class Cluster {
     const replicaSets = this.replicaSets[datacenter]!;
     const tickMs = settings.hasLongTicks ? 2 : 0.02;
     const log = hasShortLogs ? 40_000 : 50_000_000;
-    const sizes = { log, keyNames: 1000, ...hasLargeValues ? SMALL_SIZES : LARGE_SIZES };
+    const moves = settings.hasMovingPrimaries ? QUICK_MOVES : SLOW_MOVES;
+    const sizes = {
+      log,
+      keyNames: 1000,
+      moves,
+      value: settings.hasLargeValues ? 1 : Infinity,
+      ...hasLargeValues ? SMALL_SIZES : LARGE_SIZES,
+    };
     const logStorage: LogStorage = storage === "file" ? "log" : hasJournal ? "journal" : "none";
     const { hasExpiry, hasArchive } = settings;
     const options = { network, id, nodes, replicaSets, datastore, logStorage, sizes, hasArchive, tickMs, hasExpiry };

@@ -58,7 +58,8 @@ const NULL = encode("null");
 
 export function toClientCommand(command: Command): ClientCommand {
   const keys = [{ database: 0, key: command.key }];
-  const bytes = encode(JSON.stringify(command));
+  // As with Redis, a SET is its own effect.
+  const bytes = encode(JSON.stringify(command).replace(/^\{"name":"set"/, '{"type":"set"'));
   return {
     kind: commandKinds[command.name] ?? CommandKind.Write,
     bytes,
@@ -69,6 +70,9 @@ export function toClientCommand(command: Command): ClientCommand {
     awaited: command.name === "blpop" ? keys : [],
     watched: command.name === "exec" ? { keys, since: command.since, changedReply: NULL } : undefined,
   };
+}
+function commandIn(bytes: Uint8Array, start: number, end: number): Command {
+  return JSON.parse(decode(bytes, start, end).replace(/^\{"type"/, '{"name"')) as Command;
 }
 /** The reply to `watch`, and to a command that was cancelled, is empty. */
 export function readReply(reply: Uint8Array): Reply {
@@ -135,7 +139,7 @@ function nextId(stream: Value | undefined, min: number): number {
 
 /** The keys that a command may change. */
 export function keysOf({ bytes, start, end }: ClientCommand): readonly string[] {
-  const command = JSON.parse(decode(bytes, start, end)) as Command;
+  const command = commandIn(bytes, start, end);
   return "other" in command ? [command.key, command.other] : [command.key];
 }
 
@@ -144,7 +148,7 @@ export function evaluate(
   data: Data,
   { bytes, start, end, kind }: ClientCommand,
 ): { reply: Uint8Array | undefined; effects: readonly Effect[] } {
-  const command = JSON.parse(decode(bytes, start, end)) as Command;
+  const command = commandIn(bytes, start, end);
   if (command.name === "exists") return { reply: encode(data.has(command.key) ? ":1" : ":0"), effects: [] };
   const { reply, changes } = run(data, command);
   if (reply === null && isBlocking(kind)) return { reply: undefined, effects: [] };

@@ -201,6 +201,7 @@ export interface ExpiryParts {
 export class SimDatastore implements ReplicaDatastore, Flushable {
   /** Of a datastore that deletes expired keys by itself, as a Redis server does. */
   readonly reported: ReportedKeys | undefined;
+  readonly readAt?: ReplicaDatastore["readAt"];
   readonly #replicaSet: number;
   readonly #process: DatastoreProcess;
   readonly #stored: Stored;
@@ -223,6 +224,8 @@ export class SimDatastore implements ReplicaDatastore, Flushable {
     this.#stored = process.storedOf(replicaSet);
     this.#storage = storage;
     this.#tick = tick;
+    if (expiry !== undefined || process.later !== undefined) return;
+    this.readAt = (command) => Reply.of(evaluate(this.#stored.data, copyCommand(command)).reply!);
   }
   get canRefuse(): boolean {
     return this.#process.hasMemoryLimit;
@@ -319,6 +322,9 @@ export class SimDatastore implements ReplicaDatastore, Flushable {
       const { reply, effects } = run();
       const logged = new EffectList();
       if (reply !== undefined) this.reported?.takeUnlogged(logged);
+      const [only, ...others] = effects;
+      logged.isCommand = logged.isEmpty && only !== undefined && others.length === 0 &&
+        decode(only.bytes) === decode(owned.bytes);
       for (const effect of effects) logged.add(effect);
       this.reported?.noteDerived(effects);
       task.executed(reply && Reply.of(reply), logged);
@@ -350,7 +356,8 @@ export class SimDatastore implements ReplicaDatastore, Flushable {
     const answer = () => {
       const isRefused = this.#process.state === "full" && effects.some(addsData);
       const missing = isRefused ? [] : run();
-      if (!isRefused) this.reported?.applied(Reply.of(encode(JSON.stringify(missing))));
+      if (isRefused) this.reported?.refused();
+      else this.reported?.applied(Reply.of(encode(JSON.stringify(missing))));
       task.applied(isRefused);
     };
     this.#write(task, (journal) => journal.addEffects(list), answer, run);

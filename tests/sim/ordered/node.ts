@@ -166,7 +166,8 @@ export class SimNode implements Process<Packet> {
       },
       onFailure: () => done(undefined),
     };
-    const submitBatched = () => this.runningLogs.submitBatched(replicaSet, clientCommand, level, sink, 0);
+    const repeatable = { ...clientCommand, isRepeatable: clientCommand.kind === CommandKind.Read };
+    const submitBatched = () => this.runningLogs.submitBatched(replicaSet, repeatable, level, sink, 0);
     const isLocalRead = clientCommand.kind === CommandKind.Read && level === Consistency.One;
     if (!isLocalRead && clientCommand.kind <= CommandKind.Write && clientCommand.watched === undefined) {
       return void submitBatched();

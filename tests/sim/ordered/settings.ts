@@ -50,6 +50,8 @@ export interface Settings {
   readonly hasSlowCommands: boolean;
   /** Nodes are busy: what happens within 2 ms is one tick, at whose end all messages leave. */
   readonly hasLongTicks: boolean;
+  /** A few requests from one node move the primary there. */
+  readonly hasMovingPrimaries?: boolean;
 }
 
 /** Every seed chooses its own settings. */
@@ -81,6 +83,7 @@ export function settingsOf(seed: number): Settings {
     hasResets: false,
     hasSlowCommands: storage === "datastore" && seed % 5 < 2,
     hasLongTicks: seed % 7 === 0,
+    hasMovingPrimaries: seed % 11 < 3,
   };
   if (seed % 4 !== 1) return settings;
   const own = settings.faults === "one-pair" ? "processes" : settings.faults;
@@ -117,6 +120,7 @@ export function describe(settings: Settings): string {
     settings.hasLargeValues && "large values",
     settings.hasSlowCommands && "slow commands",
     settings.hasLongTicks && "long ticks",
+    settings.hasMovingPrimaries === true && "moving primaries",
   ];
   return details.filter((detail) => detail !== false).join(", ");
 }

@@ -262,6 +262,7 @@ const ours: readonly Row[] = [
     invalid: ["-1", "65535", "x"],
     with: ["redis_cluster: true"],
   },
+  { key: "sentinel_spread", valid: [own("true"), own("false")], invalid: ["maybe"] },
   { key: "sentinel_masters", valid: [own("cache"), ["[cache, sessions]", "cache sessions"]], invalid: ["''"] },
   {
     key: "listen_tls",
@@ -362,6 +363,12 @@ const ours: readonly Row[] = [
     invalid: ["pubsub 32mb 8mb", "pubsub 32mb 8mb -1", "pubsub x 0 0", "slave 0 0 0", "32mb", "''"],
   },
   { key: "max_link_pending", default: "65536", valid: [own("1"), own("16777216")], invalid: [...notIntegers, "0"] },
+  {
+    key: "worker_tokens",
+    with: ["enable_gossip: true", "dyn_listen: 127.0.0.1:8101", 'tokens: "5,7"'],
+    valid: [['["5,7"]', "5,7"], ['"7,5"', "7,5"]],
+    invalid: ["[5, 7]", '["5,5"]', "-1", "4294967296", "''"],
+  },
   {
     key: "adopt_data",
     valid: [own("0123456789abcdef"), own("1234567890123456")],

@@ -34,6 +34,13 @@ Deno.test("workerConf() derives the workers of the seeds for a node without work
   assertEquals(workerConf(machine, 1).dynSeeds.map(({ port }) => port), [8201, 8202]);
 });
 
+Deno.test("workerConf() takes worker_tokens, and leaves the tokens of its rack to gossip", { ignore }, () => {
+  const seeds = `[${other}, 10.0.0.3:8201:localrack:localdc:9]`;
+  const machine = confOf({ workers: 2, enable_gossip: true, worker_tokens: '[0, "5,7"]', dyn_seeds: seeds });
+  const { tokens, dynSeeds } = workerConf(machine, 2);
+  assertEquals([tokens, dynSeeds.map(({ tokens }) => tokens)], [[5, 7], [[0], [2 ** 31], []]]);
+});
+
 Deno.test("workers: auto is the number of cores", { ignore }, () => {
   assertEquals(confOf({ workers: "auto" }).workers, Math.min(navigator.hardwareConcurrency, 128));
 });
@@ -45,6 +52,10 @@ Deno.test("parseConf() refuses what doesn't work with workers", { ignore }, () =
     [{ workers: 1, dyn_seeds: other, dyn_seed_provider: "dns_provider" }, "dyn_seeds: a node with workers requires"],
     [{ listen: "/run/d.sock" }, "workers: requires a TCP port for clients"],
     [{ hash: "crc32" }, "workers: requires a hash that uses the whole ring"],
+    [{ worker_tokens: "[0, 5]" }, "worker_tokens: requires enable_gossip"],
+    [{ enable_gossip: true, worker_tokens: "[0]" }, "expected one entry for each worker, 2 in all, got 1"],
+    [{ enable_gossip: true, worker_tokens: "[5, 0]" }, "expected the value of tokens as the first entry, got 5"],
+    [{ enable_gossip: true, worker_tokens: '[0, "5,0"]' }, "expected each token once, got 0 twice"],
     [{ servers: "a:1" }, "servers: expected 2 entries, one for each worker, got 1"],
     [{ servers: "[a:1, a:1]" }, "servers: expected a server of its own for each worker, got a:1"],
     [{ servers: "[a:1, embedded]" }, "servers: expected one entry, got 2"],

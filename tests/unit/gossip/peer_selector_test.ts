@@ -83,3 +83,9 @@ Deno.test("PeerSelector.probeSuspects() sends to at most three suspects", () => 
   selector.probeSuspects(peers(9, { suspect: peers(9).live }), () => message);
   assertEquals(new Set(takeSent()).size, 3);
 });
+
+Deno.test("PeerSelector.gossip() also sends to a seed that is unknown, although all live peers are seeds", () => {
+  const { selector, takeSent } = setUp();
+  selector.gossip(peers(1), ["n0", "other"], message);
+  assertEquals(takeSent(), ["n0", "other"]);
+});

@@ -1,4 +1,5 @@
 import { assertEquals } from "@std/assert";
+import { OWN_TOKENS } from "../../../core/ring/worker_tokens.ts";
 import { findContradictions, type RackClaim } from "../../../gossip/rack_workers.ts";
 import { simNode } from "../../support/sim_gossip.ts";
 
@@ -17,6 +18,7 @@ function leftOut(...claims: RackClaim[]): number[] {
 Deno.test("findContradictions() leaves out a later node that expects other workers in its rack", () => {
   assertEquals(leftOut(claim(1, "a"), claim(2, "b"), claim(3, "a"), claim(4, undefined)), [2, 4]);
   assertEquals(leftOut(claim(1, undefined), claim(2, "b")), [2]);
+  assertEquals(leftOut(claim(1, OWN_TOKENS), claim(2, "a"), claim(3, OWN_TOKENS), claim(4, "b")), [4]);
   assertEquals(leftOut(claim(1, "a"), claim(2, "b", {}, "other"), claim(0, undefined)), []);
   assertEquals(leftOut(claim(1, "a", { isJoining: true }), claim(2, "b")), [1]);
 });

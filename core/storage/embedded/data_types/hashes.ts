@@ -129,6 +129,12 @@ export class Hashes implements Collection, ValueType, ExpiringFields {
     this.#setTimes(id, this.#times.removeFirst(times, fields.length), before);
     return fields;
   }
+  removeIfExpired(id: number, now: number, fields: readonly Uint8Array[]): Uint8Array[] {
+    return fields.filter((field) => {
+      const expiresAt = this.expiryOf(id, field);
+      return expiresAt !== 0 && expiresAt < now && this.delete(id, field);
+    });
+  }
   hide(id: number, now: number): void {
     this.#hidingKey = id;
     this.#hiddenBefore = now;

@@ -309,9 +309,9 @@ export class DataFile {
     }
   }
 
-  /** Before the engine stops: what was written survives a power failure. */
-  finish(): void {
-    this.#last.keys = this.countKeys();
+  /** Before the engine stops: what was written survives a power failure. A file without changes keeps its bytes. */
+  finish(hasChanged: boolean): void {
+    if (hasChanged) this.#last.keys = this.countKeys();
     this.#last.writeHeader();
   }
   /** Closes the files without writing the changes that wait. */

@@ -37,6 +37,7 @@ export class EngineFile {
   readonly #changes: ChangeBuffer;
   readonly #compaction: Compaction;
   readonly #logger: Logger;
+  #loadedBytes = 0;
   /** Reads values that were only in the file. */
   #stateReader: ChangeReader | undefined;
 
@@ -108,6 +109,7 @@ export class EngineFile {
   /** Fills the engine. Throws if the file is damaged. */
   load(): void {
     this.#fill();
+    this.#loadedBytes = this.bytes;
     if (this.logs.takeDoubtfulVotes()) {
       this.#logger.notice(
         "{file} may lack its last writes: the node didn't stop in order, or was of an earlier version. It has no vote " +
@@ -116,8 +118,8 @@ export class EngineFile {
       );
     }
     this.logs.setDurable(this.synchronous === "full");
-    // An earlier version may have stopped before it had written the beginning of the last segment.
-    if (this.#data.firstNumber < this.#data.lastNumber) this.#recordNode();
+    // An earlier version may have stopped before it had written the beginning of the last segment. It has no map.
+    if (this.#data.firstNumber < this.#data.lastNumber && this.logs.map.length === 0) this.#recordNode();
     try {
       this.#data.commit();
     } catch {
@@ -189,6 +191,7 @@ export class EngineFile {
   // ---- Ticks
   /** Writes the changes of the tick. If it throws, they wait, and are written with the next ones. */
   commit(): void {
+    if (this.hasChanges) this.logs.use();
     this.#data.commit();
     if (!this.#data.isFull) return;
     try {
@@ -208,6 +211,7 @@ export class EngineFile {
   }
   /** Replaces all segments as soon as possible, whatever that gains. */
   compact(): void {
+    this.logs.use();
     this.#data.commit();
     this.#compaction.start(true);
   }
@@ -225,6 +229,6 @@ export class EngineFile {
       this.logs.setDurable(true);
       this.#data.commit();
     }
-    this.#data.finish();
+    this.#data.finish(this.bytes !== this.#loadedBytes);
   }
 }

@@ -72,6 +72,8 @@ export class StoredLogs {
   /** Number of entries in each segment of the file, by its slot. */
   readonly #live = new Int32Array(256);
   #isDurable = false;
+  /** Something has changed since the start. Until then, the file stays as it is: the node may still refuse it. */
+  #isInUse = false;
 
   constructor(changes: NodeChanges, file: DataFile) {
     this.#changes = changes;
@@ -105,29 +107,43 @@ export class StoredLogs {
   }
 
   saveState(replicaSet: number, state: ReplicaState): void {
+    const log = this.#logs.get(replicaSet);
+    // Others rely on the keys that a log begins with. Without its first state, the replica would seem to have none.
+    if (log === undefined) this.#file.flushTick();
+    this.create(replicaSet, log?.after ?? 0, this.#encode(state));
+  }
+  #encode(state: ReplicaState): Uint8Array {
     const out = this.#out;
     out.clear();
     stateCodec.write(state, out);
     durability.write(this.#isDurable, out);
-    const log = this.#logs.get(replicaSet);
-    // Others rely on the keys that a log begins with. Without its first state, the replica would seem to have none.
-    if (log === undefined) this.#file.flushTick();
-    this.create(replicaSet, log?.after ?? 0, out.bytes.subarray(0, out.length));
+    return out.bytes.subarray(0, out.length);
   }
   /** To be called once, when the file has been read. Returns false if no replica has lost its vote. */
   takeDoubtfulVotes(): boolean {
     const doubtful = this.#states().filter(({ isDurable }) => !isDurable);
-    for (const { replicaSet, state } of doubtful) this.saveState(replicaSet, { ...state, ...WITHOUT_VOTE });
+    for (const { replicaSet, state } of doubtful) {
+      this.restoreState(replicaSet, 0, this.#encode({ ...state, ...WITHOUT_VOTE }));
+    }
     return doubtful.some(({ state }) => state.canVote);
   }
   /** Says whether all that replicas tell others is on the disk from now on. The change is flushed with this tick. */
   setDurable(isDurable: boolean): void {
     this.#isDurable = isDurable;
+    if (!this.#isInUse) return;
     for (const stored of this.#states()) {
       if (stored.isDurable === isDurable) continue;
       this.saveState(stored.replicaSet, stored.state);
       this.#file.flushTick();
     }
+  }
+  /** To be called before changes are committed. */
+  use(): void {
+    if (this.#isInUse) return;
+    this.#isInUse = true;
+    this.setDurable(this.#isDurable);
+    // This tick may have replaced a durable state already.
+    if (this.replicaSets.length > 0) this.#file.flushTick();
   }
   #states() {
     return this.replicaSets.map((replicaSet) => ({ replicaSet, ...readState(this.#logs.get(replicaSet)!.state) }));

@@ -31,7 +31,12 @@ export abstract class EngineLogs implements EmbeddedReplicas {
     this.storedLogs = logs?.replicaSets ?? [];
     this.mapStore = logs && {
       read: () => Promise.resolve(logs.map),
-      write: (map) => void (logs.map = map),
+      // It is flushed at the end of the tick, before any message leaves.
+      write(map) {
+        logs.map = map;
+        return Promise.resolve(true);
+      },
+      isDurable: true,
       erase: () => {
         this.deleteLogs();
         logs.map = NO_BYTES;

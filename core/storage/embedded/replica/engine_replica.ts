@@ -14,7 +14,7 @@ import type {
   ReplicaState,
   StoredReplica,
 } from "../../../effects/replica_datastore.ts";
-import { type KeyFilter, SequentialReplica } from "../../../effects/sequential_replica.ts";
+import { SequentialReplica } from "../../../effects/sequential_replica.ts";
 import { encodeLatin1 } from "../../../lib/bytes.ts";
 import type { Dataset } from "../dataset.ts";
 import type { ReplicaHost } from "../embedded_datastore.ts";
@@ -93,19 +93,19 @@ export abstract class EngineReplica extends SequentialReplica implements Replica
     task.copied(...result);
   }
 
-  protected clearNow(task: ApplyTask, isIncluded?: KeyFilter): void {
+  protected clearNow(task: ApplyTask): void {
     try {
-      this.removeKeys(this.#parts.engine.datasets, isIncluded);
+      this.removeKeys(this.#parts.engine.datasets);
     } catch (error) {
       return this.#fail(error, task);
     }
     task.applied(false);
   }
 
-  protected removeKeys(databases: readonly Dataset[], isIncluded?: KeyFilter): void {
+  protected removeKeys(databases: readonly Dataset[]): void {
     const { engine, executor } = this.#parts;
     executor.changedAll?.();
-    if (this.#range.isWhole && isIncluded === undefined) {
+    if (this.#range.isWhole) {
       if (databases.length === engine.datasets.length) engine.clear();
       else for (const { keyspace } of databases) keyspace.clear();
       return;
@@ -113,7 +113,7 @@ export abstract class EngineReplica extends SequentialReplica implements Replica
     for (const { keyspace } of databases) {
       keyspace.scanIds(0, Infinity, (id) => {
         const key = keyspace.records.nameOf(id);
-        if (this.#range.owns(key) && isIncluded?.(key) !== false) keyspace.remove(id);
+        if (this.#range.owns(key)) keyspace.remove(id);
       });
     }
   }

@@ -17,6 +17,7 @@ import { Reply, ReplyKind } from "../../../../core/reply.ts";
 import { Access, KeyList, type Request } from "../../../../core/request.ts";
 import type { DatastoreStats } from "../../../../core/stats/upstream_stats.ts";
 import type { Executor, WriteRecorder } from "../../../../core/storage/embedded/embedded_datastore.ts";
+import { ComingKeys } from "../../../../core/storage/embedded/coming_keys.ts";
 import type { Engine } from "../../../../core/storage/embedded/engine.ts";
 import { ExpiryMode } from "../../../../core/storage/embedded/expiry.ts";
 import { copyOf } from "./key_copies.ts";
@@ -29,6 +30,13 @@ import { databasesRefusal, flushedBy, parseLogged } from "../../effects/replica_
 const PAUSE_MS = 6_000;
 /** A script that took less than this so often is expected to do so again, ms. */
 const QUICK_MS = 50;
+
+/** All replicas use it, one after the other. */
+const comingKeys = new ComingKeys();
+const addComingKey = (_database: number, bytes: Uint8Array, start: number, end: number) =>
+  comingKeys.add(bytes, start, end);
+
+const noTask: ExecuteTask = { executed() {}, failed() {} };
 
 export interface ReplicaParts {
   readonly engine: Engine;
@@ -167,6 +175,7 @@ export class EmbeddedReplica extends EngineReplica {
     if (effects.isOwnEffect(request)) {
       this.#run(request);
       if (this.#reply.kind === ReplyKind.Error) return;
+      this.#effects.isCommand = this.#effects.isEmpty;
       effects.writeOwnEffect(request, this.#effects.out);
       return this.#effects.added();
     }
@@ -247,6 +256,15 @@ export class EmbeddedReplica extends EngineReplica {
     task.executed(this.#reply, this.#effects);
   }
 
+  readAt(command: ClientCommand, wallMs: number): Reply | undefined {
+    if (!this.isIdle) return undefined;
+    const { expiry } = this.#parts.engine;
+    expiry.stopAt(wallMs);
+    this.readNow(command, noTask);
+    expiry.stopAt(undefined);
+    return this.#reply;
+  }
+
   // ---- Effects and keys
   protected applyNow(effects: EffectList, task: ApplyTask): void {
     const { engine: { expiry, isFull }, executor } = this.#parts;
@@ -255,6 +273,7 @@ export class EmbeddedReplica extends EngineReplica {
     executor.refusesLaterWrites = false;
     try {
       if (isFull && this.#refuses(effects)) return task.applied(true);
+      this.#prefetch(effects);
       effects.rewind();
       while (effects.next()) this.#apply(parseLogged(this.#parser, effects, 0));
     } finally {
@@ -262,6 +281,12 @@ export class EmbeddedReplica extends EngineReplica {
       executor.refusesLaterWrites = refusesLaterWrites;
     }
     task.applied(false);
+  }
+  #prefetch(effects: EffectList): void {
+    const { engine } = this.#parts;
+    effects.rewind();
+    while (!comingKeys.isFull && effects.next()) effects.forEachKey(addComingKey);
+    comingKeys.prefetch(engine.dataset(effects.database < engine.databases ? effects.database : 0));
   }
   #apply(request: Request): void {
     if (this.#flush(request)) return;

@@ -33,7 +33,7 @@ function waits(text: string, { level = Consistency.One, nodes = 1, hasLogs = tru
   const topology = buildTopology(1, locations[0]!, locations.slice(1));
   const replicas = topology.nodes.map(({ name }) => ({ name, up: true, send() {} }));
   const logs = hasLogs ? topology.replicaSets.replicaSets.map(({ id }) => id) : [];
-  const cluster = createClusterView(topology, replicas, protocol, replyMemory(), logs);
+  const cluster = createClusterView(topology, replicas, protocol, replyMemory(), { ids: logs });
   const planner = new Planner(protocol, new Partitioner(hashByName.murmur), { read: level, write: level });
   const order = new RequestOrder(protocol);
   const replies = new ReplyQueue(new CollectedOutput(), { onSpace() {} }, queueParts(protocol));

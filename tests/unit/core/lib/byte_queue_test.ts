@@ -23,3 +23,14 @@ Deno.test("ByteQueue.removeTo() refuses positions that aren't in the queue", () 
   assertThrows(() => queue.removeTo(1), Error, "invariant violated");
   assertThrows(() => queue.removeTo(4), Error, "invariant violated");
 });
+
+Deno.test("ByteQueue gives up large memory when it is empty, and takes it back for the next large content", () => {
+  const queue = new ByteQueue();
+  queue.out.copy(new Uint8Array(1_000_000));
+  const { bytes } = queue.out;
+  queue.removeTo(queue.end);
+  queue.out.ascii("small");
+  assertEquals(queue.out.bytes.length, 256);
+  queue.out.copy(new Uint8Array(100_000));
+  assertEquals([queue.out.bytes === bytes, queue.length, bytes[0]], [true, 100_005, "s".charCodeAt(0)]);
+});

@@ -138,8 +138,8 @@ Deno.test("LogLink divides what is sent in a tick between messages, so that the 
   }
   const parser = new DnodeCodec().createParser();
   const first = parser.parse(received, 0, count);
-  assertEquals([parser.envelope.payloadBytes, received[first + 2 * message.length + 1]], [
-    2 * (message.length + 1),
-    50,
+  assertEquals([parser.envelope.payloadBytes, received[first + message.length]], [
+    message.length + 1,
+    49,
   ]);
 });

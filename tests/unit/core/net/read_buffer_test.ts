@@ -88,6 +88,20 @@ Deno.test("ReadBuffer.fill() grows with the bytes that arrive, not with the anno
   assertEquals(budget.usedBytes, 0);
 });
 
+Deno.test("ReadBuffer.fill() makes room at once for up to four times the last large frame", async () => {
+  for (const [announced, isTrusted] of [[60 * USUAL, true], [200 * USUAL, false]] as const) {
+    const { input, connection, far } = await setUp();
+    await writeAll(far, new Uint8Array(16 * USUAL));
+    await fillTo(input, connection, 16 * USUAL, 16 * USUAL);
+    consume(input);
+    for (let i = 1; i <= 2; i++) {
+      await writeAll(far, new Uint8Array(10));
+      await fillTo(input, connection, 10 * i, i === 1 ? 0 : announced);
+    }
+    assertEquals(input.bytes.length >= announced, isTrusted);
+  }
+});
+
 Deno.test("ReadBuffer.fill() with trusted lengths makes room for the announced length", async () => {
   const { connection, far, budget } = await setUp();
   const input = new ReadBuffer(SMALL, USUAL, budget, true);

@@ -18,3 +18,11 @@ Deno.test("CopyPace slows down while clients wait longer than before the copy, t
   pace.adapt(26_000, now + 5000);
   assertEquals(pace.rate, 1500);
 });
+
+Deno.test("CopyPace reaches its rate although each part takes time to read, and saves nothing up for later", () => {
+  const pace = new CopyPace(1000);
+  let now = 0;
+  for (let part = 0; part < 100; part++) now += pace.delayAfter(50, now) + 30;
+  assertEquals(now, 5030);
+  assertEquals(pace.delayAfter(1000, now + 60_000), 900);
+});

@@ -3,7 +3,8 @@ import { AdminError } from "../../../../../conf/cli/shared/admin_client.ts";
 import { FlagError } from "../../../../../conf/cli/shared/getopt.ts";
 import { changeOf } from "../../../../../conf/cli/ring/command.ts";
 import { type Change, planChange } from "../../../../../conf/cli/ring/plan.ts";
-import { describePlan } from "../../../../../conf/cli/ring/plan_text.ts";
+import { describeRemoval, planRemoval } from "../../../../../conf/cli/ring/removal.ts";
+import { describePlan, findShortages } from "../../../../../conf/cli/ring/plan_text.ts";
 import { changeSeeds } from "../../../../../conf/cli/ring/seeds_file.ts";
 import type { RingBody, RingNode, TopologyBody } from "../../../../../core/admin_bodies.ts";
 
@@ -20,24 +21,43 @@ function topologyOf(racks: Record<string, readonly number[]>, changed: Partial<R
 const stepsOf = (topology: TopologyBody, change: Change) =>
   planChange(topology, change).steps.map(({ leaving, joining, after }) => [leaving, joining, after.get(joining!)]);
 
-Deno.test("planChange() keeps the ranges of a rack with workers", () => {
-  const withWorkers = (racks: Record<string, readonly number[]>) => {
-    const topology = topologyOf(racks, { worker: 1 });
-    const nodes = topology.datacenters[0]!.racks[0]!.nodes as RingNode[];
-    nodes.push({ ...nodes[0]!, port: 2, worker: 2, tokens: ["77"] });
-    return topology;
-  };
-  const three = withWorkers({ a: [100], b: [0], c: [0] });
-  assertEquals(stepsOf(three, { type: "replace", leaving: "a0:1", joining: "x:1" }), [["a0:1", "x:1", [100]]]);
-  assertEquals(stepsOf(three, { type: "remove", leaving: "a0:1" }), [["a0:1", undefined, undefined]]);
-  assertEquals(stepsOf(three, { type: "add", rack: "d", joining: "x:1" }), [[undefined, "x:1", [0]]]);
-  const problem = "the ranges of a can't change";
-  assertThrows(() => planChange(three, { type: "add", rack: "a", joining: "x:1" }), AdminError, problem);
-  assertThrows(
-    () => planChange(withWorkers({ a: [100, 0] }), { type: "remove", leaving: "a1:1" }),
-    AdminError,
-    problem,
-  );
+/** The first machine has a second worker, with the other half of the ring. */
+function withWorkers(racks: Record<string, readonly number[]>): TopologyBody {
+  const topology = topologyOf(racks, { worker: 1 });
+  const nodes = topology.datacenters[0]!.racks[0]!.nodes as RingNode[];
+  nodes.push({ ...nodes[0]!, port: 2, worker: 2, tokens: [`${2 ** 31}`] });
+  return topology;
+}
+const withGossip = { gossip: true, size: null } as RingBody;
+
+Deno.test("describePlan() gives each worker of a new machine its share, and names the tokens of the others", () => {
+  const plan = planChange(withWorkers({ a: [0] }), { type: "add", rack: "a", joining: "x:1" });
+  assertEquals(describePlan(plan, withGossip).slice(-8), [
+    "  rack: a",
+    "  tokens: 3221225472",
+    "  workers: 2",
+    '  worker_tokens: ["3221225472", "1073741824"]',
+    "",
+    "Before you change the dyn_seeds of a0:1, make sure that it has:",
+    '  worker_tokens: ["0", "2147483648"]',
+    "Then dc/a has 50.00% at a0:1, 50.00% at x:1.",
+  ]);
+});
+
+Deno.test("planChange() lets workers leave before their machine restarts without them", () => {
+  const { steps } = planChange(withWorkers({ a: [0] }), { type: "workers", node: "a0:1", workers: 1 });
+  assertEquals(steps.map(({ retired, joining, after }) => [retired, joining, [...after]]), [
+    [["a0:2"], undefined, [["a0:1", [0]]]],
+    [undefined, "a0:1", [["a0:1", [0]]]],
+  ]);
+});
+
+Deno.test("planChange() replaces all workers of a machine, and refuses an address that a worker has", () => {
+  const three = withWorkers({ a: [0], b: [0], c: [0] });
+  const [step] = planChange(three, { type: "replace", leaving: "a0:1", joining: "x:1" }).steps;
+  assertEquals([...step!.after], [["x:1", [0]], ["x:2", [2 ** 31]]]);
+  const add = { type: "add", rack: "a", joining: "b0:0" } as const;
+  assertThrows(() => planChange(three, add), AdminError, "a worker needs the address b0:1");
 });
 
 Deno.test("planChange() stops a node of the ring only if a majority is left, or if it is down", () => {
@@ -85,9 +105,61 @@ Deno.test("planChange() refuses what is impossible now", () => {
   refuses({ ...topologyOf(two), notices }, remove("b0:1"), "another change is in progress: it moves");
 });
 
+const gossiping: RingBody = {
+  ...{ self: "b0:1", gossip: true, seed_provider: "simple_provider", seed_file: null, problem: null },
+  size: { keys: 1000, bytes: 4 * 2 ** 20 },
+};
+
+Deno.test("findShortages() names a node whose memory can't take the keys that it gets", () => {
+  const plan = planChange(topologyOf({ a: [0, 2 ** 31] }), { type: "remove", leaving: "a1:1" });
+  assertEquals(findShortages(plan, { ...gossiping, room: { "a0:1": 3 * 2 ** 20, "a1:1": 0 } }), []);
+  assertEquals(findShortages(plan, { ...gossiping, room: { "a0:1": 2 ** 20 } }), [
+    "a0:1 gets at least 2.00 MB, and has 1.00 MB left below maxmemory",
+  ]);
+});
+
+Deno.test("planChange() adds a datacenter only if it is named as a new one", () => {
+  const topology = topologyOf({ a: [0] });
+  const add = (rack: string, datacenter?: string) =>
+    planChange(topology, { type: "add", rack, joining: "x:1", ...datacenter && { datacenter } });
+  assertEquals(describePlan(add("r", "west"), gossiping).at(-1), "Then west/r has 100.00% at x:1.");
+  assertThrows(() => add("west/r"), AdminError, "expected one of dc/a");
+  assertThrows(() => add("r", "dc"), AdminError, "dc exists");
+  assertThrows(() => add("r", "a b"), AdminError, "expected a name without spaces");
+});
+
+Deno.test("planRemoval() says what the nodes that are down may have alone", () => {
+  const down = { state: "DOWN" };
+  const lossesOf = (topology: TopologyBody, name?: string) => planRemoval(topology, name).losses;
+  assertEquals(lossesOf(topologyOf({ a: [0], b: [0] }, down)), []);
+  assertEquals(lossesOf(topologyOf({ a: [0, 5] }, down)), ["dc: the keys that only the nodes that are down have"]);
+  const three = topologyOf({ a: [0], b: [0], c: [0] }, down);
+  Object.assign(three.datacenters[0]!.racks[1]!.nodes[0]!, down);
+  assertEquals(describeRemoval(planRemoval(three, undefined), gossiping), [
+    "This may LOSE:",
+    "  dc: the latest writes, if only the nodes that are down had them",
+    "Request these paths on a stats port, and wait until the nodes are out of the ring:",
+    "  /ring/remove/a0:1?lose_keys=true",
+    "  /ring/remove/b0:1?lose_keys=true",
+  ]);
+  const [lost, west] = [topologyOf({ a: [0] }, down), topologyOf({ w: [0] })];
+  const both = { ...lost, datacenters: [...lost.datacenters, { ...west.datacenters[0]!, name: "west" }] };
+  assertEquals(lossesOf(both, "dc"), ["dc: the writes that no other datacenter has got"]);
+  assertThrows(() => lossesOf(both, "west"), AdminError, "a0:1 is DOWN; start it, or remove it first");
+  assertThrows(() => lossesOf(both, "east"), AdminError, "expected one of dc, west");
+  assertThrows(() => lossesOf(west, "dc"), AdminError, "dc is the last datacenter");
+  assertThrows(() => lossesOf(west), AdminError, "no node is down");
+});
+
 Deno.test("changeOf() demands the flags of the change, and no other", () => {
   const node = { kind: "tcp", host: "a", port: 1 } as const;
   assertEquals(changeOf({ operands: ["plan", "remove"], node }), { type: "remove", leaving: "a:1" });
+  assertEquals(changeOf({ operands: ["plan", "remove"], down: true }), { type: "removeAll", datacenter: undefined });
+  assertThrows(
+    () => changeOf({ operands: ["plan", "remove"], node, down: true }),
+    FlagError,
+    "--node, or --datacenter",
+  );
   assertThrows(() => changeOf({ operands: ["plan", "add"], rack: "a" }), FlagError, "expected --new and --rack");
   assertThrows(() => changeOf({ operands: ["plan", "rebalance"], rack: "a", node }), FlagError, "and no other");
   assertThrows(() => changeOf({ operands: ["apply", "add"] }), FlagError, "expected plan with add");

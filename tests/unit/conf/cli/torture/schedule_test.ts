@@ -1,7 +1,13 @@
 import { assert, assertEquals } from "@std/assert";
 import { SeededRandom } from "../../../../../core/system/random.ts";
 import { describeFault } from "../../../../../conf/cli/torture/describe_fault.ts";
-import { destroysData, type Fault, keepingData, planFaults } from "../../../../../conf/cli/torture/schedule.ts";
+import {
+  destroysData,
+  type Fault,
+  isExclusive,
+  keepingData,
+  planFaults,
+} from "../../../../../conf/cli/torture/schedule.ts";
 
 const datacenters = [[0, 1, 2], [3, 4, 5]];
 const names = datacenters.flatMap((_, i) => [1, 2, 3].map((rack) => `dc${i + 1} rack${rack}`));
@@ -32,7 +38,7 @@ Deno.test("planFaults() fails one node of a datacenter at a time, or all, and en
         assert(fault.kind !== "kill" || !fault.deletesData || fault.nodes.length === 1);
       }
     });
-    assert(network!.every(({ fault }) => !("nodes" in fault)));
+    assert(network!.every(({ fault }) => isExclusive(fault) || !("nodes" in fault)));
     assert(plan(seed, 60_000, false).flat().every(({ fault }) => fault.kind !== "freeze"));
   }
 });
@@ -40,7 +46,11 @@ Deno.test("planFaults() fails one node of a datacenter at a time, or all, and en
 Deno.test("planFaults() has each kind of fault within two minutes", () => {
   for (let seed = 0; seed < 20; seed++) {
     const kinds = new Set(plan(seed, 120_000).flat().map(({ fault }) => fault.kind));
-    assertEquals([...kinds].sort(), ["cut", "freeze", "kill", "power", "refuse", "restart", "slow"], `seed ${seed}`);
+    assertEquals(
+      [...kinds].sort(),
+      ["blackout", "cut", "freeze", "kill", "power", "refuse", "restart", "ring", "slow"],
+      `seed ${seed}`,
+    );
   }
 });
 

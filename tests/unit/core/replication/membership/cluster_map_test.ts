@@ -25,20 +25,13 @@ const map = withMembers(emptyMap({ ...own, id: "0123456789abcdef" }), [a, b, c])
 Deno.test("readMap() reads the map of 0.4.0, skips fields of later versions, and refuses another format", () => {
   const text = '{"format":1,"cluster":"00000000000000ff","node":{"datacenter":"dc","rack":"r1","tokens":[0],' +
     '"id":"0123456789abcdef","address":"a:1","hashing":"murmur"},"members":[{"datacenter":"dc","rack":"r1",' +
-    '"tokens":[0],"name":"a","host":"a","port":1}],"removed":[{"datacenter":"dc","rack":"r2","tokens":[0]}],' +
+    '"tokens":[0],"name":"a","host":"a","port":1}],' +
     '"settings":[{"name":"hz","value":"5","at":7,"overrides":["e3b0c442"]}],"users":"deleted 7 eve\\n"}';
   assertEquals(writeMap(readMap(encode(text))!), encode(text));
   assertEquals(readMap(encode(text.replace('"cluster"', '"ranges":[],"cluster"'))), readMap(encode(text)));
   for (const wrong of [text.replace(":1,", ":2,"), text.slice(0, -1), "[]"]) {
     assertEquals(readMap(encode(wrong)), undefined);
   }
-});
-
-Deno.test("withMembers() remembers a removed place until it returns, and a replaced node isn't one", () => {
-  const removed = withMembers(map, [a, b]);
-  assertEquals(removed.removed.map(({ rack }) => rack), ["r3"]);
-  assertEquals(withMembers(removed, [a, b, c]).removed, []);
-  assertEquals(withMembers(map, [a, b, nodeOf("d", "r3")]).removed, []);
 });
 
 Deno.test("findMisfit() allows another address and further tokens, but no other place", () => {
@@ -48,11 +41,14 @@ Deno.test("findMisfit() allows another address and further tokens, but no other 
   }
 });
 
-Deno.test("seedsOf() prefers the members to the list, and keeps listed nodes that it doesn't know", () => {
+Deno.test("seedsOf() prefers the members to the list, and only contacts other nodes until they answer", () => {
   const [d, e] = [nodeOf("d", "r2"), nodeOf("e", "r5")];
   const current = withMembers(map, [a, d]);
-  const seeds = seedsOf(current, [a, c, d], [b, c, e]).map(({ host, tokens }) => `${host} ${tokens.length}`);
-  assertEquals(seeds, ["d 1", "b 0", "c 0", "e 1"]);
+  const seedsAfter = (...answered: string[]) =>
+    seedsOf(current, [a, c, d], [b, c, e], new Set(answered)).map(({ host, tokens }) => `${host} ${tokens.length}`);
+  assertEquals(seedsAfter(), ["d 1", "b 0", "c 0", "e 0"]);
+  assertEquals(seedsAfter("b:1", "e:1"), ["d 1", "b 0", "c 0", "e 1"]);
+  assertEquals(seedsOf(withMembers(map, []), [], [b, e], new Set()), [b, e]);
 });
 
 Deno.test("isOutvoted() counts only stored members, and a tie goes against the node that starts", () => {

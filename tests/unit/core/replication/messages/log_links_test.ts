@@ -2,7 +2,7 @@ import { assertEquals, assertStringIncludes } from "@std/assert";
 import { ByteWriter } from "../../../../../core/lib/bytes.ts";
 import { Tick } from "../../../../../core/system/clock.ts";
 import { type LogInput, LogLinks, type PeerLink } from "../../../../../core/replication/messages/log_links.ts";
-import { Phase } from "../../../../../core/replication/cluster/log_mode.ts";
+import { NO_MODE } from "../../../../../core/replication/membership/mode.ts";
 import { writeMessage } from "../../../../../core/replication/messages/message_codec.ts";
 import { settled } from "../../../../support/settled.ts";
 import { SimClock } from "../../../../support/sim_clock.ts";
@@ -35,10 +35,10 @@ const announcement = {
   hasAllKeys: true,
   level: 3,
   ring: 5,
-  mode: { number: 3, phase: Phase.None, ring: [] },
+  mode: { ...NO_MODE, number: 3 },
   ready: 0,
   isFresh: true,
-  handover: undefined,
+  status: undefined,
 };
 
 function createNode(location: string, startedAt = 1, datacenter = "dc") {
@@ -86,7 +86,7 @@ Deno.test("LogLinks delivers what another node sends, with its number", async ()
   const input = b.links.openInput();
   assertEquals(receive(input, handshakeOf(a.links)), undefined);
   a.links.send(peer, 77, prepare);
-  a.links.sendHeartbeat(peer, { type: "heartbeat", isDatastoreDown: false, clock: undefined });
+  a.links.sendHeartbeat(peer, { type: "heartbeat", isDatastoreDown: false, clock: undefined }, -Infinity);
   a.links.announce(announcement);
   await settled();
   assertEquals(link.sent.length, 1);
@@ -143,11 +143,11 @@ Deno.test("LogLinks replaces the connection to a node that has been silent", () 
   const peer = links.numberOf("b");
   links.setLink(peer, link);
   for (let i = 0; i < 21; i++) {
-    links.sendHeartbeat(peer, { type: "heartbeat", isDatastoreDown: false, clock: undefined });
+    links.sendHeartbeat(peer, { type: "heartbeat", isDatastoreDown: false, clock: undefined }, -Infinity);
     clock.advance(100);
   }
   assertEquals(link.resets, []);
-  links.sendHeartbeat(peer, { type: "heartbeat", isDatastoreDown: false, clock: undefined });
+  links.sendHeartbeat(peer, { type: "heartbeat", isDatastoreDown: false, clock: undefined }, -Infinity);
   assertEquals(link.resets, ["the other node was silent for 2100 ms"]);
 });
 

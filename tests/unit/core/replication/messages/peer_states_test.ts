@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import { PeerStates } from "../../../../../core/replication/messages/peer_states.ts";
 
 Deno.test("a node that has said that it will be silent counts as up until then", () => {
-  const states = new PeerStates(1000);
+  const states = new PeerStates(1000, { restsUntil: () => -Infinity });
   const isDown = (...times: number[]) => times.map((now) => states.isDown(1, now));
   states.heard(1, 0);
   assertEquals(isDown(1000, 1001), [false, true]);

@@ -42,6 +42,15 @@ Deno.test("DeletedKeys forgets keys that the log deletes or replaces", () => {
   assertEquals([wrong(), missing()], [[], []]);
 });
 
+Deno.test("DeletedKeys still knows the keys that refused effects would have replaced", () => {
+  const { keys, wrong } = test("a", "b");
+  keys.addWrong(nameOf("c"));
+  keys.sent(EffectList.of([overwrite("a")]));
+  keys.sent(EffectList.of([overwrite("b"), overwrite("c"), overwrite("other")]));
+  keys.refused();
+  assertEquals(wrong(), ["b", "c"]);
+});
+
 Deno.test("DeletedKeys finds copies of a deleted key", () => {
   const { keys, wrong, missing } = test("source");
   keys.sent(EffectList.of([copyTo("a")]));

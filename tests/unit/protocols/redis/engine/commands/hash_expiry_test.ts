@@ -88,7 +88,7 @@ Deno.test("a replica hides expired fields until the primary has logged their del
   assertEquals(replica.engine.dataset(0).keyspace.expiredKeys(10), [encode("gone")]);
 });
 
-Deno.test("a read deletes only some of many expired fields, and a write the others", () => {
+Deno.test("a command deletes only some of many expired fields, and all that it could see", () => {
   const clock = new SimClock();
   using primary = new TestReplica(clock);
   using follower = new TestReplica(clock);
@@ -98,11 +98,16 @@ Deno.test("a read deletes only some of many expired fields, and a write the othe
     assertEquals(follower.contents(), primary.contents());
     return [reply, effects.length];
   };
-  for (const key of ["h", "gone"]) run("HSETEX", key, "PX", 100, ...pairsOf(namesOf(8000)));
+  run("HSETEX", "h", "PX", 100, ...pairsOf(namesOf(22_000)));
+  run("HSETEX", "gone", "PX", 100, ...pairsOf(namesOf(4000)));
   run("HSET", "h", "stays", 1);
   clock.advance(101);
   assertEquals(run("HKEYS", "h"), ["*1\r\n$5\r\nstays\r\n", 3]);
-  assertEquals(run("HSETNX", "h", "f999", 1), [":1\r\n", 6]);
+  assertEquals(run("HSETNX", "h", "f9999", 1), [":1\r\n", 5]);
+  // Its effects need two further lookups.
+  assertEquals(run("HINCRBY", "h", "f9998", 5), [":5\r\n", 12]);
+  assertEquals(run("HDEL", "h", "f9997", "f9997", "stays"), [":1\r\n", 5]);
+  assertEquals(run("COPY", "h", "copy"), [":1\r\n", 5]);
   assertEquals(run("HLEN", "h"), [":2\r\n", 0]);
   assertEquals(run("HLEN", "gone"), [":0\r\n", 1]);
 });

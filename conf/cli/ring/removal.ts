@@ -1,0 +1,72 @@
+/** The removal of several machines at once: a whole datacenter, or all that are down after a disaster. */
+import type { RingBody, RingNode, TopologyBody } from "../../../core/admin_bodies.ts";
+import { majority } from "../../../core/consistency.ts";
+import { addressOf } from "../../../core/system/transport.ts";
+import { AdminError } from "../shared/admin_client.ts";
+import { type Rack, racksOf } from "./plan.ts";
+import { type Action, describeSeeds, removePath } from "./plan_text.ts";
+
+export interface Removal {
+  /** The addresses of the machines that leave, and of those of them that are up. */
+  readonly nodes: readonly string[];
+  readonly running: readonly string[];
+  /** Their records in a list of seeds. */
+  readonly records: readonly string[];
+  /** What may be lost; empty if nothing is. */
+  readonly losses: readonly string[];
+}
+
+/** `datacenter`: undefined for the nodes that are down. Throws an AdminError if the removal is impossible. */
+export function planRemoval(topology: TopologyBody, datacenter: string | undefined): Removal {
+  const racks = racksOf(topology);
+  const leaves = (rack: Rack, node: RingNode) =>
+    datacenter === undefined ? isDown(node) : rack.datacenter === datacenter;
+  const leaving = racks.flatMap((rack) =>
+    rack.nodes.filter((node) => leaves(rack, node)).map((node) => ({ rack, node }))
+  );
+  const datacenters = Map.groupBy(racks, (rack) => rack.datacenter);
+  if (leaving.length === 0) {
+    const known = [...datacenters.keys()].join(", ");
+    throw new AdminError(
+      datacenter === undefined ? "no node is down" : `--datacenter: expected one of ${known}, got "${datacenter}"`,
+    );
+  }
+  if (datacenters.size === 1 && datacenter !== undefined) throw new AdminError(`${datacenter} is the last datacenter`);
+  const other = racks.flatMap((rack) => rack.nodes.filter((node) => isDown(node) && !leaves(rack, node)))[0];
+  if (other !== undefined) throw new AdminError(`${addressOf(other)} is DOWN; start it, or remove it first`);
+  return {
+    nodes: leaving.map(({ node }) => addressOf(node)),
+    running: leaving.filter(({ node }) => !isDown(node)).map(({ node }) => addressOf(node)),
+    records: leaving.map(({ rack, node }) => `${addressOf(node)}:${rack.name}:${rack.datacenter}:${node.tokens}`),
+    losses: [...datacenters].flatMap(([name, racks]) => describeLoss(name, racks, datacenters.size > 1) ?? []),
+  };
+}
+function isDown({ state }: RingNode): boolean {
+  return state === "DOWN";
+}
+
+/** What a datacenter may lose with its nodes that are down. It assumes that these have the same ranges. */
+function describeLoss(name: string, racks: readonly Rack[], hasOthers: boolean): string | undefined {
+  const damaged = racks.filter(({ nodes }) => nodes.some(isDown)).length;
+  if (damaged < majority(racks.length)) return undefined;
+  if (damaged < racks.length) return `${name}: the latest writes, if only the nodes that are down had them`;
+  return hasOthers
+    ? `${name}: the writes that no other datacenter has got`
+    : `${name}: the keys that only the nodes that are down have`;
+}
+
+export function seedsActionOf({ records }: Removal, { gossip }: RingBody): (Action & { type: "seeds" }) | undefined {
+  return gossip ? undefined : { type: "seeds", removed: records, added: [] };
+}
+
+export function describeRemoval(removal: Removal, ring: RingBody): string[] {
+  const { nodes, running, losses } = removal;
+  const seeds = seedsActionOf(removal, ring);
+  return [
+    ...losses.length > 0 ? ["This may LOSE:", ...losses.map((loss) => `  ${loss}`)] : ["No key and no write is lost."],
+    "Request these paths on a stats port, and wait until the nodes are out of the ring:",
+    ...nodes.map((node) => `  ${removePath(node, losses.length > 0)}`),
+    ...seeds === undefined ? [] : describeSeeds(seeds, ring),
+    ...running.map((node) => `Stop ${node}.`),
+  ];
+}

@@ -1,0 +1,81 @@
+/** Connects the logs of a node (running_logs.ts) to its datastore, its links and its protocol. */
+import { CommandKind } from "../effects/effect.ts";
+import { encodeLatin1 } from "../lib/bytes.ts";
+import { Kinds } from "../node_state.ts";
+import type { LogPeers } from "./cluster/log_peers.ts";
+import type { CopyPace } from "./copy_pace.ts";
+import type { LogLinks } from "./messages/log_links.ts";
+import type { ReplicationOptions, ReplicationParts } from "./replication_parts.ts";
+import { reportClock, reportDiscarded } from "./reports/log_reports.ts";
+import { RunningLogs } from "./running_logs.ts";
+
+/** The answers of the functions change with the ring. */
+export interface LogsOwner {
+  readonly links: LogLinks;
+  readonly peers: LogPeers;
+  readonly copyPace: CopyPace;
+  isInService(): boolean;
+  /** See KeyRange. */
+  isWhole(): boolean;
+  shareOf(log: number): number | undefined;
+  logOf(key: Uint8Array): number;
+}
+
+export function createRunningLogs(
+  { timings, sizes }: ReplicationOptions,
+  parts: ReplicationParts,
+  owner: LogsOwner,
+): RunningLogs {
+  const { clock, random, datastore, protocol } = parts;
+  const { links, peers, copyPace, isInService, isWhole, shareOf, logOf } = owner;
+  const status = {
+    get isServing() {
+      return datastore!.isServing && isInService();
+    },
+    get restarts() {
+      return datastore!.restarts;
+    },
+    get patience() {
+      return datastore!.patience ?? 0;
+    },
+  };
+  return new RunningLogs({
+    clock,
+    tick: links,
+    random,
+    links,
+    datastore: status,
+    datastoreOf: ({ id, remote }) =>
+      datastore!.openReplica({
+        replicaSet: id,
+        get isWhole() {
+          return isWhole();
+        },
+        get share() {
+          return shareOf(id);
+        },
+        isShared: remote.length > 0,
+        owns: (key) => isWhole() || logOf(key) === id,
+      }),
+    timings,
+    sizes,
+    copyPace,
+    archive: parts.archive,
+    keys: {
+      scan: async (replicaSet, cursor, count) => {
+        const { keys, cursor: next } = await datastore!.scanKeys(cursor, count);
+        return { keys: keys.filter(({ key }) => logOf(encodeLatin1(key)) === replicaSet), cursor: next };
+      },
+      existsCommand: (key) => ({ ...datastore!.existsCommand(key), kind: CommandKind.Read }),
+      deleteCommand: (key) => datastore!.deleteCommand?.(key),
+    },
+    describe: peers.describe,
+    levelOf: peers.levelOf,
+    onDiscarded: (ids) => reportDiscarded(ids, parts.logger),
+    onClockChange: (peer, ms, isFar) => reportClock(peers.describe(peer).name, ms, isFar, parts.logger),
+    isError: (bytes, start, end) => protocol.isError(bytes, start, end),
+    lateForm: (effect) => protocol.lateEffects?.lateForm(effect) ?? effect,
+    keysOf: (effect) => protocol.lateEffects?.keysOf(effect) ?? [],
+    isFull: (error) => protocol.readOutage(error)?.kinds === Kinds.Writes,
+  });
+}

@@ -1,0 +1,57 @@
+/**
+ * An announcement names up to three modes, and each has the whole ring. A change takes a dozen announcements from each
+ * node to every other one, so a mode is left out if the last announcement on the connection has had it.
+ */
+import { BinaryError } from "../../lib/binary_codec.ts";
+import { memoized } from "../../lib/memoized.ts";
+import type { Announcement } from "./announcement.ts";
+import { type Mode, NO_MODE } from "./mode.ts";
+
+export interface Abridged {
+  /** It has `NO_MODE` in the places of those that are left out. */
+  readonly value: Announcement;
+  /** For each of its modes: its number among those of the last announcement, from 1; 0 if it is there. */
+  readonly repeats: readonly number[];
+}
+
+export function abridge(value: Announcement, last: Announcement): Abridged {
+  const known = modesOf(last);
+  const repeats = modesOf(value).map((mode) => 1 + known.findIndex((other) => isEqual(mode, other)));
+  return { value: withModes(value, (mode, i) => repeats[i] === 0 ? mode : NO_MODE), repeats };
+}
+/** Throws `BinaryError` if `last` isn't the announcement that was sent before. */
+export function restore({ value, repeats }: Abridged, last: Announcement | undefined): Announcement {
+  const known = last === undefined ? [] : modesOf(last);
+  return withModes(value, (mode, i) => {
+    const found = repeats[i] === 0 ? mode : known[repeats[i]! - 1];
+    if (found === undefined) throw new BinaryError("an announcement refers to a mode that wasn't sent");
+    return found;
+  });
+}
+/** True if `value` says the same as `last`. */
+export function isRepetition(value: Announcement, last: Announcement): boolean {
+  return JSON.stringify(abridge(value, last)) === shortTextOf(last);
+}
+
+const shortTextOf = memoized((value: Announcement) => JSON.stringify(abridge(value, value)));
+const textOf = memoized((mode: Mode) => {
+  const { number, attempt, origin, phase, ring, next, excluded, kept } = mode;
+  return JSON.stringify([number, attempt, origin, phase, kept, ...[ring, next, excluded].map((nodes) => nodes ?? 0)]);
+});
+function isEqual(a: Mode, b: Mode): boolean {
+  return a === b || (a.number === b.number && textOf(a) === textOf(b));
+}
+
+function modesOf({ mode, membership }: Announcement): Mode[] {
+  return [mode, membership?.call?.mode, membership?.vote.accepted?.value].filter((mode) => mode !== undefined);
+}
+/** `replace` gets the modes in the order of `modesOf`. */
+function withModes(value: Announcement, replace: (mode: Mode, index: number) => Mode): Announcement {
+  const mode = replace(value.mode, 0);
+  const { membership } = value;
+  if (membership === undefined) return { ...value, mode };
+  const { call: asked, vote } = membership;
+  const call = asked && { ...asked, mode: replace(asked.mode, 1) };
+  const accepted = vote.accepted && { ...vote.accepted, value: replace(vote.accepted.value, call ? 2 : 1) };
+  return { ...value, mode, membership: { ...membership, call, vote: { ...vote, accepted } } };
+}

@@ -1,0 +1,200 @@
+/** What each node tells all others about itself, on each new connection and whenever it changes, and its binary form. */
+import {
+  added,
+  choice,
+  type Codec,
+  converted,
+  flag,
+  integer,
+  latin1,
+  list,
+  optional,
+  recurring,
+  struct,
+  text,
+} from "../../lib/binary_codec.ts";
+import { ProtocolLevel } from "../messages/protocol_level.ts";
+import type { Vote } from "./ballots.ts";
+import { type Mode, Phase, type RingNode } from "./mode.ts";
+
+/** How far a node has prepared for a change (ring_change.ts). */
+export const Stage = {
+  /** Its clients' next requests for the ranges that change wait. */
+  Paused: 0,
+  /** None of these is in flight. */
+  Idle: 1,
+  /** Its replicas are complete, and those that follow it have all its entries. */
+  Settled: 2,
+  /** It is ready. Between agreed modes, its logs don't change until the decision is known. */
+  Ready: 3,
+} as const;
+export type Stage = typeof Stage[keyof typeof Stage];
+
+/** The next mode, and what it takes to get there. */
+export interface Plan {
+  readonly mode: Mode;
+  /** The identities of the nodes that must be ready. */
+  readonly participants: readonly string[];
+  /** An operator has given up nodes, so the others' logs count even without a majority. */
+  readonly isForced: boolean;
+}
+/** A node asks all others to get to this stage. */
+export interface Call extends Plan {
+  readonly ballot: number;
+  readonly stage: Stage;
+}
+
+/** The last entry of a replica that is ready. */
+export interface LogEnd {
+  readonly id: number;
+  readonly datacenter: number;
+  readonly epoch: number;
+  readonly end: number;
+}
+
+/** An operator has said that this member won't come back. */
+export interface GivenUp {
+  readonly identity: string;
+  /** The operator accepts the loss of what only this node has. */
+  readonly losesKeys: boolean;
+}
+
+/** What a node says that takes part in decisions about the ring. */
+export interface Membership {
+  /** It has `replication: ordered`. */
+  readonly isOrdered: boolean;
+  /** Its options and its datastore allow a single rack to move keys. */
+  readonly movesKeys: boolean;
+  /** It had keys before it met other nodes. */
+  readonly isElder: boolean;
+  /** Before the first mode: the address of a node of its ring that has never answered. */
+  readonly missing: string | undefined;
+  readonly vote: Vote<Mode>;
+  readonly call: Call | undefined;
+  readonly answer: { readonly ballot: number; readonly stage: Stage; readonly logs: readonly LogEnd[] } | undefined;
+  readonly givenUp: readonly GivenUp[];
+}
+
+export interface NodeStatus {
+  readonly isLeaving: boolean;
+  /** See own_keys.ts. Undefined if that is unknown, or of no interest. */
+  readonly hasOwnKeys: boolean | undefined;
+  /** Its datastore serves, and has all keys of its replicas. */
+  readonly isComplete: boolean;
+  /** Only 0.3.0 uses it. */
+  readonly isInterrupted: boolean;
+  /** For 0.3.0: `changeId` of what it wants, and of that for which its clients have paused; 0 for nothing. */
+  readonly proposed: number;
+  readonly idle: number;
+  /** The number of the last mode that it has stored, after all writes of the one before. */
+  readonly entered: number;
+}
+
+export interface Announcement {
+  /** It is configured to use logs, and can use them in the ring that it knows. */
+  readonly offersLog: boolean;
+  /** The preferred replicas have all keys that it has. */
+  readonly hasMerged: boolean;
+  /** It has made the copies of all keys equal, so that logs can start. */
+  readonly hasRepaired: boolean;
+  /** It sees a node that takes no part in logs, such as one of C Dynomite. */
+  readonly hasOutsider: boolean;
+  /** The `ringId` of the ring that its seeds describe. */
+  readonly ring: number;
+  readonly mode: Mode;
+  /** For earlier versions: `changeId` of what it is ready for; 0 for nothing. */
+  readonly ready: number;
+  /**
+   * It had no keys when it started, and all replicas have got the writes that it has got since. Undefined until that is
+   * known, and in 0.2.0.
+   */
+  readonly isFresh: boolean | undefined;
+  /** Undefined in 0.2.0, and in a node of 0.3.0 that moves no keys. */
+  readonly status: NodeStatus | undefined;
+  /** See `Replication.hasAllKeys`. Earlier versions don't say it. */
+  readonly hasAllKeys: boolean | undefined;
+  /** Its `ProtocolLevel`, which may be a later one than this version knows. */
+  readonly level: number;
+  /** See `MapKeeper.cluster`. Earlier versions don't say it. */
+  readonly cluster?: string | undefined;
+  /** Undefined in earlier versions. */
+  readonly membership?: Membership | undefined;
+}
+
+const ring = recurring(
+  list(struct<RingNode>({ host: text, port: integer, rack: text, datacenter: text, tokens: list(integer) })),
+);
+const stage = choice<Stage>(Stage.Ready);
+
+/** The fields of a mode that all versions have, and those that only this one has. */
+type FirstFields = Pick<Mode, "number" | "phase" | "ring">;
+type LaterFields = Pick<Mode, "attempt" | "origin" | "excluded" | "kept">;
+const firstFields = { number: integer, phase: choice<Phase>(Phase.Running), ring };
+const laterFields = { attempt: integer, origin: integer, excluded: optional(ring), kept: optional(list(integer)) };
+const mode = struct<Mode>({ ...firstFields, ...laterFields, next: optional(ring) });
+
+const membership = struct<Membership>({
+  isOrdered: flag,
+  movesKeys: flag,
+  isElder: flag,
+  missing: optional(text),
+  vote: struct<Vote<Mode>>({
+    promised: integer,
+    accepted: optional(struct<{ ballot: number; value: Mode }>({ ballot: integer, value: mode })),
+    isSure: flag,
+  }),
+  call: optional(struct<Call>({ mode, participants: list(latin1), isForced: flag, ballot: integer, stage })),
+  answer: optional(struct<NonNullable<Membership["answer"]>>({
+    ballot: integer,
+    stage,
+    logs: list(struct<LogEnd>({ id: integer, datacenter: integer, epoch: integer, end: integer })),
+  })),
+  givenUp: list(struct<GivenUp>({ identity: latin1, losesKeys: flag })),
+});
+
+/** Each version has added its fields behind those of the earlier ones. */
+interface WrittenAnnouncement extends Omit<Announcement, "mode" | "level"> {
+  readonly mode: FirstFields;
+  /** It takes no bytes: true if any follow. */
+  readonly hasMore: boolean;
+  readonly next: Mode["next"];
+  readonly level: number | undefined;
+  readonly later: LaterFields | undefined;
+}
+const written = struct<WrittenAnnouncement>({
+  offersLog: flag,
+  hasMerged: flag,
+  hasRepaired: flag,
+  hasOutsider: flag,
+  ring: integer,
+  mode: struct<FirstFields>(firstFields),
+  ready: integer,
+  hasMore: { write() {}, read: (input) => input.offset < input.end },
+  isFresh: added(flag),
+  next: added(ring),
+  status: added(struct<NodeStatus>({
+    isLeaving: flag,
+    hasOwnKeys: optional(flag),
+    isComplete: flag,
+    isInterrupted: flag,
+    proposed: integer,
+    idle: integer,
+    entered: integer,
+  })),
+  hasAllKeys: added(flag),
+  level: added(integer),
+  cluster: added(text),
+  later: added(struct<LaterFields>(laterFields)),
+  membership: added(membership),
+});
+
+export const announcement: Codec<Announcement> = converted<Announcement, WrittenAnnouncement>(
+  written,
+  (value) => ({ ...value, next: value.mode.next, later: value.mode, hasMore: true }),
+  ({ next, hasMore, level, mode, later, ...value }) => ({
+    ...value,
+    mode: { attempt: 0, origin: 0, excluded: undefined, kept: undefined, ...mode, ...later, next },
+    // The two versions that don't say their level differ in the length of their announcements.
+    level: level ?? (hasMore ? ProtocolLevel.Snapshots : ProtocolLevel.First),
+  }),
+);

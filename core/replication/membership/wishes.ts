@@ -1,0 +1,72 @@
+/** The ring that a node is asked for: that of its seeds, without the nodes that leave or were given up. */
+import {
+  isSamePlace,
+  type NodeDescription,
+  sharesToken,
+  type Topology,
+  type TopologyNode,
+} from "../../ring/topology.ts";
+import { identityOf } from "../cluster/locations.ts";
+import type { LogPeers } from "../cluster/log_peers.ts";
+import type { GivenUp } from "./announcement.ts";
+import { withoutLeaving } from "./mode.ts";
+
+export class Wishes {
+  /** The latest ring of the seeds. */
+  listed: Topology;
+  ring: Topology;
+  /** This node as its configuration describes it. */
+  readonly self: NodeDescription;
+  readonly #peers: LogPeers;
+  /** The indexes of the nodes that `ring` leaves out. */
+  #leaving = "";
+  /** What an operator has told this node, by identity. It isn't stored. */
+  readonly #givenUp = new Map<string, GivenUp>();
+
+  constructor(listed: Topology, peers: LogPeers) {
+    this.listed = this.ring = listed;
+    this.self = listed.local;
+    this.#peers = peers;
+  }
+
+  /** Another node has taken the place of this one. */
+  get isDisplaced(): boolean {
+    const { local, nodes } = this.listed;
+    if (isSamePlace(local, this.self)) return false;
+    return local.tokens.length > 0 || nodes.some((node) => sharesToken(node, this.self));
+  }
+  get givenUp(): readonly GivenUp[] {
+    return [...this.#givenUp.values()];
+  }
+
+  /** The seeds have changed. */
+  list(listed: Topology): void {
+    this.listed = this.ring = listed;
+    this.#leaving = "";
+  }
+  /** An operator says that this node, which is down, won't come back. That holds until it has left, or is up again. */
+  giveUp(node: TopologyNode, losesKeys: boolean): void {
+    const identity = identityOf(node);
+    this.#givenUp.set(identity, { identity, losesKeys: losesKeys || this.#givenUp.get(identity)?.losesKeys === true });
+  }
+
+  /** `agreed`: the ring that requests use, if the members have agreed on it. Only then can nodes leave. */
+  update(agreed: Topology | undefined, isLeaving: boolean): void {
+    const { listed } = this;
+    const { present } = this.#peers;
+    for (const identity of this.#givenUp.keys()) {
+      const isMember = agreed?.owners.some((node) => identityOf(node) === identity);
+      if (!isMember || present.has(identity)) this.#givenUp.delete(identity);
+    }
+    const said = present.values().flatMap(({ membership }) => membership?.givenUp ?? []);
+    const givenUp = new Set([...this.#givenUp.keys(), ...said.map(({ identity }) => identity)]);
+    const leaves = (node: TopologyNode) =>
+      node.index === 0
+        ? isLeaving
+        : this.#peers.announcementOf(node)?.status?.isLeaving || givenUp.has(identityOf(node));
+    const leaving = agreed === undefined ? [] : listed.nodes.filter(leaves);
+    const indexes = leaving.map(({ index }) => index).join();
+    if (indexes !== this.#leaving) this.ring = withoutLeaving(listed, (node) => leaving.includes(node));
+    this.#leaving = indexes;
+  }
+}

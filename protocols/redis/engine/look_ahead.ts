@@ -1,0 +1,31 @@
+/**
+ * Finds the keys of a pipeline before its requests are parsed. The first argument of most commands is a key. Nothing
+ * depends on the result, so this stops at anything unusual, and checks nothing else.
+ */
+import { CR, DOLLAR, STAR, ZERO } from "../../../core/lib/bytes.ts";
+import type { ComingKeys } from "../../../core/storage/embedded/coming_keys.ts";
+
+/** A longer key takes more time to hash than to wait for. */
+const KEY_BYTES_MAX = 256;
+const DIGITS_MAX = 8;
+
+export function findComingKeys(bytes: Uint8Array, offset: number, end: number, keys: ComingKeys): void {
+  let arg = 0;
+  let argCount = 0;
+  while (offset < end && !keys.isFull) {
+    const isRequest = arg === argCount;
+    if (bytes[offset++] !== (isRequest ? STAR : DOLLAR)) return;
+    let length = 0;
+    for (const last = Math.min(end, offset + DIGITS_MAX); offset < last && bytes[offset] !== CR; offset++) {
+      length = 10 * length + (bytes[offset]! - ZERO & 15);
+    }
+    offset += 2;
+    if (isRequest) {
+      arg = 0;
+      argCount = length;
+      continue;
+    }
+    if (arg++ === 1 && length <= KEY_BYTES_MAX && offset + length <= end) keys.add(bytes, offset, offset + length);
+    offset += length + 2;
+  }
+}

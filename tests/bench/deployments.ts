@@ -1,0 +1,91 @@
+/** Three copies of the data, as `deno task bench replicas` compares them. */
+import { freePort, until } from "../support/program.ts";
+import { startRedis } from "../support/real_servers.ts";
+import { RespClient } from "../support/resp_client.ts";
+import { baselineLauncher, type Launcher, ORIGINAL, originalLauncher, ownLauncher, startNode } from "./contenders.ts";
+
+export interface Deployment {
+  /** Where clients connect. With several, each gets an equal share. */
+  readonly ports: readonly number[];
+  /** All its servers. */
+  readonly pids: readonly number[];
+  /** Clients send `WAIT 1 0` behind their writes. */
+  readonly waits?: boolean;
+}
+
+type Start = (folder: string, stack: AsyncDisposableStack) => Promise<Deployment>;
+
+const replicatedRedis: Start = async (folder, stack) => {
+  const args = ["--repl-diskless-sync-delay", "0", "--client-output-buffer-limit", "replica 0 0 0"];
+  const start = async (...more: string[]) =>
+    stack.use(await startRedis({ folder: await Deno.makeTempDir({ dir: folder }), args: [...args, ...more] }));
+  const master = await start();
+  const follow = ["--replicaof", "127.0.0.1", String(master.port)];
+  const servers = [master, await start(...follow), await start(...follow)];
+  using client = await RespClient.connect(master.port);
+  await until("both replicas follow", async () => {
+    return (await client.call("INFO", "replication")).text.match(/state=online/g)?.length === 2;
+  });
+  return { ports: [master.port], pids: servers.map(({ pid }) => pid) };
+};
+
+/** Three racks of one node. `isSpread`: clients use all nodes, and not only the first. */
+function racks(launcher: Launcher, datastore: "embedded" | "Redis", level = "DC_ONE", isSpread = false): Start {
+  return async (folder, stack) => {
+    const peers = [1, 2, 3].map((rack) => ({ address: `127.0.0.1:${freePort()}`, rack }));
+    const pids: number[] = [];
+    const ports = await Promise.all(peers.map(async ({ address, rack }) => {
+      const server = datastore === "Redis" ? stack.use(await startRedis()) : undefined;
+      const seeds = peers.filter((peer) => peer.rack !== rack).map((peer) => `${peer.address}:r${peer.rack}:dc:100`);
+      const options = (port: number) =>
+        `  datacenter: dc
+  rack: r${rack}
+  tokens: '100'
+  listen: 127.0.0.1:${port}
+  dyn_listen: ${address}
+  stats_listen: 127.0.0.1:${freePort()}
+  dyn_seed_provider: simple_provider
+  dyn_seeds:
+${seeds.map((seed) => `  - ${seed}\n`).join("")}  data_store: 0
+  servers:
+  - ${server === undefined ? "embedded" : `127.0.0.1:${server.port}:1`}
+  read_consistency: ${level}
+  write_consistency: ${level}
+`;
+      const node = stack.use(await startNode(launcher, folder, options));
+      pids.push(node.pid, ...server === undefined ? [] : [server.pid]);
+      return node.port;
+    }));
+    await untilReplicated(ports);
+    return { ports: isSpread ? ports : ports.slice(0, 1), pids };
+  };
+}
+
+async function untilReplicated([first, ...others]: readonly number[]): Promise<void> {
+  using writer = await RespClient.connect(first!);
+  for (const port of others) {
+    using reader = await RespClient.connect(port);
+    await until("a write reaches all racks", async () => {
+      await writer.call("SET", "joined", "1");
+      return (await reader.call("GET", "joined")).text === "1";
+    });
+  }
+}
+
+/** By their names. Those that are compared with each other are neighbours. */
+export function deployments(baseline: string | undefined): Readonly<Record<string, Start>> {
+  const before = baseline === undefined ? undefined : baselineLauncher(baseline);
+  return {
+    "Redis, 2 replicas": replicatedRedis,
+    embedded: racks(ownLauncher, "embedded"),
+    ...before && { "baseline, embedded": racks(before, "embedded") },
+    "embedded, clients at all nodes": racks(ownLauncher, "embedded", "DC_ONE", true),
+    ...before && { "baseline, embedded, clients at all nodes": racks(before, "embedded", "DC_ONE", true) },
+    "Redis, 2 replicas, WAIT 1": async (...args) => ({ ...await replicatedRedis(...args), waits: true }),
+    "embedded, dc_quorum": racks(ownLauncher, "embedded", "DC_QUORUM"),
+    ...before && { "baseline, embedded, dc_quorum": racks(before, "embedded", "DC_QUORUM") },
+    "in front of Redis": racks(ownLauncher, "Redis"),
+    ...before && { "baseline, in front of Redis": racks(before, "Redis") },
+    ...originalLauncher && { [ORIGINAL]: racks(originalLauncher, "Redis") },
+  };
+}

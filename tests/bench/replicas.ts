@@ -1,0 +1,136 @@
+/**
+ * `deno task bench replicas`: three racks with the defaults, beside Redis with two replicas and C Dynomite. All run at
+ * the same time, and each load is measured for one right after the other, in reversed order every second round.
+ */
+import { ORIGINAL } from "./contenders.ts";
+import { type Deployment, deployments } from "./deployments.ts";
+import { median } from "./estimate.ts";
+import type { BenchFlags } from "./main.ts";
+import { cpuTimeUs } from "./process_usage.ts";
+import { measureValues } from "./redis_benchmark.ts";
+import { setAndWait } from "./waiting_writers.ts";
+
+const CLIENTS = 50;
+/** Writes come first, so that reads find their keys. */
+const CASES = [
+  { command: "SET", size: "100 B", bytes: 100, depth: 16 },
+  { command: "SET", size: "100 B", bytes: 100, depth: 1 },
+  { command: "GET", size: "100 B", bytes: 100, depth: 16 },
+  { command: "GET", size: "100 B", bytes: 100, depth: 1 },
+  { command: "SET", size: "4 KB", bytes: 4_000, depth: 1 },
+  { command: "GET", size: "4 KB", bytes: 4_000, depth: 1 },
+  { command: "SET", size: "100 KB", bytes: 100_000, depth: 1 },
+  { command: "GET", size: "100 KB", bytes: 100_000, depth: 1 },
+] as const;
+type Case = typeof CASES[number];
+const KEYS_MAX = 100_000;
+const DATA_BYTES_MAX = 50_000_000;
+/** Duration of a measurement, and of the warm-up before the first one of a case. */
+const SECONDS = 1;
+/** V8 has optimized the code, and the logs have their size, after this many pipelined writes. */
+const WARM_UP_REQUESTS = 750_000;
+const QUICK_REQUESTS = 300;
+const BAR_WIDTH = 20;
+
+interface Sample {
+  readonly requestsPerSecond: number;
+  readonly p99Ms: number;
+  readonly cpuUs: number;
+}
+
+export async function benchReplicas(flags: BenchFlags, stop: AbortSignal): Promise<string> {
+  const isSelected = (names: readonly string[], name: string) =>
+    names.length === 0 || names.some((part) => name.includes(part));
+  await using stack = new AsyncDisposableStack();
+  const folder = await Deno.makeTempDir();
+  stack.defer(() => Deno.remove(folder, { recursive: true }));
+  const running = new Map<string, Deployment>();
+  for (const [name, start] of Object.entries(deployments(flags.baseline))) {
+    if (isSelected(flags.contenders, name)) running.set(name, await start(folder, stack));
+  }
+  for (const [name, deployment] of flags.quick ? [] : running) {
+    if (name !== ORIGINAL) await measure(deployment, CASES[0], WARM_UP_REQUESTS, stop);
+  }
+  const results = new Map<string, ReadonlyMap<string, Sample>>();
+  for (const load of CASES) {
+    const title = `${load.command} ${load.size}${load.depth > 1 ? `, ${load.depth} deep` : ""}`;
+    if (!isSelected(flags.commands, title)) continue;
+    if (flags.loads.length > 0 && !flags.loads.includes(`${CLIENTS}x${load.depth}`)) continue;
+    const measured = [...running].filter(([, { waits }]) => !waits || load.command === "SET");
+    try {
+      results.set(title, await compare(measured, load, flags, stop));
+    } catch (error) {
+      if (stop.aborted) break;
+      throw error;
+    }
+    console.error(`${title}: ${[...results.get(title)!].map(([name, { cpuUs }]) => `${name} ${cpuUs.toFixed(1)} us`)}`);
+  }
+  return reportOf(results, flags.rounds);
+}
+
+/** Returns the medians by name. */
+async function compare(
+  running: readonly (readonly [name: string, Deployment])[],
+  load: Case,
+  { quick, rounds, scale }: BenchFlags,
+  stop: AbortSignal,
+): Promise<ReadonlyMap<string, Sample>> {
+  const entries = running.map(([name, deployment]) => ({
+    name,
+    deployment,
+    requests: quick ? QUICK_REQUESTS : Math.ceil(load.depth * 2e8 / (load.bytes + 20_000)),
+    samples: [] as Sample[],
+  }));
+  // The rounds before the first one warm up, and find the number of requests.
+  for (let round = quick ? 0 : -2; round < rounds; round++) {
+    for (const entry of round % 2 === 0 ? entries : entries.toReversed()) {
+      const sample = await measure(entry.deployment, load, entry.requests, stop);
+      if (round < 0) entry.requests = Math.ceil(sample.requestsPerSecond * SECONDS * scale);
+      else entry.samples.push(sample);
+    }
+  }
+  return new Map(entries.map(({ name, samples }) => {
+    const of = (field: keyof Sample) => median(samples.map((sample) => sample[field]));
+    return [name, { requestsPerSecond: of("requestsPerSecond"), p99Ms: of("p99Ms"), cpuUs: of("cpuUs") }];
+  }));
+}
+
+async function measure(
+  { ports, pids, waits }: Deployment,
+  { command, bytes, depth }: Case,
+  requests: number,
+  stop: AbortSignal,
+): Promise<Sample> {
+  const values = { bytes, keys: Math.min(KEYS_MAX, DATA_BYTES_MAX / bytes) };
+  const load = { name: command, clients: Math.round(CLIENTS / ports.length), depth };
+  const share = Math.ceil(requests / ports.length);
+  const usedUs = () => pids.reduce((sum, pid) => sum + cpuTimeUs(pid), 0);
+  const before = usedUs();
+  const parts = await Promise.all(
+    ports.map((port) =>
+      waits ? setAndWait(port, load, share, values) : measureValues(command, values)({ port }, load, share, stop)
+    ),
+  );
+  return {
+    requestsPerSecond: ports.length * Math.min(...parts.map(({ requestsPerSecond }) => requestsPerSecond)),
+    p99Ms: Math.max(...parts.map(({ p99Ms }) => p99Ms)),
+    cpuUs: (usedUs() - before) / (share * ports.length),
+  };
+}
+
+function reportOf(results: ReadonlyMap<string, ReadonlyMap<string, Sample>>, rounds: number): string {
+  const rows = [...results].flatMap(([title, samples]) => {
+    const most = Math.max(...samples.values().map(({ cpuUs }) => cpuUs));
+    return [...samples].map(([name, { requestsPerSecond, p99Ms, cpuUs }]) => {
+      const bar = "█".repeat(Math.round(BAR_WIDTH * cpuUs / most) || 0);
+      const rate = Math.round(requestsPerSecond).toLocaleString("en");
+      return `| ${title} | ${name} | ${rate} | ${p99Ms.toFixed(1)} | ${cpuUs.toFixed(1)} | ${bar} |`;
+    });
+  });
+  return `Medians of ${rounds} rounds with ${CLIENTS} clients. "CPU us" is that of all servers together, and the bars show it.
+
+| load | three copies | requests/s | p99 ms | CPU us | |
+| --- | --- | ---: | ---: | ---: | --- |
+${rows.join("\n")}
+`;
+}

@@ -1,0 +1,45 @@
+/** Clients that send `WAIT 1 0` behind their writes, which `redis-benchmark` can't. */
+import { encode, LF } from "../../core/lib/bytes.ts";
+import type { Load, Measured, Values } from "./redis_benchmark.ts";
+
+const WAIT = "*3\r\n$4\r\nWAIT\r\n$1\r\n1\r\n$1\r\n0\r\n";
+const KEY_DIGITS = 12;
+
+/** Each client sends `depth` times SET and one WAIT at a time. */
+export async function setAndWait(
+  port: number,
+  { clients, depth }: Load,
+  requests: number,
+  { bytes, keys }: Values,
+): Promise<Measured> {
+  const head = `*3\r\n$3\r\nSET\r\n$${4 + KEY_DIGITS}\r\nkey:`;
+  const set = `${head}${"0".repeat(KEY_DIGITS)}\r\n$${bytes}\r\n${"x".repeat(bytes)}\r\n`;
+  const times: number[] = [];
+  let left = requests;
+  const run = async () => {
+    using connection = await Deno.connect({ hostname: "127.0.0.1", port });
+    connection.setNoDelay(true);
+    const [pipeline, replies] = [encode(set.repeat(depth) + WAIT), new Uint8Array(1024)];
+    while (left > 0) {
+      left -= depth;
+      for (let i = 0; i < depth; i++) {
+        const digits = String(Math.floor(Math.random() * keys)).padStart(KEY_DIGITS, "0");
+        for (let j = 0; j < KEY_DIGITS; j++) pipeline[i * set.length + head.length + j] = digits.charCodeAt(j);
+      }
+      const sentAt = performance.now();
+      for (let sent = 0; sent < pipeline.length;) sent += await connection.write(pipeline.subarray(sent));
+      for (let lines = 0; lines <= depth;) {
+        const count = await connection.read(replies);
+        if (count === null) throw new Error("Redis has closed the connection");
+        for (let i = 0; i < count; i++) if (replies[i] === LF) lines++;
+      }
+      times.push(performance.now() - sentAt);
+    }
+  };
+  const startedAt = performance.now();
+  await Promise.all(Array.from({ length: clients }, run));
+  const seconds = (performance.now() - startedAt) / 1000;
+  times.sort((a, b) => a - b);
+  const at = (share: number) => times[Math.floor(share * times.length)]!;
+  return { requestsPerSecond: times.length * depth / seconds, p50Ms: at(0.5), p99Ms: at(0.99) };
+}

@@ -1,0 +1,47 @@
+/** Which node SENTINEL names as the master. */
+import { assertEquals, assertNotEquals } from "@std/assert";
+import { racks, SimCluster } from "../support/sim_cluster.ts";
+import { nodeOf } from "../support/state_cluster.ts";
+
+const addressOf = (index: number) => `[10.0.0.${index + 1} 8102]`;
+
+async function namedBy(cluster: SimCluster, indexes: Iterable<number>): Promise<string[]> {
+  await cluster.clock.run(1_500);
+  const named: string[] = [];
+  for (const index of indexes) named.push(await cluster.call(index, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "any"));
+  return [...new Set(named)];
+}
+function primaryAmong(cluster: SimCluster, indexes: readonly number[]): number {
+  return indexes.find((index) => nodeOf(cluster, index).logs.report()!.replicaSetsLed > 0)!;
+}
+
+Deno.test("all nodes name the primary, and its successor when it is lost", async () => {
+  await using cluster = await SimCluster.start(racks(3), { delayMs: 1 });
+  await cluster.ready();
+  const named = await namedBy(cluster, [0, 1, 2]);
+  const first = primaryAmong(cluster, [0, 1, 2]);
+  assertEquals(named, [addressOf(first)]);
+  await cluster.crash(first);
+  const others = [0, 1, 2].filter((index) => index !== first);
+  assertEquals(await namedBy(cluster, others), [addressOf(primaryAmong(cluster, others))]);
+});
+
+for (const replication of ["ordered", "leaderless"] as const) {
+  Deno.test(`racks of two nodes name the same node, in each datacenter one of its own: ${replication}`, async () => {
+    const locations = [...racks(2, 2), ...racks(2, 1, "dc2")];
+    await using cluster = await SimCluster.start(locations, { delayMs: 1, conf: { replication } });
+    await cluster.ready();
+    assertEquals(await namedBy(cluster, [0, 1, 2, 3]), [addressOf(0)]);
+    assertEquals(await namedBy(cluster, [4, 5]), [addressOf(4)]);
+    await cluster.crash(0);
+    const named = await namedBy(cluster, [1, 2, 3]);
+    assertEquals(named.length, 1);
+    assertNotEquals(named[0], addressOf(0));
+  });
+}
+
+Deno.test("with sentinel_spread, each node names itself", async () => {
+  await using cluster = await SimCluster.start(racks(3), { delayMs: 1, conf: { sentinelSpread: true } });
+  await cluster.ready();
+  assertEquals(await namedBy(cluster, [0, 1, 2]), [0, 1, 2].map(addressOf));
+});
