@@ -498,9 +498,11 @@ export class LogCoordinator {
   onReply(from: number, message: Message & { type: "reply" }): void {
     const { id, attempt, outcome, primary } = message;
     const { known } = this;
-    const { origin, batchedOrigin, isDatastoreDown } = this.#node;
+    const { self, origin, batchedOrigin, isDatastoreDown } = this.#node;
     if (id.origin !== origin && id.origin !== batchedOrigin) return this.#relayed.onReply(from, message);
-    const peer = primary === undefined ? undefined : this.#replicaSet.replicas[primary];
+    const named = primary === undefined ? undefined : this.#replicaSet.replicas[primary];
+    // The sender may not know yet that this node has stepped down. If it believed that, it would refuse every election.
+    const peer = named === self ? undefined : named;
     // A node whose replica works learns this from its elections.
     const hasReplica = this.replica !== undefined && !isDatastoreDown;
     const isHint = outcome.type !== "done" && !hasReplica && peer !== undefined && peer !== from;
