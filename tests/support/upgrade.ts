@@ -3,6 +3,7 @@
  * and gets a copy of the others'.
  */
 import { assertEquals } from "@std/assert";
+import { Consistency } from "../../core/consistency.ts";
 import { until } from "./program.ts";
 import { type RealServer, startRedis } from "./real_servers.ts";
 import { RespClient } from "./resp_client.ts";
@@ -19,7 +20,9 @@ export class UpgradedRacks implements AsyncDisposable {
   }
   static async start(program: string): Promise<UpgradedRacks> {
     const servers = await Promise.all(Array.from({ length: 3 }, () => startRedis({ program })));
-    return new UpgradedRacks(await startRacks(servers.map((server) => [server])), servers);
+    // At `dc_one`, the writes that no follower has yet are lost with the primary's server.
+    const settings = { writeConsistency: Consistency.Quorum };
+    return new UpgradedRacks(await startRacks(servers.map((server) => [server]), settings), servers);
   }
 
   async replaceAll(program: string): Promise<void> {
