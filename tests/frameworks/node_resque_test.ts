@@ -70,10 +70,10 @@ testFramework("node-resque", {
       },
     };
     const { queue, run, stop } = await start(ports, ["tasks"], { task });
-    await run();
     const due = Date.now() + 1000;
     await queue.enqueueAt(due, "tasks", "task", ["delayed"]);
     assertEquals((await queue.timestamps()).length, 1);
+    await run();
     await queue.enqueue("tasks", "task", ["fails"]);
     await until("the job has failed for good", async () => await queue.failedCount() === 1);
     await until("the delayed job has run", () => ran.some(({ name }) => name === "delayed"));
