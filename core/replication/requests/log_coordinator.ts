@@ -501,7 +501,7 @@ export class LogCoordinator {
     const { self, origin, batchedOrigin, isDatastoreDown } = this.#node;
     if (id.origin !== origin && id.origin !== batchedOrigin) return this.#relayed.onReply(from, message);
     const named = primary === undefined ? undefined : this.#replicaSet.replicas[primary];
-    // The sender may not know yet that this node has stepped down. If it believed that, it would refuse every election.
+    // A late reply can name this node after it has stepped down. With that hint, this node would refuse every election.
     const peer = named === self ? undefined : named;
     // A node whose replica works learns this from its elections.
     const hasReplica = this.replica !== undefined && !isDatastoreDown;
