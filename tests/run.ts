@@ -70,13 +70,19 @@ const onWorkers: Suite = {
   args: servers.args,
   env: { WORKERS: "2" },
 };
+/** Simulations keep every core busy, so more threads for the garbage collector only add work. */
+const lessCollection = "--v8-flags=--semi-space-growth-factor=32,--single-threaded-gc";
 const suites: readonly Suite[] = [
   {
     name: "unit tests, without permissions",
     folders: ["tests/unit"],
     args: ["--config", "tests/deno.json", "--no-prompt", "--parallel"],
   },
-  { name: "simulated clusters", folders: ["tests/sim"], args: ["--config", "tests/deno.json", "-A", "--parallel"] },
+  {
+    name: "simulated clusters",
+    folders: ["tests/sim"],
+    args: ["--config", "tests/deno.json", "-A", "--parallel", lessCollection],
+  },
   { name: "examples in comments", folders: documented, args: ["--doc", "-A", "--permit-no-files"] },
   { name: "the npm package", folders: ["tests/package"], args: ["--config", "tests/deno.json", "-A"] },
   // Like the package, earlier builds need the registry, so they can't have a network of their own.
