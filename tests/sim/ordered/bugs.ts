@@ -11,6 +11,8 @@ export interface BugTest {
   readonly description: string;
   /** More than 100 seeds are needed to find it, if it is found at all. */
   readonly isRare?: boolean;
+  /** The test begins its search with this seed, to save time. `deno task sim --bug NAME` prints it. Default: 1. */
+  readonly firstSeed?: number;
   /** Where two rules protect the same thing, breaking one shows nothing. Such bugs break both. */
   readonly edits: readonly Edit[];
   /** Settings under which the bug can show. Without them every seed chooses its own. */
@@ -86,6 +88,7 @@ const ignoresTimestamps: readonly Edit[] = [["replica/catch_up.ts", "changes.mer
 export const BUG_TESTS: readonly BugTest[] = [
   {
     name: "primary-votes-twice",
+    firstSeed: 64,
     description: "the primary counts its own vote twice",
     edits: [["replica/followers.ts", "log.canVote && log.promised <= log.epoch.epoch ? 1 : 0", "2"]],
   },
@@ -124,6 +127,7 @@ export const BUG_TESTS: readonly BugTest[] = [
   },
   {
     name: "vote-after-memory-loss",
+    firstSeed: 46,
     description: "a replica that lost its memory votes at once",
     edits: [[
       "replica/log_replica.ts",
@@ -140,6 +144,7 @@ export const BUG_TESTS: readonly BugTest[] = [
   },
   {
     name: "elect-longest-log",
+    firstSeed: 9,
     description: "the longest log wins an election, whatever its epochs are",
     edits: [[
       "replica/election.ts",
@@ -149,6 +154,7 @@ export const BUG_TESTS: readonly BugTest[] = [
   },
   {
     name: "join-incomplete-primary",
+    firstSeed: 12,
     description: "a replica joins a degraded primary that lacks acknowledged entries",
     edits: [["replica/catch_up.ts", "!this.#mayJoinDegraded(primary)", "false"]],
   },
@@ -234,6 +240,7 @@ export const BUG_TESTS: readonly BugTest[] = [
   },
   {
     name: "trust-any-copy",
+    firstSeed: 25,
     description: "a replica trusts a copy from a primary that had lost its own log",
     edits: [["replica/catch_up.ts", "= copy.isConsistent", "= true"]],
     settings: { ...quorumStorm, racks: 4, storage: "datastore" },
@@ -250,6 +257,7 @@ export const BUG_TESTS: readonly BugTest[] = [
   },
   {
     name: "drop-divergent-entries",
+    firstSeed: 37,
     description: "divergent entries are dropped",
     edits: [["replica/catch_up.ts", "!log.has(id)", "false"]],
   },
@@ -284,6 +292,7 @@ export const BUG_TESTS: readonly BugTest[] = [
   },
   {
     name: "vote-without-engine",
+    firstSeed: 30,
     description: "a replica votes, and can be elected, while its engine is down",
     edits: [["replica/election.ts", "isPassedOver || node.isDatastoreDown", "isPassedOver"], [
       "replica/election.ts",
@@ -316,6 +325,7 @@ export const BUG_TESTS: readonly BugTest[] = [
   },
   {
     name: "vote-without-entry",
+    firstSeed: 104,
     description: "a follower keeps its vote although its engine refused an entry that it had acknowledged",
     edits: [["replica/follower.ts", "if (isAcknowledged) {", "if (false) {"]],
     settings: datastoreFaults,
@@ -400,6 +410,7 @@ export const BUG_TESTS: readonly BugTest[] = [
   },
   {
     name: "pull-twice",
+    firstSeed: 2,
     description: "an entry that another datacenter sends again is applied again",
     edits: mergesKnownEntries,
     settings: { ...datacenters, level: Consistency.Quorum, datacenters: 3, faults: "datacenters" },

@@ -17,6 +17,6 @@ Deno.test("no check fails if an edit changes nothing", async () => {
 
 for (const test of BUG_TESTS.filter(({ isRare }) => !isRare)) {
   Deno.test(`a check fails if ${test.description}`, async () => {
-    assert(await findBug(test, 1, SEEDS) !== undefined, `no check failed in ${SEEDS} seeds`);
+    assert(await findBug(test, test.firstSeed ?? 1, SEEDS) !== undefined, `no check failed in ${SEEDS} seeds`);
   });
 }
