@@ -3,15 +3,17 @@
  * them.
  */
 import { assertEquals } from "@std/assert";
+import { simSeeds } from "../../support/sim_seeds.ts";
 import { describe } from "./settings.ts";
 import { simulate } from "./simulate.ts";
 
-const SEEDS = 300;
+const SEEDS = simSeeds(100);
 const PER_TEST = 50;
 
-for (let first = 1; first <= SEEDS; first += PER_TEST) {
-  Deno.test(`seeds ${first} to ${first + PER_TEST - 1} fail no check`, () => {
-    for (let seed = first; seed < first + PER_TEST; seed++) {
+for (let first = 0; first < SEEDS.length; first += PER_TEST) {
+  const seeds = SEEDS.slice(first, first + PER_TEST);
+  Deno.test(`seeds ${seeds[0]} to ${seeds.at(-1)} fail no check`, () => {
+    for (const seed of seeds) {
       const { problems, settings } = simulate(seed);
       assertEquals(problems, [], `seed ${seed} (${describe(settings)})`);
     }
