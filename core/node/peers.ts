@@ -26,7 +26,7 @@ export interface PeersNode extends Pick<NodeView, "clock" | "logger" | "measures
   readonly timeoutMultiplier: number;
   readonly logs: Pick<
     Replication,
-    "hasLogs" | "handsOver" | "isAgreed" | "topology" | "awaited" | "isNewcomer" | "update"
+    "hasLogs" | "canStartLogs" | "handsOver" | "isAgreed" | "topology" | "awaited" | "isNewcomer" | "update"
   >;
   readonly map: MapKeeper;
   readonly serving: boolean;
@@ -169,7 +169,8 @@ function hashingProblem({ options, parts }: PeersNode, { report, name }: Peer): 
   return `workers and dyn_seeds: expected ${theirs}, as on ${name}, got ${ours}`;
 }
 /** Without a log, a node gets no earlier writes. */
-function lackOf({ parts: { protocol } }: PeersNode): string {
+function lackOf({ logs, parts: { protocol } }: PeersNode): string {
+  if (logs.canStartLogs) return "it lacks all earlier keys until all nodes are up, and then gets a copy";
   const cure = protocol.copies === undefined ? "clients write them again" : "`dynomite verify --repair` copies them";
   return `it lacks all earlier keys until ${cure}`;
 }

@@ -196,6 +196,10 @@ export class Replication {
   get canHandOver(): boolean {
     return this.#modes.movesKeys && this.#peers.allMoveKeys;
   }
+  /** No node is known that can't take part in logs, so they start when all nodes are up. */
+  get canStartLogs(): boolean {
+    return this.canHandOver && this.#isPossible;
+  }
   /** The ring that requests should use, if they don't yet, and why the change is stuck. */
   get change(): { readonly ring: Topology; readonly obstacle: string | undefined } | undefined {
     const { wishes: { ring }, obstacle, mode } = this.#modes;

@@ -293,6 +293,7 @@ Deno.test("a restarted node misses no write from then on, and says that it has l
   const lines = cluster.logger.lines.filter((line) => line.includes("has no keys"));
   assertEquals(lines.length, 3, lines.join("\n"));
   assertMatch(lines.join("\n"), /peer 10\.0\.0\.2:8101 \(dc1\/rack2\) has no keys, unlike this node/);
+  for (const line of lines) assertMatch(line, /until `dynomite verify --repair` copies them$/);
 });
 
 Deno.test("a node with another hash than its peers doesn't start", async () => {

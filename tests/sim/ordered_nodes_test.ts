@@ -95,6 +95,17 @@ testOrdered(
   },
 );
 
+Deno.test("no warning asks for a repair of keys that the start of the logs will copy", async () => {
+  await using cluster = await SimCluster.start(racks(3), { seed: 3, delayMs: 1, conf: { replication: "ordered" } });
+  for (const node of [0, 1, 2]) await cluster.crash(node);
+  await cluster.restart(0);
+  await cluster.call(0, "SET", "a", "1");
+  for (const node of [1, 2]) await cluster.restart(node);
+  await agreeOn(cluster, "1", "GET", "a");
+  const cures = cluster.logger.lines.flatMap((line) => /lacks all earlier keys until (.*)/.exec(line)?.[1] ?? []);
+  assertEquals(new Set(cures), new Set(["all nodes are up, and then gets a copy"]));
+});
+
 Deno.test("a node that starts before the last one doesn't let clients wait for logs", async () => {
   await using cluster = await SimCluster.start(racks(3), { seed: 3, delayMs: 1, conf: { replication: "ordered" } });
   for (const node of [0, 1, 2]) await cluster.crash(node);
