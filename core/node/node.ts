@@ -186,7 +186,7 @@ export class Node implements NodeView {
     this.tracking = new Tracking(
       protocol.pubsub?.tracking,
       clock,
-      (id) => this.clients().find((client) => client.id === id),
+      (id) => this.#clients?.clients.find((client) => client.id === id && !client.isClosed),
     );
     if (this.workers !== undefined) this.tracking.holderOf = this.workers.holderOf;
     this.gate = new RequestGate(protocol.gate, this.tracking, clock);
@@ -388,7 +388,7 @@ export class Node implements NodeView {
     sendReports(this);
   }
   closeClients(): void {
-    for (const client of [...this.clients()]) client.close();
+    for (const client of this.clients()) client.close();
   }
 
   /**
@@ -495,7 +495,9 @@ export class Node implements NodeView {
   get serving(): boolean {
     return this.#clients !== undefined && !this.#stopping;
   }
-  readonly clients = (): readonly ClientConnection[] => this.#clients?.clients ?? [];
+  /** The listener has a closed connection until its last read has ended. */
+  readonly clients = (): readonly ClientConnection[] =>
+    this.#clients?.clients.filter(({ isClosed }) => !isClosed) ?? [];
   readonly listClients = (): ClientUsageJson[] => this.clientUsage.list(this.clients());
   readonly inboundPeers = (): readonly ClientConnection[] => this.#inboundPeers?.clients ?? [];
   /** Multiplies the timeouts for replies of the datastore and of peers. */

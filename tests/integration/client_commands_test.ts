@@ -66,6 +66,20 @@ testFramework("the commands about clients", {
     assertEquals((await admin.call("CLIENT", "KILL", "NAME", "worker")).text, "1");
   },
 
+  "a killed client is gone for the next request": async ([port]) => {
+    using admin = await RespClient.connect(port);
+    using victim = await RespClient.connect(port);
+    const id = (await victim.call("CLIENT", "ID")).text!;
+    const commands = [`KILL ID ${id}`, `KILL ID ${id}`, `LIST ID ${id}`, `TRACKING ON REDIRECT ${id}`];
+    const replies = await admin.pipeline(commands.map((command) => ["CLIENT", ...command.split(" ")]));
+    assertEquals(replies.map(({ text }) => text), [
+      "1",
+      "0",
+      "",
+      "ERR The client ID you want redirect to does not exist",
+    ]);
+  },
+
   "MONITOR shows the requests of the node's clients": async ([port]) => {
     using monitor = await RespClient.connect(port);
     using client = await RespClient.connect(port);
