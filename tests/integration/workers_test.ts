@@ -134,13 +134,16 @@ Deno.test("two workers are one node", { ignore }, async (t) => {
     const id = Number(await textOf(listener, "CLIENT", "ID"));
     assertMatch(await textOf(reader, "CLIENT", "TRACKING", "ON", "REDIRECT", id + 2000), /does not exist/);
     assertEquals(await textOf(reader, "CLIENT", "GETREDIR"), "-1");
-    await reader.pipeline([["CLIENT", "TRACKING", "ON", "REDIRECT", id], ["GET", "cached"], ["GET", "later"]]);
+    await reader.pipeline([["CLIENT", "TRACKING", "ON", "REDIRECT", id], ["GET", "cached"]]);
     await two.call("SET", "cached", 1);
     const [kind, keys] = (await listener.replies(1))[0]!.items!;
     assertEquals([kind!.text, keys!.items![0]!.text], ["invalidate", "cached"]);
     await two.call("CLIENT", "KILL", "ID", id);
+    // A worker that begins to report changes says that any key may have changed. So the message can come first.
+    const first = await reader.call("GET", "later");
     await two.call("SET", "later", 1);
-    assertEquals((await reader.replies(1))[0]!.items!.map(({ text }) => text), ["tracking-redir-broken", `${id}`]);
+    const message = first.type === ">" ? first : (await reader.replies(1))[0]!;
+    assertEquals(message.items!.map(({ text }) => text), ["tracking-redir-broken", `${id}`]);
     await two.call("DEL", "cached", "later");
   });
 
