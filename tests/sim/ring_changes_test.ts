@@ -236,6 +236,17 @@ testOrdered("a datacenter with one rack keeps its keys when a node joins it", as
   assertEquals(await countCopies(cluster, [0, 1, 2]), 2 * (keys.length + load.keyCount));
 });
 
+Deno.test("a change that needs more time than its first call has gets more", async () => {
+  const locations = [...racks(1, 2), ...racks(1, 1, "dc2")];
+  await using cluster = await SimCluster.start(locations, { conf: gossip, delayMs: 350 });
+  await cluster.clock.until(() => cluster.nodes.every(({ running }) => running.node.logs.hasLogs), 30_000);
+  await settle(cluster, [0, 1, 2]);
+  await fill(cluster, "old");
+  assertEquals(nodeOf(cluster, 1).setState("LEAVING"), undefined);
+  await settle(cluster, [0, 2]);
+  await assertValues(cluster, [0, 2], "old");
+});
+
 testOrdered("leave() and stop() of a leaving node wait until its keys have moved", async (start) => {
   await using cluster = await start(racks(1, 3), gossip, 20);
   await fill(cluster, "old");

@@ -28,8 +28,9 @@ import { type Announcement, type Call, type LogEnd, type Plan, Stage } from "./a
 import { findDecision, hear, isQuorum, propose, type Vote, type Voter } from "./ballots.ts";
 import { changeId, isAgreed, type Mode } from "./mode.ts";
 
-/** A leader waits this long for all participants, and for the nodes that only forward their clients' requests. */
-const CALL_MS_MAX = 2_000;
+/** A leader waits this long for all participants; after each failed call longer, or a slow cluster would never change. */
+const CALL_MS = { first: 2_000, step: 750, max: 3_500 };
+/** And this long for the nodes that only forward their clients' requests. */
 const GUESTS_MS_MAX = 500;
 /** Clients wait at most this long for a change. Then the requests for frozen logs fail. */
 export const PAUSE_MS_MAX = 4_000;
@@ -116,7 +117,8 @@ export function entering(mode: Mode, { promised, isSure }: Vote<Mode>): ChangeSt
 /** The state after the node has learned of a later mode. */
 export function adopt(state: ChangeState, mode: Mode, now: number): ChangeState {
   const next = entering(mode, state.vote);
-  const hasFailed = mode.number === state.mode.number && state.part.name !== "serving";
+  // A leader that wasn't frozen serves again as soon as it has given up.
+  const hasFailed = mode.number === state.mode.number && (state.part.name !== "serving" || state.failures.count > 0);
   return hasFailed ? { ...next, failures: state.failures, notBefore: now + retryMs(state) } : next;
 }
 function retryMs({ failures: { count } }: ChangeState): number {
@@ -203,7 +205,7 @@ function lead(state: ChangeState, view: ChangeView): ChangeState {
 
   const answers = plan.participants.map((node) => view.nodes.get(node)?.membership?.answer);
   const hasReached = (answer: typeof answers[number]) => answer?.ballot === lead.ballot && answer.stage >= stage;
-  const isLate = now - lead.since > CALL_MS_MAX;
+  const isLate = now - lead.since > Math.min(CALL_MS.first + CALL_MS.step * state.failures.count, CALL_MS.max);
   const late = plan.participants.filter((_, i) => !hasReached(answers[i]));
   const failed = { ...state, failures: { count: state.failures.count + 1, late } };
   if (stage < Stage.Ready || !isBinding(mode, plan)) {
