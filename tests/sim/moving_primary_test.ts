@@ -70,3 +70,14 @@ Deno.test("the primary doesn't move while clients of several nodes wait for a ke
     "[jobs b]",
   ]);
 });
+
+Deno.test("racks that are far apart elect a primary, and another one when it fails", async () => {
+  for (const delayMs of [30, 150]) {
+    await using cluster = await SimCluster.start(racks(3), { conf: quorum, delayMs });
+    await cluster.clock.run(8_000);
+    const first = primaryOf(cluster);
+    assertEquals(await cluster.call((first + 1) % 3, "INCR", "counter"), "1");
+    await cluster.crash(first);
+    assertEquals(await cluster.call((first + 1) % 3, "INCR", "counter"), "2");
+  }
+});

@@ -20,11 +20,16 @@ interface Ballot {
   readonly refusals: Map<number, { readonly promised: number; readonly primary: number | undefined }>;
 }
 
+/** For how long elections stay longer, in units of `primaryTimeout`. */
+const PATIENT_TIMEOUTS = 10;
+
 export class Election {
   readonly #replica: ElectingReplica;
   #ballot: Ballot | undefined;
   #notBefore = 0;
   #isStarting = false;
+  /** Elections that have lacked answers make the next ones longer, by `ms`: racks can be far apart, and disks slow. */
+  #patience = { ms: 0, until: 0 };
 
   constructor(replica: ElectingReplica) {
     this.#replica = replica;
@@ -32,6 +37,15 @@ export class Election {
 
   get isRunning(): boolean {
     return this.#ballot !== undefined;
+  }
+
+  get #extraMs(): number {
+    return this.#replica.node.now < this.#patience.until ? this.#patience.ms : 0;
+  }
+  #waitLonger(): void {
+    const { now, timings: { electionTimeout, primaryTimeout } } = this.#replica.node;
+    const ms = Math.min(2 * this.#extraMs + electionTimeout, primaryTimeout);
+    this.#patience = { ms, until: now + PATIENT_TIMEOUTS * primaryTimeout };
   }
 
   /** Entries that have arrived count, so it waits until the datastore has answered. */
@@ -58,7 +72,8 @@ export class Election {
     this.#ballot = ballot;
     const { fullEpoch } = summary;
     for (const peer of peers) replica.send(peer, { type: "prepare", epoch, fullEpoch, comparesAllLogs: true });
-    node.after(node.timings.electionTimeout, () => void (this.#ballot === ballot && this.#finish(ballot)));
+    const waitMs = node.timings.electionTimeout + this.#extraMs;
+    node.after(waitMs, () => void (this.#ballot === ballot && this.#finish(ballot)));
     this.finishEarly();
   }
   /**
@@ -111,6 +126,7 @@ export class Election {
       return replica.send(from, { type: "refused", epoch, promised: log.promised, primary: live });
     }
     replica.promise(epoch, epoch);
+    this.#notBefore = Math.max(this.#notBefore, node.now + this.#extraMs);
     this.#handOver();
     replica.send(from, { type: "promise", epoch, summary: this.summary() });
   }
@@ -154,7 +170,7 @@ export class Election {
     const replica = this.#replica;
     const { node, log, known, peers, replicaSet } = replica;
     this.#ballot = undefined;
-    this.#notBefore = node.now + 5 + node.random.below(30);
+    this.#notBefore = Math.max(this.#notBefore, node.now + 5 + node.random.below(30));
     for (const [peer, { promised, primary }] of refusals) {
       replica.promise(promised);
       if (primary === undefined || primary === node.self) continue;
@@ -164,11 +180,12 @@ export class Election {
       known.relay = peer;
       return replica.coordinator.resend();
     }
-    if (log.promised !== epoch || node.isDatastoreDown) return;
     promises.set(node.self, this.summary());
     const voters = [...promises.values()].filter(({ canVote }) => canVote).length;
     const isFull = voters >= replica.majority || promises.size === replicaSet.replicas.length;
-    if (!isFull && peers.some((peer) => !promises.has(peer) && !node.isDown(peer))) return;
+    const missing = isFull ? [] : peers.filter((peer) => !promises.has(peer) && !node.isDown(peer));
+    if (missing.some((peer) => !refusals.has(peer))) this.#waitLonger();
+    if (missing.length > 0 || log.promised !== epoch || node.isDatastoreDown) return;
     const { replicas } = replicaSet;
     const favorite = replica.isPrimary ? replica.sources.favorite : replicas[0]!;
     const preferred = [favorite, ...replicas.filter((peer) => peer !== favorite)];
@@ -176,6 +193,7 @@ export class Election {
     const isFavorite = winner === favorite && replica.isPrimary && replica.sources.isChosen;
     if (winner === node.self) return this.#lead(epoch, !isFull, isFavorite);
     this.#handOver();
+    this.#notBefore += this.#extraMs;
     replica.send(winner, { type: "elected", epoch, isDegraded: !isFull, isFavorite });
   }
 
