@@ -58,7 +58,7 @@ export interface LogTimings {
   /** A peer that sent nothing for this long is down. */
   readonly primaryTimeout: number;
   readonly heartbeatInterval: number;
-  /** Longest wait for the answers in an election. */
+  /** Longest wait for the answers in an election, unless earlier ones have lacked answers. */
   readonly electionTimeout: number;
   /** A client's request fails after this time. After a fifth of it, the request is sent again. */
   readonly requestTimeout: number;
@@ -115,6 +115,8 @@ export interface LogNode {
   readonly now: number;
   /** The datastore is unreachable, silent, or refuses everything. */
   readonly isDatastoreDown: boolean;
+  /** Its clients wait for a change of the ring. */
+  readonly isChangingRing: boolean;
   isDown(peer: number): boolean;
   /** The peer has said that it has this `ProtocolLevel`, or a later one. */
   understands(peer: number, level: number): boolean;

@@ -536,6 +536,7 @@ export class Replication {
   }
 
   #pause(kept: readonly number[] | undefined): void {
+    if (this.#runningLogs !== undefined) this.#runningLogs.isChangingRing = kept !== undefined;
     if (kept === this.#spared || (kept?.length === 0 && this.#spared?.length === 0)) return;
     this.#spared = kept;
     const ids = new Set(kept);

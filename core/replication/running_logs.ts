@@ -91,6 +91,7 @@ export class RunningLogs implements LogNode, Flushable {
   peers: readonly number[] = [];
   now: number;
   isDatastoreDown = false;
+  isChangingRing = false;
 
   readonly #options: RunningLogsOptions;
   readonly #memory: LogMemory;

@@ -509,6 +509,8 @@ export class Primary {
     if (promised > epoch.epoch) return true;
     // A majority is back, or gone.
     if (epoch.isDegraded ? this.followers.canElectFull : !this.followers.isMajorityUp) return true;
+    // A follower that lags under load catches up just when clients pause, and an election would make them wait in vain.
+    if (this.#replica.node.isChangingRing) return false;
     const successors = this.#replica.hasWrongClock ? this.#replica.peers : [sources.favorite];
     return successors.some((peer) => this.followers.canTakeOver(peer));
   }

@@ -42,3 +42,16 @@ Deno.test("clients get the error if no datastore has room", () => {
   const ms = cluster.call(cluster.primary, CommandKind.Write, Consistency.Quorum, 2);
   assertEquals([cluster.replies, ms < 1000], [["full", "full"], true]);
 });
+
+Deno.test("the preferred replica takes over only after a change of the ring", () => {
+  using cluster = new LogCluster(3);
+  const { clock, primary, nodes, replicaSet } = cluster;
+  const preferred = (primary + 1) % 3;
+  nodes[primary]!.coordinatorOf(replicaSet.id)!.replica!.sources.begin(clock.now(), preferred);
+  const primaries = [true, false].map((isChangingRing) => {
+    nodes[primary]!.isChangingRing = isChangingRing;
+    for (let ms = 0; ms < 1000; ms++) clock.advance(1);
+    return cluster.primary;
+  });
+  assertEquals(primaries, [primary, preferred]);
+});
