@@ -6,7 +6,8 @@
  * another one with `TURN=2 deno task test`. `REDIS_SERVER=valkey-server deno task test PATH` uses that version.
  *
  * Files with real servers use fixed ports. On Linux, as root, a few run at the same time, each group in a network of its
- * own; elsewhere they run one after the other. Nothing is repeated: a failure, a hang and the time limit fail the run.
+ * own; elsewhere they run one after the other. The simulations use the CPU time that those leave. Nothing is repeated: a
+ * failure, a hang and the time limit fail the run.
  *
  * Tests that need a program this machine lacks are skipped, and the command that installs it is printed. Under CI=true
  * such tests fail.
@@ -72,17 +73,18 @@ const onWorkers: Suite = {
 };
 /** Simulations keep every core busy, so more threads for the garbage collector only add work. */
 const lessCollection = "--v8-flags=--semi-space-growth-factor=32,--single-threaded-gc";
+const simulations: Suite = {
+  name: "simulated clusters",
+  folders: ["tests/sim"],
+  args: ["--config", "tests/deno.json", "-A", "--parallel", lessCollection],
+};
 const suites: readonly Suite[] = [
   {
     name: "unit tests, without permissions",
     folders: ["tests/unit"],
     args: ["--config", "tests/deno.json", "--no-prompt", "--parallel"],
   },
-  {
-    name: "simulated clusters",
-    folders: ["tests/sim"],
-    args: ["--config", "tests/deno.json", "-A", "--parallel", lessCollection],
-  },
+  simulations,
   { name: "examples in comments", folders: documented, args: ["--doc", "-A", "--permit-no-files"] },
   { name: "the npm package", folders: ["tests/package"], args: ["--config", "tests/deno.json", "-A"] },
   // Like the package, earlier builds need the registry, so they can't have a network of their own.
@@ -200,6 +202,8 @@ function describeMissing(): string[] {
 }
 
 const tallies: Result[] = [];
+/** Their time is virtual, so they can run beside the other suites, at the lowest priority. */
+let simulated: Promise<Result> | undefined;
 for (const suite of suites) {
   const { name, folders } = suite;
   const selected = paths.length === 0
@@ -212,11 +216,14 @@ for (const suite of suites) {
   }
   const areFolders = selected.every((path) => !path.endsWith(".ts"));
   if (suite === servers && areFolders) tallies.push(...await runInGroups(suite, selected));
-  else tallies.push(await run(suite, selected));
+  else if (suite === simulations && paths.length === 0 && Deno.build.os !== "windows") {
+    simulated = run(suite, selected, ["nice", "-n", "19"]);
+  } else tallies.push(await run(suite, selected));
 }
 if (paths.length === 0 && Deno.build.os === "linux") {
   tallies.push(await run(onWorkers, onWorkers.folders, [], GROUP_LIMIT_MS));
 }
+if (simulated !== undefined) tallies.push(await simulated);
 if (tallies.length === 0) {
   console.error(
     `no tests in ${paths.join(", ")}: expected paths in ${suites.flatMap(({ folders }) => folders).join(", ")}`,
