@@ -144,8 +144,10 @@ for (const { seed, replication, name } of runs) {
 
 /** A primary refuses the first writes of a pipeline, and is elected again before their node has heard of it. */
 const reelected = { seed: 153, replication: "ordered", name: "ordered, with a primary that is elected again" } as const;
+/** A replica is elected by another one, while its own election still waits for an answer. */
+const overtaken = { seed: 793, replication: "ordered", name: "ordered, with two elections at a time" } as const;
 
-for (const { seed, replication, name } of [...runs, reelected]) {
+for (const { seed, replication, name } of [...runs, reelected, overtaken]) {
   Deno.test(`at DC_QUORUM a cluster loses no acknowledged write while a minority of racks fails: ${name}`, async () => {
     const random = new SeededRandom(seed * 7919);
     const rackCount = random.below(2) === 0 || !isLarge(seed) ? 3 : 5;

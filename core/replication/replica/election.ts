@@ -175,7 +175,7 @@ export class Election {
       replica.promise(promised);
       if (primary === undefined || primary === node.self) continue;
       // There is a primary. If this node alone can't reach it, the peer relays requests.
-      if (replica.isPrimary && log.epoch.isDegraded) replica.primary.stepDown();
+      this.#handOver();
       known.peer = primary;
       known.relay = peer;
       return replica.coordinator.resend();
@@ -206,7 +206,10 @@ export class Election {
   /** A replica with a part of the keys doesn't lead while others are missing that may have all of them. */
   #lead(epoch: number, isDegraded: boolean, isFavorite: boolean): void {
     const { log, primary } = this.#replica;
-    if (!isDegraded || !log.isCopying) primary.begin(epoch, isDegraded, isFavorite);
+    if (isDegraded && log.isCopying) return;
+    // Another replica may have elected this one. What its own election has heard of a primary is outdated.
+    this.#ballot = undefined;
+    primary.begin(epoch, isDegraded, isFavorite);
   }
 }
 

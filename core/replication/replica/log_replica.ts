@@ -17,6 +17,7 @@
  * None of them has a socket, a clock or a promise: running_logs.ts calls them with messages and time.
  */
 import type { ReplicaDatastore } from "../../effects/replica_datastore.ts";
+import { assert } from "../../lib/assert.ts";
 import { majority } from "../../consistency.ts";
 import { CatchUp } from "./catch_up.ts";
 import { Datacenters } from "../datacenters/datacenters.ts";
@@ -173,6 +174,7 @@ export class LogReplica implements SharedReplica {
     this.log.releaseShared();
     this.datacenters.watch();
     if (this.isPrimary) {
+      assert(this.known.peer === this.node.self, "a primary knows of no other one");
       this.primary.tick();
       for (const peer of this.primary.blocked.nodes) if (this.node.isDown(peer)) this.primary.lost(peer);
       this.primary.sendReadyReplies();
