@@ -151,3 +151,18 @@ testOrdered("relayed writes count once when the primary fails, too", async (star
   await cluster.clock.until(() => client.arrived.length === 40);
   assertEquals(client.arrived.map(show), Array.from({ length: 40 }, (_, i) => `${i + 1}`));
 });
+
+testOrdered(
+  "a primary that was replaced during a pause, and can't reach its successor, uses a relay",
+  async (start) => {
+    const { cluster, primary, followers } = await startRoles(start, Consistency.Quorum, true);
+    const { host } = cluster.nodes[primary]!;
+    host.freeze();
+    assertEquals(await cluster.call(followers[0]!, "INCR", "{k}n"), "1");
+    const successor = followers.find((node) => cluster.nodes[node]!.running.node.logs.report()!.replicaSetsLed > 0)!;
+    cluster.cut(primary, successor);
+    host.thaw();
+    await cluster.clock.run(NOTICED);
+    assertEquals(await cluster.call(primary, "INCR", "{k}n"), "2");
+  },
+);

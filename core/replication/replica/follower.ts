@@ -65,6 +65,11 @@ export class Follower {
     // It may follow a `catchup` that the datastore is still applying.
     if (datastore.isHolding) this.#wait(from, message, isAccepted);
     else if (isAccepted) this.#append(from, message, isAccepted);
+    // A primary that can't reach its successor learns only in this way that it has one.
+    else if (this.#isOutdated(message.epoch)) this.#refuse(from, message.epoch);
+  }
+  #refuse(primary: number, epoch: number): void {
+    this.#replica.send(primary, { type: "refused", epoch, promised: this.#replica.log.promised, primary: undefined });
   }
   /**
    * Appends that arrive while the datastore is applying entries become one, unless something else waits between them.
@@ -114,10 +119,7 @@ export class Follower {
     const isFollower = this.#follows(from, epoch);
     // In the meantime its log may have been continued by another primary.
     if (!isFollower && !(isAccepted && log.epoch.epoch === epoch)) return undefined;
-    if (this.#isOutdated(epoch)) {
-      replica.send(from, { type: "refused", epoch, promised: log.promised, primary: undefined });
-      return undefined;
-    }
+    if (this.#isOutdated(epoch)) return void this.#refuse(from, epoch);
     // The primary no longer has the entries that this replica lacks. It joins again at the next heartbeat.
     if (after !== log.end) return void (isFollower && replica.leaveEpoch());
     if (entries.count === 0) return void (isFollower && this.#accept(message));
