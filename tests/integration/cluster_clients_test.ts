@@ -54,16 +54,17 @@ class Nodes implements AsyncDisposable {
   async ownersOfKey(count = this.all.length, nodes = this.all): Promise<TestNode[]> {
     let ranges: number[][] = [];
     await until(`all nodes have the same map of ${count} nodes`, async () => {
-      const maps = await Promise.all(nodes.map(portsBySlots));
-      ranges = maps[0]!;
-      const masters = new Set(maps.map((map) => map.map(([master]) => master).join()));
-      // The first primary of a range steps down when the preferred replica has caught up.
+      // The first primary of a range steps down when the preferred replica has caught up; maps from before are outdated.
       const hasPrimaries = nodes.every(({ running: { node: { logs } } }) =>
         logs.report()?.replicaSets.every(({ primary, replicas }) =>
           count === this.all.length ? primary === replicas[0]!.node : primary !== undefined
         ) !== false
       );
-      return hasPrimaries && masters.size === 1 && maps.every((map) => new Set(map.flat()).size === count);
+      if (!hasPrimaries) return false;
+      const maps = await Promise.all(nodes.map(portsBySlots));
+      ranges = maps[0]!;
+      const masters = new Set(maps.map((map) => map.map(([master]) => master).join()));
+      return masters.size === 1 && maps.every((map) => new Set(map.flat()).size === count);
     });
     return ranges.at(-1)!.map((port) => this.all.find((node) => clusterPortOf(node) === port)!);
   }
