@@ -38,6 +38,8 @@ export const Scope = {
   Datacenter: 1,
   /** A request that another node has planned goes to this node's datastore. */
   Node: 2,
+  /** A cluster client's DBSIZE, KEYS or SCAN goes to this node's datastore, when that has the latest writes. */
+  Share: 3,
 } as const;
 export type Scope = typeof Scope[keyof typeof Scope];
 

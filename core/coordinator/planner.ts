@@ -117,6 +117,7 @@ export class Planner {
       plan.action = Action.Answer;
     } else if (routing === Routing.Subscribers) this.#planNotify(request, cluster, plan);
     else if (request.scope === Scope.Node) this.#planForwarded(request, cluster, plan);
+    else if (request.scope === Scope.Share) this.#planShare(request, session, cluster, plan);
     else if (routing === Routing.Owner) this.#planKey(request, request.keyArg, session, cluster, plan);
     else if (routing === Routing.AllNodes) this.#planAllNodes(request, session, cluster, plan);
     else this.#planKeys(request, session, cluster, plan);
@@ -319,6 +320,14 @@ export class Planner {
     if (up.length === 0) return plan.refuse(noOwner);
     plan.action = Action.Latest;
     plan.readers = up.map((rack) => ({ replica: racks[rack]!, nodes: rackNodes[rack]! }));
+  }
+
+  /** The client takes this node for a master, but it may be a follower by now. */
+  #planShare(request: Request, session: Session, cluster: ClusterView, plan: Plan): void {
+    if (cluster.logs.length === 0) return this.#planLocal(request, cluster, plan);
+    plan.action = Action.Latest;
+    plan.level = this.#levelOf(request, session);
+    plan.readers = [{ replica: cluster.replicas[0]!, nodes: LOCAL }];
   }
 
   #planNotify(request: Request, { replicas }: ClusterView, plan: Plan): void {

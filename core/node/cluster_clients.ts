@@ -9,7 +9,6 @@
  */
 import { createHash } from "node:crypto";
 import { Consistency } from "../consistency.ts";
-import { withCursor } from "../cursors.ts";
 import { ByteWriter } from "../lib/bytes.ts";
 import type { LogReport, NodeView } from "../node_view.ts";
 import { locationOf } from "../replication/cluster/locations.ts";
@@ -156,11 +155,9 @@ export class ClusterClients implements ClusterClientsView, RequestSink {
     const map = empty && this.#mapFor(client);
     if (map === undefined) return coordinator.submit(request, client);
     if (map.isAligned) {
-      const { scan } = this.#node.parts.protocol;
-      const cursor = request.command.cursorArg === undefined ? undefined : scan!.readCursor(request);
-      // In this form, the cursor of the reply names its server.
-      const share = cursor === undefined ? request.copy() : withCursor(scan!, request, cursor);
-      return coordinator.submit(Object.assign(share, { scope: Scope.Node, quiet: request.quiet }), client);
+      // With a single replica set, the share of each node is all keys.
+      const scope = map.topology.replicaSets.sole === undefined ? Scope.Share : Scope.Ring;
+      return coordinator.submit(Object.assign(request.copy(), { scope, quiet: request.quiet }), client);
     }
     if ((map.ranges[0]?.master ?? SELF) === SELF) return coordinator.submit(request, client);
     client.replies.onReply(client.replies.push(request.quiet), Reply.of(empty!));

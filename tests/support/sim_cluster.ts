@@ -217,8 +217,8 @@ export class SimCluster {
   }
 
   /** Connects a client to a node. */
-  async connect(index: number): Promise<SimClient> {
-    const connection = await this.network.connect({ kind: "tcp", host: hostOf(index), port: 8102 }, 1000);
+  async connect(index: number, port = 8102): Promise<SimClient> {
+    const connection = await this.network.connect({ kind: "tcp", host: hostOf(index), port }, 1000);
     return new SimClient(connection, this.clock);
   }
   /** Sends a command to a node, with a new client. */
