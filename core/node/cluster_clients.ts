@@ -156,8 +156,8 @@ export class ClusterClients implements ClusterClientsView, RequestSink {
     if (map === undefined) return coordinator.submit(request, client);
     if (map.isAligned) {
       // With a single replica set, the share of each node is all keys.
-      const scope = map.topology.replicaSets.sole === undefined ? Scope.Share : Scope.Ring;
-      return coordinator.submit(Object.assign(request.copy(), { scope, quiet: request.quiet }), client);
+      if (map.topology.replicaSets.sole !== undefined) return coordinator.submit(request, client);
+      return coordinator.submit(Object.assign(request.copy(), { scope: Scope.Share }), client);
     }
     if ((map.ranges[0]?.master ?? SELF) === SELF) return coordinator.submit(request, client);
     client.replies.onReply(client.replies.push(request.quiet), Reply.of(empty!));

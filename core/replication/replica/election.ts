@@ -207,7 +207,7 @@ export class Election {
   #lead(epoch: number, isDegraded: boolean, isFavorite: boolean): void {
     const { log, primary } = this.#replica;
     if (isDegraded && log.isCopying) return;
-    // Another replica may have elected this one. What its own election has heard of a primary is outdated.
+    // If another replica elected this one, its own election may still be open, with answers that name an old primary.
     this.#ballot = undefined;
     primary.begin(epoch, isDegraded, isFavorite);
   }

@@ -65,7 +65,7 @@ export class Follower {
     // It may follow a `catchup` that the datastore is still applying.
     if (datastore.isHolding) this.#wait(from, message, isAccepted);
     else if (isAccepted) this.#append(from, message, isAccepted);
-    // A primary that can't reach its successor learns only in this way that it has one.
+    // The refusal tells an old primary that it was replaced, also if it can't reach the new one.
     else if (this.#isOutdated(message.epoch)) this.#refuse(from, message.epoch);
   }
   #refuse(primary: number, epoch: number): void {
