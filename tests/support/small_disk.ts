@@ -56,7 +56,8 @@ export class SmallDisk implements AsyncDisposable {
   }
 
   [Symbol.asyncDispose](): Promise<void> {
-    if (!run("umount", this.path)) throw new Error(`failed to unmount ${this.path}`);
+    // A flush that runs in the background keeps its file open for a moment after the node has stopped.
+    if (!run("umount", "--lazy", this.path)) throw new Error(`failed to unmount ${this.path}`);
     return Deno.remove(this.path);
   }
 }
