@@ -124,6 +124,15 @@ testOrdered("other commands that wait get what they ask for", async (start) => {
   assertEquals(await waiting.call("BRPOP", "none", "jobs", "0"), "[jobs y]");
 });
 
+testOrdered("all replicas get a move that is the only change of a transaction", async (start) => {
+  await using cluster = await start();
+  const client = await cluster.connect(0);
+  await client.call("RPUSH", "from", "a", "b");
+  await client.pipeline([["MULTI"], ["LLEN", "from"], ["LMOVE", "from", "to", "LEFT", "RIGHT"], ["EXEC"]]);
+  await agreeOn(cluster, "[b]", "LRANGE", "from", "0", "-1");
+  await agreeOn(cluster, "[a]", "LRANGE", "to", "0", "-1");
+});
+
 testOrdered("transactions over several replica sets are refused, those without a key run", async (start) => {
   await using cluster = await start(racks(3, 2));
   const client = await cluster.connect(3);

@@ -126,7 +126,8 @@ export class LoggedEffects extends RedisEffects {
         this.#describe(effect, effect.database, out);
         this.#addExact(this.effectOf(write, nowMs, reply, state)!, out);
       } else if (!severalEffects.has(name)) this.#describe(effect, effect.database, out);
-      else if (moves.has(name)) this.#addMove(effect, reply, out);
+      // The reply to a transaction is also that to its other commands.
+      else if (moves.has(name) && command !== this.#table.transaction) this.#addMove(effect, reply, out);
       else this.#add(effect, effect.database, out);
     } else this.#addParts(effect, out);
     if (this.logsAbsent) this.#markInexact(write, reply, out);
