@@ -80,8 +80,8 @@ export interface LogPosition {
   /** See `StoredReplica`. None after the replica has joined a primary, or is one. */
   readonly uncertainKeys: readonly KeyName[];
   /**
-   * The last entry of each epoch that the datastore was sent; the log may lack some. Only complete if there are several
-   * datacenters. `writeCount`: the writes that the datastore hasn't answered.
+   * The last entry of each epoch that the datastore was sent; the log may lack some. With one datacenter, only the
+   * log's own epochs are named. `writeCount`: the writes that the datastore hasn't answered.
    */
   sent(writeCount: number): readonly EntryId[];
   /** What a log that begins behind `end` remembers of this one. `base`: that of `state`. */

@@ -117,11 +117,12 @@ export class Datacenters {
     this.#unconfirmed = undefined;
     this.#ackIsDue = true;
     const { log, isPrimary, replicaSet } = this.#replica;
-    log.isLeading = isPrimary && replicaSet.remote.length > 0;
-    if (!log.isLeading) return;
+    log.isLeading = isPrimary;
+    if (!isPrimary) return;
     // After a restart, the data of uncertain keys has entries that the log lacks. They must not be applied again.
     if (log.uncertainKeys.length > 0) { for (const id of log.sent(0)) this.copied.include(id); }
     log.forgetSent();
+    if (replicaSet.remote.length === 0) return;
     this.changes.reset();
     this.copied.clear();
     this.conflicts.begin();

@@ -51,8 +51,10 @@ export class StoredLog extends EntryLog implements LogPosition {
   partial: PartialCopy | undefined;
   /** A follower gets the entries behind this position soon, so they stay in the log. */
   neededAfter = Infinity;
-  /** This replica is the primary, and there are other datacenters. */
+  /** This replica is the primary. */
   isLeading = false;
+  /** When it became the primary with writes in its data whose entries are lost; 0 if it hasn't. A timestamp. */
+  lostRequestsAt = 0;
 
   constructor(datastore: ReplicaDatastore, memory: LogMemory) {
     super(memory);
@@ -118,9 +120,16 @@ export class StoredLog extends EntryLog implements LogPosition {
   get epochs(): readonly EpochStart[] {
     return this.#state.epochs;
   }
-  /** Those whose beginning the log has reached. */
-  get reachedEpochs(): readonly EpochStart[] {
-    const { epochs, end } = this;
+  /**
+   * The position that the data has reached. After a restart that can be behind the end of the log: a server has run
+   * writes whose entries are lost, and they may have been acknowledged.
+   */
+  get dataEnd(): number {
+    return this.uncertainKeys.length === 0 ? this.end : Math.max(this.end, this.#sent.lastOf(this.epoch.epoch));
+  }
+  /** The epochs that begin at this position, or before it. */
+  epochsUpTo(end: number): readonly EpochStart[] {
+    const { epochs } = this;
     const next = epochs.findIndex(({ start }, i) => i > 0 && start > end);
     return next < 0 ? epochs : epochs.slice(0, next);
   }

@@ -19,7 +19,7 @@ export interface LogSummary {
   readonly canVote: boolean;
   /** The last full epoch that this log followed. */
   readonly fullEpoch: number;
-  /** The position up to which the log belongs to that epoch. */
+  /** The position up to which the data belongs to that epoch. It can be behind `end` (`StoredLog.dataEnd`). */
   readonly fullEpochEnd: number;
   readonly end: number;
   /** Only from the primary of `fullEpoch`: it has acknowledged nothing beyond this position at a quorum level. */

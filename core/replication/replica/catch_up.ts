@@ -106,7 +106,7 @@ export class CatchUp {
     const { log, election } = this.#replica;
     if (!isConsistent && (log.canVote || log.isConsistent)) return false;
     const { fullEpoch, fullEpochEnd } = election.summary();
-    return !log.isConsistent || this.#shared(epochs) >= fullEpochEnd ||
+    return !log.isConsistent || sharedLength(epochs, log.epochs, log.dataEnd) >= fullEpochEnd ||
       epochs.some((other) => !other.isDegraded && other.epoch > fullEpoch);
   }
   /** Hands over the divergent entries, one message in each event: a script can have changed a million keys. */

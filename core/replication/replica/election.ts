@@ -88,7 +88,8 @@ export class Election {
 
   summary(): LogSummary {
     const { log, isPrimary, primary } = this.#replica;
-    const { reachedEpochs: epochs, epoch, canVote } = log;
+    const { epoch, canVote, dataEnd } = log;
+    const epochs = log.epochsUpTo(dataEnd);
     const last = epochs.findLastIndex(({ isDegraded }) => !isDegraded);
     // A replica that still gets its keys must not win: the others would lose theirs.
     const offersLog = !log.isCopying;
@@ -97,7 +98,7 @@ export class Election {
     return {
       canVote,
       fullEpoch: offersLog ? epochs[last]!.epoch : 0,
-      fullEpochEnd: offersLog ? epochs[last + 1]?.start ?? end : 0,
+      fullEpochEnd: offersLog ? epochs[last + 1]?.start ?? dataEnd - log.lateEntries : 0,
       end,
       acknowledged: isPrimary && !epoch.isDegraded ? Math.max(primary.replies.acknowledged, epoch.start) : undefined,
       isUnfit: this.#replica.isUnfit,

@@ -125,6 +125,7 @@ export class Follower {
     if (entries.count === 0) return void (isFollower && this.#accept(message));
     const applying = new Applying(this, from, message);
     if (replica.replicaSet.remote.length > 0) this.#noteSent(message);
+    replica.log.willApply(message.epoch, after + entries.count);
     datastore.apply(this.#operationsOf(message), applying);
     if (!applying.isDone && isFollower && !datastore.canRefuse) {
       applying.isAcknowledged = true;

@@ -94,8 +94,9 @@ export class LogReplica implements SharedReplica {
   }
   /** Clocks may differ by the timeout. */
   get remembersRequests(): boolean {
-    const { log: { forgottenRequests }, node: { timestamps, timings } } = this;
-    return forgottenRequests === 0 || timestamps.ageOf(forgottenRequests) >= 2 * timings.requestTimeout;
+    const { log, node: { timestamps, timings } } = this;
+    const forgotten = Math.max(log.forgottenRequests, log.lostRequestsAt);
+    return forgotten === 0 || timestamps.ageOf(forgotten) >= 2 * timings.requestTimeout;
   }
 
   send(peer: number, message: Message): void {

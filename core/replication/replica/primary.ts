@@ -91,10 +91,11 @@ export class Primary {
   #begin(epoch: number, isDegraded: boolean): void {
     const replica = this.#replica;
     const { log, node, known } = replica;
+    if (log.dataEnd > log.end) log.lostRequestsAt = node.timestamps.next();
     // Every replica was asked, and none has a better log.
     const trusted = isDegraded ? {} : { isConsistent: true, knowsPromises: true, canVote: true, isCopying: false };
     log.update({
-      epochs: [...log.reachedEpochs, { epoch, start: log.end, isDegraded }],
+      epochs: [...log.epochsUpTo(log.end), { epoch, start: log.end, isDegraded }],
       promised: Math.max(log.promised, epoch),
       lateEntries: 0,
       ...trusted,

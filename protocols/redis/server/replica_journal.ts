@@ -11,8 +11,9 @@
  * A record names the keys of all writes that the server hasn't answered yet. It also has the position of the record
  * before it, not the current one: what was logged since then may not have reached the other replicas.
  *
- * The last entries are for replicas in several datacenters. A restarted one would get these entries from another
- * datacenter, and apply them twice. They count as done, because they leave together with the record.
+ * The last entries that were sent count as done, because they leave together with the record. A restarted replica offers
+ * them in elections, because they may have been acknowledged. And it doesn't apply them again if another replica or
+ * datacenter sends them.
  */
 import { BinaryReader, type Codec, integer, list, struct } from "../../../core/lib/binary_codec.ts";
 import { ByteWriter } from "../../../core/lib/bytes.ts";

@@ -1,0 +1,33 @@
+/** Nodes in front of Redis servers are killed, and the servers keep their data. A journal doesn't have the last entries. */
+import { assertEquals } from "@std/assert";
+import { Consistency, consistencyNames } from "../../core/consistency.ts";
+import { racks, show, SimCluster } from "../support/sim_cluster.ts";
+
+async function start(level: Consistency): Promise<SimCluster> {
+  const conf = { readConsistency: Consistency.Quorum, writeConsistency: level };
+  const cluster = await SimCluster.start(racks(3), { hasRedis: true, delayMs: 1, conf });
+  await cluster.ready();
+  for (let i = 0; i < 5; i++) await cluster.call(0, "INCR", "n");
+  await cluster.clock.run(100);
+  return cluster;
+}
+
+for (const behind of [0, 1, 2]) {
+  for (const [level, writes] of [[Consistency.Quorum, 1], [Consistency.Quorum, 3], [Consistency.One, 1]] as const) {
+    Deno.test(`two killed nodes keep ${writes} writes at ${consistencyNames[level]} that node ${behind} has missed`, async () => {
+      await using cluster = await start(level);
+      const others = [0, 1, 2].filter((node) => node !== behind);
+      for (const node of others) cluster.cut(node, behind);
+      await cluster.clock.run(3_000);
+      const client = await cluster.connect(others[0]!);
+      const replies = await client.pipeline(Array.from({ length: writes }, () => ["INCR", "n"]));
+      assertEquals(show(replies.at(-1)!), String(5 + writes));
+      await cluster.clock.run(20);
+      await Promise.all(others.map((node) => cluster.crash(node)));
+      for (const node of others) cluster.heal(node, behind);
+      await Promise.all(others.map((node) => cluster.restart(node)));
+      await cluster.ready();
+      assertEquals(await cluster.engines("GET", "n"), Array(3).fill(String(5 + writes)));
+    });
+  }
+}
