@@ -216,9 +216,10 @@ export class Functions {
     if (!["append", "replace", "flush"].includes(policy)) {
       throw new CommandError("ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.");
     }
-    const codes = readLibraries(call.arg(2));
-    const added = codes.map((code) => this.#compile(code));
-    const current = policy === "flush" ? [] : [...this.#read().values()];
+    // First, because it can replace the interpreter.
+    const libraries = [...this.#read().values()];
+    const added = readLibraries(call.arg(2)).map((code) => this.#compile(code));
+    const current = policy === "flush" ? [] : libraries;
     for (const library of added) {
       for (const other of current) {
         const hasSameName = other.name === library.name;
@@ -228,7 +229,7 @@ export class Functions {
         if (!hasSameName) checkNames(library, other);
       }
     }
-    const removed = [...this.#read().values()].filter(({ name }) =>
+    const removed = libraries.filter(({ name }) =>
       policy === "flush" || added.some((library) => library.name === name)
     );
     for (const library of removed) this.#remove(library);

@@ -67,6 +67,8 @@ Deno.test("FUNCTION STATS counts libraries, and RESTORE reads what DUMP has writ
   redis.run("FUNCTION FLUSH");
   assertEquals(redis.args("FUNCTION", "RESTORE", payload), "OK");
   assertEquals(redis.run("FCALL f 0"), "1");
+  using fresh = new EmbeddedRedis();
+  assertEquals([fresh.args("FUNCTION", "RESTORE", payload), fresh.run("FCALL f 0")], ["OK", "1"]);
   payload[5]! ^= 1;
   assertMatch(redis.args("FUNCTION", "RESTORE", payload), /checksum are wrong/);
   assert(payload.length > 10);
