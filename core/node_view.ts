@@ -129,6 +129,9 @@ export interface LogReport {
   readonly requestsRetried: number;
   readonly keysCopied: number;
   readonly repliesDiffered: number;
+  /** Transactions over several ranges that have locks or a record at this primary, and requests that waited for one. */
+  readonly openTransactions: number;
+  readonly lockWaits: number;
   /** The replica sets of this datacenter and of all others. */
   readonly replicaSets: readonly ReplicaSetReport[];
 }

@@ -23,6 +23,7 @@ import type { Command, KeyCopies, KeyList, Merge, Request } from "./request.ts";
 import type { GateCodec } from "./request_gate.ts";
 import type { Session } from "./session.ts";
 import type { SlotCodec } from "./slots.ts";
+import type { SpanningCodec } from "./spanning.ts";
 import type { Connection } from "./system/transport.ts";
 import type { UserDirectory } from "./users.ts";
 
@@ -131,8 +132,8 @@ export interface TransactionCodec {
   readonly unwatch: Request;
   /** The reply to a request that watches keys. */
   readonly watchReply: Uint8Array;
-  /** Returns a read that shows the state of the keys which this request watches. */
-  findWatched(request: Request): Request;
+  /** Returns a read that shows the state of these keys, which this request watches. */
+  findWatched(request: Request, keys: readonly KeyName[]): Request;
   /** Reads the reply to `findWatched`. */
   readWatched(reply: Uint8Array): WatchedState;
   /** The reply to a transaction that wasn't executed, because a watched key has changed. */
@@ -378,6 +379,7 @@ export interface Protocol extends ErrorCodec {
   readonly pubsub?: PubSubCodec;
   readonly transactions?: TransactionCodec;
   readonly blocking?: BlockingCodec;
+  readonly spanning?: SpanningCodec | undefined;
   readonly scan?: ScanCodec;
   readonly slots?: SlotCodec;
   readonly expiry?: ExpiryCodec;

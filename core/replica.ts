@@ -68,6 +68,8 @@ export interface Replica {
 
 /** Carries the requests of one client alone: WATCH, and the transaction that depends on it. */
 export interface DedicatedLink {
+  /** It finds the primaries of the keys itself. Otherwise all keys must have the one that has opened it. */
+  readonly isForAnyKey?: boolean;
   /** Like `Replica.send`. Fails if the link was lost since it was opened, because the watched keys are lost with it. */
   send(request: Request, sink: ReplySink, target: number, flags?: number): void;
   /** The client doesn't watch keys any more. It must not use the link afterwards. */

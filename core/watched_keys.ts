@@ -24,7 +24,7 @@ function discarded({ kind, text, canRetry }: Failure): Failure {
 }
 
 /**
- * The keys that one client watches. All have the same primary, whose datastore decides whether they have changed.
+ * The keys that one client watches. Without logs all have the same primary, whose datastore decides whether they have changed.
  *
  * After a WATCH that failed the next transaction is discarded, because the client may have sent it already.
  */
@@ -44,11 +44,14 @@ export class WatchedKeys implements ReplySink {
   add(request: Request, primary: Replica, sink: ReplySink, target: number): void {
     const hasFailed = this.#failure !== undefined && !this.#hasKeys;
     if (this.#link === undefined || hasFailed) this.#start(request, primary);
-    if (primary.name !== this.#primary) this.#failure ??= otherOwner;
+    if (!this.#reaches(primary)) this.#failure ??= otherOwner;
     if (request.database !== this.#database) this.#failure ??= otherDatabase;
     if (this.#failure !== undefined) return sink.onFailure(target, this.#failure);
     this.#sink = sink;
     this.#link!.send(request, this, target);
+  }
+  #reaches(primary: Replica): boolean {
+    return this.#link?.isForAnyKey === true || primary.name === this.#primary;
   }
   #start({ replyFormat, database }: Request, primary: Replica): void {
     this.end();
@@ -79,7 +82,7 @@ export class WatchedKeys implements ReplySink {
    * is that of the transaction's keys, if it has any.
    */
   execute(transaction: Request, primary: Replica | undefined, sink: ReplySink, target: number): void {
-    if (primary !== undefined && primary.name !== this.#primary) this.fail(otherOwner);
+    if (primary !== undefined && !this.#reaches(primary)) this.fail(otherOwner);
     if (transaction.database !== this.#database) this.fail(otherDatabase);
     const failure = this.#failure;
     if (failure === undefined) this.#link!.send(transaction, sink, target);

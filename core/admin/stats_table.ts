@@ -88,6 +88,11 @@ const logFields: readonly StatField[] = [
     "# keys that this node's datastore had deleted before a write changed them",
     "replies_differed",
   ),
+  clients.counter("spanning_requests", "# client requests that ran as a transaction over several nodes"),
+  clients.counter("spanning_restarts", "# times that one of them lost its locks and began again"),
+  counter("spanning_time", "total time in msec that they took", (s) => Math.round(s.clients.spanning_ms), "msec"),
+  logs.gauge("openTransactions", "# such transactions that are open at this primary", "spanning_open"),
+  logs.counter("lockWaits", "# requests that waited for their locks at this primary", "lock_waits"),
 ];
 
 /** The top level of the JSON object: the node, and its latencies and queues. */

@@ -5,6 +5,7 @@
  *                            -> One       Replica.execute or send                               -> ReplyQueue
  *                            -> Several   Replica.send -> ResponseHandler (leaderless)          -> ReplyQueue
  *                            -> Split     each part has its own plan -> MergedReply             -> ReplyQueue
+ *                            -> Span      spanning/: the primaries of several logs, with locks  -> ReplyQueue
  *                            -> EachLog, EachRack   to every primary or rack -> MergedReply     -> ReplyQueue
  *                            -> Latest    LatestRead: a rack that has the latest writes         -> ReplyQueue
  *                            -> Scan      ScanCall: the node that the cursor names              -> ReplyQueue
@@ -25,7 +26,7 @@ import { Consistency } from "../consistency.ts";
 import type { NodeView } from "../node_view.ts";
 import { Pool } from "../lib/pool.ts";
 import { After, type Protocol } from "../protocol.ts";
-import { Failure, Reply, ReplyKind, type ReplySink } from "../reply.ts";
+import { Failure, noSink, Reply, ReplyKind, type ReplySink } from "../reply.ts";
 import { type ReplyBudget, ReplyBuffer } from "../reply_buffer.ts";
 import type { ReplyQueue, RetryingSink } from "../reply_queue.ts";
 import { type Replica, SendFlags } from "../replica.ts";
@@ -40,7 +41,6 @@ import { LatestRead, type Reader } from "./latest_read.ts";
 import { tellAll } from "./datastore_messages.ts";
 import { LogPrimary } from "./log_primary.ts";
 import { LocalReader } from "./local_reader.ts";
-import type { LogParts, LogRouter } from "./log_router.ts";
 import { commandOf } from "../replication/requests/batched_request.ts";
 import { LogReply } from "../replication/requests/pending_request.ts";
 import { countParts, MergedReply, type MergedReplyParts } from "./merged_reply.ts";
@@ -51,6 +51,8 @@ import { isOutOfOrder, RequestOrder } from "./request_order.ts";
 import type { RequestTracing } from "./request_tracing.ts";
 import { ResponseHandler, type ResponseHandlerParts } from "./response_handler.ts";
 import { ScanCall, type SendStep } from "./scan.ts";
+import type { SpanParts } from "./spanning/ranges.ts";
+import { SpanningPrimary } from "./spanning/spanning_primary.ts";
 import type { Relay } from "./subscriber_answers.ts";
 import { TransactionReply } from "./transaction_reply.ts";
 
@@ -70,7 +72,7 @@ export interface CoordinatorParts {
   /** Limits reads that are sent to several replicas in turn. */
   readonly times?: RetryTimes;
   /** For replica sets with a log. */
-  readonly logs?: LogRouter;
+  readonly logs?: Pick<SpanParts, "router" | "random" | "partitioner" | "limitMs">;
   /** A replica lacks a write that others may have. */
   onMissedWrite(replica: Replica, failure: Failure): void;
 }
@@ -87,7 +89,7 @@ export class Coordinator implements RequestSink {
   readonly #planner: Planner;
   readonly #handlers: Pool<ResponseHandler>;
   readonly #merged: Pool<MergedReply>;
-  readonly #logs: LogParts | undefined;
+  readonly #logs: SpanParts | undefined;
   readonly #localReader: LocalReader | undefined;
   readonly #order: RequestOrder;
   readonly #blockedParts: BlockedClientParts;
@@ -117,7 +119,19 @@ export class Coordinator implements RequestSink {
     this.#order = new RequestOrder(protocol);
     const { clock, logger } = parts.node;
     this.#blockedParts = { codec: protocol.blocking!, clock, findPrimary: this.#findPrimary };
-    this.#logs = parts.logs && { router: parts.logs, protocol, clock, logger };
+    this.#logs = parts.logs && {
+      ...parts.logs,
+      protocol,
+      clock,
+      logger,
+      stats,
+      databases: parts.node.options.databases,
+      cluster: () => this.cluster,
+      publish: (message) => {
+        parts.node.pubsub.publish(message);
+        this.#relay(message, noSink, 0);
+      },
+    };
     this.#localReader = this.#logs && new LocalReader(this.#logs, times?.tick);
   }
 
@@ -173,7 +187,7 @@ export class Coordinator implements RequestSink {
         if (request.command.byPrimary === "block") return this.#block(request, client, this.#primaryOf(plan));
         if (request.command.isBrief === true && this.#runAtOnce(request, plan, replies)) return;
         const number = replies.push(request.quiet);
-        if (request.command.byPrimary !== undefined) {
+        if (request.command.byPrimary !== undefined || plan.action === Action.Span) {
           return this.#sendToPrimary(request, client, plan, replies, number);
         }
         this.#send(request, plan, replies, number);
@@ -323,6 +337,7 @@ export class Coordinator implements RequestSink {
   /** The replica that executes a request with `Command.byPrimary`. */
   #primaryOf({ action, replicas, candidates, first, log, level }: Plan): Replica {
     if (action === Action.Log) return new LogPrimary(this.#logs!, log, level);
+    if (action === Action.Span) return new SpanningPrimary(this.#logs!, level);
     assert(action === Action.One, "a key has one primary");
     return replicas[candidates[first]!]!;
   }
@@ -339,12 +354,15 @@ export class Coordinator implements RequestSink {
     return plan.action === Action.Refuse ? plan.failure : this.#primaryOf(plan);
   };
 
-  /** Sends a WATCH or a transaction. Those of a client that watches keys have a link of their own. */
+  /** Sends a WATCH, a transaction or a request for several logs. The first two use the link for watched keys. */
   #sendToPrimary(request: Request, client: Client, plan: Plan, sink: ReplySink, target: number): void {
     const primary = this.#primaryOf(plan);
     if (request.command.byPrimary === "watch") {
       return (client.watchedKeys ??= new WatchedKeys()).add(request, primary, sink, target);
     }
+    // The primaries don't know that later requests follow this one.
+    if (plan.action === Action.Span) client.replies.order.isExclusive = true;
+    if (request.command.byPrimary === undefined) return primary.send(request, sink, target);
     const { watchedKeys } = client;
     client.watchedKeys = undefined;
     // Without keys of its own a transaction goes where the watched keys are.
@@ -468,7 +486,7 @@ export class Coordinator implements RequestSink {
     new ScanCall(this.#parts.protocol.scan!, request, scan, send, sink, target).send();
   }
   #sendLatest(request: Request, level: Consistency, readers: readonly Reader[], sink: ReplySink, target: number): void {
-    new LatestRead(this.#parts.logs!, request, level, readers, sink, target).send();
+    new LatestRead(this.#logs!.router, request, level, readers, sink, target).send();
   }
 
   #shrinkScratch(): void {

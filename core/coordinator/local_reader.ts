@@ -4,7 +4,7 @@
  */
 import { Consistency } from "../consistency.ts";
 import type { Replica } from "../replica.ts";
-import { LogPrimary } from "./log_primary.ts";
+import { LogReceiver } from "./log_primary.ts";
 import type { LogParts } from "./log_router.ts";
 import type { Plan } from "./planner.ts";
 
@@ -42,7 +42,7 @@ export class LocalReader {
   #readersOf(log: number, local: Replica): LogReaders {
     let readers = this.#byLog.get(log);
     if (readers?.candidates[0] !== local) {
-      const candidates = [local, new LogPrimary(this.#parts, log, Consistency.One)];
+      const candidates = [local, new LogReceiver(this.#parts, log, Consistency.One)];
       this.#byLog.set(log, readers = { log, candidates, isCurrent: false, checkedAt: NaN });
     }
     return readers;

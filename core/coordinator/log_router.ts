@@ -6,6 +6,7 @@ import type { Protocol } from "../protocol.ts";
 import type { LogRequestSink } from "../replication/requests/pending_request.ts";
 import type { Failure, ReplySink } from "../reply.ts";
 import type { Request } from "../request.ts";
+import type { TopologyNode } from "../ring/topology.ts";
 import type { Clock } from "../system/clock.ts";
 import type { Logger } from "../system/logger.ts";
 
@@ -42,4 +43,6 @@ export interface LogRouter {
    * Ends the waiting of a command of `CommandKind.Block`. Its reply is empty, unless it got something at the same time.
    */
   cancel(log: number, id: RequestId): void;
+  /** A node of this datacenter that can't take part in transactions over several ranges. */
+  findNodeWithoutLocks(): TopologyNode | undefined;
 }

@@ -13,7 +13,8 @@
  *     no key, a read of replica sets with logs (DBSIZE)               ->  Latest   a rack that has the latest writes
  *     SCAN                                                          ->  Scan     the node that the cursor names
  *     PUBLISH                                                       ->  Notify   this node, and others with subscribers
- *     keys with different owners in one command                     ->  Refuse
+ *     keys with different owners in one command                     ->  Span     a transaction over their logs
+ *                                                                   ->  Refuse   if there are no logs
  *
  * The plan depends on the arguments alone: the request, its client's consistency levels, and the cluster's topology and
  * replicas.
@@ -57,6 +58,8 @@ export const Action = {
   EachRack: 9,
   /** One of `readers` answers when it has the latest writes. */
   Latest: 10,
+  /** The primaries of several logs run it together (spanning/). */
+  Span: 11,
 } as const;
 export type Action = typeof Action[keyof typeof Action];
 
@@ -85,7 +88,7 @@ export class Plan {
   readers: readonly Reader[] = [];
   /** Log: its id. */
   log = 0;
-  /** Log, EachLog, Latest and Scan. */
+  /** Log, EachLog, Latest, Scan and Span. */
   level: Consistency = Consistency.One;
   failure: Failure = noOwner;
 
@@ -243,7 +246,11 @@ export class Planner {
     } else {
       const first = this.#replicaSetOf(request, keys.args[0]!, cluster);
       for (let i = 1; i < keys.count; i++) {
-        if (this.#replicaSetOf(request, keys.args[i]!, cluster) !== first) return plan.refuse(differentOwners);
+        if (this.#replicaSetOf(request, keys.args[i]!, cluster) === first) continue;
+        if (cluster.logs.length === 0 || this.#protocol.spanning === undefined) return plan.refuse(differentOwners);
+        plan.action = Action.Span;
+        plan.level = this.#levelOf(request, session);
+        return;
       }
       const isForPrimary = request.command.byPrimary !== undefined && cluster.logs.length === 0;
       if (isForPrimary && !this.#lacksQuorum(request, session, cluster)) return this.#planPrimary(first, cluster, plan);
@@ -384,7 +391,7 @@ function flagsFor(request: Request, replicas: readonly Replica[], { count, nodes
   return flags;
 }
 
-const differentOwners = new Failure(
+export const differentOwners = new Failure(
   FailureKind.Keys,
   "Dynomite",
   "Keys in the request cannot span multiple nodes; a common hash tag keeps them together (option hash_tag)",

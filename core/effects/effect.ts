@@ -40,6 +40,10 @@ export const CommandKind = {
    * it the end of the log, which then comes with the reply as for `Watch`.
    */
   CountCopies: 6,
+  /** The `step` of a transaction over several ranges that locks keys. It changes no data. */
+  Lock: 7,
+  /** Any other `step` that doesn't wait for a key. */
+  Step: 8,
 } as const;
 export type CommandKind = typeof CommandKind[keyof typeof CommandKind];
 
@@ -71,6 +75,38 @@ export interface ClientCommand {
   readonly awaited: readonly KeyName[];
   /** A transaction isn't run if one of these keys has changed. */
   readonly watched: WatchedKeys | undefined;
+  readonly step?: Step | undefined;
+}
+
+/** The steps of a transaction over several key ranges (docs/internals/transactions.md). */
+export const StepKind = {
+  /** Waits until its keys are free, and locks them. Then runs a read. The entry of the reply is the ticket. */
+  Lock: 0,
+  /** Stores the commands and the locks. `ranges` has the range that decides. */
+  Prepare: 1,
+  /** Runs the commands and frees the keys. It decides for the other `ranges`, which are prepared. */
+  Commit: 2,
+  /** Runs the commands that `Prepare` has stored, and frees the keys. */
+  Finish: 3,
+  /** Frees the keys and deletes the record. */
+  Abort: 4,
+  /** Replies with the state of the record. Without one, the transaction can no longer commit. */
+  Ask: 5,
+  /** With `CommandKind.Block`: waits until its read finds elements, and takes none. */
+  Wake: 6,
+} as const;
+export type StepKind = typeof StepKind[keyof typeof StepKind];
+
+export interface Step {
+  readonly kind: StepKind;
+  /** The same in all steps of one attempt. */
+  readonly transaction: string;
+  /** The keys to lock first. */
+  readonly keys: readonly KeyName[];
+  /** Shows that the keys of an earlier step have been locked ever since. */
+  readonly ticket: EntryId | undefined;
+  /** A token of each. */
+  readonly ranges: readonly number[];
 }
 
 /** A command that is about the log. The datastore doesn't get it. */

@@ -21,6 +21,8 @@ import {
   EffectKind,
   type EntryId,
   type KeyName,
+  type Step,
+  StepKind,
   type WatchedKeys,
 } from "./effect.ts";
 import type { EpochStart, LogBase, RequestId } from "./log_entry.ts";
@@ -57,13 +59,22 @@ export const logBase: Codec<LogBase> = {
   read: (input) => ({ version: entryIds.read(input), timestamp: integer.read(input) }),
 };
 
-const commandKind = choice<CommandKind>(CommandKind.CountCopies);
+const commandKind = choice<CommandKind>(CommandKind.Step);
 export const keyName: Codec<KeyName> = struct<KeyName>({ database: integer, key: latin1 });
 const keyNames = list(keyName);
 const watchedKeys = optional(struct<WatchedKeys>({ keys: keyNames, since: entryId, changedReply: byteString }));
 
+const transactionStep = struct<Step>({
+  kind: choice<StepKind>(StepKind.Wake),
+  transaction: latin1,
+  keys: keyNames,
+  ticket: optional(entryId),
+  ranges: list(integer),
+});
+
+/** The last field of its message: only a step has bytes behind `watched`. */
 export const clientCommand: Codec<ClientCommand> = {
-  write({ kind, bytes, start, end, database, replyFormat, awaited, watched }, out) {
+  write({ kind, bytes, start, end, database, replyFormat, awaited, watched, step }, out) {
     commandKind.write(kind, out);
     integer.write(end - start, out);
     out.copy(bytes, start, end);
@@ -71,6 +82,7 @@ export const clientCommand: Codec<ClientCommand> = {
     integer.write(replyFormat, out);
     keyNames.write(awaited, out);
     watchedKeys.write(watched, out);
+    if (step !== undefined) transactionStep.write(step, out);
   },
   read(input) {
     const kind = commandKind.read(input);
@@ -84,6 +96,7 @@ export const clientCommand: Codec<ClientCommand> = {
       replyFormat: integer.read(input),
       awaited: keyNames.read(input),
       watched: watchedKeys.read(input),
+      ...input.offset < input.end && { step: transactionStep.read(input) },
     };
   },
 };

@@ -131,6 +131,8 @@ export interface KeyRange {
  * @internal
  */
 export interface LogDatastore extends DatastoreStatus {
+  /** It can store the records of transactions over several ranges (locks.ts). */
+  readonly canLock?: boolean;
   /** It needs no `start`. */
   readonly mapStore?: MapStore | undefined;
   /** Set by the node. A datastore that answers later calls it before its answers, and when its status has changed. */

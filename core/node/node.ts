@@ -216,14 +216,15 @@ export class Node implements NodeView {
     });
     this.logs = createReplication(options, parts, this);
     const cluster = createClusterView(options.topology, this.peers.replicasOf(options.topology), protocol, memory);
+    const limitMs = () => options.peers.localTimeoutMs * this.timeoutMultiplier;
     this.coordinator = new Coordinator(cluster, new Planner(protocol, this.partitioner, this.levels), {
       protocol,
       node: this,
       stats: this.stats,
       memory,
       tracing: this.tracing,
-      logs: this.logs,
-      times: { tick, clock, limitMs: () => options.peers.localTimeoutMs * this.timeoutMultiplier },
+      logs: { router: this.logs, random, partitioner: this.partitioner, limitMs: () => limitMs() || Infinity },
+      times: { tick, clock, limitMs },
       onMissedWrite: (replica, failure) => missedWrites.add(replica, failure),
     });
     this.verifier = new Verifier({

@@ -4,6 +4,7 @@ import { encodeLatin1 } from "../lib/bytes.ts";
 import { Kinds } from "../node_state.ts";
 import type { LogPeers } from "./cluster/log_peers.ts";
 import type { CopyPace } from "./copy_pace.ts";
+import type { LockHost } from "./log_node.ts";
 import type { LogLinks } from "./messages/log_links.ts";
 import type { ReplicationOptions, ReplicationParts } from "./replication_parts.ts";
 import { reportClock, reportDiscarded } from "./reports/log_reports.ts";
@@ -19,6 +20,7 @@ export interface LogsOwner {
   isWhole(): boolean;
   shareOf(log: number): number | undefined;
   logOf(key: Uint8Array): number;
+  readonly locks: Omit<LockHost, "codec">;
 }
 
 export function createRunningLogs(
@@ -69,6 +71,7 @@ export function createRunningLogs(
       existsCommand: (key) => ({ ...datastore!.existsCommand(key), kind: CommandKind.Read }),
       deleteCommand: (key) => datastore!.deleteCommand?.(key),
     },
+    locks: protocol.spanning && { ...owner.locks, codec: protocol.spanning.locks },
     describe: peers.describe,
     levelOf: peers.levelOf,
     onDiscarded: (ids) => reportDiscarded(ids, parts.logger),

@@ -1,7 +1,9 @@
 import type { Flushable } from "../system/clock.ts";
 import type { ClockOffsets } from "./clock_offsets.ts";
 import type { CopyPace } from "./copy_pace.ts";
-import type { Effect, EntryId, KeyName } from "../effects/effect.ts";
+import type { Consistency } from "../consistency.ts";
+import type { ClientCommand, Effect, EntryId, KeyName } from "../effects/effect.ts";
+import type { LockCodec } from "../effects/locks.ts";
 import type { HybridClock } from "./log/hybrid_clock.ts";
 import type { RequestId } from "../effects/log_entry.ts";
 import type { Random } from "../system/random.ts";
@@ -76,6 +78,8 @@ export interface LogCounters {
   epochs: number;
   degradedEpochs: number;
   requestsRetried: number;
+  /** Requests that found a key locked by a transaction over several ranges. */
+  lockWaits: number;
   divergentMerged: number;
   divergentDiscarded: number;
   keysCopied: number;
@@ -88,11 +92,27 @@ export function createCounters(): LogCounters {
     epochs: 0,
     degradedEpochs: 0,
     requestsRetried: 0,
+    lockWaits: 0,
     divergentMerged: 0,
     divergentDiscarded: 0,
     keysCopied: 0,
     repliesDiffered: 0,
   };
+}
+
+/** What transactions over several ranges need of a node. */
+export interface LockHost {
+  readonly codec: LockCodec;
+  /** There are several ranges, and the datastore of the peer, which may be this node, can store their records. */
+  canLock(peer: number): boolean;
+  /** The id of the log of a token. */
+  logOf(token: number): number;
+  submit(
+    log: number,
+    command: ClientCommand,
+    level: Consistency,
+    sink: { replied(reply: Uint8Array): void; failed(): void },
+  ): void;
 }
 
 /** What the logs of all replica sets of a node share. */
@@ -109,6 +129,8 @@ export interface LogNode {
   readonly counters: LogCounters;
   readonly copyPace: CopyPace;
   readonly keys: KeyNames;
+  /** Undefined if the protocol has no transactions. */
+  readonly locks?: LockHost | undefined;
   /** These entries of a former primary don't get into the log. */
   onDiscarded(ids: readonly EntryId[]): void;
   /** Monotonic ms at the beginning of the current event. */

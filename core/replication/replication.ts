@@ -122,7 +122,9 @@ export class Replication {
     const { clock, tick, datastore } = parts;
     this.#location = locationOf(topology.local);
     this.#moved = new MovedRequests(
-      (key) => this.#logOf(key),
+      (command) =>
+        (parts.protocol.spanning?.locks.keysOf(command) ?? command.awaited)
+          .map(({ key }) => this.#logOf(encodeLatin1(key))),
       (log, { command, level, sink }) => this.submit(log, command, level, sink),
     );
     this.#startedAt = Math.floor(clock.wall());
@@ -226,7 +228,11 @@ export class Replication {
       isFresh: this.#wasEmpty && missedWrites() === 0,
       hasAllKeys: this.#runningLogs !== undefined && this.hasAllKeys,
       isComplete: isServing && this.#runningLogs?.areComplete !== false,
+      canLock: this.#canLock,
     };
+  }
+  get #canLock(): boolean {
+    return this.#parts.datastore?.canLock === true;
   }
   get #isMerged(): boolean {
     return this.#hasMerged || this.#parts.datastore?.isEmpty !== false;
@@ -313,6 +319,16 @@ export class Replication {
     if (this.#runningLogs === undefined) return done(noLog);
     if (this.isFrozen) return done(frozen);
     awaitLatestWrites(this.#runningLogs, this.ids, this.topology, this.#peers.numberOf, nodes, level, done);
+  }
+  /** See LogRouter. A node that this one has never heard has its version if the members have agreed on a mode. */
+  findNodeWithoutLocks(): TopologyNode | undefined {
+    const { topology } = this;
+    const home = topology.homeOf(topology.local.datacenter);
+    const canLock = (node: TopologyNode) =>
+      node.index === 0
+        ? this.#canLock
+        : this.#peers.canLock(this.#peers.numberOf(node)) ?? this.#modes.mode.origin !== 0;
+    return topology.nodes.find((node) => topology.homeOf(node.datacenter) === home && !canLock(node));
   }
   readsHere(id: number): boolean {
     return this.#runningLogs?.coordinatorOf(id)?.readsHere === true;
@@ -653,6 +669,12 @@ export class Replication {
       isWhole: () => this.#ranges.isWhole && !this.#modes.hasStrays,
       shareOf: (id) => this.#ranges.shares.get(id),
       logOf: (key) => this.#logOf(key),
+      locks: {
+        canLock: (peer) =>
+          this.ids.length > 1 && (peer === this.#self ? this.#canLock : this.#peers.canLock(peer) === true),
+        logOf: (token) => this.ids[this.topology.replicaSetOf(token).id]!,
+        submit: (log, command, level, sink) => void this.submit(log, command, level, sink),
+      },
     });
   }
   #logOf(key: Uint8Array): number {

@@ -49,7 +49,7 @@ export interface ReplicationParts extends
   /** Undefined if this node's datastore can't be replicated by a log. */
   readonly datastore: LogDatastore | undefined;
   tokenOf(key: Uint8Array): number;
-  readonly protocol: Pick<Protocol, "isError" | "readOutage" | "lateEffects">;
+  readonly protocol: Pick<Protocol, "isError" | "readOutage" | "lateEffects" | "spanning">;
   /** The client whose request is submitted should wait with its next one while `busy.throttles` returns true. */
   onBusy(busy: { throttles(): boolean }): void;
   /** Writes of this node's clients that some replica didn't get, since the start. */

@@ -23,6 +23,7 @@ import { LogMemory } from "./log/log_memory.ts";
 import {
   createCounters,
   type InitialKeys,
+  type LockHost,
   type LogCounters,
   type LogNode,
   type LogReplicaSet,
@@ -53,6 +54,7 @@ export interface RunningLogsOptions {
   readonly archive?: LogArchive | undefined;
   readonly copyPace?: CopyPace;
   readonly keys: KeyNames;
+  readonly locks?: LockHost | undefined;
   /** True if the reply `bytes[start, end)` is an error. */
   isError(bytes: Uint8Array, start: number, end: number): boolean;
   /** See LogNode. */
@@ -83,6 +85,7 @@ export class RunningLogs implements LogNode, Flushable {
   readonly clocks: ClockOffsets;
   readonly copyPace: CopyPace;
   readonly keys: KeyNames;
+  readonly locks: LockHost | undefined;
   readonly counters: LogCounters = createCounters();
   readonly origin: number;
   readonly batchedOrigin: number;
@@ -122,6 +125,7 @@ export class RunningLogs implements LogNode, Flushable {
     this.timings = timings;
     this.sizes = checkSizes(sizes);
     this.keys = options.keys;
+    this.locks = options.locks;
     this.copyPace = options.copyPace ?? new CopyPace();
     this.pace = new HeartbeatPace(timings);
     this.#states = new PeerStates(timings.primaryTimeout, this.pace);

@@ -20,6 +20,10 @@ export class Stats {
   remote_peer_unreachable_requests = 0;
   /** Reads sent to another replica after the first one failed. */
   retried_reads = 0;
+  /** Requests whose keys were in several ranges, their further attempts, and the sum of their times. */
+  spanning_requests = 0;
+  spanning_restarts = 0;
+  spanning_ms = 0;
   /** Connections refused because `client_connections` was reached. */
   client_rejected = 0;
   /** Connections closed after a malformed request. */

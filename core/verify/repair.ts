@@ -7,7 +7,7 @@
  */
 import { encodeLatin1 } from "../lib/bytes.ts";
 import { Consistency } from "../consistency.ts";
-import { LogPrimary } from "../coordinator/log_primary.ts";
+import { LogReceiver } from "../coordinator/log_primary.ts";
 import type { LogParts } from "../coordinator/log_router.ts";
 import type { KeyName } from "../effects/effect.ts";
 import type { Request } from "../request.ts";
@@ -63,7 +63,7 @@ export class Repair {
   }
   async #logAgain({ database, key }: KeyName, log: number): Promise<void> {
     const request = this.#copies.codec.logAgain(encodeLatin1(key));
-    await this.#copies.ask(new LogPrimary(this.#logs, log, Consistency.Quorum), 0, database, request);
+    await this.#copies.ask(new LogReceiver(this.#logs, log, Consistency.Quorum), 0, database, request);
   }
 }
 

@@ -56,7 +56,7 @@ function findAwaitedKeys(request: Request, keys: KeyList): void {
   if (moves.has(request.command.name)) keys.count = 1;
 }
 
-function timeoutMsOf(request: Request): number | undefined {
+export function timeoutMsOf(request: Request): number | undefined {
   const { name } = request.command;
   if (groupOf((request.command as RedisCommand).metadata) === STREAM) {
     const ms = decode(request.arg(findWord(request, "block") + 1));

@@ -12,9 +12,11 @@ import { ServerCursors } from "./server/server_cursors.ts";
 import { EngineSnapshot } from "./snapshots/engine_snapshot.ts";
 import { ServerSnapshot } from "./snapshots/server_snapshot.ts";
 import { Snapshots } from "./snapshots/snapshots.ts";
+import { spanningCodec } from "./spanning/mod.ts";
 
 export function createRedis(): NodeProtocol {
   const protocol = new RedisProtocol();
+  protocol.spanning = spanningCodec(protocol, () => new RedisProtocol());
   const { table, effects } = protocol;
   const snapshotCommand = table.find(SNAPSHOT)!;
   return {
@@ -29,7 +31,7 @@ export function createRedis(): NodeProtocol {
       table.scanAtOneReplica();
       const database = credentials.database ?? 0;
       const scripts = new RedisScriptRecorder(table, effects, scriptChannel(database));
-      const codec = new RedisReplicaCodec(protocol);
+      const codec = new RedisReplicaCodec(protocol, configuredDatabases);
       const journalCodec = new RedisJournalCodec(protocol, database, configuredDatabases);
       const options = { credentials, replyBytesMax, databases, protocol, codec, journalCodec, effects, scripts };
       return {

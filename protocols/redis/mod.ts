@@ -18,6 +18,7 @@ import type { Failure, Reply } from "../../core/reply.ts";
 import { Access, type Command, type KeyList, Merge, type Request, Scope } from "../../core/request.ts";
 import type { Replica } from "../../core/replica.ts";
 import { NO_TOUCH, type Session } from "../../core/session.ts";
+import type { SpanningCodec } from "../../core/spanning.ts";
 import type { UserDirectory } from "../../core/users.ts";
 import { ScriptGuard } from "./acl/script_guard.ts";
 import { Users } from "./acl/users.ts";
@@ -85,7 +86,7 @@ export class RedisProtocol implements Protocol {
   readonly transactions: TransactionCodec = {
     unwatch: buildRequest(this.table.find("unwatch")!, "UNWATCH"),
     watchReply: encode("+OK\r\n"),
-    findWatched: (request) => findWatched(this.table, request),
+    findWatched: (request, keys) => findWatched(this.table, request, keys),
     readWatched,
     changedReply: (replyFormat) => nullReplies[replyFormat & ReplyFormat.Resp3]!,
     take(session) {
@@ -110,6 +111,8 @@ export class RedisProtocol implements Protocol {
   /** The rights of connections that no user has logged in on: those of other nodes. */
   readonly #unrestricted = new Users(this.table, this.guard);
   readonly blocking = blockingCodec(this.table);
+  /** Set for the protocol of a node (datastore.ts). */
+  spanning: SpanningCodec | undefined;
   readonly copiesWait: CopiesWaitCodec = {
     read: readWait,
     writeReply: (copies, out) => new RespWriter(out, ReplyFormat.Resp2).integer(copies),

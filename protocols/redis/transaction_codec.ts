@@ -7,6 +7,7 @@
  * No client can send it: to a client, MULTI with arguments is an error. A Redis server gets `MULTI`, `SET k v`, `INCR
  * n` and `EXEC` at once, and replies to each.
  */
+import { LOCKS_DATABASE } from "../../core/effects/locks.ts";
 import { ByteWriter, encode, NINE, ZERO } from "../../core/lib/bytes.ts";
 import type { Reply } from "../../core/reply.ts";
 import { Request } from "../../core/request.ts";
@@ -91,17 +92,22 @@ export function standalone(request: Request, affinity: number): Request {
   return copy;
 }
 
-/** See TransactionCodec.write. */
-export function writeTransaction(request: Request, linkDatabase: number, out: ByteWriter): number {
+/** See TransactionCodec.write. `locksDatabase`: the server's number of `LOCKS_DATABASE`. */
+export function writeTransaction(
+  request: Request,
+  linkDatabase: number,
+  out: ByteWriter,
+  locksDatabase = LOCKS_DATABASE,
+): number {
   const isElsewhere = request.database !== linkDatabase;
   out.copy(MULTI);
-  if (isElsewhere) writeSelect(request.database, out);
+  if (isElsewhere) writeSelect(request.database === LOCKS_DATABASE ? locksDatabase : request.database, out);
   let commandCount = 1;
   let selects = isElsewhere;
   if (request.command.byPrimary !== "transaction") out.copy(request.bytes, request.start, request.end);
   else {
     commandCount = countCommands(request);
-    if (writeCommands(request, out)) selects = true;
+    if (writeCommands(request, locksDatabase, out)) selects = true;
   }
   if (selects) writeSelect(linkDatabase, out);
   out.copy(EXEC);
@@ -109,13 +115,17 @@ export function writeTransaction(request: Request, linkDatabase: number, out: By
 }
 
 /** Returns true if a command selects a database. */
-function writeCommands(transaction: Request, out: ByteWriter): boolean {
+function writeCommands(transaction: Request, locksDatabase: number, out: ByteWriter): boolean {
   let selects = false;
   for (let arg = FIRST_COMMAND; arg < transaction.argCount;) {
     const count = numberAt(transaction, arg);
-    writeLine(ARRAY, count, out);
-    out.copy(transaction.bytes, transaction.argEnd(arg) + 2, transaction.argEnd(arg + count) + 2);
-    if (transaction.isWord(arg + 1, "select")) selects = true;
+    const isSelect = transaction.isWord(arg + 1, "select");
+    if (isSelect && numberAt(transaction, arg + 2) === LOCKS_DATABASE) writeSelect(locksDatabase, out);
+    else {
+      writeLine(ARRAY, count, out);
+      out.copy(transaction.bytes, transaction.argEnd(arg) + 2, transaction.argEnd(arg + count) + 2);
+    }
+    selects ||= isSelect;
     arg += 1 + count;
   }
   return selects;

@@ -1,5 +1,6 @@
 /** What a primary is asked about the keys of a WATCH: whether they exist, and when they expire. */
-import { decode } from "../../core/lib/bytes.ts";
+import type { KeyName } from "../../core/effects/effect.ts";
+import { decode, encodeLatin1 } from "../../core/lib/bytes.ts";
 import type { WatchedState } from "../../core/protocol.ts";
 import type { Request } from "../../core/request.ts";
 import type { CommandTable } from "./commands/command_table.ts";
@@ -11,8 +12,8 @@ const TIMED_KEYS_MAX = 1000;
 /** The reply to PEXPIRETIME if there is no such key. */
 const MISSING = -2;
 
-export function findWatched(table: CommandTable, watch: Request): Request {
-  const keys = Array.from({ length: watch.argCount - 1 }, (_, index) => watch.arg(index + 1));
+export function findWatched(table: CommandTable, watch: Request, names: readonly KeyName[]): Request {
+  const keys = names.map(({ key }) => encodeLatin1(key));
   if (keys.length <= TIMED_KEYS_MAX) {
     return transactionOf(table, watch, keys.map((key) => resolvedRequest(table, ["PEXPIRETIME", key])));
   }

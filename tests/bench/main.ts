@@ -13,6 +13,7 @@ import { busyProcessors } from "./process_usage.ts";
 import { benchRacks } from "./racks.ts";
 import { benchReplicas } from "./replicas.ts";
 import { benchSingle } from "./single.ts";
+import { benchSpanning } from "./spanning.ts";
 import { benchTransactions } from "./transactions.ts";
 import { benchTransfers } from "./transfers.ts";
 import { benchWorkers } from "./workers.ts";
@@ -46,6 +47,7 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   three_racks_quorum: benchRacks(3, "dc_quorum", "dc_quorum"),
   ordered: benchOrdered,
   transactions: benchTransactions,
+  spanning: benchSpanning,
   cluster_clients: benchClusterClients,
   workers: benchWorkers,
   transfers: benchTransfers,

@@ -19,7 +19,7 @@ const loads: Loads = [
 ];
 
 /** Requests that a client sends at once, and how many lines their replies have. */
-interface Step {
+export interface Step {
   readonly requests: readonly (readonly string[])[];
   readonly replyLines: number;
 }
@@ -39,7 +39,7 @@ const LF = 10;
 const READ_BYTES = 64 * 1024;
 
 /** Repeats a transaction on one connection, `load.depth` at a time, while `next` returns true. */
-async function runClient(
+export async function runClient(
   connection: Deno.Conn,
   steps: readonly Step[],
   depth: number,

@@ -144,6 +144,7 @@ testFramework("BullMQ", {
     await close();
   },
 }, {
+  hidesKeys: true,
   async duringUpgrade(ports) {
     const { queue, startWorker, close } = await open("upgrades", ports);
     using client = await RespClient.connect(ports[0]);

@@ -43,6 +43,12 @@ testWith([...programs, LOOPBACK_ADDRESSES], "bench cluster_clients prints both k
   assertEquals(row.slice(4, 8).map((cell) => /^[\d,.]+$/.test(cell)), [true, true, true, true]);
 });
 
+testWith([LOOPBACK_ADDRESSES], "bench spanning prints the rates with one owner and with two", async () => {
+  const { rows } = await bench("spanning");
+  const row = rows.find((row) => row[1] === "MULTI INCR INCR EXEC")!;
+  assertEquals(row.slice(2, 5).map((cell) => /^[\d,.]+$/.test(cell)), [true, true, true]);
+});
+
 if (Deno.build.os === "linux") {
   testWith(programs, "bench workers prints what it measured, and what it calculates for more cores", async () => {
     const { rows } = await bench("workers", "--commands", "SET");

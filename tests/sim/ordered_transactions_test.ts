@@ -105,6 +105,19 @@ testOrdered(
   },
 );
 
+testOrdered("a request whose timeout is over before it reaches a primary gets what is there", async (start) => {
+  await using cluster = await start(racks(3), quorum, 5);
+  await cluster.call(0, "RPUSH", "jobs", "a");
+  await cluster.call(0, "XADD", "events", "1-1", "f", "v");
+  const client = await cluster.connect(2);
+  const read = ["XREAD", "BLOCK", "1", "STREAMS", "events", "other", "0", "$"];
+  assertEquals(await client.call(...read), "[[events [[1-1 [f v]]]]]");
+  await cluster.crash(0);
+  await cluster.clock.run(20);
+  assertEquals(await client.call("BLPOP", "jobs", "0.001"), "[jobs a]");
+  assertEquals(await client.call("BLPOP", "jobs", "0.001"), "nil");
+});
+
 testOrdered("other commands that wait get what they ask for", async (start) => {
   await using cluster = await start();
   const [waiting, other] = [await cluster.connect(0), await cluster.connect(1)];
@@ -133,12 +146,12 @@ testOrdered("all replicas get a move that is the only change of a transaction", 
   await agreeOn(cluster, "[a]", "LRANGE", "to", "0", "-1");
 });
 
-testOrdered("transactions over several replica sets are refused, those without a key run", async (start) => {
+testOrdered("transactions run over several replica sets and without a key, but not over all keys", async (start) => {
   await using cluster = await start(racks(3, 2));
   const client = await cluster.connect(3);
   const run = async (...commands: string[][]) => (await client.pipeline([["MULTI"], ...commands, ["EXEC"]])).at(-1)!;
   const keys = Array.from({ length: 8 }, (_, i) => ["SET", `key${i}`, "x"]);
-  assertMatch((await run(...keys)).text, /cannot span multiple nodes/);
+  assertEquals((await run(...keys)).items!.map(({ text }) => text), keys.map(() => "OK"));
   assertEquals((await run(["SET", "{a}1", "x"], ["SET", "{a}2", "x"])).items!.map(({ text }) => text), ["OK", "OK"]);
   assertEquals((await run(["PING"])).items!.map(({ text }) => text), ["PONG"]);
   assertMatch((await run(["FLUSHALL"])).text, /keys of other nodes/);

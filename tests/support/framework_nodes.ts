@@ -1,6 +1,6 @@
 /**
  * Registers the tests of a framework that uses Redis: with a node in front of Redis, with the embedded engine, with a
- * rack of two nodes, each in front of its own Redis, with three racks whose replicas agree, and with two workers.
+ * rack of two nodes, each in front of its own Redis, with three racks of one node and of two, and with two workers.
  *
  *     testFramework("bull", {
  *       "retries failed jobs": async ([first, second]) => {
@@ -15,6 +15,7 @@ import { startRedis, testWith } from "./real_servers.ts";
 import { RespClient } from "./resp_client.ts";
 import { startEmbeddedCluster, startEmbeddedNode, startEngineNode, startRacks } from "./test_node.ts";
 import { UpgradedRacks } from "./upgrade.ts";
+import { startTwoPerRack } from "./two_per_rack.ts";
 
 const NEWEST = "redis-server-8.8";
 
@@ -28,6 +29,8 @@ export interface FrameworkOptions<Programs> {
   readonly sanitize?: boolean;
   /** For the rack and the workers. Default: `hash_tag: "{}"`. */
   readonly rack?: Partial<Pick<Conf, "hashTag" | "hashTagPrefixes">>;
+  /** Its scripts use keys that they don't declare, so its keys always need one owner. */
+  readonly hidesKeys?: boolean;
   /** Keeps the framework busy until the key `upgraded` exists. Meanwhile the servers of three racks are replaced. */
   readonly duringUpgrade?: (ports: Ports, programs: Programs) => Promise<void>;
   /** Starts programs for all features, such as workers. */
@@ -70,6 +73,12 @@ export function testFramework<Programs extends AsyncDisposable>(
     await using _second = second!;
     await run(test, [first!.port, second!.port]);
   }, options);
+  if (given.hidesKeys !== true) {
+    testWith(needs, `${name} on three racks of two nodes, without hash tags`, async (test) => {
+      await using cluster = await startTwoPerRack(false);
+      await run(test, [cluster.ports[0]!, cluster.ports[3]!]);
+    }, options);
+  }
   if (Deno.build.os === "linux") {
     testWith(needs, `${name} on two workers`, async (test) => {
       await using machine = new Machine();

@@ -5,7 +5,7 @@ import { ByteWriter } from "../../core/lib/bytes.ts";
 import { entry as entryCodec, type EntryRange } from "../../core/effects/entry_codec.ts";
 import type { Entry, EpochStart, LogBase, RequestId } from "../../core/effects/log_entry.ts";
 import type { Consistency } from "../../core/consistency.ts";
-import type { CommandKind, EffectKind } from "../../core/effects/effect.ts";
+import type { CommandKind, EffectKind, StepKind } from "../../core/effects/effect.ts";
 import type { Random } from "../../core/system/random.ts";
 import { abridge } from "../../core/replication/membership/abridged.ts";
 import { type Announcement, Stage } from "../../core/replication/membership/announcement.ts";
@@ -84,6 +84,7 @@ export class RandomMessages {
       ring: this.integer(),
       mode: mode(),
       ready: this.integer(),
+      canLock: this.optional(() => this.flag()),
       isFresh: this.optional(() => this.flag()),
       membership: this.optional(() => ({
         isOrdered: this.flag(),
@@ -166,6 +167,15 @@ export class RandomMessages {
       since: this.entryId(),
       changedReply: this.bytes(),
     })),
+    ...this.flag() && {
+      step: {
+        kind: this.#random.below(5) as StepKind,
+        transaction: this.integer().toString(36),
+        keys: this.list(this.keyName),
+        ticket: this.optional(this.entryId),
+        ranges: this.list(() => this.integer()),
+      },
+    },
   });
   readonly effect = (): Effect => ({
     kind: this.#random.below(5) as EffectKind,

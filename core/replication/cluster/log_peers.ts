@@ -253,6 +253,11 @@ export class LogPeers {
   }
   /** The `ProtocolLevel` that the peer said last; undefined if it hasn't connected yet. */
   readonly levelOf = (peer: number): number | undefined => this.#announcements.get(peer)?.level;
+  /** See `Announcement.canLock`; undefined if the peer hasn't connected yet. */
+  canLock(peer: number): boolean | undefined {
+    const said = this.#announcements.get(peer);
+    return said && said.canLock === true;
+  }
   /** What the peer said last about its replicas; undefined if its version doesn't say it. */
   readonly hasAllKeys = (peer: number): boolean | undefined => {
     const said = this.#announcements.get(peer);

@@ -1,11 +1,14 @@
 /** Requests that wait for a key, such as BLPOP, wait in the new log of the key after all logs were replaced. */
-import { encodeLatin1, NO_BYTES } from "../../lib/bytes.ts";
+import { NO_BYTES } from "../../lib/bytes.ts";
+import type { ClientCommand } from "../../effects/effect.ts";
 import type { RequestId } from "../../effects/log_entry.ts";
 import type { WaitingCommand } from "../requests/pending_request.ts";
 import { textOf } from "../log/entry_log.ts";
 
 /** Returns the id of the request in that log. */
 type Submit = (log: number, waiting: WaitingCommand) => RequestId | undefined;
+/** The log of each key, also of one that it only pushes to; undefined if there are no logs any more. */
+type LogsOf = (command: ClientCommand) => readonly (number | undefined)[];
 
 interface Moved {
   readonly log: number;
@@ -15,12 +18,11 @@ interface Moved {
 export class MovedRequests {
   /** By their ids in the former logs, by which their clients cancel them. */
   readonly #moved = new Map<string, Moved>();
-  readonly #logOf: (key: Uint8Array) => number | undefined;
+  readonly #logsOf: LogsOf;
   readonly #submit: Submit;
 
-  /** `logOf`: the log of a key; undefined if there are no logs any more. */
-  constructor(logOf: (key: Uint8Array) => number | undefined, submit: Submit) {
-    this.#logOf = logOf;
+  constructor(logsOf: LogsOf, submit: Submit) {
+    this.#logsOf = logsOf;
     this.#submit = submit;
   }
 
@@ -31,7 +33,7 @@ export class MovedRequests {
     this.#moved.clear();
     for (const request of waiting) {
       const { id, command, sink } = request;
-      const logs = new Set(command.awaited.map(({ key }) => this.#logOf(encodeLatin1(key))));
+      const logs = new Set(this.#logsOf(command));
       const [log] = logs;
       if (logs.size !== 1 || log === undefined) {
         // Its client has been told of the new ring, and decides what becomes of it (coordinator/blocked_client.ts).

@@ -14,7 +14,7 @@ import { NO_BYTES } from "../../lib/bytes.ts";
 import { type Effect, EffectKind, type EntryId } from "../../effects/effect.ts";
 import { EffectList } from "../../effects/effect_list.ts";
 import { Applying, Copying } from "../replica/datastore_link.ts";
-import { toKeyName } from "../log/entry_log.ts";
+import { isClientKey, toKeyName } from "../log/entry_log.ts";
 import type { SharedReplica } from "../replica/shared.ts";
 import type { Primary } from "../replica/primary.ts";
 import type { RecentChanges } from "./recent_changes.ts";
@@ -159,7 +159,7 @@ export class ConflictedKeys {
   }
   /** Logs a snapshot of the key after `ms`, or asks for one. */
   settle(name: string, ms = PAUSE): void {
-    if (this.#due.has(name) || this.#due.size === KEYS_MAX) return;
+    if (this.#due.has(name) || this.#due.size === KEYS_MAX || !isClientKey(name)) return;
     this.#due.set(name, Math.max(this.#replica.node.now + ms, this.#notBefore.get(name) ?? 0));
   }
 

@@ -9,6 +9,7 @@ import { KeyWalk } from "../replica/key_walk.ts";
 import type { SharedReplica } from "../replica/shared.ts";
 import type { RecentChanges } from "./recent_changes.ts";
 import { namesOf } from "../log/merge.ts";
+import { isClientKey } from "../log/entry_log.ts";
 
 export interface CopyingReplica extends SharedReplica {
   readonly datacenters: {
@@ -51,7 +52,7 @@ export class DatacenterCopy {
     this.#hasAllKeys = hasAllKeys;
     this.#changed = replica.datacenters.changedSince(position);
     if (hasAllKeys || this.#changed === undefined) this.#walk.isScanning = true;
-    else this.#walk.add([...this.#changed, ...replica.datacenters.settledSince(position)]);
+    else this.#walk.add([...this.#changed, ...replica.datacenters.settledSince(position)].filter(isClientKey));
     this.#since = replica.log.end;
   }
 
@@ -76,7 +77,7 @@ export class DatacenterCopy {
     if (!walk.isScanning) {
       const own = datacenters.changedSince(this.#since);
       const changed = this.#hasAllKeys ? log.changedKeys(this.#since) : own;
-      walk.add([...changed ?? [], ...datacenters.settledSince(this.#since)]);
+      walk.add([...changed ?? [], ...datacenters.settledSince(this.#since)].filter(isClientKey));
       if (own === undefined) this.#changed = undefined;
       for (const name of own ?? []) this.#changed?.add(name);
       this.#since = log.end;

@@ -32,6 +32,7 @@ import { EntryStore } from "./entry_store.ts";
 import type { LogMemory } from "./log_memory.ts";
 import { RequestIndex } from "./request_index.ts";
 import { VersionVector } from "./version_vector.ts";
+import { LOCKS_DATABASE } from "../../effects/locks.ts";
 
 /** Entries after which an index that isn't used is dropped. */
 const UNUSED_MAX = 100_000;
@@ -423,6 +424,10 @@ export function textOf({ origin, number }: RequestId): string {
 
 export function nameOf(database: number, key: string): string {
   return `${database}:${key}`;
+}
+/** False for the records of transactions (effects/locks.ts), which stay in their datacenter. */
+export function isClientKey(name: string): boolean {
+  return !name.startsWith(nameOf(LOCKS_DATABASE, ""));
 }
 export function toKeyName(name: string): KeyName {
   const colon = name.indexOf(":");

@@ -119,6 +119,8 @@ export interface Announcement {
   readonly cluster?: string | undefined;
   /** Undefined in earlier versions. */
   readonly membership?: Membership | undefined;
+  /** See `LogDatastore.canLock`. Earlier versions can't. */
+  readonly canLock?: boolean | undefined;
 }
 
 const ring = recurring(
@@ -186,6 +188,7 @@ const written = struct<WrittenAnnouncement>({
   cluster: added(text),
   later: added(struct<LaterFields>(laterFields)),
   membership: added(membership),
+  canLock: added(flag),
 });
 
 export const announcement: Codec<Announcement> = converted<Announcement, WrittenAnnouncement>(

@@ -74,7 +74,7 @@ export interface ModeOptions {
 
 /** What an announcement says about the data of the node. */
 export type DataStatus =
-  & Pick<Announcement, "offersLog" | "hasMerged" | "isFresh" | "hasAllKeys">
+  & Pick<Announcement, "offersLog" | "hasMerged" | "isFresh" | "hasAllKeys" | "canLock">
   & { readonly isComplete: boolean };
 
 export interface ModeParts {

@@ -59,6 +59,7 @@ const outcome = union<Outcome>({
   unknown: {},
   unavailable: { unable: list(integer) },
   refused: {},
+  locked: {},
 });
 
 /** The rates of all followers are behind the fields of earlier versions. */

@@ -381,4 +381,6 @@ export type Outcome =
    */
   | { readonly type: "unavailable"; readonly unable: readonly number[] }
   /** It wasn't run, and won't be. The coordinator sends it again. */
-  | { readonly type: "refused" };
+  | { readonly type: "refused" }
+  /** It wasn't run: a transaction over several ranges has locked one of its keys for too long. */
+  | { readonly type: "locked" };

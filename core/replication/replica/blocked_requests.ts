@@ -24,6 +24,8 @@ export class BlockedRequests {
   readonly #byKey = new Map<string, Set<string>>();
   /** Keys that changed, with the commands that got nothing from them since. */
   readonly #changed = new Map<string, Uint8Array[]>();
+  /** Keys that changed, and whose next request waits: until a lock ends (true), or for one that was woken. */
+  readonly #suspended = new Map<string, boolean>();
   /** It was returned by `next`. */
   #running: { readonly name: string; readonly blocked: BlockedRequest } | undefined;
 
@@ -92,7 +94,28 @@ export class BlockedRequests {
       for (const name of names) if (this.#byKey.has(name)) this.#changed.set(name, []);
     }
   }
-  /** The next request to run. `add` or `remove` must follow before another one is returned. */
+  /**
+   * The key of the request that `next` has returned serves no other one for now. `isLocked`: that request needs a locked
+   * key. Otherwise it was woken, and is about to lock the key.
+   */
+  suspend(request: RequestId, isLocked: boolean): void {
+    if (this.#running === undefined || textOf(this.#running.blocked.request.id) !== textOf(request)) return;
+    this.#changed.delete(this.#running.name);
+    this.#suspended.set(this.#running.name, isLocked);
+    this.#running = undefined;
+  }
+  /** `released`: the keys of a lock that has ended. Without them, all keys continue. */
+  resume(released?: ReadonlySet<string>): void {
+    for (const [name, isLocked] of this.#suspended) {
+      if (!isLocked && released?.has(name) === false) continue;
+      this.#suspended.delete(name);
+      this.#changed.set(name, []);
+    }
+  }
+  get isSuspended(): boolean {
+    return this.#suspended.size > 0;
+  }
+  /** The next request to run. `add`, `remove` or `suspend` must follow before another one is returned. */
   next(): BlockedRequest | undefined {
     if (this.#running !== undefined) return undefined;
     for (const [name, withoutResult] of this.#changed) {

@@ -7,6 +7,7 @@
  */
 import { type Effect, EffectKind, type EntryId } from "../../effects/effect.ts";
 import { EffectList } from "../../effects/effect_list.ts";
+import { recordsOf } from "../../effects/locks.ts";
 import type { Entry, LogBase } from "../../effects/log_entry.ts";
 import { Applying, Copying } from "./datastore_link.ts";
 import { isDerived, nameOf, textOf, toKeyName } from "../log/entry_log.ts";
@@ -231,8 +232,13 @@ export class CatchUp {
     this.#answer(from, join, names);
   }
   #answer(from: number, join: Join, divergent: ReadonlySet<string>): void {
-    const { log, datastore, node } = this.#replica;
-    const plan = planCatchup(log, join, divergent, node.sizes);
+    const { log, datastore, node, replicaSet } = this.#replica;
+    let plan = planCatchup(log, join, divergent, node.sizes);
+    if (plan.copy.scan !== undefined && [from, node.self].every((peer) => node.locks?.canLock(peer))) {
+      // No scan finds the records of transactions.
+      const { database, key } = recordsOf(replicaSet.id);
+      plan = { ...plan, copy: { ...plan.copy, names: new Set([...plan.copy.names, nameOf(database, key)]) } };
+    }
     const { scan, names } = plan.copy;
     if (scan === undefined && names.size === 0) return this.#send(from, join, plan, [], true);
     if (scan !== undefined || names.size > KEYS_AT_ONCE) return this.#sendPartly(from, join, plan);

@@ -74,11 +74,11 @@ export class FlowControl {
       if (log.bytes - bytes > sizes.portion) this.#held.isBehind = true;
     });
   }
-  /** Tells the nodes whose requests wait that they aren't lost. */
-  report(): void {
+  /** Tells the nodes whose requests wait that they aren't lost. `others`: those that wait for locks. */
+  report(others: readonly number[]): void {
     const { coordinator, node } = this.#replica;
     const behind = this.#followers.areMoving ? this.#replies.waitingNodes : [];
-    for (const to of new Set([...this.#held.nodes, ...behind])) {
+    for (const to of new Set([...this.#held.nodes, ...behind, ...others])) {
       if (to === node.self) coordinator.onBusy();
       else this.#replica.send(to, { type: "busy" });
     }

@@ -16,8 +16,15 @@ export function findLogEnd(replica: LogReplica, ending: Ending): LogEnd | undefi
   const isCurrent = !node.isDatastoreDown && !datastore.isBusy && role.joinedEpoch >= 0 && !log.isCopying &&
     log.uncertainKeys.length === 0;
   const hasQuorum = ending.isForced || (!log.epoch.isDegraded && log.canVote);
+  if (!ending.isForced && mayHaveTransactions(replica, ending)) return undefined;
   if (!isCurrent || !hasQuorum || (isPrimary && !isDelivered(replica, ending))) return undefined;
   return { id, datacenter, epoch: log.epoch.epoch, end: log.end };
+}
+
+/** The next log wouldn't have their records. Only the primary knows of them, so it has to take part. */
+function mayHaveTransactions({ node, isPrimary, primary, known: { live } }: LogReplica, ending: Ending): boolean {
+  if (node.locks?.canLock(node.self) !== true) return false;
+  return isPrimary ? !primary.transactions.isIdle : live === undefined || !ending.needs(live, false);
 }
 
 function isDelivered({ node, log, replicaSet, primary: { followers }, datacenters }: LogReplica, ending: Ending) {

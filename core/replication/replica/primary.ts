@@ -7,7 +7,7 @@
 import { encode, NO_BYTES } from "../../lib/bytes.ts";
 import { Consistency } from "../../consistency.ts";
 import { Deque } from "../../lib/deque.ts";
-import { CommandKind, type Effect, EffectKind, isBlocking } from "../../effects/effect.ts";
+import { CommandKind, type Effect, EffectKind, isBlocking, StepKind } from "../../effects/effect.ts";
 import { EffectList } from "../../effects/effect_list.ts";
 import { EntryFlags } from "../../effects/entry_codec.ts";
 import type { Entry, RequestId } from "../../effects/log_entry.ts";
@@ -27,6 +27,7 @@ import { BatchedRequest, keepRequest } from "../requests/batched_request.ts";
 import { PrimaryReplies, type ReplyingReplica } from "./primary_replies.ts";
 import { RefusedRequests } from "./refused_requests.ts";
 import type { OtherRequest } from "./waiting_replies.ts";
+import { Participant, withExactRecords } from "../transactions/participant.ts";
 
 interface PrimaryReplica extends SharedReplica {
   readonly election: { readonly isRunning: boolean; start(): void };
@@ -42,6 +43,12 @@ const RETRY: Outcome = { type: "retry" };
 const REFUSED: Outcome = { type: "refused" };
 const noReply = new Reply();
 const noEffects = new EffectList();
+const changesNothing: ReadonlySet<CommandKind> = new Set([
+  CommandKind.Read,
+  CommandKind.Watch,
+  CommandKind.CountCopies,
+  CommandKind.Lock,
+]);
 /** Idle ones that are kept. */
 const EXECUTIONS_MAX = 4096;
 
@@ -49,6 +56,7 @@ export class Primary {
   readonly #replica: PrimaryReplica;
   readonly followers: Followers;
   readonly blocked: BlockedRequests = new BlockedRequests();
+  readonly transactions: Participant;
   readonly #flow: FlowControl;
   #isServingBlocked = false;
   readonly replies: PrimaryReplies;
@@ -76,7 +84,19 @@ export class Primary {
     this.#replica = replica;
     this.followers = new Followers(replica);
     this.replies = new PrimaryReplies(replica, this.followers);
-    this.#flow = new FlowControl(replica, this.followers, this.replies, this.#execute.bind(this));
+    this.#flow = new FlowControl(replica, this.followers, this.replies, this.#admit.bind(this));
+    this.transactions = new Participant(replica, {
+      admitted: this.#execute.bind(this),
+      run: this.#run.bind(this),
+      reply: (from, request, reply, isLogged) =>
+        this.#log(from, isLogged ? { ...request, isRetry: true } : request, Reply.of(reply), noEffects, false),
+      replyAt: (from, request, position, reply) => {
+        this.#retried(request.id);
+        this.replies.add(request.level, from, request, position, Reply.of(reply), true);
+      },
+      failed: this.failed.bind(this),
+      released: (names) => this.blocked.resume(names),
+    });
   }
 
   /**
@@ -112,6 +132,7 @@ export class Primary {
     replica.primaryChanged();
     log.addUncertainKeys(this.#replica.datastore.takeWrongKeys(0));
     if (log.uncertainKeys.length > 0) this.#logUncertainKeys();
+    this.transactions.begin();
     replica.coordinator.resend();
   }
   /**
@@ -146,6 +167,7 @@ export class Primary {
     this.#refused.clear();
     replica.primaryChanged();
     this.replies.retryAll();
+    this.transactions.end();
     for (const [from, request] of this.#flow.end()) this.#answer(from, request, REFUSED);
     for (const { from, request } of this.blocked.takeAll()) this.#answer(from, request, RETRY);
   }
@@ -154,7 +176,12 @@ export class Primary {
   /** `from` is the node that sent it. A batched request is borrowed. */
   execute(from: number, request: LogRequest): void {
     this.#replica.sources.count(from);
-    if (!this.#flow.holds(from, request)) this.#execute(from, request);
+    if (!this.#flow.holds(from, request)) this.#admit(from, request);
+  }
+  #admit(from: number, request: LogRequest): void {
+    const mayWait = this.transactions.isActive || request.command.step !== undefined;
+    if (mayWait && this.transactions.holds(from, request)) this.#replica.node.counters.lockWaits++;
+    else this.#execute(from, request);
   }
   #execute(from: number, request: LogRequest): void {
     const { datastore, log } = this.#replica;
@@ -181,7 +208,8 @@ export class Primary {
     if (!this.#replica.isPrimary) return this.#refuse(from, request);
     const call = this.#executions.shift() ?? new Execution(this);
     call.begin(from, request);
-    this.#replica.datastore.execute(request.command, call);
+    const { command } = request;
+    this.#replica.datastore.execute(command.step === undefined ? command : this.transactions.commandFor(command), call);
     if (!call.isAnswered) call.keepRequest();
     else if (this.#executions.length < EXECUTIONS_MAX) this.#executions.push(call);
   }
@@ -220,7 +248,13 @@ export class Primary {
   tick(): void {
     const { now } = this.#replica.node;
     this.followers.tick();
-    this.#flow.report();
+    this.transactions.tick();
+    this.#flow.report(this.transactions.waitingNodes);
+    if (this.blocked.isSuspended) {
+      // A client that was woken may never come.
+      this.blocked.resume();
+      this.#replica.scheduleFlush();
+    }
     const since = this.#unmetSince;
     for (let level = 0; level < since.length; level++) {
       since[level] = this.#canMeet(level as Consistency) ? Infinity : Math.min(since[level]!, now);
@@ -260,17 +294,15 @@ export class Primary {
     }
     // A cancelled command that no longer waits has got something, and its reply may be lost.
     const wasSent = isRetry || kind === CommandKind.Cancel;
-    const mayBeDone = wasSent && !this.blocked.has(id) &&
-      kind !== CommandKind.Read && kind !== CommandKind.Watch && kind !== CommandKind.CountCopies;
+    const mayBeDone = wasSent && !this.blocked.has(id) && !changesNothing.has(kind);
     if (mayBeDone && !this.#replica.remembersRequests) return this.#answer(from, request, { type: "unknown" });
     if (kind === CommandKind.Watch) return this.#watch(from, request);
     if (kind === CommandKind.CountCopies) return this.#countCopies(from, request);
     if (kind === CommandKind.Cancel) return this.#cancel(from, request);
+    if (kind === CommandKind.Lock || kind === CommandKind.Step) return this.transactions.step(from, request);
     if (isBlocking(kind) && this.blocked.has(id)) return this.#block(from, request);
-    const { epoch } = log.epoch;
-    const isChanged = watched !== undefined &&
-      (watched.since.epoch !== epoch || log.hasChanged(watched.keys, watched.since.position, awaited.length > 0));
-    if (isChanged) return this.executed(from, request, Reply.of(watched.changedReply), noEffects, false);
+    const isChanged = watched !== undefined && log.hasWatchedChanged(watched, awaited.length > 0);
+    if (isChanged) return this.#log(from, request, Reply.of(watched.changedReply), noEffects, false);
     this.#rerun.add(textOf(id));
     this.#run(from, request);
   }
@@ -307,6 +339,14 @@ export class Primary {
 
   /** The datastore has run a command. `reply` is undefined if the command has to wait. */
   executed(from: number, request: LogRequest, reply: Reply | undefined, effects: EffectList, isLate: boolean): void {
+    const { step } = request.command;
+    if (step === undefined) return this.#log(from, request, reply, effects, isLate);
+    const own = this.transactions.executed(request, reply!);
+    if (step.kind === StepKind.Wake && own !== undefined) this.blocked.suspend(request.id, false);
+    this.#log(from, request, own, withExactRecords(effects), isLate);
+  }
+  /** Logs what a request has done, and replies. */
+  #log(from: number, request: LogRequest, reply: Reply | undefined, effects: EffectList, isLate: boolean): void {
     const replica = this.#replica;
     const { log, node } = replica;
     const { id, level, command: { kind } } = request;
@@ -421,7 +461,7 @@ export class Primary {
     const wasWaiting = this.blocked.remove(request.id) !== undefined;
     // An earlier attempt that arrives later must find an entry, or it would wait again.
     if (wasWaiting && !request.isRetry) this.replies.add(Consistency.One, from, request, 0, noReply, false);
-    else this.executed(from, { ...request, isRetry: true }, noReply, noEffects, false);
+    else this.#log(from, { ...request, isRetry: true }, noReply, noEffects, false);
   }
   /** Runs requests again that wait for a key that has changed. */
   #serveBlocked(): void {
@@ -429,13 +469,15 @@ export class Primary {
     this.#isServingBlocked = true;
     for (let next = this.blocked.next(); next !== undefined; next = this.blocked.next()) {
       const { from, request } = next;
-      if (this.#serves(request.level)) this.#run(from, request);
-      else this.failed(from, request);
+      if (!this.#serves(request.level)) this.failed(from, request);
+      else if (this.transactions.locks(request.command)) this.blocked.suspend(request.id, true);
+      else this.#run(from, request);
     }
     this.#isServingBlocked = false;
   }
   /** The node is down, or has a new connection: then it sends its requests again. */
   lost(peer: number): void {
+    this.transactions.lost(peer);
     for (const [from, request] of this.#flow.lost(peer)) this.#answer(from, request, REFUSED);
     for (const { from, request } of this.blocked.takeAll(peer)) this.#answer(from, request, RETRY);
   }
@@ -466,6 +508,7 @@ export class Primary {
   /** At the end of a tick: sends its entries, then the replies. */
   flush(): void {
     if (!this.#replica.datastore.isHolding) this.#serveBlocked();
+    this.transactions.flush();
     this.followers.flush();
     // After a pause of the process, replies from before wait too: another primary may lack their entries.
     if (this.#roundToConfirm === 0 && !this.followers.hasUnsent) this.replies.sendAtOnce();

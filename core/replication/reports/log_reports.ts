@@ -92,6 +92,7 @@ export class LogReports {
       replicaSetsDegraded: own.filter(({ isDegraded }) => isDegraded).length,
       entryBytes: sum(replicas.map(({ log }) => log.bytes)),
       keyNames: sum(replicas.map(({ log }) => log.nameCount)),
+      openTransactions: sum(replicas.map(({ primary }) => primary.transactions.count)),
       clockOffsetMs: runningLogs.clockOffsetMs,
       lagEntries: Math.max(0, ...lags.map(({ entries }) => entries)),
       lagMs: Math.max(0, ...lags.map(({ ms }) => ms)),

@@ -47,6 +47,7 @@ export class BorrowedCommand implements ClientCommand {
   replyFormat = 0;
   readonly awaited = NO_KEYS;
   readonly watched = undefined;
+  readonly step = undefined;
 
   borrow(request: Request): this {
     this.kind = request.command.access === Access.Write ? CommandKind.Write : CommandKind.Read;

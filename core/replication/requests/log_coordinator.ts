@@ -26,7 +26,7 @@ import { BatchedRequests, type TakenRequest } from "./batched_requests.ts";
 import { ReplicaStatuses } from "./replica_statuses.ts";
 import { ReturnedRequests } from "./returned_requests.ts";
 import { Relay, relayTimeout } from "./relay.ts";
-import { cutOff, failureOf, forgotten, noLog, type Refusal, stopped } from "./request_failures.ts";
+import { cutOff, failureOf, forgotten, locked, noLog, type Refusal, stopped } from "./request_failures.ts";
 
 type Replies = Message & { type: "replies" };
 
@@ -536,9 +536,9 @@ export class LogCoordinator {
       this.#release(pending);
       pending.command = { ...pending.command, kind: CommandKind.BlockAgain };
       pending.sink.waits?.();
-    } else if (outcome.type === "unknown") {
+    } else if (outcome.type === "unknown" || outcome.type === "locked") {
       this.#remove(key, pending);
-      pending.sink.failed(forgotten);
+      pending.sink.failed(outcome.type === "unknown" ? forgotten : locked(pending.isRetry));
     } else if (outcome.type === "unavailable") {
       const unable = outcome.unable.map((replica) => this.#replicaSet.replicas[replica]!);
       this.#fail(key, pending, { unable, mayBeDone: pending.isRetry });

@@ -31,6 +31,14 @@ export const stopped = new Failure(
   "The node is stopping, or the ring has changed; a write may have been done",
 );
 
+/** `wasSent`: an earlier attempt may have run. */
+export function locked(wasSent: boolean): Failure {
+  const text = "A key is locked by a transaction whose other keys are unavailable";
+  return wasSent
+    ? new Failure(FailureKind.Timeout, "Dynomite", text + UNKNOWN)
+    : new Failure(FailureKind.State, "Dynomite", `${text}; the request was not done`);
+}
+
 /** Why a request isn't done although its time isn't up. */
 export interface Refusal {
   /** Replicas that can't serve, also if they are up. */
@@ -48,7 +56,7 @@ export function failureOf(
   node: Pick<LogNode, "isDown" | "describe">,
   { unable, mayBeDone }: Refusal,
 ): Failure {
-  const isWrite = kind !== CommandKind.Read;
+  const isWrite = kind !== CommandKind.Read && kind !== CommandKind.Lock;
   const ending = isWrite && mayBeDone ? UNKNOWN : "";
   const others = Map.groupBy(remote, ({ datacenter }) => datacenter).values().map((all) => all.map(({ peer }) => peer));
   for (const peers of [replicas, ...level === Consistency.EachSafeQuorum ? others : []]) {

@@ -1,3 +1,4 @@
+import { LOCKS_DATABASE } from "../../effects/locks.ts";
 import type { KeyCosts } from "../../stats/key_costs.ts";
 import { LatencySpikes } from "../../stats/latency_spikes.ts";
 import type { Clock } from "../../system/clock.ts";
@@ -77,6 +78,8 @@ export class Engine {
   readonly databases: number;
   /** The databases by number; undefined for one that wasn't used yet. */
   readonly #datasets: (Dataset | undefined)[] = [];
+  /** That of `LOCKS_DATABASE`. Its keys aren't counted, listed, evicted or flushed. */
+  #locks: Dataset | undefined;
 
   /** Reads the file. Throws an error that names it if it can't be used. */
   constructor(options: EngineOptions) {
@@ -126,13 +129,18 @@ export class Engine {
     }
   }
 
-  /** `number` is below `databases`. */
+  /** `number` is below `databases`, or it is `LOCKS_DATABASE`. */
   dataset(number: number): Dataset {
+    if (number === LOCKS_DATABASE) return this.#locks ??= new Dataset(this, number);
     return this.#datasets[number] ??= new Dataset(this, number);
   }
-  /** Every database that may have keys. */
+  /** Every database of clients that may have keys. */
   get datasets(): readonly Dataset[] {
     return this.#datasets.filter((dataset) => dataset !== undefined);
+  }
+  /** All that the file has. */
+  get storedDatasets(): readonly Dataset[] {
+    return this.#locks === undefined ? this.datasets : [...this.datasets, this.#locks];
   }
   /** Number of keys in all databases. */
   get keyCount(): number {
@@ -154,9 +162,14 @@ export class Engine {
     this.usage.countsUses = policy.endsWith("lfu");
   }
 
+  /** Removes every key of clients. */
+  flush(): void {
+    if (!this.#locks?.keyspace.size()) return this.clear();
+    for (const { keyspace } of this.datasets) keyspace.clear();
+  }
   /** Removes every key of every database, at once. */
   clear(): void {
-    const { datasets } = this;
+    const datasets = this.storedDatasets;
     for (const { keyspace } of datasets) keyspace.changes.clear();
     this.arena.clear();
     this.parts.records.coldBytes = 0;

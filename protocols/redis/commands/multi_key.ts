@@ -20,7 +20,9 @@ import { ARRAY, INTEGER, MAP, NULL } from "../wire/type_bytes.ts";
  * the error.
  */
 export function findKeys(request: Request, keys: KeyList): void {
-  const { metadata, isLearned } = request.command as RedisCommand;
+  const { metadata, isLearned, routing } = request.command as RedisCommand;
+  // If MSET lacks a value, none of its parts may run.
+  if (routing === Routing.Split && (request.argCount - 1) % metadata.keys.step !== 0) return keys.add(1);
   for (const spec of metadata.key_specs ?? []) findKeysOf(spec, request, keys);
   if (keys.count === 0 && metadata.keys.first > 0) {
     const last = metadata.keys.last < 0 ? request.argCount + metadata.keys.last : metadata.keys.last;

@@ -68,7 +68,7 @@ export function writeState(
       const isMissing = isNull || expiresAt === MISSING;
       out.beginWith(isMissing ? "DEL" : "RESTORE", write, key);
       if (isMissing) continue;
-      out.number(Math.max(0, expiresAt));
+      out.number(Math.min(Math.max(0, expiresAt), Number.MAX_SAFE_INTEGER));
       out.bytes(bytes, start, end);
       out.text("REPLACE");
       out.text("ABSTTL");

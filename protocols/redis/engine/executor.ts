@@ -1,3 +1,4 @@
+import { LOCKS_DATABASE } from "../../../core/effects/locks.ts";
 import { assert } from "../../../core/lib/assert.ts";
 import { ByteWriter } from "../../../core/lib/bytes.ts";
 import { Reply, ReplyKind } from "../../../core/reply.ts";
@@ -148,7 +149,7 @@ export class RedisExecutor implements Executor {
     if ((settings.values["latency-monitor-threshold"] !== 0 || keyCosts?.isActive) && !this.#isTimed) {
       return this.#time(request, replyFormat, out, watch);
     }
-    const isMissing = request.database >= this.#engine.databases;
+    const isMissing = request.database >= this.#engine.databases && request.database !== LOCKS_DATABASE;
     const writer = this.#call.out;
     writer.out = out;
     writer.replyFormat = replyFormat & ~NO_TOUCH;
@@ -277,7 +278,8 @@ export class RedisExecutor implements Executor {
     const { watches, usage } = this.#engine;
     usage.isReading = request.command.access === Access.Read;
     this.#running = request;
-    const observer = usage.isReading ? undefined : this.observer;
+    const isOfClient = request.database !== LOCKS_DATABASE;
+    const observer = usage.isReading || !isOfClient ? undefined : this.observer;
     observer?.willWrite(request);
     // The commands of a script note their own changes.
     const changeCount = request.command.scripts === "run" ? -1 : watches.changeCount;
@@ -289,7 +291,7 @@ export class RedisExecutor implements Executor {
       const handler = this.#handlers[request.command.id];
       if (handler === undefined) throw notSupported(request.command);
       if (this.refusesLaterWrites) refuseLaterWrite(request);
-      const isObserved = this.onChange !== undefined || this.#engine.settings.notifiedEvents !== "";
+      const isObserved = isOfClient && (this.onChange !== undefined || this.#engine.settings.notifiedEvents !== "");
       if (isObserved) {
         call.events = undefined;
         this.#events.begin(request);

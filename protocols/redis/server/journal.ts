@@ -75,6 +75,11 @@ export class Journal implements DatastoreStatus, ReplySink {
     this.#parts = parts;
   }
 
+  /** The server has said that it can't store records. */
+  get isRefused(): boolean {
+    return this.#wasOpened && !this.#isPossible;
+  }
+
   // ---- The connection
   /** There is a new connection. The commands of replicas follow when this settles. */
   async opened(link: JournalLink): Promise<void> {

@@ -53,7 +53,7 @@ const HEARD_MS = 3_000;
 
 export interface RedisLogDatastoreOptions
   extends
-    Omit<WriteLinkOptions, "handshake">,
+    Omit<WriteLinkOptions, "handshake" | "transactions">,
     Pick<ServerHost, "heardAt" | "worksElsewhere" | "ask">,
     Pick<RedisReplicaParts, "codec" | "effects" | "scripts" | "databases"> {
   readonly protocol: RedisProtocol;
@@ -104,7 +104,11 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
     this.#parts = parts;
     const { codec, credentials } = options;
     this.#address = formatAddress(options.address);
-    this.#link = new WriteLink({ ...options, handshake: codec.handshake(credentials) }, parts, this);
+    this.#link = new WriteLink(
+      { ...options, handshake: codec.handshake(credentials), transactions: codec.transactions },
+      parts,
+      this,
+    );
     this.#rights = new ServerRights(options.protocol.table, parts.logger, this.#address);
     this.#cursors = new ServerCursors(parts.random);
     this.#overwrites = new RecentOverwrites(() => parts.clock.wall());
@@ -195,6 +199,10 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
     // Later, a server that runs a script refuses the commands of other connections.
     const isAlive = this.#parts.clock.now() - this.#options.heardAt() < HEARD_MS;
     return isAlive ? Infinity : SILENCE_MS;
+  }
+  /** The records are beside the journal. Nodes that share a server would share them. */
+  get canLock(): boolean {
+    return !this.#options.credentials.database && !this.journal.isRefused;
   }
   get restarts(): number {
     return this.journal.restarts;

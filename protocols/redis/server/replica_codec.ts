@@ -18,9 +18,9 @@ import {
 } from "../../../core/lib/bytes.ts";
 import { type ClientCommand, type Effect, EffectKind, type KeyName } from "../../../core/effects/effect.ts";
 import type { EffectList } from "../../../core/effects/effect_list.ts";
-import type { Credentials, Handshake } from "../../../core/protocol.ts";
+import type { Credentials, Handshake, TransactionCodec } from "../../../core/protocol.ts";
 import { Reply, ReplyKind } from "../../../core/reply.ts";
-import type { Command, Request } from "../../../core/request.ts";
+import { type Command, Request } from "../../../core/request.ts";
 import { buildRequest, commandOf, writeWords } from "../wire/build_request.ts";
 import { CommandWriter } from "../wire/command_writer.ts";
 import { Deletions, isDeletion, KEYS_MAX } from "../effects/deletions.ts";
@@ -35,6 +35,8 @@ import { FIELD_EXPIRY_VERSION, LATEST_VERSION, Type, VALKEY_VERSION, versionOf }
 import { asWrite, deletionOf, overwrite } from "../effects/key_commands.ts";
 import { convertPayload } from "../engine/dump/conversion.ts";
 import { parseInteger } from "../../../core/storage/embedded/numbers.ts";
+import { LOCKS_DATABASE } from "../../../core/effects/locks.ts";
+import { FIRST_COMMAND, hasCommand, readCommand, writeTransaction } from "../transaction_codec.ts";
 
 /** Events are published in the database's own channel: `__keyevent@0__:expired`. The message is the key. */
 const CHANNEL = /^__keyevent@(\d+)__:(expired|evicted)$/;
@@ -47,7 +49,6 @@ const LETTER_H = 72;
 const MANY_BYTES = 16 * 1024;
 const MULTI = commandOf("MULTI");
 const EXEC = commandOf("EXEC");
-const SELECT_FIRST = commandOf("SELECT", "0");
 const PING = commandOf("PING");
 const SEVEN = ZERO + 7;
 /** The errors of a server that lacks the module, or doesn't read this version of a value. */
@@ -78,6 +79,9 @@ export class RedisReplicaCodec {
   readonly sizeQuery = commandOf("INFO", "keyspace");
   /** Asks for the payload version of the server. The payload has a footer even if there is no function. */
   readonly payloadQuery = commandOf("FUNCTION", "DUMP");
+  /** Writes the transactions of replicas. */
+  readonly transactions: TransactionCodec;
+  readonly #locksDatabase: number;
   readonly #protocol: RedisProtocol;
   readonly #out: CommandWriter;
   readonly #resp2: Resp2Replies;
@@ -86,6 +90,8 @@ export class RedisReplicaCodec {
   readonly #deletions = new Deletions();
   /** Stands for the origin of requests that no client has sent. */
   readonly #origin: Request;
+  /** One command of a transaction. */
+  readonly #part: Request;
   /** The server's number of the database that is 0 for clients. If it isn't 0, they have no other. */
   #ownDatabase = 0;
   /** The newest payloads of DUMP that the server reads; 0 if it is unknown. */
@@ -96,12 +102,19 @@ export class RedisReplicaCodec {
   /** The channel of the last event. */
   #channel = { name: NO_BYTES, database: 0, isEvicted: false };
 
-  constructor(protocol: RedisProtocol) {
+  /** `locksDatabase`: the server's number of `LOCKS_DATABASE`, which is that of the journal. */
+  constructor(protocol: RedisProtocol, locksDatabase = LOCKS_DATABASE) {
     const { table } = protocol;
+    this.#locksDatabase = locksDatabase;
+    this.transactions = {
+      ...protocol.transactions,
+      write: (request, linkDatabase, out) => writeTransaction(request, linkDatabase, out, locksDatabase),
+    };
     this.#protocol = protocol;
     this.#out = new CommandWriter(table);
     this.#resp2 = new Resp2Replies(table);
     this.#moduleCalls = new ModuleCalls(table);
+    this.#part = new Request(table.unknown);
     this.#origin = buildRequest(table.find("ping")!, "PING");
   }
 
@@ -149,15 +162,24 @@ export class RedisReplicaCodec {
   }
   /** Returns a write in a form that the server reads: RESTORE can have a value of another version. */
   toServer(write: Request): Request {
-    if (write.command.name !== "restore" || write.argCount < 4 || this.#payloadVersion === 0) return write;
-    const payload = write.arg(3);
-    const converted = convertPayload(payload, this.#payloadVersion);
-    if (converted === payload || converted === undefined) return write;
+    const { table } = this.#protocol;
+    if (this.#payloadVersion === 0 || !hasCommand(table, write, this.#part, isRestoreCommand)) return write;
     const out = this.#out.clear();
-    out.beginWith("RESTORE", write, 1, 3);
+    if (write.command !== table.transaction) this.#writeConverted(write, out);
+    else {
+      for (let arg = FIRST_COMMAND; arg < write.argCount;) {
+        arg = readCommand(table, write, arg, this.#part);
+        this.#writeConverted(this.#part, out);
+      }
+    }
+    return out.finish(write, write.command === table.transaction);
+  }
+  #writeConverted(command: Request, out: CommandWriter): void {
+    const converted = isRestoreCommand(command) ? convertPayload(command.arg(3), this.#payloadVersion) : undefined;
+    if (converted === undefined) return out.copy(command);
+    out.beginWith("RESTORE", command, 1, 3);
     out.bytes(converted);
-    out.copyArgs(write, 4);
-    return out.finish(write);
+    out.copyArgs(command, 4);
   }
   /** The number of keys since the last call that this server can't store. */
   takeUnstorableKeys(): number {
@@ -229,7 +251,7 @@ export class RedisReplicaCodec {
       if (effects.database !== database) {
         database = effects.database;
         selectCount++;
-        out.copy(commandOf("SELECT", String(database)));
+        out.copy(commandOf("SELECT", String(database === LOCKS_DATABASE ? this.#locksDatabase : database)));
       }
       if (isRestore(effects.bytes, effects.start)) count += this.#writeRestore(effects, out);
       else if (this.#lacksFieldExpiry && isFieldExpiry(effects.bytes, effects.start)) out.copy(PING);
@@ -245,7 +267,7 @@ export class RedisReplicaCodec {
     }
     if (database !== 0) {
       selectCount++;
-      out.copy(SELECT_FIRST);
+      out.copy(commandOf("SELECT", String(this.#ownDatabase)));
     }
     out.copy(EXEC);
     return count + selectCount + 2;
@@ -427,10 +449,11 @@ export class RedisReplicaCodec {
   /** Reads the replies to DUMP and PEXPIRETIME. Returns undefined if the key doesn't exist. */
   #readCopy(key: KeyName, cursor: ReplyCursor, options: readonly string[]): Effect | undefined {
     const { value, isNull } = cursor.next();
-    const expiresAt = cursor.next().integer;
+    // A number can't hold the latest times.
+    const expiresAt = cursor.next().text;
     // It may have expired after DUMP.
-    if (isNull || expiresAt === -2) return undefined;
-    return overwrite(key, "RESTORE", String(Math.max(0, expiresAt)), value, ...options, "ABSTTL");
+    if (isNull || expiresAt === "-2") return undefined;
+    return overwrite(key, "RESTORE", expiresAt === "-1" ? "0" : expiresAt, value, ...options, "ABSTTL");
   }
   /** Takes the reply to `copyRequest([key])`. Returns a write that creates the key with this value, unless it exists. */
   readCreation(key: KeyName, reply: Reply): ClientCommand | undefined {
@@ -441,6 +464,9 @@ export class RedisReplicaCodec {
   }
 }
 
+function isRestoreCommand({ command }: Request): boolean {
+  return command.name === "restore";
+}
 /** True if `writeEffects` writes no transaction for them. */
 function isSingleEffect(effects: EffectList): boolean {
   effects.rewind();

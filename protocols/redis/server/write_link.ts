@@ -42,6 +42,7 @@ export interface WriteLinkOptions extends Pick<UpstreamOptions, "address" | "ret
   readonly protocol: Protocol;
   readonly replyBytesMax: number;
   readonly handshake: Handshake;
+  readonly transactions: TransactionCodec;
   readonly stats: DatastoreStats;
   readonly hop: HopStats;
 }
@@ -95,10 +96,10 @@ export class WriteLink implements UpstreamObserver, Flushable {
   watchedScript: Promise<void> | undefined;
 
   constructor(options: WriteLinkOptions, parts: UpstreamParts, owner: WriteLinkOwner) {
-    const { protocol, handshake, replyBytesMax, address, retryMsMax, stats, hop } = options;
+    const { protocol, handshake, transactions, replyBytesMax, address, retryMsMax, stats, hop } = options;
     this.#parts = parts;
     this.#owner = owner;
-    this.#transactions = protocol.transactions!;
+    this.#transactions = transactions;
     this.#stats = stats;
     this.#batch = new RequestBatch(parts.backpressure.requests.memory);
     this.#record = new RequestBatch(parts.backpressure.requests.memory);
@@ -109,7 +110,7 @@ export class WriteLink implements UpstreamObserver, Flushable {
       // An error is an answer: the replicas must know which command got it.
       readOutage: () => undefined,
       handshake,
-      transactions: protocol.transactions,
+      transactions,
       database: 0,
       writeProbe(_id, out) {
         out.copy(protocol.peers.probe);

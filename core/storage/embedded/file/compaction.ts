@@ -119,7 +119,7 @@ export class Compaction {
   /** Number of keys and entries of logs that have their last full state in the segment. */
   #liveIn(number: number): number {
     const slot = slotOfSegment(number);
-    const { datasets } = this.#engine;
+    const datasets = this.#engine.storedDatasets;
     return datasets.reduce((sum, { keyspace }) => sum + keyspace.changes.liveKeys[slot]!, this.#logs.liveIn(slot));
   }
 
@@ -186,7 +186,7 @@ export class Compaction {
   }
   /** Calls `visit` for each key that has its full state in these segments, some at a time. */
   *#visit(isLeft: Uint8Array, visit: (dataset: Dataset, id: number) => void): Generator<void> {
-    for (const dataset of this.#engine.datasets) {
+    for (const dataset of this.#engine.storedDatasets) {
       const { keyspace } = dataset;
       let cursor = 0;
       do {

@@ -12,7 +12,7 @@ export interface Contents extends DatasetParts {
   readonly eviction: Eviction;
   readonly items: Items;
   readonly libraries: Libraries;
-  readonly datasets: readonly Dataset[];
+  readonly storedDatasets: readonly Dataset[];
   readonly keyCount: number;
   readonly dataBytes: number;
   dataset(number: number): Dataset;

@@ -106,7 +106,7 @@ export abstract class EngineReplica extends SequentialReplica implements Replica
     const { engine, executor } = this.#parts;
     executor.changedAll?.();
     if (this.#range.isWhole) {
-      if (databases.length === engine.datasets.length) engine.clear();
+      if (databases.length === engine.datasets.length) engine.flush();
       else for (const { keyspace } of databases) keyspace.clear();
       return;
     }

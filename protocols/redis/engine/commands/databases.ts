@@ -61,7 +61,7 @@ function flush(everything: boolean): Handler {
   return (call) => {
     const word = call.argCount === 2 ? call.word(1) : "sync";
     if (call.argCount > 2 || (word !== "sync" && word !== "async")) throw new CommandError(syntaxError);
-    if (everything) call.engine.clear();
+    if (everything) call.engine.flush();
     else call.dataset.keyspace.clear();
     call.out.status("OK");
   };

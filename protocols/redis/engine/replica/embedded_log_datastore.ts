@@ -12,6 +12,7 @@ import { dumpFound } from "../dump/payload.ts";
 type LogDatastoreParts = ReplicaHost & Pick<ReplicaParts, "effects">;
 
 export class EmbeddedLogDatastore extends EngineLogs {
+  readonly canLock = true;
   readonly #parts: LogDatastoreParts;
 
   constructor(parts: LogDatastoreParts) {

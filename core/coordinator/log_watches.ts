@@ -1,0 +1,106 @@
+/**
+ * What a client watches in replica sets with a log.
+ *
+ *     WATCH      each primary answers with the end of its log, from which its keys are watched
+ *     EXEC       runs, unless an entry since then has changed a watched key, or one has expired
+ */
+import { Consistency } from "../consistency.ts";
+import { CommandKind, type EntryId, type KeyName } from "../effects/effect.ts";
+import { decodeLatin1 } from "../lib/bytes.ts";
+import type { DedicatedLink } from "../replica.ts";
+import { commandOf } from "../replication/requests/batched_request.ts";
+import { LogReply } from "../replication/requests/pending_request.ts";
+import { Failure, Reply, type ReplySink } from "../reply.ts";
+import { KeyList, type Request } from "../request.ts";
+import type { RangeWatch } from "./spanning/attempt.ts";
+import { Ranges, type SpanParts } from "./spanning/ranges.ts";
+import { pass, runSpanning } from "./spanning/spanning_request.ts";
+
+interface WatchedRange {
+  keys: readonly KeyName[];
+  /** The end of the log at the first WATCH. Keys of a later one count as changed also if they changed before it. */
+  readonly since: EntryId;
+  /** No key existed at its WATCH. */
+  areMissing: boolean;
+}
+
+export class LogWatches implements DedicatedLink {
+  readonly isForAnyKey = true;
+  readonly #parts: SpanParts;
+  readonly #level: Consistency;
+  readonly #ranges = new Map<number, WatchedRange>();
+  /** When the first key expires, wall ms. The log has its deletion only some time later. */
+  #expiresAt = Infinity;
+
+  constructor(parts: SpanParts, level: Consistency) {
+    this.#parts = parts;
+    this.#level = level;
+  }
+
+  send(request: Request, sink: ReplySink, target: number): void {
+    const { protocol } = this.#parts;
+    const keys = keysOf(request, (keys) => protocol.findKeys(request, keys));
+    if (request.command.byPrimary === "watch") this.#watch(request, keys, sink, target);
+    else this.#execute(request, keys, sink, target);
+  }
+  release(): void {}
+
+  #watch(request: Request, keys: readonly KeyName[], sink: ReplySink, target: number): void {
+    const { router, protocol } = this.#parts;
+    const { watchReply, findWatched, readWatched } = protocol.transactions!;
+    const ranges = new Ranges(this.#parts);
+    const byRange = Map.groupBy(keys, ({ key }) => ranges.rangeOf(key));
+    let left = byRange.size;
+    let outcome: Reply | Failure = Reply.of(watchReply);
+    const answered = () => void (--left === 0 && pass(outcome, sink, target));
+    for (const [range, awaited] of byRange) {
+      const replied = (found: Uint8Array, since: EntryId | undefined) => {
+        const { areMissing, expiresAt } = readWatched(found);
+        const watched = this.#ranges.get(range) ?? { keys: [], since: since!, areMissing };
+        watched.keys = watched.keys.concat(awaited);
+        watched.areMissing &&= areMissing;
+        this.#ranges.set(range, watched);
+        this.#expiresAt = Math.min(this.#expiresAt, expiresAt);
+        answered();
+      };
+      const failed = (failure: Failure) => {
+        outcome = failure;
+        answered();
+      };
+      // If another replica has become the primary, the transaction finds out.
+      const command = { ...commandOf(findWatched(request, awaited)), kind: CommandKind.Watch, awaited };
+      router.submit(range, command, Consistency.One, { replied, failed });
+    }
+  }
+
+  #execute(request: Request, keys: readonly KeyName[], sink: ReplySink, target: number): void {
+    const { router, protocol, clock } = this.#parts;
+    const changedReply = protocol.transactions!.changedReply(request.replyFormat);
+    const ranges = new Ranges(this.#parts);
+    const watches = new Map<number, RangeWatch>();
+    for (const [range, { keys, since, areMissing }] of this.#ranges) {
+      watches.set(range, { watched: { keys, since, changedReply }, awaited: areMissing ? keys : [] });
+    }
+    // The next log of a range doesn't know what has changed since the WATCH.
+    if (clock.wall() > this.#expiresAt || !watches.keys().every((range) => ranges.has(range))) {
+      return void sink.onReply(target, Reply.of(changedReply));
+    }
+    const [range] = watches.keys();
+    if (watches.size === 1 && keys.every(({ key }) => ranges.rangeOf(key) === range)) {
+      const command = { ...commandOf(request), ...watches.get(range!) };
+      router.submit(range!, command, this.#level, new LogReply(protocol, sink, target));
+    } else {runSpanning(this.#parts, request.copy(), this.#level, watches).then((outcome) =>
+        pass(outcome, sink, target)
+      );}
+  }
+}
+
+export function keysOf(request: Request, find: (keys: KeyList) => void): KeyName[] {
+  const keys = new KeyList();
+  find(keys);
+  const names: KeyName[] = [];
+  for (let i = 0; i < keys.count; i++) {
+    names.push({ database: request.database, key: decodeLatin1(request.arg(keys.args[i]!)) });
+  }
+  return names;
+}

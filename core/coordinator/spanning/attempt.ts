@@ -1,0 +1,214 @@
+/**
+ * One attempt of a request whose keys are in several ranges (docs/internals/transactions.md):
+ *
+ *     lock       the ranges in their order, and read what the commands depend on
+ *     prepare    the other ranges that write; those that only read run their commands and are done
+ *     commit     the first range that writes. That decides
+ *     finish     the prepared ranges
+ *
+ * Until the commit it can end without a trace. From then on the primaries complete it, also without this node.
+ */
+import { Consistency } from "../../consistency.ts";
+import {
+  type ClientCommand,
+  CommandKind,
+  emptyCommand,
+  type EntryId,
+  type KeyName,
+  StepKind,
+} from "../../effects/effect.ts";
+import { Answer, answerOf, STEP_BYTES_MAX, stepCommand } from "../../replication/transactions/steps.ts";
+import { Failure, FailureKind, Reply, ReplyKind } from "../../reply.ts";
+import type { ByRange, Decision, Program } from "../../spanning.ts";
+import type { Ranges, SpanParts, StepReply } from "./ranges.ts";
+
+/** What a client watches in one range. */
+export type RangeWatch = Pick<ClientCommand, "awaited"> & { readonly watched: NonNullable<ClientCommand["watched"]> };
+
+/** The attempt has changed nothing, and another one may succeed. `failure` is for the client if time is up. */
+export class Restart {
+  constructor(readonly failure: Failure) {}
+}
+type Outcome = Reply | Failure | Restart;
+
+interface StepParts {
+  readonly commands?: ClientCommand | undefined;
+  /** To be locked first. */
+  readonly keys?: readonly KeyName[];
+  /** See `Step.ranges`. */
+  readonly others?: readonly number[];
+}
+
+/** Ends an attempt before its commit. */
+class Ended extends Error {
+  constructor(readonly outcome: Outcome) {
+    super("the transaction has ended before its commit");
+  }
+}
+
+export class Attempt {
+  readonly #parts: SpanParts;
+  readonly #ranges: Ranges;
+  readonly #level: Consistency;
+  readonly #watches: ByRange<RangeWatch>;
+  readonly #transaction: string;
+  /** The keys that it still has to lock, in the order in which all nodes lock the ranges: so none waits in a circle. */
+  #unlocked: [range: number, keys: KeyName[]][] = [];
+  /** The ranges that may have its locks or its record, and their tickets. */
+  readonly #tickets = new Map<number, EntryId | undefined>();
+
+  constructor(parts: SpanParts, ranges: Ranges, level: Consistency, watches: ByRange<RangeWatch>) {
+    this.#parts = parts;
+    this.#ranges = ranges;
+    this.#level = level;
+    this.#watches = watches;
+    this.#transaction = Array.from({ length: 3 }, () => parts.random.below(2 ** 32).toString(36)).join(".");
+  }
+
+  async run({ keys, reads, decide }: Program): Promise<Outcome> {
+    const watched = [...this.#watches.values()].flatMap(({ watched }) => watched.keys);
+    const byRange = Map.groupBy([...keys, ...watched], ({ key }) => this.#ranges.rangeOf(key));
+    this.#unlocked = [...byRange].sort(([a], [b]) => a - b);
+    try {
+      const decision = decide(reads.size === 0 ? new Map() : await this.#lock(reads));
+      if (decision instanceof Failure) throw new Ended(decision);
+      return await this.#decide(decision);
+    } catch (error) {
+      for (const range of this.#tickets.keys()) void this.#run(range, StepKind.Abort, this.#safeLevel);
+      if (error instanceof Ended) return error.outcome;
+      throw error;
+    }
+  }
+
+  /** Records need a majority: otherwise two ranges could act on different decisions. */
+  get #safeLevel(): Consistency {
+    return this.#level === Consistency.One ? Consistency.Quorum : this.#level;
+  }
+
+  /** Returns the replies to the reads. */
+  async #lock(reads?: ByRange<ClientCommand>): Promise<ByRange<Uint8Array>> {
+    const replies = new Map<number, Uint8Array>();
+    for (const [range, keys] of this.#unlocked.splice(0)) {
+      // The next step at this range shows whether this primary was the right one.
+      const locked = await this.#run(range, StepKind.Lock, Consistency.One, { commands: reads?.get(range), keys });
+      const { reply, entry } = this.#check(locked);
+      this.#tickets.set(range, entry);
+      replies.set(range, reply);
+    }
+    return replies;
+  }
+
+  // ---- The decision
+  async #decide({ commands, reply, messages }: Decision): Promise<Outcome> {
+    if (commands.values().some(({ start, end }) => end - start > STEP_BYTES_MAX)) throw new Ended(tooLarge);
+    const writers = [...commands].filter(([, { kind }]) => kind === CommandKind.Write).map(([range]) => range);
+    const [decider, ...prepared] = writers.sort((a, b) => a - b);
+    const replies = new Map<number, Uint8Array>();
+    const prepare = async (range: number, keys: readonly KeyName[] = []) => {
+      const own = { commands: commands.get(range), keys };
+      if (prepared.includes(range)) {
+        return void this.#check(
+          await this.#run(range, StepKind.Prepare, this.#safeLevel, { ...own, others: [decider!] }),
+        );
+      }
+      replies.set(range, this.#check(await this.#run(range, StepKind.Commit, this.#level, own)).reply);
+      this.#tickets.delete(range);
+    };
+    // The last range can get its locks with its next step, because it waits for no later one.
+    const last = this.#unlocked.at(-1)?.[0] === decider ? undefined : this.#unlocked.pop();
+    await this.#lock();
+    const others = [...this.#tickets.keys()].filter((range) => range !== decider);
+    if (last !== undefined) await prepare(...last);
+    await all(others.map((range) => prepare(range)));
+    const failure = decider === undefined
+      ? undefined
+      : await this.#commit(decider, prepared, commands.get(decider)!, replies);
+    if (failure !== undefined) return failure;
+    for (const message of messages) this.#parts.publish(message);
+    return reply(replies);
+  }
+  /** Adds the replies of the ranges. Returns why one of them is missing. */
+  async #commit(
+    decider: number,
+    prepared: readonly number[],
+    commands: ClientCommand,
+    replies: Map<number, Uint8Array>,
+  ): Promise<Failure | undefined> {
+    const level = prepared.length > 0 ? this.#safeLevel : this.#level;
+    const outcome = await this.#run(decider, StepKind.Commit, level, { commands, others: prepared });
+    // The prepared ranges find out whether it was done.
+    if (outcome instanceof Failure && !outcome.canRetry) return outcome;
+    replies.set(decider, this.#check(outcome).reply);
+    this.#tickets.clear();
+    const areDone = await Promise.all(prepared.map((range) => this.#finish(range, replies)));
+    if (areDone.includes(false)) return unanswered;
+    if (prepared.length > 0) void this.#run(decider, StepKind.Abort, Consistency.Quorum);
+    return undefined;
+  }
+  async #finish(range: number, replies: Map<number, Uint8Array>): Promise<boolean> {
+    const outcome = await this.#run(range, StepKind.Finish, this.#safeLevel);
+    if (outcome instanceof Failure || answerOf(outcome.reply) !== undefined) return false;
+    const { protocol } = this.#parts;
+    const { reply } = outcome;
+    replies.set(range, reply);
+    if (!protocol.isError(reply, 0, reply.length)) return true;
+    // Like any command that fails in a transaction of Redis, these don't undo the others.
+    return !protocol.spanning!.locks.isTemporary(reply) &&
+      !(await this.#run(range, StepKind.Abort, this.#safeLevel) instanceof Failure);
+  }
+
+  // ---- Steps
+  #run(range: number, kind: StepKind, level: Consistency, parts: StepParts = {}): Promise<StepReply | Failure> {
+    const { commands = emptyCommand(CommandKind.Read), keys = [], others = [] } = parts;
+    const ticket = this.#tickets.get(range);
+    const watch = keys.length > 0 && ticket === undefined ? this.#watches.get(range) : undefined;
+    const ranges = others.map((other) => this.#ranges.tokenOf(other));
+    const step = { kind, transaction: this.#transaction, keys, ticket, ranges };
+    if (keys.length > 0) this.#tickets.set(range, ticket);
+    return this.#ranges.run(range, stepCommand(step, { ...commands, ...watch }), level);
+  }
+  /** Takes the outcome of a step that changes no keys if it fails. Ends the attempt unless it has succeeded. */
+  #check(outcome: StepReply | Failure): StepReply {
+    if (outcome instanceof Failure) {
+      throw new Ended(outcome.kind === FailureKind.NotConnected ? new Restart(notDone(outcome)) : notDone(outcome));
+    }
+    const { reply } = outcome;
+    const answer = answerOf(reply);
+    if (answer === Answer.Absent) throw new Ended(new Restart(contended));
+    if (answer === Answer.TooLarge) throw new Ended(tooLarge);
+    if (answer === Answer.Changed) throw new Ended(Reply.of([...this.#watches.values()][0]!.watched.changedReply));
+    if (this.#parts.protocol.isError(reply, 0, reply.length)) throw new Ended(Reply.of(reply, ReplyKind.Error));
+    return outcome;
+  }
+}
+
+/** Waits for all of them, so that no step is on its way when the attempt ends. */
+async function all(steps: readonly Promise<void>[]): Promise<void> {
+  const failed = (await Promise.allSettled(steps)).find(({ status }) => status === "rejected");
+  if (failed !== undefined) throw (failed as PromiseRejectedResult).reason;
+}
+
+/** A step may have been done, but the transaction wasn't. */
+function notDone({ kind, source, text, action }: Failure): Failure {
+  const reason = text.replace(/; (it|a write) may have been done$/, "");
+  return new Failure(kind, source, `Transaction discarded: ${reason}`, action, true);
+}
+
+const contended = new Failure(
+  FailureKind.State,
+  "Dynomite",
+  "Transaction discarded: it couldn't keep the locks of its keys until it was done",
+);
+const tooLarge = new Failure(
+  FailureKind.Overloaded,
+  "Dynomite",
+  `The request needs more than ${STEP_BYTES_MAX / 2 ** 20} MB from one node, or for one, because its keys are on ` +
+    "several; a common hash tag keeps them together (option hash_tag)",
+  undefined,
+  false,
+);
+const unanswered = new Failure(
+  FailureKind.Disconnected,
+  "Dynomite",
+  "The transaction is committed, but one of its nodes didn't reply; its keys there are locked until it is done",
+);

@@ -1,0 +1,84 @@
+/** The key ranges of one view of the cluster, and their primaries. */
+import type { Consistency } from "../../consistency.ts";
+import type { ClientCommand, EntryId } from "../../effects/effect.ts";
+import { encodeLatin1 } from "../../lib/bytes.ts";
+import { Failure, FailureKind } from "../../reply.ts";
+import type { Request } from "../../request.ts";
+import type { Partitioner } from "../../ring/replica_set.ts";
+import type { SpanContext } from "../../spanning.ts";
+import type { Stats } from "../../stats/stats.ts";
+import type { Clock } from "../../system/clock.ts";
+import type { Random } from "../../system/random.ts";
+import { addressOf } from "../../system/transport.ts";
+import type { ClusterView } from "../cluster_view.ts";
+import type { LogParts } from "../log_router.ts";
+import { differentOwners } from "../planner.ts";
+
+export interface SpanParts extends LogParts {
+  readonly random: Random;
+  readonly partitioner: Partitioner;
+  readonly stats: Stats;
+  readonly databases: number;
+  cluster(): ClusterView;
+  /** After this time, a transaction that had to begin again fails. */
+  limitMs(): number;
+  /** Sends a message to its subscribers at all nodes. */
+  publish(message: Request): void;
+}
+
+export interface StepReply {
+  readonly reply: Uint8Array;
+  readonly entry: EntryId | undefined;
+}
+
+export class Ranges implements SpanContext {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly databases: number;
+  readonly #parts: SpanParts;
+  readonly #cluster: ClusterView;
+  readonly #tokens = new Map<number, number>();
+
+  constructor(parts: SpanParts) {
+    this.#parts = parts;
+    this.#cluster = parts.cluster();
+    this.clock = parts.clock;
+    this.random = parts.random;
+    this.databases = parts.databases;
+  }
+
+  /** Why no request can use several of them; undefined if it can. */
+  get refusal(): Failure | undefined {
+    if (this.#cluster.logs.length === 0) return differentOwners;
+    const node = this.#parts.router.findNodeWithoutLocks();
+    return node && new Failure(
+      FailureKind.Keys,
+      "Dynomite",
+      `Keys in the request cannot span multiple nodes, because ${addressOf(node)} has an earlier version, ` +
+        "the option datastore_database, or a server without room for its journal",
+    );
+  }
+  has(range: number): boolean {
+    return this.#cluster.logs.includes(range);
+  }
+  readonly rangeOf = (key: string): number => {
+    const bytes = encodeLatin1(key);
+    const token = this.#parts.partitioner.tokenOf(bytes, 0, bytes.length);
+    const range = this.#cluster.logs[this.#cluster.topology.replicaSetOf(token).id]!;
+    this.#tokens.set(range, token);
+    return range;
+  };
+  /** A token of a range that `rangeOf` has returned. */
+  tokenOf(range: number): number {
+    return this.#tokens.get(range)!;
+  }
+
+  run(range: number, command: ClientCommand, level: Consistency): Promise<StepReply | Failure> {
+    return new Promise((resolve) => {
+      this.#parts.router.submit(range, command, level, {
+        replied: (reply, entry) => resolve({ reply, entry }),
+        failed: resolve,
+      });
+    });
+  }
+}

@@ -1,0 +1,110 @@
+/**
+ * A request that waits for an element of keys in several ranges, such as BLPOP:
+ *
+ *     try it without waiting -> nothing -> wait at each primary until a key has elements -> try it again
+ *
+ * The waiting takes no element, so it can end at any time. A primary wakes the clients of a key one after the other.
+ */
+import { type BlockedRequest, putBack, Unblock } from "../../blocked_request.ts";
+import type { Consistency } from "../../consistency.ts";
+import { StepKind } from "../../effects/effect.ts";
+import { ByteWriter } from "../../lib/bytes.ts";
+import { stepCommand } from "../../replication/transactions/steps.ts";
+import { Failure, Reply, ReplyKind, type ReplySink } from "../../reply.ts";
+import type { Request } from "../../request.ts";
+import { sleep } from "../../system/clock.ts";
+import { Ranges, type SpanParts } from "./ranges.ts";
+import { pass, runSpanning } from "./spanning_request.ts";
+
+/** A key that has got another type is still awaited, and makes each try fail. So those are this far apart, ms. */
+const WRONG_TYPE_PAUSE_MS = 100;
+
+export class SpanningBlock implements BlockedRequest {
+  isWaiting = true;
+  hasWaited = false;
+  readonly #parts: SpanParts;
+  readonly #level: Consistency;
+  #reason: Unblock | undefined;
+  /** Ends the waiting at the primaries. */
+  #wake: (() => void) | undefined;
+
+  constructor(parts: SpanParts, level: Consistency) {
+    this.#parts = parts;
+    this.#level = level;
+  }
+
+  /** The request is borrowed. */
+  async run(request: Request, sink: ReplySink, target: number): Promise<void> {
+    const { clock, logger, protocol: { blocking } } = this.#parts;
+    const timeoutMs = blocking!.timeoutMsOf(request);
+    if (timeoutMs === undefined) this.#reason = Unblock.Timeout;
+    const cancel = timeoutMs ? clock.after(timeoutMs, () => this.unblock(Unblock.Timeout)) : undefined;
+    const copy = blocking!.copy(request);
+    const outcome = await this.#pop(copy) ?? this.#unblockedReply(copy.replyFormat);
+    this.isWaiting = false;
+    cancel?.();
+    const isUsed = this.#reason !== Unblock.Disconnected && pass(outcome, sink, target);
+    if (isUsed || outcome instanceof Failure) return;
+    const send = (undo: Request, sink: ReplySink, target: number) =>
+      void this.#run(undo).then((outcome) => pass(outcome, sink, target));
+    putBack(blocking!, copy, outcome, { send }, logger);
+  }
+  unblock(reason: Unblock): void {
+    if (reason !== Unblock.Moved) this.#reason ??= reason;
+    this.#wake?.();
+  }
+
+  /** Returns undefined if it was unblocked before it got anything. */
+  async #pop(received: Request): Promise<Reply | Failure | undefined> {
+    const { clock, protocol } = this.#parts;
+    const codec = protocol.blocking!;
+    const copy = await this.#withStart(received);
+    if (copy instanceof Reply || copy instanceof Failure) return copy;
+    const request = codec.commandOf(copy);
+    do {
+      const observer = await this.#withStart(codec.copy(protocol.spanning!.observerOf(request)));
+      if (observer instanceof Reply || observer instanceof Failure) return observer;
+      const outcome = await this.#run(copy);
+      if (outcome instanceof Failure) return outcome;
+      const reply = new Reply();
+      if (codec.readReply(request.command, outcome, this.hasWaited, reply)) return reply;
+      if (reply.kind === ReplyKind.Error) await sleep(WRONG_TYPE_PAUSE_MS, clock);
+      if (this.#reason === undefined) await this.#wait(codec.commandOf(observer));
+    } while (this.#reason === undefined);
+    return undefined;
+  }
+  #run(request: Request): Promise<Reply | Failure> {
+    return runSpanning(this.#parts, request, this.#level);
+  }
+  /** A reader of new entries waits for those after the last one of now. Returns an error if a key isn't a stream. */
+  async #withStart(copy: Request): Promise<Request | Reply | Failure> {
+    const codec = this.#parts.protocol.blocking!;
+    const query = codec.findStart(copy);
+    const outcome = query && await this.#run(query);
+    if (!(outcome instanceof Reply)) return outcome ?? copy;
+    const error = new Reply();
+    return codec.setStart(copy, outcome, error) ?? error;
+  }
+  /** Also ends if a primary fails, or the ring changes: the next try shows what that means. */
+  async #wait(observer: Request): Promise<void> {
+    const { router, protocol } = this.#parts;
+    const ranges = new Ranges(this.#parts);
+    if (ranges.refusal !== undefined) return;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#wake = resolve;
+    this.hasWaited = true;
+    const waits = [...protocol.spanning!.wakeReads(observer, ranges)].map(([range, read]) => {
+      const command = stepCommand({ kind: StepKind.Wake, transaction: "" }, read);
+      const sink = { replied: () => resolve(), failed: () => resolve() };
+      return { range, id: router.submit(range, command, this.#level, sink) };
+    });
+    await promise;
+    this.#wake = undefined;
+    for (const { range, id } of waits) if (id !== undefined) router.cancel(range, id);
+  }
+  #unblockedReply(replyFormat: number): Reply {
+    const out = new ByteWriter(64);
+    const reason = this.#reason === Unblock.Error ? Unblock.Error : Unblock.Timeout;
+    return Reply.of(out, this.#parts.protocol.blocking!.writeUnblocked(reason, replyFormat, out));
+  }
+}

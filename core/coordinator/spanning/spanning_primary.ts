@@ -1,0 +1,29 @@
+/** Stands for the primary of a request whose keys are in several ranges. */
+import type { BlockedRequest } from "../../blocked_request.ts";
+import type { Consistency } from "../../consistency.ts";
+import type { DedicatedLink, Replica } from "../../replica.ts";
+import type { ReplySink } from "../../reply.ts";
+import type { Request } from "../../request.ts";
+import { LogWatches } from "../log_watches.ts";
+import type { SpanParts } from "./ranges.ts";
+import { SpanningBlock } from "./spanning_block.ts";
+import { pass, runSpanning } from "./spanning_request.ts";
+
+export class SpanningPrimary implements Replica {
+  readonly name = "the primaries of the keys";
+  readonly up = true;
+
+  constructor(readonly parts: SpanParts, readonly level: Consistency) {}
+
+  send(request: Request, sink: ReplySink, target: number): void {
+    runSpanning(this.parts, request.copy(), this.level).then((outcome) => pass(outcome, sink, target));
+  }
+  openLink(): DedicatedLink {
+    return new LogWatches(this.parts, this.level);
+  }
+  block(request: Request, sink: ReplySink, target: number): BlockedRequest {
+    const blocked = new SpanningBlock(this.parts, this.level);
+    void blocked.run(request, sink, target);
+    return blocked;
+  }
+}

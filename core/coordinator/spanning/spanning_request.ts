@@ -1,0 +1,58 @@
+/** Runs a request whose keys are in several ranges, in as many attempts as it takes. */
+import type { Consistency } from "../../consistency.ts";
+import { Failure, Reply, type ReplySink } from "../../reply.ts";
+import type { Request } from "../../request.ts";
+import type { ByRange } from "../../spanning.ts";
+import { sleep } from "../../system/clock.ts";
+import { Attempt, type RangeWatch, Restart } from "./attempt.ts";
+import { Ranges, type SpanParts } from "./ranges.ts";
+
+/** The pause before the second attempt is up to 1 ms. It doubles, up to this. */
+const PAUSE_MS_MAX = 64;
+
+/** `request` owns its bytes. */
+export async function runSpanning(
+  parts: SpanParts,
+  request: Request,
+  level: Consistency,
+  watches: ByRange<RangeWatch> = new Map(),
+): Promise<Reply | Failure> {
+  const { clock, stats } = parts;
+  const since = clock.now();
+  const outcome = await runAttempts(parts, request, level, watches);
+  stats.spanning_requests++;
+  stats.spanning_ms += clock.now() - since;
+  return outcome;
+}
+
+async function runAttempts(
+  parts: SpanParts,
+  request: Request,
+  level: Consistency,
+  watches: ByRange<RangeWatch>,
+): Promise<Reply | Failure> {
+  const { clock, random, protocol } = parts;
+  const deadline = clock.now() + parts.limitMs();
+  for (let pauseMs = 1;; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
+    const ranges = new Ranges(parts);
+    const { refusal } = ranges;
+    if (refusal !== undefined) return refusal;
+    // The next log of a range doesn't know what has changed since the WATCH.
+    for (const [range, { watched }] of watches) if (!ranges.has(range)) return Reply.of(watched.changedReply);
+    const program = protocol.spanning!.programOf(request, ranges);
+    const outcome = program instanceof Failure
+      ? program
+      : await new Attempt(parts, ranges, level, watches).run(program);
+    if (!(outcome instanceof Restart)) return outcome;
+    if (clock.now() >= deadline) return outcome.failure;
+    parts.stats.spanning_restarts++;
+    await sleep(random.next() * pauseMs, clock);
+  }
+}
+
+/** Returns whether the reply was used. */
+export function pass(outcome: Reply | Failure, sink: ReplySink, target: number): boolean {
+  if (!(outcome instanceof Failure)) return sink.onReply(target, outcome);
+  sink.onFailure(target, outcome);
+  return false;
+}

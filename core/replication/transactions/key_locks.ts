@@ -1,0 +1,72 @@
+/**
+ * The locked keys of one range at its primary, and the requests that wait for them.
+ *
+ * - A request that takes no lock waits while one of its keys is locked. Later requests of its node wait behind it,
+ *   because those of a client must run in their order.
+ * - A request for locks gets all of them at once. It also waits for the keys that earlier requests wait for, so none of
+ *   those starves.
+ */
+import { assert } from "../../lib/assert.ts";
+
+/** Names of keys (`nameOf`); undefined for any key. */
+export type Names = readonly string[] | undefined;
+
+export interface Waiter {
+  /** The node that sent the request. */
+  readonly from: number;
+  readonly names: Names;
+  readonly takesLocks: boolean;
+}
+
+export class KeyLocks<Holder, W extends Waiter> {
+  readonly #holders = new Map<string, Holder>();
+  /** Oldest first. */
+  #waiting: W[] = [];
+  /** The keys that these need. */
+  readonly #awaited = new Set<string>();
+  #awaitsAll = false;
+  /** The nodes whose next requests have to wait. */
+  readonly #queued = new Set<number>();
+
+  get waiting(): readonly W[] {
+    return this.#waiting;
+  }
+
+  /** A holder of one of these keys. */
+  findHolder(names: Names): Holder | undefined {
+    for (const name of names ?? this.#holders.keys()) {
+      const holder = this.#holders.get(name);
+      if (holder !== undefined) return holder;
+    }
+    return undefined;
+  }
+  lock(names: Iterable<string>, holder: Holder): void {
+    for (const name of names) {
+      assert((this.#holders.get(name) ?? holder) === holder, "a key has one lock");
+      this.#holders.set(name, holder);
+    }
+  }
+  release(names: Iterable<string>): void {
+    for (const name of names) this.#holders.delete(name);
+  }
+
+  mustWait({ from, names, takesLocks }: Waiter): boolean {
+    if (this.#queued.has(from) || this.findHolder(names) !== undefined) return true;
+    return takesLocks && (this.#awaitsAll || names!.some((name) => this.#awaited.has(name)));
+  }
+  add(waiter: W): void {
+    this.#waiting.push(waiter);
+    if (!waiter.takesLocks) this.#queued.add(waiter.from);
+    if (waiter.names === undefined) this.#awaitsAll = true;
+    else for (const name of waiter.names) this.#awaited.add(name);
+  }
+  /** Removes all requests. Those that still have to wait are added again, in the same order. */
+  takeWaiting(): readonly W[] {
+    const waiting = this.#waiting;
+    this.#waiting = [];
+    this.#awaited.clear();
+    this.#queued.clear();
+    this.#awaitsAll = false;
+    return waiting;
+  }
+}

@@ -1,0 +1,362 @@
+/**
+ * The primary's side of transactions over several key ranges (docs/internals/transactions.md): it locks keys, lets
+ * other requests wait for them, and turns each step into a command for the datastore.
+ *
+ * Invariants:
+ *
+ * - A part's state changes only while the datastore has answered all earlier commands, or with its answer.
+ * - A key is locked from before the transaction reads it until its commands have run, also under another primary.
+ * - Time only takes locks that have no record. The transaction then can't commit, and begins again.
+ */
+import { assert } from "../../lib/assert.ts";
+import { type ClientCommand, CommandKind, EffectKind, type KeyName, StepKind } from "../../effects/effect.ts";
+import { EffectList } from "../../effects/effect_list.ts";
+import { LOCKS_DATABASE, recordsOf } from "../../effects/locks.ts";
+import { type Reply, ReplyKind } from "../../reply.ts";
+import { nameOf } from "../log/entry_log.ts";
+import type { LockHost } from "../log_node.ts";
+import type { LogRequest, Outcome } from "../messages/messages.ts";
+import { Reading } from "../replica/local_reads.ts";
+import type { SharedReplica } from "../replica/shared.ts";
+import { keepRequest } from "../requests/batched_request.ts";
+import { KeyLocks, type Names, type Waiter } from "./key_locks.ts";
+import { commandsOf, type Part, type PartRecord, type PartState, readRecord, writeRecord } from "./part.ts";
+import { recover, type RunStep } from "./recovery.ts";
+import { Answer, replyOf, STEP_BYTES_MAX } from "./steps.ts";
+
+/** What a participant needs of its `Primary`. */
+export interface StepRunner {
+  /** Continues with a request that has waited for keys. */
+  admitted(from: number, request: LogRequest): void;
+  /** Has the datastore run `commandFor(request)`. */
+  run(from: number, request: LogRequest): void;
+  /** Replies without the datastore. `isLogged`: no former primary's entry may contradict the reply. */
+  reply(from: number, request: LogRequest, reply: Uint8Array, isLogged: boolean): void;
+  /** Replies with a position of the log, and logs nothing. */
+  replyAt(from: number, request: LogRequest, position: number, reply: Uint8Array): void;
+  failed(from: number, request: LogRequest, outcome?: Outcome): void;
+  /** These keys are no longer locked. */
+  released(names: ReadonlySet<string>): void;
+}
+
+interface WaitingRequest extends Waiter {
+  readonly request: LogRequest;
+}
+
+/** A coordinator may take this long for its next step, in units of `primaryTimeout`. */
+const PATIENCE_TIMEOUTS = 2;
+/** Requests for a key that is locked for longer fail, so that those behind them can run. In the same unit. */
+const STUCK_TIMEOUTS = 4;
+/** Time between two attempts to end a transaction. In the same unit. */
+const RECOVERY_TIMEOUTS = 0.25;
+const REFUSED: Outcome = { type: "refused" };
+const LOCKED: Outcome = { type: "locked" };
+
+export class Participant {
+  /** False if no request has to wait. */
+  isActive = false;
+  readonly #replica: SharedReplica;
+  readonly #primary: StepRunner;
+  /** `loading`: a new primary reads the records. `unread`: it hasn't begun with that, or has failed. */
+  #phase: "unread" | "loading" | "serving" = "unread";
+  readonly #parts = new Map<string, Part>();
+  #locks = new KeyLocks<Part, WaitingRequest>();
+  /** Requests that wait may be able to run. */
+  #isDue = false;
+
+  constructor(replica: SharedReplica, primary: StepRunner) {
+    this.#replica = replica;
+    this.#primary = primary;
+  }
+
+  get #host(): LockHost {
+    return this.#replica.node.locks!;
+  }
+  get #records(): KeyName {
+    return recordsOf(this.#replica.replicaSet.id);
+  }
+  get count(): number {
+    return this.#parts.size;
+  }
+  /** No transaction needs this log any more. */
+  get isIdle(): boolean {
+    return this.#phase === "serving" && this.#parts.size === 0;
+  }
+
+  /** The replica has won an election. Unless it was the primary before, it serves nothing until it has the records. */
+  begin(): void {
+    const { node, datastore, log } = this.#replica;
+    if (node.locks?.canLock(node.self) !== true) this.#phase = "serving";
+    if (this.#phase === "serving") return;
+    const { epoch } = log.epoch;
+    this.#phase = "loading";
+    this.isActive = true;
+    const load = (reply?: Uint8Array) => {
+      if (!this.#replica.isPrimary || log.epoch.epoch !== epoch) return;
+      const records = reply && this.#host.codec.readRecords(reply);
+      this.#phase = records === undefined ? "unread" : "serving";
+      for (const [transaction, bytes] of records ?? []) {
+        const record = readRecord(bytes);
+        this.#lock(this.#add(transaction, record), record.type === "prepared" ? record.names : []);
+      }
+      this.#changed();
+    };
+    const query = this.#host.codec.recordsQuery(this.#records);
+    datastore.inOrder(() => datastore.read(query, new Reading({ replied: load, failed: () => load() })), () => load());
+  }
+  /** The replica is no longer the primary. */
+  end(): void {
+    const waiting = this.#locks.takeWaiting();
+    this.#phase = "unread";
+    this.#parts.clear();
+    this.#locks = new KeyLocks();
+    this.isActive = this.#isDue = false;
+    for (const { from, request } of waiting) this.#primary.failed(from, request, REFUSED);
+  }
+
+  // ---- Parts
+  #add(transaction: string, state: PartState): Part {
+    const part: Part = { transaction, state, names: new Set(), since: this.#replica.node.now, askedAt: -Infinity };
+    this.#parts.set(transaction, part);
+    this.isActive = true;
+    return part;
+  }
+  #lock(part: Part, names: readonly string[]): void {
+    this.#locks.lock(names, part);
+    for (const name of names) part.names.add(name);
+  }
+  #unlock({ names }: Part): void {
+    this.#locks.release(names);
+    this.#primary.released(names);
+    names.clear();
+    this.#changed();
+  }
+  #remove(part: Part): void {
+    this.#parts.delete(part.transaction);
+    this.#unlock(part);
+  }
+  #changed(): void {
+    this.#isDue = this.#locks.waiting.length > 0;
+    this.isActive = this.#isDue || !this.isIdle;
+    this.#replica.scheduleFlush();
+  }
+
+  // ---- Requests that wait
+  /** Returns true if the request, which is borrowed, has to wait or has failed. Otherwise it has got its locks. */
+  holds(from: number, request: LogRequest): boolean {
+    const takesLocks = this.#takesLocks(request.command);
+    const { step } = request.command;
+    // The other steps are those of a holder.
+    if (this.#phase === "serving" && !takesLocks && step !== undefined && step.kind !== StepKind.Wake) return false;
+    return this.#holds({ from, request, takesLocks, names: this.#namesOf(request.command) });
+  }
+  #holds(waiter: WaitingRequest): boolean {
+    const { from, request, names, takesLocks } = waiter;
+    if (this.#phase !== "serving" || this.#locks.mustWait(waiter)) {
+      if (this.#isStuck(names)) this.#primary.failed(from, request, LOCKED);
+      else this.#locks.add({ ...waiter, request: keepRequest(request) });
+      return true;
+    }
+    if (takesLocks) {
+      this.#lock(this.#add(request.command.step!.transaction, { type: "locked", from, ticket: undefined }), names!);
+    }
+    return false;
+  }
+  #takesLocks({ step }: ClientCommand): boolean {
+    return step !== undefined && step.keys.length > 0 &&
+      !this.#parts.has(step.transaction);
+  }
+  #namesOf(command: ClientCommand): Names {
+    const { kind, step, awaited, watched } = command;
+    if (kind === CommandKind.Cancel || kind === CommandKind.CountCopies) return [];
+    if (kind === CommandKind.Watch || step?.kind === StepKind.Wake) return namesOf(awaited);
+    const keys = step?.keys ?? this.#host.codec.keysOf(command);
+    return keys && namesOf(step === undefined && watched !== undefined ? [...keys, ...watched.keys] : keys);
+  }
+  #isStuck(names: Names): boolean {
+    const holder = this.#locks.findHolder(names);
+    return holder !== undefined && this.#isOlder(holder, STUCK_TIMEOUTS);
+  }
+  #isOlder({ since }: Part, timeouts: number): boolean {
+    const { now, timings } = this.#replica.node;
+    return now - since > timeouts * timings.primaryTimeout;
+  }
+  /** True if a key of the command is locked. */
+  locks(command: ClientCommand): boolean {
+    return this.#parts.size > 0 && this.#locks.findHolder(this.#namesOf(command)) !== undefined;
+  }
+
+  /** To be called at the end of each tick: runs the requests whose keys are free. */
+  flush(): void {
+    if (!this.#isDue) return;
+    this.#isDue = false;
+    for (const waiter of this.#locks.takeWaiting()) {
+      const { from, request } = waiter;
+      if (!this.#replica.isPrimary) this.#primary.failed(from, request, REFUSED);
+      else if (!(request.command.step === undefined ? this.#holds(waiter) : this.holds(from, request))) {
+        this.#primary.admitted(from, request);
+      }
+    }
+    this.isActive = this.#locks.waiting.length > 0 || !this.isIdle;
+  }
+  /** The nodes whose requests wait for keys. */
+  get waitingNodes(): readonly number[] {
+    return this.#phase === "serving" ? this.#locks.waiting.map(({ from }) => from) : [];
+  }
+  /** The node is down, or has a new connection: then it sends its requests again. */
+  lost(peer: number): void {
+    if (!this.isActive) return;
+    const waiting = this.#locks.takeWaiting();
+    for (const waiter of waiting) if (waiter.from !== peer) this.#locks.add(waiter);
+    this.#changed();
+    for (const { from, request } of waiting) if (from === peer) this.#primary.failed(from, request, REFUSED);
+    this.#dropLocked(({ state }) => state.type === "locked" && state.from === peer);
+  }
+  #dropLocked(isDropped: (part: Part) => boolean): void {
+    const find = () => [...this.#parts.values()].filter((part) => part.state.type === "locked" && isDropped(part));
+    if (find().length > 0) this.#replica.datastore.whenAnswered(() => find().forEach((part) => this.#remove(part)));
+  }
+
+  /** Called every heartbeat interval. */
+  tick(): void {
+    if (!this.isActive) return;
+    if (this.#phase === "unread") this.begin();
+    this.#dropLocked((part) => this.#isOlder(part, PATIENCE_TIMEOUTS));
+    for (const part of [...this.#parts.values()]) if (this.#isOlder(part, PATIENCE_TIMEOUTS)) this.#recover(part);
+    this.#changed();
+  }
+  #recover(part: Part): void {
+    const { node, replicaSet } = this.#replica;
+    const { state, transaction, askedAt } = part;
+    if (state.type === "locked" || node.now - askedAt < RECOVERY_TIMEOUTS * node.timings.primaryTimeout) return;
+    const { codec, logOf, submit } = this.#host;
+    const runAt = (log: number): RunStep => (command, level) =>
+      new Promise((replied) => submit(log, command, level, { replied, failed: () => replied(undefined) }));
+    part.askedAt = Infinity;
+    recover(transaction, state, {
+      codec,
+      own: runAt(replicaSet.id),
+      rangeOf: (token) => runAt(logOf(token)),
+      isError: (reply) => node.isError(reply, 0, reply.length),
+    }).then(() => part.askedAt = node.now);
+  }
+
+  // ---- Steps
+  /** The datastore has answered all earlier commands, and the log doesn't have this request. */
+  step(from: number, request: LogRequest): void {
+    const { kind, transaction } = request.command.step!;
+    assert(this.#phase === "serving", "no step runs before the primary has the records");
+    const part = this.#parts.get(transaction);
+    const state = part?.state.type;
+    const reply = (answer: Answer, isLogged = false) => this.#primary.reply(from, request, replyOf(answer), isLogged);
+    if (kind === StepKind.Finish) return state === "prepared" ? this.#primary.run(from, request) : reply(Answer.Absent);
+    if (kind === StepKind.Abort || kind === StepKind.Ask) {
+      if (state === "locked") this.#remove(part!);
+      if (state === undefined || state === "locked") return reply(Answer.Absent, kind === StepKind.Ask);
+      if (kind === StepKind.Abort) return this.#primary.run(from, request);
+      return reply(state === "prepared" ? Answer.Prepared : Answer.Committed, true);
+    }
+    const refusal = this.#confirmLocks(part, request.command);
+    if (request.command.kind === CommandKind.Lock) return this.#replyToLock(from, request, refusal);
+    if (refusal !== undefined) return reply(refusal);
+    if (request.command.end > request.command.start) return this.#primary.run(from, request);
+    // The transaction only had to know that these keys stayed as they were.
+    this.#remove(part!);
+    reply(Answer.Done);
+  }
+  /** Returns undefined if the transaction has had its keys since it locked them. */
+  #confirmLocks(part: Part | undefined, { step, watched, awaited }: ClientCommand): Answer | undefined {
+    const { ticket } = step!;
+    const { log, node } = this.#replica;
+    if (part?.state.type !== "locked") return Answer.Absent;
+    const { epoch } = log.epoch;
+    if (ticket !== undefined && (ticket.epoch !== epoch || ticket.position !== part.state.ticket)) return Answer.Absent;
+    if (watched !== undefined && log.hasWatchedChanged(watched, awaited.length > 0)) {
+      this.#remove(part);
+      return Answer.Changed;
+    }
+    part.state = { ...part.state, ticket: part.state.ticket ?? log.end };
+    part.since = node.now;
+    return undefined;
+  }
+  /** The position of the reply is the ticket. */
+  #replyToLock(from: number, request: LogRequest, refusal: Answer | undefined): void {
+    const { datastore, log } = this.#replica;
+    const { command } = request;
+    if (refusal !== undefined) return this.#primary.replyAt(from, request, log.end, replyOf(refusal));
+    const { state } = this.#parts.get(command.step!.transaction)!;
+    assert(state.type === "locked" && state.ticket !== undefined, "confirmed locks have a ticket");
+    const { epoch } = log.epoch;
+    const replied = (reply: Uint8Array) => {
+      if (!this.#replica.isPrimary || log.epoch.epoch !== epoch) return this.#primary.failed(from, request);
+      const fits = reply.length <= STEP_BYTES_MAX;
+      this.#primary.replyAt(from, request, state.ticket!, fits ? reply : replyOf(Answer.TooLarge));
+    };
+    if (command.end === command.start) return replied(replyOf(Answer.Done));
+    datastore.read(asRead(command), new Reading({ replied, failed: () => this.#primary.failed(from, request) }));
+  }
+
+  /** What the datastore runs for a step. */
+  commandFor(command: ClientCommand): ClientCommand {
+    const { kind, transaction } = command.step!;
+    if (kind === StepKind.Wake) return asRead(command);
+    const { state } = this.#parts.get(transaction)!;
+    const commands = kind === StepKind.Commit
+      ? { ...command, kind: CommandKind.Write, step: undefined }
+      : kind === StepKind.Finish && state.type === "prepared"
+      ? commandsOf(state)
+      : undefined;
+    const record = this.#recordAfter(command);
+    if (kind === StepKind.Commit && record === undefined) return commands!;
+    return this.#host.codec.withRecord(this.#records, transaction, record && writeRecord(record), commands);
+  }
+  #recordAfter({ step, bytes, start, end, database, replyFormat }: ClientCommand): PartRecord | undefined {
+    const { kind, transaction, ranges } = step!;
+    if (kind === StepKind.Commit && ranges.length > 0) return { type: "committed", others: ranges };
+    if (kind !== StepKind.Prepare) return undefined;
+    const names = [...this.#parts.get(transaction)!.names];
+    return {
+      type: "prepared",
+      decider: ranges[0]!,
+      names,
+      commands: bytes.subarray(start, end),
+      database,
+      replyFormat,
+    };
+  }
+
+  /** The datastore has run a step. Returns the reply, which is undefined if the request has to wait. */
+  executed({ command }: LogRequest, reply: Reply): Reply | undefined {
+    const { kind, transaction } = command.step!;
+    if (kind === StepKind.Wake) return this.#host.codec.hasElements(reply.copyBytes()) ? reply : undefined;
+    const part = this.#parts.get(transaction);
+    // The replica has stepped down meanwhile.
+    if (part === undefined) return reply;
+    const record = this.#recordAfter(command);
+    if (reply.kind === ReplyKind.Error) {
+      if (part.state.type === "locked") this.#remove(part);
+    } else if (record === undefined) this.#remove(part);
+    else {
+      part.state = record;
+      part.since = this.#replica.node.now;
+      if (record.type === "committed") this.#unlock(part);
+    }
+    return reply;
+  }
+}
+
+/** The effects of a step, with those on records in a form that merging and other datacenters leave out. */
+export function withExactRecords(effects: EffectList): EffectList {
+  const { keys = [], records = [] } = Object.groupBy(
+    effects.decode(),
+    ({ database }) => database === LOCKS_DATABASE ? "records" : "keys",
+  );
+  return EffectList.of([...keys, ...records.map((effect) => ({ ...effect, kind: EffectKind.Exact, elements: [] }))]);
+}
+
+function namesOf(keys: readonly KeyName[]): string[] {
+  return keys.map(({ database, key }) => nameOf(database, key));
+}
+function asRead(command: ClientCommand): ClientCommand {
+  return { ...command, kind: CommandKind.Read, step: undefined };
+}

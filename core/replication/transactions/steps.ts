@@ -1,0 +1,40 @@
+/** The commands and replies of the steps of a transaction over several key ranges (`StepKind`). */
+import { type ClientCommand, CommandKind, emptyCommand, type Step, StepKind } from "../../effects/effect.ts";
+
+/** A reply of the primary itself. No reply of a datastore begins with its first byte. */
+export const Answer = {
+  Done: 0,
+  /** The transaction has no locks or record in this range, and won't get them back. */
+  Absent: 1,
+  /** A watched key has changed. */
+  Changed: 2,
+  Prepared: 3,
+  Committed: 4,
+  /** The values that it has read exceed `STEP_BYTES_MAX`. */
+  TooLarge: 5,
+} as const;
+export type Answer = typeof Answer[keyof typeof Answer];
+
+/** Limit for what a transaction reads from one range before it decides, and for what it writes there. */
+export const STEP_BYTES_MAX = 32 * 2 ** 20;
+
+export function replyOf(answer: Answer): Uint8Array {
+  return Uint8Array.of(0, answer);
+}
+/** Undefined for the reply of a datastore. */
+export function answerOf(reply: Uint8Array): Answer | undefined {
+  return reply[0] === 0 ? reply[1] as Answer : undefined;
+}
+
+/** `commands`: the transaction for the datastore, if the step has one. */
+export function stepCommand(
+  step: Pick<Step, "kind" | "transaction"> & Partial<Step>,
+  commands: ClientCommand = emptyCommand(CommandKind.Read),
+): ClientCommand {
+  const kind = step.kind === StepKind.Wake
+    ? CommandKind.Block
+    : step.kind === StepKind.Lock
+    ? CommandKind.Lock
+    : CommandKind.Step;
+  return { ...commands, kind, step: { keys: [], ticket: undefined, ranges: [], ...step } };
+}

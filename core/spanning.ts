@@ -1,0 +1,48 @@
+/**
+ * What a protocol knows about requests whose keys are in several ranges (docs/internals/transactions.md). It decides what
+ * each range runs; coordinator/spanning/ makes that atomic.
+ */
+import type { ClientCommand, KeyName } from "./effects/effect.ts";
+import type { LockCodec } from "./effects/locks.ts";
+import type { Failure, Reply } from "./reply.ts";
+import type { Request } from "./request.ts";
+import type { Clock } from "./system/clock.ts";
+import type { Random } from "./system/random.ts";
+
+/** One transaction, or its reply, for each range that has something to do. Ranges are the ids of their logs. */
+export type ByRange<T> = ReadonlyMap<number, T>;
+
+/** What a request does. It changes nothing itself, so it can be dropped at any point. */
+export interface Program {
+  readonly keys: readonly KeyName[];
+  /** They run when their range has locked its keys. */
+  readonly reads: ByRange<ClientCommand>;
+  /** To be called once, with the replies to `reads`. */
+  decide(replies: ByRange<Uint8Array>): Decision | Failure;
+}
+
+export interface Decision {
+  /** They use only locked keys. Those of `CommandKind.Write` run everywhere or nowhere. */
+  readonly commands: ByRange<ClientCommand>;
+  reply(replies: ByRange<Uint8Array>): Reply;
+  /** To be published when the commands have run. */
+  readonly messages: readonly Request[];
+}
+
+export interface SpanContext {
+  readonly rangeOf: (key: string) => number;
+  /** Number of databases that clients can select. */
+  readonly databases: number;
+  readonly clock: Clock;
+  readonly random: Random;
+}
+
+export interface SpanningCodec {
+  readonly locks: LockCodec;
+  /** `request` is a command or a transaction, and stays valid. */
+  programOf(request: Request, context: SpanContext): Program | Failure;
+  /** A request that waits for the same elements as this blocking one, and takes none from a stream. */
+  observerOf(request: Request): Request;
+  /** For each range, the read that shows whether an observer's keys have elements. `awaited` has these keys. */
+  wakeReads(observer: Request, context: SpanContext): ByRange<ClientCommand>;
+}

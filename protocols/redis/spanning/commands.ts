@@ -1,0 +1,117 @@
+/** The commands of a request, one by one, and those that the ranges get in their place. */
+import { type ClientCommand, CommandKind, emptyCommand, type KeyName } from "../../../core/effects/effect.ts";
+import { assert } from "../../../core/lib/assert.ts";
+import { decodeLatin1, encode } from "../../../core/lib/bytes.ts";
+import { Reply, ReplyKind } from "../../../core/reply.ts";
+import { Access, KeyList, Request } from "../../../core/request.ts";
+import type { ByRange } from "../../../core/spanning.ts";
+import type { CommandTable } from "../commands/command_table.ts";
+import { findKeys } from "../commands/multi_key.ts";
+import { otherDatabaseOf } from "../databases.ts";
+import { FIRST_COMMAND, numberAt, readCommand } from "../transaction_codec.ts";
+import { encodeCommands } from "../wire/build_request.ts";
+import { elementsOf } from "../wire/reply_cursor.ts";
+import { isError } from "../wire/reply_parser.ts";
+
+export type Word = string | Uint8Array;
+
+/** The commands of a transaction, each with the database that is selected for it; or the request itself. */
+export function commandsOf(request: Request, table: CommandTable): Request[] {
+  if (request.command !== table.transaction) return [request];
+  const commands: Request[] = [];
+  let { database } = request;
+  for (let arg = FIRST_COMMAND; arg < request.argCount;) {
+    const command = new Request(table.unknown);
+    arg = readCommand(table, request, arg, command);
+    command.database = database;
+    if (command.command.name === "select" && numberAt(command, 1) >= 0) database = numberAt(command, 1);
+    commands.push(command);
+  }
+  return commands;
+}
+
+export function wordsOf(command: Request, from = 0, to: number = command.argCount): Uint8Array[] {
+  return Array.from({ length: to - from }, (_, i) => command.arg(from + i));
+}
+
+/** The argument indexes of the keys that a command names, and whether it uses no others. */
+export function keyArgsOf(command: Request): { readonly args: readonly number[]; readonly isComplete: boolean } {
+  const keys = new KeyList();
+  findKeys(command, keys);
+  return { args: Array.from(keys.args.subarray(0, keys.count)), isComplete: keys.complete };
+}
+/** The keys that it names. MOVE and COPY can have them in two databases. */
+export function keysOf(command: Request): KeyName[] {
+  const other = otherDatabaseOf(command);
+  return keyArgsOf(command).args.flatMap((arg) => {
+    const key = decodeLatin1(command.arg(arg));
+    return [command.database, ...other === undefined ? [] : [other]].map((database) => ({ database, key }));
+  });
+}
+export function textOf({ database, key }: KeyName): string {
+  return `${database} ${key}`;
+}
+
+/** A transaction in the form of transaction_codec.ts. */
+export function encodeTransaction(commands: readonly (readonly Word[])[]): Uint8Array {
+  const words = commands.flatMap((command) => [String(command.length), ...command]);
+  return encodeCommands([["MULTI", String(commands.length), ...words]]);
+}
+
+export function replyOf(bytes: Uint8Array | string): Reply {
+  const reply = Reply.of(typeof bytes === "string" ? encode(bytes) : bytes);
+  return isError(reply.bytes, 0) ? Reply.of(reply.bytes, ReplyKind.Error) : reply;
+}
+
+/** The reply to a command of a batch, from when the batch has its replies. */
+export type LaterReply = () => Reply;
+
+interface RangeCommands {
+  readonly commands: (readonly Word[])[];
+  /** Of the first command, and of the last one. */
+  readonly database: number;
+  selected: number;
+  writes: boolean;
+  replies: Uint8Array[];
+}
+
+/** Collects commands, and makes one transaction of those for each range. */
+export class Batch {
+  readonly #replyFormat: number;
+  readonly #ranges = new Map<number, RangeCommands>();
+
+  constructor(replyFormat: number) {
+    this.#replyFormat = replyFormat;
+  }
+
+  add(range: number, database: number, access: Access, words: readonly Word[]): LaterReply {
+    const own = this.#ranges.get(range) ?? { commands: [], database, selected: database, writes: false, replies: [] };
+    this.#ranges.set(range, own);
+    if (database !== own.selected) own.commands.push(["SELECT", String(own.selected = database)]);
+    own.writes ||= access === Access.Write;
+    const index = own.commands.push(words) - 1;
+    return () => {
+      assert(index < own.replies.length, "a batch has its replies before they are read");
+      return replyOf(own.replies[index]!);
+    };
+  }
+
+  get commands(): ByRange<ClientCommand> {
+    return new Map(
+      [...this.#ranges].map(([range, { commands, database, writes }]) => {
+        const bytes = encodeTransaction(commands);
+        const command = emptyCommand(writes ? CommandKind.Write : CommandKind.Read);
+        return [range, { ...command, bytes, end: bytes.length, database, replyFormat: this.#replyFormat }];
+      }),
+    );
+  }
+  /** An error in place of a range's replies is that of each of its commands. */
+  take(replies: ByRange<Uint8Array>): void {
+    for (const [range, own] of this.#ranges) {
+      const bytes = replies.get(range)!;
+      const { length } = own.commands;
+      const offsets = isError(bytes, 0) ? undefined : elementsOf({ bytes, start: 0 }).slice(-length - 1);
+      own.replies = Array.from({ length }, (_, i) => bytes.subarray(offsets?.[i], offsets?.[i + 1]));
+    }
+  }
+}

@@ -1,0 +1,62 @@
+/** Redis' requests whose keys are in several ranges: see SpanningCodec. */
+import { decodeLatin1 } from "../../../core/lib/bytes.ts";
+import { Access, KeyList, type Request } from "../../../core/request.ts";
+import type { SpanningCodec } from "../../../core/spanning.ts";
+import type { RedisProtocol } from "../mod.ts";
+import { resolvedRequest } from "../wire/build_request.ts";
+import { ReplyFormat } from "../wire/encode.ts";
+import { Batch } from "./commands.ts";
+import { lockCodec } from "./locks.ts";
+import { programOf } from "./program.ts";
+import { counterOf, streamReads } from "./rules.ts";
+import { Scratch } from "./scratch.ts";
+
+/** `createProtocol` is called for the first request that runs on copies of its keys. */
+export function spanningCodec(protocol: RedisProtocol, createProtocol: () => RedisProtocol): SpanningCodec {
+  const { table, effects, blocking } = protocol;
+  let scratch: Scratch | undefined;
+  return {
+    locks: lockCodec(table, effects, protocol.createRequestParser({ maxRequestBytes: Infinity })),
+    programOf: (request, context) =>
+      programOf(request, {
+        table,
+        scripts: effects.scripts,
+        rangeOf: context.rangeOf,
+        runOnCopies: (work) => (scratch ??= new Scratch(createProtocol(), context)).run(work),
+      }),
+    observerOf(request) {
+      if (request.command.name !== "xreadgroup") return request;
+      const keys = streamReads(request).map(({ key }) => key);
+      const observer = resolvedRequest(table, [
+        "XREAD",
+        "COUNT",
+        "1",
+        "BLOCK",
+        "0",
+        "STREAMS",
+        ...keys,
+        ...keys.map(() => "$"),
+      ]);
+      observer.copyOrigin(request);
+      return observer;
+    },
+    wakeReads(observer, { rangeOf }) {
+      const reads = observer.command.name === "xread" ? streamReads(observer) : countReads(observer);
+      const { database } = observer;
+      const batch = new Batch(ReplyFormat.Resp2);
+      for (const { key, words } of reads) batch.add(rangeOf(decodeLatin1(key)), database, Access.Read, words);
+      const awaited = Map.groupBy(
+        reads.map(({ key }) => ({ database, key: decodeLatin1(key) })),
+        ({ key }) => rangeOf(key),
+      );
+      return new Map([...batch.commands].map(([range, read]) => [range, { ...read, awaited: awaited.get(range)! }]));
+    },
+  };
+
+  function countReads(request: Request) {
+    const keys = new KeyList();
+    blocking.findAwaitedKeys(request, keys);
+    return Array.from(keys.args.subarray(0, keys.count), (arg) => request.arg(arg))
+      .map((key) => ({ key, words: [counterOf(request), key] }));
+  }
+}

@@ -1,0 +1,58 @@
+/** Requests with two keys on three racks of two nodes: with both keys at one owner, and with one at each. */
+import { encode } from "../../core/lib/bytes.ts";
+import { hashByName } from "../../core/ring/hash/mod.ts";
+import { ProcessCluster } from "../support/process_cluster.ts";
+import { median } from "./estimate.ts";
+import type { BenchFlags } from "./main.ts";
+import { runClient, type Step } from "./transactions.ts";
+
+const CLIENTS = 50;
+const REQUESTS = 20_000;
+const HALF = 2 ** 31;
+const SCRIPT = "return redis.call('INCR', KEYS[1]) + redis.call('INCR', KEYS[2])";
+
+const commands: Readonly<Record<string, (a: string, b: string) => Step>> = {
+  "MULTI INCR INCR EXEC": (a, b) => ({ requests: [["MULTI"], ["INCR", a], ["INCR", b], ["EXEC"]], replyLines: 6 }),
+  "EVAL with two INCR": (a, b) => ({ requests: [["EVAL", SCRIPT, "2", a, b]], replyLines: 1 }),
+};
+
+/** For each of the two ranges, two keys for each client. */
+function keysByRange(): string[][] {
+  const keys = Array.from({ length: 8 * CLIENTS }, (_, i) => `key:${i}`);
+  return [...Map.groupBy(keys, (key) => hashByName.murmur(encode(key), 0, key.length) > HALF).values()];
+}
+
+/** Returns the requests per second. Client `i` repeats `stepOf(i)`. */
+async function measure({ nodes }: ProcessCluster, requests: number, stepOf: (client: number) => Step): Promise<number> {
+  using stack = new DisposableStack();
+  const { host: hostname, port } = nodes[0]!;
+  const connections: Deno.Conn[] = [];
+  for (let i = 0; i < CLIENTS; i++) connections.push(stack.use(await Deno.connect({ hostname, port })));
+  let left = requests;
+  const startedAt = performance.now();
+  await Promise.all(connections.map((connection, i) => runClient(connection, [stepOf(i)], 1, () => left-- > 0, [])));
+  return requests / (performance.now() - startedAt) * 1000;
+}
+
+export async function benchSpanning(flags: BenchFlags, stop: AbortSignal): Promise<string> {
+  const locations = [0, 1, 2].flatMap((rack) => [0, HALF].map((token) => ({ rack: `rack${rack}`, tokens: [token] })));
+  await using cluster = await ProcessCluster.start(locations, ["write_consistency: dc_quorum"]);
+  const keys = keysByRange();
+  const requests = flags.quick ? 200 : Math.ceil(REQUESTS * flags.scale);
+  const lines = ["| request | one owner: requests/s | two owners | ratio |", "| --- | --: | --: | --: |"];
+  for (const [name, stepOf] of Object.entries(commands)) {
+    const rate = (distance: number) =>
+      measure(cluster, requests, (i) => stepOf(keys[i % 2]![2 * i]!, keys[(i + distance) % 2]![2 * i + 1]!));
+    const rounds: [one: number, two: number][] = [];
+    // Round 0 warms up.
+    for (let round = flags.quick ? 1 : 0; round <= flags.rounds && !stop.aborted; round++) {
+      const rates: [number, number] = [await rate(0), await rate(1)];
+      if (round > 0) rounds.push(rates);
+    }
+    if (rounds.length === 0) break;
+    const [one, two] = [0, 1].map((i) => Math.round(median(rounds.map((rates) => rates[i]!))).toLocaleString("en-US"));
+    lines.push(`| ${name} | ${one} | ${two} | ${median(rounds.map(([one, two]) => two / one)).toFixed(2)} |`);
+    console.error(lines.at(-1));
+  }
+  return `${lines.join("\n")}\n`;
+}

@@ -1,0 +1,109 @@
+/**
+ * Three racks of two nodes must reply like one Redis server, to random commands, transactions and scripts whose keys have
+ * any owners. tests/support/seed.ts says how to change the seed; `DIFFERENTIAL_SEQUENCES=<count>` makes a run longer.
+ */
+import { assert, assertEquals } from "@std/assert";
+import { SeededRandom } from "../../core/system/random.ts";
+import { agree, commandName, comparisonOf } from "../support/comparisons.ts";
+import { showCommand } from "../support/differential.ts";
+import { allKeys, Choose, withMistake } from "../support/generators/choose.ts";
+import { generators } from "../support/generators/mod.ts";
+import { isComparable } from "../support/random_replies.ts";
+import { REDIS_7_0, startRedis, testWith } from "../support/real_servers.ts";
+import { type Args, RespClient } from "../support/resp_client.ts";
+import { type RespReply, showValue } from "../support/resp_value.ts";
+import { seed } from "../support/seed.ts";
+import { startTwoPerRack } from "../support/two_per_rack.ts";
+
+const sequences = Number(Deno.env.get("DIFFERENTIAL_SEQUENCES") ?? 6);
+const REQUESTS = 300;
+/** They concern all keys of a database. */
+const OF_ALL_KEYS = /^(keys|dbsize|flushdb|flushall|swapdb|object|memory)/;
+const CALL = "return redis.pcall(unpack(ARGV))";
+
+/** With few keys and few owners, these need to be frequent. */
+function withSeveralKeys(choose: Choose): Args {
+  const [list, set, zset] = (["list", "set", "zset"] as const).map((kind) => () => choose.key(kind));
+  const [side, any] = [() => choose.of(["LEFT", "RIGHT"]), () => choose.of(allKeys)];
+  const stream = () => choose.of(["x", "x1", "x2", "x3", "s"]);
+  return choose.of<() => Args>([
+    () => ["RPUSH", list!(), "a", "b"],
+    () => ["SADD", set!(), "a", "b"],
+    () => ["ZADD", zset!(), 1, "a", 2, "b"],
+    () => ["XADD", choose.onceIn(4) ? "x4" : stream(), `${choose.random.below(500)}-1`, "f", "v"],
+    () => ["XGROUP", "CREATE", choose.onceIn(4) ? "x4" : stream(), "g", 0, "MKSTREAM"],
+    () => ["LMOVE", list!(), list!(), side(), side()],
+    () => ["BLMOVE", list!(), list!(), side(), side(), "0.001"],
+    () => [choose.of(["BLPOP", "BRPOP"]), list!(), list!(), list!(), "0.001"],
+    () => ["BLMPOP", "0.001", 2, list!(), list!(), side(), "COUNT", 2],
+    () => ["BZPOPMIN", zset!(), zset!(), "0.001"],
+    () => ["ZMPOP", 2, zset!(), zset!(), "MAX"],
+    () => ["SMOVE", set!(), set!(), "a"],
+    () => ["SINTERSTORE", set!(), set!(), set!()],
+    () => ["ZUNIONSTORE", zset!(), 2, zset!(), set!()],
+    () => [choose.of(["RENAME", "RENAMENX", "COPY"]), any(), any()],
+    () => ["MSETNX", any(), 1, any(), 2],
+    () => ["XREAD", ...choose.onceIn(2) ? ["BLOCK", 1] : [], "COUNT", 2, "STREAMS", stream(), stream(), 0, "$"],
+    () => ["XREADGROUP", "GROUP", "g", "c", "COUNT", 1, "STREAMS", stream(), "x4", ">", choose.of([">", "0"])],
+  ])();
+}
+
+function mayBlock(command: Args): boolean {
+  return /^(b[lrz]|xread)/.test(commandName(command));
+}
+function randomCommand(choose: Choose): Args {
+  for (;;) {
+    const generated = choose.onceIn(3) ? withSeveralKeys(choose) : choose.of(Object.values(generators))(choose);
+    const name = commandName(generated);
+    // A mistake could make it wait for ever.
+    const command = mayBlock(generated) ? generated : withMistake(choose, generated, 25);
+    const hasPattern = name.startsWith("sort") && showCommand(command).includes("*");
+    const isRandom = ["random", "scan"].includes(comparisonOf(command));
+    if (isComparable(command) && !OF_ALL_KEYS.test(name) && !hasPattern && !isRandom) return command;
+  }
+}
+/** The script declares the keys of the command, and keys of both nodes. */
+function inScript(command: Args): Args {
+  const isRefused = mayBlock(command) || /^(select|move|copy|eval|fcall)/.test(commandName(command));
+  const keys = ["s", "h", "l", "z1", ...command.slice(1)];
+  return isRefused || comparisonOf(command) !== "exact" ? command : ["EVAL", CALL, keys.length, ...keys, ...command];
+}
+
+async function assertSameReplies(node: RespClient, redis: RespClient): Promise<void> {
+  const choose = new Choose(new SeededRandom(seed));
+  const log: string[] = [];
+  const run = async (commands: readonly Args[], isTransaction = false) => {
+    const sent = isTransaction ? [["MULTI"], ...commands, ["EXEC"]] : commands;
+    log.push(sent.map(showCommand).join("; "));
+    const [actual, expected] = (await Promise.all([node.pipeline(sent), redis.pipeline(sent)])).map((replies) =>
+      isTransaction ? replies.at(-1)!.items as RespReply[] ?? [replies.at(-1)!] : replies
+    );
+    assertEquals(actual!.length, expected!.length, `${log.at(-1)}: ${actual!.map(showValue)}`);
+    for (const [i, reply] of expected!.entries()) {
+      assert(
+        agree(comparisonOf(commands[i]!), actual![i]!, reply),
+        `seed ${seed}:\n${log.slice(-6).join("\n")}\nreply ${i}: ${showValue(actual![i]!)}\nRedis: ${showValue(reply)}`,
+      );
+    }
+  };
+  for (let sequence = 0; sequence < sequences; sequence++) {
+    await run([["FLUSHALL"], ["SELECT", 0]]);
+    for (let i = 0; i < REQUESTS; i++) {
+      const next = () => choose.onceIn(8) ? inScript(randomCommand(choose)) : randomCommand(choose);
+      await run(Array.from({ length: 1 + choose.random.below(5) }, next), choose.onceIn(2));
+    }
+    await run(allKeys.flatMap((key): Args[] => [["TYPE", key], ["PTTL", key]]));
+    await run([["DBSIZE"], ["KEYS", "*"]]);
+  }
+}
+
+for (const [protocol, hasServers] of [[2, false], [3, false], [2, true], [3, true]] as const) {
+  const datastore = hasServers ? "in front of Redis" : "with the embedded engine";
+  testWith(["redis-server"], `racks of two nodes ${datastore} reply like one Redis, RESP${protocol}`, async () => {
+    await using server = await startRedis(REDIS_7_0);
+    await using cluster = await startTwoPerRack(hasServers);
+    using node = await RespClient.connect(cluster.ports[0]!, protocol);
+    using redis = await RespClient.connect(server.port, protocol);
+    await assertSameReplies(node, redis);
+  });
+}
