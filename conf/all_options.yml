@@ -56,8 +56,8 @@ dyn_o_mite:
   servers: embedded
 
   # Number of processes that serve clients; auto is one for each core. Each worker has a part of this
-  # node's keys, in its own embedded engine or server. Raise it to use more cores; with a single rack,
-  # the keys of one command then need a common hash tag. It requires Linux.
+  # node's keys, in its own embedded engine or server. Raise it to use more cores; in a single rack
+  # without gossip, the keys of one command then need a common hash tag. It requires Linux.
   #workers: 1
 
   # Protocol of the clients and the datastore: 0 or redis, 1 or memcached.

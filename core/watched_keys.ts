@@ -1,5 +1,5 @@
 import type { DedicatedLink, Replica } from "./replica.ts";
-import { Failure, FailureKind, type Reply, ReplyKind, type ReplySink } from "./reply.ts";
+import { Failure, FailureKind, Reply, ReplyKind, type ReplySink } from "./reply.ts";
 import type { Request } from "./request.ts";
 
 const otherOwner = new Failure(
@@ -37,6 +37,8 @@ export class WatchedKeys implements ReplySink {
   #hasKeys = false;
   /** Why a WATCH has failed. */
   #failure: Failure | undefined;
+  /** The reply to the next transaction, if its keys count as changed. */
+  #changedReply: ((replyFormat: number) => Uint8Array) | undefined;
   /** The client's replies. */
   #sink: ReplySink | undefined;
 
@@ -44,14 +46,15 @@ export class WatchedKeys implements ReplySink {
   add(request: Request, primary: Replica, sink: ReplySink, target: number): void {
     const hasFailed = this.#failure !== undefined && !this.#hasKeys;
     if (this.#link === undefined || hasFailed) this.#start(request, primary);
-    if (!this.#reaches(primary)) this.#failure ??= otherOwner;
+    if (!this.reaches(primary)) this.#failure ??= otherOwner;
     if (request.database !== this.#database) this.#failure ??= otherDatabase;
     if (this.#failure !== undefined) return sink.onFailure(target, this.#failure);
     this.#sink = sink;
     this.#link!.send(request, this, target);
   }
-  #reaches(primary: Replica): boolean {
-    return this.#link?.isForAnyKey === true || primary.name === this.#primary;
+  /** False if the keys of this primary can't be used with those that are watched. */
+  reaches(primary: Replica): boolean {
+    return this.#link === undefined || this.#link.isForAnyKey === true || primary.name === this.#primary;
   }
   #start({ replyFormat, database }: Request, primary: Replica): void {
     this.end();
@@ -60,6 +63,13 @@ export class WatchedKeys implements ReplySink {
     if (link instanceof Failure) this.#failure = link;
     else this.#link = link;
     this.#primary = primary.name;
+  }
+
+  /** Logs have begun or ended, so nothing knows any more whether the keys have changed. */
+  expire(changedReply: (replyFormat: number) => Uint8Array): void {
+    if (this.#failure !== undefined) return;
+    this.end();
+    this.#changedReply = changedReply;
   }
 
   /** A WATCH can't be sent. */
@@ -82,11 +92,12 @@ export class WatchedKeys implements ReplySink {
    * is that of the transaction's keys, if it has any.
    */
   execute(transaction: Request, primary: Replica | undefined, sink: ReplySink, target: number): void {
-    if (primary !== undefined && !this.#reaches(primary)) this.fail(otherOwner);
+    if (primary !== undefined && !this.reaches(primary)) this.fail(otherOwner);
     if (transaction.database !== this.#database) this.fail(otherDatabase);
     const failure = this.#failure;
-    if (failure === undefined) this.#link!.send(transaction, sink, target);
-    else sink.onFailure(target, discarded(failure));
+    if (failure !== undefined) sink.onFailure(target, discarded(failure));
+    else if (this.#changedReply === undefined) this.#link!.send(transaction, sink, target);
+    else sink.onReply(target, Reply.of(this.#changedReply(transaction.replyFormat)));
     this.end();
   }
 

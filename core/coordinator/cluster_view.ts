@@ -31,6 +31,8 @@ export interface ClusterView {
    * then every replica gets each write.
    */
   readonly logs: readonly number[];
+  /** It is a single rack, which starts logs for requests with keys of several nodes. */
+  readonly hasLogsOnDemand: boolean;
   /** Why requests at a quorum level fail, if the replicas may all lack keys that another node has. */
   readonly noQuorum: Failure | undefined;
   /** The members have agreed on the ring, so a request for a key of another node was planned with an outdated one. */
@@ -44,9 +46,15 @@ export interface ClusterView {
 /** What replication adds to the ring (replication/replication.ts). */
 export interface ClusterMode {
   readonly ids: readonly number[];
+  readonly handsOver?: boolean;
   readonly isAgreed?: boolean;
   readonly isNewcomer?: boolean;
   readonly awaited?: string | undefined;
+}
+
+/** True if a request with keys of several nodes has to wait for logs (spanning/until_logs.ts). */
+export function lacksLogs({ logs, hasLogsOnDemand }: ClusterView): boolean {
+  return logs.length === 0 && hasLogsOnDemand;
 }
 
 /** `replicas` are by node index. `memory` is for the replies that a rack combines. */
@@ -55,7 +63,7 @@ export function createClusterView(
   replicas: readonly Replica[],
   protocol: Protocol,
   memory: ReplyBudget,
-  { ids: logs, isAgreed = false, isNewcomer = false, awaited }: ClusterMode = { ids: [] },
+  { ids: logs, handsOver = false, isAgreed = false, isNewcomer = false, awaited }: ClusterMode = { ids: [] },
 ): ClusterView {
   const racks: Rack[] = [];
   // A node without a token has no keys, or those of others. A rack with an excluded node lacks some.
@@ -78,6 +86,7 @@ export function createClusterView(
     partitioned: topology.replicaSets.sole === undefined,
     hasPrimaries: hasPrimaries(topology),
     logs,
+    hasLogsOnDemand: handsOver && racks.length === 1,
     isAgreed,
     isNewcomer,
     noQuorum: awaited === undefined ? undefined : new Failure(

@@ -35,7 +35,7 @@ import type { Client, RequestSink } from "../request_sink.ts";
 import type { Stats } from "../stats/stats.ts";
 import { WatchedKeys } from "../watched_keys.ts";
 import { BlockedClient, type BlockedClientParts } from "./blocked_client.ts";
-import type { ClusterView } from "./cluster_view.ts";
+import { type ClusterView, lacksLogs } from "./cluster_view.ts";
 import { waitForCopies } from "./copies_wait.ts";
 import { LatestRead, type Reader } from "./latest_read.ts";
 import { tellAll } from "./datastore_messages.ts";
@@ -53,6 +53,7 @@ import { ResponseHandler, type ResponseHandlerParts } from "./response_handler.t
 import { ScanCall, type SendStep } from "./scan.ts";
 import type { SpanParts } from "./spanning/ranges.ts";
 import { SpanningPrimary } from "./spanning/spanning_primary.ts";
+import { untilLogs } from "./spanning/until_logs.ts";
 import type { Relay } from "./subscriber_answers.ts";
 import { TransactionReply } from "./transaction_reply.ts";
 
@@ -181,8 +182,7 @@ export class Coordinator implements RequestSink {
         return this.#order.sent(request, plan, replies, number);
       }
       case Action.Refuse:
-        if (request.command.byPrimary === "watch") (client.watchedKeys ??= new WatchedKeys()).fail(plan.failure);
-        return replies.onFailure(replies.push(request.quiet), plan.failure);
+        return refuse(request, client, plan.failure, replies, replies.push(request.quiet));
       default: {
         if (request.command.byPrimary === "block") return this.#block(request, client, this.#primaryOf(plan));
         if (request.command.isBrief === true && this.#runAtOnce(request, plan, replies)) return;
@@ -327,11 +327,8 @@ export class Coordinator implements RequestSink {
     if (transaction.isLocal && client.watchedKeys === undefined) return void sink.finish(undefined);
     const plan = this.#plan;
     this.#planner.plan(whole, session, cluster, plan);
-    if (plan.action === Action.Refuse) {
-      client.unwatch();
-      return sink.onFailure(0, plan.failure);
-    }
-    this.#sendToPrimary(whole, client, plan, sink, 0);
+    if (plan.action === Action.Refuse) refuse(whole, client, plan.failure, sink, 0);
+    else this.#sendToPrimary(whole, client, plan, sink, 0);
   }
 
   /** The replica that executes a request with `Command.byPrimary`. */
@@ -357,18 +354,32 @@ export class Coordinator implements RequestSink {
   /** Sends a WATCH, a transaction or a request for several logs. The first two use the link for watched keys. */
   #sendToPrimary(request: Request, client: Client, plan: Plan, sink: ReplySink, target: number): void {
     const primary = this.#primaryOf(plan);
+    const { watchedKeys } = client;
+    const spans = plan.action === Action.Span || (plan.keys.count > 0 && watchedKeys?.reaches(primary) === false);
+    if (spans && lacksLogs(this.cluster) && request.scope === Scope.Ring) {
+      return void this.#sendWithLogs(request.copy(), client, sink, target);
+    }
     if (request.command.byPrimary === "watch") {
       return (client.watchedKeys ??= new WatchedKeys()).add(request, primary, sink, target);
     }
     // The primaries don't know that later requests follow this one.
     if (plan.action === Action.Span) client.replies.order.isExclusive = true;
     if (request.command.byPrimary === undefined) return primary.send(request, sink, target);
-    const { watchedKeys } = client;
+    if (watchedKeys === undefined) return primary.send(request, sink, target, plan.flags);
     client.watchedKeys = undefined;
     // Without keys of its own a transaction goes where the watched keys are.
-    if (watchedKeys !== undefined) {
-      watchedKeys.execute(request, plan.keys.count === 0 ? undefined : primary, sink, target);
-    } else primary.send(request, sink, target, plan.flags);
+    watchedKeys.execute(request, plan.keys.count === 0 ? undefined : primary, sink, target);
+  }
+  async #sendWithLogs(request: Request, client: Client, sink: ReplySink, target: number): Promise<void> {
+    const { order } = client.replies;
+    order.isExclusive = order.awaitsLogs = true;
+    const failure = await untilLogs(this.#logs!);
+    order.awaitsLogs = false;
+    const plan = new Plan();
+    if (failure === undefined) this.#planner.plan(request, client.session, this.cluster, plan);
+    else plan.refuse(failure);
+    if (plan.action === Action.Refuse) refuse(request, client, plan.failure, sink, target);
+    else this.#sendToPrimary(request, client, plan, sink, target);
   }
 
   /**
@@ -492,4 +503,10 @@ export class Coordinator implements RequestSink {
   #shrinkScratch(): void {
     if (this.#scratch.bytes.length > SCRATCH_BYTES_MAX) this.#scratch.bytes = new Uint8Array(1024);
   }
+}
+
+function refuse({ command }: Request, client: Client, failure: Failure, sink: ReplySink, target: number): void {
+  if (command.byPrimary === "watch") (client.watchedKeys ??= new WatchedKeys()).fail(failure);
+  else if (command.byPrimary === "transaction") client.unwatch();
+  sink.onFailure(target, failure);
 }

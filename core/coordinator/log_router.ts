@@ -45,4 +45,11 @@ export interface LogRouter {
   cancel(log: number, id: RequestId): void;
   /** A node of this datacenter that can't take part in transactions over several ranges. */
   findNodeWithoutLocks(): TopologyNode | undefined;
+  /** A request has keys of several ranges. A single rack then starts logs, if `canHandOver`, or keeps them. */
+  askForLogs(): void;
+  readonly canHandOver: boolean;
+  /** A change of the logs is under way, for which no request may be in flight. */
+  readonly hasPausedClients: boolean;
+  /** What the next change waits for. */
+  readonly obstacle: string | undefined;
 }

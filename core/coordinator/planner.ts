@@ -14,7 +14,7 @@
  *     SCAN                                                          ->  Scan     the node that the cursor names
  *     PUBLISH                                                       ->  Notify   this node, and others with subscribers
  *     keys with different owners in one command                     ->  Span     a transaction over their logs
- *                                                                   ->  Refuse   if there are no logs
+ *                                                                   ->  Refuse   if there can be none
  *
  * The plan depends on the arguments alone: the request, its client's consistency levels, and the cluster's topology and
  * replicas.
@@ -247,7 +247,8 @@ export class Planner {
       const first = this.#replicaSetOf(request, keys.args[0]!, cluster);
       for (let i = 1; i < keys.count; i++) {
         if (this.#replicaSetOf(request, keys.args[i]!, cluster) === first) continue;
-        if (cluster.logs.length === 0 || this.#protocol.spanning === undefined) return plan.refuse(differentOwners);
+        const canSpan = cluster.logs.length > 0 || (cluster.hasLogsOnDemand && request.scope === Scope.Ring);
+        if (!canSpan || this.#protocol.spanning === undefined) return plan.refuse(differentOwners);
         plan.action = Action.Span;
         plan.level = this.#levelOf(request, session);
         return;

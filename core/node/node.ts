@@ -362,7 +362,11 @@ export class Node implements NodeView {
     const { protocol, backpressure } = this.parts;
     const { topology } = this.logs;
     const replicas = this.peers.replicasOf(topology);
+    const hadLogs = this.coordinator.cluster.logs.length > 0;
     this.coordinator.cluster = createClusterView(topology, replicas, protocol, backpressure.deferredReplies, this.logs);
+    if (hadLogs !== this.logs.ids.length > 0) {
+      for (const { watchedKeys } of this.clients()) watchedKeys?.expire(protocol.transactions!.changedReply);
+    }
     const blocked = this.clients().filter(({ replies }) => replies.isBlocked);
     // Those that have waited longest are the first at the new primary, too.
     blocked.sort((a, b) => a.lastRequestAt - b.lastRequestAt);
@@ -375,11 +379,12 @@ export class Node implements NodeView {
   repairCopies(): Promise<boolean> {
     return this.verifier.repair(REPAIRED_KEYS_PER_SECOND);
   }
-  /** No request of a client is in flight, except for those that wait for a key. */
+  /** No request of a client is in flight, except for those that wait for a key or for logs. */
   get isIdle(): boolean {
-    if (!this.clients().every(({ pendingRequests, replies }) => pendingRequests === 0 || replies.isBlocked)) {
-      return false;
-    }
+    const isBusy = this.clients().some(({ replies }) =>
+      replies.count > (replies.order.awaitsLogs ? 1 : 0) && !replies.isBlocked
+    );
+    if (isBusy) return false;
     // A write has a reply as soon as the consistency level is met.
     const isWriting = !this.logs.hasLogs && this.peers.list().some(({ pool }) => pool.busyLinks.length > 0);
     const { in_queue, out_queue } = this.dataStore.queues();

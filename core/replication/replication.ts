@@ -1,6 +1,7 @@
 /**
  * Runs the logs that the mode of the cluster asks for (membership/mode.ts), and passes clients' requests to them. Each
- * mode has logs of its own, which begin with the keys of the former ones. A single rack has logs only while keys move.
+ * mode has logs of its own, which begin with the keys of the former ones. A single rack has logs only while keys move, and
+ * while its clients use keys of several nodes together.
  */
 import { encodeLatin1 } from "../lib/bytes.ts";
 import type { Consistency } from "../consistency.ts";
@@ -26,6 +27,7 @@ import {
   haveSameOrigin,
   includesPlace,
   isAgreed,
+  isOneRack,
   type Mode,
   NO_MODE,
   Phase,
@@ -58,6 +60,8 @@ import { sleep } from "../system/clock.ts";
 const UPDATE_MS = 50;
 /** Longest wait for what the other nodes of a single rack say: at the start, and after a move of keys. */
 const MEET_MS_MAX = 2_000;
+/** A single rack keeps its logs this long after the last request that needed them. */
+const NEEDS_LOGS_MS = 600_000;
 /** An update takes longer in a larger cluster, so announcements are collected for 1 ms per this many nodes. */
 const NODES_PER_MS = 32;
 
@@ -106,6 +110,8 @@ export class Replication {
   #startingDatastore: Promise<void> | undefined;
   #isDatastoreStarted = false;
   #hasMerged = false;
+  /** When a request last needed logs in a single rack. */
+  #askedAt = -Infinity;
   /** The datastore had no keys when this process started; undefined until that is known. */
   #wasEmpty: boolean | undefined;
   #runningLogs: RunningLogs | undefined;
@@ -229,7 +235,11 @@ export class Replication {
       hasAllKeys: this.#runningLogs !== undefined && this.hasAllKeys,
       isComplete: isServing && this.#runningLogs?.areComplete !== false,
       canLock: this.#canLock,
+      needsLogs: this.#needsLogs,
     };
+  }
+  get #needsLogs(): boolean {
+    return this.#parts.clock.now() - this.#askedAt < NEEDS_LOGS_MS;
   }
   get #canLock(): boolean {
     return this.#parts.datastore?.canLock === true;
@@ -329,6 +339,16 @@ export class Replication {
         ? this.#canLock
         : this.#peers.canLock(this.#peers.numberOf(node)) ?? this.#modes.mode.origin !== 0;
     return topology.nodes.find((node) => topology.homeOf(node.datacenter) === home && !canLock(node));
+  }
+  askForLogs(): void {
+    if (!this.#needsLogs) {
+      if (!isOneRack(this.topology.owners)) return;
+      this.#updateSoon();
+    }
+    this.#askedAt = this.#parts.clock.now();
+  }
+  get obstacle(): string | undefined {
+    return this.#modes.obstacle;
   }
   readsHere(id: number): boolean {
     return this.#runningLogs?.coordinatorOf(id)?.readsHere === true;
@@ -467,7 +487,10 @@ export class Replication {
 
   /** The next messages may be for the logs of a later mode. All else can wait for what the other nodes say. */
   #onAnnouncement({ mode }: Announcement): void {
-    if (compareModes(mode, this.#modes.mode) > 0 || !haveSameOrigin(mode, this.#modes.mode)) return this.update();
+    if (compareModes(mode, this.#modes.mode) > 0 || !haveSameOrigin(mode, this.#modes.mode)) this.update();
+    else this.#updateSoon();
+  }
+  #updateSoon(): void {
     this.#cancelUpdate ??= this.#parts.clock.after(Math.floor(this.topology.nodes.length / NODES_PER_MS), () => {
       this.#cancelUpdate = undefined;
       this.update();

@@ -153,15 +153,13 @@ testWith(
     using client = await cluster.connect(0);
     await client.call("FLUSHALL");
     const all = Array.from({ length: 20 }, (_, i) => ["SET", `key${i}`, "1"]);
-    const replies = await client.pipeline([["MULTI"], ...all, ["EXEC"]]);
-    assertMatch(showValue(replies.at(-1)!), /^-CROSSSLOT Dynomite: .*hash_tag/);
-    // A WATCH that failed protects the transaction behind it.
-    const watch = ["WATCH", ...all.map(([, key]) => key!)];
-    const after = await client.pipeline([watch, ["MULTI"], ["SET", "a", "1"], ["EXEC"]]);
-    assertMatch(showValue(after[0]!), /^-CROSSSLOT/);
-    assertMatch(showValue(after[3]!), /^-CROSSSLOT Dynomite: Transaction discarded: /);
-    assertMatch(showValue((await client.pipeline([["MULTI"], ["FLUSHALL"], ["EXEC"]]))[2]!), /^-CROSSSLOT/);
-    assertEquals(showValue(await client.call("DBSIZE")), ":0");
+    const run = async (...commands: string[][]) => showValue((await client.pipeline(commands)).at(-1)!);
+    // The rack starts its logs, which don't know what has changed before them.
+    assertEquals(await run(["WATCH", "key0"], ["MULTI"], ...all, ["EXEC"]), "*-1");
+    assertEquals(await run(["DBSIZE"]), ":0");
+    await run(["WATCH", ...all.map(([, key]) => key!)], ["MULTI"], ...all, ["EXEC"]);
+    assertMatch(await run(["MULTI"], ["FLUSHALL"], ["EXEC"]), /^-CROSSSLOT/);
+    assertEquals(await run(["DBSIZE"]), ":20");
   },
 );
 

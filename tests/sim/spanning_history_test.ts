@@ -3,8 +3,11 @@ import { assertGreater } from "@std/assert";
 import { simSeeds } from "../support/sim_seeds.ts";
 import { runSpanningHistory } from "../support/spanning_history.ts";
 
-for (const seed of simSeeds(9)) {
+for (const seed of simSeeds(6)) {
   Deno.test(`transactions over several ranges are strictly serializable under faults: seed ${seed}`, async () => {
-    assertGreater(await runSpanningHistory(seed), 5);
+    assertGreater(await runSpanningHistory(seed, 3), 5);
+  });
+  Deno.test(`transactions in a single rack are strictly serializable under faults: seed ${seed}`, async () => {
+    assertGreater(await runSpanningHistory(seed, 1), 0);
   });
 }

@@ -3,20 +3,11 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import { Consistency } from "../../core/consistency.ts";
 import { STEP_BYTES_MAX } from "../../core/replication/transactions/steps.ts";
 import { testOrdered } from "../support/ordered_cluster.ts";
-import type { Args } from "../support/resp_client.ts";
-import { racks, show, type SimClient, SimCluster } from "../support/sim_cluster.ts";
+import { racks, show, SimCluster } from "../support/sim_cluster.ts";
+import { exec, keysOf } from "../support/spanning_keys.ts";
 
 const quorum = { readConsistency: Consistency.Quorum, writeConsistency: Consistency.Quorum };
 
-/** Two keys of one node of a rack, and two of the other one. */
-function keysOf(cluster: SimCluster): Record<"a" | "a2" | "b" | "b2", string> {
-  const all = Array.from({ length: 64 }, (_, i) => `${i * 7919}:key`);
-  const [[a, a2], [b, b2]] = [...Map.groupBy(all, (key) => cluster.ownerOf(key)).values()] as [string[], string[]];
-  return { a: a!, a2: a2!, b: b!, b2: b2! };
-}
-async function exec(client: SimClient, ...commands: Args[]): Promise<string> {
-  return show((await client.pipeline([["MULTI"], ...commands, ["EXEC"]])).at(-1)!);
-}
 function openTransactions(cluster: SimCluster, nodes = [...cluster.nodes.keys()]): number {
   return nodes.reduce((sum, node) => sum + cluster.nodes[node]!.running.node.logs.report()!.openTransactions, 0);
 }

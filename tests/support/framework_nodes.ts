@@ -65,15 +65,19 @@ export function testFramework<Programs extends AsyncDisposable>(
     await using _third = third!;
     await run(test, [first!.port, second!.port]);
   }, options);
-  testWith(["redis-server", ...needs], `${name} on a rack of two nodes`, async (test) => {
+  const runOnRack = async (test: Deno.TestContext, settings: Partial<Conf>) => {
     await using firstEngine = await startRedis();
     await using secondEngine = await startRedis();
-    const [first, second] = await startRacks([[firstEngine, secondEngine]], rack);
+    const [first, second] = await startRacks([[firstEngine, secondEngine]], settings);
     await using _first = first!;
     await using _second = second!;
     await run(test, [first!.port, second!.port]);
-  }, options);
+  };
+  testWith(["redis-server", ...needs], `${name} on a rack of two nodes`, (test) => runOnRack(test, rack), options);
   if (given.hidesKeys !== true) {
+    testWith(["redis-server", ...needs], `${name} on a rack of two nodes, without hash tags`, (test) => {
+      return runOnRack(test, {});
+    }, options);
     testWith(needs, `${name} on three racks of two nodes, without hash tags`, async (test) => {
       await using cluster = await startTwoPerRack(false);
       await run(test, [cluster.ports[0]!, cluster.ports[3]!]);

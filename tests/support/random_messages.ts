@@ -85,6 +85,7 @@ export class RandomMessages {
       mode: mode(),
       ready: this.integer(),
       canLock: this.optional(() => this.flag()),
+      needsLogs: this.optional(() => this.flag()),
       isFresh: this.optional(() => this.flag()),
       membership: this.optional(() => ({
         isOrdered: this.flag(),

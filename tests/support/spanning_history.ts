@@ -36,14 +36,14 @@ interface Client {
   operation: AppendOperation | undefined;
 }
 
-/** Returns the number of acknowledged transactions on lists. */
-export async function runSpanningHistory(seed: number): Promise<number> {
+/** Returns the number of acknowledged transactions on lists. A single rack keeps its keys in files or servers. */
+export async function runSpanningHistory(seed: number, rackCount: 1 | 3): Promise<number> {
   const random = new SeededRandom(seed * 31 + 7);
-  const datastore = (["memory", "file", "server"] as const)[seed % 3]!;
+  const datastore = (["memory", "file", "server"] as const)[rackCount === 1 ? 1 + seed % 2 : seed % 3]!;
   const perRack = random.below(5) === 0 ? 3 : 2;
   const changesRing = random.below(4) === 0;
-  const remote = random.below(6) === 0 ? racks(1, 1, "dc2") : [];
-  const locations = [...racks(3, perRack), ...remote];
+  const remote = random.below(6) === 0 && rackCount > 1 ? racks(1, 1, "dc2") : [];
+  const locations = [...racks(rackCount, perRack), ...remote];
   // Servers keep no entries, so a restart of all nodes can leave a deleted key in the other datacenter.
   const restartsAll = datastore === "file" || (datastore === "server" && remote.length === 0);
   await using cluster = await SimCluster.start(locations, {
@@ -59,11 +59,11 @@ export async function runSpanningHistory(seed: number): Promise<number> {
     },
   });
   await cluster.ready();
-  const history = new History(cluster, random, 3 * perRack);
+  const history = new History(cluster, random, rackCount * perRack);
   assertEquals(await cluster.call(0, "RPUSH", PURSES[0]!, ...COINS), String(COINS.length));
-  const nodes = Array.from({ length: 3 * perRack }, (_, node) => node);
+  const nodes = Array.from({ length: rackCount * perRack }, (_, node) => node);
   const faultsOfRack = () => {
-    const rack = random.below(3);
+    const rack = random.below(rackCount);
     return new Faults(cluster, nodes.slice(rack * perRack, (rack + 1) * perRack), random);
   };
   let faults = faultsOfRack();

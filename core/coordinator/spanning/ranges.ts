@@ -11,7 +11,7 @@ import type { Clock } from "../../system/clock.ts";
 import type { Random } from "../../system/random.ts";
 import { addressOf } from "../../system/transport.ts";
 import type { ClusterView } from "../cluster_view.ts";
-import type { LogParts } from "../log_router.ts";
+import type { LogParts, LogRouter } from "../log_router.ts";
 import { differentOwners } from "../planner.ts";
 
 export interface SpanParts extends LogParts {
@@ -49,14 +49,7 @@ export class Ranges implements SpanContext {
 
   /** Why no request can use several of them; undefined if it can. */
   get refusal(): Failure | undefined {
-    if (this.#cluster.logs.length === 0) return differentOwners;
-    const node = this.#parts.router.findNodeWithoutLocks();
-    return node && new Failure(
-      FailureKind.Keys,
-      "Dynomite",
-      `Keys in the request cannot span multiple nodes, because ${addressOf(node)} has an earlier version, ` +
-        "the option datastore_database, or a server without room for its journal",
-    );
+    return this.#cluster.logs.length === 0 ? differentOwners : findLockRefusal(this.#parts.router);
   }
   has(range: number): boolean {
     return this.#cluster.logs.includes(range);
@@ -81,4 +74,14 @@ export class Ranges implements SpanContext {
       });
     });
   }
+}
+
+export function findLockRefusal(router: LogRouter): Failure | undefined {
+  const node = router.findNodeWithoutLocks();
+  return node && new Failure(
+    FailureKind.Keys,
+    "Dynomite",
+    `Keys in the request cannot span multiple nodes, because ${addressOf(node)} has an earlier version, ` +
+      "the option datastore_database, or a server without room for its journal",
+  );
 }

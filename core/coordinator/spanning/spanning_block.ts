@@ -13,11 +13,15 @@ import { stepCommand } from "../../replication/transactions/steps.ts";
 import { Failure, Reply, ReplyKind, type ReplySink } from "../../reply.ts";
 import type { Request } from "../../request.ts";
 import { sleep } from "../../system/clock.ts";
+import { lacksLogs } from "../cluster_view.ts";
 import { Ranges, type SpanParts } from "./ranges.ts";
 import { pass, runSpanning } from "./spanning_request.ts";
+import { untilLogs } from "./until_logs.ts";
 
 /** A key that has got another type is still awaited, and makes each try fail. So those are this far apart, ms. */
 const WRONG_TYPE_PAUSE_MS = 100;
+/** A single rack keeps its logs while a request says this often that it needs them. */
+const ASK_MS = 60_000;
 
 export class SpanningBlock implements BlockedRequest {
   isWaiting = true;
@@ -73,8 +77,10 @@ export class SpanningBlock implements BlockedRequest {
     } while (this.#reason === undefined);
     return undefined;
   }
-  #run(request: Request): Promise<Reply | Failure> {
-    return runSpanning(this.#parts, request, this.#level);
+  async #run(request: Request): Promise<Reply | Failure> {
+    const parts = this.#parts;
+    const failure = lacksLogs(parts.cluster()) ? await untilLogs(parts) : undefined;
+    return failure ?? await runSpanning(parts, request, this.#level);
   }
   /** A reader of new entries waits for those after the last one of now. Returns an error if a key isn't a stream. */
   async #withStart(copy: Request): Promise<Request | Reply | Failure> {
@@ -87,7 +93,7 @@ export class SpanningBlock implements BlockedRequest {
   }
   /** Also ends if a primary fails, or the ring changes: the next try shows what that means. */
   async #wait(observer: Request): Promise<void> {
-    const { router, protocol } = this.#parts;
+    const { router, protocol, clock } = this.#parts;
     const ranges = new Ranges(this.#parts);
     if (ranges.refusal !== undefined) return;
     const { promise, resolve } = Promise.withResolvers<void>();
@@ -98,7 +104,9 @@ export class SpanningBlock implements BlockedRequest {
       const sink = { replied: () => resolve(), failed: () => resolve() };
       return { range, id: router.submit(range, command, this.#level, sink) };
     });
+    const stopAsking = clock.every(ASK_MS, () => router.askForLogs());
     await promise;
+    stopAsking();
     this.#wake = undefined;
     for (const { range, id } of waits) if (id !== undefined) router.cancel(range, id);
   }

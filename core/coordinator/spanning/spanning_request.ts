@@ -19,6 +19,7 @@ export async function runSpanning(
 ): Promise<Reply | Failure> {
   const { clock, stats } = parts;
   const since = clock.now();
+  parts.router.askForLogs();
   const outcome = await runAttempts(parts, request, level, watches);
   stats.spanning_requests++;
   stats.spanning_ms += clock.now() - since;

@@ -121,6 +121,8 @@ export interface Announcement {
   readonly membership?: Membership | undefined;
   /** See `LogDatastore.canLock`. Earlier versions can't. */
   readonly canLock?: boolean | undefined;
+  /** Its clients use keys of several nodes together, for which a single rack needs logs. */
+  readonly needsLogs?: boolean | undefined;
 }
 
 const ring = recurring(
@@ -189,6 +191,7 @@ const written = struct<WrittenAnnouncement>({
   later: added(struct<LaterFields>(laterFields)),
   membership: added(membership),
   canLock: added(flag),
+  needsLogs: added(flag),
 });
 
 export const announcement: Codec<Announcement> = converted<Announcement, WrittenAnnouncement>(

@@ -74,7 +74,7 @@ export interface ModeOptions {
 
 /** What an announcement says about the data of the node. */
 export type DataStatus =
-  & Pick<Announcement, "offersLog" | "hasMerged" | "isFresh" | "hasAllKeys" | "canLock">
+  & Pick<Announcement, "offersLog" | "hasMerged" | "isFresh" | "hasAllKeys" | "canLock" | "needsLogs">
   & { readonly isComplete: boolean };
 
 export interface ModeParts {
@@ -186,7 +186,8 @@ export class ModeKeeper {
   /** True if this mode or the next one may have logs, so that the datastore has to be ready for them. */
   get expectsLogs(): boolean {
     const { mode } = this;
-    const { map, peers: { all } } = this.#parts;
+    const { map, peers: { all }, status } = this.#parts;
+    if (status().needsLogs || all.some(({ needsLogs }) => needsLogs)) return true;
     const modes = [mode, map.restored?.agreement?.mode, ...all.map(({ mode }) => mode)];
     const wished = [ringId(this.wishes.ring.nodes), ...all.map(({ ring }) => ring)];
     return modes.some((other) => other !== undefined && other.phase !== Phase.None) ||

@@ -39,7 +39,7 @@ import { Obstacle, type Survey } from "./survey.ts";
 /** Returns undefined if the ring is as it should be, or while keys are moving. */
 export function planNext(survey: Survey): Plan | Obstacle | undefined {
   const { mode, topology, wish, said } = survey;
-  if (mode.next === undefined && ringId(mode.ring) === ringId(wish.nodes)) return undefined;
+  if (mode.next === undefined && ringId(mode.ring) === ringId(wish.nodes)) return planLogs(survey);
   const members = topology.voters;
   const isWanted = (node: TopologyNode) => includesPlace(wish.owners, node);
   const gone = members.filter((node) => said(node) === undefined && !isWanted(node));
@@ -72,9 +72,21 @@ export function planNext(survey: Survey): Plan | Obstacle | undefined {
   return planOf(survey, moveTo(survey, ringOf(wish.owners)));
 }
 
+/** A single rack starts its logs when a node needs them, and ends them when all nodes say that they don't. */
+function planLogs(survey: Survey): Plan | Obstacle | undefined {
+  const { mode, topology, said } = survey;
+  if (!isOneRack(mode.ring)) return undefined;
+  const isDue = mode.phase === Phase.None ? needsLogs(survey) : !needsLogs(survey) && topology.voters.every(said);
+  return isDue ? findDissent(survey) ?? planOf(survey, modeWith(mode, mode.ring)) : undefined;
+}
+function needsLogs({ nodes }: Survey): boolean {
+  return nodes.values().some(({ needsLogs }) => needsLogs);
+}
+
 /** Finds the logs that continue in the next mode, and the nodes that have to end the others. `gone`: these don't. */
 function planOf(survey: Survey, next: Mode, gone: readonly TopologyNode[] = [], isForced = false): Plan | Obstacle {
   const { mode, said, voters } = survey;
+  if (needsLogs(survey)) next = { ...next, phase: Phase.Running };
   const { replicas, kept } = effectOf(survey, next);
   const promotes = promotesLearners(mode, next);
   const participants = replicas.filter((node) => !gone.includes(node));

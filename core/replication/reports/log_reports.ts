@@ -4,7 +4,7 @@ import type { Logger } from "../../system/logger.ts";
 import type { LogReport, ReplicaSetReport } from "../../node_view.ts";
 import { type Topology, type TopologyNode } from "../../ring/topology.ts";
 import { addressOf } from "../../system/transport.ts";
-import { includesPlace, isAgreed, type Mode, Phase, ringId } from "../membership/mode.ts";
+import { includesPlace, isAgreed, isOneRack, type Mode, Phase, ringId } from "../membership/mode.ts";
 import { membersOf } from "../log_node.ts";
 import type { RunningLogs } from "../running_logs.ts";
 import type { CopyReports } from "./copy_reports.ts";
@@ -147,6 +147,8 @@ export function reportMode(mode: Mode, last: Mode, before: Topology, now: Topolo
     warnOfLeaderless(logger);
   } else if (mode.phase === Phase.None) {
     logger.notice("replicas share no log any more: each of them gets every write", {});
+  } else if (isOneRack(mode.ring)) {
+    logger.notice("requests have keys of several nodes, so the rack uses logs until such requests have ceased", {});
   } else {
     const isMerging = mode.phase === Phase.Merging;
     const next = isMerging ? "merging the keys of this node first" : "writes go through the primary of their key";
