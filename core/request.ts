@@ -140,8 +140,8 @@ export interface Command {
    * A datastore executes it during another request, so it must not wait behind that one (SCRIPT KILL, FUNCTION STATS).
    */
   readonly interrupts?: boolean;
-  /** It runs a script or a function, or changes those that the datastore has (`UserCodec.forUser`). */
-  readonly scripts?: "run" | "change" | undefined;
+  /** It runs a script or a function, or changes or asks for those that the datastore has (`UserCodec.forUser`). */
+  readonly scripts?: "run" | "change" | "ask" | undefined;
   /** It does the same in every database (SCRIPT LOAD). */
   readonly ignoresDatabase?: boolean;
   readonly spans?: Span | undefined;

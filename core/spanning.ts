@@ -6,6 +6,7 @@ import type { ClientCommand, KeyName } from "./effects/effect.ts";
 import type { LockCodec } from "./effects/locks.ts";
 import type { Failure, Reply } from "./reply.ts";
 import type { Request } from "./request.ts";
+import type { Session } from "./session.ts";
 import type { Clock } from "./system/clock.ts";
 import type { Random } from "./system/random.ts";
 
@@ -37,8 +38,16 @@ export interface SpanContext {
   readonly random: Random;
 }
 
+export interface ScriptContext {
+  readonly clock: Clock;
+  /** Sends a write to every datastore. Calls `onSuccess` if all have run it. */
+  sendToAll(request: Request, onSuccess: () => void): void;
+}
+
 export interface SpanningCodec {
   readonly locks: LockCodec;
+  /** For a client's request with `Command.scripts`: the form in which it doesn't matter which owner has seen a script. */
+  forAnyOwner(request: Request, session: Session, context: ScriptContext): Request;
   /** `request` is a command or a transaction, and stays valid. */
   programOf(request: Request, context: SpanContext): Program | Failure;
   /** A request that waits for the same elements as this blocking one, and takes none from a stream. */

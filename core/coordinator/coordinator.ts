@@ -32,6 +32,7 @@ import type { ReplyQueue, RetryingSink } from "../reply_queue.ts";
 import { type Replica, SendFlags } from "../replica.ts";
 import { Access, Request, Scope, Span } from "../request.ts";
 import type { Client, RequestSink } from "../request_sink.ts";
+import type { ScriptContext } from "../spanning.ts";
 import type { Stats } from "../stats/stats.ts";
 import { WatchedKeys } from "../watched_keys.ts";
 import { BlockedClient, type BlockedClientParts } from "./blocked_client.ts";
@@ -51,6 +52,7 @@ import { isOutOfOrder, RequestOrder } from "./request_order.ts";
 import type { RequestTracing } from "./request_tracing.ts";
 import { ResponseHandler, type ResponseHandlerParts } from "./response_handler.ts";
 import { ScanCall, type SendStep } from "./scan.ts";
+import { sendToAll } from "./send_to_all.ts";
 import type { SpanParts } from "./spanning/ranges.ts";
 import { SpanningPrimary } from "./spanning/spanning_primary.ts";
 import { untilLogs } from "./spanning/until_logs.ts";
@@ -94,6 +96,7 @@ export class Coordinator implements RequestSink {
   readonly #localReader: LocalReader | undefined;
   readonly #order: RequestOrder;
   readonly #blockedParts: BlockedClientParts;
+  readonly #scriptContext: ScriptContext;
   readonly #plan = new Plan();
   /** The plan of a part of a split request, while `#plan` is that of the whole. */
   readonly #partPlan = new Plan();
@@ -120,6 +123,10 @@ export class Coordinator implements RequestSink {
     this.#order = new RequestOrder(protocol);
     const { clock, logger } = parts.node;
     this.#blockedParts = { codec: protocol.blocking!, clock, findPrimary: this.#findPrimary };
+    this.#scriptContext = {
+      clock,
+      sendToAll: (request, onSuccess) => sendToAll(request, this.cluster, this.#logs!.router, onSuccess),
+    };
     this.#logs = parts.logs && {
       ...parts.logs,
       protocol,
@@ -150,10 +157,8 @@ export class Coordinator implements RequestSink {
 
   submit(received: Request, client: Client): void {
     this.commandCounts[received.command.id]!++;
-    const { tracing, protocol } = this.#parts;
-    const request = received.command.scripts === undefined
-      ? received
-      : protocol.users?.forUser(received, client.session) ?? received;
+    const { tracing } = this.#parts;
+    const request = received.command.scripts === undefined ? received : this.#withScript(received, client);
     const isTraced = request.scope === Scope.Ring && --tracing.countdown === 0;
     const cluster = isTraced ? tracing.begin(request, client, this.cluster) : this.cluster;
     const plan = this.#plan;
@@ -196,6 +201,14 @@ export class Coordinator implements RequestSink {
         return;
       }
     }
+  }
+
+  /** The form in which a request about scripts is sent. */
+  #withScript(received: Request, { session }: Client): Request {
+    const { users, spanning } = this.#parts.protocol;
+    const request = users?.forUser(received, session) ?? received;
+    if (!this.cluster.partitioned || request.scope !== Scope.Ring || this.#logs === undefined) return request;
+    return spanning?.forAnyOwner(request, session, this.#scriptContext) ?? request;
   }
 
   /** Lets the local datastore execute a brief request. Returns false if it can't. */

@@ -176,7 +176,7 @@ export class RedisProtocol implements Protocol {
   }
   #forUser(request: Request, { localOnly, user }: RedisSession): Request {
     // Of a client that isn't logged in, or of a transaction, which EXEC looks after.
-    if (localOnly) return request;
+    if (localOnly || request.command.scripts === "ask") return request;
     if (request.command.scripts === "change") this.effects.learn(request);
     else if (!user.isUnrestricted) return this.guard.guarded(request, user);
     // Clients use EVALSHA from now on, and `mayPublish` needs the text also where the script doesn't run.

@@ -19,7 +19,7 @@ import type { Selector } from "./selector.ts";
 import type { User } from "./user.ts";
 
 /** No script has this hash, so the datastore replies with the error NOSCRIPT. */
-const UNKNOWN_HASH = "0".repeat(40);
+export const UNKNOWN_HASH = "0".repeat(40);
 /** Scripts of which errors can name the hash that the client knows. */
 const HASHES_MAX = 1_000;
 

@@ -354,7 +354,7 @@ export const rows: Readonly<Record<string, Row>> = {
   "function|stats": { allNodes: Merge.AnySucceeded },
   script: { ignoresDatabase: true },
   "script|debug": { refusal: ONE_DATASTORE },
-  "script|exists": { allNodes: Merge.And },
+  "script|exists": { allNodes: Merge.And, scripts: "ask" },
   "script|flush": { allNodes: Merge.AllSucceeded, spans: Span.Nodes, writes: true, scripts: "change", log: "as is" },
   "script|help": { local: true },
   "script|kill": { allNodes: Merge.AnySucceeded, writes: true, log: "as is" },

@@ -76,6 +76,9 @@ export class Scripts {
     this.#bytes = 0;
   }
 
+  has(hash: string): boolean {
+    return this.#byHash.has(hash.toLowerCase());
+  }
   /** The script of EVALSHA, if it is known. */
   find(request: Request): Script | undefined {
     return this.#byHash.get(decode(request.arg(1)).toLowerCase());

@@ -3,9 +3,11 @@ import { decodeLatin1 } from "../../../core/lib/bytes.ts";
 import { Access, KeyList, type Request } from "../../../core/request.ts";
 import type { SpanningCodec } from "../../../core/spanning.ts";
 import type { RedisProtocol } from "../mod.ts";
+import type { RedisSession } from "../session.ts";
 import { resolvedRequest } from "../wire/build_request.ts";
 import { ReplyFormat } from "../wire/encode.ts";
 import { Batch } from "./commands.ts";
+import { KnownScripts } from "./known_scripts.ts";
 import { lockCodec } from "./locks.ts";
 import { programOf } from "./program.ts";
 import { counterOf, streamReads } from "./rules.ts";
@@ -15,7 +17,9 @@ import { Scratch } from "./scratch.ts";
 export function spanningCodec(protocol: RedisProtocol, createProtocol: () => RedisProtocol): SpanningCodec {
   const { table, effects, blocking } = protocol;
   let scratch: Scratch | undefined;
+  const scripts = new KnownScripts(table, effects.scripts);
   return {
+    forAnyOwner: (request, session, context) => scripts.forAnyOwner(request, session as RedisSession, context),
     locks: lockCodec(table, effects, protocol.createRequestParser({ maxRequestBytes: Infinity })),
     programOf: (request, context) =>
       programOf(request, {

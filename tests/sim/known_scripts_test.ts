@@ -1,0 +1,64 @@
+/** A script that a node has seen can be called by its hash with the keys of every owner. */
+import { assertEquals, assertMatch } from "@std/assert";
+import { createHash } from "node:crypto";
+import { racks, show, SimCluster } from "../support/sim_cluster.ts";
+import { exec, keysOf } from "../support/spanning_keys.ts";
+
+const SCRIPT = "return redis.call('INCR', KEYS[1])";
+const HASH = createHash("sha1").update(SCRIPT).digest("hex");
+
+for (const [rackCount, replication] of [[1, "ordered"], [3, "ordered"], [3, "leaderless"]] as const) {
+  const name = `${rackCount} racks, ${replication}`;
+  const start = async () => {
+    const cluster = await SimCluster.start(racks(rackCount, 2), { conf: { replication } });
+    await cluster.ready();
+    return cluster;
+  };
+
+  Deno.test(`EVALSHA follows EVAL for a key of another node, until SCRIPT FLUSH (${name})`, async () => {
+    await using cluster = await start();
+    const { a, b } = keysOf(cluster);
+    const client = await cluster.connect(0);
+    const replies = await client.pipeline([["EVAL", SCRIPT, 1, a], ["EVALSHA", HASH, 1, b], ["EVALSHA", HASH, 1, b]]);
+    assertEquals(replies.map(show), ["1", "1", "2"]);
+    await cluster.clock.run(100);
+    assertEquals(await cluster.engines("SCRIPT", "EXISTS", HASH), cluster.nodes.map(() => "[1]"));
+    assertEquals(await cluster.call(1, "EVALSHA", HASH, 1, b), "3");
+    await cluster.call(1, "SCRIPT", "FLUSH");
+    await cluster.clock.run(100);
+    assertMatch(await client.call("EVALSHA", HASH, 1, b), /^-NOSCRIPT/);
+  });
+
+  if (replication === "leaderless") continue;
+  Deno.test(`EVALSHA follows EVAL also in transactions (${name})`, async () => {
+    await using cluster = await start();
+    const { a, b } = keysOf(cluster);
+    const client = await cluster.connect(0);
+    assertEquals(await exec(client, ["EVAL", SCRIPT, 1, a]), "[1]");
+    assertEquals(await exec(client, ["EVALSHA", HASH, 1, b]), "[1]");
+    assertEquals(await exec(client, ["EVALSHA", HASH, 1, a], ["EVALSHA", HASH, 1, b]), "[2 2]");
+  });
+}
+
+Deno.test("an owner that has restarted gets a script again", async () => {
+  await using cluster = await SimCluster.start(racks(1, 2));
+  const { a, b } = keysOf(cluster);
+  const key = cluster.ownerOf(a) === 0 ? b : a;
+  await cluster.call(0, "SCRIPT", "LOAD", SCRIPT);
+  assertEquals(await cluster.call(0, "EVALSHA", HASH, 1, key), "1");
+  await cluster.crash(1);
+  await cluster.restart(1);
+  await cluster.clock.run(11_000);
+  assertEquals(await cluster.call(0, "EVALSHA", HASH, 1, key), "1");
+});
+
+Deno.test("SCRIPT EXISTS denies a script that only the servers have, because it couldn't span their keys", async () => {
+  await using cluster = await SimCluster.start(racks(1, 2), { hasRedis: true });
+  await cluster.call(0, "SCRIPT", "LOAD", SCRIPT);
+  assertEquals(await cluster.call(1, "SCRIPT", "EXISTS", HASH), "[1]");
+  await cluster.crash(1);
+  await cluster.restart(1);
+  await cluster.ready();
+  assertEquals(await cluster.call(0, "SCRIPT", "EXISTS", HASH), "[1]");
+  assertEquals(await cluster.call(1, "SCRIPT", "EXISTS", HASH), "[0]");
+});
