@@ -134,6 +134,11 @@ dyn_o_mite:
   # hash tag to them. It must be the same on all nodes; C Dynomite doesn't have it.
   #hash_tag_prefixes:
 
+  # If true, the writes of a pipeline take effect in their order also if their keys are on different
+  # nodes, and MGET, MSET, DEL and the like are atomic. That makes both much slower for keys of
+  # several nodes.
+  #strict_order: false
+
   # ---- Consistency ----
 
   # What a read returns. dc_one: the value of a single replica. dc_quorum: the latest value; a

@@ -178,6 +178,11 @@ export type Conf = {
    */
   readonly hashTagPrefixes: readonly string[];
   /**
+   * `strict_order`: If true, the writes of a pipeline take effect in their order also if their keys are on different
+   * nodes, and MGET, MSET, DEL and the like are atomic. That makes both much slower for keys of several nodes.
+   */
+  readonly strictOrder: boolean;
+  /**
    * `read_consistency`: What a read returns. dc_one: the value of a single replica. dc_quorum: the latest value; a
    * majority of the racks in the local datacenter has to be up. dc_safe_quorum: the same with replication: ordered; see
    * docs/concepts/leaderless.md for leaderless. dc_each_safe_quorum: also needs a majority in every other datacenter.

@@ -86,6 +86,7 @@ export const options = {
     hash: scalar("hash", oneOf(hashNames), { default: "murmur" }),
     hashTag: scalar("hash_tag", hashTag),
     hashTagPrefixes: list("hash_tag_prefixes", text),
+    strictOrder: scalar("strict_order", boolean, { default: "false" }),
   }),
   ...group("Consistency", {
     readConsistency: scalar("read_consistency", consistency, { default: "dc_one" }),

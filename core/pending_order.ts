@@ -9,6 +9,7 @@
  *     SCAN, INFO, DBSIZE from the nodes of a rack   any write
  *     any write                                     SCAN, INFO, DBSIZE
  *     any write                                     PUBLISH; a script that publishes, if keys have several owners
+ *     any write, with `strict_order`                a write for another owner, and a transaction
  *     SCRIPT LOAD, CONFIG SET on all nodes          everything
  *
  * The coordinator decides which of them a request is (coordinator/request_order.ts).
@@ -29,6 +30,7 @@ export class PendingOrder {
   readonly #ring: RingBuffer;
   /** Number of the last write. */
   #write = NONE;
+  #writeOwner: object | undefined;
   /** Number of the last read that later writes could overtake. */
   #read = NONE;
   /** Hashes of the keys that such reads need. */
@@ -48,9 +50,14 @@ export class PendingOrder {
     return this.#read !== NONE && this.#ring.has(this.#read);
   }
 
-  /** The next request that is added writes. */
-  beginWrite(): void {
+  /** The next request that is added writes: at `owner`, if that is known and only one. */
+  beginWrite(owner?: object): void {
     this.#write = this.#ring.nextNumber;
+    this.#writeOwner = owner;
+  }
+  /** True if the last write went to this owner, which keeps the order. */
+  followsWritesTo(owner: object | undefined): boolean {
+    return owner !== undefined && owner === this.#writeOwner;
   }
 
   /** Later writes of the key with this hash could overtake the read with this number. */

@@ -59,6 +59,7 @@ export function nodeOptions(
     hash: conf.hash,
     hashTag: hashTagOf(conf),
     hashTagPrefixes: conf.hashTagPrefixes,
+    strictOrder: conf.strictOrder,
     topology,
     peers: {
       localConnections: conf.localPeerConnections,

@@ -120,7 +120,7 @@ export class Coordinator implements RequestSink {
     const mergedParts: MergedReplyParts = { protocol, memory, retries, pool: this.#merged };
     this.earlyReplies = new Pool(() => new ReplyBuffer(memory), POOL_MAX);
     this.#part = new Request(protocol.commands[0]!);
-    this.#order = new RequestOrder(protocol);
+    this.#order = new RequestOrder(protocol, planner);
     const { clock, logger } = parts.node;
     this.#blockedParts = { codec: protocol.blocking!, clock, findPrimary: this.#findPrimary };
     this.#scriptContext = {

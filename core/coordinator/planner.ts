@@ -102,12 +102,15 @@ export class Plan {
 const LOCAL = [0];
 
 export class Planner {
+  /** The option `strict_order`. */
+  readonly isStrict: boolean;
   readonly #protocol: Protocol;
   readonly #partitioner: Partitioner;
   readonly #levels: Levels;
 
   /** `levels` are for clients that haven't set their own. */
-  constructor(protocol: Protocol, partitioner: Partitioner, levels: Levels) {
+  constructor(protocol: Protocol, partitioner: Partitioner, levels: Levels, isStrict = false) {
+    this.isStrict = isStrict;
     this.#protocol = protocol;
     this.#partitioner = partitioner;
     this.#levels = levels;
@@ -140,7 +143,7 @@ export class Planner {
     return cluster.noQuorum !== undefined && this.#levelOf(request, session) !== Consistency.One;
   }
 
-  #replicaSetOf(request: Request, arg: number, { topology: { replicaSets } }: ClusterView): ReplicaSet {
+  replicaSetOf(request: Request, arg: number, { topology: { replicaSets } }: ClusterView): ReplicaSet {
     const { sole } = replicaSets;
     if (sole !== undefined) return sole;
     return replicaSets.at(this.#partitioner.tokenOf(request.bytes, request.argStart(arg), request.argEnd(arg)));
@@ -156,7 +159,7 @@ export class Planner {
 
   /** Plans a request whose keys all live where the key in argument `keyArg` does. */
   #planKey(request: Request, keyArg: number, session: Session, cluster: ClusterView, plan: Plan): void {
-    this.planPart(request, this.#replicaSetOf(request, keyArg, cluster), session, cluster, plan);
+    this.planPart(request, this.replicaSetOf(request, keyArg, cluster), session, cluster, plan);
   }
 
   #planLog(part: Request, log: number, session: Session, { replicas }: ClusterView, plan: Plan): void {
@@ -183,7 +186,7 @@ export class Planner {
     return true;
   }
   #owns(request: Request, arg: number, cluster: ClusterView): boolean {
-    return !cluster.isNewcomer && hasCopy(this.#replicaSetOf(request, arg, cluster));
+    return !cluster.isNewcomer && hasCopy(this.replicaSetOf(request, arg, cluster));
   }
 
   #planLocal({ command, scope, failsIfDeferred }: Request, { replicas, logs }: ClusterView, plan: Plan): void {
@@ -238,15 +241,16 @@ export class Planner {
     this.#protocol.findKeys(request, keys);
     if (cluster.partitioned && !keys.complete) return plan.refuse(unnamedKeys);
     if (keys.count === 0) return this.#planWithoutKeys(request, session, cluster, plan);
-    if (request.command.routing === Routing.Split) {
+    const isAtomic = this.isStrict && request.scope === Scope.Ring && this.#protocol.spanning !== undefined;
+    if (request.command.routing === Routing.Split && !isAtomic) {
       if (this.#split(request, cluster, plan) > 1) {
         plan.action = Action.Split;
         return;
       }
     } else {
-      const first = this.#replicaSetOf(request, keys.args[0]!, cluster);
+      const first = this.replicaSetOf(request, keys.args[0]!, cluster);
       for (let i = 1; i < keys.count; i++) {
-        if (this.#replicaSetOf(request, keys.args[i]!, cluster) === first) continue;
+        if (this.replicaSetOf(request, keys.args[i]!, cluster) === first) continue;
         const canSpan = cluster.logs.length > 0 || (cluster.hasLogsOnDemand && request.scope === Scope.Ring);
         if (!canSpan || this.#protocol.spanning === undefined) return plan.refuse(differentOwners);
         plan.action = Action.Span;
@@ -284,7 +288,7 @@ export class Planner {
     replicaSets.length = 0;
     const parts = new Map<ReplicaSet, number>();
     for (let i = 0; i < keys.count; i++) {
-      const replicaSet = this.#replicaSetOf(request, keys.args[i]!, cluster);
+      const replicaSet = this.replicaSetOf(request, keys.args[i]!, cluster);
       let part = parts.get(replicaSet);
       if (part === undefined) parts.set(replicaSet, part = replicaSets.push(replicaSet) - 1);
       plan.partOf[i] = part;

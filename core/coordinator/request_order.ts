@@ -5,8 +5,9 @@ import type { Protocol } from "../protocol.ts";
 import type { ReplyQueue } from "../reply_queue.ts";
 import { Access, KeyList, type Request, Routing, Span } from "../request.ts";
 import type { Client } from "../request_sink.ts";
+import type { ReplicaSet } from "../ring/replica_set.ts";
 import type { ClusterView } from "./cluster_view.ts";
-import { Action, type Plan, readsRack } from "./planner.ts";
+import { Action, type Plan, type Planner, readsRack } from "./planner.ts";
 
 /** True for a read that any replica may answer. All other requests for a log run in the order in which they are sent. */
 export function isOutOfOrder({ command, followsWrite }: Request, level: Consistency): boolean {
@@ -17,10 +18,12 @@ export function isOutOfOrder({ command, followsWrite }: Request, level: Consiste
 
 export class RequestOrder {
   readonly #protocol: Protocol;
+  readonly #planner: Planner;
   readonly #keys = new KeyList();
 
-  constructor(protocol: Protocol) {
+  constructor(protocol: Protocol, planner: Planner) {
     this.#protocol = protocol;
+    this.#planner = planner;
   }
 
   /** See RequestSink. */
@@ -31,6 +34,10 @@ export class RequestOrder {
   ): boolean {
     if (order.isExclusive) return true;
     const { command } = request;
+    if (this.#planner.isStrict && cluster.partitioned && order.hasWrite) {
+      if (session.localOnly) return true;
+      if (command.access === Access.Write && !order.followsWritesTo(this.#ownerOf(request, cluster))) return true;
+    }
     // Also in a transaction, whose EXEC then follows the earlier writes.
     if (command.publishesTo !== undefined) return order.hasWrite;
     // Writes for the same owner run in their order.
@@ -57,6 +64,14 @@ export class RequestOrder {
     }
     return false;
   }
+  /** Undefined unless all keys have the same replica set. */
+  #ownerOf(request: Request, cluster: ClusterView): ReplicaSet | undefined {
+    const ownerOf = (arg: number) => this.#planner.replicaSetOf(request, arg, cluster);
+    if (request.command.routing === Routing.Owner) return ownerOf(request.keyArg);
+    const keys = this.#findKeys(request);
+    const owners = new Set(keys && Array.from(keys.args.subarray(0, keys.count), ownerOf));
+    return owners.size === 1 ? [...owners][0] : undefined;
+  }
   /** Returns undefined if the request may concern any key. */
   #findKeys(request: Request): KeyList | undefined {
     if (request.command.routing === Routing.AllNodes) return undefined;
@@ -67,9 +82,10 @@ export class RequestOrder {
   }
 
   /** To be called before a request is added to the replies. */
-  begin(request: Request, { order }: ReplyQueue, { logs }: ClusterView): void {
-    if (logs.length > 0) request.followsWrite = order.hasWrite;
-    if (request.command.access === Access.Write) order.beginWrite();
+  begin(request: Request, { order }: ReplyQueue, cluster: ClusterView): void {
+    if (cluster.logs.length > 0) request.followsWrite = order.hasWrite;
+    if (request.command.access !== Access.Write) return;
+    order.beginWrite(this.#planner.isStrict ? this.#ownerOf(request, cluster) : undefined);
   }
 
   /** To be called after it was sent: remembers a read that later writes could overtake. */

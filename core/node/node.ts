@@ -217,7 +217,8 @@ export class Node implements NodeView {
     this.logs = createReplication(options, parts, this);
     const cluster = createClusterView(options.topology, this.peers.replicasOf(options.topology), protocol, memory);
     const limitMs = () => options.peers.localTimeoutMs * this.timeoutMultiplier;
-    this.coordinator = new Coordinator(cluster, new Planner(protocol, this.partitioner, this.levels), {
+    const planner = new Planner(protocol, this.partitioner, this.levels, options.strictOrder);
+    this.coordinator = new Coordinator(cluster, planner, {
       protocol,
       node: this,
       stats: this.stats,

@@ -61,6 +61,8 @@ export interface NodeOptions extends FixedOptions {
   readonly hashTag: string | undefined;
   /** Key prefixes that are hashed without the rest. */
   readonly hashTagPrefixes: readonly string[];
+  /** Writes of a pipeline for different owners run one after the other, and no command is split. */
+  readonly strictOrder?: boolean;
   /** The ring at the start. */
   readonly topology: Topology;
   readonly peers: PeerLinkOptions;

@@ -262,6 +262,7 @@ const ours: readonly Row[] = [
     invalid: ["-1", "65535", "x"],
     with: ["redis_cluster: true"],
   },
+  { key: "strict_order", valid: [own("true"), own("false")], invalid: ["maybe"] },
   { key: "sentinel_spread", valid: [own("true"), own("false")], invalid: ["maybe"] },
   { key: "sentinel_masters", valid: [own("cache"), ["[cache, sessions]", "cache sessions"]], invalid: ["''"] },
   {

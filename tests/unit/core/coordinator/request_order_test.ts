@@ -35,7 +35,7 @@ function waits(text: string, { level = Consistency.One, nodes = 1, hasLogs = tru
   const logs = hasLogs ? topology.replicaSets.replicaSets.map(({ id }) => id) : [];
   const cluster = createClusterView(topology, replicas, protocol, replyMemory(), { ids: logs });
   const planner = new Planner(protocol, new Partitioner(hashByName.murmur), { read: level, write: level });
-  const order = new RequestOrder(protocol);
+  const order = new RequestOrder(protocol, planner);
   const replies = new ReplyQueue(new CollectedOutput(), { onSpace() {} }, queueParts(protocol));
   const session = protocol.createSession(true);
   const requests = text.split(" | ").map((line) => redisRequest(...line.split(" ")));
