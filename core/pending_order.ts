@@ -25,8 +25,8 @@ const KEYS_MAX = 64;
 export class PendingOrder {
   /** The last request has to finish before any other begins. */
   isExclusive = false;
-  /** The last request hasn't been sent: it waits until the cluster has logs, which don't wait for it. */
-  awaitsLogs = false;
+  /** The last request hasn't been sent: it waits for a change of the cluster, which mustn't wait for it. */
+  awaitsCluster = false;
   readonly #ring: RingBuffer;
   /** Number of the last write. */
   #write = NONE;

@@ -33,6 +33,8 @@ export interface ClusterView {
   readonly logs: readonly number[];
   /** It is a single rack, which starts logs for requests with keys of several nodes. */
   readonly hasLogsOnDemand: boolean;
+  /** Whether reads at `dc_one` go to the primaries, too: at this node, or at all of its datacenter that are up. */
+  readonly readsAtPrimaries: ClusterMode["readsAtPrimaries"];
   /** Why requests at a quorum level fail, if the replicas may all lack keys that another node has. */
   readonly noQuorum: Failure | undefined;
   /** The members have agreed on the ring, so a request for a key of another node was planned with an outdated one. */
@@ -47,14 +49,15 @@ export interface ClusterView {
 export interface ClusterMode {
   readonly ids: readonly number[];
   readonly handsOver?: boolean;
+  readonly readsAtPrimaries?: "here" | "everywhere" | undefined;
   readonly isAgreed?: boolean;
   readonly isNewcomer?: boolean;
   readonly awaited?: string | undefined;
 }
 
-/** True if a request with keys of several nodes has to wait for logs (spanning/until_logs.ts). */
-export function lacksLogs({ logs, hasLogsOnDemand }: ClusterView): boolean {
-  return logs.length === 0 && hasLogsOnDemand;
+/** True if a request with keys of several nodes has to wait (spanning/until_ready.ts). */
+export function isUnready({ logs, hasLogsOnDemand, readsAtPrimaries }: ClusterView): boolean {
+  return logs.length === 0 ? hasLogsOnDemand : readsAtPrimaries !== "everywhere";
 }
 
 /** `replicas` are by node index. `memory` is for the replies that a rack combines. */
@@ -63,7 +66,9 @@ export function createClusterView(
   replicas: readonly Replica[],
   protocol: Protocol,
   memory: ReplyBudget,
-  { ids: logs, handsOver = false, isAgreed = false, isNewcomer = false, awaited }: ClusterMode = { ids: [] },
+  { ids: logs, handsOver = false, readsAtPrimaries, isAgreed = false, isNewcomer = false, awaited }: ClusterMode = {
+    ids: [],
+  },
 ): ClusterView {
   const racks: Rack[] = [];
   // A node without a token has no keys, or those of others. A rack with an excluded node lacks some.
@@ -86,6 +91,7 @@ export function createClusterView(
     partitioned: topology.replicaSets.sole === undefined,
     hasPrimaries: hasPrimaries(topology),
     logs,
+    readsAtPrimaries,
     hasLogsOnDemand: handsOver && racks.length === 1,
     isAgreed,
     isNewcomer,

@@ -36,7 +36,7 @@ import type { ScriptContext } from "../spanning.ts";
 import type { Stats } from "../stats/stats.ts";
 import { WatchedKeys } from "../watched_keys.ts";
 import { BlockedClient, type BlockedClientParts } from "./blocked_client.ts";
-import { type ClusterView, lacksLogs } from "./cluster_view.ts";
+import { type ClusterView, isUnready } from "./cluster_view.ts";
 import { waitForCopies } from "./copies_wait.ts";
 import { LatestRead, type Reader } from "./latest_read.ts";
 import { tellAll } from "./datastore_messages.ts";
@@ -55,7 +55,7 @@ import { ScanCall, type SendStep } from "./scan.ts";
 import { sendToAll } from "./send_to_all.ts";
 import type { SpanParts } from "./spanning/ranges.ts";
 import { SpanningPrimary } from "./spanning/spanning_primary.ts";
-import { untilLogs } from "./spanning/until_logs.ts";
+import { untilReady } from "./spanning/until_ready.ts";
 import type { Relay } from "./subscriber_answers.ts";
 import { TransactionReply } from "./transaction_reply.ts";
 
@@ -369,8 +369,8 @@ export class Coordinator implements RequestSink {
     const primary = this.#primaryOf(plan);
     const { watchedKeys } = client;
     const spans = plan.action === Action.Span || (plan.keys.count > 0 && watchedKeys?.reaches(primary) === false);
-    if (spans && lacksLogs(this.cluster) && request.scope === Scope.Ring) {
-      return void this.#sendWithLogs(request.copy(), client, sink, target);
+    if (spans && isUnready(this.cluster) && request.scope === Scope.Ring) {
+      return void this.#sendWhenReady(request.copy(), client, sink, target);
     }
     if (request.command.byPrimary === "watch") {
       return (client.watchedKeys ??= new WatchedKeys()).add(request, primary, sink, target);
@@ -383,11 +383,11 @@ export class Coordinator implements RequestSink {
     // Without keys of its own a transaction goes where the watched keys are.
     watchedKeys.execute(request, plan.keys.count === 0 ? undefined : primary, sink, target);
   }
-  async #sendWithLogs(request: Request, client: Client, sink: ReplySink, target: number): Promise<void> {
+  async #sendWhenReady(request: Request, client: Client, sink: ReplySink, target: number): Promise<void> {
     const { order } = client.replies;
-    order.isExclusive = order.awaitsLogs = true;
-    const failure = await untilLogs(this.#logs!);
-    order.awaitsLogs = false;
+    order.isExclusive = order.awaitsCluster = true;
+    const failure = await untilReady(this.#logs!);
+    order.awaitsCluster = false;
     const plan = new Plan();
     if (failure === undefined) this.#planner.plan(request, client.session, this.cluster, plan);
     else plan.refuse(failure);

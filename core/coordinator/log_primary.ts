@@ -53,6 +53,8 @@ class Blocked implements BlockedRequest, ReplySink {
   #id: RequestId | undefined;
   #reason: Unblock | undefined;
   #cancelTimeout: (() => void) | undefined;
+  /** Its own time is over. If no primary has tried it yet, it still gets what is there. */
+  #isLate = false;
 
   constructor(primary: LogPrimary, request: Request, sink: ReplySink, target: number) {
     this.#primary = primary;
@@ -69,7 +71,10 @@ class Blocked implements BlockedRequest, ReplySink {
     if (start === undefined) this.#submit(request, timeoutMs !== undefined);
     else this.#findStart(start);
     if (!this.isWaiting || timeoutMs === undefined || timeoutMs === 0) return;
-    this.#cancelTimeout = clock.after(timeoutMs, () => this.unblock(Unblock.Timeout));
+    this.#cancelTimeout = clock.after(timeoutMs, () => {
+      this.#isLate = this.#reason === undefined;
+      this.unblock(Unblock.Timeout);
+    });
   }
   #submit(request: Request, canWait: boolean): void {
     const { log, level, parts: { router, protocol } } = this.#primary;
@@ -84,12 +89,11 @@ class Blocked implements BlockedRequest, ReplySink {
     const { log, level, parts: { router, protocol } } = this.#primary;
     const codec = protocol.blocking!;
     const onReply = (_: number, reply: Reply) => {
-      if (this.#reason !== undefined && this.#reason !== Unblock.Timeout) return this.#answerUnblocked();
+      if (this.#reason !== undefined && !this.#isLate) return this.#answerUnblocked();
       const error = new Reply();
       const copy = codec.setStart(this.copy, reply, error);
       if (copy === undefined) return this.onReply(0, error);
       this.copy = copy;
-      // Also after its timeout, it gets the entries that are there.
       this.#submit(codec.commandOf(copy), this.#reason === undefined);
       return true;
     };
@@ -108,11 +112,11 @@ class Blocked implements BlockedRequest, ReplySink {
   onReply(_: number, reply: Reply): boolean {
     const { protocol, logger } = this.#primary.parts;
     if (reply.start === reply.end) {
-      if (this.#reason !== Unblock.Timeout || this.hasWaited) return this.#answerUnblocked();
-      // The timeout was over before a primary had tried it. It still gets what is there.
+      if (!this.#isLate || this.hasWaited) return this.#answerUnblocked();
       this.#submit(protocol.blocking!.commandOf(this.copy), false);
       return true;
     }
+    if (this.#isLate && protocol.blocking!.hasTimedOut(reply)) return this.#answerUnblocked();
     this.#finish();
     const isUsed = this.#reason !== Unblock.Disconnected && this.#sink.onReply(this.#target, reply);
     if (!isUsed) putBack(protocol.blocking!, this.copy, reply, this.#primary, logger);

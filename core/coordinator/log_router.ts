@@ -45,8 +45,8 @@ export interface LogRouter {
   cancel(log: number, id: RequestId): void;
   /** A node of this datacenter that can't take part in transactions over several ranges. */
   findNodeWithoutLocks(): TopologyNode | undefined;
-  /** A request has keys of several ranges. A single rack then starts logs, if `canHandOver`, or keeps them. */
-  askForLogs(): void;
+  /** A request has keys of several ranges. See spanning/until_ready.ts; a single rack needs `canHandOver`. */
+  noteSpanning(): void;
   readonly canHandOver: boolean;
   /** A change of the logs is under way, for which no request may be in flight. */
   readonly hasPausedClients: boolean;

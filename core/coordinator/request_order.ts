@@ -83,7 +83,7 @@ export class RequestOrder {
 
   /** To be called before a request is added to the replies. */
   begin(request: Request, { order }: ReplyQueue, cluster: ClusterView): void {
-    if (cluster.logs.length > 0) request.followsWrite = order.hasWrite;
+    if (cluster.logs.length > 0) request.followsWrite = order.hasWrite || cluster.readsAtPrimaries !== undefined;
     if (request.command.access !== Access.Write) return;
     order.beginWrite(this.#planner.isStrict ? this.#ownerOf(request, cluster) : undefined);
   }

@@ -380,10 +380,10 @@ export class Node implements NodeView {
   repairCopies(): Promise<boolean> {
     return this.verifier.repair(REPAIRED_KEYS_PER_SECOND);
   }
-  /** No request of a client is in flight, except for those that wait for a key or for logs. */
+  /** No request of a client is in flight, except for those that wait for a key or for a change. */
   get isIdle(): boolean {
     const isBusy = this.clients().some(({ replies }) =>
-      replies.count > (replies.order.awaitsLogs ? 1 : 0) && !replies.isBlocked
+      replies.count > (replies.order.awaitsCluster ? 1 : 0) && !replies.isBlocked
     );
     if (isBusy) return false;
     // A write has a reply as soon as the consistency level is met.

@@ -27,7 +27,6 @@ import {
   haveSameOrigin,
   includesPlace,
   isAgreed,
-  isOneRack,
   type Mode,
   NO_MODE,
   Phase,
@@ -60,8 +59,8 @@ import { sleep } from "../system/clock.ts";
 const UPDATE_MS = 50;
 /** Longest wait for what the other nodes of a single rack say: at the start, and after a move of keys. */
 const MEET_MS_MAX = 2_000;
-/** A single rack keeps its logs this long after the last request that needed them. */
-const NEEDS_LOGS_MS = 600_000;
+/** A node says for this long that it has had a request with keys of several nodes. */
+const SPANNING_MS = 600_000;
 /** An update takes longer in a larger cluster, so announcements are collected for 1 ms per this many nodes. */
 const NODES_PER_MS = 32;
 
@@ -82,6 +81,8 @@ export class Replication {
   /** See ModeKeeper. */
   awaited: string | undefined;
   isNewcomer = false;
+  /** See ClusterView. */
+  readsAtPrimaries: "here" | "everywhere" | undefined;
   readonly copyPace: CopyPace;
   readonly #options: ReplicationOptions;
   readonly #parts: ReplicationParts;
@@ -110,8 +111,8 @@ export class Replication {
   #startingDatastore: Promise<void> | undefined;
   #isDatastoreStarted = false;
   #hasMerged = false;
-  /** When a request last needed logs in a single rack. */
-  #askedAt = -Infinity;
+  /** When a request last had keys of several nodes. */
+  #spannedAt = -Infinity;
   /** The datastore had no keys when this process started; undefined until that is known. */
   #wasEmpty: boolean | undefined;
   #runningLogs: RunningLogs | undefined;
@@ -235,11 +236,12 @@ export class Replication {
       hasAllKeys: this.#runningLogs !== undefined && this.hasAllKeys,
       isComplete: isServing && this.#runningLogs?.areComplete !== false,
       canLock: this.#canLock,
-      needsLogs: this.#needsLogs,
+      isSpanning: this.#isSpanning,
+      readsAtPrimaries: this.readsAtPrimaries !== undefined,
     };
   }
-  get #needsLogs(): boolean {
-    return this.#parts.clock.now() - this.#askedAt < NEEDS_LOGS_MS;
+  get #isSpanning(): boolean {
+    return this.#parts.clock.now() - this.#spannedAt < SPANNING_MS;
   }
   get #canLock(): boolean {
     return this.#parts.datastore?.canLock === true;
@@ -340,12 +342,9 @@ export class Replication {
         : this.#peers.canLock(this.#peers.numberOf(node)) ?? this.#modes.mode.origin !== 0;
     return topology.nodes.find((node) => topology.homeOf(node.datacenter) === home && !canLock(node));
   }
-  askForLogs(): void {
-    if (!this.#needsLogs) {
-      if (!isOneRack(this.topology.owners)) return;
-      this.#updateSoon();
-    }
-    this.#askedAt = this.#parts.clock.now();
+  noteSpanning(): void {
+    if (!this.#isSpanning) this.#updateSoon();
+    this.#spannedAt = this.#parts.clock.now();
   }
   get obstacle(): string | undefined {
     return this.#modes.obstacle;
@@ -506,7 +505,12 @@ export class Replication {
     this.#peers.update([modes.wishes.listed, this.topology], isWanted || this.#takesPart);
     this.#runningLogs?.usePeers(this.#homePeers);
     modes.updateRings();
-    if (modes.topology !== this.topology || modes.awaited !== this.awaited || modes.isNewcomer !== this.isNewcomer) {
+    const readsAtPrimaries = this.#findReadsAtPrimaries();
+    if (
+      modes.topology !== this.topology || modes.awaited !== this.awaited || modes.isNewcomer !== this.isNewcomer ||
+      readsAtPrimaries !== this.readsAtPrimaries
+    ) {
+      this.readsAtPrimaries = readsAtPrimaries;
       this.topology = modes.topology;
       this.awaited = modes.awaited;
       this.isNewcomer = modes.isNewcomer;
@@ -523,6 +527,16 @@ export class Replication {
     if (this.#runningLogs !== undefined) this.#reportAndExpire(this.#runningLogs);
     this.#moveWaiting();
     this.#removeStrays();
+  }
+  /** A follower knows no locks, so its reads could show a part of a transaction over several ranges. */
+  #findReadsAtPrimaries(): Replication["readsAtPrimaries"] {
+    const { topology } = this;
+    if (!this.#isSpanning && !this.#peers.all.some(({ isSpanning }) => isSpanning)) return undefined;
+    const home = topology.homeOf(topology.local.datacenter);
+    const said = topology.nodes.filter((node) => node.index > 0 && topology.homeOf(node.datacenter) === home)
+      .flatMap((node) => this.#peers.presentAnnouncementOf(node) ?? []);
+    if (!this.#isSpanning) return said.some(({ isSpanning }) => isSpanning) ? "here" : undefined;
+    return said.every(({ readsAtPrimaries }) => readsAtPrimaries) ? "everywhere" : "here";
   }
   /** The nodes that use the same logs as this one. */
   get #homePeers(): readonly number[] {

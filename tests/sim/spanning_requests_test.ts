@@ -46,6 +46,21 @@ testOrdered("clients that watch accounts on two nodes lose no transfer", async (
   assertEquals(await cluster.call(1, "MGET", a, b), "[85 15]");
 });
 
+testOrdered("at dc_one, a worker finds the job whose name a transaction has queued", async (start) => {
+  await using cluster = await start(racks(3, 2));
+  const { a, a2, b, b2 } = keysOf(cluster);
+  const producer = await cluster.connect(0);
+  for (const [queue, job] of [[a, b], [b2, a2]] as const) {
+    for (const node of cluster.nodes.keys()) {
+      const worker = await cluster.connect(node);
+      const working = worker.pipeline([["BLPOP", queue, 0], ["GET", job]]);
+      await cluster.clock.run(20);
+      await exec(producer, ["SET", job, node], ["RPUSH", queue, job]);
+      assertEquals((await working).map(show), [`[${queue} ${job}]`, String(node)]);
+    }
+  }
+});
+
 testOrdered("BLPOP prefers its first key, and serves the client that has waited longest", async (start) => {
   await using cluster = await start(racks(3, 2), quorum);
   const { a, b } = keysOf(cluster);

@@ -44,6 +44,7 @@ import internalsLog from "../../docs/internals/log.md" with { type: "text" };
 import internalsRingChanges from "../../docs/internals/ring-changes.md" with { type: "text" };
 import internalsDatacenters from "../../docs/internals/datacenters.md" with { type: "text" };
 import internalsTesting from "../../docs/internals/testing.md" with { type: "text" };
+import internalsTransactions from "../../docs/internals/transactions.md" with { type: "text" };
 import internalsBenchmarking from "../../docs/internals/benchmarking.md" with { type: "text" };
 import coreReadme from "../../core/README.md" with { type: "text" };
 import protocolsRedisReadme from "../../protocols/redis/README.md" with { type: "text" };
@@ -96,6 +97,7 @@ export const documents: Readonly<Record<string, string>> = {
   "docs/internals/ring-changes.md": internalsRingChanges,
   "docs/internals/datacenters.md": internalsDatacenters,
   "docs/internals/testing.md": internalsTesting,
+  "docs/internals/transactions.md": internalsTransactions,
   "docs/internals/benchmarking.md": internalsBenchmarking,
   "core/README.md": coreReadme,
   "protocols/redis/README.md": protocolsRedisReadme,

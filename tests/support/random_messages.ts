@@ -85,7 +85,8 @@ export class RandomMessages {
       mode: mode(),
       ready: this.integer(),
       canLock: this.optional(() => this.flag()),
-      needsLogs: this.optional(() => this.flag()),
+      isSpanning: this.optional(() => this.flag()),
+      readsAtPrimaries: this.optional(() => this.flag()),
       isFresh: this.optional(() => this.flag()),
       membership: this.optional(() => ({
         isOrdered: this.flag(),

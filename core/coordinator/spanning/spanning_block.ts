@@ -13,14 +13,14 @@ import { stepCommand } from "../../replication/transactions/steps.ts";
 import { Failure, Reply, ReplyKind, type ReplySink } from "../../reply.ts";
 import type { Request } from "../../request.ts";
 import { sleep } from "../../system/clock.ts";
-import { lacksLogs } from "../cluster_view.ts";
+import { isUnready } from "../cluster_view.ts";
 import { Ranges, type SpanParts } from "./ranges.ts";
 import { pass, runSpanning } from "./spanning_request.ts";
-import { untilLogs } from "./until_logs.ts";
+import { untilReady } from "./until_ready.ts";
 
 /** A key that has got another type is still awaited, and makes each try fail. So those are this far apart, ms. */
 const WRONG_TYPE_PAUSE_MS = 100;
-/** A single rack keeps its logs while a request says this often that it needs them. */
+/** The cluster stays ready for a request that says this often that it still waits. */
 const ASK_MS = 60_000;
 
 export class SpanningBlock implements BlockedRequest {
@@ -79,7 +79,7 @@ export class SpanningBlock implements BlockedRequest {
   }
   async #run(request: Request): Promise<Reply | Failure> {
     const parts = this.#parts;
-    const failure = lacksLogs(parts.cluster()) ? await untilLogs(parts) : undefined;
+    const failure = isUnready(parts.cluster()) ? await untilReady(parts) : undefined;
     return failure ?? await runSpanning(parts, request, this.#level);
   }
   /** A reader of new entries waits for those after the last one of now. Returns an error if a key isn't a stream. */
@@ -104,7 +104,7 @@ export class SpanningBlock implements BlockedRequest {
       const sink = { replied: () => resolve(), failed: () => resolve() };
       return { range, id: router.submit(range, command, this.#level, sink) };
     });
-    const stopAsking = clock.every(ASK_MS, () => router.askForLogs());
+    const stopAsking = clock.every(ASK_MS, () => router.noteSpanning());
     await promise;
     stopAsking();
     this.#wake = undefined;

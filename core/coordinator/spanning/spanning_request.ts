@@ -19,7 +19,7 @@ export async function runSpanning(
 ): Promise<Reply | Failure> {
   const { clock, stats } = parts;
   const since = clock.now();
-  parts.router.askForLogs();
+  parts.router.noteSpanning();
   const outcome = await runAttempts(parts, request, level, watches);
   stats.spanning_requests++;
   stats.spanning_ms += clock.now() - since;

@@ -122,7 +122,9 @@ export interface Announcement {
   /** See `LogDatastore.canLock`. Earlier versions can't. */
   readonly canLock?: boolean | undefined;
   /** Its clients use keys of several nodes together, for which a single rack needs logs. */
-  readonly needsLogs?: boolean | undefined;
+  readonly isSpanning?: boolean | undefined;
+  /** It knows of such a node in its datacenter, and sends all reads to the primaries. */
+  readonly readsAtPrimaries?: boolean | undefined;
 }
 
 const ring = recurring(
@@ -191,7 +193,8 @@ const written = struct<WrittenAnnouncement>({
   later: added(struct<LaterFields>(laterFields)),
   membership: added(membership),
   canLock: added(flag),
-  needsLogs: added(flag),
+  isSpanning: added(flag),
+  readsAtPrimaries: added(flag),
 });
 
 export const announcement: Codec<Announcement> = converted<Announcement, WrittenAnnouncement>(

@@ -74,7 +74,10 @@ export interface ModeOptions {
 
 /** What an announcement says about the data of the node. */
 export type DataStatus =
-  & Pick<Announcement, "offersLog" | "hasMerged" | "isFresh" | "hasAllKeys" | "canLock" | "needsLogs">
+  & Pick<
+    Announcement,
+    "offersLog" | "hasMerged" | "isFresh" | "hasAllKeys" | "canLock" | "isSpanning" | "readsAtPrimaries"
+  >
   & { readonly isComplete: boolean };
 
 export interface ModeParts {
@@ -187,7 +190,7 @@ export class ModeKeeper {
   get expectsLogs(): boolean {
     const { mode } = this;
     const { map, peers: { all }, status } = this.#parts;
-    if (status().needsLogs || all.some(({ needsLogs }) => needsLogs)) return true;
+    if (status().isSpanning || all.some(({ isSpanning }) => isSpanning)) return true;
     const modes = [mode, map.restored?.agreement?.mode, ...all.map(({ mode }) => mode)];
     const wished = [ringId(this.wishes.ring.nodes), ...all.map(({ ring }) => ring)];
     return modes.some((other) => other !== undefined && other.phase !== Phase.None) ||

@@ -76,17 +76,17 @@ export function planNext(survey: Survey): Plan | Obstacle | undefined {
 function planLogs(survey: Survey): Plan | Obstacle | undefined {
   const { mode, topology, said } = survey;
   if (!isOneRack(mode.ring)) return undefined;
-  const isDue = mode.phase === Phase.None ? needsLogs(survey) : !needsLogs(survey) && topology.voters.every(said);
+  const isDue = mode.phase === Phase.None ? isSpanning(survey) : !isSpanning(survey) && topology.voters.every(said);
   return isDue ? findDissent(survey) ?? planOf(survey, modeWith(mode, mode.ring)) : undefined;
 }
-function needsLogs({ nodes }: Survey): boolean {
-  return nodes.values().some(({ needsLogs }) => needsLogs);
+function isSpanning({ nodes }: Survey): boolean {
+  return nodes.values().some(({ isSpanning }) => isSpanning);
 }
 
 /** Finds the logs that continue in the next mode, and the nodes that have to end the others. `gone`: these don't. */
 function planOf(survey: Survey, next: Mode, gone: readonly TopologyNode[] = [], isForced = false): Plan | Obstacle {
   const { mode, said, voters } = survey;
-  if (needsLogs(survey)) next = { ...next, phase: Phase.Running };
+  if (isSpanning(survey)) next = { ...next, phase: Phase.Running };
   const { replicas, kept } = effectOf(survey, next);
   const promotes = promotesLearners(mode, next);
   const participants = replicas.filter((node) => !gone.includes(node));
