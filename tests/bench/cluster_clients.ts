@@ -23,7 +23,7 @@ function startLayout({ racks, nodes }: typeof layouts[number]): Promise<ProcessC
 }
 
 /** Returns the requests per second, and the CPU time of all nodes per request. */
-async function measure({ nodes }: ProcessCluster, requests: number, args: readonly string[]) {
+export async function measure({ nodes }: ProcessCluster, requests: number, args: readonly string[]) {
   const cpuUs = () => nodes.reduce((sum, { program }) => sum + cpuTimeUs(program.pid), 0);
   const before = cpuUs();
   const target = ["-h", nodes[0]!.host, "-p", String(nodes[0]!.port), "-n", String(requests), "-r", "10000", "--csv"];

@@ -1,7 +1,8 @@
-/** Requests with two keys on three racks of two nodes: with both keys at one owner, and with one at each. */
+/** What requests with keys of two nodes cost, and what they and `strict_order` make other requests cost. */
 import { encode } from "../../core/lib/bytes.ts";
 import { hashByName } from "../../core/ring/hash/mod.ts";
 import { ProcessCluster } from "../support/process_cluster.ts";
+import { measure as measurePlain } from "./cluster_clients.ts";
 import { median } from "./estimate.ts";
 import type { BenchFlags } from "./main.ts";
 import { runClient, type Step } from "./transactions.ts";
@@ -34,9 +35,48 @@ async function measure({ nodes }: ProcessCluster, requests: number, stepOf: (cli
   return requests / (performance.now() - startedAt) * 1000;
 }
 
+function start(racks: number, ...options: string[]): Promise<ProcessCluster> {
+  const locations = Array.from({ length: 2 * racks }, (_, i) => ({ rack: `rack${i >> 1}`, tokens: [i % 2 * HALF] }));
+  return ProcessCluster.start(locations, options);
+}
+
 export async function benchSpanning(flags: BenchFlags, stop: AbortSignal): Promise<string> {
-  const locations = [0, 1, 2].flatMap((rack) => [0, HALF].map((token) => ({ rack: `rack${rack}`, tokens: [token] })));
-  await using cluster = await ProcessCluster.start(locations, ["write_consistency: dc_quorum"]);
+  return `${await compareOwners(flags, stop)}\n${await compareOthers(flags, stop)}`;
+}
+
+/** The CPU time of all nodes for requests with one key, in clusters that differ in one thing. */
+async function compareOthers(flags: BenchFlags, stop: AbortSignal): Promise<string> {
+  const lines = [
+    "| racks | request | CPU us | after such a request | with `strict_order` |",
+    "| --: | --- | --: | --: | --: |",
+  ];
+  for (const racks of flags.quick ? [1] : [1, 3]) {
+    await using plain = await start(racks);
+    await using spanning = await start(racks);
+    await using strict = await start(racks, "strict_order: true");
+    using client = await spanning.connect(0);
+    const { type, text } = await client.call("SINTER", ...keysByRange().flat());
+    if (type === "-") throw new Error(text);
+    for (const command of ["SET", "GET"]) {
+      const requests = flags.quick ? 800 : Math.ceil(5 * REQUESTS * flags.scale);
+      const samples = [plain, spanning, strict].map((cluster) => ({ cluster, cpuUs: [] as number[] }));
+      for (let round = flags.quick ? 1 : 0; round <= flags.rounds; round++) {
+        for (const { cluster, cpuUs } of samples) {
+          if (stop.aborted) return `${lines.join("\n")}\n`;
+          const measured = await measurePlain(cluster, requests, ["-c", String(CLIENTS), "-P", "16", "-t", command]);
+          if (round > 0) cpuUs.push(measured.cpuUs);
+        }
+      }
+      lines.push(`| ${racks} | ${command} | ${samples.map(({ cpuUs }) => median(cpuUs).toFixed(1)).join(" | ")} |`);
+      console.error(lines.at(-1));
+    }
+  }
+  return `${lines.join("\n")}\n`;
+}
+
+/** Requests with two keys on three racks: with both keys at one owner, and with one at each. */
+async function compareOwners(flags: BenchFlags, stop: AbortSignal): Promise<string> {
+  await using cluster = await start(3, "write_consistency: dc_quorum");
   const keys = keysByRange();
   const requests = flags.quick ? 200 : Math.ceil(REQUESTS * flags.scale);
   const lines = ["| request | one owner: requests/s | two owners | ratio |", "| --- | --: | --: | --: |"];

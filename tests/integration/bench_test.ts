@@ -43,7 +43,7 @@ testWith([...programs, LOOPBACK_ADDRESSES], "bench cluster_clients prints both k
   assertEquals(row.slice(4, 8).map((cell) => /^[\d,.]+$/.test(cell)), [true, true, true, true]);
 });
 
-testWith([LOOPBACK_ADDRESSES], "bench spanning prints the rates with one owner and with two", async () => {
+testWith([...programs, LOOPBACK_ADDRESSES], "bench spanning prints the rates with one owner and with two", async () => {
   const { rows } = await bench("spanning");
   const row = rows.find((row) => row[1] === "MULTI INCR INCR EXEC")!;
   assertEquals(row.slice(2, 5).map((cell) => /^[\d,.]+$/.test(cell)), [true, true, true]);
