@@ -99,7 +99,7 @@ async function restartAll(cluster: SimCluster): Promise<void> {
 async function untilUnlocked(cluster: SimCluster): Promise<void> {
   // Requests that were on their way arrive or time out.
   await cluster.clock.run(6_000);
-  const isUnlocked = () => cluster.nodes.every(({ running: { node } }) => node.logs.report()!.openTransactions === 0);
+  const isUnlocked = () => cluster.nodes.every(({ running: { node } }) => !node.logs.report()?.openTransactions);
   for (const end = cluster.clock.now() + 20_000; !isUnlocked(); await cluster.clock.run(100)) {
     assert(cluster.clock.now() < end, "a transaction doesn't end");
   }
