@@ -89,9 +89,9 @@ export class LogWatches implements DedicatedLink {
     if (watches.size === 1 && keys.every(({ key }) => ranges.rangeOf(key) === range)) {
       const command = { ...commandOf(request), ...watches.get(range!) };
       router.submit(range!, command, this.#level, new LogReply(protocol, sink, target));
-    } else {runSpanning(this.#parts, request.copy(), this.#level, watches).then((outcome) =>
-        pass(outcome, sink, target)
-      );}
+    } else {
+      runSpanning(this.#parts, request.copy(), this.#level, watches).then((outcome) => pass(outcome, sink, target));
+    }
   }
 }
 

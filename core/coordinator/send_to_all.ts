@@ -15,6 +15,6 @@ export function sendToAll(request: Request, cluster: ClusterView, router: LogRou
     },
     onFailure() {},
   };
-  if (logs.length === 0) { for (const { index } of topology.owners) replicas[index]!.send(request, sink, index); }
-  for (const [i, log] of logs.entries()) router.send(log, request, Consistency.One, sink, i);
+  if (logs.length > 0) logs.forEach((log, i) => router.send(log, request, Consistency.One, sink, i));
+  else for (const { index } of topology.owners) replicas[index]!.send(request, sink, index);
 }

@@ -149,12 +149,9 @@ export class Scratch {
         effects.addEffects(write, this.#now, reply, state && Reply.of(state), list);
         const found = list.decode();
         const isDerived = found.some(({ readsOtherKeys, keys }) => readsOtherKeys || keys.length > 1);
-        for (const effect of found) {
-          if (!isDerived) writes.push(effect);
-          else {for (const key of effect.keys) {
-              writes.push(copyOf(this.#engine.dataset(effect.database), encodeLatin1(key)));
-            }}
-        }
+        const valuesOf = ({ database, keys }: Effect) =>
+          keys.map((key) => copyOf(this.#engine.dataset(database), encodeLatin1(key)));
+        for (const effect of isDerived ? found.flatMap(valuesOf) : found) writes.push(effect);
       },
     };
   }
