@@ -11,3 +11,7 @@ for (const seed of simSeeds(6)) {
     assertGreater(await runSpanningHistory(seed, 1), 0);
   });
 }
+
+Deno.test("a commit that a server has run just before its node was killed isn't done twice", async () => {
+  for (const seed of [211, 217]) assertGreater(await runSpanningHistory(seed, 1), 5);
+});

@@ -50,6 +50,7 @@ const STUCK_TIMEOUTS = 4;
 /** Time between two attempts to end a transaction. In the same unit. */
 const RECOVERY_TIMEOUTS = 0.25;
 const REFUSED: Outcome = { type: "refused" };
+const UNKNOWN: Outcome = { type: "unknown" };
 const LOCKED: Outcome = { type: "locked" };
 
 export class Participant {
@@ -255,6 +256,10 @@ export class Participant {
       if (state === undefined || state === "locked") return reply(Answer.Absent, kind === StepKind.Ask);
       if (kind === StepKind.Abort) return this.#primary.run(from, request);
       return reply(state === "prepared" ? Answer.Prepared : Answer.Committed, true);
+    }
+    // A server can have run the first attempt although the log lacks it. The coordinator mustn't begin again.
+    if (kind === StepKind.Commit && request.isRetry && state !== "locked") {
+      return this.#primary.failed(from, request, UNKNOWN);
     }
     const refusal = this.#confirmLocks(part, request.command);
     if (request.command.kind === CommandKind.Lock) return this.#replyToLock(from, request, refusal);
