@@ -209,7 +209,7 @@ export class Request {
   scope: Scope = Scope.Ring;
   /** A number that all requests of one connection share. A pool chooses the link by it, which keeps their order. */
   affinity = 0;
-  /** An earlier write of the same client has no reply yet. Only set while replica sets have logs. */
+  /** A read has to go to the primary: a write of its client is pending, or keys may be locked there. */
   followsWrite = false;
   /**
    * The sender wants an error at once if its write is deferred: another node of this program. Else it waits for the
