@@ -57,13 +57,16 @@ export interface ReplicaState {
  */
 export const WITHOUT_VOTE = { candidateFor: -1, knowsPromises: false, canVote: false } as const;
 
+/** Among `uncertainKeys`: a write may have changed any key. */
+export const ANY_KEY: KeyName = { database: 0xffff, key: "" };
+
 /** What a replica finds after a restart. */
 export interface StoredReplica {
   readonly state: ReplicaState;
   /** `entries` follow this position. */
   readonly after: number;
   readonly entries: readonly Uint8Array[];
-  /** Keys that later writes may have changed. Undefined if there are none. */
+  /** Keys that later writes may have changed, or `ANY_KEY`. Undefined if there are none. */
   readonly uncertainKeys?: readonly KeyName[];
   /** See `LogPosition.sent`. Undefined if there are none. */
   readonly sent?: readonly EntryId[];

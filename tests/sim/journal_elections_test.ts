@@ -31,3 +31,38 @@ for (const behind of [0, 1, 2]) {
     });
   }
 }
+
+const ALL = [0, 1, 2];
+const leads = (cluster: SimCluster, node: number) => {
+  const { logs } = cluster.nodes[node]!.running.node;
+  return logs.leads(logs.ids[0]!);
+};
+
+Deno.test("a follower whose server got a record without its large write doesn't win an election", async () => {
+  await using cluster = await start(Consistency.Quorum);
+  // The preferred replica, which wins among equal logs, becomes a follower.
+  const preferred = ALL.find((node) => leads(cluster, node))!;
+  const client = await cluster.connect((preferred + 1) % 3);
+  while (leads(cluster, preferred)) await client.pipeline(Array.from({ length: 20 }, () => ["INCR", "n"]));
+  for (let i = 0; i < 20; i++) await client.call("INCR", "n");
+  cluster.servers[preferred]!.stallsAt = "set";
+  assertEquals(await client.call("SET", "large", "x".repeat(20_000)), "OK");
+  await cluster.clock.run(20);
+  await Promise.all(ALL.map((node) => cluster.crash(node)));
+  cluster.servers[preferred]!.stallsAt = undefined;
+  await Promise.all(ALL.map((node) => cluster.restart(node)));
+  await cluster.ready();
+  assertEquals(await cluster.engines("STRLEN", "large"), Array(3).fill("20000"));
+});
+
+Deno.test("nodes that are stopped after a write that names no keys copy none at their next start", async () => {
+  await using cluster = await start(Consistency.Quorum);
+  await cluster.call(0, "SWAPDB", 1, 2);
+  await cluster.clock.run(20);
+  // A copy of all keys would make these equal.
+  for (const node of ALL) await cluster.engine(node, "SET", "own", String(node));
+  await Promise.all(ALL.map((node) => cluster.stop(node)));
+  await Promise.all(ALL.map((node) => cluster.restart(node)));
+  await cluster.ready();
+  assertEquals(await cluster.engines("GET", "own"), ["0", "1", "2"]);
+});

@@ -12,6 +12,10 @@ for (const seed of simSeeds(6)) {
   });
 }
 
+Deno.test("a write that a server has run just before its node was killed isn't done twice", async () => {
+  assertGreater(await runSpanningHistory(269, 3), 5);
+});
+
 Deno.test("a commit that a server has run just before its node was killed isn't done twice", async () => {
   for (const seed of [211, 217]) assertGreater(await runSpanningHistory(seed, 1), 5);
 });

@@ -48,6 +48,8 @@ const flagsOf = new Map(Object.entries(commands).map(([name, { flags }]) => [nam
 
 export class SimRedis {
   condition: Condition | undefined;
+  /** A connection gets no further than to this command, as if its client were killed while it sent that. */
+  stallsAt: string | undefined;
   readonly #protocol = new RedisProtocol();
   readonly #engine: Engine;
   readonly #executor: RedisExecutor;
@@ -101,6 +103,7 @@ export class SimRedis {
         for (let next = 0; start < end; start = next) {
           next = parser.parse(buffer, start, end);
           if (next < 0) break;
+          if (parser.request.command.name === this.stallsAt) return;
           this.#execute(parser.request, served);
         }
         buffer.copyWithin(0, start, end);

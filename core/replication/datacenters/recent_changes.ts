@@ -16,6 +16,7 @@ import {
   isSnapshot,
   mayNameSum,
   namesOf,
+  STANDS_FOR_COPIES,
   sumOf,
   withNewer,
   withoutExact,
@@ -393,7 +394,7 @@ export class RecentChanges {
     let after = this.#after;
     while ((this.#since > timestamp || after > position) && after > log.oldest) {
       const entry = log.headAt(after);
-      if (log.isFirstAt(entry.id, after)) this.#since = entry.timestamp;
+      if (entry.timestamp !== STANDS_FOR_COPIES && log.isFirstAt(entry.id, after)) this.#since = entry.timestamp;
       after--;
     }
     if (after === this.#after) return;

@@ -10,12 +10,19 @@ import type { EntryId, KeyName, WatchedKeys } from "../../effects/effect.ts";
 import type { EffectList } from "../../effects/effect_list.ts";
 import { endOfEntry, entry as entryCodec, ENTRY_HEAD_BYTES, writeEntry } from "../../effects/entry_codec.ts";
 import type { Entry, EpochStart, LogBase, RequestId } from "../../effects/log_entry.ts";
-import type { LogPosition, ReplicaDatastore, ReplicaState, StoredReplica } from "../../effects/replica_datastore.ts";
+import {
+  ANY_KEY,
+  type LogPosition,
+  type ReplicaDatastore,
+  type ReplicaState,
+  type StoredReplica,
+} from "../../effects/replica_datastore.ts";
 import type { Reply } from "../../reply.ts";
 import { EntryLog } from "./entry_log.ts";
 import type { PartialCopy } from "../messages/messages.ts";
 import { type LogMemory, sizeOf } from "./log_memory.ts";
 import type { InitialKeys } from "../log_node.ts";
+import { STANDS_FOR_COPIES } from "./merge.ts";
 import { VersionVector } from "./version_vector.ts";
 
 const EMPTY_BASE: LogBase = { version: [], timestamp: 0 };
@@ -53,7 +60,7 @@ export class StoredLog extends EntryLog implements LogPosition {
   neededAfter = Infinity;
   /** This replica is the primary. */
   isLeading = false;
-  /** When it became the primary with writes in its data whose entries are lost; 0 if it hasn't. A timestamp. */
+  /** When a primary last began with writes in its data whose entries are lost; 0 if none has. A timestamp. */
   lostRequestsAt = 0;
 
   constructor(datastore: ReplicaDatastore, memory: LogMemory) {
@@ -127,6 +134,10 @@ export class StoredLog extends EntryLog implements LogPosition {
   get dataEnd(): number {
     return this.uncertainKeys.length === 0 ? this.end : Math.max(this.end, this.#sent.lastOf(this.epoch.epoch));
   }
+  /** Any key may have changed behind the end of the log. */
+  get isVague(): boolean {
+    return this.uncertainKeys.includes(ANY_KEY);
+  }
   /** The epochs that begin at this position, or before it. */
   epochsUpTo(end: number): readonly EpochStart[] {
     const { epochs } = this;
@@ -165,6 +176,10 @@ export class StoredLog extends EntryLog implements LogPosition {
   /** The datastore is about to get this entry. */
   willApply(epoch: number, position: number): void {
     this.#sent.addEntry(epoch, position);
+  }
+  /** The datastore has applied all entries, and can now store that. */
+  confirmApplied(): void {
+    this.#datastore.saveState(this.#state);
   }
   /** A primary's writes become entries when the datastore has answered, so it notes them here. */
   sent(writeCount: number): readonly EntryId[] {
@@ -296,7 +311,9 @@ export class StoredLog extends EntryLog implements LogPosition {
     let position = this.end;
     for (; position > this.oldest; position--) {
       const entry = this.headAt(position);
-      if (entry.timestamp < timestamp && this.isFirstAt(entry.id, position)) break;
+      if (entry.timestamp !== STANDS_FOR_COPIES && entry.timestamp < timestamp && this.isFirstAt(entry.id, position)) {
+        break;
+      }
     }
     return position;
   }

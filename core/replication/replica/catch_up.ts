@@ -14,6 +14,7 @@ import { isDerived, nameOf, textOf, toKeyName } from "../log/entry_log.ts";
 import { portionAfter } from "./followers.ts";
 import { KeyCopy, type KeyCopyPlan } from "./key_copy.ts";
 import { exists } from "../log/key_names.ts";
+import { beforePlaceholders, keysOfPlaceholders } from "../log/lost_entries.ts";
 import type { SharedReplica } from "./shared.ts";
 import type { Election } from "./election.ts";
 import type { Follower } from "./follower.ts";
@@ -100,7 +101,7 @@ export class CatchUp {
   /** The position up to which this log and the primary's are equal. */
   #shared(epochs: PrimaryStatus["epochs"]): number {
     const { log } = this.#replica;
-    return sharedLength(epochs, log.epochs, log.end);
+    return beforePlaceholders(log, sharedLength(epochs, log.epochs, log.end));
   }
   /** A degraded primary may lack acknowledged entries, or their data. A replica that has them doesn't join it. */
   #mayJoinDegraded({ epochs, isConsistent }: PrimaryStatus): boolean {
@@ -117,7 +118,7 @@ export class CatchUp {
     const shared = this.#shared(epochs);
     const keys = this.#ownDivergentKeys = new Set<string>();
     // The primary must know which keys they have changed.
-    let areKeysKnown = shared >= log.after;
+    let areKeysKnown = shared >= log.after && !log.isVague;
     const incomplete = replicaSet.remote.length > 0 ? incompleteEpochs(log, epochs, shared) : [];
     const sendAfter = (after: number) => {
       if (number !== this.#joinCount || !this.#joins(primary, epoch)) return;
@@ -449,7 +450,7 @@ function planCatchup(
     // Applied to data that differs, some entries give other results.
     const dependent = divergent.size === 0 ? [] : log.changedKeys(shared, isDerived)!;
     const kept = deletesExpired ? keptKeys(log, shared) : [];
-    const names = new Set([...divergent, ...dependent, ...kept]);
+    const names = new Set([...divergent, ...dependent, ...kept, ...keysOfPlaceholders(log, shared)]);
     return { after, base, applyAfter: shared, copy: { scan: undefined, names, since: end }, hasAllKeys: false };
   }
   const changed = log.changedKeys(partial?.since ?? shared);

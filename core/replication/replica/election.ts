@@ -93,8 +93,8 @@ export class Election {
     const last = epochs.findLastIndex(({ isDegraded }) => !isDegraded);
     // A replica that still gets its keys must not win: the others would lose theirs.
     const offersLog = !log.isCopying;
-    // The new primary may have run the requests of late entries, too.
-    const end = offersLog ? log.end - log.lateEntries : 0;
+    // The new primary may have run the requests of late entries, too. If a vague log wins, all others copy all keys.
+    const end = offersLog && !log.isVague ? log.end - log.lateEntries : 0;
     return {
       canVote,
       fullEpoch: offersLog ? epochs[last]!.epoch : 0,

@@ -125,7 +125,7 @@ export class Follower {
     if (entries.count === 0) return void (isFollower && this.#accept(message));
     const applying = new Applying(this, from, message);
     if (replica.replicaSet.remote.length > 0) this.#noteSent(message);
-    replica.log.willApply(message.epoch, after + entries.count);
+    if (!this.#isLarge(message)) log.willApply(epoch, after + entries.count);
     datastore.apply(this.#operationsOf(message), applying);
     if (!applying.isDone && isFollower && !datastore.canRefuse) {
       applying.isAcknowledged = true;
@@ -133,6 +133,11 @@ export class Follower {
       this.#accept(message);
     }
     return applying;
+  }
+  /** A server may get only the beginning of it if this node is killed, so it counts in elections when it is done. */
+  #isLarge({ entries: { start, end } }: Append): boolean {
+    const { node, datastore } = this.#replica;
+    return end - start >= node.sizes.value && datastore.deletesExpired;
   }
   /** The end of the entries that count as votes of this replica. */
   get end(): number {
@@ -168,6 +173,7 @@ export class Follower {
     }
     if (after !== log.end) return;
     log.appendRange(entries);
+    if (this.#isLarge(append)) log.confirmApplied();
     replica.catchUp.onAppended();
     node.timestamps.observe(log.newestTimestamp);
     // Reads may have waited for these entries.
@@ -178,10 +184,10 @@ export class Follower {
   failed(): void {
     this.#sentEnd = 0;
   }
-  #noteSent({ entries: { bytes, start, end } }: Append): void {
+  #noteSent({ epoch, entries: { bytes, start, end } }: Append): void {
     const { log } = this.#replica;
     for (let offset = start; offset < end; offset = endOfEntry(bytes, offset)) {
-      log.willApply(epochOf(bytes, offset), positionOf(bytes, offset));
+      if (epochOf(bytes, offset) !== epoch) log.willApply(epochOf(bytes, offset), positionOf(bytes, offset));
     }
   }
   #operationsOf({ after, entries: { bytes, start, end } }: Append): EffectList {

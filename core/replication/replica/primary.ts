@@ -16,6 +16,7 @@ import { BlockedRequests } from "./blocked_requests.ts";
 import { Copying } from "./datastore_link.ts";
 import { nameOf, textOf } from "../log/entry_log.ts";
 import { TIMESTAMPS_PER_MS, wallTimeOf } from "../log/hybrid_clock.ts";
+import { addPlaceholders, restartLog, timeOfPlaceholders } from "../log/lost_entries.ts";
 import { Execution } from "./execution.ts";
 import { FlowControl } from "./flow_control.ts";
 import { Followers } from "./followers.ts";
@@ -111,7 +112,11 @@ export class Primary {
   #begin(epoch: number, isDegraded: boolean): void {
     const replica = this.#replica;
     const { log, node, known } = replica;
-    if (log.dataEnd > log.end) log.lostRequestsAt = node.timestamps.next();
+    // A server outlives its node, so it can have run writes of which no journal knows.
+    const hasUnknownData = !log.isConsistent && replica.datastore.deletesExpired;
+    if (log.dataEnd > log.end || hasUnknownData) log.lostRequestsAt = node.timestamps.next();
+    else log.lostRequestsAt = Math.max(log.lostRequestsAt, timeOfPlaceholders(log));
+    addPlaceholders(log);
     // Every replica was asked, and none has a better log.
     const trusted = isDegraded ? {} : { isConsistent: true, knowsPromises: true, canVote: true, isCopying: false };
     log.update({
@@ -121,6 +126,7 @@ export class Primary {
       ...trusted,
     });
     log.partial = undefined;
+    if (log.isVague) restartLog(log, node.timestamps.next());
     replica.role.becomePrimary(epoch);
     this.#begunAt = node.now;
     node.counters.epochs++;

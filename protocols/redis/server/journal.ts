@@ -223,13 +223,11 @@ export class Journal implements DatastoreStatus, ReplySink {
     journal.sent();
     if (!journal.isDue) this.#setDue(replicaSet, journal);
   }
-  /** To be called from time to time: replaces records that say that any key may have changed. */
-  renew(): void {
-    for (const [replicaSet, journal] of this.#journals) {
-      if (!journal.isVague || journal.isDue) continue;
-      this.#setDue(replicaSet, journal);
-      this.#link?.scheduleFlush();
-    }
+  /** Replaces the records that say that any key may have changed. Returns false if there are none. */
+  renew(): boolean {
+    const vague = [...this.#journals].filter(([, { isVague }]) => isVague);
+    for (const [replicaSet] of vague) this.logChanged(replicaSet);
+    return vague.length > 0;
   }
   #setDue(replicaSet: number, journal: ReplicaJournal): void {
     journal.isDue = true;

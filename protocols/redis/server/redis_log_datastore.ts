@@ -50,6 +50,8 @@ const UNLOGGED_MS = 5;
 const SILENCE_MS = 7_000;
 /** Other connections ask the server every second. */
 const HEARD_MS = 3_000;
+/** How long a stop waits for records that save a copy of all keys at the next start. */
+const LAST_RECORDS_MS = 1_000;
 
 export interface RedisLogDatastoreOptions
   extends
@@ -143,7 +145,15 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
     this.#stopChecks?.();
     this.#cancelRetry?.();
     this.#cancelUnlogged?.();
+    if (this.isServing && this.journal.renew()) await this.#awaitRecords();
     await Promise.all([this.#link.close(), this.#events.close()]);
+  }
+  async #awaitRecords(): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<unknown>();
+    const cancel = this.#parts.clock.after(LAST_RECORDS_MS, () => resolve(undefined));
+    this.#link.ask(this.#options.protocol.peers.probe).then(resolve, resolve);
+    await promise;
+    cancel();
   }
 
   async inspect(replicaSet: number): Promise<DatastoreContent | undefined> {
@@ -247,6 +257,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
     return found;
   }
   #onUnlogged(): void {
+    if (this.#isClosed) return;
     this.#cancelUnlogged ??= this.#parts.clock.after(UNLOGGED_MS, () => {
       this.#cancelUnlogged = undefined;
       this.onExpired?.();

@@ -21,13 +21,16 @@ import type { KeyName } from "../../../core/effects/effect.ts";
 import type { EffectList } from "../../../core/effects/effect_list.ts";
 import { entryId, epochStart, keyName, logBase } from "../../../core/effects/log_codec.ts";
 import type { EpochStart, LogBase } from "../../../core/effects/log_entry.ts";
-import { type LogPosition, type StoredReplica, WITHOUT_VOTE } from "../../../core/effects/replica_datastore.ts";
+import {
+  ANY_KEY,
+  type LogPosition,
+  type StoredReplica,
+  WITHOUT_VOTE,
+} from "../../../core/effects/replica_datastore.ts";
 import { RingBuffer } from "../../../core/lib/ring_buffer.ts";
 
 /** The version of the format. Records of other versions are ignored. */
 const VERSION = 2;
-/** In place of a database: any key of the replica set may have changed. */
-const ALL_KEYS = 0xffff;
 /** A record names no more keys whose values may be wrong: one is written in each tick. */
 const UNCERTAIN_KEYS_MAX = 1_000;
 
@@ -99,7 +102,7 @@ export class ReplicaJournal {
   }
   /** The write may change any key. */
   addAllKeys(): void {
-    keyName.write({ database: ALL_KEYS, key: "" }, this.#names);
+    keyName.write(ANY_KEY, this.#names);
     this.#vagueEnd = this.#removed + this.#names.length;
   }
   addEffects(effects: EffectList): void {
@@ -132,7 +135,7 @@ export class ReplicaJournal {
   }
 
   // ---- Records
-  /** A replica that restarts with the last record needs a copy of all keys. */
+  /** The last record says that any key may have changed, so all keys are copied after a restart. */
   get isVague(): boolean {
     return this.#isVague;
   }
@@ -166,10 +169,10 @@ export class ReplicaJournal {
     const out = this.#position;
     out.clear();
     // Where the data isn't that of the log, the record says nothing about it.
-    out.byte(isConsistent && !isCopying && lateEntries === 0 ? VERSION : 0);
+    out.byte(isConsistent && !isCopying ? VERSION : 0);
     const wrongKeys = this.#wrongKeys();
-    const uncertain = uncertainKeys.length + wrongKeys.length > UNCERTAIN_KEYS_MAX
-      ? [{ database: ALL_KEYS, key: "" }]
+    const uncertain = lateEntries > 0 || uncertainKeys.length + wrongKeys.length > UNCERTAIN_KEYS_MAX
+      ? [ANY_KEY]
       : uncertainKeys.concat(wrongKeys);
     position.write({ end, epochs, base: baseAtEnd, uncertainKeys: uncertain }, out);
     // See ByteQueue.indexOf.
@@ -181,7 +184,7 @@ export class ReplicaJournal {
 }
 
 /**
- * What a restarted replica knows. Undefined if it has to copy all keys. `previous`: the journal of the same process, if
+ * What a restarted replica knows. Undefined if its data is incomplete. `previous`: the journal of the same process, if
  * only the server has restarted.
  */
 export function readRecord(bytes: Uint8Array, previous?: ReplicaJournal): StoredReplica | undefined {
@@ -193,7 +196,7 @@ export function readRecord(bytes: Uint8Array, previous?: ReplicaJournal): Stored
   const sent = entryIds.read(input);
   const keys = [...uncertainKeys];
   while (input.offset < input.end) keys.push(keyName.read(input));
-  if (keys.some(({ database }) => database === ALL_KEYS)) return undefined;
+  const isVague = keys.some(({ database }) => database === ANY_KEY.database);
   const state = {
     // It may have promised more since then, and has forgotten it.
     promised: epochs.at(-1)!.epoch,
@@ -204,5 +207,5 @@ export function readRecord(bytes: Uint8Array, previous?: ReplicaJournal): Stored
     epochs,
     base,
   };
-  return { state, after: end, entries: [], uncertainKeys: keys, sent, isLatest };
+  return { state, after: end, entries: [], uncertainKeys: isVague ? [ANY_KEY] : keys, sent, isLatest };
 }

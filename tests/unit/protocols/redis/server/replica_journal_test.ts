@@ -1,5 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { ByteWriter, encode } from "../../../../../core/lib/bytes.ts";
+import { ANY_KEY } from "../../../../../core/effects/replica_datastore.ts";
 import { EffectList } from "../../../../../core/effects/effect_list.ts";
 import type { StoredReplica } from "../../../../../core/effects/replica_datastore.ts";
 import { readRecord, ReplicaJournal } from "../../../../../protocols/redis/server/replica_journal.ts";
@@ -52,7 +53,7 @@ Deno.test("ReplicaJournal.write() names wrong keys as uncertain, or says that an
   assertEquals(summary(record(journal)), [0, "0:a"]);
   wrong = Array.from({ length: 1001 }, (_, i) => ({ database: 0, key: `${i}` }));
   journal.onLogChanged();
-  assertEquals(summary(record(journal)), undefined);
+  assertEquals(record(journal)!.uncertainKeys, [ANY_KEY]);
 });
 
 Deno.test("ReplicaJournal.write() has the last entries that the server was sent", () => {
@@ -84,17 +85,24 @@ Deno.test("readRecord() returns what is known after a restart", () => {
 });
 
 Deno.test("readRecord() is undefined where the record doesn't describe the data", () => {
-  for (const changes of [{ isConsistent: false }, { isCopying: true }, { lateEntries: 1 }]) {
+  for (const changes of [{ isConsistent: false }, { isCopying: true }]) {
     assertEquals(record(new ReplicaJournal(new TestPosition(changes), 1)), undefined);
   }
+  assertEquals(readRecord(encode("\x01\x01\x03 of a later version")), undefined);
+});
+
+Deno.test("readRecord() has the position of a record that can't name the changed keys", () => {
+  const log = new TestPosition({ lateEntries: 1 });
+  log.end = 3;
+  const { after, uncertainKeys } = record(new ReplicaJournal(log, 1))!;
+  assertEquals([after, uncertainKeys], [3, [ANY_KEY]]);
   const journal = new ReplicaJournal(new TestPosition(), 1);
   journal.addEffects(EffectList.of([overwrite("a"), { ...overwrite(""), keys: [] }]));
   journal.sent();
-  assertEquals(record(journal), undefined);
+  assertEquals(record(journal)!.uncertainKeys, [ANY_KEY]);
   journal.answered();
   record(journal);
   assertEquals(summary(record(journal)), [0]);
-  assertEquals(readRecord(encode("\x01\x01\x03 of a later version")), undefined);
 });
 
 Deno.test("readRecord() knows if a restarted server has all that it had answered", () => {
