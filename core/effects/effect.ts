@@ -167,7 +167,8 @@ export interface Effect {
   /**
    * The elements of an `Add`, a `Remove` or a snapshot, in latin-1. For `Commutative`, the name of its sum, unless that
    * is empty. An `Other` names a sum if it adds to one whose order matters, such as that of floats. For `Expiry`,
-   * the new time in ms since 1970 or `Infinity`, if other datacenters need it.
+   * the new time in ms since 1970 or `Infinity`, if other datacenters need it. An effect without keys has the
+   * numbers of its databases in one element, unless it changes all of them.
    */
   readonly elements: readonly string[];
   /** The result also depends on other keys, or on several of its own: RENAME, SUNIONSTORE, EVAL. */

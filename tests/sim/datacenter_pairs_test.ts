@@ -163,6 +163,45 @@ for (const [name, start] of Object.entries(starts)) {
   });
 }
 
+const FOR_DATABASES = ["FLUSHALL", "FLUSHDB", "SELECT 1; FLUSHDB; SELECT 0", "SWAPDB 0 1", "SWAPDB 1 2"];
+const FOR_KEYS = "INCR n; SET new 1; DEL old; MOVE moved 1; SELECT 1; INCR n; SET other 1; SELECT 0";
+
+/** The values of all these keys in databases 0 to 2. */
+async function contentsOf(client: SimClient): Promise<string[]> {
+  const replies = await run(
+    client,
+    [2, 1, 0].map((database) => [`SELECT ${database}; MGET n new old moved other`, ""]),
+  );
+  return replies.filter((reply) => reply !== "OK").reverse();
+}
+
+testOrdered("two datacenters have equal copies after commands for whole databases", async (start) => {
+  await using cluster = await start([...racks(1), ...racks(1, 1, "dc2")]);
+  const clients = [await cluster.connect(0), await cluster.connect(1)] as const;
+  const lines = [...FOR_DATABASES, FOR_KEYS];
+  const results = new Map<string, string[]>();
+  for (const [earlier, later] of [clients, clients.toReversed()]) {
+    for (const [one, other] of lines.flatMap((one) => lines.map((other) => [one, other] as const))) {
+      await run(clients[0], [[
+        "FLUSHALL; SELECT 2; SET n 30; SELECT 1; SET n 20; SELECT 0; MSET n 10 old 1 moved 1",
+        "",
+      ]]);
+      await cluster.clock.run(100);
+      cluster.cut(0, 1);
+      await run(earlier, [[one, ""]]);
+      await run(later, [[other, ""]]);
+      cluster.heal(0, 1);
+      await cluster.clock.run(2_000);
+      const name = `${one} | ${other}`;
+      results.set(name, await contentsOf(clients[0]));
+      assertEquals(await contentsOf(clients[1]), results.get(name), name);
+    }
+    // A flush deletes only what is older, and only in its databases.
+    assertEquals(results.get(`${FOR_KEYS} | ${FOR_DATABASES[2]}`)![0], "[11 1 nil nil nil]");
+    assertEquals(results.get(`FLUSHALL | ${FOR_KEYS}`)![1], "[1 nil nil nil 1]");
+  }
+});
+
 /** How a key begins, what each datacenter does, and the read that then has this reply in both. */
 const increments = [
   ["SET % 10", "INCR %; INCR %; DECRBY % -3", "INCRBYFLOAT % 0.5", "GET %", "15.5"],

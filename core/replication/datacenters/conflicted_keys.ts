@@ -14,7 +14,7 @@ import { NO_BYTES } from "../../lib/bytes.ts";
 import { type Effect, EffectKind, type EntryId } from "../../effects/effect.ts";
 import { EffectList } from "../../effects/effect_list.ts";
 import { Applying, Copying } from "../replica/datastore_link.ts";
-import { isClientKey, toKeyName } from "../log/entry_log.ts";
+import { isClientKey, nameOf, toKeyName } from "../log/entry_log.ts";
 import type { SharedReplica } from "../replica/shared.ts";
 import type { Primary } from "../replica/primary.ts";
 import type { RecentChanges } from "./recent_changes.ts";
@@ -161,6 +161,16 @@ export class ConflictedKeys {
   settle(name: string, ms = PAUSE): void {
     if (this.#due.has(name) || this.#due.size === KEYS_MAX || !isClientKey(name)) return;
     this.#due.set(name, Math.max(this.#replica.node.now + ms, this.#notBefore.get(name) ?? 0));
+  }
+  /** Settles the keys that this datacenter has. */
+  async settleAll(): Promise<void> {
+    const { node, replicaSet } = this.#replica;
+    let cursor: string | undefined;
+    do {
+      const page = await node.keys.scan(replicaSet.id, cursor, SEARCHED_AT_ONCE);
+      for (const { database, key } of page.keys) this.settle(nameOf(database, key));
+      cursor = page.cursor;
+    } while (cursor !== undefined && this.#due.size < KEYS_MAX);
   }
 
   get #settles(): boolean {

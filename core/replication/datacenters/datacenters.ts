@@ -93,6 +93,7 @@ export class Datacenters {
       onConflict: (name) => this.conflicts.add(name),
       onSnapshot: (value, datacenter) => this.conflicts.received(value, datacenter),
       onUnnoticed: (name) => this.conflicts.settle(name),
+      onAllDiffer: () => replica.node.after(0, () => this.conflicts.settleAll()),
       lateForm: (effect) => replica.node.lateForm(effect),
       keysOf: (effect) => replica.node.keysOf(effect),
       deleteCommand: (key) => replica.node.keys.deleteCommand?.(key),

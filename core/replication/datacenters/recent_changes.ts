@@ -3,7 +3,7 @@ import { type Effect, EffectKind, type EntryId, type KeyName } from "../../effec
 import { DerivedKeys } from "../../effects/derived_keys.ts";
 import type { EffectList } from "../../effects/effect_list.ts";
 import type { Entry } from "../../effects/log_entry.ts";
-import { nameOf } from "../log/entry_log.ts";
+import { nameOf, toKeyName } from "../log/entry_log.ts";
 import type { KeyNames } from "../log/key_names.ts";
 import { TIMESTAMPS_PER_MS, wallTimeOf } from "../log/hybrid_clock.ts";
 import { isNewer, KeyChanges, NEVER, newer, type Time, timeOf } from "../log/key_changes.ts";
@@ -12,6 +12,8 @@ import { datacenterOf } from "../epochs.ts";
 import {
   type Change,
   changesAllKeys,
+  databasesOf,
+  isFlush,
   isOrdered,
   isSnapshot,
   mayNameSum,
@@ -23,6 +25,7 @@ import {
 } from "../log/merge.ts";
 import type { StoredLog } from "../log/stored_log.ts";
 import { sharedEnd, type VersionVector } from "../log/version_vector.ts";
+import { findDiffering, flushBefore, Flushes } from "./whole_databases.ts";
 
 /** Names of keys in the index. Beyond it, and beyond those that the log can have, the index is emptied. */
 const NAMES_MAX = 300_000;
@@ -40,6 +43,8 @@ export interface RecentChangesParts extends Pick<LogNode, "lateForm" | "keysOf">
   onSnapshot(value: Effect, datacenter: number): void;
   /** The key may differ from that of another datacenter, which can't notice it. */
   onUnnoticed(name: string): void;
+  /** Any key may differ from that of another datacenter. */
+  onAllDiffer(): void;
 }
 
 /**
@@ -55,8 +60,7 @@ export class RecentChanges {
   readonly #keys = new Map<string, KeyChanges>();
   /** Entries of the current call of `merge`, by the keys that they change. */
   readonly #merged = new Map<string, Entry[]>();
-  /** The last time that all keys were deleted. */
-  #flushed = NEVER;
+  readonly #flushes = new Flushes();
   /** The last change of any key. */
   #last = NEVER;
   /** The entries behind `#after`, up to `#end`, are in the index. */
@@ -89,14 +93,16 @@ export class RecentChanges {
   }
   #begin(position: number): void {
     this.#keys.clear();
-    this.#flushed = this.#last = NEVER;
+    this.#flushes.clear();
+    this.#last = NEVER;
     this.#after = this.#end = position;
   }
 
   /** The timestamp of the last overwrite of a key that the log has; 0 if there is none. */
   overwrittenAt(name: string): number {
     this.#include(0, 0);
-    return Math.max(0, this.#flushed.timestamp, this.#keys.get(name)?.overwritten.timestamp ?? 0);
+    const flushed = this.#flushes.of(toKeyName(name).database);
+    return Math.max(0, flushed.timestamp, this.#keys.get(name)?.overwritten.timestamp ?? 0);
   }
 
   /** What entries of another datacenter do here. They get behind the end of the log, in this order. */
@@ -140,6 +146,7 @@ export class RecentChanges {
     for (const effect of entry.effects) {
       if (isRecent) this.#checkOvertaken(effect, entry);
       this.#checkSources(effect, entry);
+      if (changesAllKeys(effect)) this.#checkDatabases(effect, entry);
     }
     const mayBeLate = isRecent || conflicts.size > 0 ||
       entry.effects.some((effect) =>
@@ -201,6 +208,14 @@ export class RecentChanges {
     const others = next === undefined || next.database === database ? [] : keysIn(next);
     if ([...this.#parts.keysOf(effect), ...others].some(mayDiffer)) [...keysIn(effect), ...others].forEach(settle);
   }
+  #checkDatabases(effect: Effect, entry: Entry): void {
+    const log = this.#log;
+    const isKnown = this.#knownBy(entry);
+    const after = Math.max(log.oldest, this.#sharedWith(datacenterOf(entry.id.epoch)));
+    const names = findDiffering(effect, log.slice(after).filter(({ id }) => !isKnown(id)));
+    if (names === undefined) this.#parts.onAllDiffer();
+    else for (const name of names) this.#settle(name, entry);
+  }
   #settle(name: string, { timestamp }: Entry): void {
     this.#parts.onUnnoticed(name);
     const changes = this.#changesOf(name);
@@ -210,19 +225,21 @@ export class RecentChanges {
   // ---- The order of the timestamps
   #hasNewer(effect: Effect, entry: Entry): boolean {
     const time = timeOf(entry);
-    return isNewer(this.#flushed, time) || (changesAllKeys(effect) && isNewer(this.#last, time)) ||
+    return isNewer(this.#flushes.of(effect.database), time) || (changesAllKeys(effect) && isNewer(this.#last, time)) ||
       namesOf(effect).some((name) => isNewer(this.#keys.get(name)?.changed ?? NEVER, time));
   }
   #mergedWithNewer(entry: Entry, merged: readonly Entry[], overwrites: ReadonlyMap<string, Time>): readonly Effect[] {
-    if (entry.effects.some(changesAllKeys)) {
-      const after = this.#log.positionBefore(entry.timestamp);
-      return this.#flush(entry, [...this.#log.slice(after), ...merged]);
-    }
     const time = timeOf(entry);
     return withoutExact(entry.effects).flatMap((effect) => {
+      if (changesAllKeys(effect)) {
+        if (!isFlush(effect)) return [effect];
+        if (isNewer(this.#flushes.of(databasesOf(effect)[0]), time)) return [];
+        return flushBefore(effect, time, [...this.#log.slice(this.#log.positionBefore(entry.timestamp)), ...merged]);
+      }
+      const flushed = this.#flushes.of(effect.database);
       const names = namesOf(effect);
       const isOverwritten = (name: string) =>
-        [this.#flushed, this.#keys.get(name)?.overwritten ?? NEVER, overwrites.get(name) ?? NEVER].some((other) =>
+        [flushed, this.#keys.get(name)?.overwritten ?? NEVER, overwrites.get(name) ?? NEVER].some((other) =>
           isNewer(other, time)
         );
       if (names.every(isOverwritten)) return [];
@@ -247,13 +264,6 @@ export class RecentChanges {
       withoutExact(entry.effects).filter((effect) => namesOf(effect).some((name) => names.includes(name)))
         .map((effect) => ({ ...timeOf(entry), effect }))
     );
-  }
-  /** Deletes all keys, and then repeats what has changed since. */
-  #flush({ effects, timestamp }: Entry, others: readonly Entry[]): readonly Effect[] {
-    if (this.#flushed.timestamp > timestamp) return [];
-    const newer = others.filter((other) => other.timestamp > timestamp).sort((a, b) => a.timestamp - b.timestamp)
-      .flatMap((other) => withoutExact(other.effects));
-    return [...effects, ...newer.filter(({ database }) => database === effects[0]!.database)];
   }
 
   // ---- Conflicts
@@ -321,7 +331,7 @@ export class RecentChanges {
     const time = timeOf(entry);
     this.#last = newer(this.#last, time);
     for (const effect of entry.effects) {
-      if (changesAllKeys(effect)) this.#flushed = newer(this.#flushed, time);
+      if (isFlush(effect)) this.#flushes.add(databasesOf(effect)[0], time);
       if (isSnapshot(effect)) continue;
       for (const name of namesOf(effect)) this.#addKey(name, effect.kind, sumOf(effect), time, 0);
     }
@@ -333,8 +343,10 @@ export class RecentChanges {
     while (effects.next()) {
       const { kind } = effects;
       isAtFront &&= kind === EffectKind.Exact;
-      if (!effects.hasKeys) this.#flushed = newer(this.#flushed, time);
-      else if (isAtFront && !effects.hasElements) this.#addExpired(effects, time, position);
+      if (!effects.hasKeys) {
+        const database = effects.hasElements ? Number(effects.firstElement) : undefined;
+        if (kind === EffectKind.Overwrite) this.#flushes.add(database, time);
+      } else if (isAtFront && !effects.hasElements) this.#addExpired(effects, time, position);
       else if (kind !== EffectKind.Exact || !effects.hasElements) {
         const sum = mayNameSum(kind) ? effects.firstElement : "";
         const expiresAt = kind === EffectKind.Expiry ? Number(effects.firstElement) : undefined;

@@ -4,7 +4,7 @@
  */
 import { type Effect, EffectKind } from "../../effects/effect.ts";
 import type { Entry } from "../../effects/log_entry.ts";
-import { nameOf } from "./entry_log.ts";
+import { nameOf, toKeyName } from "./entry_log.ts";
 import type { StoredLog } from "./stored_log.ts";
 
 /** The timestamp of an empty entry that stands for all earlier ones of its epoch. */
@@ -37,7 +37,8 @@ export class ChangeIndex {
       if (effect.kind === EffectKind.Exact) continue;
       const change = { timestamp, epoch, effect };
       for (const name of namesOf(effect)) this.#changes.get(name)?.push(change);
-      if (changesAllKeys(effect)) { for (const changes of this.#changes.values()) changes.push(change); }
+      if (!isFlush(effect)) continue;
+      for (const [name, changes] of this.#changes) if (empties(effect, toKeyName(name).database)) changes.push(change);
     }
   }
 
@@ -105,9 +106,19 @@ export function snapshotsOf({ effects }: Entry): readonly Effect[] {
 export function effectsForOthers(effects: readonly Effect[]): readonly Effect[] {
   return effects.some(isSnapshot) ? effects : withoutExact(effects);
 }
-/** FLUSHALL and FLUSHDB name no keys. */
+/** FLUSHALL, FLUSHDB and SWAPDB name no keys. */
 export function changesAllKeys({ keys }: Effect): boolean {
   return keys.length === 0;
+}
+export function isFlush(effect: Effect): boolean {
+  return changesAllKeys(effect) && effect.kind === EffectKind.Overwrite;
+}
+/** The databases of an effect without keys; none if it changes all. */
+export function databasesOf({ elements }: Effect): readonly number[] {
+  return elements[0]?.split(" ").map(Number) ?? [];
+}
+export function empties(flush: Effect, database: number): boolean {
+  return databasesOf(flush).every((flushed) => flushed === database);
 }
 export function namesOf({ database, keys }: Effect): string[] {
   return keys.map((key) => nameOf(database, key));

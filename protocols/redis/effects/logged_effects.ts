@@ -248,7 +248,8 @@ export class LoggedEffects extends RedisEffects {
     const sum = kind === EffectKind.Commutative && this.logsAbsent ? sums.get(name) : undefined;
     if (hasOptions || keepsTime || sum === FLOAT_SUM) kind = EffectKind.Other;
     const time = kind === EffectKind.Expiry && this.logsAbsent ? expiryOf(effect) : undefined;
-    writeEffect(kind, effect, database, keys, sum ?? time ?? elements, readCount > 1 || name === "move", out.out);
+    const element = keys.count === 0 ? databasesOf(effect, database) : sum ?? time;
+    writeEffect(kind, effect, database, keys, element ?? elements, readCount > 1 || name === "move", out.out);
     out.added();
   }
 }
@@ -302,6 +303,16 @@ function findElements(effect: Request, elements: KeyList): void {
 }
 function addArgs({ argCount }: Request, first: number, step: number, args: KeyList): void {
   for (let arg = first; arg < argCount; arg += step) args.add(arg);
+}
+
+/** See `Effect.elements`. */
+function databasesOf(effect: Request, database: number): string | undefined {
+  const { name } = effect.command;
+  return name === "flushdb"
+    ? String(database)
+    : name === "swapdb"
+    ? `${textOf(effect, 1)} ${textOf(effect, 2)}`
+    : undefined;
 }
 
 /** The time of PEXPIREAT or PERSIST. */

@@ -22,6 +22,7 @@ function merge(
   const log = new StoredLog(new MemoryDatastore(), new LogMemory(1e9, 1e9));
   conflicts = [];
   const changes = new RecentChanges(log, replicaSet, {
+    onAllDiffer() {},
     receivedFrom: () => new VersionVector(known),
     onConflict: (name) => void conflicts.push(name),
     onSnapshot: () => {},
@@ -96,6 +97,7 @@ Deno.test("RecentChanges.advance() reports a key that has expired when another d
   const deletionOf = (key: string) => effect(EffectKind.Exact, key);
   const unnoticed: string[] = [];
   const changes = new RecentChanges(log, replicaSet, {
+    onAllDiffer() {},
     receivedFrom: () => new VersionVector([]),
     onConflict: () => {},
     onSnapshot: () => {},
@@ -122,6 +124,7 @@ Deno.test("RecentChanges.hasOthers() is false for a key whose changes the other 
   log.update({ epochs: [{ epoch: 1, start: 0, isDegraded: false }, { epoch: 4097, start: 3, isDegraded: false }] });
   const received: readonly EntryId[] = [{ epoch: 1, position: 2 }, { epoch: 4097, position: 4 }];
   const changes = new RecentChanges(log, replicaSet, {
+    onAllDiffer() {},
     receivedFrom: () => new VersionVector(received),
     onConflict: () => {},
     onSnapshot: () => {},
