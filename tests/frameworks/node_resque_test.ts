@@ -8,7 +8,7 @@ import { startEndlessJob } from "./endless_job.ts";
 const connectionTo = (port: number) => ({ host: "127.0.0.1", port, namespace: "{resque}" });
 
 /** Starts a worker at each node, with a name of its own, and a scheduler at the second one. */
-async function start(ports: Ports, queues: string[], jobs: Jobs) {
+async function start(ports: Ports, queues: string[], jobs: Jobs, stuckWorkerTimeout = 3_600_000) {
   const queue = new Queue({ connection: connectionTo(ports[0]) }, jobs);
   await queue.connect();
   const workers = ports.map((port, i) =>
@@ -17,7 +17,7 @@ async function start(ports: Ports, queues: string[], jobs: Jobs) {
   const scheduler = new Scheduler({
     connection: connectionTo(ports[1]),
     timeout: 50,
-    stuckWorkerTimeout: 500,
+    stuckWorkerTimeout,
     retryStuckJobs: true,
   }, jobs);
   const errors: unknown[] = [];
@@ -42,7 +42,11 @@ async function start(ports: Ports, queues: string[], jobs: Jobs) {
 testFramework("node-resque", {
   "runs jobs at both nodes, urgent queues first": async (ports) => {
     const done: string[] = [];
-    const add = { perform: (text: string) => Promise.resolve(void done.push(text)) };
+    const add = {
+      async perform(text: string) {
+        if (done.push(text) === 1) await until("the other worker has a job", () => done.length > 1);
+      },
+    };
     const { queue, workers, run, stop } = await start(ports, ["urgent", "other"], { add });
     const ranBy = [0, 0];
     workers.forEach((worker, i) => worker.on("success", () => ranBy[i]!++));
@@ -52,7 +56,8 @@ testFramework("node-resque", {
     await run();
     await until("all jobs are done", () => ranBy[0]! + ranBy[1]! === 60);
     assertEquals(new Set(done).size, 60);
-    assert(done.slice(0, 10).every((text) => text.startsWith("urgent")), done.slice(0, 10).join());
+    // One worker may not have begun its last urgent job when the other one finds that queue empty.
+    assert(done.slice(0, 9).every((text) => text.startsWith("urgent")), done.join());
     assert(ranBy.every((count) => count > 0), `jobs by worker: ${ranBy}`);
     assertEquals(Object.keys(await queue.workers()).toSorted(), ["worker0", "worker1"]);
     assertEquals(Number((await queue.stats()).processed), 60);
@@ -89,7 +94,7 @@ testFramework("node-resque", {
   "runs the job of a killed worker again": async (ports) => {
     let runs = 0;
     const task = { perform: () => Promise.resolve(void runs++) };
-    const { queue, run, stop } = await start(ports, ["killed"], { task });
+    const { queue, run, stop } = await start(ports, ["killed"], { task }, 2_000);
     await queue.enqueue("killed", "task");
     const killed = await startEndlessJob({ framework: "node-resque", port: ports[0], queue: "killed" });
     killed.terminate();

@@ -1,3 +1,5 @@
+const ERROR_LENGTH_MAX = 600;
+
 /** The counts of one run of `deno test`. */
 export interface Tally {
   readonly passed: number;
@@ -16,8 +18,14 @@ export function readSummary(output: string, success: boolean): Tally {
   return success || tally.failed > 0 ? tally : { ...tally, failed: 1 };
 }
 
-/** The tests that `deno test` lists as failed at its end, a line each. */
+/** The tests that `deno test` lists as failed at its end, a line each, with the beginning of their errors. */
 export function readFailures(output: string): string[] {
   const start = output.lastIndexOf("\n FAILURES ");
-  return start < 0 ? [] : output.slice(start).split("\n").filter((line) => /=> \S+:\d+|\(uncaught error\)$/.test(line));
+  if (start < 0) return [];
+  return output.slice(start).split("\n").filter((line) => /=> \S+:\d+|\(uncaught error\)$/.test(line)).map((line) => {
+    const [, rest] = output.slice(0, start).split(`${line}\nerror: `);
+    if (rest === undefined) return line;
+    const [error] = rest.split(/\n.* => \S+:\d+:\d+\n/);
+    return `${line}: ${error!.replace(/\s+/g, " ").trim().slice(0, ERROR_LENGTH_MAX)}`;
+  });
 }

@@ -13,11 +13,11 @@ Deno.test("readSummary() counts a failed run without failed tests as one failure
   assertEquals(readSummary("ok | 9 passed | 0 failed (1s)\n", false), { passed: 9, failed: 1, skipped: 0 });
 });
 
-Deno.test("readFailures() returns the last list, without the errors before it", () => {
+Deno.test("readFailures() returns the last list, with the errors before it", () => {
   const failed = ["a test => ./tests/a_test.ts:7:6", "./tests/b_test.ts (uncaught error)"];
   const output = `\n ERRORS \n\n${failed[0]}\nerror: wrong\n\n FAILURES \n\n${
     failed.join("\n")
   }\n\nFAILED | 0 passed\n`;
-  assertEquals(readFailures(output), failed);
+  assertEquals(readFailures(output), [`${failed[0]}: wrong`, failed[1]]);
   assertEquals(readFailures("ok | 9 passed | 0 failed (1s)\n"), []);
 });
