@@ -68,7 +68,8 @@ interface TopologyNode {
 }
 
 /** True if this node knows of no replica that lacks something. */
-async function isComplete({ statsUrl }: TestNode): Promise<boolean> {
+async function isComplete({ statsUrl, running }: TestNode): Promise<boolean> {
+  if (running.node.insight.whyNotReady() !== undefined) return false;
   const { datacenters }: Topology = await (await fetch(`${statsUrl}/topology`)).json();
   const nodes = datacenters.flatMap(({ racks }) => racks.flatMap(({ nodes }) => nodes));
   return nodes.every(({ replicas }) => (replicas?.lag_ms ?? Infinity) < 1000 && replicas?.keys_copied === null);

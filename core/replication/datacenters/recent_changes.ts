@@ -5,7 +5,7 @@ import type { EffectList } from "../../effects/effect_list.ts";
 import type { Entry } from "../../effects/log_entry.ts";
 import { nameOf, toKeyName } from "../log/entry_log.ts";
 import type { KeyNames } from "../log/key_names.ts";
-import { TIMESTAMPS_PER_MS, wallTimeOf } from "../log/hybrid_clock.ts";
+import { STANDS_FOR_COPIES, TIMESTAMPS_PER_MS, wallTimeOf } from "../log/hybrid_clock.ts";
 import { isNewer, KeyChanges, NEVER, newer, type Time, timeOf } from "../log/key_changes.ts";
 import type { LogNode, LogReplicaSet } from "../log_node.ts";
 import { datacenterOf } from "../epochs.ts";
@@ -18,7 +18,6 @@ import {
   isSnapshot,
   mayNameSum,
   namesOf,
-  STANDS_FOR_COPIES,
   sumOf,
   withNewer,
   withoutExact,

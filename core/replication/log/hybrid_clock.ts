@@ -51,3 +51,6 @@ export class HybridClock {
     if (timestamp > this.#last) this.#last = timestamp;
   }
 }
+
+/** The timestamp of an empty entry that stands for all earlier ones of its epoch. */
+export const STANDS_FOR_COPIES = 0;

@@ -10,7 +10,8 @@
  */
 import { type Effect, EffectKind, type KeyName } from "../../effects/effect.ts";
 import { NO_BYTES } from "../../lib/bytes.ts";
-import { namesOf, STANDS_FOR_COPIES } from "./merge.ts";
+import { STANDS_FOR_COPIES } from "./hybrid_clock.ts";
+import { namesOf } from "./merge.ts";
 import type { StoredLog } from "./stored_log.ts";
 import { VersionVector } from "./version_vector.ts";
 

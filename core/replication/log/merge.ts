@@ -7,8 +7,6 @@ import type { Entry } from "../../effects/log_entry.ts";
 import { nameOf, toKeyName } from "./entry_log.ts";
 import type { StoredLog } from "./stored_log.ts";
 
-/** The timestamp of an empty entry that stands for all earlier ones of its epoch. */
-export const STANDS_FOR_COPIES = 0;
 /** In place of the entries that a snapshot includes: the entry asks for one. */
 export const SNAPSHOT_REQUEST = "?";
 

@@ -22,7 +22,7 @@ import { EntryLog } from "./entry_log.ts";
 import type { PartialCopy } from "../messages/messages.ts";
 import { type LogMemory, sizeOf } from "./log_memory.ts";
 import type { InitialKeys } from "../log_node.ts";
-import { STANDS_FOR_COPIES } from "./merge.ts";
+import { STANDS_FOR_COPIES } from "./hybrid_clock.ts";
 import { VersionVector } from "./version_vector.ts";
 
 const EMPTY_BASE: LogBase = { version: [], timestamp: 0 };

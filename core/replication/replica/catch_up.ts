@@ -24,7 +24,8 @@ import { NO_BYTES } from "../../lib/bytes.ts";
 import { Reading } from "./local_reads.ts";
 import { datacenterOf } from "../epochs.ts";
 import type { LogSizes } from "../log_sizes.ts";
-import { ChangeIndex, changesAllKeys, namesOf, STANDS_FOR_COPIES } from "../log/merge.ts";
+import { STANDS_FOR_COPIES } from "../log/hybrid_clock.ts";
+import { ChangeIndex, changesAllKeys, namesOf } from "../log/merge.ts";
 import type { Message, PrimaryStatus } from "../messages/messages.ts";
 import { sharedLength, type StoredLog } from "../log/stored_log.ts";
 

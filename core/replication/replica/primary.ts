@@ -113,7 +113,7 @@ export class Primary {
     const replica = this.#replica;
     const { log, node, known } = replica;
     // A server outlives its node, so it can have run writes of which no journal knows.
-    const hasUnknownData = !log.isConsistent && replica.datastore.deletesExpired;
+    const hasUnknownData = !log.isConsistent && replica.datastore.deletesExpired && replica.datastore.keyCount !== 0;
     if (log.dataEnd > log.end || hasUnknownData) log.lostRequestsAt = node.timestamps.next();
     else log.lostRequestsAt = Math.max(log.lostRequestsAt, timeOfPlaceholders(log));
     addPlaceholders(log);

@@ -108,7 +108,7 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
   }
   get keyCount(): number | undefined {
     const share = this.#range.isWhole ? 1 : this.#range.share;
-    return share && Math.round(share * this.parts.keyCount());
+    return share && Math.ceil(share * this.parts.keyCount());
   }
   get canRefuse(): boolean {
     return this.parts.journal.hasMemoryLimit;
