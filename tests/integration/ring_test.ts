@@ -3,6 +3,7 @@
  * command prints. RING_KEYS sets the number of keys; with RING_RACKS=3, all of three racks grow and shrink.
  */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import { describeRing } from "../../conf/cli/status/describe.ts";
 import { newAddress, OperatedCluster } from "../support/operated_cluster.ts";
 import { runProgram, until } from "../support/program.ts";
 import { testWith } from "../support/real_servers.ts";
@@ -139,9 +140,11 @@ Deno.test("describe shows a move at the speed of copy_rate, and a dead node is g
   const address = newAddress();
   await cluster.start(address, "rack1", "2147483648");
   const describe = async () => (await fetch(`http://${cluster.first.stats}/topology`)).text();
-  await until("the rate is known", async () => (await describe()).includes("bytes_per_second"), 30_000);
-  const { stdout } = await runProgram(["describe", cluster.first.stats], ".");
-  assert(/no tokens +copying keys: [\d,]+ of 1,\d{3}, [\d.]+ KB\/s, [\d.]+ s left/.test(stdout), stdout);
+  let moving = "";
+  await until("the rate is known", async () => (moving = await describe()).includes("bytes_per_second"), 30_000);
+  // The move could end before another process has started.
+  const text = describeRing(JSON.parse(moving)).join("\n");
+  assert(/no tokens +copying keys: [\d,]+ of 1,\d{3}, [\d.]+ KB\/s, [\d.]+ s left/.test(text), text);
   const remove = ["ring", "plan", "remove", "--node", address, "--apply", cluster.first.stats];
   await until("the keys have moved", async () => !(await describe()).includes("the ring is changing"), 60_000);
   await cluster.stop(address, "SIGKILL");
