@@ -79,6 +79,9 @@ export class Scripts {
   has(hash: string): boolean {
     return this.#byHash.has(hash.toLowerCase());
   }
+  get(hash: string): Script | undefined {
+    return this.#byHash.get(hash);
+  }
   /** The script of EVALSHA, if it is known. */
   find(request: Request): Script | undefined {
     return this.#byHash.get(decode(request.arg(1)).toLowerCase());
@@ -111,7 +114,7 @@ export class Scripts {
 
 /** `redis.call("SET", KEYS[1]`, and whether this is the last argument. Functions have them in `keys`. */
 const CALL =
-  /\bredis\s*\.\s*p?call\s*\(\s*(?:'([\w.]+)'|"([\w.]+)")\s*(?:,\s*((?:KEYS|keys)\s*\[\s*\d+\s*\])\s*(\))?)?/g;
+  /\bredis\s*\.\s*p?call\s*\(\s*(?:'([\w.]+)'|"([\w.]+)")\s*(?:,\s*((?:KEYS|keys)\s*\[\s*\d+\s*\])\s*(?:,|(\))))?/g;
 /** `redis.register_function("name", ...` and `function_name = "name"` */
 const FUNCTION = /\bregister_function\s*\(\s*["'](\w+)["']|\bfunction_name\s*=\s*["'](\w+)["']/g;
 /** Each use of the library `redis`, and its functions that a script may use besides `call` and `pcall`. */
@@ -123,6 +126,9 @@ const HIDDEN = /\bloadstring\b|\bload\b|\bgetfenv\b|\bsetfenv\b|\b_G\b/;
 const COMPLEX =
   /\bif(?:eq|ne|deq|dne)\b|\bmath\s*\.\s*random|\bos\b|\brawget\b|\bserver\b|\bfor\b|\bwhile\b|\brepeat\b|\bkeys\b\s*(?:\[[^\]]*\]\s*)?=[^=]/i;
 
+/** A use of the table KEYS by which it can get other elements. */
+const WHOLE_KEYS = /(?<!#)\bKEYS\b(?!\s*\[)/;
+
 /** Examines the text only. So a word in a comment or a string can make a script count as not simple. */
 export function analyze(text: string, table: CommandTable): Omit<Script, "text" | "hash"> {
   const calls = [...text.matchAll(CALL)].map(([, single, double, key, end]) => ({
@@ -132,7 +138,7 @@ export function analyze(text: string, table: CommandTable): Omit<Script, "text" 
   }));
   const uses = text.match(USE)?.length ?? 0;
   const isRecordable = !HIDDEN.test(text);
-  const isSimple = isRecordable && !COMPLEX.test(text) &&
+  const isSimple = isRecordable && !COMPLEX.test(text) && !WHOLE_KEYS.test(text) &&
     uses === calls.length + (text.match(HARMLESS)?.length ?? 0) &&
     calls.every(({ name, usesKey, isLast }) => {
       const row = table.find(name);
