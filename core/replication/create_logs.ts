@@ -30,6 +30,8 @@ export function createRunningLogs(
 ): RunningLogs {
   const { clock, random, datastore, protocol } = parts;
   const { links, peers, copyPace, isInService, isWhole, shareOf, logOf } = owner;
+  // A whole datastore includes the private copies of scripts (membership/keyspace.ts).
+  const owns = (log: number, key: Uint8Array) => isWhole() || logOf(key) === log;
   const status = {
     get isServing() {
       return datastore!.isServing && isInService();
@@ -57,7 +59,7 @@ export function createRunningLogs(
           return shareOf(id);
         },
         isShared: remote.length > 0,
-        owns: (key) => isWhole() || logOf(key) === id,
+        owns: (key) => owns(id, key),
       }),
     timings,
     sizes,
@@ -66,7 +68,7 @@ export function createRunningLogs(
     keys: {
       scan: async (replicaSet, cursor, count) => {
         const { keys, cursor: next } = await datastore!.scanKeys(cursor, count);
-        return { keys: keys.filter(({ key }) => logOf(encodeLatin1(key)) === replicaSet), cursor: next };
+        return { keys: keys.filter(({ key }) => owns(replicaSet, encodeLatin1(key))), cursor: next };
       },
       existsCommand: (key) => ({ ...datastore!.existsCommand(key), kind: CommandKind.Read }),
       deleteCommand: (key) => datastore!.deleteCommand?.(key),
