@@ -688,7 +688,7 @@ export class Replication {
       this.#runningLogs.use(logs, keys);
     }
     for (const peer of this.#peers.refusing) this.#runningLogs.closed(peer);
-    this.#peers.askForStatuses();
+    this.#peers.askForStatuses(new Set(logs.map(membersOf).filter((peers) => !peers.includes(this.#self)).flat()));
     if (isMerging) this.#merge(new Map(logs.map(({ id, replicas }) => [id, replicas[0]!])));
   }
   #end(): void {

@@ -169,14 +169,20 @@ export class LogPeers {
     }
   }
   /**
-   * To be called when logs begin, because statuses that arrived earlier were dropped. A primary of `ProtocolLevel.First`
-   * in another datacenter repeats its status only on a new connection. Without it, this node wouldn't pull its entries.
+   * To be called when logs begin, because statuses that arrived earlier were dropped. Some primaries repeat theirs only on
+   * a new connection: those of `ProtocolLevel.First` to another datacenter, and those of any earlier version to a node
+   * without a replica. `leaders`: the peers that may lead a log of which this node has none.
    */
-  askForStatuses(): void {
+  askForStatuses(leaders: ReadonlySet<number>): void {
     for (const node of this.#nodes) {
       const number = this.numberOf(node);
-      if (node.datacenter === this.#datacenter || this.levelOf(number) !== ProtocolLevel.First) continue;
-      this.#connections.get(number)?.link.reset("logs have begun, and the other node has an earlier version");
+      const level = this.levelOf(number) ?? ProtocolLevel.Current;
+      const isSilent = node.datacenter === this.#datacenter
+        ? leaders.has(number) && level < ProtocolLevel.Current
+        : level === ProtocolLevel.First;
+      if (isSilent) {
+        this.#connections.get(number)?.link.reset("logs have begun, and the other node has an earlier version");
+      }
     }
   }
   /** Replaces all connections, so that the logs of both sides begin again with their statuses. */
