@@ -54,6 +54,8 @@ export interface CopyCodec {
    * Gives the key the value of another copy, or deletes it if that has none. The arguments are replies to the reads.
    */
   restore(key: Uint8Array, dump: Reply, timeToLive: Reply, nowMs: number): Request;
+  /** Like `restore`, but only if the key doesn't exist. The reply counts the keys created. Undefined without a value. */
+  create(key: Uint8Array, dump: Reply, timeToLive: Reply, nowMs: number): Request | undefined;
   /** A write that changes nothing, but whose effect is the key's current value (effects/effect.ts). */
   logAgain(key: Uint8Array): Request;
 

@@ -10,6 +10,7 @@
  *     any write                                     SCAN, INFO, DBSIZE
  *     any write                                     PUBLISH; a script that publishes, if keys have several owners
  *     any write, with `strict_order`                a write for another owner, and a transaction
+ *     any request                                   one that may use keys which it doesn't name, if keys have several owners
  *     SCRIPT LOAD, CONFIG SET on all nodes          everything
  *
  * The coordinator decides which of them a request is (coordinator/request_order.ts).
@@ -44,6 +45,11 @@ export class PendingOrder {
 
   get hasWrite(): boolean {
     return this.#write !== NONE && this.#ring.has(this.#write);
+  }
+  /** Returns a test that is true when the writes that were sent so far have their replies. */
+  markWrites(): () => boolean {
+    const write = this.#write;
+    return () => write === NONE || !this.#ring.has(write) || (this.awaitsCluster && this.#ring.count === 1);
   }
   /** True if a read is pending that later writes could overtake. */
   get hasRead(): boolean {

@@ -278,10 +278,13 @@ export class KeyList {
   count = 0;
   /** False if the request also reads keys that aren't arguments, as SORT does with patterns. */
   complete = true;
+  /** The request runs a script, which can use further keys. */
+  hasScript = false;
 
   clear(): void {
     this.count = 0;
     this.complete = true;
+    this.hasScript = false;
   }
   add(arg: number): void {
     if (this.count === this.args.length) this.args = doubled(this.args);

@@ -15,11 +15,12 @@ export type ByRange<T> = ReadonlyMap<number, T>;
 
 /** What a request does. It changes nothing itself, so it can be dropped at any point. */
 export interface Program {
+  /** `ANY_KEY` stands for all keys of all ranges. */
   readonly keys: readonly KeyName[];
   /** They run when their range has locked its keys. */
   readonly reads: ByRange<ClientCommand>;
-  /** To be called once, with the replies to `reads`. */
-  decide(replies: ByRange<Uint8Array>): Decision | Failure;
+  /** To be called once, with the replies to `reads`. Returns a program if it needs further keys or reads first. */
+  decide(replies: ByRange<Uint8Array>): Decision | Program | Failure;
 }
 
 export interface Decision {
@@ -31,6 +32,7 @@ export interface Decision {
 }
 
 export interface SpanContext {
+  readonly ranges: readonly number[];
   readonly rangeOf: (key: string) => number;
   /** Number of databases that clients can select. */
   readonly databases: number;
@@ -38,8 +40,18 @@ export interface SpanContext {
   readonly random: Random;
 }
 
+/** The options that give keys a common owner: see `Partitioner`. */
+export interface KeyTags {
+  readonly hashTag?: string | undefined;
+  readonly prefixes: readonly string[];
+  tagOf(key: Uint8Array): Uint8Array | undefined;
+}
+
 export interface ScriptContext {
   readonly clock: Clock;
+  readonly tags: KeyTags;
+  /** False while scripts get private copies of the keys of other nodes (`ClusterView.keyspace`). */
+  hasOneKeyspace(): boolean;
   /** Sends a write to every datastore. Calls `onSuccess` if all have run it. */
   sendToAll(request: Request, onSuccess: () => void): void;
 }
@@ -48,6 +60,10 @@ export interface SpanningCodec {
   readonly locks: LockCodec;
   /** For a client's request with `Command.scripts`: the form in which it doesn't matter which owner has seen a script. */
   forAnyOwner(request: Request, session: Session, context: ScriptContext): Request;
+  /** Takes note of an error for a client, and returns it as if `forAnyOwner` hadn't changed the request. */
+  explainError(error: Reply): Reply;
+  /** True if a command or a transaction may use keys of any owner, besides those that it names. */
+  roams(request: Request, tags: KeyTags): boolean;
   /** `request` is a command or a transaction, and stays valid. */
   programOf(request: Request, context: SpanContext): Program | Failure;
   /** A request that waits for the same elements as this blocking one, and takes none from a stream. */

@@ -99,3 +99,20 @@ declare module "node-forge" {
   };
   export default forge;
 }
+
+declare module "luaparse" {
+  /** A node of the syntax tree. It has only the fields of its type. */
+  export interface Node extends
+    Readonly<Record<"type" | "name" | "operator" | "indexer", string>>,
+    Readonly<
+      Record<"base" | "index" | "identifier" | "left" | "right" | "argument" | "variable", Node>
+    >,
+    Readonly<
+      Record<"arguments" | "variables" | "init" | "parameters" | "body" | "iterators" | "fields", readonly Node[]>
+    > {
+    readonly value: Node | string | number;
+    readonly range: readonly [start: number, end: number];
+  }
+  const luaparse: { parse(code: string, options: { comments: boolean; ranges: boolean; encodingMode: string }): Node };
+  export default luaparse;
+}

@@ -35,6 +35,11 @@ export interface ClusterView {
   readonly hasLogsOnDemand: boolean;
   /** Whether reads at `dc_one` go to the primaries, too: at this node, or at all of its datacenter that are up. */
   readonly readsAtPrimaries: ClusterMode["readsAtPrimaries"];
+  /**
+   * "whole": requests can use keys that they don't name, at any node. "coming": they wait for that. "private": a script
+   * sees only the keys of its node (replication/membership/keyspace.ts).
+   */
+  readonly keyspace: "private" | "coming" | "whole";
   /** Why requests at a quorum level fail, if the replicas may all lack keys that another node has. */
   readonly noQuorum: Failure | undefined;
   /** The members have agreed on the ring, so a request for a key of another node was planned with an outdated one. */
@@ -49,14 +54,16 @@ export interface ClusterView {
 export interface ClusterMode {
   readonly ids: readonly number[];
   readonly handsOver?: boolean;
+  readonly keyspace?: ClusterView["keyspace"];
   readonly readsAtPrimaries?: "here" | "everywhere" | undefined;
   readonly isAgreed?: boolean;
   readonly isNewcomer?: boolean;
   readonly awaited?: string | undefined;
 }
 
-/** True if a request with keys of several nodes has to wait (spanning/until_ready.ts). */
-export function isUnready({ logs, hasLogsOnDemand, readsAtPrimaries }: ClusterView): boolean {
+/** True if a request with keys of several nodes has to wait (spanning/until_ready.ts). `roams`: see SpanningCodec. */
+export function isUnready({ logs, hasLogsOnDemand, readsAtPrimaries, keyspace }: ClusterView, roams = false): boolean {
+  if (roams && keyspace === "coming") return true;
   return logs.length === 0 ? hasLogsOnDemand : readsAtPrimaries !== "everywhere";
 }
 
@@ -66,10 +73,9 @@ export function createClusterView(
   replicas: readonly Replica[],
   protocol: Protocol,
   memory: ReplyBudget,
-  { ids: logs, handsOver = false, readsAtPrimaries, isAgreed = false, isNewcomer = false, awaited }: ClusterMode = {
-    ids: [],
-  },
+  mode: ClusterMode = { ids: [] },
 ): ClusterView {
+  const { ids: logs, handsOver = false, readsAtPrimaries, isAgreed = false, isNewcomer = false, awaited } = mode;
   const racks: Rack[] = [];
   // A node without a token has no keys, or those of others. A rack with an excluded node lacks some.
   const isWhole = (rack: Rack) =>
@@ -92,6 +98,7 @@ export function createClusterView(
     hasPrimaries: hasPrimaries(topology),
     logs,
     readsAtPrimaries,
+    keyspace: mode.keyspace ?? "private",
     hasLogsOnDemand: handsOver && racks.length === 1,
     isAgreed,
     isNewcomer,

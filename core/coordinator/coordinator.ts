@@ -96,7 +96,7 @@ export class Coordinator implements RequestSink {
   readonly #localReader: LocalReader | undefined;
   readonly #order: RequestOrder;
   readonly #blockedParts: BlockedClientParts;
-  readonly #scriptContext: ScriptContext;
+  readonly #scriptContext: ScriptContext | undefined;
   readonly #plan = new Plan();
   /** The plan of a part of a split request, while `#plan` is that of the whole. */
   readonly #partPlan = new Plan();
@@ -123,8 +123,10 @@ export class Coordinator implements RequestSink {
     this.#order = new RequestOrder(protocol, planner);
     const { clock, logger } = parts.node;
     this.#blockedParts = { codec: protocol.blocking!, clock, findPrimary: this.#findPrimary };
-    this.#scriptContext = {
+    this.#scriptContext = parts.logs && {
       clock,
+      tags: parts.logs.partitioner,
+      hasOneKeyspace: () => this.cluster.keyspace !== "private",
       sendToAll: (request, onSuccess) => sendToAll(request, this.cluster, this.#logs!.router, onSuccess),
     };
     this.#logs = parts.logs && {
@@ -207,7 +209,7 @@ export class Coordinator implements RequestSink {
   #withScript(received: Request, { session }: Client): Request {
     const { users, spanning } = this.#parts.protocol;
     const request = users?.forUser(received, session) ?? received;
-    if (!this.cluster.partitioned || request.scope !== Scope.Ring || this.#logs === undefined) return request;
+    if (!this.cluster.partitioned || request.scope !== Scope.Ring || this.#scriptContext === undefined) return request;
     return spanning?.forAnyOwner(request, session, this.#scriptContext) ?? request;
   }
 
@@ -369,8 +371,9 @@ export class Coordinator implements RequestSink {
     const primary = this.#primaryOf(plan);
     const { watchedKeys } = client;
     const spans = plan.action === Action.Span || (plan.keys.count > 0 && watchedKeys?.reaches(primary) === false);
-    if (spans && isUnready(this.cluster) && request.scope === Scope.Ring) {
-      return void this.#sendWhenReady(request.copy(), client, sink, target);
+    const roams = plan.action === Action.Span && plan.roams;
+    if (spans && isUnready(this.cluster, roams) && request.scope === Scope.Ring) {
+      return void this.#sendWhenReady(request.copy(), roams, client, sink, target);
     }
     if (request.command.byPrimary === "watch") {
       return (client.watchedKeys ??= new WatchedKeys()).add(request, primary, sink, target);
@@ -383,10 +386,16 @@ export class Coordinator implements RequestSink {
     // Without keys of its own a transaction goes where the watched keys are.
     watchedKeys.execute(request, plan.keys.count === 0 ? undefined : primary, sink, target);
   }
-  async #sendWhenReady(request: Request, client: Client, sink: ReplySink, target: number): Promise<void> {
+  async #sendWhenReady(
+    request: Request,
+    roams: boolean,
+    client: Client,
+    sink: ReplySink,
+    target: number,
+  ): Promise<void> {
     const { order } = client.replies;
     order.isExclusive = order.awaitsCluster = true;
-    const failure = await untilReady(this.#logs!);
+    const failure = await untilReady(this.#logs!, roams);
     order.awaitsCluster = false;
     const plan = new Plan();
     if (failure === undefined) this.#planner.plan(request, client.session, this.cluster, plan);

@@ -52,4 +52,6 @@ export interface LogRouter {
   readonly hasPausedClients: boolean;
   /** What the next change waits for. */
   readonly obstacle: string | undefined;
+  /** What `ClusterView.keyspace` waits for. */
+  readonly keyspaceObstacle: string;
 }

@@ -86,7 +86,9 @@ export class LogWatches implements DedicatedLink {
       return void sink.onReply(target, Reply.of(changedReply));
     }
     const [range] = watches.keys();
-    if (watches.size === 1 && keys.every(({ key }) => ranges.rangeOf(key) === range)) {
+    const roams = ranges.hasOneKeyspace && ranges.ranges.length > 1 &&
+      protocol.spanning!.roams(request, this.#parts.partitioner);
+    if (watches.size === 1 && !roams && keys.every(({ key }) => ranges.rangeOf(key) === range)) {
       const command = { ...commandOf(request), ...watches.get(range!) };
       router.submit(range!, command, this.#level, new LogReply(protocol, sink, target));
     } else {

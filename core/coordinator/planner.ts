@@ -13,7 +13,7 @@
  *     no key, a read of replica sets with logs (DBSIZE)               ->  Latest   a rack that has the latest writes
  *     SCAN                                                          ->  Scan     the node that the cursor names
  *     PUBLISH                                                       ->  Notify   this node, and others with subscribers
- *     keys with different owners in one command                     ->  Span     a transaction over their logs
+ *     keys with different owners, or unnamed keys                   ->  Span     a transaction over their logs
  *                                                                   ->  Refuse   if there can be none
  *
  * The plan depends on the arguments alone: the request, its client's consistency levels, and the cluster's topology and
@@ -86,6 +86,8 @@ export class Plan {
   awaitsLatest = false;
   /** Latest. */
   readers: readonly Reader[] = [];
+  /** Span: see `Planner.roams`. */
+  roams = false;
   /** Log: its id. */
   log = 0;
   /** Log, EachLog, Latest, Scan and Span. */
@@ -239,6 +241,8 @@ export class Planner {
     const { keys } = plan;
     keys.clear();
     this.#protocol.findKeys(request, keys);
+    plan.roams = (keys.hasScript || !keys.complete) && this.roams(request, cluster);
+    if (plan.roams) return this.#planSpan(request, session, plan);
     if (cluster.partitioned && !keys.complete) return plan.refuse(unnamedKeys);
     if (keys.count === 0) return this.#planWithoutKeys(request, session, cluster, plan);
     const isAtomic = this.isStrict && request.scope === Scope.Ring && this.#protocol.spanning !== undefined;
@@ -253,14 +257,22 @@ export class Planner {
         if (this.replicaSetOf(request, keys.args[i]!, cluster) === first) continue;
         const canSpan = cluster.logs.length > 0 || (cluster.hasLogsOnDemand && request.scope === Scope.Ring);
         if (!canSpan || this.#protocol.spanning === undefined) return plan.refuse(differentOwners);
-        plan.action = Action.Span;
-        plan.level = this.#levelOf(request, session);
-        return;
+        return this.#planSpan(request, session, plan);
       }
       const isForPrimary = request.command.byPrimary !== undefined && cluster.logs.length === 0;
       if (isForPrimary && !this.#lacksQuorum(request, session, cluster)) return this.#planPrimary(first, cluster, plan);
     }
     this.#planKey(request, keys.args[0]!, session, cluster, plan);
+  }
+
+  #planSpan(request: Request, session: Session, plan: Plan): void {
+    plan.action = Action.Span;
+    plan.level = this.#levelOf(request, session);
+  }
+  /** True if the request may use keys of other owners than it names, and the cluster can give it those. */
+  roams(request: Request, { partitioned, keyspace }: ClusterView): boolean {
+    return partitioned && keyspace !== "private" && request.scope === Scope.Ring &&
+      this.#protocol.spanning?.roams(request, this.#partitioner) === true;
   }
 
   /** Such as a transaction that only reads the time, or that empties the database: then there is one replica set. */
@@ -404,7 +416,7 @@ export const differentOwners = new Failure(
 const unnamedKeys = new Failure(
   FailureKind.Keys,
   "Dynomite",
-  "The request concerns keys of other nodes that it doesn't name; it needs racks of one node each",
+  "The request concerns keys of other nodes that it doesn't name; this cluster can't run transactions over several nodes",
 );
 const noPrimary = new Failure(
   FailureKind.State,

@@ -94,6 +94,8 @@ export const StepKind = {
   Ask: 5,
   /** With `CommandKind.Block`: waits until its read finds elements, and takes none. */
   Wake: 6,
+  /** Like `Lock`, for keys that are out of order. It fails if one of them is locked, so it can't deadlock. */
+  TryLock: 7,
 } as const;
 export type StepKind = typeof StepKind[keyof typeof StepKind];
 

@@ -65,7 +65,7 @@ const keyNames = list(keyName);
 const watchedKeys = optional(struct<WatchedKeys>({ keys: keyNames, since: entryId, changedReply: byteString }));
 
 const transactionStep = struct<Step>({
-  kind: choice<StepKind>(StepKind.Wake),
+  kind: choice<StepKind>(StepKind.TryLock),
   transaction: latin1,
   keys: keyNames,
   ticket: optional(entryId),

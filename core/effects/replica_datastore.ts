@@ -57,7 +57,7 @@ export interface ReplicaState {
  */
 export const WITHOUT_VOTE = { candidateFor: -1, knowsPromises: false, canVote: false } as const;
 
-/** Among `uncertainKeys`: a write may have changed any key. */
+/** In a list of keys, it stands for all. */
 export const ANY_KEY: KeyName = { database: 0xffff, key: "" };
 
 /** What a replica finds after a restart. */

@@ -289,6 +289,7 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
 
   explain(error: Reply): Reply {
     const { protocol, node } = this.#parts;
+    error = protocol.spanning?.explainError(error) ?? error;
     return protocol.users?.explainError(error, this, node) ?? error;
   }
 

@@ -15,6 +15,8 @@ import type { Session } from "../session.ts";
 import type { Stats } from "../stats/stats.ts";
 import type { TopologyNode } from "../ring/topology.ts";
 import { addressOf } from "../system/transport.ts";
+import type { ReplyQueue } from "../reply_queue.ts";
+import type { Verifier } from "../verify/verifier.ts";
 import { withFields } from "../system/logger.ts";
 
 /** The share of the heap that entries may use, and its limit. */
@@ -46,6 +48,8 @@ export interface ReplicationOwner {
   readonly stats: Pick<Stats, "missed_writes">;
   /** Makes the copies of all keys equal. Returns false if that has failed. */
   repairCopies(): Promise<boolean>;
+  readonly verifier: Pick<Verifier, "movePrivateCopies">;
+  clients(): readonly { readonly replies: Pick<ReplyQueue, "order" | "isBlocked"> }[];
 }
 
 export function createReplication(options: NodeOptions, parts: NodeParts, owner: ReplicationOwner): Replication {
@@ -96,6 +100,11 @@ export function createReplication(options: NodeOptions, parts: NodeParts, owner:
     isIdle: () => owner.isIdle,
     missedWrites: () => owner.stats.missed_writes,
     repair: () => owner.repairCopies(),
+    movePrivateCopies: () => owner.verifier.movePrivateCopies(),
+    markWrites() {
+      const marks = new Map(owner.clients().map((client) => [client, client.replies.order.markWrites()]));
+      return () => owner.clients().every((client) => client.replies.isBlocked || marks.get(client)?.() !== false);
+    },
     onChange: () => owner.useTopology(),
     onUnwritten: () => owner.closeClients(),
   }, options.topology);
@@ -115,6 +124,7 @@ function holdsRequest({ spares }: RangeHold, protocol: Protocol, partitioner: Pa
     if (routing === Routing.Owner) return !isSpared(request.keyArg);
     keys.clear();
     protocol.findKeys(request, keys);
-    return keys.count === 0 || !keys.complete || !keys.args.slice(0, keys.count).every(isSpared);
+    return keys.count === 0 || !keys.complete || protocol.spanning?.roams(request, partitioner) ||
+      !keys.args.slice(0, keys.count).every(isSpared);
   };
 }

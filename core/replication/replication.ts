@@ -83,6 +83,7 @@ export class Replication {
   isNewcomer = false;
   /** See ClusterView. */
   readsAtPrimaries: "here" | "everywhere" | undefined;
+  keyspace: ModeKeeper["keyspace"] = "private";
   readonly copyPace: CopyPace;
   readonly #options: ReplicationOptions;
   readonly #parts: ReplicationParts;
@@ -349,6 +350,9 @@ export class Replication {
   get obstacle(): string | undefined {
     return this.#modes.obstacle;
   }
+  get keyspaceObstacle(): string {
+    return this.#modes.keyspaceObstacle;
+  }
   readsHere(id: number): boolean {
     return this.#runningLogs?.coordinatorOf(id)?.readsHere === true;
   }
@@ -519,6 +523,10 @@ export class Replication {
     // At rest, a single rack needs nothing of its datastore that logs need.
     const needsDatastore = isWanted || (this.#takesPart && modes.expectsLogs);
     if (needsDatastore ? this.#startDatastore() : this.#takesPart) modes.decide();
+    if (modes.keyspace !== this.keyspace) {
+      this.keyspace = modes.keyspace;
+      this.#parts.onChange();
+    }
     if (modes.mode.origin !== 0 && this.topology.local.tokens.length > 0) void map.found(modes.mode.origin);
     this.#announce();
     datastore?.refuseLaterWrites?.(

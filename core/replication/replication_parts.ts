@@ -36,7 +36,7 @@ export interface ReplicationParts extends
     LogPeersParts,
     "isUp" | "isReady" | "isForeign" | "reportsMoves" | "onAskedToLeave" | "connect" | "onHandshake"
   >,
-  Pick<ModeParts, "repair" | "isContacted"> {
+  Pick<ModeParts, "repair" | "isContacted" | "markWrites" | "movePrivateCopies"> {
   readonly clock: Clock;
   readonly tick: Tick;
   readonly random: Random;

@@ -24,7 +24,7 @@ export class Partitioner {
    * `hashTag` is two characters: of a key that contains both, only what is between them is hashed. Of a key that begins
    * with one of `prefixes`, only that is hashed.
    */
-  constructor(hash: KeyHash, hashTag?: string, prefixes: readonly string[] = []) {
+  constructor(hash: KeyHash, readonly hashTag?: string, readonly prefixes: readonly string[] = []) {
     this.#hash = hash;
     this.#tagOpen = hashTag?.charCodeAt(0) ?? -1;
     this.#tagClose = hashTag?.charCodeAt(1) ?? -1;

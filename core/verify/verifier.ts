@@ -8,9 +8,10 @@ import { type Logger, messageOf } from "../system/logger.ts";
 import type { Protocol } from "../protocol.ts";
 import type { Partitioner, ReplicaSet } from "../ring/replica_set.ts";
 import type { VerifyOptions, VerifyReport } from "../verify_report.ts";
-import { ClusterCopies } from "./cluster_copies.ts";
+import { ClusterCopies, CopyError } from "./cluster_copies.ts";
 import { addressOf } from "../system/transport.ts";
 import { type DataSize, estimateSize } from "./data_size.ts";
+import { movePrivateCopies } from "./private_copies.ts";
 import { Repair } from "./repair.ts";
 import { Verification } from "./verification.ts";
 
@@ -73,6 +74,22 @@ export class Verifier {
     this.start({ repairs: true, keepsKeys: true, keysPerSecond });
     await this.#current?.finished;
     return this.report?.state !== "stopped";
+  }
+  /** See private_copies.ts. Returns the reason if it has failed. */
+  async movePrivateCopies(): Promise<number | string> {
+    const { protocol, clock, cluster, logs: router } = this.#parts;
+    const copies = new ClusterCopies(protocol.copies!, protocol, clock, cluster);
+    try {
+      return await movePrivateCopies({
+        ...this.#parts,
+        router,
+        copies,
+        replicaSetOf: (name) => this.#replicaSetOf(name),
+      });
+    } catch (error) {
+      if (error instanceof CopyError) return error.message;
+      throw error;
+    }
   }
   /** Of one copy of all keys; undefined if no rack responds. */
   async estimateSize(): Promise<DataSize | undefined> {

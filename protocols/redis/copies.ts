@@ -107,6 +107,11 @@ export function copyCodec(table: CommandTable, toPortable: (payload: Uint8Array)
       const payload = toPortable(value.bytes.subarray(value.start, value.end));
       return resolvedRequest(table, ["RESTORE", key, expiresAt, payload, "REPLACE", "ABSTTL"]);
     },
+    create(key, dump, timeToLive, nowMs) {
+      const restore = this.restore(key, dump, timeToLive, nowMs);
+      if (restore.command.name !== "restore" || integerOf(timeToLive) === -2) return undefined;
+      return resolvedRequest(table, ["EVAL", CREATE, "1", key, restore.arg(2), restore.arg(3)]);
+    },
     logAgain: (key) => resolvedRequest(table, ["EVAL", REPLACE, "1", key]),
 
     askRoom: () => build("INFO memory"),
@@ -125,6 +130,9 @@ export function copyCodec(table: CommandTable, toPortable: (payload: Uint8Array)
     },
   };
 }
+
+const CREATE = "if redis.call('EXISTS',KEYS[1])==1 then return 0 end " +
+  "redis.call('RESTORE',KEYS[1],ARGV[1],ARGV[2],'ABSTTL') return 1";
 
 const hasFailed = ({ bytes, start }: Reply) => isError(bytes, start);
 

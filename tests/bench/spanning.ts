@@ -15,6 +15,10 @@ const SCRIPT = "return redis.call('INCR', KEYS[1]) + redis.call('INCR', KEYS[2])
 const commands: Readonly<Record<string, (a: string, b: string) => Step>> = {
   "MULTI INCR INCR EXEC": (a, b) => ({ requests: [["MULTI"], ["INCR", a], ["INCR", b], ["EXEC"]], replyLines: 6 }),
   "EVAL with two INCR": (a, b) => ({ requests: [["EVAL", SCRIPT, "2", a, b]], replyLines: 1 }),
+  "EVAL, one key undeclared": (a, b) => ({
+    requests: [["EVAL", SCRIPT.replace("KEYS[2]", "ARGV[1]"), "1", a, b]],
+    replyLines: 1,
+  }),
 };
 
 /** For each of the two ranges, two keys for each client. */

@@ -131,4 +131,4 @@ testFramework("bull", {
     assertEquals(results, ["done"]);
     await close();
   },
-}, { hidesKeys: true });
+});

@@ -144,7 +144,6 @@ testFramework("BullMQ", {
     await close();
   },
 }, {
-  hidesKeys: true,
   async duringUpgrade(ports) {
     const { queue, startWorker, close } = await open("upgrades", ports);
     using client = await RespClient.connect(ports[0]);

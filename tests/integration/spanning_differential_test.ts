@@ -4,6 +4,7 @@
  */
 import { assert, assertEquals } from "@std/assert";
 import { SeededRandom } from "../../core/system/random.ts";
+import { ELEMENTS_MAX } from "../../protocols/redis/spanning/fetched_keys.ts";
 import { agree, commandName, comparisonOf } from "../support/comparisons.ts";
 import { showCommand } from "../support/differential.ts";
 import { allKeys, Choose, withMistake } from "../support/generators/choose.ts";
@@ -17,8 +18,8 @@ import { startTwoPerRack } from "../support/two_per_rack.ts";
 
 const sequences = Number(Deno.env.get("DIFFERENTIAL_SEQUENCES") ?? 6);
 const REQUESTS = 300;
-/** They concern all keys of a database. */
-const OF_ALL_KEYS = /^(keys|dbsize|flushdb|flushall|swapdb|object|memory)/;
+/** They concern all nodes, or the form in which one stores a value. */
+const OF_NODES = /^(swapdb|object|memory)/;
 const CALL = "return redis.pcall(unpack(ARGV))";
 
 /** With few keys and few owners, these need to be frequent. */
@@ -57,16 +58,55 @@ function randomCommand(choose: Choose): Args {
     const name = commandName(generated);
     // A mistake could make it wait for ever.
     const command = mayBlock(generated) ? generated : withMistake(choose, generated, 25);
-    const hasPattern = name.startsWith("sort") && showCommand(command).includes("*");
     const isRandom = ["random", "scan"].includes(comparisonOf(command));
-    if (isComparable(command) && !OF_ALL_KEYS.test(name) && !hasPattern && !isRandom) return command;
+    if (isComparable(command) && !OF_NODES.test(name) && !isRandom) return command;
   }
 }
-/** The script declares the keys of the command, and keys of both nodes. */
-function inScript(command: Args): Args {
+/** The script declares no key, one, or those of the command and keys of both nodes. */
+function inScript(command: Args, choose: Choose): Args {
   const isRefused = mayBlock(command) || /^(select|move|copy|eval|fcall)/.test(commandName(command));
-  const keys = ["s", "h", "l", "z1", ...command.slice(1)];
+  const keys = choose.of([[], ["s"], ["s", "h", "l", "z1", ...command.slice(1)]]);
   return isRefused || comparisonOf(command) !== "exact" ? command : ["EVAL", CALL, keys.length, ...keys, ...command];
+}
+
+// ---- Collections that are too large to be copied whole
+/** Runs the commands that its arguments spell, and returns all replies. */
+const CALL_ALL = `local replies = {}
+  for i, line in ipairs(ARGV) do
+    local words = {}
+    for word in string.gmatch(line, '%S+') do words[#words + 1] = word end
+    replies[i] = redis.pcall(unpack(words))
+  end
+  return replies`;
+const LARGE = ELEMENTS_MAX + 12;
+/** `#` stands for a number that may be a member, `?` for a small one, and `@` for the next ID. */
+const FOR_LARGE = `
+LPOP l, RPOP l, LPOP l ?, RPOP l ?, LPOP l #, LPUSH l #, RPUSH l # #, RPUSHX l #, LLEN l, LINDEX l #, RPOPLPUSH l l2,
+LMOVE l2 l LEFT RIGHT, LMOVE l l LEFT RIGHT, LMOVE l l3 RIGHT LEFT, LREM l 1 #, LRANGE l2 0 ?, PEXPIREAT l 4000000000000
+HGET h #, HSET h # # # x, HSETNX h # y, HDEL h # #, HINCRBY h # ?, HLEN h, HMGET h # #, HEXISTS h #, HSTRLEN h #, LPOP h
+SADD s # #, SREM s # #, SCARD s, SISMEMBER s #, SMISMEMBER s # #, SMOVE s s2 #, TYPE s, EXISTS s h, HLEN s, PERSIST s
+ZADD z # #, ZADD z XX CH # # ? #, ZADD z INCR ? #, ZINCRBY z # ?, ZREM z ? #, ZSCORE z #, ZCARD z, ZPOPMIN z, ZPOPMIN z ?,
+ZRANGE z 0 ? WITHSCORES, ZRANGE z 0 0, ZRANGEBYSCORE z ? # LIMIT 0 ?, ZREMRANGEBYSCORE z -inf ?, ZCOUNT z (? #, ZRANK z #
+XADD x @ f #, XADD x MAXLEN 7? @ f v, XTRIM x MAXLEN = 7?, XLEN x, XADD x 1-1 f v, XREVRANGE x + - COUNT ?, XDEL x #-1`
+  .trim().split(/(?<!,)\n/).map((line) => line.split(/,\s+/));
+
+async function compareLarge(choose: Choose, run: (commands: readonly Args[]) => Promise<void>): Promise<void> {
+  const numbers = Array.from({ length: LARGE }, (_, i) => i);
+  const pairs = numbers.flatMap((i) => [i, i]);
+  let id = LARGE;
+  const fill = (line: string) =>
+    line.replace(
+      /[#?@]/g,
+      (sign) => sign === "@" ? `${id++}-1` : String(choose.random.below(sign === "#" ? LARGE + 9 : 9)),
+    );
+  await run([["FLUSHALL"], ["RPUSH", "l", ...numbers], ["RPUSH", "l2", ...numbers], ["SADD", "s", ...numbers]]);
+  await run([["HSET", "h", ...pairs], ["ZADD", "z", ...pairs], ...numbers.map((i) => ["XADD", "x", `${i}-1`, "f", i])]);
+  for (const lines of [...FOR_LARGE, ...FOR_LARGE]) {
+    const next = () => choose.onceIn(80) ? "DEL l h s z x" : fill(choose.of(lines));
+    await run([["EVAL", CALL_ALL, 0, ...Array.from({ length: 1 + choose.random.below(8) }, next)]]);
+  }
+  await run(["l", "l2", "l3"].flatMap((key) => [["LRANGE", key, 0, -1], ["PEXPIRETIME", key]]));
+  await run([["HGETALL", "h"], ["SMEMBERS", "s"], ["ZRANGE", "z", 0, -1, "WITHSCORES"], ["XRANGE", "x", "-", "+"]]);
 }
 
 async function assertSameReplies(node: RespClient, redis: RespClient): Promise<void> {
@@ -89,11 +129,12 @@ async function assertSameReplies(node: RespClient, redis: RespClient): Promise<v
   for (let sequence = 0; sequence < sequences; sequence++) {
     await run([["FLUSHALL"], ["SELECT", 0]]);
     for (let i = 0; i < REQUESTS; i++) {
-      const next = () => choose.onceIn(8) ? inScript(randomCommand(choose)) : randomCommand(choose);
+      const next = () => choose.onceIn(8) ? inScript(randomCommand(choose), choose) : randomCommand(choose);
       await run(Array.from({ length: 1 + choose.random.below(5) }, next), choose.onceIn(2));
     }
     await run(allKeys.flatMap((key): Args[] => [["TYPE", key], ["PTTL", key]]));
     await run([["DBSIZE"], ["KEYS", "*"]]);
+    for (let i = 0; i < 5; i++) await compareLarge(choose, run);
   }
 }
 

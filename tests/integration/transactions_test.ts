@@ -142,7 +142,7 @@ testWith(
     await using second = await startRedis(REDIS_7_0);
     const locations = [first, second].map(({ port }, i) => ({ rack: "r1", tokens: [i * 2 ** 31], redisPort: port }));
     await using cluster = await ProcessCluster.start(locations, ["hash_tag: '{}'"]);
-    // A transaction can't have commands for the keys of all nodes.
+    // Commands for the keys of all nodes would start the logs.
     const change = (sequence: string) =>
       sequence.replace("DBSIZE | FLUSHALL | DBSIZE | SET k 2 | KEYS *", "PING").replaceAll(
         /(?<=\S) ([a-z]|none)\b/g,
@@ -158,7 +158,7 @@ testWith(
     assertEquals(await run(["WATCH", "key0"], ["MULTI"], ...all, ["EXEC"]), "*-1");
     assertEquals(await run(["DBSIZE"]), ":0");
     await run(["WATCH", ...all.map(([, key]) => key!)], ["MULTI"], ...all, ["EXEC"]);
-    assertMatch(await run(["MULTI"], ["FLUSHALL"], ["EXEC"]), /^-CROSSSLOT/);
+    assertMatch(await run(["MULTI"], ["SWAPDB", "0", "1"], ["EXEC"]), /^-CROSSSLOT/);
     assertEquals(await run(["DBSIZE"]), ":20");
   },
 );

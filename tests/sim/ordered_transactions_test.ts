@@ -146,7 +146,7 @@ testOrdered("all replicas get a move that is the only change of a transaction", 
   await agreeOn(cluster, "[a]", "LRANGE", "to", "0", "-1");
 });
 
-testOrdered("transactions run over several replica sets and without a key, but not over all keys", async (start) => {
+testOrdered("transactions run over several replica sets, without a key, and over all keys", async (start) => {
   await using cluster = await start(racks(3, 2));
   const client = await cluster.connect(3);
   const run = async (...commands: string[][]) => (await client.pipeline([["MULTI"], ...commands, ["EXEC"]])).at(-1)!;
@@ -154,7 +154,8 @@ testOrdered("transactions run over several replica sets and without a key, but n
   assertEquals((await run(...keys)).items!.map(({ text }) => text), keys.map(() => "OK"));
   assertEquals((await run(["SET", "{a}1", "x"], ["SET", "{a}2", "x"])).items!.map(({ text }) => text), ["OK", "OK"]);
   assertEquals((await run(["PING"])).items!.map(({ text }) => text), ["PONG"]);
-  assertMatch((await run(["FLUSHALL"])).text, /keys of other nodes/);
+  assertEquals((await run(["DBSIZE"], ["FLUSHALL"])).items!.map(({ text }) => text), ["10", "OK"]);
+  assertEquals(await client.call("DBSIZE"), "0");
 });
 
 testOrdered("SWAPDB swaps the keys of all nodes, or of none", async (start) => {

@@ -44,6 +44,8 @@ import internalsLog from "../../docs/internals/log.md" with { type: "text" };
 import internalsRingChanges from "../../docs/internals/ring-changes.md" with { type: "text" };
 import internalsDatacenters from "../../docs/internals/datacenters.md" with { type: "text" };
 import internalsTesting from "../../docs/internals/testing.md" with { type: "text" };
+import internalsScripts from "../../docs/internals/scripts.md" with { type: "text" };
+import clientsScripts from "../../docs/clients/scripts.md" with { type: "text" };
 import internalsTransactions from "../../docs/internals/transactions.md" with { type: "text" };
 import internalsBenchmarking from "../../docs/internals/benchmarking.md" with { type: "text" };
 import coreReadme from "../../core/README.md" with { type: "text" };
@@ -97,6 +99,8 @@ export const documents: Readonly<Record<string, string>> = {
   "docs/internals/ring-changes.md": internalsRingChanges,
   "docs/internals/datacenters.md": internalsDatacenters,
   "docs/internals/testing.md": internalsTesting,
+  "docs/internals/scripts.md": internalsScripts,
+  "docs/clients/scripts.md": clientsScripts,
   "docs/internals/transactions.md": internalsTransactions,
   "docs/internals/benchmarking.md": internalsBenchmarking,
   "core/README.md": coreReadme,

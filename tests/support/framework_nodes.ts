@@ -29,8 +29,6 @@ export interface FrameworkOptions<Programs> {
   readonly sanitize?: boolean;
   /** For the rack and the workers. Default: `hash_tag: "{}"`. */
   readonly rack?: Partial<Pick<Conf, "hashTag" | "hashTagPrefixes">>;
-  /** Its scripts use keys that they don't declare, so its keys always need one owner. */
-  readonly hidesKeys?: boolean;
   /** Keeps the framework busy until the key `upgraded` exists. Meanwhile the servers of three racks are replaced. */
   readonly duringUpgrade?: (ports: Ports, programs: Programs) => Promise<void>;
   /** Starts programs for all features, such as workers. */
@@ -74,15 +72,13 @@ export function testFramework<Programs extends AsyncDisposable>(
     await run(test, [first!.port, second!.port]);
   };
   testWith(["redis-server", ...needs], `${name} on a rack of two nodes`, (test) => runOnRack(test, rack), options);
-  if (given.hidesKeys !== true) {
-    testWith(["redis-server", ...needs], `${name} on a rack of two nodes, without hash tags`, (test) => {
-      return runOnRack(test, {});
-    }, options);
-    testWith(needs, `${name} on three racks of two nodes, without hash tags`, async (test) => {
-      await using cluster = await startTwoPerRack(false);
-      await run(test, [cluster.ports[0]!, cluster.ports[3]!]);
-    }, options);
-  }
+  testWith(["redis-server", ...needs], `${name} on a rack of two nodes, without hash tags`, (test) => {
+    return runOnRack(test, {});
+  }, options);
+  testWith(needs, `${name} on three racks of two nodes, without hash tags`, async (test) => {
+    await using cluster = await startTwoPerRack(false);
+    await run(test, [cluster.ports[0]!, cluster.ports[3]!]);
+  }, options);
   if (Deno.build.os === "linux") {
     testWith(needs, `${name} on two workers`, async (test) => {
       await using machine = new Machine();

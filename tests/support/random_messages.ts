@@ -87,6 +87,7 @@ export class RandomMessages {
       canLock: this.optional(() => this.flag()),
       isSpanning: this.optional(() => this.flag()),
       readsAtPrimaries: this.optional(() => this.flag()),
+      keyspace: this.optional(() => this.#random.below(5) as 0),
       isFresh: this.optional(() => this.flag()),
       membership: this.optional(() => ({
         isOrdered: this.flag(),

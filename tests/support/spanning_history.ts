@@ -28,6 +28,8 @@ const SCRIPT = `local lengths = {}
     lengths[i] = i <= tonumber(ARGV[2]) and redis.call('RPUSH', key, ARGV[1]) or redis.call('LLEN', key)
   end
   return lengths`;
+/** The same for the keys behind ARGV[2]. A few calls also lock all keys. */
+const ROAMING = `local KEYS = {unpack(ARGV, 3)} if #KEYS == 4 then redis.call('DBSIZE') end ${SCRIPT}`;
 
 interface Client {
   readonly connection: SimClient;
@@ -188,6 +190,10 @@ class History {
     // A simulated server doesn't report what a script has changed, so it mustn't run one itself.
     if (form === 1 && (this.#cluster.servers.length === 0 || this.#span(keys))) {
       return [[["EVAL", SCRIPT, keys.length, ...keys, name, count]], operation];
+    }
+    if (form === 3) {
+      const declared = keys.slice(0, random.below(2));
+      return [[["EVAL", ROAMING, declared.length, ...declared, name, count, ...keys]], operation];
     }
     const watch: Args[] = form === 2 ? [["WATCH", ...this.#some(LISTS, 1 + random.below(2))]] : [];
     return [[...watch, ["MULTI"], ...commands, ["EXEC"]], operation];

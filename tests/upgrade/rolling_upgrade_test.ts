@@ -220,3 +220,41 @@ for (const [name, racks, order, datastore] of cases.slice(0, 3)) {
     },
   );
 }
+
+for (const [racks, datastore] of [[1, "a file"], [2, "Redis"]] as const) {
+  const name =
+    `an upgrade from e9b09821 moves the undeclared keys of scripts to their owners: ${racks} racks, with ${datastore}`;
+  testWithRelease("e9b09821", datastore === "Redis" ? ["redis-server"] : [], name, async (release) => {
+    await using stack = new AsyncDisposableStack();
+    const locations = await Promise.all(Array.from({ length: 2 * racks }, async (_, i): Promise<ProcessLocation> => ({
+      datacenter: "dc1",
+      rack: `r${i >> 1}`,
+      tokens: [i % 2 * 2 ** 31],
+      ...datastore === "Redis" ? { redisPort: stack.use(await startRedis()).port } : { isDurable: true },
+    })));
+    const cluster = stack.use(await ProcessCluster.start(locations, QUORUM, release));
+    const queues = Array.from({ length: 20 }, (_, i) => i * 7919);
+    const assertAll = async (expected: number, commandOf: (queue: number) => Args) => {
+      await untilHealthy(cluster, racks > 1);
+      using client = await cluster.connect(0);
+      assertEquals(
+        (await client.pipeline(queues.map(commandOf))).map(({ text }) => text),
+        queues.map(() => String(expected)),
+      );
+    };
+    const script = "local queue = KEYS[1] .. ARGV[1] return redis.call('RPUSH', queue, 'job')";
+    const push = (queue: number) => ["EVAL", script, 1, "jobs", queue];
+    await assertAll(1, push);
+    for (const index of cluster.nodes.keys()) {
+      await cluster.stop(index);
+      await cluster.restart(index);
+      await assertAll(index + 2, push);
+    }
+    using client = await cluster.connect(0);
+    const keys = queues.map((queue) => `jobs${queue}`);
+    await until("the owners have the keys", async () => (await client.call("EXISTS", ...keys)).text === "20");
+    await assertAll(2 * racks + 2, push);
+    await assertAll(2 * racks + 2, (queue) => ["LLEN", `jobs${queue}`]);
+    assertEquals((await client.call("DBSIZE")).text, "20");
+  });
+}

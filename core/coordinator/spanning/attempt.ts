@@ -2,6 +2,7 @@
  * One attempt of a request whose keys are in several ranges (docs/internals/transactions.md):
  *
  *     lock       the ranges in their order, and read what the commands depend on
+ *     try        to lock the further keys that a script meets, as often as it takes
  *     prepare    the other ranges that write; those that only read run their commands and are done
  *     commit     the first range that writes. That decides
  *     finish     the prepared ranges
@@ -17,17 +18,23 @@ import {
   type KeyName,
   StepKind,
 } from "../../effects/effect.ts";
+import { ANY_KEY } from "../../effects/replica_datastore.ts";
 import { Answer, answerOf, STEP_BYTES_MAX, stepCommand } from "../../replication/transactions/steps.ts";
 import { Failure, FailureKind, Reply, ReplyKind } from "../../reply.ts";
 import type { ByRange, Decision, Program } from "../../spanning.ts";
 import type { Ranges, SpanParts, StepReply } from "./ranges.ts";
+
+/** Limits for the keys that a request uses without naming them, and for the round trips in which it finds them. */
+const KEYS_MAX = 100_000;
+const ROUNDS_MAX = 500;
 
 /** What a client watches in one range. */
 export type RangeWatch = Pick<ClientCommand, "awaited"> & { readonly watched: NonNullable<ClientCommand["watched"]> };
 
 /** The attempt has changed nothing, and another one may succeed. `failure` is for the client if time is up. */
 export class Restart {
-  constructor(readonly failure: Failure) {}
+  /** `keys`: those that the request has met without naming them. */
+  constructor(readonly failure: Failure, readonly keys: readonly KeyName[]) {}
 }
 type Outcome = Reply | Failure | Restart;
 
@@ -56,6 +63,8 @@ export class Attempt {
   #unlocked: [range: number, keys: KeyName[]][] = [];
   /** The ranges that may have its locks or its record, and their tickets. */
   readonly #tickets = new Map<number, EntryId | undefined>();
+  readonly #readBytes = new Map<number, number>();
+  #met: readonly KeyName[] = [];
 
   constructor(parts: SpanParts, ranges: Ranges, level: Consistency, watches: ByRange<RangeWatch>) {
     this.#parts = parts;
@@ -65,14 +74,19 @@ export class Attempt {
     this.#transaction = Array.from({ length: 3 }, () => parts.random.below(2 ** 32).toString(36)).join(".");
   }
 
-  async run({ keys, reads, decide }: Program): Promise<Outcome> {
+  /** `met`: the `Restart.keys` of the attempt before. */
+  async run({ keys, reads, decide }: Program, met: readonly KeyName[]): Promise<Outcome> {
     const watched = [...this.#watches.values()].flatMap(({ watched }) => watched.keys);
-    const byRange = Map.groupBy([...keys, ...watched], ({ key }) => this.#ranges.rangeOf(key));
-    this.#unlocked = [...byRange].sort(([a], [b]) => a - b);
+    this.#met = met;
+    this.#unlocked = [...this.#byRange([...keys, ...watched, ...met])].sort(([a], [b]) => a - b);
     try {
-      const decision = decide(reads.size === 0 ? new Map() : await this.#lock(reads));
-      if (decision instanceof Failure) throw new Ended(decision);
-      return await this.#decide(decision);
+      let next = decide(reads.size === 0 ? new Map() : await this.#lock(reads));
+      for (let round = 0; "decide" in next; round++) {
+        if (round === ROUNDS_MAX) throw new Ended(tooMany);
+        next = next.decide(await this.#lockFurther(next));
+      }
+      if (next instanceof Failure) throw new Ended(next);
+      return await this.#decide(next);
     } catch (error) {
       for (const range of this.#tickets.keys()) void this.#run(range, StepKind.Abort, this.#safeLevel);
       if (error instanceof Ended) return error.outcome;
@@ -85,17 +99,38 @@ export class Attempt {
     return this.#level === Consistency.One ? Consistency.Quorum : this.#level;
   }
 
+  #byRange(keys: readonly KeyName[]): ReadonlyMap<number, KeyName[]> {
+    const { ranges, rangeOf } = this.#ranges;
+    return keys.includes(ANY_KEY)
+      ? new Map(ranges.map((range) => [range, [ANY_KEY]]))
+      : Map.groupBy(keys, ({ key }) => rangeOf(key));
+  }
   /** Returns the replies to the reads. */
   async #lock(reads?: ByRange<ClientCommand>): Promise<ByRange<Uint8Array>> {
     const replies = new Map<number, Uint8Array>();
     for (const [range, keys] of this.#unlocked.splice(0)) {
-      // The next step at this range shows whether this primary was the right one.
-      const locked = await this.#run(range, StepKind.Lock, Consistency.One, { commands: reads?.get(range), keys });
-      const { reply, entry } = this.#check(locked);
-      this.#tickets.set(range, entry);
-      replies.set(range, reply);
+      replies.set(range, await this.#lockRange(range, StepKind.Lock, { commands: reads?.get(range), keys }));
     }
     return replies;
+  }
+  /** These keys are out of order. If one is locked, the next attempt waits for them together with the first ones. */
+  async #lockFurther({ keys, reads }: Program): Promise<ByRange<Uint8Array>> {
+    await this.#lock();
+    this.#met = [...new Map(this.#met.concat(keys).map((name) => [`${name.database} ${name.key}`, name])).values()];
+    if (this.#met.length > KEYS_MAX) throw new Ended(tooMany);
+    const replies = new Map<number, Uint8Array>();
+    await all([...this.#byRange(keys)].map(async ([range, keys]) => {
+      replies.set(range, await this.#lockRange(range, StepKind.TryLock, { commands: reads.get(range), keys }));
+    }));
+    return replies;
+  }
+  async #lockRange(range: number, kind: StepKind, parts: StepParts): Promise<Uint8Array> {
+    // The next step at this range shows whether this primary was the right one.
+    const { reply, entry } = this.#check(await this.#run(range, kind, Consistency.One, parts));
+    this.#tickets.set(range, entry);
+    this.#readBytes.set(range, (this.#readBytes.get(range) ?? 0) + reply.length);
+    if (this.#readBytes.get(range)! > STEP_BYTES_MAX) throw new Ended(tooLarge);
+    return reply;
   }
 
   // ---- The decision
@@ -170,11 +205,13 @@ export class Attempt {
   /** Takes the outcome of a step that changes no keys if it fails. Ends the attempt unless it has succeeded. */
   #check(outcome: StepReply | Failure): StepReply {
     if (outcome instanceof Failure) {
-      throw new Ended(outcome.kind === FailureKind.NotConnected ? new Restart(notDone(outcome)) : notDone(outcome));
+      throw new Ended(
+        outcome.kind === FailureKind.NotConnected ? new Restart(notDone(outcome), this.#met) : notDone(outcome),
+      );
     }
     const { reply } = outcome;
     const answer = answerOf(reply);
-    if (answer === Answer.Absent) throw new Ended(new Restart(contended));
+    if (answer === Answer.Absent) throw new Ended(new Restart(contended, this.#met));
     if (answer === Answer.TooLarge) throw new Ended(tooLarge);
     if (answer === Answer.Changed) throw new Ended(Reply.of([...this.#watches.values()][0]!.watched.changedReply));
     if (this.#parts.protocol.isError(reply, 0, reply.length)) throw new Ended(Reply.of(reply, ReplyKind.Error));
@@ -204,6 +241,14 @@ const tooLarge = new Failure(
   "Dynomite",
   `The request needs more than ${STEP_BYTES_MAX / 2 ** 20} MB from one node, or for one, because its keys are on ` +
     "several; a common hash tag keeps them together (option hash_tag)",
+  undefined,
+  false,
+);
+const tooMany = new Failure(
+  FailureKind.Overloaded,
+  "Dynomite",
+  `The request uses more than ${KEYS_MAX} keys that it doesn't name, or more than ${ROUNDS_MAX} that each follow from ` +
+    "the one before; a common hash tag keeps them together (option hash_tag)",
   undefined,
   false,
 );

@@ -51,6 +51,12 @@ export class Ranges implements SpanContext {
   get refusal(): Failure | undefined {
     return this.#cluster.logs.length === 0 ? differentOwners : findLockRefusal(this.#parts.router);
   }
+  get ranges(): readonly number[] {
+    return this.#cluster.logs;
+  }
+  get hasOneKeyspace(): boolean {
+    return this.#cluster.keyspace === "whole";
+  }
   has(range: number): boolean {
     return this.#cluster.logs.includes(range);
   }

@@ -34,6 +34,7 @@ async function runAttempts(
 ): Promise<Reply | Failure> {
   const { clock, random, protocol } = parts;
   const deadline = clock.now() + parts.limitMs();
+  let met: Restart["keys"] = [];
   for (let pauseMs = 1;; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
     const ranges = new Ranges(parts);
     const { refusal } = ranges;
@@ -41,11 +42,12 @@ async function runAttempts(
     // The next log of a range doesn't know what has changed since the WATCH.
     for (const [range, { watched }] of watches) if (!ranges.has(range)) return Reply.of(watched.changedReply);
     const program = protocol.spanning!.programOf(request, ranges);
-    const outcome = program instanceof Failure
+    const outcome: Reply | Failure | Restart = program instanceof Failure
       ? program
-      : await new Attempt(parts, ranges, level, watches).run(program);
+      : await new Attempt(parts, ranges, level, watches).run(program, met);
     if (!(outcome instanceof Restart)) return outcome;
     if (clock.now() >= deadline) return outcome.failure;
+    met = outcome.keys;
     parts.stats.spanning_restarts++;
     await sleep(random.next() * pauseMs, clock);
   }

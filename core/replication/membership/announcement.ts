@@ -30,6 +30,21 @@ export const Stage = {
 } as const;
 export type Stage = typeof Stage[keyof typeof Stage];
 
+/** How far a node is towards one keyspace for scripts (keyspace.ts). */
+export const KeyspaceStage = {
+  /** Its clients' scripts can make private copies. */
+  Private: 0,
+  /** Only those that are in flight can. */
+  Draining: 1,
+  /** None of these is in flight. */
+  Closed: 2,
+  /** It has no private copies. */
+  Moved: 3,
+  /** No member has any. */
+  Whole: 4,
+} as const;
+export type KeyspaceStage = typeof KeyspaceStage[keyof typeof KeyspaceStage];
+
 /** The next mode, and what it takes to get there. */
 export interface Plan {
   readonly mode: Mode;
@@ -125,6 +140,8 @@ export interface Announcement {
   readonly isSpanning?: boolean | undefined;
   /** It knows of such a node in its datacenter, and sends all reads to the primaries. */
   readonly readsAtPrimaries?: boolean | undefined;
+  /** Undefined in earlier versions. */
+  readonly keyspace?: KeyspaceStage | undefined;
 }
 
 const ring = recurring(
@@ -195,6 +212,7 @@ const written = struct<WrittenAnnouncement>({
   canLock: added(flag),
   isSpanning: added(flag),
   readsAtPrimaries: added(flag),
+  keyspace: added(choice<KeyspaceStage>(KeyspaceStage.Whole)),
 });
 
 export const announcement: Codec<Announcement> = converted<Announcement, WrittenAnnouncement>(

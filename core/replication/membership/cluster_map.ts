@@ -39,6 +39,8 @@ export interface Agreement {
   readonly frozen?: { readonly ballot: number; readonly change: number; readonly logs: readonly LogEnd[] } | undefined;
   /** The datastore may have keys that belong to other nodes now. */
   readonly hasStrays: boolean;
+  /** See keyspace.ts. */
+  readonly hasOneKeyspace?: boolean | undefined;
 }
 
 export interface ClusterMap {
@@ -77,6 +79,7 @@ const agreement = object({
   }),
   frozen: optional(object({ ballot: number(), change: number(), logs: array(logEnd) })),
   hasStrays: boolean(),
+  hasOneKeyspace: optional(boolean()),
 });
 const schema: GenericSchema<ClusterMap> = object({
   format: literal(1),

@@ -4,7 +4,7 @@
  */
 import { hasCopy } from "../../ring/replica_set.ts";
 import type { LogDatastore } from "../../effects/replica_datastore.ts";
-import type { Place, Topology } from "../../ring/topology.ts";
+import type { Place, Topology, TopologyNode } from "../../ring/topology.ts";
 import type { Clock } from "../../system/clock.ts";
 import type { Logger } from "../../system/logger.ts";
 import type { Random } from "../../system/random.ts";
@@ -14,7 +14,7 @@ import { type LogPeers, SILENCE_MS_MAX } from "../cluster/log_peers.ts";
 import { nextEpoch, REPLICAS_MAX } from "../epochs.ts";
 import { ProtocolLevel } from "../messages/protocol_level.ts";
 import { warnOfLeaderless } from "../reports/log_reports.ts";
-import { type Announcement, type Call, type LogEnd, type Plan, Stage } from "./announcement.ts";
+import { type Announcement, type Call, KeyspaceStage, type LogEnd, type Plan, Stage } from "./announcement.ts";
 import type { Agreement } from "./cluster_map.ts";
 import {
   findAwaited,
@@ -25,6 +25,7 @@ import {
   planStart,
   provisionalRing,
 } from "./first_mode.ts";
+import { Keyspace, type KeyspaceParts } from "./keyspace.ts";
 import type { MapKeeper } from "./map_keeper.ts";
 import {
   changeId,
@@ -80,13 +81,13 @@ export type DataStatus =
   >
   & { readonly isComplete: boolean };
 
-export interface ModeParts {
+export interface ModeParts extends Omit<KeyspaceParts, "onMoved"> {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly random: Random;
   readonly peers: LogPeers;
   readonly map: MapKeeper;
-  readonly datastore: Pick<LogDatastore, "inspect" | "mapStore"> | undefined;
+  readonly datastore: Pick<LogDatastore, "inspect" | "mapStore" | "canLock"> | undefined;
   status(): DataStatus;
   isLeaving(): boolean;
   /** Another node has a connection to this one. */
@@ -138,6 +139,7 @@ export class ModeKeeper {
   /** The datastore may have keys that belong to other nodes now. */
   hasStrays = false;
   readonly ownKeys: OwnKeys;
+  readonly #keyspace: Keyspace;
   readonly #options: ModeOptions;
   readonly #parts: ModeParts;
   #state: ChangeState;
@@ -164,6 +166,11 @@ export class ModeKeeper {
     this.wishes = new Wishes(listed, parts.peers);
     this.topology = listed;
     this.ownKeys = new OwnKeys(parts.datastore, parts.clock, parts.update);
+    const onMoved = (count: number) => {
+      this.hasStrays ||= count > 0;
+      parts.update();
+    };
+    this.#keyspace = new Keyspace({ ...parts, onMoved });
     this.#state = entering(NO_MODE, { promised: nextEpoch(0, options.startedAt, 0), isSure: false });
   }
   start(): void {
@@ -204,6 +211,42 @@ export class ModeKeeper {
     });
   }
 
+  // ---- One keyspace for scripts
+  /** See ClusterView. */
+  get keyspace(): "private" | "coming" | "whole" {
+    const { stage } = this.#keyspace;
+    if (stage !== KeyspaceStage.Private) return stage === KeyspaceStage.Whole ? "whole" : "coming";
+    if (this.mode.number > 0 || !this.movesKeys || this.ownKeys.existedFirst) return "private";
+    // A new cluster is about to be founded.
+    const said = this.#otherMembers.map((node) => this.#parts.peers.presentAnnouncementOf(node)?.membership);
+    return this.#canAllLock && said.every((node) => node?.movesKeys && !node.isElder) ? "coming" : "private";
+  }
+  /** What it waits for while it is "coming". */
+  get keyspaceObstacle(): string {
+    const { problem } = this.#keyspace;
+    const absent = this.#otherMembers.find((node) => this.#parts.peers.presentAnnouncementOf(node) === undefined);
+    return absent ? `${addressOf(absent)} is down` : problem ?? "they aren't done yet";
+  }
+  get #otherMembers(): readonly TopologyNode[] {
+    return this.topology.voters.filter(({ index }) => index > 0);
+  }
+  /** A member that this node has never heard has its version if the mode has an origin. */
+  get #canAllLock(): boolean {
+    const { peers, datastore } = this.#parts;
+    return datastore?.canLock === true &&
+      this.#otherMembers.every((node) => peers.announcementOf(node)?.canLock ?? !peers.announcementOf(node));
+  }
+  #updateKeyspace(): void {
+    const { mode, hasStrays } = this;
+    if (!isAgreed(mode)) return this.#keyspace.reset(false);
+    if (this.#keyspace.stage === KeyspaceStage.Whole) return;
+    const others = this.#otherMembers.map((node) => {
+      const said = this.#parts.peers.presentAnnouncementOf(node);
+      return said && (said.mode.origin === mode.origin ? said.keyspace : KeyspaceStage.Private);
+    });
+    this.#keyspace.update({ isPossible: mode.origin !== 0 && this.#canAllLock, others, hasStrays });
+  }
+
   // ---- What this node says
   get announcement(): Announcement {
     const { peers, map, status, isLeaving } = this.#parts;
@@ -233,6 +276,7 @@ export class ModeKeeper {
       ready: changeAt(Stage.Ready),
       level: ProtocolLevel.Current,
       cluster: map.cluster,
+      keyspace: this.#keyspace.stage,
       status: {
         isLeaving: isLeaving(),
         hasOwnKeys: this.ownKeys.exist,
@@ -377,6 +421,7 @@ export class ModeKeeper {
     if (latest) this.#become(adopt(this.#state, latest, clock.now()));
     // Each step makes the node's part or its ballot advance, so the loop ends.
     while (this.#first !== undefined && !this.wishes.isDisplaced) {
+      this.#updateKeyspace();
       const next = advance(this.#state, this.#view());
       if (next === this.#state) break;
       this.#become(next);
@@ -394,6 +439,7 @@ export class ModeKeeper {
     if (stored === undefined) return;
     this.hasStrays = stored.hasStrays;
     if (compareModes(stored.mode, mode) < 0 && stored.frozen?.change !== changeId(mode)) return;
+    this.#keyspace.reset(stored.hasOneKeyspace === true);
     const isSure = stored.vote.isSure && datastore!.mapStore!.isDurable;
     const promised = isSure ? stored.vote.promised : Math.max(stored.vote.promised, vote.promised);
     const state = { ...entering(stored.mode, vote), vote: { ...stored.vote, promised, isSure } };
@@ -443,13 +489,14 @@ export class ModeKeeper {
     const [stored, { mode, vote, part }, { topology, hasStrays }] = [this.#stored, this.#state, this];
     const frozen = part.name === "frozen" ? part : undefined;
     if (stored === undefined || this.#isStoring) return;
+    const hasOneKeyspace = this.#keyspace.stage === KeyspaceStage.Whole;
     const isSame = stored.mode === mode && stored.vote === vote && stored.frozen === frozen &&
-      stored.hasStrays === hasStrays && this.#storedTopology === topology;
+      stored.hasStrays === hasStrays && stored.hasOneKeyspace === hasOneKeyspace && this.#storedTopology === topology;
     if (isSame) return;
     this.#isStoring = true;
     // A stored mode says that the logs have begun, and a frozen node that its data has all their entries.
     if (stored.mode.number !== mode.number || stored.frozen !== frozen) await drain();
-    const agreement = { mode, vote, frozen, hasStrays };
+    const agreement = { mode, vote, frozen, hasStrays, hasOneKeyspace };
     const isLeaderless = mode.ring.length === 0 && (mode.number > 0 || this.#parts.peers.hasOutsider);
     const isStored = await (
       isAgreed(mode) ? map.useRing(topology.voters, agreement) : !isLeaderless || map.useRing([], undefined)

@@ -21,6 +21,7 @@ import { identityOf } from "../cluster/locations.ts";
 import { canShareLogs, findUnchanged, logIdOf } from "../cluster/log_replica_sets.ts";
 import type { Plan } from "./announcement.ts";
 import { isQuorum } from "./ballots.ts";
+import { hasToMove } from "./keyspace.ts";
 import {
   changeId,
   includesPlace,
@@ -60,6 +61,9 @@ export function planNext(survey: Survey): Plan | Obstacle | undefined {
     const isCopying = receivers.some((node) => said(topology.nodes[node]!)?.status?.isComplete === false);
     return isCopying ? undefined : planOf(survey, modeWith(mode, mode.next));
   }
+  // A move would leave them behind.
+  const holder = members.find((node) => hasToMove(said(node)?.keyspace, said(topology.local)?.keyspace));
+  if (holder !== undefined) return new Obstacle(holder, "is moving the keys that it doesn't own to their owners");
   const joining = wish.owners.filter((node) => !includesPlace(members, node));
   for (const node of joining) {
     const status = said(node)?.status;

@@ -7,6 +7,11 @@
  *   those starves.
  */
 import { assert } from "../../lib/assert.ts";
+import { ANY_KEY } from "../../effects/replica_datastore.ts";
+import { nameOf } from "../log/entry_log.ts";
+
+/** The name of the lock for all keys. */
+export const ALL = nameOf(ANY_KEY.database, ANY_KEY.key);
 
 /** Names of keys (`nameOf`); undefined for any key. */
 export type Names = readonly string[] | undefined;
@@ -33,10 +38,10 @@ export class KeyLocks<Holder, W extends Waiter> {
   }
 
   /** A holder of one of these keys. */
-  findHolder(names: Names): Holder | undefined {
-    for (const name of names ?? this.#holders.keys()) {
-      const holder = this.#holders.get(name);
-      if (holder !== undefined) return holder;
+  findHolder(names: Names, except?: Holder): Holder | undefined {
+    for (const name of names === undefined || names.includes(ALL) ? this.#holders.keys() : names) {
+      const holder = this.#holders.get(name) ?? this.#holders.get(ALL);
+      if (holder !== undefined && holder !== except) return holder;
     }
     return undefined;
   }
@@ -52,12 +57,13 @@ export class KeyLocks<Holder, W extends Waiter> {
 
   mustWait({ from, names, takesLocks }: Waiter): boolean {
     if (this.#queued.has(from) || this.findHolder(names) !== undefined) return true;
-    return takesLocks && (this.#awaitsAll || names!.some((name) => this.#awaited.has(name)));
+    return takesLocks &&
+      (this.#awaitsAll || names!.some((name) => name === ALL ? this.#waiting.length > 0 : this.#awaited.has(name)));
   }
   add(waiter: W): void {
     this.#waiting.push(waiter);
     if (!waiter.takesLocks) this.#queued.add(waiter.from);
-    if (waiter.names === undefined) this.#awaitsAll = true;
+    if (waiter.names === undefined || waiter.names.includes(ALL)) this.#awaitsAll = true;
     else for (const name of waiter.names) this.#awaited.add(name);
   }
   /** Removes all requests. Those that still have to wait are added again, in the same order. */

@@ -9,7 +9,14 @@
  * - Time only takes locks that have no record. The transaction then can't commit, and begins again.
  */
 import { assert } from "../../lib/assert.ts";
-import { type ClientCommand, CommandKind, EffectKind, type KeyName, StepKind } from "../../effects/effect.ts";
+import {
+  type ClientCommand,
+  CommandKind,
+  EffectKind,
+  type KeyName,
+  type Step,
+  StepKind,
+} from "../../effects/effect.ts";
 import { EffectList } from "../../effects/effect_list.ts";
 import { LOCKS_DATABASE, recordsOf } from "../../effects/locks.ts";
 import { type Reply, ReplyKind } from "../../reply.ts";
@@ -19,7 +26,7 @@ import type { LogRequest, Outcome } from "../messages/messages.ts";
 import { Reading } from "../replica/local_reads.ts";
 import type { SharedReplica } from "../replica/shared.ts";
 import { keepRequest } from "../requests/batched_request.ts";
-import { KeyLocks, type Names, type Waiter } from "./key_locks.ts";
+import { ALL, KeyLocks, type Names, type Waiter } from "./key_locks.ts";
 import { commandsOf, type Part, type PartRecord, type PartState, readRecord, writeRecord } from "./part.ts";
 import { recover, type RunStep } from "./recovery.ts";
 import { Answer, replyOf, STEP_BYTES_MAX } from "./steps.ts";
@@ -35,8 +42,8 @@ export interface StepRunner {
   /** Replies with a position of the log, and logs nothing. */
   replyAt(from: number, request: LogRequest, position: number, reply: Uint8Array): void;
   failed(from: number, request: LogRequest, outcome?: Outcome): void;
-  /** These keys are no longer locked. */
-  released(names: ReadonlySet<string>): void;
+  /** These keys are no longer locked; undefined for all. */
+  released(names: ReadonlySet<string> | undefined): void;
 }
 
 interface WaitingRequest extends Waiter {
@@ -128,7 +135,7 @@ export class Participant {
   }
   #unlock({ names }: Part): void {
     this.#locks.release(names);
-    this.#primary.released(names);
+    this.#primary.released(names.has(ALL) ? undefined : names);
     names.clear();
     this.#changed();
   }
@@ -147,6 +154,7 @@ export class Participant {
   holds(from: number, request: LogRequest): boolean {
     const takesLocks = this.#takesLocks(request.command);
     const { step } = request.command;
+    if (this.#phase === "serving" && step?.kind === StepKind.TryLock) this.#tryLock(from, step);
     // The other steps are those of a holder.
     if (this.#phase === "serving" && !takesLocks && step !== undefined && step.kind !== StepKind.Wake) return false;
     return this.#holds({ from, request, takesLocks, names: this.#namesOf(request.command) });
@@ -163,8 +171,15 @@ export class Participant {
     }
     return false;
   }
+  #tryLock(from: number, { transaction, ticket, keys }: Step): void {
+    const part = this.#parts.get(transaction);
+    const names = namesOf(keys);
+    const isOpen = part === undefined ? ticket === undefined : part.state.type === "locked";
+    if (!isOpen || this.#locks.findHolder(names, part) !== undefined) return;
+    this.#lock(part ?? this.#add(transaction, { type: "locked", from, ticket: undefined }), names);
+  }
   #takesLocks({ step }: ClientCommand): boolean {
-    return step !== undefined && step.keys.length > 0 &&
+    return step !== undefined && step.kind !== StepKind.TryLock && step.keys.length > 0 &&
       !this.#parts.has(step.transaction);
   }
   #namesOf(command: ClientCommand): Names {
@@ -271,9 +286,10 @@ export class Participant {
   }
   /** Returns undefined if the transaction has had its keys since it locked them. */
   #confirmLocks(part: Part | undefined, { step, watched, awaited }: ClientCommand): Answer | undefined {
-    const { ticket } = step!;
+    const { ticket, kind, keys } = step!;
     const { log, node } = this.#replica;
     if (part?.state.type !== "locked") return Answer.Absent;
+    if (kind === StepKind.TryLock && !namesOf(keys).every((name) => part.names.has(name))) return Answer.Absent;
     const { epoch } = log.epoch;
     if (ticket !== undefined && (ticket.epoch !== epoch || ticket.position !== part.state.ticket)) return Answer.Absent;
     if (watched !== undefined && log.hasWatchedChanged(watched, awaited.length > 0)) {

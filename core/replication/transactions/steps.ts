@@ -33,7 +33,7 @@ export function stepCommand(
 ): ClientCommand {
   const kind = step.kind === StepKind.Wake
     ? CommandKind.Block
-    : step.kind === StepKind.Lock
+    : step.kind === StepKind.Lock || step.kind === StepKind.TryLock
     ? CommandKind.Lock
     : CommandKind.Step;
   return { ...commands, kind, step: { keys: [], ticket: undefined, ranges: [], ...step } };

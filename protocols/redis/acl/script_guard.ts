@@ -10,7 +10,7 @@ import { type Request, Routing } from "../../../core/request.ts";
 import { buildRequest } from "../wire/build_request.ts";
 import type { KeySpec } from "../commands/command_metadata.ts";
 import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
-import type { Scripts } from "../effects/scripts.ts";
+import type { Script, Scripts } from "../effects/scripts.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
 import { GUARD } from "./guard_runtime.ts";
 import { accessesOf, isFullyDescribed } from "./key_accesses.ts";
@@ -22,6 +22,18 @@ import type { User } from "./user.ts";
 export const UNKNOWN_HASH = "0".repeat(40);
 /** Scripts of which errors can name the hash that the client knows. */
 const HASHES_MAX = 1_000;
+
+/** Comments before and behind the code that the client has sent. */
+const OWN_START = "--[[own code]] ";
+const OWN_END = "--[[end of own code]]";
+
+/** Where a script has the client's code: without a first line such as `#!lua`, and without what a guard adds. */
+export function findOwnCode(text: string): { readonly start: number; readonly end: number } {
+  const marked = text.lastIndexOf(OWN_START);
+  const start = marked >= 0 ? marked + OWN_START.length : text.startsWith("#!") ? text.indexOf("\n") + 1 : 0;
+  const end = text.indexOf(OWN_END, start);
+  return { start, end: end < 0 ? text.length : end };
+}
 
 /** Code that is put in front of the scripts of a user, for as long as its rights stay as they are. */
 interface Guard {
@@ -82,12 +94,16 @@ export class ScriptGuard {
     guarded.keyArg = guarded.command === command ? 0 : request.keyArg;
     return guarded;
   }
-  /** The library, and a call of the function. */
-  #function(request: Request, user: User): Uint8Array {
+  /** The library of FCALL's function, if this node knows it. */
+  findLibrary(request: Request): Script | undefined {
     if (this.#scripts.findFunction(request) === undefined) {
       for (const code of this.libraries?.() ?? []) this.#scripts.addLibrary(code);
     }
-    const library = this.#scripts.findFunction(request);
+    return this.#scripts.findFunction(request);
+  }
+  /** The library, and a call of the function. */
+  #function(request: Request, user: User): Uint8Array {
+    const library = this.findLibrary(request);
     if (library === undefined) {
       return encode(
         "return {err='ERR Function not found, or this node does not know its code: load the library again'}",
@@ -101,9 +117,9 @@ export class ScriptGuard {
           "local functions={} function redis.register_function(name,callback) if type(name)=='table' then " +
             "name,callback=name.function_name,name.callback end functions[string.lower(name)]=callback end ",
         ),
-        encode("(function(...) "),
+        encode(`(function(...) ${OWN_START}`),
         library.text.subarray(start),
-        encode(`\nend)() return functions[string.lower(${name})](KEYS,ARGV)`),
+        encode(`\n${OWN_END}end)() return functions[string.lower(${name})](KEYS,ARGV)`),
       ),
       user,
     );
@@ -132,7 +148,7 @@ export class ScriptGuard {
       SPECS: writeSpecs(rows),
       SELECTORS: `{${selectors.map((selector) => writeSelector(selector, rows)).join(",")}}`,
     };
-    return encode(GUARD.replace(/\b(?:KNOWN|CONTAINERS|SPECS|SELECTORS)\b/g, (name) => parts[name]!));
+    return encode(GUARD.replace(/\b(?:KNOWN|CONTAINERS|SPECS|SELECTORS)\b/g, (name) => parts[name]!) + OWN_START);
   }
 
   #remember(code: Uint8Array, hash: string): void {

@@ -28,6 +28,7 @@ export function findKeys(request: Request, keys: KeyList): void {
     const last = metadata.keys.last < 0 ? request.argCount + metadata.keys.last : metadata.keys.last;
     for (let arg = metadata.keys.first; arg <= last && arg < request.argCount; arg += metadata.keys.step) keys.add(arg);
   }
+  keys.hasScript = request.command.scripts === "run";
   keys.complete = !hasKeyPattern(request) && !(isLearned && keys.count === 0);
 }
 
@@ -70,6 +71,7 @@ export class TransactionKeys {
     findKeys(this.#request, found);
     for (let i = 0; i < found.count; i++) keys.add(arg + 1 + found.args[i]!);
     if (!found.complete) keys.complete = false;
+    if (found.hasScript) keys.hasScript = true;
   }
 }
 
@@ -108,10 +110,10 @@ export function findKeysOf(spec: KeySpec, request: Request, keys: KeyList): void
 /**
  * True for SORT with a pattern after BY or GET: it reads keys that aren't arguments. `BY nosort` and `GET #` read none.
  */
-function hasKeyPattern(request: Request): boolean {
+export function hasKeyPattern(request: Request): boolean {
   const { name } = request.command;
   if (name !== "sort" && name !== "sort_ro") return false;
-  return sortArguments(request).hasPattern;
+  return sortArguments(request).patterns.length > 0;
 }
 
 /**
@@ -126,14 +128,14 @@ function findKeyword(request: Request, keyword: string, from: number): number {
   return -1;
 }
 
-/** `store` is the index of SORT's destination, or 0. If STORE is repeated, Redis uses the last one. */
-function sortArguments(request: Request): { store: number; hasPattern: boolean } {
-  const found = { store: 0, hasPattern: false };
+/** The indexes of SORT's patterns, and of its destination or 0. If STORE is repeated, Redis uses the last one. */
+export function sortArguments(request: Request): { store: number; patterns: number[] } {
+  const found = { store: 0, patterns: [] as number[] };
   for (let arg = 2; arg + 1 < request.argCount; arg++) {
     if (request.isWord(arg, "limit")) arg += 2;
     else if (request.isWord(arg, "store")) found.store = ++arg;
     else if (request.isWord(arg, "by") || request.isWord(arg, "get")) {
-      found.hasPattern = request.arg(++arg).includes(STAR) || found.hasPattern;
+      if (request.arg(++arg).includes(STAR)) found.patterns.push(arg);
     }
   }
   return found;

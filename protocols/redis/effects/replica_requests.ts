@@ -17,7 +17,7 @@ export function allDatabases(count: number): readonly number[] {
 }
 
 /** The error for a command that affects whole databases, if a replica of `range` can't run it. */
-export function databasesRefusal(request: Request, range: KeyRange): string | undefined {
+export function databasesRefusal(request: Request, range: Pick<KeyRange, "isWhole">): string | undefined {
   const { command: { name }, argCount } = request;
   if (name === "swapdb" && !range.isWhole) {
     return "ERR SWAPDB needs racks whose nodes have equal tokens (option replication)";

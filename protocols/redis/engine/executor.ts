@@ -65,12 +65,21 @@ export interface WriteObserver {
   changedAll(): void;
 }
 
+/** For scripts that run on copies of their keys (spanning/scratch.ts). */
+export interface ScriptHooks {
+  /** Sees each command of a script, borrowed. Returns true if it has written the reply. */
+  answers(command: Request, out: ReusableValueWriter): boolean;
+  /** The seed of `math.random` for the script that begins. */
+  nextSeed(): number;
+}
+
 /** Runs Redis requests: calls the handler of the command, and turns a `CommandError` into an error reply. */
 export class RedisExecutor implements Executor {
   /** Called with each message that a script publishes, and with keyspace notifications, as a borrowed request. */
   onMessage: ((message: Request) => void) | undefined;
   /** Called with each command of a script, borrowed. */
   onScriptCommand: ((request: Request) => void) | undefined;
+  scriptHooks: ScriptHooks | undefined;
   recorder: WriteRecorder | undefined;
   refusesLaterWrites = false;
   observer: WriteObserver | undefined;
@@ -127,6 +136,7 @@ export class RedisExecutor implements Executor {
       timeMax: () => settings.values["lua-time-limit"] || Infinity,
       isMemoryFull: () => engine.eviction.isFull,
       allowsDenied: () => settings.allowsDeniedCommands,
+      nextSeed: () => this.scriptHooks?.nextSeed(),
       logger,
       table,
       execute: (request, out) => this.#executeOfScript(request, out),
@@ -248,11 +258,17 @@ export class RedisExecutor implements Executor {
     this.#executeParts(call, request);
   };
 
+  /** Runs a single command that the recorder doesn't see, also between those of a script. */
+  executeAside(request: Request, out: ReusableValueWriter): void {
+    this.#scriptCall.out = out;
+    this.#execute(this.#scriptCall, request);
+  }
   /** A script has checked that it may call the command. */
   #executeOfScript(request: Request, out: ReusableValueWriter): void {
     const { command } = request;
     const call = this.#scriptCall;
     this.onScriptCommand?.(request);
+    if (this.scriptHooks?.answers(request, out)) return;
     const isChange = command.access === Access.Write || command.publishesTo !== undefined;
     const write = isChange ? this.recorder?.prepare(request) : undefined;
     if (write === undefined) {

@@ -1,53 +1,129 @@
 /**
+ * Decides where a script runs, and in which form:
+ *
+ *     it uses only its declared keys     at their owner, as it is
+ *     it may use others, with a tag      at the owner of the tag, behind a fence (fence.ts)
+ *     it may use any key: it *roams*     at this node, on copies of the keys that it meets (scratch.ts)
+ *
  * Redis knows a script after one EVAL, but here that has reached only one owner. So the node loads a script everywhere
  * when clients call it by its hash, and sends its text until that is done.
  */
-import { decode } from "../../../core/lib/bytes.ts";
+import { decode, decodeLatin1, encode, encodeLatin1 } from "../../../core/lib/bytes.ts";
+import { memoized } from "../../../core/lib/memoized.ts";
+import { Reply } from "../../../core/reply.ts";
 import type { Request } from "../../../core/request.ts";
-import type { ScriptContext } from "../../../core/spanning.ts";
-import { UNKNOWN_HASH } from "../acl/script_guard.ts";
+import type { KeyTags, ScriptContext } from "../../../core/spanning.ts";
+import { type ScriptGuard, UNKNOWN_HASH } from "../acl/script_guard.ts";
 import type { CommandTable } from "../commands/command_table.ts";
 import type { Script, Scripts } from "../effects/scripts.ts";
 import type { RedisSession } from "../session.ts";
+import { numberAt } from "../transaction_codec.ts";
 import { resolvedRequest } from "../wire/build_request.ts";
 import { type Word, wordsOf } from "./commands.ts";
+import { FENCE_ERROR, FENCE_START, fenced } from "./fence.ts";
+import { type Reach, reachOf } from "./script_reach.ts";
 
 /** A script in use is loaded again this often, because owners restart and change. */
 const RELOAD_MS = 10_000;
+const FIRST_KEY = 3;
+const ANY_KEYS: Reach = { doubts: undefined, start: 0 };
+const DECLARED_KEYS: Reach = { doubts: [], start: 0 };
 
 export class KnownScripts {
   readonly #table: CommandTable;
   readonly #scripts: Scripts;
-  readonly #loads = new WeakMap<Script, { readonly at: number; isDone: boolean }>();
+  readonly #guard: ScriptGuard;
+  #loads = new WeakMap<Script, { readonly at: number; isDone: boolean }>();
+  /** The fenced form of a script, and the reverse. */
+  readonly #fenced = new WeakMap<Script, Script>();
+  readonly #originals = new WeakMap<Script, Script>();
+  /** Scripts that their fence has stopped. They roam from then on. */
+  readonly #stopped = new WeakSet<Script>();
+  readonly #reachOf = memoized(({ text }: Script) =>
+    decodeLatin1(text).includes(FENCE_START) ? DECLARED_KEYS : reachOf(text, this.#table)
+  );
 
-  constructor(table: CommandTable, scripts: Scripts) {
+  constructor(table: CommandTable, scripts: Scripts, guard: ScriptGuard) {
     this.#table = table;
     this.#scripts = scripts;
+    this.#guard = guard;
+  }
+
+  /** The script or library that a command runs, if this node knows it. */
+  find(command: Request): Script | undefined {
+    const { name } = command.command;
+    if (name.startsWith("fcall")) return this.#guard.findLibrary(command);
+    return name.startsWith("evalsha") ? this.#scripts.find(command) : this.#scripts.learn(command, 1);
+  }
+  /** Like `find`, without a fence. */
+  findOriginal(command: Request): Script | undefined {
+    const script = this.find(command);
+    return script && (this.#originals.get(script) ?? script);
+  }
+  reachOf(script: Script | undefined): Reach {
+    return script === undefined || this.#stopped.has(script) ? ANY_KEYS : this.#reachOf(script);
+  }
+  /** True for a command that runs a script which roams. */
+  roams(command: Request, tags: KeyTags): boolean {
+    const script = this.find(command);
+    // EVALSHA gets NOSCRIPT.
+    if (script === undefined) return command.command.name.startsWith("fcall") && !hasTag(command, tags);
+    const { doubts } = this.reachOf(script);
+    return doubts === undefined || (doubts.length > 0 && !hasTag(command, tags));
   }
 
   /** See `SpanningCodec.forAnyOwner`. */
-  forAnyOwner(request: Request, session: RedisSession, { clock, sendToAll }: ScriptContext): Request {
+  forAnyOwner(request: Request, session: RedisSession, context: ScriptContext): Request {
     const { name } = request.command;
     const isQueued = session.transaction !== undefined;
-    // The scripts of limited users are always sent as text.
-    if (isQueued ? !session.user.isUnrestricted : session.localOnly) return request;
+    if (session.localOnly && !isQueued) return request;
     if (name === "script|exists") return isQueued ? request : this.#withKnownHashes(request);
-    if (name === "eval_ro" || (name === "eval" && isQueued)) this.#scripts.learn(request, 1);
-    const script = name.startsWith("evalsha") ? this.#scripts.find(request) : undefined;
-    if (script === undefined) return request;
+    // The client may have found that an owner lacks a script.
+    if (name === "script|load") this.#loads = new WeakMap();
+    if (!name.startsWith("eval")) return request;
+    const script = this.find(request);
+    const { tags, hasOneKeyspace } = context;
+    // An owner may have it, but this node can't tell which keys it uses.
+    if (script === undefined) return hasOneKeyspace() ? this.#calling(request, name, UNKNOWN_HASH) : request;
+    const needsFence = this.reachOf(script).doubts?.length && hasOneKeyspace() && hasTag(request, tags);
+    const sent = needsFence ? this.#fence(script, tags) : script;
+    const isByHash = name.startsWith("evalsha");
+    // The scripts of limited users are always sent as text.
+    if (isByHash && session.user.isUnrestricted && this.#isLoaded(sent, context)) {
+      return sent === script ? request : withHash(request, sent.hash);
+    }
+    return sent === script && !isByHash ? request : this.#calling(request, name.replace("sha", ""), sent.text);
+  }
+  #fence(script: Script, tags: KeyTags): Script {
+    const known = this.#fenced.get(script);
+    if (known !== undefined) return known;
+    const text = fenced(script.text, this.#reachOf(script), tags, this.#table);
+    const result = this.#scripts.learn(resolvedRequest(this.#table, ["EVAL", text, "0"]), 1);
+    this.#fenced.set(script, result);
+    this.#originals.set(result, script);
+    return result;
+  }
+  /** Begins to load the script at all owners if that is due. */
+  #isLoaded(script: Script, { clock, sendToAll }: ScriptContext): boolean {
     const last = this.#loads.get(script);
     const now = clock.now();
-    if (last === undefined || now - last.at > RELOAD_MS) {
-      const load = { at: now, isDone: false };
-      this.#loads.set(script, load);
-      sendToAll(resolvedRequest(this.#table, ["SCRIPT", "LOAD", script.text]), () => load.isDone = true);
-    } else if (last.isDone) return request;
-    return this.#inPlaceOf(request, [name.replace("sha", ""), script.text, ...wordsOf(request, 2)]);
+    if (last !== undefined && now - last.at <= RELOAD_MS) return last.isDone;
+    const load = { at: now, isDone: false };
+    this.#loads.set(script, load);
+    const send = ({ text }: Script, onSuccess: () => void) =>
+      sendToAll(resolvedRequest(this.#table, ["SCRIPT", "LOAD", text]), onSuccess);
+    const original = this.#originals.get(script);
+    if (original !== undefined) send(original, () => {});
+    send(script, () => load.isDone = true);
+    return false;
   }
   /** A script over several owners runs at this node, so it doesn't exist if only the datastores have it. */
   #withKnownHashes(request: Request): Request {
     const hashes = wordsOf(request, 2).map((hash) => this.#scripts.has(decode(hash)) ? hash : UNKNOWN_HASH);
     return this.#inPlaceOf(request, ["SCRIPT", "EXISTS", ...hashes]);
+  }
+  #calling(request: Request, name: string, script: Word): Request {
+    return this.#inPlaceOf(request, [name, script, ...wordsOf(request, 2)]);
   }
   #inPlaceOf(request: Request, words: readonly Word[]): Request {
     const other = resolvedRequest(this.#table, words);
@@ -55,4 +131,28 @@ export class KnownScripts {
     other.quiet = request.quiet;
     return other;
   }
+
+  /** See `SpanningCodec.explainError`. */
+  explainError(error: Reply): Reply {
+    const text = decodeLatin1(error.bytes, error.start, error.end);
+    if (text.startsWith("-NOSCRIPT")) this.#loads = new WeakMap();
+    const script = this.#scripts.get(/ script: ([0-9a-f]{40})\b/.exec(text)?.[1] ?? "");
+    const original = script && this.#originals.get(script);
+    if (original === undefined) return error;
+    if (text.startsWith(`-${FENCE_ERROR}`)) this.#stopped.add(original);
+    return Reply.of(encodeLatin1(text.replace(script!.hash, original.hash)), error.kind);
+  }
+}
+
+/** True if one of the keys that a script declares is hashed by a part of its name. */
+function hasTag(command: Request, tags: KeyTags): boolean {
+  const end = Math.min(command.argCount, FIRST_KEY + numberAt(command, FIRST_KEY - 1));
+  for (let arg = FIRST_KEY; arg < end; arg++) if (tags.tagOf(command.arg(arg)) !== undefined) return true;
+  return false;
+}
+
+function withHash(request: Request, hash: string): Request {
+  const other = request.copy();
+  other.bytes.set(encode(hash), other.argStart(1));
+  return other;
 }

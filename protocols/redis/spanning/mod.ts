@@ -1,9 +1,11 @@
 /** Redis' requests whose keys are in several ranges: see SpanningCodec. */
 import { decodeLatin1 } from "../../../core/lib/bytes.ts";
-import { Access, KeyList, type Request } from "../../../core/request.ts";
+import { Access, KeyList, Request, Routing } from "../../../core/request.ts";
 import type { SpanningCodec } from "../../../core/spanning.ts";
+import { hasKeyPattern } from "../commands/multi_key.ts";
 import type { RedisProtocol } from "../mod.ts";
 import type { RedisSession } from "../session.ts";
+import { hasCommand } from "../transaction_codec.ts";
 import { resolvedRequest } from "../wire/build_request.ts";
 import { ReplyFormat } from "../wire/encode.ts";
 import { Batch } from "./commands.ts";
@@ -17,15 +19,27 @@ import { Scratch } from "./scratch.ts";
 export function spanningCodec(protocol: RedisProtocol, createProtocol: () => RedisProtocol): SpanningCodec {
   const { table, effects, blocking } = protocol;
   let scratch: Scratch | undefined;
-  const scripts = new KnownScripts(table, effects.scripts);
+  const scripts = new KnownScripts(table, effects.scripts, protocol.guard);
+  const part = new Request(table.unknown);
   return {
     forAnyOwner: (request, session, context) => scripts.forAnyOwner(request, session as RedisSession, context),
+    explainError: (error) => scripts.explainError(error),
+    roams: (request, tags) =>
+      hasCommand(
+        table,
+        request,
+        part,
+        (command) =>
+          command.command.scripts === "run"
+            ? scripts.roams(command, tags)
+            : command.command.routing === Routing.AllNodes || hasKeyPattern(command),
+      ),
     locks: lockCodec(table, effects, protocol.createRequestParser({ maxRequestBytes: Infinity })),
     programOf: (request, context) =>
       programOf(request, {
         table,
-        scripts: effects.scripts,
-        rangeOf: context.rangeOf,
+        scripts,
+        context,
         runOnCopies: (work) => (scratch ??= new Scratch(createProtocol(), context)).run(work),
       }),
     observerOf(request) {

@@ -5,27 +5,40 @@
  *     a rule (rules.ts)                     a few reads, then a few commands
  *     any other command, and a script       runs on copies of its keys (scratch.ts)
  *
- * A command that shares a key with one of the last kind runs on the copies, too. So both groups have keys of their own,
+ * A command that may share a key with one of the last kind runs on the copies, too. So both groups have keys of their own,
  * and their order doesn't matter.
  */
 import type { KeyName } from "../../../core/effects/effect.ts";
-import { ByteWriter, decodeLatin1, encodeLatin1 } from "../../../core/lib/bytes.ts";
-import { Failure, FailureKind, type Reply, ReplyKind } from "../../../core/reply.ts";
-import { Access, type Request } from "../../../core/request.ts";
-import type { Program, SpanContext } from "../../../core/spanning.ts";
+import { ByteWriter, decodeLatin1 } from "../../../core/lib/bytes.ts";
+import { Failure, failureFrom, FailureKind, type Reply, ReplyKind } from "../../../core/reply.ts";
+import { Access, type Request, Routing } from "../../../core/request.ts";
+import type { Decision, Program, SpanContext } from "../../../core/spanning.ts";
 import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
-import type { Scripts } from "../effects/scripts.ts";
+import { hasKeyPattern } from "../commands/multi_key.ts";
+import { numberAt } from "../transaction_codec.ts";
 import { resolvedRequest } from "../wire/build_request.ts";
 import { ReplyFormat } from "../wire/encode.ts";
-import { integerOf, ReplyCursor } from "../wire/reply_cursor.ts";
-import { Batch, commandsOf, keysOf, type LaterReply, replyOf, textOf, type Word, wordsOf } from "./commands.ts";
+import { ReplyCursor } from "../wire/reply_cursor.ts";
+import {
+  Batch,
+  commandsOf,
+  keyArgsOf,
+  keysOf,
+  type LaterReply,
+  replyOf,
+  textOf,
+  type Word,
+  wordsOf,
+} from "./commands.ts";
+import { FetchedKeys, ReadError } from "./fetched_keys.ts";
+import type { KnownScripts } from "./known_scripts.ts";
 import { type Rule, type RuleCall, ruleOf, whole } from "./rules.ts";
-import type { FetchedKey, ScratchCommand, ScratchResult, ScratchWork } from "./scratch.ts";
-import { numberAt } from "../transaction_codec.ts";
+import type { ScratchCommand, ScratchResult, ScratchWork } from "./scratch.ts";
 
-export interface ProgramParts extends Pick<SpanContext, "rangeOf"> {
+export interface ProgramParts {
   readonly table: CommandTable;
-  readonly scripts: Pick<Scripts, "find">;
+  readonly scripts: Pick<KnownScripts, "findOriginal" | "reachOf">;
+  readonly context: SpanContext;
   runOnCopies(work: ScratchWork): ScratchResult | string;
 }
 
@@ -36,78 +49,114 @@ interface Planned {
   rule: Rule | undefined;
 }
 
-export function programOf(request: Request, parts: ProgramParts): Program | Failure {
-  const { table, rangeOf } = parts;
-  const planned = plan(commandsOf(request, table), rangeOf);
-  const copied = planned.filter(({ rule }) => rule === undefined);
-  const unknown = copied.find(({ command }) => !runsOnCopies(command));
-  if (unknown !== undefined) return refusal(`only the server knows ${unknown.command.command.name.toUpperCase()}`);
+const NOTHING: ScratchResult = { replies: [], writes: [], messages: [] };
 
-  const keys = planned.flatMap(({ keys }) => keys);
-  const anyKey = keys[0] ?? { database: request.database, key: "" };
+export function programOf(request: Request, parts: ProgramParts): Program | Failure {
+  const { table, scripts, context: { rangeOf } } = parts;
+  const planned = plan(commandsOf(request, table), parts);
+  const copied = planned.filter(({ rule }) => rule === undefined);
+  const [unknown] = copied.flatMap(({ command }) => serverCommandOf(command, scripts) ?? []);
+  if (unknown !== undefined) return refusal(`only the server knows ${unknown.toUpperCase()}`);
+
+  const named = planned.flatMap(({ keys }) => keys);
+  const anyKey = named[0] ?? { database: request.database, key: "" };
+  const keys = named.length > 0 || request.command.name.startsWith("eval") ? named : [anyKey];
   const [reads, steps] = [new Batch(ReplyFormat.Resp2), new Batch(request.replyFormat)];
   const applying = planned.map(({ command, rule }) => rule?.apply(callOf(command, anyKey, rangeOf, reads, steps)));
   for (const rule of applying) rule?.next();
-  const runCopied = copied.length > 0 ? onCopies(copied, anyKey, reads, steps, parts) : undefined;
+  const finish = (ran: ScratchResult): Decision => {
+    const ofRules = applying.map((rule) => rule?.next().value as LaterReply | undefined);
+    const written = ran.writes.map(({ database, keys, bytes }) =>
+      steps.add(rangeOf(keys[0]!), database, Access.Write, wordsIn(bytes))
+    );
+    return {
+      commands: steps.commands,
+      messages: ran.messages.map((words) => resolvedRequest(table, words)),
+      reply(received): Reply {
+        steps.take(received);
+        const failed = written.map((later) => later()).find(({ kind }) => kind === ReplyKind.Error);
+        const ofCopies = ran.replies.values();
+        const all = ofRules.map((later) => (later?.() ?? failed ?? ofCopies.next().value!).bytes);
+        return replyOf(request.command === table.transaction ? joined(all) : all[0]!);
+      },
+    };
+  };
+  if (copied.length > 0) return { ...onCopies(copied, anyKey, reads, finish, parts), keys };
+  return afterReads(keys, reads, () => finish(NOTHING));
+}
+
+function afterReads(keys: readonly KeyName[], reads: Batch, next: () => ReturnType<Program["decide"]>): Program {
   return {
-    keys: keys.length > 0 ? keys : [anyKey],
+    keys,
     reads: reads.commands,
-    decide(read) {
-      reads.take(read);
-      const ofRules = applying.map((rule) => rule?.next().value as LaterReply | undefined);
-      const ran = runCopied?.() ?? { replies: [], messages: [] };
-      if (ran instanceof Failure) return ran;
-      const ofCopies = ran.replies.values();
-      const replies = ofRules.map((later) => later ?? ofCopies.next().value!);
-      return {
-        commands: steps.commands,
-        messages: ran.messages,
-        reply(received) {
-          steps.take(received);
-          const all = replies.map((later) => later().bytes);
-          return replyOf(request.command === table.transaction ? joined(all) : all[0]!);
-        },
-      };
+    decide(replies) {
+      reads.take(replies);
+      try {
+        return next();
+      } catch (error) {
+        if (error instanceof ReadError) return failureFrom(error.reply);
+        throw error;
+      }
     },
   };
 }
 
-/** Adds the reads that fetch the keys. The result runs the commands, and adds their writes to `steps`. */
-function onCopies(copied: readonly Planned[], anyKey: KeyName, reads: Batch, steps: Batch, parts: ProgramParts) {
-  const { table, rangeOf, scripts } = parts;
-  const names = new Map(copied.flatMap(({ keys }) => keys).map((name) => [textOf(name), name]));
-  const fetching = [...names.values()].map((name) => fetchOf(name, rangeOf, reads));
+/** Adds the reads that fetch the named keys, and runs the commands until they miss nothing. */
+function onCopies(
+  copied: readonly Planned[],
+  anyKey: KeyName,
+  first: Batch,
+  finish: (ran: ScratchResult) => Decision,
+  { context, scripts, runOnCopies }: ProgramParts,
+): Program {
+  const fetched = new FetchedKeys(context);
+  const hasScript = copied.some(({ command }) => command.command.scripts === "run");
+  for (const name of copied.flatMap(({ keys }) => keys)) {
+    if (hasScript) fetched.get(name);
+    else fetched.wantWhole(name);
+  }
   const libraries = copied.some(({ command }) => command.command.name.startsWith("fcall"))
-    ? reads.add(rangeOf(anyKey.key), anyKey.database, Access.Read, ["FUNCTION", "DUMP"])
+    ? first.add(context.rangeOf(anyKey.key), anyKey.database, Access.Read, ["FUNCTION", "DUMP"])
     : undefined;
-  return () => {
-    const result = parts.runOnCopies({
-      keys: fetching.map((fetched) => fetched()),
-      libraries: libraries && new ReplyCursor().begin(libraries()).value,
-      commands: copied.map(({ command }) => scratchCommandOf(command, scripts)),
-      replyFormat: copied[0]!.command.replyFormat,
+  const commands = copied.map(({ command }) => scratchCommandOf(command, scripts));
+  let work: ScratchWork | undefined;
+  const round = (reads: Batch): Program => {
+    const { keys, take } = fetched.request(reads);
+    return afterReads(keys, reads, () => {
+      take();
+      work ??= {
+        keys: fetched,
+        libraries: libraries && new ReplyCursor().begin(libraries()).value,
+        commands,
+        replyFormat: copied[0]!.command.replyFormat,
+        wallMs: Math.floor(context.clock.wall()),
+        seed: context.random.below(2 ** 32),
+      };
+      const ran = runOnCopies(work);
+      if (fetched.missingCount > 0) return round(new Batch(ReplyFormat.Resp2));
+      return typeof ran === "string" ? refusal(ran) : finish(ran);
     });
-    if (typeof result === "string") return refusal(result);
-    const written = result.writes.map(({ database, keys, bytes }) =>
-      steps.add(rangeOf(keys[0]!), database, Access.Write, wordsIn(bytes))
-    );
-    let errors: readonly Reply[] | undefined;
-    const failed = () => (errors ??= written.map((later) => later()).filter(({ kind }) => kind === ReplyKind.Error))[0];
-    return {
-      replies: result.replies.map((reply): LaterReply => () => failed() ?? reply),
-      messages: result.messages.map((words) => resolvedRequest(table, words)),
-    };
   };
+  return round(first);
 }
 
-function plan(commands: readonly Request[], rangeOf: SpanContext["rangeOf"]): Planned[] {
+function usesUnnamedKeys(command: Request, scripts: ProgramParts["scripts"]): boolean {
+  if (command.command.scripts !== "run") return command.command.routing === Routing.AllNodes || hasKeyPattern(command);
+  const script = scripts.findOriginal(command);
+  return scripts.reachOf(script).doubts?.length !== 0 || script!.selects;
+}
+
+function plan(commands: readonly Request[], { scripts, context: { rangeOf } }: ProgramParts): Planned[] {
+  const sharesAll = commands.some((command) => usesUnnamedKeys(command, scripts));
   const written = new Set<string>();
   const planned = commands.map((command): Planned => {
     const keys = keysOf(command);
     const isScript = command.command.scripts === "run";
-    if (keys.length === 0 && !isScript) return { command, keys, rule: withoutKeys };
+    const isKeyless = keys.length === 0 && command.command.routing !== Routing.AllNodes &&
+      keyArgsOf(command).isComplete;
+    if (isKeyless && !isScript) return { command, keys, rule: withoutKeys };
     const isInOneRange = new Set(keys.map(({ key }) => rangeOf(key))).size === 1;
-    const rule = isScript ? undefined : isInOneRange ? whole : ruleOf(command);
+    const rule = isScript || sharesAll ? undefined : isInOneRange ? whole : ruleOf(command);
     const readsOldValue = rule?.isBlind !== true && keys.some((key) => written.has(textOf(key)));
     if (command.command.access === Access.Write) { for (const key of keys) written.add(textOf(key)); }
     return { command, keys, rule: readsOldValue ? undefined : rule };
@@ -154,25 +203,17 @@ function callOf(
   };
 }
 
-function runsOnCopies({ command }: Request): boolean {
-  return (command as RedisCommand).row.run !== undefined || command.scripts === "run";
+/** The name of a command that it runs, and that the embedded engine lacks. */
+function serverCommandOf(request: Request, scripts: ProgramParts["scripts"]): string | undefined {
+  const { name, row } = request.command as RedisCommand;
+  if (request.command.scripts === "run") return scripts.reachOf(scripts.findOriginal(request)).serverCommand;
+  return row.run === undefined ? name.replace("|", " ") : undefined;
 }
-function fetchOf(name: KeyName, rangeOf: SpanContext["rangeOf"], reads: Batch): () => FetchedKey {
-  const read = (command: string) =>
-    reads.add(rangeOf(name.key), name.database, Access.Read, [command, encodeLatin1(name.key)]);
-  const [dumped, expiry] = [read("DUMP"), read("PEXPIRETIME")];
-  return () => {
-    const { isNull, value } = new ReplyCursor().begin(dumped());
-    const expiresAt = Math.min(integerOf(expiry()), Number.MAX_SAFE_INTEGER);
-    // It may have expired after DUMP.
-    return { ...name, payload: isNull || expiresAt === -2 ? undefined : value, expiresAt: Math.max(0, expiresAt) };
-  };
-}
-/** The copies have no scripts, so EVALSHA becomes EVAL. */
+/** The copies have no scripts, so EVALSHA becomes EVAL. They need no fence. */
 function scratchCommandOf(command: Request, scripts: ProgramParts["scripts"]): ScratchCommand {
   const { database, command: { name } } = command;
-  if (!name.startsWith("evalsha")) return { database, words: wordsOf(command) };
-  const text = scripts.find(command)?.text;
+  if (!name.startsWith("eval")) return { database, words: wordsOf(command) };
+  const text = scripts.findOriginal(command)?.text;
   const head: Word[] = text === undefined ? [name, "unknown"] : [name.replace("sha", ""), text];
   return { database, words: [...head, ...wordsOf(command, 2)] };
 }

@@ -1,169 +1,140 @@
 /**
  * Runs commands and scripts on copies of their keys, in an embedded engine that is empty before and afterwards. The
- * result is their replies, and writes that do the same to the real keys. Each of those has one key.
+ * result is their replies, and writes that do the same to the real keys.
  */
-import { type Effect, EffectKind, type KeyName } from "../../../core/effects/effect.ts";
-import { EffectList } from "../../../core/effects/effect_list.ts";
-import { ByteWriter, encodeLatin1, equalBytes, NO_BYTES } from "../../../core/lib/bytes.ts";
-import { Reply } from "../../../core/reply.ts";
-import { Access, Routing } from "../../../core/request.ts";
+import type { Effect } from "../../../core/effects/effect.ts";
+import { ByteWriter, equalBytes, NO_BYTES } from "../../../core/lib/bytes.ts";
+import { type Reply, ReplyKind } from "../../../core/reply.ts";
+import type { ValueWriter } from "../../../core/reply_writer.ts";
+import type { Request } from "../../../core/request.ts";
+import { NO_TOUCH } from "../../../core/session.ts";
 import type { SpanContext } from "../../../core/spanning.ts";
-import type { WriteRecorder } from "../../../core/storage/embedded/embedded_datastore.ts";
 import { Engine, IN_MEMORY } from "../../../core/storage/embedded/engine.ts";
-import type { Clock } from "../../../core/system/clock.ts";
-import { transactionOf } from "../transaction.ts";
-import { overwrite } from "../effects/key_commands.ts";
-import type { LoggedEffects } from "../effects/logged_effects.ts";
-import { Needs } from "../effects/needs.ts";
-import { type RedisCommands, RedisExecutor } from "../engine/executor.ts";
-import { copyOf } from "../engine/replica/key_copies.ts";
-import { resolvedRequest } from "../wire/build_request.ts";
-import type { CommandTable } from "../commands/command_table.ts";
-import { keyArgsOf, keysOf, replyOf, textOf, type Word } from "./commands.ts";
 import { messageOf } from "../../../core/system/logger.ts";
+import { SeededRandom } from "../../../core/system/random.ts";
+import { type RedisCommands, RedisExecutor } from "../engine/executor.ts";
+import { transactionOf } from "../transaction.ts";
+import { resolvedRequest } from "../wire/build_request.ts";
+import { RespWriter } from "../wire/encode.ts";
+import { ReplyCursor } from "../wire/reply_cursor.ts";
+import { replyOf, type Word } from "./commands.ts";
+import type { FetchedKeys } from "./fetched_keys.ts";
+import { type RunParts, ScratchRun } from "./scratch_run.ts";
 
-export interface FetchedKey extends KeyName {
-  /** From DUMP; undefined if there is no such key. */
-  readonly payload: Uint8Array | undefined;
-  /** Unix time in ms; 0 for never. */
-  readonly expiresAt: number;
-}
 export interface ScratchCommand {
   readonly database: number;
   readonly words: readonly Word[];
 }
 export interface ScratchWork {
-  readonly keys: readonly FetchedKey[];
+  readonly keys: FetchedKeys;
   /** From FUNCTION DUMP, if a command calls a function. */
   readonly libraries: Uint8Array | undefined;
   readonly commands: readonly ScratchCommand[];
   readonly replyFormat: number;
+  /** They are the same in each run of a request, so that it meets the same keys. */
+  readonly wallMs: number;
+  readonly seed: number;
 }
+/** It is void if `ScratchWork.keys` misses something afterwards. */
 export interface ScratchResult {
   readonly replies: readonly Reply[];
+  /** Each has one key. */
   readonly writes: readonly Effect[];
   readonly messages: readonly (readonly Uint8Array[])[];
 }
 
 /** A protocol of its own: an engine adds its commands to the table. */
-type ScratchProtocol = RedisCommands & { readonly table: CommandTable; readonly effects: LoggedEffects };
+type ScratchProtocol = RedisCommands & Pick<RunParts, "table" | "effects">;
 
 export class Scratch {
-  readonly #protocol: ScratchProtocol;
-  readonly #clock: Clock;
-  readonly #engine: Engine;
-  readonly #executor: RedisExecutor;
-  /** The time of the run. */
+  readonly #parts: RunParts;
+  /** The time and the random numbers of the run. */
   #now = 0;
+  #random = new SeededRandom(0);
   #libraries: Uint8Array = NO_BYTES;
 
-  constructor(protocol: ScratchProtocol, { clock, random, databases }: SpanContext) {
-    this.#clock = clock;
-    this.#protocol = protocol;
-    this.#engine = new Engine({
+  constructor(protocol: ScratchProtocol, { clock, databases }: SpanContext) {
+    const engine = new Engine({
       path: IN_MEMORY,
       databases,
-      random,
+      random: { next: () => this.#random.next(), below: (limit) => this.#random.below(limit) },
       clock: { now: () => clock.now(), wall: () => this.#now, after: () => () => {}, every: () => () => {} },
     });
-    this.#executor = new RedisExecutor(this.#engine, protocol);
+    this.#parts = {
+      engine,
+      executor: new RedisExecutor(engine, protocol),
+      table: protocol.table,
+      effects: protocol.effects,
+    };
   }
 
   /** Returns a text if the commands can't run on copies: the reason. */
   run(work: ScratchWork): ScratchResult | string {
-    const wallMs = Math.floor(this.#clock.wall());
+    const { engine, executor } = this.#parts;
+    if (!this.#loadLibraries(work.libraries)) return "this node can't load the libraries of its server";
+    this.#random = new SeededRandom(work.seed);
     // Their primaries have decided that these keys exist.
-    this.#now = work.keys.reduce((now, { expiresAt }) => expiresAt > 0 ? Math.min(now, expiresAt - 1) : now, wallMs);
-    try {
-      return this.#load(work) ?? this.#run(work);
-    } finally {
-      const executor = this.#executor;
-      executor.recorder = executor.onScriptCommand = executor.onMessage = undefined;
-      this.#engine.clear();
-      this.#engine.maintain();
-    }
-  }
-  #execute({ database, words }: ScratchCommand, replyFormat = 0): Reply {
-    const request = Object.assign(resolvedRequest(this.#protocol.table, words), { database, replyFormat });
-    const out = new ByteWriter();
-    // Only in a transaction the recorder sees all commands, and blocking ones don't wait.
-    this.#executor.execute(transactionOf(this.#protocol.table, request, [request]), replyFormat, out);
-    return replyOf(out.bytes.slice("*1\r\n".length, out.length));
-  }
-
-  #load({ keys, libraries }: ScratchWork): string | undefined {
-    const fails = (command: ScratchCommand) => this.#execute(command).bytes[0] !== "+".charCodeAt(0);
-    if (libraries !== undefined && !equalBytes(libraries, 0, libraries.length, this.#libraries)) {
-      this.#libraries = NO_BYTES;
-      if (fails({ database: 0, words: ["FUNCTION", "RESTORE", libraries, "FLUSH"] })) {
-        return "this node can't load the libraries of its server";
-      }
-      this.#libraries = libraries.slice();
-    }
-    const unreadable = keys.find(({ database, key, payload, expiresAt }) =>
-      payload !== undefined &&
-      fails({ database, words: ["RESTORE", encodeLatin1(key), String(expiresAt), payload, "ABSTTL"] })
+    this.#now = [...work.keys.all].reduce(
+      (now, { expiresAt }) => expiresAt > 0 ? Math.min(now, expiresAt - 1) : now,
+      work.wallMs,
     );
-    return unreadable && `only its server knows the type of ${JSON.stringify(unreadable.key)}`;
-  }
-
-  #run({ keys, commands, replyFormat }: ScratchWork): ScratchResult | string {
-    const executor = this.#executor;
-    const fetched = new Set(keys.map(textOf));
-    const writes: Effect[] = [];
-    const messages: Uint8Array[][] = [];
-    executor.recorder = this.#recorder(writes);
-    executor.onMessage = (message) => void messages.push([0, 1, 2].map((arg) => message.arg(arg).slice()));
-    // No script can catch an exception, or go on with a key that seems to be missing.
-    executor.onScriptCommand = (command) => {
-      const { name, routing } = command.command;
-      if (routing === Routing.AllNodes || !keyArgsOf(command).isComplete) {
-        throw new Error(`its script calls ${name.toUpperCase()}, which concerns keys that it doesn't name`);
-      }
-      const other = keysOf(command).find((key) => !fetched.has(textOf(key)));
-      if (other !== undefined) throw new Error(`its script doesn't declare the key ${JSON.stringify(other.key)}`);
-    };
     try {
-      const replies = commands.map((command) => this.#execute(command, replyFormat));
-      return { replies, writes: [...writes, ...this.#expiries(writes, keys)], messages };
+      return this.#run(work);
     } catch (error) {
       return messageOf(error);
+    } finally {
+      executor.recorder = executor.scriptHooks = executor.onMessage = undefined;
+      engine.clear();
+      engine.maintain();
     }
   }
-  /** A write that depends on other keys is replaced by the values that it leaves. */
-  #recorder(writes: Effect[]): WriteRecorder {
-    const { effects } = this.#protocol;
-    const list = new EffectList();
-    let needs: Needs = Needs.Nothing;
-    return {
-      prepare: (request) => {
-        if (request.command.access !== Access.Write || effects.runsScript(request)) return undefined;
-        const write = effects.withAbsoluteTimes(request, this.#now);
-        needs = effects.needsOf(write);
-        return write;
-      },
-      ran: (write, reply, query) => {
-        const state = needs === Needs.State ? new ByteWriter() : undefined;
-        if (state !== undefined) query(effects.queryFor(write), state);
-        list.clear();
-        effects.addEffects(write, this.#now, reply, state && Reply.of(state), list);
-        const found = list.decode();
-        const isDerived = found.some(({ readsOtherKeys, keys }) => readsOtherKeys || keys.length > 1);
-        const valuesOf = ({ database, keys }: Effect) =>
-          keys.map((key) => copyOf(this.#engine.dataset(database), encodeLatin1(key)));
-        for (const effect of isDerived ? found.flatMap(valuesOf) : found) writes.push(effect);
-      },
-    };
+  #loadLibraries(libraries: Uint8Array | undefined): boolean {
+    if (libraries === undefined || equalBytes(libraries, 0, libraries.length, this.#libraries)) return true;
+    const { kind } = this.#execute(resolvedRequest(this.#parts.table, ["FUNCTION", "RESTORE", libraries, "FLUSH"]));
+    this.#libraries = kind === ReplyKind.Error ? NO_BYTES : libraries.slice();
+    return kind !== ReplyKind.Error;
   }
-  /** A key can expire before the writes reach it. They mustn't leave one that stays for ever. */
-  #expiries(writes: readonly Effect[], keys: readonly FetchedKey[]): Effect[] {
-    const written = (isWanted: (effect: Effect) => boolean) =>
-      new Set(writes.filter(isWanted).map(({ database, keys }) => textOf({ database, key: keys[0]! })));
-    const changed = written(({ kind }) => kind !== EffectKind.Overwrite);
-    return keys.filter((name) => name.expiresAt > 0 && changed.has(textOf(name))).flatMap((name) => {
-      const { keyspace } = this.#engine.dataset(name.database);
-      const expiresAt = keyspace.peek(encodeLatin1(name.key)) === 0 ? 0 : keyspace.expiresAt;
-      return expiresAt === 0 ? [] : overwrite(name, "PEXPIREAT", String(expiresAt));
+  #run({ keys, commands, replyFormat }: ScratchWork): ScratchResult | string {
+    const { executor, table } = this.#parts;
+    const run = executor.recorder = new ScratchRun(this.#parts, keys);
+    const messages: Uint8Array[][] = [];
+    executor.onMessage = (message) => void messages.push([0, 1, 2].map((arg) => message.arg(arg).slice()));
+    const answers = (command: Request, out: ValueWriter) => {
+      const reply = run.answer(command, out.replyFormat);
+      if (reply !== undefined) replay(reply, out);
+      return reply !== undefined;
+    };
+    executor.scriptHooks = { answers, nextSeed: () => this.#random.below(2 ** 32) };
+    const replies = commands.map(({ database, words }) => {
+      const request = Object.assign(resolvedRequest(table, words), { database, replyFormat });
+      const out = new ByteWriter();
+      return answers(request, new RespWriter(out, replyFormat & ~NO_TOUCH))
+        ? replyOf(out.take())
+        : this.#execute(request);
     });
+    return run.refusal ?? { replies, writes: run.writes, messages };
+  }
+  #execute(request: Request): Reply {
+    const { executor, table } = this.#parts;
+    const out = new ByteWriter();
+    // Only in a transaction the recorder sees all commands, and blocking ones don't wait.
+    executor.execute(transactionOf(table, request, [request]), request.replyFormat, out);
+    return replyOf(out.bytes.slice("*1\r\n".length, out.length));
+  }
+}
+
+/** Writes a reply in RESP2, which may also have the nulls and doubles of RESP3. */
+function replay({ bytes, start, end }: Reply, out: ValueWriter): void {
+  const cursor = new ReplyCursor();
+  for (let offset = start; offset < end; offset = cursor.offset) {
+    const type = String.fromCharCode(bytes[offset]!);
+    cursor.beginAt(bytes, offset);
+    if (cursor.isNull) type === "*" ? out.nilArray() : out.nil();
+    else if (cursor.isError) out.error(cursor.text);
+    else if (type === "*") out.array(cursor.count);
+    else if (type === "+") out.status(cursor.text);
+    else if (type === ":") out.integer(BigInt(cursor.text));
+    else if (type === ",") out.double(Number(cursor.text.replace("inf", "Infinity")), cursor.text);
+    else out.bulk(cursor.value);
   }
 }

@@ -14,8 +14,8 @@ import { readValue, writeValue } from "../../../../core/storage/embedded/values.
 
 class SortOptions {
   /** Undefined: sort by the elements themselves. A pattern without a star disables sorting. */
-  by: SortPattern | undefined;
-  readonly get: SortPattern[] = [];
+  by: KeyPattern | undefined;
+  readonly get: KeyPattern[] = [];
   descending = false;
   /** Compare bytes, not numbers. */
   alpha = false;
@@ -39,8 +39,8 @@ function readOptions(call: Call, allowStore: boolean): SortOptions {
       options.limit = call.count(i + 2);
       i += 2;
     } else if (word === "store" && left >= 1 && allowStore) options.storeArg = ++i;
-    else if (word === "by" && left >= 1) options.by = new SortPattern(call.arg(++i));
-    else if (word === "get" && left >= 1) options.get.push(new SortPattern(call.arg(++i)));
+    else if (word === "by" && left >= 1) options.by = new KeyPattern(call.arg(++i));
+    else if (word === "get" && left >= 1) options.get.push(new KeyPattern(call.arg(++i)));
     else throw new CommandError(syntaxError);
   }
   return options;
@@ -54,7 +54,7 @@ const ARROW = new Uint8Array([45, 62]);
  * hash, and `#` to the element itself. Only the first star is replaced, and only an arrow after it that is followed by
  * a field name counts.
  */
-class SortPattern {
+export class KeyPattern {
   readonly hasStar: boolean;
   readonly #isElement: boolean;
   readonly #prefix: Uint8Array;
@@ -72,11 +72,14 @@ class SortPattern {
     this.#field = arrow === pattern.length ? undefined : pattern.subarray(arrow + ARROW.length);
   }
 
+  keyFor(element: Uint8Array): Uint8Array {
+    return concatBytes(this.#prefix, element, this.#suffix);
+  }
   /** Returns undefined if the key or field doesn't exist or has another type. */
   valueFor(element: Uint8Array, { keyspace, strings, hashes }: Dataset): Uint8Array | undefined {
     if (this.#isElement) return element;
     if (!this.hasStar) return undefined;
-    const key = concatBytes(this.#prefix, element, this.#suffix);
+    const key = this.keyFor(element);
     const id = keyspace.find(key);
     if (this.#field !== undefined) {
       return keyspace.type === KeyType.Hash ? hashes.get(id, this.#field) : undefined;

@@ -18,6 +18,8 @@ export interface ScriptHost {
   readonly isMemoryFull: () => boolean;
   /** Scripts may call commands that Redis denies them. */
   readonly allowsDenied: () => boolean;
+  /** The seed of `math.random` for the script that begins; undefined if its numbers continue. */
+  readonly nextSeed: () => number | undefined;
   readonly logger: Logger | undefined;
   /** The command table of the protocol. `resolve` finds the command of a request. */
   readonly table: {

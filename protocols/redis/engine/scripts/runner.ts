@@ -108,6 +108,8 @@ export class ScriptRunner {
     const bottom = lua.top;
     this.#isReadOnly = isReadOnly;
     this.#replyFormat = 0;
+    const seed = this.host.nextSeed();
+    if (seed !== undefined) this.#numbers.begin(seed);
     this.#request.database = call.dataset.number;
     sandbox.pushHandler();
     lua.pushReference(reference);
@@ -276,9 +278,11 @@ class Lrand48 {
     this.#state = (this.#state * 0x5deece66dn + 0xbn) & MASK;
     return (Number(this.#state >> 17n) % RANDOM_MAX) / RANDOM_MAX;
   }
-  seed(lua: Lua): number {
-    const seed = Math.trunc(lua.checkNumber(1));
+  begin(seed: number): void {
     this.#state = (BigInt.asUintN(32, BigInt(Number.isFinite(seed) ? seed : 0)) << 16n) | 0x330en;
+  }
+  seed(lua: Lua): number {
+    this.begin(Math.trunc(lua.checkNumber(1)));
     return 0;
   }
   random(lua: Lua): number {

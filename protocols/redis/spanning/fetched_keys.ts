@@ -1,0 +1,173 @@
+/**
+ * What a request that runs on copies has read from the primaries, and what it still needs. A run asks for whatever it
+ * meets. If something is missing, that is locked and read, and the request runs again from its start.
+ */
+import type { KeyName } from "../../../core/effects/effect.ts";
+import { ANY_KEY } from "../../../core/effects/replica_datastore.ts";
+import { decodeLatin1, encodeLatin1 } from "../../../core/lib/bytes.ts";
+import { type Reply, ReplyKind } from "../../../core/reply.ts";
+import { Access } from "../../../core/request.ts";
+import type { SpanContext } from "../../../core/spanning.ts";
+import { encodeCommands } from "../wire/build_request.ts";
+import { integerOf, ReplyCursor } from "../wire/reply_cursor.ts";
+import { type Batch, type LaterReply, textOf, type Word } from "./commands.ts";
+
+/** A collection with more elements stays at its owner, as long as the commands allow that (partial_copy.ts). */
+export const ELEMENTS_MAX = 64;
+/** Keys of one call of `PROBE`. */
+const PROBED_MAX = 500;
+
+/** For each key: its expiry time, and its payload, or else its type, its size and the last ID of a stream. */
+const PROBE = `local counters={list='LLEN',hash='HLEN',set='SCARD',zset='ZCARD',stream='XLEN'}
+local found={}
+for i,key in ipairs(KEYS) do
+  local kind=redis.call('TYPE',key).ok
+  local size=counters[kind] and redis.call(counters[kind],key) or 0
+  local time=math.min(redis.call('PEXPIRETIME',key),2^53-1)
+  if size<=${ELEMENTS_MAX} then found[i]={time,redis.call('DUMP',key)} else
+    found[i]={time,kind,size,''}
+    local facts=kind=='stream' and redis.call('XINFO','STREAM',key) or {}
+    for j=1,#facts,2 do if facts[j]=='last-generated-id' then found[i][4]=facts[j+1] end end
+  end
+end
+return found`;
+
+export interface LargeValue {
+  /** As in the reply to TYPE. */
+  readonly type: string;
+  readonly size: number;
+  /** Empty except for a stream. */
+  readonly lastId: string;
+}
+export interface FetchedKey extends KeyName {
+  /** Bytes are from DUMP. Undefined if there is no such key. */
+  readonly value: Uint8Array | LargeValue | undefined;
+  /** Unix time in ms; 0 for never. */
+  readonly expiresAt: number;
+}
+
+/** A primary has refused a read. */
+export class ReadError extends Error {
+  constructor(readonly reply: Reply) {
+    super("a read for a request on copies has failed");
+  }
+}
+
+export class FetchedKeys {
+  readonly #context: Pick<SpanContext, "rangeOf" | "ranges">;
+  readonly #keys = new Map<string, FetchedKey>();
+  readonly #replies = new Map<string, Reply>();
+  readonly #lists = new Map<string, readonly string[]>();
+  /** What is missing: keys, and other reads. Each of those adds its commands, and returns what takes their replies. */
+  readonly #probed = new Map<string, KeyName>();
+  readonly #asked = new Map<string, { readonly name: KeyName; add(reads: Batch): () => void }>();
+
+  constructor(context: Pick<SpanContext, "rangeOf" | "ranges">) {
+    this.#context = context;
+  }
+
+  get all(): Iterable<FetchedKey> {
+    return this.#keys.values();
+  }
+  get missingCount(): number {
+    return this.#probed.size + this.#asked.size;
+  }
+
+  // ---- Each of these returns undefined for what is missing, and asks for it.
+  get(name: KeyName): FetchedKey | undefined {
+    const found = this.#keys.get(textOf(name));
+    if (found === undefined) this.#probed.set(textOf(name), name);
+    return found;
+  }
+  /** Asks for the whole value, whatever its size. */
+  wantWhole(name: KeyName): void {
+    const add = (reads: Batch) => {
+      const [dumped, expiry] = ["DUMP", "PEXPIRETIME"].map((command) => this.#readKey(reads, name, command));
+      return () => {
+        const { isNull, value } = cursorOf(dumped!);
+        this.#set(name, isNull ? undefined : value, cursorOf(expiry!).integer);
+      };
+    };
+    this.#asked.set(`whole ${textOf(name)}`, { name, add });
+  }
+  /** The reply to a read of a large value, in RESP2. */
+  read(name: KeyName, words: readonly Word[]): Reply | undefined {
+    const id = `read ${name.database} ${decodeLatin1(encodeCommands([words]))}`;
+    const add = (reads: Batch) => {
+      const reply = reads.add(this.#context.rangeOf(name.key), name.database, Access.Read, words);
+      const exists = this.#readKey(reads, name, "EXISTS");
+      // A lock doesn't keep a key from expiring.
+      return () => integerOf(exists()) === 0 ? this.#set(name, undefined, 0) : this.#replies.set(id, reply());
+    };
+    if (!this.#replies.has(id)) this.#asked.set(id, { name, add });
+    return this.#replies.get(id);
+  }
+  /** The keys that match a pattern. This locks all keys. */
+  list(database: number, pattern: Uint8Array): readonly string[] | undefined {
+    const { ranges, rangeOf } = this.#context;
+    const id = `list ${database} ${decodeLatin1(pattern)}`;
+    const words = ["KEYS", pattern.slice()];
+    const add = (reads: Batch) => {
+      const replies = ranges.map((range) => reads.add(range, database, Access.Read, words));
+      // A datastore can have several ranges.
+      return () =>
+        this.#lists.set(
+          id,
+          ranges.flatMap((range, i) => textsOf(cursorOf(replies[i]!)).filter((key) => rangeOf(key) === range)),
+        );
+    };
+    if (!this.#lists.has(id)) this.#asked.set(id, { name: ANY_KEY, add });
+    return this.#lists.get(id);
+  }
+
+  /** Adds the reads for all that is missing. `take` is to be called when they have their replies; it throws `ReadError`. */
+  request(reads: Batch): { readonly keys: readonly KeyName[]; take(): void } {
+    const [probed, asked] = [[...this.#probed.values()], [...this.#asked.values()]];
+    this.#probed.clear();
+    this.#asked.clear();
+    const takers: (() => void)[] = [];
+    for (
+      const names of Map.groupBy(probed, ({ database, key }) => `${database} ${this.#context.rangeOf(key)}`).values()
+    ) {
+      while (names.length > 0) takers.push(this.#probe(reads, names.splice(0, PROBED_MAX)));
+    }
+    for (const { add } of asked) takers.push(add(reads));
+    return { keys: [...probed, ...asked.map(({ name }) => name)], take: () => takers.forEach((take) => take()) };
+  }
+  #probe(reads: Batch, names: readonly KeyName[]): () => void {
+    const words = ["EVAL_RO", PROBE, String(names.length), ...names.map(({ key }) => encodeLatin1(key))];
+    const reply = reads.add(this.#context.rangeOf(names[0]!.key), names[0]!.database, Access.Read, words);
+    return () => {
+      const cursor = cursorOf(reply);
+      for (const name of names) {
+        const isLarge = cursor.next().count > 2;
+        const expiry = cursor.next().integer;
+        if (isLarge) {
+          this.#set(
+            name,
+            { type: cursor.next().text, size: cursor.next().integer, lastId: cursor.next().text },
+            expiry,
+          );
+        } else this.#set(name, cursor.next().isNull ? undefined : cursor.value, expiry);
+      }
+    };
+  }
+  #readKey(reads: Batch, { database, key }: KeyName, command: string): LaterReply {
+    return reads.add(this.#context.rangeOf(key), database, Access.Read, [command, encodeLatin1(key)]);
+  }
+  /** `expiry`: the reply to PEXPIRETIME, which is -2 for a key that has expired since its value was read. */
+  #set({ database, key }: KeyName, value: FetchedKey["value"], expiry: number): void {
+    const expiresAt = Math.max(0, Math.min(expiry, Number.MAX_SAFE_INTEGER));
+    this.#keys.set(textOf({ database, key }), { database, key, value: expiry === -2 ? undefined : value, expiresAt });
+  }
+}
+
+function cursorOf(later: LaterReply): ReplyCursor {
+  const reply = later();
+  if (reply.kind === ReplyKind.Error) throw new ReadError(reply);
+  return new ReplyCursor().begin(reply);
+}
+/** The elements of the array at the cursor, in latin-1; none for an error. */
+export function textsOf(cursor: ReplyCursor): string[] {
+  return Array.from({ length: cursor.count }, () => cursor.next().latin1);
+}

@@ -1,0 +1,154 @@
+/** Scripts that use keys which they don't declare (docs/internals/scripts.md). */
+import { assert, assertEquals, assertLess, assertMatch } from "@std/assert";
+import { testOrdered } from "../support/ordered_cluster.ts";
+import { racks, show, SimCluster } from "../support/sim_cluster.ts";
+import { exec, keysOf } from "../support/spanning_keys.ts";
+
+const CALL = "return redis.call(unpack(ARGV))";
+const INCR = "return redis.call('INCR', ARGV[1])";
+const NAMES = Array.from({ length: 1500 }, (_, i) => `${i * 7919}:item`);
+
+for (const count of [1, 3]) {
+  Deno.test(`a script sees the keys of all nodes, in ${count} racks`, async () => {
+    await using cluster = await SimCluster.start(racks(count, 2), { delayMs: 1 });
+    await cluster.ready();
+    const { a, b } = keysOf(cluster);
+    const client = await cluster.connect(0);
+    const replies = await client.pipeline([["SET", b, 5], ["EVAL", INCR, 1, a, b], ["GET", b], ["DBSIZE"]]);
+    assertEquals(replies.map(show), ["OK", "6", "6", "1"]);
+    await client.call("WATCH", a);
+    assertEquals(await exec(client, ["SET", a, 1], ["EVAL", INCR, 1, a, b], ["DBSIZE"]), "[OK 7 2]");
+    await client.call("FUNCTION", "LOAD", `#!lua name=l\nredis.register_function('up', function(_, ARGV) ${INCR} end)`);
+    assertEquals(await cluster.call(1, "FCALL", "up", 1, a, b), "8");
+    assertEquals(await exec(client, ["EVAL", CALL, 0, "FLUSHDB"], ["INCR", b], ["RANDOMKEY"]), `[OK 1 ${b}]`);
+    assertEquals(await cluster.call(1, "MGET", a, b), "[nil 1]");
+    assertMatch(await client.call("EVAL", CALL, 0, "SWAPDB", 0, 1), /^-CROSSSLOT .* SWAPDB concerns all nodes/);
+  });
+}
+
+testOrdered("scripts that delete what they scan find each key, with the cursor of the one before", async (start) => {
+  await using cluster = await start(racks(3, 2));
+  await cluster.call(0, "MSET", "kept", 1, ...NAMES.flatMap((name) => [name, 1]));
+  const script =
+    "local page = redis.call('SCAN', ARGV[1], 'MATCH', '*:item') redis.call('DEL', unpack(page[2])) return page[1]";
+  const cursor = await cluster.call(0, "EVAL", script, 0, 0);
+  assertEquals(await cluster.call(0, "DBSIZE"), "501");
+  assertEquals(await cluster.call(3, "EVAL", script, 0, cursor), "0");
+  assertEquals(await cluster.call(3, "KEYS", "*"), "[kept]");
+});
+
+testOrdered(
+  "scripts that meet the same keys in opposite orders all run, and none sees a part of another",
+  async (start) => {
+    await using cluster = await start(racks(3, 2));
+    const { a, b } = keysOf(cluster);
+    await cluster.call(0, "SET", a, "coin");
+    const move =
+      "if redis.call('EXISTS', KEYS[1]) == 1 then redis.call('RENAME', KEYS[1], ARGV[1]) end return redis.call('EXISTS', KEYS[1], ARGV[1])";
+    const requests = [["EVAL", move, 1, a, b], ["EVAL", move, 1, b, a], ["EVAL", CALL, 0, "DBSIZE"]];
+    await Promise.all([0, 1, 2, 3, 4, 5].map(async (node) => {
+      const replies = await (await cluster.connect(node)).pipeline(Array(6).fill(requests[node % 3]));
+      assertEquals(replies.map(show), Array(6).fill("1"));
+    }));
+  },
+);
+
+Deno.test("a script can name its keys by the time and by chance, but can't follow them for ever", async () => {
+  await using cluster = await SimCluster.start(racks(1, 2), { delayMs: 1 });
+  await cluster.ready();
+  const random = "local key = redis.call('TIME')[2] .. math.random() redis.call('SET', key, 1) return key";
+  assertEquals(await cluster.call(1, "GET", await cluster.call(0, "EVAL", random, 0)), "1");
+  await cluster.call(0, "MSET", ...NAMES.slice(0, 510).flatMap((name, i) => [name, NAMES[i + 1]!]));
+  const follow = "local key = ARGV[1] repeat key = redis.call('GETDEL', key) until not key";
+  assertMatch(await cluster.call(0, "EVAL", follow, 0, NAMES[0]!), /more than 500 that each follow/);
+  assertEquals(await cluster.call(0, "DBSIZE"), "511");
+});
+
+Deno.test("a script takes a job from a large queue without a copy of the queue", async () => {
+  await using cluster = await SimCluster.start(racks(1, 2), { delayMs: 1 });
+  await cluster.ready();
+  await cluster.call(0, "RPUSH", "queue", ...NAMES);
+  await cluster.call(0, "HSET", "jobs", ...NAMES.flatMap((name, i) => [name, i]));
+  const read = () =>
+    cluster.nodes.reduce(
+      (sum, { running }) =>
+        sum + running.node.dataStore.stats.read_response_bytes + running.node.dataStore.stats.write_response_bytes,
+      0,
+    );
+  const before = read();
+  const take =
+    "local id = redis.call('RPOP', 'queue') return {redis.call('HGET', 'jobs', id), redis.call('HDEL', 'jobs', id), redis.call('LLEN', 'queue')}";
+  assertEquals(await cluster.call(0, "EVAL", take, 0), "[1499 1 1499]");
+  assertLess(read() - before, 1000);
+  assertEquals(await cluster.call(1, "HLEN", "jobs"), "1499");
+});
+
+Deno.test("a script with a hash tag runs at its owner, until it uses a key without that tag", async () => {
+  const conf = { hashTag: "{}", hashTagPrefixes: ["p:"] };
+  await using cluster = await SimCluster.start(racks(1, 2), { delayMs: 1, conf });
+  await cluster.ready();
+  const client = await cluster.connect(0);
+  const hash = await client.call("SCRIPT", "LOAD", INCR);
+  for (const [declared, used] of [["{t}a", "{t}b"], ["{t}a", "x{t}"], ["{t}a", "t"], ["p:a", "p:b"]] as const) {
+    assertEquals(await client.call("EVALSHA", hash, 1, declared, used), "1");
+  }
+  const commands = [
+    "MSET {t}a 1 % 2",
+    "ZUNION 2 {t}y % WITHSCORES",
+    "XREAD COUNT 1 STREAMS {t}y % 0 0",
+    "OBJECT ENCODING %",
+    "LMOVE {t}y % LEFT LEFT",
+  ];
+  for (const [i, line] of commands.entries()) {
+    const run = (key: string) =>
+      client.call("EVAL", `${CALL} -- ${i}`, 1, "{t}a", ...line.replace("%", key).split(" "));
+    assertMatch(await run(`{t}${i}`), /^[^-]/);
+    assertMatch(await run("{u}"), /^-CROSSSLOT The script was stopped at the key "\{u\}"/);
+  }
+  assertEquals(cluster.nodes[0]!.running.node.stats.spanning_requests, 0);
+  assertMatch(
+    await client.call("EVALSHA", hash, 1, "{t}a", "other"),
+    new RegExp(`^-CROSSSLOT .*"other".* script: ${hash}`),
+  );
+  assertEquals(await client.call("EVALSHA", hash, 1, "{t}a", "other"), "1");
+  assertEquals(await client.call("GET", "other"), "1");
+});
+
+Deno.test("the script of a limited user keeps its rights, wherever it runs", async () => {
+  await using cluster = await SimCluster.start(racks(1, 2), { delayMs: 1, conf: { hashTag: "{}" } });
+  await cluster.ready();
+  const { a, b } = keysOf(cluster);
+  const client = await cluster.connect(0);
+  await client.pipeline([["ACL", "SETUSER", "app", "on", ">secret", "+@all", "~*:key"], ["AUTH", "app", "secret"]]);
+  assertEquals(await client.call("EVAL", "return redis.call('INCR', KEYS[1])", 1, b), "1");
+  for (const [declared, used] of [[`{${b}}:key`, b], [a, b]] as const) {
+    assertEquals(cluster.nodes[0]!.running.node.stats.spanning_requests, 0);
+    await client.call("EVAL", INCR, 1, declared, used);
+    await exec(client, ["EVAL", INCR, 1, declared, used]);
+    assertMatch(await client.call("EVAL", INCR, 1, declared, `{${b}}`), /^-ERR The user executing the script/);
+  }
+  assertEquals(await client.call("GET", b), "5");
+});
+
+for (const [count, hasRedis] of [[1, false], [3, false], [1, true]] as const) {
+  Deno.test(`private copies move to their owners when ${count} racks ${hasRedis ? "of servers " : ""}get a ring`, async () => {
+    await using cluster = await SimCluster.leaderless(racks(count, 2), { delayMs: 1, hasRedis, hasDisks: !hasRedis });
+    const { a, b, b2 } = keysOf(cluster);
+    await cluster.call(0, "EVAL", CALL, 1, a, "SET", b, 5, "EX", 1000);
+    await cluster.call(0, "EVAL", CALL, 1, a, "SET", b2, "private");
+    await cluster.call(0, "SET", b2, "owned");
+    assertEquals(await cluster.call(0, "GET", b), "nil");
+    for (const node of cluster.nodes.keys()) await cluster.reconfigure(node, { replication: "ordered" });
+    await cluster.clock.until(() => cluster.nodes[0]!.running.node.logs.keyspace !== "private");
+    assertEquals(await cluster.call(0, "EVAL", INCR, 1, a, b), "6");
+    assertMatch(await cluster.call(0, "TTL", b), /^9\d\d$|^1000$/);
+    const duplicate = (await cluster.call(0, "KEYS", "dynomite:duplicate:*")).slice(1, -1);
+    assertEquals(await cluster.call(0, "MGET", b, b2, duplicate), "[6 owned private]");
+    assertEquals((await cluster.engines("DBSIZE")).map(Number).reduce((sum, size) => sum + size), 3 * count);
+    assert(JSON.stringify(cluster.logger).includes(duplicate));
+    // A node remembers it, also while the others are down.
+    for (const node of cluster.nodes.keys()) await cluster.stop(node);
+    await cluster.restart(0);
+    assertEquals(cluster.nodes[0]!.running.node.logs.keyspace, "whole");
+  });
+}
