@@ -20,10 +20,13 @@ const libraries: Readonly<Record<string, string>> = {
   "python3-redis": "/usr/lib/python3/dist-packages/redis",
   "python3-rq": "/usr/lib/python3/dist-packages/rq",
   "python3-celery": "/usr/lib/python3/dist-packages/celery",
+  "python3-django-redis": "/usr/lib/python3/dist-packages/django_redis",
   "ruby-sidekiq": "/usr/bin/sidekiq",
   "ruby-redis-namespace": "/usr/lib/ruby/vendor_ruby/redis-namespace.rb",
   "ruby-dalli": "/usr/share/rubygems-integration/all/gems/dalli-3.0.6/lib/dalli.rb",
   "golang-gopkg-redis.v5-dev": "/usr/share/gocode/src/gopkg.in/redis.v5",
+  "php-redis": "/etc/php/8.2/mods-available/redis.ini",
+  "php-symfony-cache": "/usr/share/php/Symfony/Component/Cache",
   "php-memcached": "/etc/php/8.2/mods-available/memcached.ini",
 };
 
