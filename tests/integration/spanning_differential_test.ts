@@ -2,13 +2,14 @@
  * Three racks of two nodes must reply like one Redis server, to random commands, transactions and scripts whose keys have
  * any owners. tests/support/seed.ts says how to change the seed; `DIFFERENTIAL_SEQUENCES=<count>` makes a run longer.
  */
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertMatch } from "@std/assert";
 import { SeededRandom } from "../../core/system/random.ts";
 import { ELEMENTS_MAX } from "../../protocols/redis/spanning/fetched_keys.ts";
 import { agree, commandName, comparisonOf } from "../support/comparisons.ts";
 import { showCommand } from "../support/differential.ts";
 import { allKeys, Choose, withMistake } from "../support/generators/choose.ts";
 import { generators } from "../support/generators/mod.ts";
+import { until } from "../support/program.ts";
 import { isComparable } from "../support/random_replies.ts";
 import { REDIS_7_0, startRedis, testWith } from "../support/real_servers.ts";
 import { type Args, RespClient } from "../support/resp_client.ts";
@@ -148,3 +149,20 @@ for (const [protocol, hasServers] of [[2, false], [3, false], [2, true], [3, tru
     await assertSameReplies(node, redis);
   });
 }
+
+testWith(
+  ["redis-server"],
+  "Redis stops a script with a hash tag at a key of another tag, and its next call gets it",
+  async () => {
+    await using cluster = await startTwoPerRack(true, { hashTag: "{}" });
+    using client = await RespClient.connect(cluster.ports[0]!);
+    await until("scripts see all keys", () => cluster.nodes[0]!.running.node.logs.keyspace === "whole");
+    const { text: hash } = await client.call("SCRIPT", "LOAD", "\nreturn redis.call('INCR', ARGV[1])");
+    const run = async (key: string) => (await client.call("EVALSHA", hash, 1, "{t}", key)).text;
+    assertEquals([await run("{t}n"), await run("{t}n")], ["1", "2"]);
+    await client.call("SET", "{t}text", "x");
+    assertMatch(await run("{t}text"), new RegExp(`^ERR value is not an integer .* script: ${hash}, on @user_script:2`));
+    assertMatch(await run("{u}n"), /^CROSSSLOT The script was stopped at the key "\{u\}n"/);
+    assertEquals([await run("{u}n"), (await client.call("GET", "{u}n")).text], ["1", "1"]);
+  },
+);
