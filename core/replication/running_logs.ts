@@ -347,6 +347,7 @@ export class RunningLogs implements LogNode, Flushable {
     this.#delayed.add(cancel);
   }
   #scheduleTimer(ms: number): void {
+    this.#states.expectTick(this.#options.clock.now(), ms);
     this.#stopTimer = this.#options.clock.after(ms, () => {
       this.#scheduleTimer(this.timings.heartbeatInterval);
       this.wake();

@@ -55,6 +55,11 @@ export class SimClock implements Clock {
     this.#wallOffset += ms;
   }
 
+  /** Advances time without firing timers, as code does that keeps the event loop busy. */
+  spend(ms: number): void {
+    this.#now += ms;
+  }
+
   /** Advances time and fires the timers that are due. Promises that depend on them settle after the test awaits. */
   advance(ms: number): void {
     const end = this.#now + ms;

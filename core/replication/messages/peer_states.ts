@@ -10,12 +10,17 @@ interface PeerState {
   hasDatastore: boolean;
 }
 
+/** A timer may be this late, in units of the timeout, before the node counts as too busy to hear others. */
+const LATE_TIMEOUTS = 1 / 8;
+
 export class PeerStates {
   /** By the number of the node. */
   readonly #peers: (PeerState | undefined)[] = [];
   /** A node that was silent for longer is down, ms. */
   readonly #timeout: number;
   readonly #pace: Pick<HeartbeatPace, "restsUntil">;
+  /** Silence from then until the next tick doesn't count: the messages may wait behind the requests of clients. */
+  #busyFrom = Infinity;
 
   constructor(timeout: number, pace: Pick<HeartbeatPace, "restsUntil">) {
     this.#pace = pace;
@@ -29,8 +34,20 @@ export class PeerStates {
   isDown(peer: number, now: number): boolean {
     const state = this.#peers[peer];
     if (state === undefined) return true;
-    if (now - state.upAt <= this.#timeout) return false;
-    return state.upAt === -Infinity || now - this.#pace.restsUntil(peer) > this.#timeout;
+    const listenedUntil = Math.min(now, this.#busyFrom);
+    if (listenedUntil - state.upAt <= this.#timeout) return false;
+    return state.upAt === -Infinity || listenedUntil - this.#pace.restsUntil(peer) > this.#timeout;
+  }
+  /** The event loop has turned, and this is called again in `ms` unless the node is busy. */
+  expectTick(now: number, ms: number): void {
+    const busyMs = now - this.#busyFrom;
+    this.#busyFrom = now + ms + LATE_TIMEOUTS * this.#timeout;
+    if (busyMs <= 0) return;
+    for (const [peer, state] of this.#peers.entries()) {
+      if (state === undefined || state.upAt === -Infinity) continue;
+      const silentFrom = Math.max(state.upAt, this.#pace.restsUntil(peer));
+      if (silentFrom < now) state.upAt = Math.min(silentFrom + busyMs, now);
+    }
   }
   heard(peer: number, now: number): void {
     this.add(peer, now);

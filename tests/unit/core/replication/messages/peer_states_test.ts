@@ -16,3 +16,13 @@ Deno.test("a node that has said that it will be silent counts as up until then",
   states.refused(1);
   assertEquals(isDown(4000), [true]);
 });
+
+Deno.test("a node that is always late still notices that another one is silent", () => {
+  const states = new PeerStates(1000, { restsUntil: (peer) => peer === 2 ? 500 : -Infinity });
+  for (const peer of [1, 2]) states.heard(peer, 0);
+  const down = Array.from({ length: 9 }, (_, turn) => {
+    states.expectTick(turn * 5000, 100);
+    return [1, 2].filter((peer) => states.isDown(peer, (turn + 1) * 5000)).join();
+  });
+  assertEquals(down, ["", "", "", "", "1", "1,2", "1,2", "1,2", "1,2"]);
+});

@@ -55,3 +55,19 @@ Deno.test("the preferred replica takes over only after a change of the ring", ()
   });
   assertEquals(primaries, [primary, preferred]);
 });
+
+Deno.test("a follower that is too busy to hear the others doesn't take over", () => {
+  using cluster = new LogCluster(3);
+  const { clock, primary, nodes, replicaSet, sent } = cluster;
+  const follower = nodes[(primary + 1) % 3]!;
+  const { primaryTimeout } = follower.timings;
+  sent.length = 0;
+  // Requests follow each other closely, so no node seems to have paused.
+  for (let i = 0; i < 30; i++) {
+    clock.spend(primaryTimeout / 10);
+    for (const node of nodes) node.wake();
+    assertEquals(follower.primaryOf(replicaSet.id), primary);
+  }
+  clock.advance(primaryTimeout);
+  assertEquals(sent.filter((message) => message.endsWith("prepare")), []);
+});
