@@ -444,8 +444,8 @@ export class Replication {
   }
   /** When the node was last heard over its link for logs, or the end of its rest; monotonic ms, -Infinity for never. */
   heardAt(node: TopologyNode): number {
-    const peer = this.#peers.numberOf(node);
-    return Math.max(this.#links.heardAt(peer), this.#runningLogs?.pace.restsUntil(peer) ?? -Infinity);
+    const restsUntil = this.#runningLogs?.pace.restsUntil(this.#peers.numberOf(node));
+    return Math.max(this.#peers.heardAt(node), restsUntil ?? -Infinity);
   }
   /**
    * What another datacenter lacks of the writes whose primary is this node. `cutMs`: how long ago it was cut off.

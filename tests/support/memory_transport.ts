@@ -61,7 +61,7 @@ export class MemoryNetwork implements Transport {
     return listener;
   }
 
-  async connect(address: Address, timeoutMs: number): Promise<MemoryConnection> {
+  async connect(address: Address, timeoutMs: number, delayMs = this.#options.delayMs): Promise<MemoryConnection> {
     const name = formatAddress(address);
     this.connects++;
     await Promise.resolve();
@@ -71,7 +71,7 @@ export class MemoryNetwork implements Transport {
     const listener = this.#listeners.get(name);
     if (listener === undefined) throw new Deno.errors.ConnectionRefused(`connection refused: ${name}`);
     const from = address.kind === "tcp" ? `${address.host}:${this.#nextPort++}` : address.path;
-    const options = isLocal(address) ? { ...this.#options, delayMs: 0, jitterMs: 0 } : this.#options;
+    const options = isLocal(address) ? { ...this.#options, delayMs: 0, jitterMs: 0 } : { ...this.#options, delayMs };
     const outbound = new Pipe(options);
     const inbound = new Pipe(options);
     const near = new MemoryConnection(inbound, outbound, from, name);

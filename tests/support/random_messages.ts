@@ -57,6 +57,7 @@ export class RandomMessages {
       datacenter: "dc",
       tokens: this.list(() => this.integer()),
     }));
+    const canAbstain = this.flag();
     const mode = (): Mode => ({
       number: this.integer(),
       attempt: this.integer(),
@@ -66,6 +67,7 @@ export class RandomMessages {
       next: this.optional(() => ring),
       excluded: this.optional(() => ring),
       kept: this.optional(() => this.list(() => this.integer())),
+      ...canAbstain && this.flag() && { changing: `dc${this.integer()}` },
     });
     const logEnd = () => ({
       id: this.integer(),
@@ -88,6 +90,7 @@ export class RandomMessages {
       isSpanning: this.optional(() => this.flag()),
       readsAtPrimaries: this.optional(() => this.flag()),
       keyspace: this.optional(() => this.#random.below(5) as 0),
+      ...canAbstain && { canAbstain },
       isFresh: this.optional(() => this.flag()),
       membership: this.optional(() => ({
         isOrdered: this.flag(),

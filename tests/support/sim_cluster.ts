@@ -51,6 +51,8 @@ export interface SimClusterOptions {
   readonly conf?: Partial<Conf>;
   /** Network delay. */
   readonly delayMs?: number;
+  /** Network delay between datacenters. Default: `delayMs`. */
+  readonly remoteDelayMs?: number;
   /** Maximum of the random delay that is added. */
   readonly jitterMs?: number;
   readonly tracer?: Tracer;
@@ -90,6 +92,9 @@ export class SimCluster {
   readonly #tracer: Tracer | undefined;
   readonly #heapLimitBytes: number | undefined;
   readonly #archiveBytes: number | undefined;
+  readonly #remoteDelayMs: number | undefined;
+  /** By host. */
+  readonly #datacenters = new Map<string, string>();
 
   private constructor(options: SimClusterOptions) {
     this.#seed = options.seed ?? 1;
@@ -97,6 +102,7 @@ export class SimCluster {
     this.#tracer = options.tracer;
     this.#heapLimitBytes = options.heapLimitBytes;
     this.#archiveBytes = options.archiveBytes;
+    this.#remoteDelayMs = options.remoteDelayMs;
     this.network = new MemoryNetwork({
       clock: this.clock,
       random: new SeededRandom(this.#seed),
@@ -134,7 +140,9 @@ export class SimCluster {
     return { kind: "embedded", path: DATA_FILE, name: "embedded" };
   }
   async #start(index: number, conf: Conf): Promise<void> {
-    const host = new SimHost(hostOf(index), this.network);
+    this.#datacenters.set(hostOf(index), conf.datacenter);
+    const delayTo = (name: string) => this.#datacenters.get(name) === conf.datacenter ? undefined : this.#remoteDelayMs;
+    const host = new SimHost(hostOf(index), this.network, delayTo);
     const heapLimitBytes = this.#heapLimitBytes;
     const starting = startNode(conf, {
       archive: new MemoryArchive(this.#archiveBytes),

@@ -24,8 +24,8 @@ export class SimHost implements Transport {
   #crashed = false;
   #frozen = false;
 
-  /** `name` is the machine's IP address. */
-  constructor(name: string, network: MemoryNetwork) {
+  /** `name` is the machine's IP address. `delayTo`: ms, where it isn't that of the network. */
+  constructor(name: string, network: MemoryNetwork, readonly delayTo?: (name: string) => number | undefined) {
     this.#name = name;
     this.#network = network;
   }
@@ -44,7 +44,8 @@ export class SimHost implements Transport {
   async connect(address: Address, timeoutMs: number): Promise<Connection> {
     if (this.#crashed) throw new Error(`connect ${formatAddress(address)}: the machine is off`);
     if (address.kind === "tcp" && this.#cut.has(address.host)) throw new Error(`no route to ${address.host}`);
-    return this.#add(await this.#network.connect(address, timeoutMs));
+    const delayMs = address.kind === "tcp" ? this.delayTo?.(address.host) : undefined;
+    return this.#add(await this.#network.connect(address, timeoutMs, delayMs));
   }
   #add(connection: MemoryConnection): Connection {
     this.#connections.add(connection);

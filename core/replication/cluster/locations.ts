@@ -14,6 +14,10 @@ export const identityOf: (place: Place) => string = memoized((place: Place) =>
   locationOf({ ...place, tokens: place.claimed ?? place.tokens })
 );
 
+export function isInDatacenter(location: string, datacenter: string): boolean {
+  return location.startsWith(String.fromCharCode(...encode(`${datacenter}/`)));
+}
+
 /** 48 bits of FNV-1a, never 0. */
 export function hash48(text: string): number {
   // The 64 bits in two halves: rings are hashed several times per second. The prime is 2 ** 40 + 0x1b3.

@@ -316,6 +316,10 @@ export class LogPeers {
   startOf(node: TopologyNode): number | undefined {
     return this.#parts.links.handshakeOf(this.numberOf(node))?.startedAt;
   }
+  /** When a message of the node last arrived, monotonic ms. */
+  heardAt(node: Place): number {
+    return this.#parts.links.heardAt(this.numberOf(node));
+  }
   /** Requests reach all nodes. */
   get areAllUp(): boolean {
     return this.#nodes.every((node) => this.#parts.isReady(node));

@@ -4,7 +4,7 @@
  */
 import { BinaryError } from "../../lib/binary_codec.ts";
 import { memoized } from "../../lib/memoized.ts";
-import type { Announcement } from "./announcement.ts";
+import { type Announcement, modesOf, withModes } from "./announcement.ts";
 import { type Mode, NO_MODE } from "./mode.ts";
 
 export interface Abridged {
@@ -35,23 +35,9 @@ export function isRepetition(value: Announcement, last: Announcement): boolean {
 
 const shortTextOf = memoized((value: Announcement) => JSON.stringify(abridge(value, value)));
 const textOf = memoized((mode: Mode) => {
-  const { number, attempt, origin, phase, ring, next, excluded, kept } = mode;
-  return JSON.stringify([number, attempt, origin, phase, kept, ...[ring, next, excluded].map((nodes) => nodes ?? 0)]);
+  const { number, attempt, origin, phase, ring, next, excluded, kept, changing } = mode;
+  return JSON.stringify([number, attempt, origin, phase, kept, changing, ring, next, excluded]);
 });
 function isEqual(a: Mode, b: Mode): boolean {
   return a === b || (a.number === b.number && textOf(a) === textOf(b));
-}
-
-function modesOf({ mode, membership }: Announcement): Mode[] {
-  return [mode, membership?.call?.mode, membership?.vote.accepted?.value].filter((mode) => mode !== undefined);
-}
-/** `replace` gets the modes in the order of `modesOf`. */
-function withModes(value: Announcement, replace: (mode: Mode, index: number) => Mode): Announcement {
-  const mode = replace(value.mode, 0);
-  const { membership } = value;
-  if (membership === undefined) return { ...value, mode };
-  const { call: asked, vote } = membership;
-  const call = asked && { ...asked, mode: replace(asked.mode, 1) };
-  const accepted = vote.accepted && { ...vote.accepted, value: replace(vote.accepted.value, call ? 2 : 1) };
-  return { ...value, mode, membership: { ...membership, call, vote: { ...vote, accepted } } };
 }

@@ -19,7 +19,7 @@ import { type Mode, Phase, type RingNode } from "./mode.ts";
 
 /** How far a node has prepared for a change (ring_change.ts). */
 export const Stage = {
-  /** Its clients' next requests for the ranges that change wait. */
+  /** Its clients' next requests for the ranges that change wait. A call to this stage is only for `Mode.changing`. */
   Paused: 0,
   /** None of these is in flight. */
   Idle: 1,
@@ -142,6 +142,22 @@ export interface Announcement {
   readonly readsAtPrimaries?: boolean | undefined;
   /** Undefined in earlier versions. */
   readonly keyspace?: KeyspaceStage | undefined;
+  /** It knows `Mode.changing`. */
+  readonly canAbstain?: boolean | undefined;
+}
+
+export function modesOf({ mode, membership }: Announcement): Mode[] {
+  return [mode, membership?.call?.mode, membership?.vote.accepted?.value].filter((mode) => mode !== undefined);
+}
+/** `replace` gets the modes in the order of `modesOf`. */
+export function withModes(value: Announcement, replace: (mode: Mode, index: number) => Mode): Announcement {
+  const mode = replace(value.mode, 0);
+  const { membership } = value;
+  if (membership === undefined) return { ...value, mode };
+  const { call: asked, vote } = membership;
+  const call = asked && { ...asked, mode: replace(asked.mode, 1) };
+  const accepted = vote.accepted && { ...vote.accepted, value: replace(vote.accepted.value, call ? 2 : 1) };
+  return { ...value, mode, membership: { ...membership, call, vote: { ...vote, accepted } } };
 }
 
 const ring = recurring(
@@ -154,7 +170,7 @@ type FirstFields = Pick<Mode, "number" | "phase" | "ring">;
 type LaterFields = Pick<Mode, "attempt" | "origin" | "excluded" | "kept">;
 const firstFields = { number: integer, phase: choice<Phase>(Phase.Running), ring };
 const laterFields = { attempt: integer, origin: integer, excluded: optional(ring), kept: optional(list(integer)) };
-const mode = struct<Mode>({ ...firstFields, ...laterFields, next: optional(ring) });
+const mode = struct<Omit<Mode, "changing">>({ ...firstFields, ...laterFields, next: optional(ring) });
 
 const membership = struct<Membership>({
   isOrdered: flag,
@@ -176,13 +192,15 @@ const membership = struct<Membership>({
 });
 
 /** Each version has added its fields behind those of the earlier ones. */
-interface WrittenAnnouncement extends Omit<Announcement, "mode" | "level"> {
+interface WrittenAnnouncement extends Omit<Announcement, "mode" | "level" | "canAbstain"> {
   readonly mode: FirstFields;
   /** It takes no bytes: true if any follow. */
   readonly hasMore: boolean;
   readonly next: Mode["next"];
   readonly level: number | undefined;
   readonly later: LaterFields | undefined;
+  /** One for each of its modes. */
+  readonly changing: readonly Mode["changing"][] | undefined;
 }
 const written = struct<WrittenAnnouncement>({
   offersLog: flag,
@@ -213,15 +231,21 @@ const written = struct<WrittenAnnouncement>({
   isSpanning: added(flag),
   readsAtPrimaries: added(flag),
   keyspace: added(choice<KeyspaceStage>(KeyspaceStage.Whole)),
+  changing: added(list(optional(text))),
 });
 
 export const announcement: Codec<Announcement> = converted<Announcement, WrittenAnnouncement>(
   written,
-  (value) => ({ ...value, next: value.mode.next, later: value.mode, hasMore: true }),
-  ({ next, hasMore, level, mode, later, ...value }) => ({
-    ...value,
-    mode: { attempt: 0, origin: 0, excluded: undefined, kept: undefined, ...mode, ...later, next },
-    // The two versions that don't say their level differ in the length of their announcements.
-    level: level ?? (hasMore ? ProtocolLevel.Snapshots : ProtocolLevel.First),
-  }),
+  (value) => {
+    const changing = value.canAbstain ? modesOf(value).map(({ changing }) => changing) : undefined;
+    return { ...value, next: value.mode.next, later: value.mode, hasMore: true, changing };
+  },
+  ({ next, hasMore, level, mode, later, changing, ...value }) =>
+    withModes({
+      ...value,
+      ...changing && { canAbstain: true },
+      mode: { attempt: 0, origin: 0, excluded: undefined, kept: undefined, ...mode, ...later, next },
+      // The two versions that don't say their level differ in the length of their announcements.
+      level: level ?? (hasMore ? ProtocolLevel.Snapshots : ProtocolLevel.First),
+    }, (mode, i) => changing?.[i] === undefined ? mode : { ...mode, changing: changing[i] }),
 );

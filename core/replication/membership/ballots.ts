@@ -8,7 +8,8 @@
  *     a quorum has accepted one ballot   its value is decided
  *
  * A node that may have forgotten its vote isn't *sure*. As in the elections of a log, a quorum is a majority that is
- * sure, or all voters. An operator can give up the vote of a node, and "all" then leaves it out.
+ * sure, or all voters. An operator can give up the vote of a node, and "all" then leaves it out. A voter that
+ * abstains counts only for "all".
  */
 import { majority } from "../../consistency.ts";
 
@@ -23,11 +24,14 @@ export interface Voter<T> {
   readonly vote: Vote<T> | undefined;
   readonly isSelf: boolean;
   readonly isGivenUp: boolean;
+  /** The same on all nodes, until the decision. */
+  readonly abstains: boolean;
 }
 
 export function isQuorum<T>(voters: readonly Voter<T>[], has: (vote: Vote<T>) => boolean): boolean {
-  const sure = voters.filter(({ vote }) => vote?.isSure === true && has(vote));
-  return sure.length >= majority(voters.length) || haveAll(voters, has);
+  const counted = voters.filter(({ abstains }) => !abstains);
+  const sure = counted.filter(({ vote }) => vote?.isSure === true && has(vote));
+  return sure.length >= majority(counted.length) || haveAll(voters, has);
 }
 function haveAll<T>(voters: readonly Voter<T>[], has: (vote: Vote<T>) => boolean): boolean {
   return voters.every(({ vote, isGivenUp }) => vote === undefined ? isGivenUp : has(vote));
@@ -48,8 +52,9 @@ export function hear<T>(own: Vote<T>, heard: readonly Vote<T>[], voters: readonl
 function isHarmless<T>(promised: number, voters: readonly Voter<T>[]): boolean {
   const others = voters.filter(({ isSelf }) => !isSelf);
   const isClear = (vote: Vote<T>) => vote.promised >= promised && vote.accepted === undefined;
-  const sure = others.filter(({ vote }) => vote?.isSure === true && isClear(vote));
-  return sure.length > voters.length - majority(voters.length) || haveAll(others, isClear);
+  const counted = voters.filter(({ abstains }) => !abstains);
+  const sure = counted.filter(({ vote, isSelf }) => !isSelf && vote?.isSure === true && isClear(vote));
+  return sure.length > counted.length - majority(counted.length) || haveAll(others, isClear);
 }
 
 /** The vote of the node that began the promised ballot, and wants `value`. It is unchanged until a quorum has promised. */

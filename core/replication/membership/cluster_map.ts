@@ -68,6 +68,7 @@ const mode = object({
   next: optional(ring),
   excluded: optional(ring),
   kept: optional(array(number())),
+  changing: optional(string()),
 });
 const logEnd = object({ id: number(), datacenter: number(), epoch: number(), end: number() });
 const agreement = object({

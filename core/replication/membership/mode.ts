@@ -49,6 +49,8 @@ export interface Mode {
   readonly excluded?: readonly RingNode[] | undefined;
   /** The ids of the logs that continue from the mode before, because their ranges haven't changed. */
   readonly kept?: readonly number[] | undefined;
+  /** The only datacenter that the next step changes. The others lead that step, and can decide it alone (survey.ts). */
+  readonly changing?: string | undefined;
 }
 
 export const NO_MODE: Mode = { number: 0, attempt: 0, origin: 0, phase: Phase.None, ring: [] };
@@ -87,6 +89,14 @@ export function modeWith(last: Mode, ring: readonly RingNode[]): Mode {
 /** True if the mode `next` ends a move of keys, so that its voters include the learners of `mode`. */
 export function promotesLearners(mode: Mode, next: Mode): boolean {
   return mode.next !== undefined && next.next === undefined && ringId(mode.next) === ringId(next.ring);
+}
+
+/** The datacenter whose nodes differ between these modes, if there is exactly one, and another one has members. */
+export function findChanging(mode: Mode, next: Mode): string | undefined {
+  const rings = [mode.ring, mode.next, next.ring, next.next].filter((ring) => ring !== undefined);
+  const differing = rings.flat().filter((node) => !rings.every((ring) => includesPlace(ring, node)));
+  const [name, ...others] = new Set(differing.map(({ datacenter }) => datacenter));
+  return others.length === 0 && mode.ring.some(({ datacenter }) => datacenter !== name) ? name : undefined;
 }
 
 /**

@@ -9,7 +9,7 @@ import type { Clock } from "../../system/clock.ts";
 import type { Logger } from "../../system/logger.ts";
 import type { Random } from "../../system/random.ts";
 import { addressOf } from "../../system/transport.ts";
-import { hash48, identityOf } from "../cluster/locations.ts";
+import { hash48, identityOf, isInDatacenter } from "../cluster/locations.ts";
 import { type LogPeers, SILENCE_MS_MAX } from "../cluster/log_peers.ts";
 import { nextEpoch, REPLICAS_MAX } from "../epochs.ts";
 import { ProtocolLevel } from "../messages/protocol_level.ts";
@@ -40,7 +40,7 @@ import {
   topologyOf,
   withAddresses,
 } from "./mode.ts";
-import { planNext } from "./next_mode.ts";
+import { changingFor, planNext } from "./next_mode.ts";
 import { OwnKeys } from "./own_keys.ts";
 import {
   adopt,
@@ -277,6 +277,7 @@ export class ModeKeeper {
       level: ProtocolLevel.Current,
       cluster: map.cluster,
       keyspace: this.#keyspace.stage,
+      canAbstain: true,
       status: {
         isLeaving: isLeaving(),
         hasOwnKeys: this.ownKeys.exist,
@@ -309,7 +310,7 @@ export class ModeKeeper {
   #view(): ChangeView {
     const { clock, random, isIdle, logEnds } = this.#parts;
     const survey = this.#survey;
-    const { nodes, voters } = survey;
+    const { nodes, voters, mode: { changing } } = survey;
     const plan = this.#plan(survey);
     const id = plan && changeId(plan.mode);
     const isCalled = id !== undefined &&
@@ -325,6 +326,8 @@ export class ModeKeeper {
       voters,
       rank: voters.filter(({ node }) => survey.said(node)).findIndex(({ isSelf }) => isSelf),
       plan: plan && isLeader(survey) ? plan : undefined,
+      changingFor: (plan) => changingFor(survey, plan),
+      isBystander: (identity) => changing !== undefined && !isInDatacenter(identity, changing),
       earlierCall: isCalled ? { ...plan!, ballot: id, stage: Stage.Ready } : undefined,
       nextBallot: (promised) => nextEpoch(promised, Math.floor(clock.wall()), number),
       newOrigin: () => nextEpoch(0, Math.floor(clock.wall()), random.below(REPLICAS_MAX)),

@@ -24,7 +24,9 @@ import { isQuorum } from "./ballots.ts";
 import { hasToMove } from "./keyspace.ts";
 import {
   changeId,
+  findChanging,
   includesPlace,
+  isAgreed,
   isOneRack,
   type Mode,
   modeWith,
@@ -35,7 +37,7 @@ import {
   ringOf,
   topologyOf,
 } from "./mode.ts";
-import { Obstacle, type Survey } from "./survey.ts";
+import { findAbstaining, Obstacle, type Survey } from "./survey.ts";
 
 /** Returns undefined if the ring is as it should be, or while keys are moving. */
 export function planNext(survey: Survey): Plan | Obstacle | undefined {
@@ -103,7 +105,19 @@ function planOf(survey: Survey, next: Mode, gone: readonly TopologyNode[] = [], 
   if (!isQuorum(voters, () => true)) {
     return withoutMajority(voters.find(({ vote, isGivenUp }) => !vote && !isGivenUp)!.node);
   }
-  return { mode: { ...next, kept }, participants: participants.map(identityOf), isForced };
+  // The nodes that are given up may have decided on a mode without the others. This one has to be later.
+  const number = next.number + (isForced ? 1 : 0);
+  return { mode: { ...next, number, kept }, participants: participants.map(identityOf), isForced };
+}
+
+/** The `Mode.changing` that the members should agree on before this step. */
+export function changingFor({ mode, nodes, voters, saidLast }: Survey, plan: Plan): string | undefined {
+  const said = [...nodes.values(), ...voters.flatMap(({ node }) => saidLast(node) ?? [])];
+  if (!isAgreed(mode) || !isAgreed(plan.mode) || !said.every(({ canAbstain }) => canAbstain)) return mode.changing;
+  const changing = findChanging(mode, plan.mode);
+  const abstaining = findAbstaining(voters.map(({ node }) => node), changing);
+  const next = voters.map((voter) => ({ ...voter, abstains: abstaining.includes(voter.node) }));
+  return isQuorum(next, () => true) ? changing : undefined;
 }
 
 /** What a step from the current mode does. */

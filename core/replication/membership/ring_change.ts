@@ -14,6 +14,9 @@
  * equal, the leader proposes the next mode (ballots.ts). If that takes too long, it or any other member proposes to keep
  * the current one. So a timeout delays a change, and only a decision thaws a node.
  *
+ * If only one of several datacenters changes, the members first decide that it is `Mode.changing`. The nodes of the others
+ * are then *bystanders*: one of them leads, they pause last and only for a few round trips, and they have the majority.
+ *
  * Invariants:
  *
  * - At most one mode follows an agreed one.
@@ -30,7 +33,9 @@ import { changeId, isAgreed, type Mode } from "./mode.ts";
 
 /** A leader waits this long for all participants; after each failed call longer, or a slow cluster would never change. */
 const CALL_MS = { first: 2_000, step: 750, max: 3_500 };
-/** And this long for the nodes that only forward their clients' requests. */
+/** Bystanders wait this long, plus these multiples of the time of the first stage. Each failed call doubles it. */
+const BYSTANDERS_WAIT = { ms: 200, stages: 5 };
+/** A leader waits this long for the nodes that only forward their clients' requests. */
 const GUESTS_MS_MAX = 500;
 /** Clients wait at most this long for a change. Then the requests for frozen logs fail. */
 export const PAUSE_MS_MAX = 4_000;
@@ -62,11 +67,14 @@ export type Part =
     readonly logs: readonly LogEnd[];
   };
 
-/** A ballot that this node has begun. Without a plan, it ends an attempt that another node has left open. */
+/** A ballot that this node has begun. Without a plan, it proposes to keep the mode, with this `Mode.changing`. */
 interface Lead {
   readonly ballot: number;
   readonly since: number;
+  /** When the call fails. */
+  readonly until: number;
   readonly plan: Plan | undefined;
+  readonly changing: string | undefined;
   readonly stage: Stage;
 }
 
@@ -96,6 +104,8 @@ export interface ChangeView {
   readonly rank: number;
   /** What should happen next, if this node is the one to lead it. */
   readonly plan: Plan | undefined;
+  changingFor(plan: Plan): string | undefined;
+  isBystander(identity: string): boolean;
   /** A node of an earlier version leads this change. */
   readonly earlierCall: Call | undefined;
   /** Returns a ballot above `promised` that no other node uses. */
@@ -118,7 +128,8 @@ export function entering(mode: Mode, { promised, isSure }: Vote<Mode>): ChangeSt
 export function adopt(state: ChangeState, mode: Mode, now: number): ChangeState {
   const next = entering(mode, state.vote);
   // A leader that wasn't frozen serves again as soon as it has given up.
-  const hasFailed = mode.number === state.mode.number && (state.part.name !== "serving" || state.failures.count > 0);
+  const wasTried = state.part.name !== "serving" || state.failures.count > 0 || state.mode.changing !== undefined;
+  const hasFailed = mode.number === state.mode.number && wasTried;
   return hasFailed ? { ...next, failures: state.failures, notBefore: now + retryMs(state) } : next;
 }
 function retryMs({ failures: { count } }: ChangeState): number {
@@ -166,7 +177,8 @@ function answer(state: ChangeState, view: ChangeView): ChangeState {
   const calls = [...view.nodes.values()].flatMap(({ membership }) => membership?.call ?? []);
   const call = view.earlierCall ?? calls.sort((a, b) => b.ballot - a.ballot)[0];
   const to = (part: Part): ChangeState => ({ ...state, part });
-  if (call === undefined) return part === SERVING ? state : to(SERVING);
+  const isSpared = call === undefined || (call.stage === Stage.Paused && view.isBystander(view.self));
+  if (isSpared) return part === SERVING ? state : to(SERVING);
   const { ballot } = call;
   if (part.name === "serving" && part.skipped === ballot) return state;
   if (part.name === "serving" || part.ballot !== ballot) {
@@ -176,7 +188,8 @@ function answer(state: ChangeState, view: ChangeView): ChangeState {
   if (now - part.since > PAUSE_MS_MAX) return to({ name: "serving", skipped: ballot });
   const stage = part.stage + 1 as Stage;
   const takesPart = call.participants.includes(view.self);
-  if (stage > (takesPart ? call.stage : Stage.Idle) || !view.hasReached(stage, call)) return state;
+  const isDue = stage === Stage.Idle || (takesPart && stage <= call.stage);
+  if (!isDue || !view.hasReached(stage, call)) return state;
   if (stage < Stage.Ready || !isBinding(state.mode, call)) return to({ ...part, stage });
   return to({
     name: "frozen",
@@ -193,7 +206,7 @@ function lead(state: ChangeState, view: ChangeView): ChangeState {
   const { mode, vote, lead } = state;
   if (lead === undefined) return state;
   const { now } = view;
-  const { plan, stage } = lead;
+  const { plan, stage, changing } = lead;
   const resign = (ms: number): ChangeState => ({ ...state, lead: undefined, notBefore: now + ms });
   const put = (value: Mode): ChangeState => {
     const next = propose(vote, view.voters, value);
@@ -201,32 +214,40 @@ function lead(state: ChangeState, view: ChangeView): ChangeState {
   };
   if (vote.promised > lead.ballot) return resign(RETRY_MS);
   if (vote.accepted?.ballot === lead.ballot) return state;
-  if (plan === undefined) return put({ ...mode, attempt: mode.attempt + 1, origin: mode.origin || view.newOrigin() });
+  if (plan === undefined) {
+    return put({ ...mode, attempt: mode.attempt + 1, origin: mode.origin || view.newOrigin(), changing });
+  }
 
-  const answers = plan.participants.map((node) => view.nodes.get(node)?.membership?.answer);
-  const hasReached = (answer: typeof answers[number]) => answer?.ballot === lead.ballot && answer.stage >= stage;
-  const isLate = now - lead.since > Math.min(CALL_MS.first + CALL_MS.step * state.failures.count, CALL_MS.max);
-  const late = plan.participants.filter((_, i) => !hasReached(answers[i]));
+  const hasReached = (node: string) => {
+    const { answer, vote } = view.nodes.get(node)?.membership ?? {};
+    if (stage === Stage.Paused && view.isBystander(node)) return vote?.promised === lead.ballot;
+    return answer?.ballot === lead.ballot && answer.stage >= Math.max(stage, Stage.Idle);
+  };
+  const isLate = now > lead.until;
+  const late = plan.participants.filter((node) => !hasReached(node));
   const failed = { ...state, failures: { count: state.failures.count + 1, late } };
   if (stage < Stage.Ready || !isBinding(mode, plan)) {
     if (view.plan === undefined || changeId(view.plan.mode) !== changeId(plan.mode)) return resign(0);
     if (isLate) return { ...failed, lead: undefined, notBefore: now + retryMs(failed) };
-    const waitsForGuests = stage === Stage.Idle && now - lead.since < GUESTS_MS_MAX &&
-      !view.nodes.values().every(({ membership }) => membership === undefined || hasReached(membership.answer));
+    const waitsForGuests = stage <= Stage.Idle && now - lead.since < GUESTS_MS_MAX &&
+      !view.nodes.entries().every(([node, { membership }]) => membership === undefined || hasReached(node));
     // No node is frozen unless the members can decide.
     const canDecide = !isBinding(mode, plan) || isQuorum(view.voters, ({ promised }) => promised === lead.ballot);
     if (waitsForGuests || late.length > 0 || (stage === Stage.Settled && !canDecide)) return state;
-    if (stage < Stage.Ready) return { ...state, lead: { ...lead, stage: stage + 1 as Stage } };
+    const waitMs = (BYSTANDERS_WAIT.ms + BYSTANDERS_WAIT.stages * (now - lead.since)) * 2 ** state.failures.count;
+    const until = stage === Stage.Paused ? Math.min(lead.until, now + waitMs) : lead.until;
+    if (stage < Stage.Ready) return { ...state, lead: { ...lead, until, stage: stage + 1 as Stage } };
     return adopt(state, { ...plan.mode, origin: isAgreed(plan.mode) ? view.newOrigin() : 0 }, now);
   }
   // Some nodes may be frozen by now, so a decision is needed.
   const areReady = late.length === 0;
-  if (areReady && areEqual(answers.flatMap((answer) => answer!.logs))) return put(plan.mode);
+  const logsOf = (node: string) => view.nodes.get(node)!.membership!.answer!.logs;
+  if (areReady && areEqual(plan.participants.flatMap(logsOf))) return put(plan.mode);
   const hasFailed = areReady || isLate || !plan.participants.every((node) => view.nodes.has(node));
   return hasFailed ? { ...failed, lead: { ...lead, plan: undefined } } : state;
 }
 
-/** Begins a ballot: for the next mode, to end an open attempt, or to give an upgraded cluster its origin. */
+/** Begins a ballot: for the next mode or its `changing`, to end an open attempt, or to give an upgraded cluster its origin. */
 function begin(state: ChangeState, view: ChangeView): ChangeState {
   const { mode, vote, part, openSince } = state;
   const { now, rank } = view;
@@ -239,7 +260,16 @@ function begin(state: ChangeState, view: ChangeView): ChangeState {
   const plan = isCalm && !isUpgraded ? view.plan : undefined;
   if (plan === undefined && !isStalled && !isUpgraded) return state;
   const ballot = view.nextBallot(vote.promised);
-  return { ...state, vote: { ...vote, promised: ballot }, lead: { ballot, since: now, plan, stage: Stage.Idle } };
+  const changing = plan === undefined ? mode.changing : view.changingFor(plan);
+  const lead = {
+    ballot,
+    since: now,
+    until: now + Math.min(CALL_MS.first + CALL_MS.step * state.failures.count, CALL_MS.max),
+    plan: changing === mode.changing ? plan : undefined,
+    changing,
+    stage: changing === undefined ? Stage.Idle : Stage.Paused,
+  };
+  return { ...state, vote: { ...vote, promised: ballot }, lead };
 }
 
 function isBinding(mode: Mode, plan: Plan): boolean {

@@ -55,16 +55,19 @@ export function takeSurvey({ identity, startedAt, own, ...rings }: Surveyor, pee
     const isReplaced = rings.wish.nodes.some((other) => addressOf(other) === addressOf(node) && said(other));
     return found.length > 0 || isReplaced ? { identity, losesKeys: found.some((one) => one.losesKeys) } : undefined;
   };
+  const members = isAgreed(mode) ? byIdentity(rings.topology.voters) : [];
+  const abstaining = findAbstaining(members, mode.changing);
   return {
     ...rings,
     mode,
     nodes,
     isCurrent: rings.topology.nodes.every((node) => said(node) || !present.has(identityOf(node))),
-    voters: (isAgreed(mode) ? byIdentity(rings.topology.voters) : []).map((node) => ({
+    voters: members.map((node) => ({
       node,
       vote: said(node)?.membership?.vote,
       isSelf: node.index === 0,
       isGivenUp: givenUp(node) !== undefined,
+      abstains: abstaining.includes(node),
     })),
     hasLeaderlessNode: !own.membership!.movesKeys || !peers.allMoveKeys,
     said,
@@ -75,13 +78,27 @@ export function takeSurvey({ identity, startedAt, own, ...rings }: Surveyor, pee
 }
 
 /**
- * True for the node that leads the next change: the first one that stays in the ring, or else the first that joins it.
- * Nodes of earlier versions lead the start and the end of logs themselves.
+ * The datacenter that changes keeps one vote less than all others have, so they never wait for it while they are frozen.
+ * A single node doesn't decide alone, because it may forget its vote.
+ */
+export function findAbstaining(
+  members: readonly TopologyNode[],
+  changing: string | undefined,
+): readonly TopologyNode[] {
+  const inside = members.filter(({ datacenter }) => datacenter === changing);
+  const others = members.length - inside.length;
+  return others > 1 ? inside.slice(others - 1) : [];
+}
+
+/**
+ * True for the node that leads the next change: the first one that stays in the ring, if possible outside the datacenter
+ * that changes, or else the first that joins it. Nodes of earlier versions lead the start and the end of logs themselves.
  */
 export function isLeader({ mode, topology, wish, nodes, said }: Survey): boolean {
   const candidates = byIdentity(wish.owners).filter((node) => said(node)?.membership !== undefined);
   const members = isAgreed(mode) ? topology.voters : [];
-  const leader = candidates.find((node) => includesPlace(members, node)) ?? candidates[0];
+  const staying = candidates.filter((node) => includesPlace(members, node));
+  const leader = staying.find(({ datacenter }) => datacenter !== mode.changing) ?? staying[0] ?? candidates[0];
   const isMixed = nodes.values().some(({ membership }) => membership === undefined);
   return leader?.index === 0 && (!isMixed || (isAgreed(mode) && mode.phase === Phase.None));
 }

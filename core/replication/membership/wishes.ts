@@ -21,7 +21,7 @@ export class Wishes {
   /** The indexes of the nodes that `ring` leaves out. */
   #leaving = "";
   /** What an operator has told this node, by identity. It isn't stored. */
-  readonly #givenUp = new Map<string, GivenUp>();
+  readonly #givenUp = new Map<string, { readonly losesKeys: boolean; readonly heardAt: number }>();
 
   constructor(listed: Topology, peers: LogPeers) {
     this.listed = this.ring = listed;
@@ -36,7 +36,7 @@ export class Wishes {
     return local.tokens.length > 0 || nodes.some((node) => sharesToken(node, this.self));
   }
   get givenUp(): readonly GivenUp[] {
-    return [...this.#givenUp.values()];
+    return [...this.#givenUp].map(([identity, { losesKeys }]) => ({ identity, losesKeys }));
   }
 
   /** The seeds have changed. */
@@ -47,16 +47,19 @@ export class Wishes {
   /** An operator says that this node, which is down, won't come back. That holds until it has left, or is up again. */
   giveUp(node: TopologyNode, losesKeys: boolean): void {
     const identity = identityOf(node);
-    this.#givenUp.set(identity, { identity, losesKeys: losesKeys || this.#givenUp.get(identity)?.losesKeys === true });
+    losesKeys ||= this.#givenUp.get(identity)?.losesKeys === true;
+    this.#givenUp.set(identity, { losesKeys, heardAt: this.#peers.heardAt(node) });
   }
 
   /** `agreed`: the ring that requests use, if the members have agreed on it. Only then can nodes leave. */
   update(agreed: Topology | undefined, isLeaving: boolean): void {
     const { listed } = this;
     const { present } = this.#peers;
-    for (const identity of this.#givenUp.keys()) {
-      const isMember = agreed?.owners.some((node) => identityOf(node) === identity);
-      if (!isMember || present.has(identity)) this.#givenUp.delete(identity);
+    for (const [identity, { heardAt }] of this.#givenUp) {
+      const member = agreed?.owners.find((node) => identityOf(node) === identity);
+      // Gossip no longer reports a node as down that has left, and its connections may not have ended yet.
+      const isOver = member === undefined || (present.has(identity) && this.#peers.heardAt(member) !== heardAt);
+      if (isOver) this.#givenUp.delete(identity);
     }
     const said = present.values().flatMap(({ membership }) => membership?.givenUp ?? []);
     const givenUp = new Set([...this.#givenUp.keys(), ...said.map(({ identity }) => identity)]);

@@ -22,7 +22,7 @@ export const bugs: readonly MembershipBug[] = [
   {
     description: "a node changes the ring without the others",
     edits: [
-      ["membership/ballots.ts", "return sure.length >= majority(voters.length) ||", "return sure.length > 0 ||"],
+      ["membership/ballots.ts", "return sure.length >= majority(counted.length) ||", "return sure.length > 0 ||"],
       [NEXT, "const absent = participants.find(", "const absent = [].find("],
       [NEXT, "participants: participants.map(", "participants: participants.filter(said).map("],
       [NEXT, "isExact && !isForced &&", "false &&"],

@@ -11,8 +11,13 @@ import { SeededRandom } from "../../../../../core/system/random.ts";
 
 type Said = Vote<string> | undefined;
 
-const votersOf = (votes: readonly Said[], self = -1, givenUp: readonly number[] = []): Voter<string>[] =>
-  votes.map((vote, i) => ({ vote, isSelf: i === self, isGivenUp: givenUp.includes(i) }));
+const votersOf = (
+  votes: readonly Said[],
+  self = -1,
+  givenUp: readonly number[] = [],
+  counted = Infinity,
+): Voter<string>[] =>
+  votes.map((vote, i) => ({ vote, isSelf: i === self, isGivenUp: givenUp.includes(i), abstains: i >= counted }));
 const [sure, unsure] = [{ promised: 1, isSure: true }, { promised: 1, isSure: false }];
 
 Deno.test("isQuorum() needs a majority that is sure, or all voters that aren't given up", () => {
@@ -31,7 +36,8 @@ Deno.test("isQuorum() needs a majority that is sure, or all voters that aren't g
  */
 function run(seed: number, isCareless = false): Set<string> {
   const random = new SeededRandom(seed);
-  const count = 2 + random.below(4);
+  const counted = 2 + random.below(4);
+  const count = counted + (counted === 3 ? random.below(3) : 0);
   const votes: Vote<string>[] = Array.from({ length: count }, () => ({ promised: 0, isSure: true }));
   const heard: Said[][] = votes.map(() => votes.map(() => undefined));
   /** From each node to each other one, the votes that are on their way. */
@@ -48,7 +54,7 @@ function run(seed: number, isCareless = false): Set<string> {
       for (const link of links) link[node]!.splice(0, link[node]!.length - 1);
       leads[node] = 0;
     } else if (other !== node) heard[node]![other] = links[other]![node]!.shift() ?? heard[node]![other];
-    const voters = () => votersOf(heard[node]!.with(node, vote), node);
+    const voters = () => votersOf(heard[node]!.with(node, vote), node, [], counted);
     const known = () => voters().flatMap(({ vote }) => vote ?? []);
     vote = hear(vote, known(), voters());
     if (leads[node] === vote.promised && vote.promised > 0) vote = propose(vote, voters(), `value ${vote.promised}`);
