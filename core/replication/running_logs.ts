@@ -347,7 +347,8 @@ export class RunningLogs implements LogNode, Flushable {
     this.#delayed.add(cancel);
   }
   #scheduleTimer(ms: number): void {
-    this.#states.expectTick(this.#options.clock.now(), ms);
+    const busyMs = this.#states.expectTick(this.#options.clock.now(), ms);
+    if (busyMs > 0) { for (const { datastore } of this.#replicas) datastore.paused(busyMs); }
     this.#stopTimer = this.#options.clock.after(ms, () => {
       this.#scheduleTimer(this.timings.heartbeatInterval);
       this.wake();

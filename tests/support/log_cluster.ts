@@ -31,6 +31,8 @@ export class LogCluster implements Disposable {
   readonly replicaSet;
   /** How many more writes of clients the datastore of each node takes. */
   readonly room: number[] = new Array(8).fill(Infinity);
+  /** How long a datastore takes for the next commands of clients. */
+  executeMs = DELAY_MS;
   readonly replies: string[] = [];
   readonly sent: string[] = [];
 
@@ -56,7 +58,7 @@ export class LogCluster implements Disposable {
     ]);
     const engine: ReplicaDatastore = {
       execute: ({ kind }, task) =>
-        later(() => {
+        void this.clock.after(this.executeMs, () => {
           if (kind !== CommandKind.Write) return task.executed(REPLY, new EffectList());
           if (this.room[id]!-- > 0) task.executed(REPLY, effects);
           else task.executed(new Reply().set(FULL, 0, FULL.length, ReplyKind.Error), new EffectList());

@@ -64,7 +64,7 @@ export class SimClock implements Clock {
   advance(ms: number): void {
     const end = this.#now + ms;
     while (this.#fire(end));
-    this.#now = end;
+    this.#now = Math.max(this.#now, end);
   }
 
   /** Advances time. After each timer, waits until all promises that it resolved have settled. */

@@ -38,16 +38,17 @@ export class PeerStates {
     if (listenedUntil - state.upAt <= this.#timeout) return false;
     return state.upAt === -Infinity || listenedUntil - this.#pace.restsUntil(peer) > this.#timeout;
   }
-  /** The event loop has turned, and this is called again in `ms` unless the node is busy. */
-  expectTick(now: number, ms: number): void {
+  /** The event loop has turned, and this is called again in `ms` unless the node is busy. Returns how long it was. */
+  expectTick(now: number, ms: number): number {
     const busyMs = now - this.#busyFrom;
     this.#busyFrom = now + ms + LATE_TIMEOUTS * this.#timeout;
-    if (busyMs <= 0) return;
+    if (busyMs <= 0) return 0;
     for (const [peer, state] of this.#peers.entries()) {
       if (state === undefined || state.upAt === -Infinity) continue;
       const silentFrom = Math.max(state.upAt, this.#pace.restsUntil(peer));
       if (silentFrom < now) state.upAt = Math.min(silentFrom + busyMs, now);
     }
+    return busyMs;
   }
   heard(peer: number, now: number): void {
     this.add(peer, now);

@@ -115,9 +115,9 @@ export class DatastoreLink implements ExecuteTask, ApplyTask, CopyTask {
     const oldest = this.#inFlight.at(0);
     return oldest === undefined ? 0 : this.#now() - Math.max(oldest.sentAt, this.#heardAt);
   }
-  /** After a pause of the process: the time until now says nothing about the datastore. */
-  paused(): void {
-    this.#heardAt = this.#now();
+  /** The process was paused, or too busy to read answers: that time says nothing about the datastore. */
+  paused(ms = Infinity): void {
+    this.#heardAt = this.#now() - Math.max(0, this.silence - ms);
   }
   /** True if `inOrder` would make a task wait. */
   get isHolding(): boolean {

@@ -71,3 +71,20 @@ Deno.test("a follower that is too busy to hear the others doesn't take over", ()
   clock.advance(primaryTimeout);
   assertEquals(sent.filter((message) => message.endsWith("prepare")), []);
 });
+
+Deno.test("a primary that is too busy to hear its datastore doesn't step down", () => {
+  using cluster = new LogCluster(3);
+  const { clock, primary, nodes, sent } = cluster;
+  const { primaryTimeout } = nodes[primary]!.timings;
+  sent.length = 0;
+  // The answer is read behind the next timer.
+  cluster.executeMs = primaryTimeout / 5;
+  clock.after(0, () => {
+    for (let i = 0; i < 30; i++) {
+      clock.spend(primaryTimeout / 10);
+      for (const node of nodes) node.wake();
+    }
+  });
+  cluster.call(primary, CommandKind.Write, Consistency.One);
+  assertEquals(sent.filter((message) => /prepare|status/.test(message)), []);
+});
