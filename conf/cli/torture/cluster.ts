@@ -19,11 +19,13 @@ import type { Fault } from "./schedule.ts";
 import { messageOf } from "../../../core/system/logger.ts";
 import { sleep } from "../../../core/system/clock.ts";
 
-const DATACENTERS = [{ name: "dc1", racks: 3, nodes: 1 }, { name: "dc2", racks: 3, nodes: 1 }];
+const DATACENTERS = [{ name: "dc1", racks: 3 }, { name: "dc2", racks: 3 }];
+/** Of each key: one per rack. */
+export const COPIES = 6;
 /** Below the range from which systems take ports for connections, so that a node finds its port after a restart. */
-const PORTS = { first: 10_000, last: 29_900, step: 100 };
+const PORTS = { first: 10_000, last: 29_800, step: 300 };
 /** The ports of the nodes are ten apart; those of the proxies follow. */
-const LINK_PORTS_OFFSET = 60;
+const LINK_PORTS_OFFSET = 120;
 const START_MS = 60_000;
 const STOP_MS = 60_000;
 /** How long a rack misses writes before a power failure: enough for the others to replace it as the primary. */
@@ -72,13 +74,12 @@ export class Cluster {
    * @throws {ClusterError} if no ports are free.
    */
   static async create(
-    folder: string,
-    level: Consistency,
+    { folder, level, nodesPerRack = 1 }: { folder: string; level: Consistency; nodesPerRack?: number },
     onEnd: (node: ClusterNode, reason: string) => void,
   ): Promise<Cluster> {
     const port = findPorts();
     const plans = planCluster({
-      datacenters: DATACENTERS,
+      datacenters: DATACENTERS.map((datacenter) => ({ ...datacenter, nodes: nodesPerRack })),
       settings: [
         { key: "listen", value: `{host}:${port}` },
         { key: "dyn_listen", value: `{host}:${port + 1}` },
@@ -86,6 +87,8 @@ export class Cluster {
         { key: "servers", value: `embedded:${folder}/node{n}/${DATA_FILE}` },
         { key: "read_consistency", value: consistency.format(level) },
         { key: "write_consistency", value: consistency.format(level) },
+        // Histories need an atomic MGET.
+        ...nodesPerRack > 1 ? [{ key: "strict_order", value: "true" }] : [],
       ],
     });
     const pairs = plans.flatMap((_, from) => plans.map((_, to) => ({ from, to }))).filter(({ from, to }) => from !== to)
@@ -184,10 +187,10 @@ export class Cluster {
           return `${node.name} has no primary`;
         }
         for (const { name: datacenter, racks } of datacenters.filter(({ name }) => isChecked(name))) {
-          for (const { name: rack, nodes: [other] } of racks) {
-            const problem = other!.state === "NORMAL" ? undefined : other!.state;
+          for (const [rack, other] of racks.flatMap(({ name, nodes }) => nodes.map((node) => [name, node] as const))) {
+            const problem = other.state === "NORMAL" ? undefined : other.state;
             // Each node knows how far the replicas of its own datacenter are.
-            const lag = datacenter === node.datacenter ? describeLag(other!.replicas) : undefined;
+            const lag = datacenter === node.datacenter ? describeLag(other.replicas) : undefined;
             if (problem ?? lag) return `${node.name} sees ${datacenter} ${rack} as ${problem ?? lag}`;
           }
         }
@@ -340,7 +343,7 @@ function describeLag(replicas: RingNode["replicas"]): string | undefined {
   return replicas.lag_ms > LAG_MS_MAX ? `${replicas.lag_ms} ms behind` : undefined;
 }
 
-/** The first of a hundred free ports. */
+/** The first of `PORTS.step` free ports. */
 function findPorts(): number {
   const count = (PORTS.last - PORTS.first) / PORTS.step;
   const start = Math.floor(Math.random() * count);

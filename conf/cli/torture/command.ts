@@ -4,6 +4,7 @@ import { ClusterError } from "../../cluster/plan.ts";
 import type { LocalCommand } from "../shared/command.ts";
 import { type FlagRow, numberArgument } from "../shared/getopt.ts";
 import { consistency, integer } from "../../value_types.ts";
+import { COPIES } from "./cluster.ts";
 import { formatSeconds } from "./format_time.ts";
 import { describeResults, describeVerdict, hasPassed } from "./report.ts";
 import { startCommand, Torture } from "./torture.ts";
@@ -12,11 +13,12 @@ export interface TortureFlags {
   readonly minutes: number;
   readonly seed: number;
   readonly clients: number;
+  readonly nodesPerRack: number;
   readonly level: Consistency;
   readonly keep: true;
 }
 
-const defaults = { minutes: 1, clients: 24, level: Consistency.Quorum };
+const defaults = { minutes: 1, clients: 24, nodesPerRack: 1, level: Consistency.Quorum };
 const SEED_MAX = 2 ** 32 - 1;
 
 const flags: readonly FlagRow[] = [
@@ -40,6 +42,13 @@ const flags: readonly FlagRow[] = [
     field: "clients",
     argument: numberArgument(integer(2, 200)),
     doc: `clients, half of them in each datacenter (default: ${defaults.clients})`,
+  },
+  {
+    long: "nodes-per-rack",
+    field: "nodesPerRack",
+    argument: numberArgument(integer(1, 2)),
+    doc:
+      `with 2, transactions use keys of several nodes, and ring changes move keys (default: ${defaults.nodesPerRack})`,
   },
   {
     short: "l",
@@ -67,11 +76,11 @@ export const torture: LocalCommand<TortureFlags> = {
     "and transactions are linearizable; --level dc_one shows what a violation looks like. Exits with 0 if the " +
     "guarantees of the level have held, otherwise with 1.",
   async run({ keep, ...given }) {
-    const { minutes, clients, level } = { ...defaults, ...given };
+    const { minutes, clients, nodesPerRack, level } = { ...defaults, ...given };
     const seed = given.seed ?? crypto.getRandomValues(new Uint32Array(1))[0]!;
     const folder = await Deno.makeTempDir({ prefix: "dynomite_torture_" });
     const run = new Torture(
-      { durationMs: minutes * 60_000, seed, clients, level, folder },
+      { durationMs: minutes * 60_000, seed, clients, nodesPerRack, level, folder },
       (line) => console.log(line),
     );
     let isInterrupted = false;
@@ -83,7 +92,11 @@ export const torture: LocalCommand<TortureFlags> = {
     for (const signal of signals) Deno.addSignalListener(signal, stop);
     let hasFailed = true;
     try {
-      console.log(`seed ${seed}: starting 6 nodes in 2 datacenters, ${clients} clients, ${consistency.format(level)}`);
+      console.log(
+        `seed ${seed}: starting ${COPIES * nodesPerRack} nodes in 2 datacenters, ${clients} clients, ${
+          consistency.format(level)
+        }`,
+      );
       const startedAt = performance.now();
       const results = await run.run();
       if (results === undefined) {
@@ -94,7 +107,8 @@ export const torture: LocalCommand<TortureFlags> = {
       hasFailed = !hasPassed(results);
       const time = formatSeconds(performance.now() - startedAt);
       console.log(["", `${describeVerdict(results)} (${time})`, "", ...describeResults(results)].join("\n"));
-      const options = `--minutes ${minutes} --seed ${seed} --clients ${clients} --level ${consistency.format(level)}`;
+      const options = `--minutes ${minutes} --seed ${seed} --clients ${clients} --level ${consistency.format(level)}` +
+        (nodesPerRack > 1 ? ` --nodes-per-rack ${nodesPerRack}` : "");
       if (hasFailed) console.log(`\nto repeat the faults: ${startCommand} torture ${options}`);
       return hasFailed ? 1 : 0;
     } catch (error) {

@@ -167,7 +167,7 @@ const writeRequests: Readonly<Record<HistoryKind, readonly Request[]>> = {
   transaction: [getOneSetTwo("multi"), getOneSetTwo("script"), watchAndSet],
 };
 
-/** The keys of the history `name`. A transaction can use them together, because each rack has one node. */
+/** The keys of the history `name`. With two nodes per rack, those of most transactions have different owners. */
 export function keysOf(kind: HistoryKind, name: string): readonly string[] {
   return kind === "transaction" ? ["a", "b", "c"].map((key) => `tx:${name}:${key}`) : [`${kind}:${name}`];
 }

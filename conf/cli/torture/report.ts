@@ -22,6 +22,7 @@ export interface Results {
   readonly waits: Pick<Waits, "longest">;
   readonly keys: number;
   readonly copies: number;
+  readonly nodes: number;
   /** From the end of the last fault and write until all copies were equal, ms; undefined if they never were. */
   readonly equalAfterMs: number | undefined;
   /** The last comparison by a node; undefined if none was possible. */
@@ -88,7 +89,7 @@ export function describeResults(results: Results): readonly string[] {
     lines.push("", `${amount(wrong.length, "finding")}:`);
     for (const { key, text, nodes, count: number } of wrong.slice(0, EXAMPLES_MAX)) {
       const more = number > 1 ? ` (${count(number)} in all)` : "";
-      lines.push(`  ${key} ${text}${more}${nodes.length < results.copies ? `; on ${nodes.join(", ")}` : ""}`);
+      lines.push(`  ${key} ${text}${more}${nodes.length < results.nodes ? `; on ${nodes.join(", ")}` : ""}`);
     }
     if (wrong.length > EXAMPLES_MAX) lines.push(`  and ${count(wrong.length - EXAMPLES_MAX)} more`);
   }

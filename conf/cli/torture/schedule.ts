@@ -119,7 +119,7 @@ function nodeFaults(nodes: readonly number[], all: readonly number[], canFreeze:
   const one = (random: Random) => [nodes[random.below(nodes.length)]!];
   const rotated = (random: Random) => {
     const first = random.below(nodes.length);
-    return [...nodes.slice(first), ...nodes.slice(0, first)] as [number, number, number];
+    return [...nodes.slice(first), ...nodes.slice(0, first)];
   };
   const kill: Deal = (random) => [{ kind: "kill", nodes: one(random), deletesData: false }, 1_000, 5_000];
   const freeze: Deal = (random) => [{ kind: "freeze", nodes: one(random) }, 1_000, 6_000];
@@ -128,7 +128,11 @@ function nodeFaults(nodes: readonly number[], all: readonly number[], canFreeze:
     (random) => [{ kind: "kill", nodes: one(random), deletesData: true }, 1_000, 3_000],
     () => [{ kind: "kill", nodes, deletesData: false }, 1_000, 2_000],
     (random) => [{ kind: "power", nodes: [one(random)[0]!] }, 1_000, 3_000],
-    (random) => [{ kind: "power", nodes: rotated(random) }, 1_000, 2_000],
+    (random) => {
+      // The replicas of one range.
+      const replicas = rotated(random).filter((_, i) => i % (nodes.length / 3) === 0) as [number, number, number];
+      return [{ kind: "power", nodes: replicas }, 1_000, 2_000];
+    },
     (random) => [{ kind: "restart", nodes: rotated(random), deletesData: false }, 5_000, 5_000],
     (random) => [{ kind: "restart", nodes: rotated(random), deletesData: true }, 5_000, 5_000],
     (random) => {

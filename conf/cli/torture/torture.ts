@@ -12,7 +12,7 @@ import { amount, count } from "../shared/format.ts";
 import { auditKey, type CopyFinding } from "./audit.ts";
 import { call, connect } from "./client.ts";
 import type { Connection } from "../../../protocols/redis/client/connection.ts";
-import { Cluster, type ClusterNode } from "./cluster.ts";
+import { Cluster, type ClusterNode, COPIES } from "./cluster.ts";
 import { describeFault } from "./describe_fault.ts";
 import { formatTime } from "./format_time.ts";
 import { Histories } from "./histories.ts";
@@ -31,6 +31,8 @@ export interface TortureOptions {
   /** The number of clients in both datacenters together. */
   readonly clients: number;
   readonly level: Consistency;
+  /** 1 or 2. Default: 1. */
+  readonly nodesPerRack?: number;
   /** Gets the configurations, data and logs of the nodes. */
   readonly folder: string;
   /** Default: those of the seed. */
@@ -87,8 +89,8 @@ export class Torture {
    * @throws {ClusterError} if the cluster fails to start.
    */
   async run(): Promise<Results | undefined> {
-    const { folder, level, seed, durationMs, clients } = this.#options;
-    const cluster = this.#cluster = await Cluster.create(folder, level, (node, reason) => this.#onEnd(node, reason));
+    const { seed, durationMs, clients } = this.#options;
+    const cluster = this.#cluster = await Cluster.create(this.#options, (node, reason) => this.#onEnd(node, reason));
     try {
       if (this.#isStopped) return undefined;
       await cluster.start();
@@ -297,7 +299,8 @@ export class Torture {
       linearizability: this.#histories.finish(),
       waits: this.#waits,
       keys: keys.length,
-      copies: cluster.nodes.length,
+      copies: COPIES,
+      nodes: cluster.nodes.length,
       equalAfterMs,
       verification,
       findings,
@@ -336,7 +339,7 @@ export class Torture {
     return { equalAfterMs: undefined, verification };
   }
 
-  /** Reads each key from the copy of each node. */
+  /** Reads each key through each node, from its own copy if it is alone in its rack. */
   async #readAll(cluster: Cluster): Promise<readonly CopyFinding[]> {
     const readers = await Promise.all(cluster.nodes.map(async (node) => {
       const client = await connect(node.clientPort);

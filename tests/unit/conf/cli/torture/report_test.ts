@@ -18,6 +18,7 @@ function results(changes: Partial<Results> = {}): Results {
     waits: new Waits(),
     keys: 90,
     copies: 6,
+    nodes: 6,
     equalAfterMs: 2_100,
     verification: undefined,
     findings: [],
