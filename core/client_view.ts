@@ -23,6 +23,8 @@ export interface ClientView {
   /** Memory for the commands that it has queued for a transaction. */
   queuedBytes: number;
   readonly replies: Blockable;
+  /** Undefined unless it watches keys. */
+  readonly watchedKeys?: object | undefined;
   /** Forgets the keys that it watches for its next transaction. */
   unwatch(): void;
   /** Sends `message[0, length)`, borrowed for the call, behind the replies to earlier requests. */

@@ -138,6 +138,8 @@ export interface TransactionCodec {
   readWatched(reply: Uint8Array): WatchedState;
   /** The reply to a transaction that wasn't executed, because a watched key has changed. */
   changedReply(replyFormat: number): Uint8Array;
+  /** The `Transaction.request` that this request would execute; undefined if it executes none. */
+  executedBy(request: Request, session: Session): Request | undefined;
   /** Ends the transaction of a session and returns it, to be released when it has its reply. */
   take(session: Session): Transaction;
   /** Takes back a transaction that nothing refers to any more. */

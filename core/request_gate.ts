@@ -51,7 +51,7 @@ export class RequestGate {
   /** Clients that are delayed after a failed login or above their rate limit, and what cancels the timer of each. */
   readonly #delayed = new Map<ClientView, () => void>();
   #pause: Pause | undefined;
-  #holds: ((request: Request, session: Session) => boolean) | undefined;
+  #holds: ((request: Request, client: ClientView) => boolean) | undefined;
   /** Clients whose next request waits, and what wakes them. */
   readonly #waiting = new Map<ClientView, () => void>();
   readonly #line = new ByteWriter();
@@ -66,7 +66,7 @@ export class RequestGate {
   admits(request: Request, client: ClientView, wake: () => void): boolean {
     const codec = this.#codec;
     const isPaused = this.#pause !== undefined && codec?.waitsForPause(request, client.session, this.#pause.writesOnly);
-    if (isPaused || this.#holds?.(request, client.session)) {
+    if (isPaused || this.#holds?.(request, client)) {
       this.#waiting.set(client, wake);
       return false;
     }
@@ -121,7 +121,7 @@ export class RequestGate {
     this.#wakeAll();
   }
   /** Lets the requests wait for which `holds` is true, until the next call. */
-  hold(holds: ((request: Request, session: Session) => boolean) | undefined): void {
+  hold(holds: ((request: Request, client: ClientView) => boolean) | undefined): void {
     this.#holds = holds;
     this.#wakeAll();
   }

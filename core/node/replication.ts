@@ -11,7 +11,7 @@ import type { Protocol } from "../protocol.ts";
 import type { RangeHold } from "../replication/replication_parts.ts";
 import { KeyList, type Request, Routing } from "../request.ts";
 import type { RequestGate } from "../request_gate.ts";
-import type { Session } from "../session.ts";
+import type { ClientView } from "../client_view.ts";
 import type { Stats } from "../stats/stats.ts";
 import type { TopologyNode } from "../ring/topology.ts";
 import { addressOf } from "../system/transport.ts";
@@ -113,11 +113,13 @@ export function createReplication(options: NodeOptions, parts: NodeParts, owner:
 /** Returns a test for the requests that may concern a range that is changing. */
 function holdsRequest({ spares }: RangeHold, protocol: Protocol, partitioner: Partitioner) {
   const keys = new KeyList();
-  return (request: Request, session: Session): boolean => {
+  return (sent: Request, { session, watchedKeys }: ClientView): boolean => {
+    const request = protocol.transactions?.executedBy(sent, session) ?? sent;
+    // Only their links know which keys are watched.
+    if (request !== sent && watchedKeys !== undefined) return true;
     const { routing, asksDatastores } = request.command;
     if (spares === undefined || routing === Routing.AllNodes) return true;
-    // EXEC doesn't name the keys of its transaction.
-    if (routing === Routing.Local) return session.localOnly || asksDatastores === true;
+    if (routing === Routing.Local) return asksDatastores === true;
     if (routing === Routing.Refused || routing === Routing.Subscribers) return false;
     const isSpared = (arg: number) =>
       spares(partitioner.tokenOf(request.bytes, request.argStart(arg), request.argEnd(arg)));

@@ -95,6 +95,8 @@ export class RedisProtocol implements Protocol {
       (session as RedisSession).transaction = undefined;
       return transaction;
     },
+    executedBy: ({ command }, session) =>
+      command.name === "exec" ? (session as RedisSession).transaction?.request : undefined,
     release: (transaction) => this.#transactions.release(transaction as QueuedTransaction),
     countCommands,
     readCommand: (transaction, index, target) => readCommand(this.table, transaction, index, target),

@@ -460,25 +460,28 @@ testOrdered("a move lets requests for its range wait briefly, and those for othe
   ) as [string, string];
   const otherLog = logs.ids[topology.replicaSetOf(3 * QUARTER).id];
   /** Writes every few ms. Returns the longest wait for a reply. */
-  const watch = async (key: string) => {
+  const watch = async (key: string, isTransaction: boolean) => {
     const client = await cluster.connect(1);
     const sentAt: number[] = [];
-    const cancel = cluster.clock.every(5, () => {
-      client.send([["SET", key, "new"]]);
-      sentAt.push(cluster.clock.now());
+    const cancel = cluster.clock.every(isTransaction ? 9 : 5, () => {
+      const commands = isTransaction ? [["MULTI"], ["SET", key, "new"], ["EXEC"]] : [["SET", key, "new"]];
+      client.send(commands);
+      sentAt.push(...commands.map(() => cluster.clock.now()));
     });
     return async () => {
       cancel();
       await cluster.clock.until(() => client.arrived.length === sentAt.length);
-      assertEquals(new Set(client.arrived.map(show)), new Set(["OK"]));
+      assertEquals(new Set(client.arrived.map(show)), new Set(isTransaction ? ["OK", "QUEUED", "[OK]"] : ["OK"]));
       client.close();
       return Math.max(...client.arrivedAt.map((time, i) => time - sentAt[i]!));
     };
   };
   const measure = async (action: () => Promise<void>) => {
-    const stops = [await watch(moved), await watch(other)];
+    const stops = await Promise.all([moved, other].flatMap((key) => [watch(key, false), watch(key, true)]));
     await action();
-    return [await stops[0]!(), await stops[1]!()] as const;
+    const waits: number[] = [];
+    for (const stop of stops) waits.push(await stop());
+    return [Math.max(...waits.slice(0, 2)), Math.max(...waits.slice(2))] as const;
   };
   await cluster.clock.run(1000);
   const [, calmMs] = await measure(() => cluster.clock.run(500));
