@@ -100,7 +100,7 @@ export class Replication {
   #isLeaving = false;
   #hasStarted = false;
   #isClosed = false;
-  /** The restarts of the datastore when the logs were frozen. After a further one, it may have other data. */
+  /** The restarts of the datastore when the logs were frozen. After a further one, its logs show what it has. */
   #restartsAtFreeze: number | undefined;
   /** While clients wait for a change: the logs whose requests don't. */
   #spared: readonly number[] | undefined;
@@ -629,7 +629,7 @@ export class Replication {
     const logs = mode.phase === Phase.None ? [] : this.#replicaSetsOf(topology, mode);
     const ids = logs.map(({ id }) => id);
     // A node that has missed the change, or has missed that it failed, may have frozen logs that continue.
-    const wasThawed = transition.complete?.some((id) => ids.includes(id));
+    const wasThawed = transition.complete?.some(({ id }) => ids.includes(id));
     const waiting = this.#runningLogs?.keep(new Set(ids)) ?? [];
     this.#runningLogs?.freeze([]);
     this.#restartsAtFreeze = undefined;
@@ -658,11 +658,14 @@ export class Replication {
       return () => isSamePlace(source, topology.local) ? { type: "only", changed: undefined } : NO_KEYS;
     }
     const [logs, ids, { restarts }] = [this.#runningLogs, this.ids, this.#parts.datastore!];
-    if (!isPrepared || restarts !== (this.#restartsAtFreeze ?? restarts)) return () => undefined;
+    const hasSameData = restarts === (this.#restartsAtFreeze ?? restarts) ||
+      complete?.every((end) => logs!.endsAt(end));
+    if (!isPrepared || !hasSameData) return () => undefined;
     return findInitialKeys(topology, {
       phase: last.phase,
       topology: before,
-      isComplete: (set) => logs === undefined || (complete?.includes(ids[set]!) ?? logs.isComplete(ids[set]!)),
+      isComplete: (set) =>
+        logs === undefined || (complete?.some(({ id }) => id === ids[set]) ?? logs.isComplete(ids[set]!)),
       changedKeys: (set) => logs!.changedKeys(ids[set]!),
     });
   }

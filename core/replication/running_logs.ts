@@ -202,7 +202,16 @@ export class RunningLogs implements LogNode, Flushable {
   freeze(ids: readonly number[]): void {
     for (const coordinator of this.#replicaSets.values()) {
       coordinator.isFrozen = ids.includes(coordinator.replicaSet.id);
+      const log = coordinator.replica?.log;
+      // A journal lags behind its log, which `endsAt` needs after a restart.
+      if (coordinator.isFrozen && log?.isConsistent) log.confirmApplied();
     }
+  }
+  /** True if the data of this node is exactly that of the log up to this entry. */
+  endsAt({ id, epoch, end }: LogEnd): boolean {
+    this.wake();
+    const log = this.#replicaSets.get(id)?.replica?.log;
+    return log?.isConsistent === true && log.uncertainKeys.length === 0 && log.epoch.epoch === epoch && log.end === end;
   }
   #others(kept: readonly number[]): LogCoordinator[] {
     const ids = new Set(kept);

@@ -619,3 +619,21 @@ for (const [count, isLeaving] of [[1, false], [1, true], [2, false], [2, true]] 
     },
   );
 }
+
+Deno.test("nodes that are all killed at the decision begin the next logs with the keys in their servers", async () => {
+  const options = { conf: { ...gossip, ...quorum }, hasRedis: true, delayMs: DELAY_MS };
+  await using cluster = await SimCluster.start(racks(4), options);
+  await cluster.ready();
+  await fill(cluster, "old");
+  nodeOf(cluster, 3).setState("LEAVING");
+  await cluster.clock.until(() => nodeOf(cluster, 3).logs.isFrozen);
+  // Only the leader has accepted the next ring.
+  await cluster.clock.run(1.5 * DELAY_MS);
+  for (const { host } of cluster.nodes) host.crash();
+  for (const node of [0, 1, 2, 3]) await cluster.crash(node);
+  for (const node of [0, 1, 2, 3]) await cluster.restart(node);
+  nodeOf(cluster, 3).setState("LEAVING");
+  await settle(cluster, [0, 1, 2]);
+  await assertValues(cluster, [0, 1, 2], "old");
+  assertEquals([0, 1, 2].map((node) => nodeOf(cluster, node).logs.report()!.keysCopied), [0, 0, 0]);
+});

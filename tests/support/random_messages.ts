@@ -302,6 +302,7 @@ export class RandomMessages {
         acknowledged: this.optional(() => this.integer()),
         isUnfit: this.optional(() => this.flag()),
         isConsistent: this.optional(() => this.flag()),
+        lacksKeys: this.optional(() => this.flag()),
       },
     }),
     refused: () => ({

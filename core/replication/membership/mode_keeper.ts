@@ -121,7 +121,7 @@ export interface Transition {
   /** No request was in flight, and the replicas had the same data. */
   readonly isPrepared: boolean;
   /** If it is prepared: the former logs whose keys this node has; undefined for all that are complete now. */
-  readonly complete: readonly number[] | undefined;
+  readonly complete: readonly LogEnd[] | undefined;
   /** The node whose keys the others copy, if logs start with one. */
   readonly source: Place | undefined;
 }
@@ -482,7 +482,7 @@ export class ModeKeeper {
     const mayDelete = isPrepared || topology.voters.includes(topology.local) || !before.voters.includes(before.local);
     if (!isAgreed(mode)) this.hasStrays = false;
     else if (isAgreed(last) && haveSameOrigin(mode, last)) this.hasStrays ||= lost.length > 0 && mayDelete;
-    const complete = former.part.name === "frozen" ? former.part.logs.map(({ id }) => id) : undefined;
+    const complete = former.part.name === "frozen" ? former.part.logs : undefined;
     enter({ last, before, isPrepared, complete, source: mode.phase === Phase.Running ? source : undefined });
   }
 

@@ -143,6 +143,7 @@ const message: UnionCodec<Message> = union<Message>({
       acknowledged: optional(integer),
       isUnfit: added(flag),
       isConsistent: added(flag),
+      lacksKeys: added(flag),
     }),
   },
   refused: { epoch: integer, promised: integer, primary: optional(integer) },

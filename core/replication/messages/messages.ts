@@ -28,6 +28,8 @@ export interface LogSummary {
   readonly isUnfit: boolean | undefined;
   /** The replica has all keys, as its log has produced them. Undefined from an earlier version. */
   readonly isConsistent: boolean | undefined;
+  /** It is getting its keys, or has never had any. Undefined counts as false. */
+  readonly lacksKeys?: boolean | undefined;
 }
 
 /**

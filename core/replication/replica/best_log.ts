@@ -6,7 +6,7 @@ import type { LogSummary } from "../messages/messages.ts";
  * which differs between replica sets and so spreads the primaries.
  *
  * A replica without a vote may have forgotten entries, but it can also be the only one that still has them. So its log
- * competes, if its data is that of the log.
+ * competes, if its data is that of the log. If no replica knows that of its data, one that may have all keys wins.
  *
  * The old primary knows how far it acknowledged. Without its answer, an entry counts as acknowledged if the voters that
  * have it, and the replicas that have no vote or didn't answer, could form a majority.
@@ -17,7 +17,8 @@ export function bestLog(
   majority: number,
 ): number {
   const complete = [...promises].filter(([, log]) => log.canVote || (log.isConsistent ?? log.fullEpoch > 0));
-  const candidates = complete.length > 0 ? complete : [...promises];
+  const filled = [...promises].filter(([, { lacksKeys }]) => !lacksKeys);
+  const candidates = complete.length > 0 ? complete : filled.length > 0 ? filled : [...promises];
   const unknown = replicas.length - candidates.filter(([, { canVote }]) => canVote).length;
   const newest = Math.max(...candidates.map(([, { fullEpoch }]) => fullEpoch));
   const current = candidates.map(([, summary]) => summary).filter(({ fullEpoch }) => fullEpoch === newest);

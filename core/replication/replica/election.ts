@@ -87,7 +87,7 @@ export class Election {
   }
 
   summary(): LogSummary {
-    const { log, isPrimary, primary } = this.#replica;
+    const { log, isPrimary, primary, datastore } = this.#replica;
     const { epoch, canVote, dataEnd } = log;
     const epochs = log.epochsUpTo(dataEnd);
     const last = epochs.findLastIndex(({ isDegraded }) => !isDegraded);
@@ -103,6 +103,7 @@ export class Election {
       acknowledged: isPrimary && !epoch.isDegraded ? Math.max(primary.replies.acknowledged, epoch.start) : undefined,
       isUnfit: this.#replica.isUnfit,
       isConsistent: offersLog && log.isConsistent,
+      lacksKeys: log.isCopying || (log.end === 0 && datastore.keyCount === 0),
     };
   }
 

@@ -7,9 +7,9 @@ const replicas = [7, 8, 9];
 /** The winner among replicas with these summaries. */
 function winnerOf(summaries: Readonly<Record<number, Partial<LogSummary>>>, majority = 2): number {
   const promises = Object.entries(summaries).map(([peer, summary]): [number, LogSummary] => {
-    const { fullEpoch = 1, end = 0, fullEpochEnd = end, canVote = true, acknowledged, isUnfit } = summary;
+    const { fullEpoch = 1, end = 0, fullEpochEnd = end, canVote = true, acknowledged, isUnfit, lacksKeys } = summary;
     const isConsistent = "isConsistent" in summary ? summary.isConsistent : true;
-    return [Number(peer), { canVote, fullEpoch, fullEpochEnd, end, acknowledged, isUnfit, isConsistent }];
+    return [Number(peer), { canVote, fullEpoch, fullEpochEnd, end, acknowledged, isUnfit, isConsistent, lacksKeys }];
   });
   return bestLog(new Map(promises), replicas, majority);
 }
@@ -66,4 +66,11 @@ Deno.test("bestLog() ignores replicas that have lost their data, unless all have
   assertEquals(winnerOf({ 7: { ...empty, end: 90 }, 8: { fullEpoch: 0, canVote: false } }), 8);
   assertEquals(winnerOf({ 7: { ...empty, end: 90, isConsistent: undefined }, 8: { fullEpoch: 0 } }), 8);
   assertEquals(winnerOf({ 7: { ...empty, end: 10 }, 8: { ...empty, end: 90 } }), 8);
+});
+
+Deno.test("bestLog() passes over a replica that lacks keys, if all have lost their logs", () => {
+  const lost = { fullEpoch: 0, canVote: false, isConsistent: false };
+  const lacking = { ...lost, lacksKeys: true };
+  assertEquals(winnerOf({ 7: lacking, 8: lacking, 9: lost }), 9);
+  assertEquals(winnerOf({ 7: lacking, 8: lacking, 9: lacking }), 7);
 });
