@@ -34,6 +34,7 @@ export async function watch(world: World): Promise<void> {
     await deletions.check();
     const removed = world.machines.filter(({ role }) => role === "removed");
     for (const machine of removed.length > 0 ? world.members : []) {
+      if (machine.hasForeignStore) continue;
       const topology = await machine.topology();
       // A node without data has only its seeds, until it reaches one that has the map.
       if (topology?.cluster_id === undefined && world.calmMs === 0) continue;

@@ -44,6 +44,8 @@ export class Machine {
   seeds: readonly Machine[] = [];
   /** Options that differ from those of the other nodes. */
   options: Partial<Conf> = {};
+  /** Its store is that of another cluster, so it knows only its seeds of this one. */
+  hasForeignStore = false;
   /** The current or last one. */
   process: Process | undefined;
   readonly host: string;

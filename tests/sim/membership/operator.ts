@@ -256,6 +256,7 @@ export class Operator {
       if (data === "swapped") machine.store = own[(i + 1) % own.length]!;
       else if (data === "other-cluster") machine.store = await this.#createForeignStore(machine);
       else machine.options = data === "other-hash" ? { hash: "fnv1a_32" } : { hashTag: "r:" };
+      machine.hasForeignStore = data === "other-cluster";
     }
     const dump = async () => (await Promise.all(machines.map(({ store }) => store.dump()))).join();
     const before = await dump();
@@ -277,6 +278,7 @@ export class Operator {
     for (const [i, machine] of machines.entries()) {
       machine.store = own[i]!;
       machine.options = {};
+      machine.hasForeignStore = false;
     }
     await this.#start(machines);
   }
