@@ -49,7 +49,7 @@ export interface Envelope {
   sameDatacenter: boolean;
   /** Written by C Dynomite. */
   legacy: boolean;
-  /** The reply format that a request asks for; 0 from a legacy node. */
+  /** The reply format that a request asks for; 0 from a legacy node. In the reply to a handshake, see `MOVES_KEYS`. */
   replyFormat: number;
   /** `Request.database` and `Request.linkDatabase`; 0 from and to a legacy node. */
   database: number;
@@ -58,6 +58,11 @@ export interface Envelope {
   payloadBytes: number;
   encrypted: boolean;
 }
+
+/** The id of the first request on a link. */
+export const HANDSHAKE_ID = 0;
+/** In `Envelope.replyFormat` of its reply: the node takes part in changes of the ring. Earlier versions ignore it. */
+export const MOVES_KEYS = 1;
 
 /** Finds envelopes, and skips bytes that belong to none, as C Dynomite does. */
 export interface EnvelopeParser {

@@ -111,6 +111,7 @@ export function peerRole(
   gossip?: GossipReceiver,
   openLogInput?: () => LogInput,
   receiveReport?: (bytes: Uint8Array, start: number, end: number) => Uint8Array | undefined,
+  movesKeys = false,
 ): InboundRole {
   let out: Output | undefined;
   let owner: RoleOwner | undefined;
@@ -162,7 +163,9 @@ export function peerRole(
     createReplies: (output, connection, parts) => {
       out = output;
       owner = connection;
-      return replies = new PeerReplyQueue(codec, parser, output, connection, parts);
+      replies = new PeerReplyQueue(codec, parser, output, connection, parts);
+      replies.movesKeys = movesKeys;
+      return replies;
     },
     receiveNotice: () => parser.takeNotice(onNotice),
     receivePart: () => logInput?.receivePart(),

@@ -87,7 +87,7 @@ export class Peer implements Replica {
         options.onForeign?.();
       }
     };
-    const identity = this.#identity = { name: this.name, legacy: true };
+    const identity = this.#identity = { name: this.name, legacy: true, movesKeys: false };
     const kind: LinkKind = {
       source: "Peer",
       replyFormats: ["dnode"],
@@ -128,6 +128,10 @@ export class Peer implements Replica {
   /** True only while it is up: a peer that is down sends no replies in any format. */
   get legacy(): boolean {
     return this.#identity.legacy && this.pool.up;
+  }
+  /** It has said so in its handshake, or in a report. */
+  get movesKeys(): boolean {
+    return this.report?.handsOver ?? this.#identity.movesKeys === true;
   }
 
   /** Gossip found it down, whatever its links look like. */

@@ -20,7 +20,9 @@ import type { Outage } from "../outage.ts";
 import {
   type Envelope,
   type EnvelopeParser,
+  HANDSHAKE_ID,
   LOG_NOTICE_BYTES_MAX,
+  MOVES_KEYS,
   type Notice,
   NOTICE_BYTES_MAX,
   type NoticeHandler,
@@ -191,6 +193,8 @@ export interface PeerIdentity {
   readonly name: string;
   /** It speaks like C Dynomite. Assumed until the first reply. */
   legacy: boolean;
+  /** See `MOVES_KEYS`. */
+  movesKeys?: boolean;
 }
 
 /**
@@ -228,7 +232,7 @@ export class PeerFraming extends PeerMessageParser<ReplyParser> implements LinkF
     this.#identity = identity;
     this.#out = newEnvelope(PeerMessage.Request, sameDatacenter);
     const probe = new ByteWriter();
-    this.writeProbe(0, probe);
+    this.writeProbe(HANDSHAKE_ID, probe);
     this.handshake = { bytes: probe.take(), replies: 1, mustSucceed: false };
   }
 
@@ -268,6 +272,7 @@ export class PeerFraming extends PeerMessageParser<ReplyParser> implements LinkF
     const { start, end, kind } = this.payload.reply;
     this.replyId = Number(this.envelope.id);
     this.#identity.legacy = this.envelope.legacy;
+    if (this.replyId === HANDSHAKE_ID) this.#identity.movesKeys = this.envelope.replyFormat === MOVES_KEYS;
     this.reply.set(bytes, start, end, kind);
   }
   protected override skip(bytes: Uint8Array, start: number, end: number): void {

@@ -1,6 +1,6 @@
 /** The replies that another node waits for. Each leaves in an envelope with the id of its request. */
 import type { BlockedRequest, Unblock } from "../blocked_request.ts";
-import { type Envelope, type PeerCodec, PeerMessage } from "../peer_codec.ts";
+import { type Envelope, HANDSHAKE_ID, MOVES_KEYS, type PeerCodec, PeerMessage } from "../peer_codec.ts";
 import type { Replica } from "../replica.ts";
 import { type Failure, FailureKind, type Reply, type ReplySink } from "../reply.ts";
 import { type Output, ReplyQueue, type ReplyQueueOwner, type ReplyQueueParts } from "../reply_queue.ts";
@@ -20,6 +20,8 @@ export class PeerReplyQueue extends ReplyQueue {
   override readonly framed = true;
   /** Bytes of the requests without a reply. */
   requestBytes = 0;
+  /** See `MOVES_KEYS`. */
+  movesKeys = false;
   readonly #codec: PeerCodec;
   readonly #next: PeerRequest;
   readonly #envelope: Envelope = newEnvelope(PeerMessage.Reply, false);
@@ -83,6 +85,7 @@ export class PeerReplyQueue extends ReplyQueue {
   #write(id: number | bigint, sameDatacenter: boolean, { bytes, start, end }: Reply): void {
     const envelope = this.#envelope;
     envelope.id = id;
+    envelope.replyFormat = id === HANDSHAKE_ID && this.movesKeys && !this.#next.legacy ? MOVES_KEYS : 0;
     envelope.sameDatacenter = sameDatacenter;
     envelope.payloadBytes = end - start;
     this.#codec.write(envelope, this.out);

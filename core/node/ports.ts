@@ -16,7 +16,7 @@ import { type Address, bind, type Listener } from "../system/transport.ts";
 /** What the ports need of their node. */
 type PortsNode = NodeView & PeersNode & {
   readonly coordinator: Coordinator;
-  readonly logs: Pick<Replication, "openInput">;
+  readonly logs: Pick<Replication, "openInput" | "handsOver">;
   readonly peerStats: Stats;
   readonly dataStore: DataStore;
   readonly clusterClients: RequestSink | undefined;
@@ -84,7 +84,16 @@ export function servePeers(node: PortsNode, listener: Listener): ClientListener 
   const openLogInput = () => node.logs.openInput();
   const receive = (bytes: Uint8Array, start: number, end: number) => receiveReport(node, bytes, start, end);
   const createRole = () =>
-    peerRole(protocol, peerCodec, { maxRequestBytes }, node.pubsub.announcer, gossip, openLogInput, receive);
+    peerRole(
+      protocol,
+      peerCodec,
+      { maxRequestBytes },
+      node.pubsub.announcer,
+      gossip,
+      openLogInput,
+      receive,
+      node.logs.handsOver,
+    );
   return serve(node, listener, limits, createRole, node.peerStats, node.measures.inboundPeers);
 }
 

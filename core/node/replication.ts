@@ -86,6 +86,7 @@ export function createReplication(options: NodeOptions, parts: NodeParts, owner:
       const peer = peerOf(node);
       return peer !== undefined && peer.up && !peer.legacy;
     },
+    willAnnounce: (node) => peerOf(node)?.movesKeys === true,
     reportsMoves(node) {
       const report = peerOf(node)?.report;
       return report && report.handsOver === true;

@@ -34,7 +34,7 @@ export interface ReplicationOptions {
 export interface ReplicationParts extends
   Pick<
     LogPeersParts,
-    "isUp" | "isReady" | "isForeign" | "reportsMoves" | "onAskedToLeave" | "connect" | "onHandshake"
+    "isUp" | "isReady" | "isForeign" | "reportsMoves" | "willAnnounce" | "onAskedToLeave" | "connect" | "onHandshake"
   >,
   Pick<ModeParts, "repair" | "isContacted" | "markWrites" | "movePrivateCopies"> {
   readonly clock: Clock;

@@ -7,6 +7,8 @@
  *     d        reply format 0, database 0
  *     1        reply format 1, database 0
  *     1.3.0    reply format 1, `Request.database` 3, `Request.linkDatabase` 0
+ *
+ * That of a reply is `d`, or `1` for `MOVES_KEYS`.
  */
 import { type ByteWriter, digitsOf, DOT, encode, SPACE } from "../../core/lib/bytes.ts";
 import { type Envelope, type EnvelopeParser, type PeerCodec, PeerMessage } from "../../core/peer_codec.ts";

@@ -38,6 +38,8 @@ export interface LogPeersParts {
   isForeign?(node: TopologyNode): boolean;
   /** Its reports show that it moves keys in a single rack; undefined if it has sent none. */
   reportsMoves(node: TopologyNode): boolean | undefined;
+  /** It moves keys, so it is silent only if it was cut off. That is known as soon as it is up. */
+  willAnnounce(node: TopologyNode): boolean;
   connect(address: LogHandshake["address"], owner: LinkOwner): StartedLink;
   /** The node has connected to this one, so requests should reach it, too. */
   onHandshake(address: LogHandshake["address"]): void;
@@ -161,9 +163,8 @@ export class LogPeers {
     const now = this.#parts.now();
     for (const node of this.#nodes) {
       const number = this.numberOf(node);
-      // One that moves keys is silent only because it was cut off.
       const isSilent = this.#parts.isUp(node) && this.#parts.links.handshakeOf(number) === undefined &&
-        !this.#parts.reportsMoves(node);
+        !this.#parts.willAnnounce(node);
       if (!isSilent) this.#silentSince.delete(number);
       else if (!this.#silentSince.has(number)) this.#silentSince.set(number, now);
     }

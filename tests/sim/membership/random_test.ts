@@ -6,7 +6,10 @@ import { describePlan } from "./plan.ts";
 import { simulate } from "./simulate.ts";
 import { describeViolation } from "./violations.ts";
 
-for (const seed of simSeeds(4)) {
+/** These have shown faults. */
+const FORMER_FAILURES = [3652, 5274];
+
+for (const seed of new Set([...simSeeds(4), ...FORMER_FAILURES])) {
   Deno.test(`random changes and faults break no invariant (seed ${seed})`, async () => {
     const plan = generate(seed);
     const { violations, answered } = await simulate(plan, seed);

@@ -6,14 +6,14 @@ const nodeOf = (rack: string) => ({ name: rack, host: rack, port: 8101, datacent
 const topology = buildTopology(1, nodeOf("a"), [nodeOf("b")]);
 
 /** What a node concludes after a peer has been up without a connection for logs for this many seconds. */
-function concludedAfter(seconds: number, isReady: boolean, reportsMoves?: boolean) {
+function concludedAfter(seconds: number, isReady: boolean, movesKeys = false) {
   let now = 0;
   const parts = {
     links: { numberOf: () => 1, handshakeOf: () => undefined },
     now: () => now,
     isUp: () => true,
     isReady: () => isReady,
-    reportsMoves: () => reportsMoves,
+    willAnnounce: () => movesKeys,
   };
   const peers = new LogPeers("dc1", parts as unknown as LogPeersParts);
   peers.update([topology], false);
@@ -26,7 +26,7 @@ Deno.test("LogPeers takes no silent node for one of C Dynomite, however long it 
   assertEquals(concludedAfter(3600, true), { hasOutsider: true, hasLegacyNode: false });
 });
 
-Deno.test("LogPeers waits for a silent node that has reported that it moves keys", () => {
+Deno.test("LogPeers waits for a silent node that has said that it moves keys", () => {
   assertEquals(concludedAfter(3600, true, true).hasOutsider, false);
 });
 
