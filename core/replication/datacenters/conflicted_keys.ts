@@ -214,12 +214,13 @@ export class ConflictedKeys {
     this.#remind();
     this.#settle();
   }
-  /** Settles keys without the usual pauses. Returns true if none is left. */
+  /** Settles keys without the usual pauses. Returns true, and does nothing, if none is left. */
   hurry(): boolean {
+    const pending = this.#due.size + this.#requested.size + this.#received.size;
+    if (pending === 0 && !this.#isCopying && this.#unsearched <= this.#replica.log.oldest) return true;
     for (const name of this.#due.keys()) this.#due.set(name, 0);
     this.tick();
-    const pending = this.#due.size + this.#requested.size + this.#received.size;
-    return pending === 0 && !this.#isCopying && this.#unsearched <= this.#replica.log.oldest;
+    return false;
   }
   /** Repeats unanswered requests that the first datacenter has received: it can lose them in a takeover. */
   #remind(): void {
