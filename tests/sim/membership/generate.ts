@@ -248,6 +248,8 @@ const episodes = {
       { do: "pauseClients" },
       draft.end(nodes),
       { do: "wipe", nodes: emptied },
+      // Empty nodes that list only each other are a new cluster.
+      { do: "setSeeds", node: emptied[0]!, seeds: draft.nodes },
       { do: "resumeClients" },
       startAll(draft, emptied),
       draft.wait(15_000),
