@@ -249,4 +249,13 @@ export interface ReplicaDatastore {
    * while that is so, and then with undefined.
    */
   keepEntries?(after: number | undefined): void;
+  /** For such a datastore: stores the names of the keys of an entry that other datacenters have yet to get. */
+  saveKeys?(bytes: Uint8Array, start: number): void;
+  /** The last ones of those, from before it was connected. */
+  readonly writtenBefore?: readonly WrittenKey[] | undefined;
+}
+
+/** A key, and an entry of this datacenter that has changed it. */
+export interface WrittenKey extends KeyName {
+  readonly id: EntryId;
 }

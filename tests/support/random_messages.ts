@@ -398,6 +398,7 @@ export class RandomMessages {
       number: this.integer(),
       copies: this.list(this.effect),
       overwrittenAt: this.list(() => this.integer()),
+      claims: this.optional(() => this.list(() => this.integer())),
       isChanged: this.list(() => this.optional(() => this.flag())),
       version: this.list(this.entryId),
       isLast: this.flag(),

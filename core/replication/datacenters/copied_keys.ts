@@ -11,6 +11,9 @@
  *     unknown        no              the value that it has here
  *     unknown        unknown         the value of the first datacenter
  *
+ * In the last three cases, and if this log has lost entries in a restart, the higher of two different claims wins
+ * (claims.ts).
+ *
  * A value doesn't tell when it was changed, so other changes can't be merged with it in the order of the timestamps.
  * A key that has such changes is settled afterwards (conflicted_keys.ts).
  */
@@ -23,6 +26,7 @@ import type { SharedReplica } from "../replica/shared.ts";
 import type { Primary } from "../replica/primary.ts";
 import type { DroppedChanges } from "../log/dropped_changes.ts";
 import { datacenterOf } from "../epochs.ts";
+import { Claims } from "./claims.ts";
 import { STANDS_FOR_COPIES } from "../log/hybrid_clock.ts";
 import { namesOf, withoutExact } from "../log/merge.ts";
 import type { Message } from "../messages/messages.ts";
@@ -57,7 +61,7 @@ class MissingEntries {
   #end = 0;
   readonly #log: StoredLog;
 
-  constructor(log: StoredLog) {
+  constructor(log: StoredLog, readonly claims: Claims) {
     this.#log = log;
   }
   /** Adds the entries that are new in the log. */
@@ -74,6 +78,7 @@ class MissingEntries {
       }
     }
     this.#end = log.end;
+    this.claims.update();
   }
   /** The last entries of epochs whose changes `version` lacks, and the log too. */
   unknownTo(version: VersionVector): readonly EntryId[] {
@@ -116,9 +121,10 @@ export class CopiedKeys {
     const version = new VersionVector(message.version);
     const origin = { version, timestamp: message.timestamp ?? node.timestamps.next() };
     node.timestamps.observe(origin.timestamp);
-    const missing = this.#missing.get(datacenter) ?? new MissingEntries(log);
+    const missing = this.#missing.get(datacenter) ?? new MissingEntries(log, new Claims(log, version));
     this.#missing.set(datacenter, missing);
     missing.update(version);
+    const { claims } = missing;
     const lacksThird = missing.unknownTo(version).some((id) => !this.#isOwn(id));
     const operations: Effect[] = [];
     const kept: KeyName[] = [];
@@ -134,7 +140,9 @@ export class CopiedKeys {
         kept.push(toKeyName(name));
         this.#kept.add(name);
       }
-      if (!givesWay && keepsValue(isChanged, isChangedThere, isFirst)) continue;
+      const isInDoubt = isChanged === undefined || (!isChanged && claims.uncertain.size > 0);
+      const lead = isInDoubt && message.claims !== undefined ? claims.to(name) - message.claims[i]! : 0;
+      if (lead === 0 ? !givesWay && keepsValue(isChanged, isChangedThere, isFirst) : lead > 0) continue;
       const changes = missing.changesOf(name, version, message.overwrittenAt[i]!);
       operations.push(copy);
       for (const effect of changes) operations.push(node.lateForm(effect));

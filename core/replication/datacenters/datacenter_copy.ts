@@ -7,6 +7,8 @@
 import type { Effect, EntryId } from "../../effects/effect.ts";
 import { KeyWalk } from "../replica/key_walk.ts";
 import type { SharedReplica } from "../replica/shared.ts";
+import { sharedEnd, type VersionVector } from "../log/version_vector.ts";
+import { Claim, Claims } from "./claims.ts";
 import type { RecentChanges } from "./recent_changes.ts";
 import { namesOf } from "../log/merge.ts";
 import { isClientKey } from "../log/entry_log.ts";
@@ -29,6 +31,7 @@ export interface CopiedPart {
   readonly isLast: boolean;
   readonly hasAllKeys: boolean;
   readonly timestamp: number;
+  readonly claims: readonly Claim[];
 }
 
 export class DatacenterCopy {
@@ -38,14 +41,20 @@ export class DatacenterCopy {
   readonly #epoch: number;
   readonly #hasAllKeys: boolean;
   readonly #walk: KeyWalk;
+  readonly #claims: Claims;
+  /** The other datacenter lacks entries that have left the memory. */
+  readonly #hasDropped: boolean;
   /** The keys that this datacenter has changed since the entries that the other one has; undefined if unknown. */
   #changed: Set<string> | undefined;
   /** The walk has the keys that changed up to this position. */
   #since: number;
   #isBusy = false;
 
-  /** `position`: the other datacenter has what this one has logged up to there. */
-  constructor(replica: CopyingReplica, position: number, hasAllKeys: boolean) {
+  /** `version`: what the other datacenter has. */
+  constructor(replica: CopyingReplica, version: VersionVector, hasAllKeys: boolean) {
+    const position = sharedEnd(replica.log, version);
+    this.#claims = new Claims(replica.log, version);
+    this.#hasDropped = position < replica.log.after;
     this.#replica = replica;
     this.#walk = new KeyWalk(replica);
     this.#epoch = replica.log.epoch.epoch;
@@ -53,6 +62,8 @@ export class DatacenterCopy {
     this.#changed = replica.datacenters.changedSince(position);
     if (hasAllKeys || this.#changed === undefined) this.#walk.isScanning = true;
     else this.#walk.add([...this.#changed, ...replica.datacenters.settledSince(position)].filter(isClientKey));
+    // No scan finds those that were deleted.
+    this.#walk.add([...this.#claims.names].filter(isClientKey));
     this.#since = replica.log.end;
   }
 
@@ -96,6 +107,7 @@ export class DatacenterCopy {
     const { log, isPrimary, node, datacenters: { changes } } = this.#replica;
     if (!isPrimary || log.epoch.epoch !== this.#epoch) return;
     const names = copies.map((copy) => namesOf(copy)[0]!);
+    this.#claims.update();
     this.part = {
       position: log.end,
       copies,
@@ -105,6 +117,9 @@ export class DatacenterCopy {
       isLast,
       hasAllKeys: this.#hasAllKeys,
       timestamp: node.timestamps.next(),
+      claims: names.map((name) =>
+        this.#claims.to(name) || (this.#hasDropped && this.#changed?.has(name) ? Claim.Lost : Claim.None)
+      ),
     };
     node.after(this.#walk.sent(copies), () => {
       this.#isBusy = false;

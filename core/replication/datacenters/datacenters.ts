@@ -104,6 +104,7 @@ export class Datacenters {
     this.copied = new CopiedKeys(replica);
     if (replica.replicaSet.remote.length === 0) return;
     this.#hasLostData = !replica.log.isConsistent;
+    replica.log.isOwn = (epoch) => datacenterOf(epoch) === replica.replicaSet.datacenter;
     replica.log.onLost = (entry, position) => {
       for (const dropped of [this.dropped, this.#droppedSnapshots]) dropped.add(entry, position, this.#isOwn(entry));
     };

@@ -195,7 +195,7 @@ export class LogStreams {
       const hasLostEntries = log.archiveBase.version.some((id) =>
         datacenterOf(id.epoch) === stream.datacenter && stream.lacks(id)
       );
-      stream.copy = new DatacenterCopy(this.#replica, sharedEnd(log, stream.has), hasLostEntries);
+      stream.copy = new DatacenterCopy(this.#replica, stream.has, hasLostEntries);
     }
     const { copy, peer, epoch, number } = stream;
     copy.read();

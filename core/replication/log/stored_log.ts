@@ -8,7 +8,7 @@
 import type { ByteRange } from "../../lib/bytes.ts";
 import type { EntryId, KeyName, WatchedKeys } from "../../effects/effect.ts";
 import type { EffectList } from "../../effects/effect_list.ts";
-import { endOfEntry, entry as entryCodec, ENTRY_HEAD_BYTES, writeEntry } from "../../effects/entry_codec.ts";
+import { endOfEntry, entry as entryCodec, ENTRY_HEAD_BYTES, epochOf, writeEntry } from "../../effects/entry_codec.ts";
 import type { Entry, EpochStart, LogBase, RequestId } from "../../effects/log_entry.ts";
 import {
   ANY_KEY,
@@ -16,6 +16,7 @@ import {
   type ReplicaDatastore,
   type ReplicaState,
   type StoredReplica,
+  type WrittenKey,
 } from "../../effects/replica_datastore.ts";
 import type { Reply } from "../../reply.ts";
 import { EntryLog } from "./entry_log.ts";
@@ -58,6 +59,8 @@ export class StoredLog extends EntryLog implements LogPosition {
   partial: PartialCopy | undefined;
   /** A follower gets the entries behind this position soon, so they stay in the log. */
   neededAfter = Infinity;
+  /** True for an epoch of this datacenter. Undefined if there is no other one. */
+  isOwn: ((epoch: number) => boolean) | undefined;
   /** This replica is the primary. */
   isLeading = false;
   /** When a primary last began with writes in its data whose entries are lost; 0 if none has. A timestamp. */
@@ -253,6 +256,11 @@ export class StoredLog extends EntryLog implements LogPosition {
   #append(bytes: Uint8Array, offset: number): void {
     this.added(bytes, offset);
     this.#datastore.saveEntry(this.end, bytes, offset, endOfEntry(bytes, offset));
+    if (this.isOwn?.(epochOf(bytes, offset))) this.#datastore.saveKeys?.(bytes, offset);
+  }
+  /** See ReplicaDatastore. */
+  get writtenBefore(): readonly WrittenKey[] {
+    return this.#datastore.writtenBefore ?? [];
   }
 
   /** Removes the entries behind `end`. */

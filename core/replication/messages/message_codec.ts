@@ -191,6 +191,7 @@ const message: UnionCodec<Message> = union<Message>({
     isLast: flag,
     hasAllKeys: flag,
     timestamp: added(integer),
+    claims: added(list(integer)),
   },
   busy: {},
   offer: { number: integer, epoch: integer, keys: list(keyName) },

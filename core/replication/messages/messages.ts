@@ -347,6 +347,8 @@ export type Message =
     readonly hasAllKeys: boolean;
     /** All changes that the values include are older. Earlier versions don't send it. */
     readonly timestamp: number | undefined;
+    /** For each copy the sender's `Claim` (datacenters/claims.ts). Earlier versions don't send it. */
+    readonly claims: readonly number[] | undefined;
   }
   | {
     readonly type: "pulled";

@@ -18,6 +18,7 @@ import { KeyList, type Request } from "../../../core/request.ts";
 import { KeptEntries, withKeptEntries } from "./kept_entries.ts";
 import { readRecord, ReplicaJournal } from "./replica_journal.ts";
 import { isRefusal, reasonOf, settingOf } from "./server_rights.ts";
+import { WrittenKeys } from "./written_keys.ts";
 import { MAP, type RedisJournalCodec } from "./journal_codec.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
 import type { WriteLink } from "./write_link.ts";
@@ -48,6 +49,7 @@ export class Journal implements DatastoreStatus, ReplySink {
   restarts = 0;
   /** The server can refuse writes for lack of memory. If it can't, records are written in a faster way. */
   hasMemoryLimit = true;
+  readonly writtenKeys = new WrittenKeys();
   readonly #parts: JournalParts;
   #link: JournalLink | undefined;
   /** What the server had stored when the connection was opened; for each replica set until its replica has read it. */
@@ -127,6 +129,7 @@ export class Journal implements DatastoreStatus, ReplySink {
     this.#stored = codec.readFields(reply);
     this.#stored.delete(LINK);
     this.#stored.delete(MAP);
+    this.writtenKeys.load(this.#stored);
     return undefined;
   }
   /** Takes an error of the commands that close the previous connection. Returns false if it is worth another try. */
@@ -249,7 +252,12 @@ export class Journal implements DatastoreStatus, ReplySink {
     const listCount = this.#changedLists.size === 0 ? 0 : this.#writeLists(out);
     if (this.#changed.size === 0) return listCount;
     const { codec } = this.#parts;
-    codec.beginWrite(this.#changed.size, this.hasMemoryLimit, out);
+    const { changed: pages } = this.writtenKeys;
+    codec.beginWrite(this.#changed.size + pages.size, this.hasMemoryLimit, out);
+    if (pages.size > 0) {
+      for (const [field, page] of pages) codec.writeField(String(field), page, out);
+      pages.clear();
+    }
     for (const replicaSet of this.#changed) {
       this.#record.clear();
       this.#journals.get(replicaSet)!.write(this.#record);

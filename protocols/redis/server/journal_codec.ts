@@ -5,6 +5,7 @@
  *     dynomite:journal    link -> the server's run id, and the id of the node's connection
  *                         map -> the cluster map
  *                         281474976710655 -> the record of this replica set
+ *                         -1 to -1024 -> names of keys (written_keys.ts)
  *
  *     dynomite:journal:281474976710655    a list of entries (kept_entries.ts)
  *

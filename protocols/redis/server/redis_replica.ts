@@ -24,6 +24,7 @@ import type {
   LogPosition,
   ReplicaDatastore,
   StoredReplica,
+  WrittenKey,
 } from "../../../core/effects/replica_datastore.ts";
 import { SequentialReplica } from "../../../core/effects/sequential_replica.ts";
 import { noSink, Reply, ReplyKind, type ReplySink } from "../../../core/reply.ts";
@@ -487,6 +488,12 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
   /** The next record of the journal includes it. */
   saveEntry(_position: number, bytes: Uint8Array, start: number, end: number): void {
     if (this.#keepsEntries) this.parts.journal.saveEntry(this.#range.replicaSet, bytes, start, end);
+  }
+  saveKeys(bytes: Uint8Array, start: number): void {
+    this.parts.journal.writtenKeys.add(this.#range.replicaSet, bytes, start);
+  }
+  get writtenBefore(): readonly WrittenKey[] | undefined {
+    return this.parts.journal.writtenKeys.stored.get(this.#range.replicaSet);
   }
   trimEntries(_after: number, end: number): void {
     if (this.#keepsEntries) this.parts.journal.truncated(this.#range.replicaSet, end);

@@ -7,7 +7,7 @@ import { simulate } from "./simulate.ts";
 import { describeViolation } from "./violations.ts";
 
 /** These have shown faults. */
-const FORMER_FAILURES = [3652, 5274, 6729];
+const FORMER_FAILURES = [3652, 5274, 6729, 7108];
 
 for (const seed of new Set([...simSeeds(4), ...FORMER_FAILURES])) {
   Deno.test(`random changes and faults break no invariant (seed ${seed})`, async () => {

@@ -1,0 +1,67 @@
+/**
+ * How sure a datacenter is that it has a change of a key that another one lacks. If both have lost entries, neither can
+ * do its changes again on the other's value, and the higher claim wins (copied_keys.ts). A datacenter that doesn't write
+ * a key never has a higher claim to it than one that does, and has a change that it lacks.
+ */
+import { EffectKind } from "../../effects/effect.ts";
+import { decodeLatin1 } from "../../lib/bytes.ts";
+import { nameOf } from "../log/entry_log.ts";
+import { keysOfPlaceholders } from "../log/lost_entries.ts";
+import type { StoredLog } from "../log/stored_log.ts";
+import { sharedEnd, VersionVector } from "../log/version_vector.ts";
+
+export const Claim = {
+  None: 0,
+  /** A placeholder names the key (log/lost_entries.ts). It can also stand for an entry of another datacenter. */
+  Perhaps: 1,
+  /** The same, and this datacenter had changed the key before. */
+  Likely: 2,
+  /** The log has such a change. */
+  Logged: 3,
+  /** Such a change has left the log. */
+  Lost: 4,
+} as const;
+export type Claim = typeof Claim[keyof typeof Claim];
+
+export class Claims {
+  readonly #log: StoredLog;
+  readonly #claims = new Map<string, Claim>();
+  /** The keys of the placeholders that the other datacenter lacks. */
+  readonly uncertain: ReadonlySet<string>;
+  #end: number;
+
+  /** `version`: what the other datacenter has. */
+  constructor(log: StoredLog, version: VersionVector) {
+    this.#log = log;
+    this.#end = sharedEnd(log, version);
+    this.uncertain = new Set(keysOfPlaceholders(log, this.#end));
+    for (const name of this.uncertain) this.#raise(name, Claim.Perhaps);
+    const dropped = new VersionVector(log.archiveBase.version);
+    for (const { id, database, key } of log.writtenBefore) {
+      const name = nameOf(database, key);
+      if (dropped.has(id) && !version.has(id)) this.#raise(name, Claim.Lost);
+      else if (this.uncertain.has(name)) this.#raise(name, Claim.Likely);
+    }
+    this.update();
+  }
+  /** Adds the entries that are new in the log. */
+  update(): void {
+    const log = this.#log;
+    const add = (database: number, bytes: Uint8Array, start: number, end: number) =>
+      this.#raise(nameOf(database, decodeLatin1(bytes, start, end)), Claim.Logged);
+    log.forEachEffects(Math.max(this.#end, log.after), log.end, (effects, _, epoch) => {
+      while (log.isOwn!(epoch) && effects.next()) if (effects.kind !== EffectKind.Exact) effects.forEachKey(add);
+    });
+    this.#end = log.end;
+  }
+  #raise(name: string, claim: Claim): void {
+    if (claim > this.to(name)) this.#claims.set(name, claim);
+  }
+
+  get names(): Iterable<string> {
+    return this.#claims.keys();
+  }
+  to(name: string): Claim {
+    return this.#claims.get(name) ?? Claim.None;
+  }
+}
