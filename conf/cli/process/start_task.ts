@@ -6,7 +6,6 @@
  * Every socket read and write leaves garbage, and a large young generation means fewer collections, each of which delays the
  * requests at that moment. V8 shrinks it when a node rests; with `--semi-space-growth-factor` it is back in one step. Its
  * maximum is left to V8, which derives it from the memory: a fixed one would raise the heap limit in a small container.
- * `--no-memory-reducer` prevents a full collection after eight idle seconds, a pause of 15 ms.
  * `--max-inlined-bytecode-size-cumulative` lets V8 inline the many small functions of the request path, which saves up to
  * 10 % of the time per request.
  */
