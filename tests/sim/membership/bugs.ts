@@ -56,7 +56,7 @@ export const bugs: readonly MembershipBug[] = [
   {
     description: "a node that is down is given up without an operator",
     edits: [[NEXT, "if (unaccepted.length > 0) {", "if (false) {"], [NEXT, "&& lacksMajority)", "&& false)"]],
-    scenario: "a-node-of-a-single-rack-is-killed-while-it-leaves",
+    scenario: "a-node-of-a-single-rack-is-removed-while-it-is-down",
   },
   {
     description: "the old owner deletes its keys while they move",

@@ -29,8 +29,8 @@ export const scenarios = {
     steps: [{ do: "cut", nodes: [3] }, wait(2), join(4, 2, HALF), wait(25), { do: "heal" }],
   },
   "datacenter-joins": {
-    layout: layout(3, 1, "gossip"),
-    steps: [join(4, 1, 0, "dc2"), join(5, 2, 0, "dc2"), join(6, 3, 0, "dc2")],
+    layout: layout(3, 1, "gossip", { copyRate: 512 }),
+    steps: [join(4, 1, 0, "dc2"), join(5, 2, 0, "dc2"), join(6, 3, 0, "dc2"), wait(5)],
   },
   "data-file-of-another-cluster": {
     layout: layout(3, 1, "reload"),
@@ -127,6 +127,10 @@ export const scenarios = {
   "a-node-of-a-single-rack-is-killed-while-it-leaves": {
     layout: layout(1, 3, "gossip", { copyRate: 512 }),
     steps: [remove(3), wait(0.3), kill(3), wait(15), start(3)],
+  },
+  "a-node-of-a-single-rack-is-removed-while-it-is-down": {
+    layout: layout(1, 3, "gossip"),
+    steps: [kill(3), remove(3), wait(15), start(3)],
   },
   "all-restart-with-seeds-that-lack-a-member": {
     layout: layout(1, 3, "reload"),
