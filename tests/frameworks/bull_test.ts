@@ -16,7 +16,13 @@ async function open(name: string, ports: Ports, settings: Bull.AdvancedSettings 
   const queues = [await at(ports[0]), await at(ports[1])] as const;
   // Each result that is awaited is a listener.
   for (const queue of queues) queue.setMaxListeners(0);
-  return { queues, close: () => Promise.all(queues.map((queue) => queue.close())) };
+  return { queues, close: () => Promise.all(queues.map(closeQueue)) };
+}
+
+/** bull starts its timer for delayed jobs again if a reply arrives while it closes (`updateDelayTimer`). */
+async function closeQueue(queue: Bull.Queue & { readonly delayTimer?: number }): Promise<void> {
+  await queue.close();
+  clearTimeout(queue.delayTimer);
 }
 
 /**
