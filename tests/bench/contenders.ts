@@ -3,6 +3,7 @@
  * twemproxy, each in front of Redis servers that the benchmark starts.
  */
 import { parseStartTask } from "../../conf/cli/process/start_task.ts";
+import denoJson from "../../deno.json" with { type: "json" };
 import { TestAuthority } from "../support/certificates.ts";
 import { freePort, ownCommand, ownEnvironment } from "../support/program.ts";
 import { isInstalled, startOnFreePort } from "../support/real_servers.ts";
@@ -69,6 +70,15 @@ export async function startNode(
   return await startOnFreePort(undefined, undefined, undefined, (port) => {
     Deno.writeTextFileSync(file, `dyn_o_mite:\n${options(port)}`);
     return { program, args: [...args, "-c", file], env, endSignal: "SIGKILL" };
+  });
+}
+
+/** Starts floor_server.ts with the runtime's settings of a node. */
+export function startFloor(...options: string[]): ReturnType<typeof startNode> {
+  const { environment: env, flags } = parseStartTask(denoJson);
+  const args = ["run", ...flags, `${import.meta.dirname}/floor_server.ts`, ...options];
+  return startOnFreePort(undefined, undefined, undefined, (port) => {
+    return { program: Deno.execPath(), args: [...args, `--port=${port}`], env, endSignal: "SIGKILL" };
   });
 }
 

@@ -2,7 +2,15 @@
 import { freePort, until } from "../support/program.ts";
 import { startRedis } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";
-import { baselineLauncher, type Launcher, ORIGINAL, originalLauncher, ownLauncher, startNode } from "./contenders.ts";
+import {
+  baselineLauncher,
+  type Launcher,
+  ORIGINAL,
+  originalLauncher,
+  ownLauncher,
+  startFloor,
+  startNode,
+} from "./contenders.ts";
 
 export interface Deployment {
   /** Where clients connect. With several, each gets an equal share. */
@@ -11,6 +19,7 @@ export interface Deployment {
   readonly pids: readonly number[];
   /** Clients send `WAIT 1 0` behind their writes. */
   readonly waits?: boolean;
+  readonly isWriteOnly?: boolean;
 }
 
 type Start = (folder: string, stack: AsyncDisposableStack) => Promise<Deployment>;
@@ -61,6 +70,21 @@ ${seeds.map((seed) => `  - ${seed}\n`).join("")}  data_store: 0
   };
 }
 
+/** Three of floor_server.ts. */
+function floor(datastore: "embedded" | "Redis"): Start {
+  return async (_folder, stack) => {
+    const pids: number[] = [];
+    const start = async (...more: string[]) => {
+      const server = datastore === "Redis" ? stack.use(await startRedis()) : undefined;
+      const process = stack.use(await startFloor(...more, ...server ? [`--server=${server.port}`] : []));
+      pids.push(process.pid, ...server ? [server.pid] : []);
+      return process.port;
+    };
+    const port = await start(`--follower=${await start("--silent")}`, `--follower=${await start("--silent")}`);
+    return { ports: [port], pids, isWriteOnly: datastore === "Redis" };
+  };
+}
+
 async function untilReplicated([first, ...others]: readonly number[]): Promise<void> {
   using writer = await RespClient.connect(first!);
   for (const port of others) {
@@ -77,13 +101,19 @@ export function deployments(baseline: string | undefined): Readonly<Record<strin
   const before = baseline === undefined ? undefined : baselineLauncher(baseline);
   return {
     "Redis, 2 replicas": replicatedRedis,
+    floor: floor("embedded"),
     embedded: racks(ownLauncher, "embedded"),
     ...before && { "baseline, embedded": racks(before, "embedded") },
     "embedded, clients at all nodes": racks(ownLauncher, "embedded", "DC_ONE", true),
     ...before && { "baseline, embedded, clients at all nodes": racks(before, "embedded", "DC_ONE", true) },
-    "Redis, 2 replicas, WAIT 1": async (...args) => ({ ...await replicatedRedis(...args), waits: true }),
+    "Redis, 2 replicas, WAIT 1": async (...args) => ({
+      ...await replicatedRedis(...args),
+      waits: true,
+      isWriteOnly: true,
+    }),
     "embedded, dc_quorum": racks(ownLauncher, "embedded", "DC_QUORUM"),
     ...before && { "baseline, embedded, dc_quorum": racks(before, "embedded", "DC_QUORUM") },
+    "floor with Redis": floor("Redis"),
     "in front of Redis": racks(ownLauncher, "Redis"),
     ...before && { "baseline, in front of Redis": racks(before, "Redis") },
     ...originalLauncher && { [ORIGINAL]: racks(originalLauncher, "Redis") },

@@ -56,7 +56,7 @@ export async function benchReplicas(flags: BenchFlags, stop: AbortSignal): Promi
     const title = `${load.command} ${load.size}${load.depth > 1 ? `, ${load.depth} deep` : ""}`;
     if (!isSelected(flags.commands, title)) continue;
     if (flags.loads.length > 0 && !flags.loads.includes(`${CLIENTS}x${load.depth}`)) continue;
-    const measured = [...running].filter(([, { waits }]) => !waits || load.command === "SET");
+    const measured = [...running].filter(([, { isWriteOnly }]) => !isWriteOnly || load.command === "SET");
     try {
       results.set(title, await compare(measured, load, flags, stop));
     } catch (error) {

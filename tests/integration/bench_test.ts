@@ -59,12 +59,20 @@ if (Deno.build.os === "linux") {
 }
 
 testWith(programs, "bench replicas compares three racks with Redis and its replicas", async () => {
-  const { rows } = await bench("replicas", "--commands", "SET 4 KB", "--contenders", "replicas,all nodes,in front");
+  const { rows } = await bench(
+    "replicas",
+    "--commands",
+    "SET 4 KB",
+    "--contenders",
+    "replicas,all nodes,in front,floor",
+  );
   const measured = rows.filter((row) => row[1] === "SET 4 KB" && Number(row[4]) > 0).map((row) => row[2]);
   const names = [
     "Redis, 2 replicas",
+    "floor",
     "embedded, clients at all nodes",
     "Redis, 2 replicas, WAIT 1",
+    "floor with Redis",
     "in front of Redis",
   ];
   assertEquals(measured, names);

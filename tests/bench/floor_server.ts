@@ -1,0 +1,161 @@
+/**
+ * The least that a server on Deno's sockets does for SET and GET. It has no log, acknowledgements, retries, limits or
+ * statistics, so a node can't be cheaper.
+ *
+ *     --port N        where it listens
+ *     --follower N    passes the bytes of each SET on to this port
+ *     --silent        a follower, which doesn't reply
+ *     --server N      stores the values in the Redis server at this port, and doesn't serve GET
+ */
+import { parseArgs } from "node:util";
+import { copyBytes, encode } from "../../core/lib/bytes.ts";
+import { Deque } from "../../core/lib/deque.ts";
+import { hashOf } from "../../core/storage/embedded/memory/hash.ts";
+import { SystemClock, Tick } from "../../core/system/clock.ts";
+
+const OK = encode("+OK\r\n");
+const NIL = encode("$-1\r\n");
+const UNKNOWN = encode("-ERR unknown command\r\n");
+const [CR, ZERO, S, G] = encode("\r0SG");
+/** Larger than any request of the benchmarks. */
+const READ_BYTES = 256 * 1024;
+const SLOTS = 1 << 18;
+
+const tick = new Tick(new SystemClock());
+
+/** Sends all that it gets in a tick with one write. */
+class Output {
+  #bytes = new Uint8Array(1024);
+  #spare = new Uint8Array(1024);
+  #length = 0;
+  #isDue = false;
+  constructor(readonly connection: Deno.Conn) {}
+
+  add(bytes: Uint8Array, start: number, end: number): void {
+    const length = this.#length + end - start;
+    if (length > this.#bytes.length) this.#bytes = new Uint8Array(this.#bytes.buffer.transfer(2 * length));
+    copyBytes(bytes, start, end, this.#bytes, this.#length);
+    this.#length = length;
+    if (!this.#isDue) tick.schedule(this);
+    this.#isDue = true;
+  }
+  async flush(): Promise<void> {
+    while (this.#length > 0) {
+      const bytes = this.#bytes;
+      const length = this.#length;
+      this.#bytes = this.#spare;
+      this.#spare = bytes;
+      this.#length = 0;
+      for (let sent = 0; sent < length;) sent += await this.connection.write(bytes.subarray(sent, length));
+    }
+    this.#isDue = false;
+  }
+}
+
+/** A hash table that never frees memory. A record is the key and the value, as they stand in the request. */
+class Store {
+  /** The start and the end of each record. */
+  readonly #slots = new Int32Array(2 * SLOTS);
+  readonly #records = new Uint8Array(1 << 30);
+  #used = 1;
+
+  set(bytes: Uint8Array, key: number, value: number, end: number): void {
+    const slots = this.#slots;
+    const slot = this.#find(bytes, key, value);
+    if (slots[slot + 1]! - slots[slot]! !== end - key) {
+      slots[slot] = this.#used;
+      slots[slot + 1] = this.#used += end - key;
+    }
+    copyBytes(bytes, key, end, this.#records, slots[slot]!);
+  }
+  get(bytes: Uint8Array, key: number, end: number, output: Output): void {
+    const slot = this.#find(bytes, key, end);
+    if (this.#slots[slot] === 0) output.add(NIL, 0, NIL.length);
+    else output.add(this.#records, this.#slots[slot]! + end - key, this.#slots[slot + 1]!);
+  }
+  #find(bytes: Uint8Array, start: number, end: number): number {
+    for (let hash = hashOf(bytes, start, end);; hash++) {
+      const slot = 2 * (hash & (SLOTS - 1));
+      const record = this.#slots[slot]!;
+      let i = 0;
+      while (start + i < end && this.#records[record + i] === bytes[start + i]) i++;
+      if (record === 0 || start + i === end) return slot;
+    }
+  }
+}
+
+/** The end of the bulk string at `start`. It is beyond `end` if the string is incomplete. */
+function skipString(bytes: Uint8Array, start: number, end: number): number {
+  let length = 0;
+  while (++start < end && bytes[start] !== CR) length = 10 * length + bytes[start]! - ZERO!;
+  return start + length + 4;
+}
+
+/** Runs the complete requests, and returns their end. They have two or three arguments. */
+function execute(bytes: Uint8Array, length: number, output: Output): number {
+  for (let start = 0, end;; start = end) {
+    const key = skipString(bytes, start + 4, length);
+    const value = skipString(bytes, key, length);
+    end = bytes[start + 1] === ZERO! + 2 ? value : skipString(bytes, value, length);
+    if (end > length) return start;
+    if (bytes[start + 8] === S) {
+      for (const link of links) link.add(bytes, start, end);
+      if (server === undefined) store.set(bytes, key, value, end);
+      if (options.silent) continue;
+      if (server === undefined) output.add(OK, 0, OK.length);
+      else waiting.push(output);
+    } else if (bytes[start + 8] === G && server === undefined) store.get(bytes, key, end, output);
+    else output.add(UNKNOWN, 0, UNKNOWN.length);
+  }
+}
+
+/** `take` returns how many of the bytes it has used. */
+async function readAll(connection: Deno.Conn, take: (bytes: Uint8Array, length: number) => number): Promise<void> {
+  using _ = connection;
+  const bytes = new Uint8Array(READ_BYTES);
+  for (let length = 0, read; (read = await connection.read(length === 0 ? bytes : bytes.subarray(length)));) {
+    const used = take(bytes, length += read);
+    if (used > 0 && used < length) bytes.copyWithin(0, used, length);
+    length -= used;
+  }
+}
+
+async function connect(port: string): Promise<Output> {
+  const connection = await Deno.connect({ port: Number(port) });
+  connection.setNoDelay(true);
+  return new Output(connection);
+}
+
+const { values: options } = parseArgs({
+  args: Deno.args,
+  options: {
+    port: { type: "string" },
+    follower: { type: "string", multiple: true },
+    silent: { type: "boolean" },
+    server: { type: "string" },
+  },
+});
+// redis-benchmark ends without reading its last replies.
+addEventListener("unhandledrejection", (event) => {
+  const { ConnectionReset, BrokenPipe, BadResource } = Deno.errors;
+  if ([ConnectionReset, BrokenPipe, BadResource].some((kind) => event.reason instanceof kind)) event.preventDefault();
+});
+
+const store = new Store();
+/** The clients whose requests the Redis server hasn't answered yet. */
+const waiting = new Deque<Output>();
+const links = await Promise.all((options.follower ?? []).map(connect));
+const server = options.server === undefined ? undefined : await connect(options.server);
+if (server !== undefined) {
+  links.push(server);
+  readAll(server.connection, (bytes, length) => {
+    const used = length - length % OK.length;
+    if (!options.silent) { for (let i = 0; i < used; i += OK.length) waiting.shift()!.add(bytes, i, i + OK.length); }
+    return used;
+  });
+}
+for await (const connection of Deno.listen({ hostname: "127.0.0.1", port: Number(options.port) })) {
+  connection.setNoDelay(true);
+  const output = new Output(connection);
+  readAll(connection, (bytes, length) => execute(bytes, length, output));
+}
