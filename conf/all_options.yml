@@ -255,8 +255,8 @@ dyn_o_mite:
 
   # Maximum bytes per second that this node, or each of its workers, sends when it copies keys to
   # other nodes. While the latency of clients is more than twice as high as before, the node slows
-  # down, to an eighth at most. Raise it to move keys faster; it must be well above the rate at which
-  # clients write.
+  # down, to an eighth at most; nodes with fewer than 100 requests per second don't count. Raise it to
+  # move keys faster; it must be well above the rate at which clients write.
   #copy_rate: 32mb
 
   # ---- Access ----

@@ -2,6 +2,7 @@
 import type { GossipPort } from "../gossip_port.ts";
 import type { NodeState } from "../node_state.ts";
 import type { Peers } from "../net/peers.ts";
+import { latencyOfClients } from "../replication/copy_pace.ts";
 import type { Replication } from "../replication/replication.ts";
 import type { Topology, TopologyNode } from "../ring/topology.ts";
 import { machineOf } from "../ring/worker_tokens.ts";
@@ -78,11 +79,8 @@ export class RingChanges {
   /** To be called every few seconds. */
   adaptCopyRate(): void {
     const { measures, peers, logs, clock } = this.#node;
-    const others = peers.list().filter(({ up, sameDatacenter }) => up && sameDatacenter).map(({ report }) =>
-      report?.p99
-    );
-    const known = [measures.history.latest?.p99, ...others].filter((latency) => typeof latency === "number");
-    logs.copyPace.adapt(known.length === 0 ? undefined : Math.max(...known), clock.now());
+    const others = peers.list().filter(({ up, sameDatacenter }) => up && sameDatacenter).map(({ report }) => report);
+    logs.copyPace.adapt(latencyOfClients([measures.history.latest, ...others]), clock.now());
   }
 
   /**

@@ -11,6 +11,21 @@ const WINDOW_MS = 15_000;
 /** The time that it has taken to read the keys counts as a part of the wait, up to this. */
 const READ_MS_MAX = 100;
 
+/** With fewer requests per second, the p99 is that of single requests, such as the `INFO` of a monitor. */
+const REQUESTS_MIN = 100;
+
+interface ClientLoad {
+  /** Per second. */
+  readonly requests: number | null;
+  readonly p99: number | null;
+}
+
+/** The highest p99 of these nodes, in microseconds; undefined if all have too few requests. */
+export function latencyOfClients(nodes: readonly (ClientLoad | undefined)[]): number | undefined {
+  const known = nodes.flatMap((node) => (node?.requests ?? 0) >= REQUESTS_MIN ? node!.p99 ?? [] : []);
+  return known.length === 0 ? undefined : Math.max(...known);
+}
+
 export class CopyPace {
   /** The configured limit, bytes per second. */
   rateMax: number;

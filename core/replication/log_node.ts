@@ -135,6 +135,8 @@ export interface LogNode {
   onDiscarded(ids: readonly EntryId[]): void;
   /** Monotonic ms at the beginning of the current event. */
   readonly now: number;
+  /** Returns the time that `task` has kept the node busy, in ms. */
+  measure(task: () => void): number;
   /** The datastore is unreachable, silent, or refuses everything. */
   readonly isDatastoreDown: boolean;
   /** Its clients wait for a change of the ring. */

@@ -346,6 +346,11 @@ export class RunningLogs implements LogNode, Flushable {
     }
     this.#checkDatastore();
   }
+  measure(task: () => void): number {
+    const startedAt = this.#options.clock.now();
+    task();
+    return this.#options.clock.now() - startedAt;
+  }
   after(ms: number, task: () => void): void {
     if (this.#isStopped) return;
     const cancel = this.#options.clock.after(ms, () => {

@@ -346,8 +346,17 @@ function testDurable(
   }
 }
 
+testDurable("the small parts of a copy don't wait for each other", 1, gossip, async (cluster, add) => {
+  await add(3 * QUARTER);
+  while (await cluster.engine(1, "DBSIZE") === "0") await cluster.clock.run(5);
+  // Less than a round trip.
+  await cluster.clock.run(40);
+  assert(Number(await cluster.engine(1, "DBSIZE")) > 100);
+});
+
 for (const [who, killed] of [["the new node", [1]], ["the old node", [0]], ["both nodes", [0, 1]]] as const) {
-  testDurable(`no key is lost if a move is interrupted by a kill of ${who}`, 1, gossip, async (cluster, add) => {
+  const conf = { ...gossip, copyRate: 64 * 1024 };
+  testDurable(`no key is lost if a move is interrupted by a kill of ${who}`, 1, conf, async (cluster, add) => {
     await add(3 * QUARTER);
     while (await cluster.engine(1, "DBSIZE") === "0") await cluster.clock.run(20);
     assert(isMoving(cluster) && Number(await cluster.engine(1, "DBSIZE")) < 300);

@@ -13,12 +13,17 @@ import type { Effect, KeyName } from "../../effects/effect.ts";
 import type { KeyPage } from "../../effects/replica_datastore.ts";
 import type { CopyRate } from "../../node_view.ts";
 import { isDerived, nameOf } from "../log/entry_log.ts";
+import { effectBytes } from "../log/log_memory.ts";
 import { KeyWalk } from "./key_walk.ts";
 import type { SharedReplica } from "./shared.ts";
 
 /** Names that a follower gets at once. */
 const NAMES_MAX = 1024;
 const RATE_MS = 5_000;
+/** Clients wait while a part is read. Above the tolerance of `CopyPace`, a copy would slow itself down. */
+const READ_MS = 3;
+/** Parts of a scan that may be on their way, as long as they are smaller than half a message together. */
+const PARTS_MAX = 16;
 
 export interface KeyCopyPlan {
   readonly scan: "values" | "names" | undefined;
@@ -52,8 +57,8 @@ export class KeyCopy {
   /** The follower hasn't said yet which of these it lacks. */
   #offered: readonly KeyName[] | undefined;
   #since: number;
-  /** The next keys are sent when the follower has acknowledged this round. */
-  #round = 0;
+  /** The parts that the follower hasn't acknowledged. At first, it has to answer at all. */
+  #unanswered = [{ round: 0, bytes: Infinity }];
   /** The datastore is reading keys, or other copies go first. */
   #isBusy = false;
   isDone = false;
@@ -75,7 +80,7 @@ export class KeyCopy {
     this.#followers = followers;
     this.#peer = peer;
     this.#number = number;
-    this.#walk = new KeyWalk(replica);
+    this.#walk = new KeyWalk(replica, READ_MS);
     this.#walk.isScanning = scan === "values";
     this.#scan = scan;
     if (scan === undefined) this.#walk.add(names);
@@ -109,11 +114,15 @@ export class KeyCopy {
     return this.#replica.isPrimary && this.#followers.isCopying(this.#peer, this);
   }
 
-  /** Copies the next keys, if the follower has everything that was sent before. */
+  /** Copies the next keys, if the follower can take them. */
   continue(): void {
-    const isDue = !this.isDone && !this.#isBusy && this.#offered === undefined && this.#isActive &&
-      this.#followers.hasAnswered(this.#peer, this.#round);
-    if (isDue) this.#copyNext();
+    if (this.isDone || this.#isBusy || this.#offered !== undefined || !this.#isActive) return;
+    this.#unanswered = this.#unanswered.filter(({ round }) => !this.#followers.hasAnswered(this.#peer, round));
+    if (this.#unanswered.length === 0 || this.#maySendAhead) this.#copyNext();
+  }
+  get #maySendAhead(): boolean {
+    const bytes = this.#unanswered.reduce((sum, part) => sum + part.bytes, 0);
+    return this.#walk.isScanning && this.#unanswered.length < PARTS_MAX && bytes < this.#replica.node.sizes.portion / 2;
   }
   #copyNext(): void {
     this.#isBusy = true;
@@ -172,12 +181,12 @@ export class KeyCopy {
   };
   #send(copies: readonly Effect[], isLast: boolean): void {
     const { log, node, round } = this.#replica;
-    this.#round = round;
+    this.#unanswered.push({ round, bytes: effectBytes(copies) });
     this.isDone = isLast;
     const part = { number: this.#number, epoch: log.epoch.epoch, after: log.end, copies, isLast, round };
     this.#replica.send(this.#peer, { type: "copy", ...part });
     const delay = this.#walk.sent(copies);
-    if (delay < 1) return;
+    if (delay < 1 && !this.#maySendAhead) return;
     this.#isBusy = true;
     node.after(delay, () => {
       this.#isBusy = false;

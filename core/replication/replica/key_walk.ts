@@ -20,11 +20,14 @@ export class KeyWalk {
   sentKeys = 0;
   sentBytes = 0;
   readonly #replica: SharedReplica;
+  readonly #readMs: number;
   readonly #names = new Set<string>();
   #cursor: string | undefined;
 
-  constructor(replica: SharedReplica) {
+  /** `readMs`: the parts of a scan get smaller if they keep the node busy for longer, as values on a disk do. */
+  constructor(replica: SharedReplica, readMs = Infinity) {
     this.#replica = replica;
+    this.#readMs = readMs;
   }
 
   /** The keys that were given by name and are still to be read. */
@@ -41,8 +44,9 @@ export class KeyWalk {
 
   /** Reads the next part. Unless `onRead` calls `advance`, the next call reads the same keys again. */
   read(onRead: (copies: readonly Effect[], advance: () => void) => void): void {
-    const { datastore } = this.#replica;
-    const names = this.#names.values().take(this.count).toArray();
+    const { datastore, node } = this.#replica;
+    const { count } = this;
+    const names = this.#names.values().take(count).toArray();
     const isScan = this.isScanning && names.length === 0;
     const call = new Copying((copies, cursor) =>
       onRead(copies, () => {
@@ -52,8 +56,10 @@ export class KeyWalk {
         this.isScanning = cursor !== undefined;
       })
     );
-    if (isScan) datastore.copyNext(this.#cursor, this.count, call);
-    else datastore.copyKeys(names.map(toKeyName), call);
+    if (!isScan) return datastore.copyKeys(names.map(toKeyName), call);
+    const ms = node.measure(() => datastore.copyNext(this.#cursor, count, call));
+    // What follows the scan has to outrun the writes of clients.
+    if (this.isScanning) this.count = Math.min(this.count, Math.ceil(count * this.#readMs / ms));
   }
 
   /** Counts a part as sent. Returns the time to wait before the next one, in ms. */

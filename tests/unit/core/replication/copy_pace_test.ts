@@ -1,5 +1,11 @@
 import { assertEquals } from "@std/assert";
-import { CopyPace } from "../../../../core/replication/copy_pace.ts";
+import { CopyPace, latencyOfClients } from "../../../../core/replication/copy_pace.ts";
+
+Deno.test("latencyOfClients() ignores nodes with few requests", () => {
+  const monitored = { requests: 1, p99: 35_000 };
+  assertEquals(latencyOfClients([monitored, undefined, { requests: null, p99: null }]), undefined);
+  assertEquals(latencyOfClients([monitored, { requests: 100, p99: 900 }, { requests: 5000, p99: 700 }]), 900);
+});
 
 Deno.test("CopyPace slows down while clients wait longer than before the copy, to an eighth at most", () => {
   const pace = new CopyPace(8000);
