@@ -15,6 +15,7 @@ import {
   picklist,
   record,
   string,
+  union,
   unknown,
 } from "valibot";
 
@@ -96,6 +97,17 @@ export const topologyBody = looseObject({
   placements: nullable(
     array(looseObject({ primary: nullable(string()), degraded: boolean(), cut_off: optional(boolean(), false) })),
   ),
+});
+
+/** A prefix, or the number of a database. */
+const groupName = union([string(), number()]);
+/** The body of `/keep_together`. */
+export const groupsBody = looseObject({
+  groups: array(looseObject({ name: groupName, state: picklist(["gathering", "together", "spreading"]) })),
+  /** `rate`: requests per second. */
+  advice: array(looseObject({ name: groupName, rate: number() })),
+  /** Why keys don't move now. */
+  obstacle: nullable(string()),
 });
 
 /** The body of `/ring`. */
@@ -195,6 +207,8 @@ export type RingNode = InferOutput<typeof ringNode>;
 export type RingRack = InferOutput<typeof rack>;
 export type RingDatacenter = InferOutput<typeof datacenter>;
 export type Notice = InferOutput<typeof notice>;
+export type GroupsBody = InferOutput<typeof groupsBody>;
+export type GroupStatus = GroupsBody["groups"][number];
 export type RingBody = InferOutput<typeof ringBody>;
 export type TopologyBody = InferOutput<typeof topologyBody>;
 export type Owner = InferOutput<typeof owner>;

@@ -33,7 +33,7 @@ export interface SnapshotService {
   /** The command that it answers. */
   readonly command: Command;
   /** Set by the node. A datastore can have keys that belong to other nodes. */
-  owns: (key: Uint8Array) => boolean;
+  owns: (key: Uint8Array, database: number) => boolean;
   answer(request: Request): Reply;
   close(): void;
 }

@@ -17,6 +17,7 @@ import {
   regex,
   string,
   transform,
+  union,
 } from "valibot";
 import type { DatacenterLink } from "./datacenter_status.ts";
 import { decode, encode } from "./lib/bytes.ts";
@@ -49,6 +50,8 @@ export interface NodeReport {
   readonly users?: string | undefined;
   /** What clients have changed for the whole cluster; undefined for nothing. */
   readonly settings?: readonly Setting[] | undefined;
+  /** See stats/group_advice.ts; undefined for none. */
+  readonly advice?: readonly { readonly name: string | number; readonly rate: number }[] | undefined;
   /** Where its clients connect. Without a host, that of its port for nodes. */
   readonly clients?: ReportedClientPorts | undefined;
 }
@@ -106,6 +109,7 @@ const report = object({
   cluster: orUndefined(string()),
   workers: orUndefined(string()),
   handsOver: orUndefined(boolean()),
+  advice: orUndefined(array(object({ name: union([string(), number()]), rate: number() }))),
   isFirst: fallback(boolean(), false),
   keys: orNull(number()),
   requests: orNull(number()),

@@ -144,6 +144,8 @@ export interface Command {
   readonly scripts?: "run" | "change" | "ask" | undefined;
   /** It does the same in every database (SCRIPT LOAD). */
   readonly ignoresDatabase?: boolean;
+  /** Some arguments can be numbers of databases (MOVE). */
+  readonly namesDatabases?: boolean;
   readonly spans?: Span | undefined;
   /** Not a command, but the row of invalid requests: their answer is an error. */
   readonly isPlaceholder?: boolean;

@@ -8,6 +8,7 @@ import type { Failure, Reply } from "./reply.ts";
 import type { Request } from "./request.ts";
 import type { Session } from "./session.ts";
 import type { Clock } from "./system/clock.ts";
+import type { Logger } from "./system/logger.ts";
 import type { Random } from "./system/random.ts";
 
 /** One transaction, or its reply, for each range that has something to do. Ranges are the ids of their logs. */
@@ -33,22 +34,24 @@ export interface Decision {
 
 export interface SpanContext {
   readonly ranges: readonly number[];
-  readonly rangeOf: (key: string) => number;
+  readonly rangeOf: (key: KeyName) => number;
   /** Number of databases that clients can select. */
   readonly databases: number;
   readonly clock: Clock;
   readonly random: Random;
 }
 
-/** The options that give keys a common owner: see `Partitioner`. */
+/** What gives keys a common owner: see `Partitioner`. */
 export interface KeyTags {
   readonly hashTag?: string | undefined;
-  readonly prefixes: readonly string[];
-  tagOf(key: Uint8Array): Uint8Array | undefined;
+  readonly rules: readonly { readonly prefix: Uint8Array; readonly isMoving: boolean }[];
+  readonly hasDatabaseRule: boolean;
+  tagOf(key: Uint8Array, database: number): Uint8Array | undefined;
 }
 
 export interface ScriptContext {
   readonly clock: Clock;
+  readonly logger: Logger;
   readonly tags: KeyTags;
   /** False while scripts get private copies of the keys of other nodes (`ClusterView.keyspace`). */
   hasOneKeyspace(): boolean;

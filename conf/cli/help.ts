@@ -12,7 +12,6 @@ export function describeBriefly(): string {
   return [
     "Usage: dynomite [flags]                  start a node",
     "       dynomite COMMAND [...]            run a command; each has its own --help",
-    "",
     "Commands:",
     ...formatHelp(commands.map(({ name, doc }) => ({ usage: name, doc: doc.split(/[:,]/)[0]! })), 80),
     "",

@@ -2,6 +2,7 @@
 import { ConfError } from "../conf_error.ts";
 import { FlagError } from "./shared/getopt.ts";
 import { ring } from "./ring/command.ts";
+import { keepTogether } from "./ring/keep_together.ts";
 import { torture } from "./torture/command.ts";
 import { backupCommand } from "./transfer/backup_command.ts";
 import { UrlError } from "../../protocols/redis/client/endpoint.ts";
@@ -24,6 +25,7 @@ export const implementations: Readonly<Record<CommandName, Command | LocalComman
   backup: backupCommand,
   restore: restoreCommand,
   ring,
+  "keep-together": keepTogether,
   healthcheck,
   torture,
 };

@@ -15,6 +15,9 @@ import type { Replica } from "../replica.ts";
 import type { Failure } from "../reply.ts";
 import type { Access } from "../request.ts";
 import type { ClientUsageJson } from "../stats/client_usage.ts";
+import type { GroupStatus } from "../admin_bodies.ts";
+import type { KeyGroups } from "../key_groups.ts";
+import type { Advice } from "../stats/group_advice.ts";
 import type { Stats } from "../stats/stats.ts";
 import type { QueueGauges, UpstreamStats } from "../stats/upstream_stats.ts";
 import type { VerifyOptions, VerifyReport } from "../verify_report.ts";
@@ -52,6 +55,7 @@ export interface Topology {
   readonly version: number;
   readonly nodes: readonly RingNode[];
   readonly local: RingNode;
+  readonly groups?: KeyGroups | undefined;
   readonly datacenters: readonly { readonly name: string; readonly racks: readonly RingRack[] }[];
   /**
    * `local`, `nearest`: indexes of the owners of a token, one in each rack of this datacenter or of all, nearest first.
@@ -126,8 +130,8 @@ export interface AdminNode extends NodeView {
     ): ClientAddress | undefined;
   };
   readonly partitioner: {
-    tokenOf(bytes: Uint8Array, start: number, end: number): number;
-    tagOf(key: Uint8Array): Uint8Array | undefined;
+    tokenOf(bytes: Uint8Array, start: number, end: number, database: number): number;
+    tagOf(key: Uint8Array, database: number): Uint8Array | undefined;
   };
 
   readonly dataStore: DataStore;
@@ -156,9 +160,15 @@ export interface AdminNode extends NodeView {
     /** Takes the node at `host:port` out of the ring. Returns why that isn't possible, or undefined. */
     remove(address: string, losesKeys: boolean, isOnlyWorker: boolean): string | undefined;
   };
+  /** See node/grouped_keys.ts. */
+  readonly groupedKeys: {
+    readonly statuses: GroupStatus[];
+    readonly advice: readonly Advice[];
+    change(name: GroupStatus["name"], isTogether: boolean): string | undefined;
+  };
   readonly insight: {
     /** What happens to a read or write of this key now. */
-    planKey(key: Uint8Array, access: Access): KeyPlan;
+    planKey(key: Uint8Array, access: Access, database: number): KeyPlan;
     /** What fails for clients now. */
     findClientProblems(): readonly ClientProblem[];
     /** See node/readiness.ts. */

@@ -6,6 +6,7 @@ import { Kinds, type NodeState } from "../node_state.ts";
 import type { NodeReport } from "../node_report.ts";
 import type { ClientProblem, LogReport } from "../node_view.ts";
 import { describeOutage, type Outage } from "../outage.ts";
+import { type Advice, describeAdvice } from "../stats/group_advice.ts";
 import { addressOf, isWildcard } from "../system/transport.ts";
 import type { AdminNode, RingNode, RingNotice, Topology } from "./admin_node.ts";
 import { describeReplicaSet, replicasByNode } from "./replicas.ts";
@@ -43,6 +44,7 @@ export interface RingView {
   /** The other datacenters that are, or were, cut off. */
   readonly datacenters?: readonly DatacenterStatus[];
   readonly change?: RingNotice | undefined;
+  readonly advice?: readonly Advice[];
 }
 
 export function ringOf(node: AdminNode): RingView {
@@ -55,6 +57,7 @@ export function ringOf(node: AdminNode): RingView {
     logs: node.logs.report(),
     hasAllKeysAt: (one) => node.logs.hasAllKeysAt(one),
     change: node.ringChanges.notice,
+    advice: node.groupedKeys.advice,
     reportOf: (one) => node.insight.reportOf(addressOf(one)),
     get clientProblems() {
       return node.insight.findClientProblems();
@@ -140,7 +143,11 @@ export function describeTopology(view: RingView, hash: string, hashTag: string |
       all_keys: isForAllKeys,
       reason,
     })),
-    notices: [...findNotices(view), ...view.change === undefined ? [] : [describeChange(view.change)]],
+    notices: [
+      ...findNotices(view),
+      ...view.change === undefined ? [] : [describeChange(view.change)],
+      ...view.advice?.map(noticeOfAdvice) ?? [],
+    ],
     datacenters,
     placements: logs?.replicaSets.map((replicaSet) => ({
       ...describeReplicaSet(replicaSet, nameOf),
@@ -258,6 +265,10 @@ export function findNotices({ topology, datacenters = [], stateOf, problemOf }: 
 
 function describeChange({ text, isStuck }: RingNotice): Notice {
   return { about: "ring", name: null, state: isStuck ? "waiting" : "moving", problem: isStuck, text };
+}
+
+function noticeOfAdvice(advice: Advice): Notice {
+  return { about: "keys", name: String(advice.name), state: "apart", problem: false, text: describeAdvice(advice) };
 }
 
 function placeOf(node: RingNode): string {

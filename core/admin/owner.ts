@@ -2,9 +2,12 @@
 import type { OwnerBody } from "../admin_bodies.ts";
 import { Consistency, consistencyNames } from "../consistency.ts";
 import { Access } from "../request.ts";
+import { owningTokenOf } from "../key_groups.ts";
 import type { AdminNode, RingNode } from "./admin_node.ts";
 import type { RingView } from "./cluster.ts";
-import { badValue, json, text } from "./responses.ts";
+import { badValue, json, parseInteger, text } from "./responses.ts";
+
+const DATABASE_MAX = 1023;
 
 /** What decides where a key is read and written. */
 export interface KeyRules extends Pick<AdminNode, "levels" | "partitioner"> {
@@ -20,7 +23,9 @@ export function showOwners(query: URLSearchParams, ring: RingView, rules: KeyRul
   if (encoding !== "text" && encoding !== "base64") return badValue("encoding", encoding, "text or base64");
   const key = encoding === "text" ? new TextEncoder().encode(given) : decodeBase64(given);
   if (key === undefined) return badValue("key", given, "base64");
-  return json({ key: given, ...describeOwners(key, ring, rules) } satisfies OwnerBody);
+  const database = parseInteger("db", query.get("db") ?? "0", 0, DATABASE_MAX);
+  if (database instanceof Response) return database;
+  return json({ key: given, ...describeOwners(key, ring, rules, database) } satisfies OwnerBody);
 }
 
 function decodeBase64(value: string): Uint8Array | undefined {
@@ -32,9 +37,10 @@ function decodeBase64(value: string): Uint8Array | undefined {
   }
 }
 
-export function describeOwners(key: Uint8Array, { topology, stateOf, logs }: RingView, rules: KeyRules) {
-  const token = rules.partitioner.tokenOf(key, 0, key.length);
-  const { id, nearest } = topology.replicaSetOf(token);
+export function describeOwners(key: Uint8Array, { topology, stateOf, logs }: RingView, rules: KeyRules, database = 0) {
+  const placed = rules.partitioner.tokenOf(key, 0, key.length, database);
+  const token = owningTokenOf(topology.groups, placed);
+  const { id, nearest } = topology.replicaSetOf(placed);
   const primaries = logs?.replicaSets.filter(({ replicaSet }) => replicaSet === id).map(({ primary }) => primary);
   const ringOf = new Map(
     topology.datacenters.flatMap(({ racks }) => racks).flatMap(({ nodes, ring }) =>
@@ -45,9 +51,9 @@ export function describeOwners(key: Uint8Array, { topology, stateOf, logs }: Rin
     const tokens = [...ringOf.get(node)!.tokens];
     return tokens.find((own) => own >= token) ?? tokens[0]!;
   };
-  const reads = rules.insight.planKey(key, Access.Read);
-  const writes = rules.insight.planKey(key, Access.Write);
-  const tag = rules.partitioner.tagOf(key);
+  const reads = rules.insight.planKey(key, Access.Read, database);
+  const writes = rules.insight.planKey(key, Access.Write, database);
+  const tag = rules.partitioner.tagOf(key, database);
   return {
     hashed: tag === undefined ? null : new TextDecoder().decode(tag),
     token: String(token),
@@ -70,13 +76,13 @@ export function describeOwners(key: Uint8Array, { topology, stateOf, logs }: Rin
     reads: reads.nodes.map((index) => topology.nodes[index]!.name),
     read_problem: reads.failure?.toString() ?? null,
     write_problem: writes.failure?.toString() ?? null,
-    why: explain(token, tag !== undefined, primaries !== undefined, reads.needed, rules),
+    why: explain(token, tag, primaries !== undefined, reads.needed, rules),
   };
 }
 
 function explain(
   token: number,
-  hasTag: boolean,
+  tag: Uint8Array | undefined,
   hasPrimary: boolean,
   needed: number,
   { options: { hash }, levels }: KeyRules,
@@ -90,7 +96,7 @@ function explain(
     : `go to all owners listed in reads, and need ${needed} replies`;
   const writes = hasPrimary ? "the primary of the datacenter, which sends them to the other owners" : "every owner";
   return `The ${hash} hash of the key${
-    hasTag ? "'s hash tag" : ""
+    tag === undefined ? "" : tag.length > 0 ? "'s hash tag" : "'s database"
   } is the token ${token}. In each rack, the owner is ` +
     "the node with the first token at or after it, or the lowest token if there is none. " +
     `Writes go to ${writes}. Reads at ${consistencyNames[levels.read]} ${reads}.`;

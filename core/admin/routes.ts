@@ -2,6 +2,7 @@
 import type { RingNode } from "./admin_node.ts";
 import { describeCluster, describeTopology, dynoTokenMap, ringOf, showSeeds } from "./cluster.ts";
 import { metricsResponse } from "./metrics.ts";
+import { changeGroup, showGroups } from "./key_groups.ts";
 import { showOwners } from "./owner.ts";
 import { controlPeer, describePeers } from "./peers.ts";
 import { json, OK, okUnless, text } from "./responses.ts";
@@ -102,7 +103,7 @@ export const routes: readonly Route[] = [
   {
     path: "/topology",
     doc: "The ring: racks, tokens, states, and the percentage of its rack's keys that each node owns. `notices` " +
-      "lists unreachable datacenters, unavailable datastores and ring changes.",
+      "lists unreachable datacenters, unavailable datastores, ring changes and keys to keep together.",
     handle: ({ node }) => json(describeTopology(ringOf(node), node.options.hash, node.options.hashTag)),
   },
   {
@@ -123,9 +124,20 @@ export const routes: readonly Route[] = [
       ),
   },
   {
+    path: "/keep_together",
+    doc: "The prefixes and databases whose keys are kept together, and those that would profit from it.",
+    handle: showGroups,
+  },
+  {
+    path: "/keep_together/<add|remove>",
+    changes: true,
+    doc: "Begins to move the keys of `?prefix=TEXT` or `?db=NUMBER` to one owner, or to spread them again.",
+    handle: changeGroup,
+  },
+  {
     path: "/owner",
     doc: "`/owner?key=K` shows the nodes that hold a key, the order in which reads use them, and why reads or " +
-      "writes currently fail. Add `&encoding=base64` for binary keys.",
+      "writes currently fail. Add `&encoding=base64` for binary keys, and `&db=N` for another database.",
     handle: ({ node, query }) => showOwners(query, ringOf(node), node),
   },
   {

@@ -75,7 +75,7 @@ export interface CoordinatorParts {
   /** Limits reads that are sent to several replicas in turn. */
   readonly times?: RetryTimes;
   /** For replica sets with a log. */
-  readonly logs?: Pick<SpanParts, "router" | "random" | "partitioner" | "limitMs">;
+  readonly logs?: Pick<SpanParts, "router" | "random" | "partitioner" | "limitMs" | "advice">;
   /** A replica lacks a write that others may have. */
   onMissedWrite(replica: Replica, failure: Failure): void;
 }
@@ -125,6 +125,7 @@ export class Coordinator implements RequestSink {
     this.#blockedParts = { codec: protocol.blocking!, clock, findPrimary: this.#findPrimary };
     this.#scriptContext = parts.logs && {
       clock,
+      logger,
       tags: parts.logs.partitioner,
       hasOneKeyspace: () => this.cluster.keyspace !== "private",
       sendToAll: (request, onSuccess) => sendToAll(request, this.cluster, this.#logs!.router, onSuccess),

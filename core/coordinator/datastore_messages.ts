@@ -12,7 +12,7 @@ import { SendFlags } from "../replica.ts";
 import { noSink, Reply } from "../reply.ts";
 import type { ReplyQueue } from "../reply_queue.ts";
 import type { Request } from "../request.ts";
-import type { Partitioner } from "../ring/replica_set.ts";
+import type { Partitioner } from "../ring/partitioner.ts";
 import type { ClusterView } from "./cluster_view.ts";
 
 /** What the delivery needs of its node. */
@@ -35,7 +35,7 @@ export function deliverMessage(message: Request, node: MessageNode): void {
     // Of the node's own data.
     if (event.database >= databases) return;
     if (cluster.logs.length > 0) {
-      const { id } = topology.replicaSetOf(partitioner.tokenOf(event.key, 0, event.key.length));
+      const { id } = topology.replicaSetOf(partitioner.tokenOf(event.key, 0, event.key.length, event.database));
       if (!logs.leads(cluster.logs[id]!)) return;
       targets = topology.localRacks.flatMap(({ nodes }) => nodes);
     }

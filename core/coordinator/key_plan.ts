@@ -7,7 +7,7 @@ import type { Failure } from "../reply.ts";
 import { failureAt } from "./quorum/availability.ts";
 import { NO_VOTE } from "./quorum/replica_plan.ts";
 import { Access, Request, Routing } from "../request.ts";
-import type { Partitioner } from "../ring/replica_set.ts";
+import type { Partitioner } from "../ring/partitioner.ts";
 import type { Topology } from "../ring/topology.ts";
 import type { ClusterView } from "./cluster_view.ts";
 import { Action, Plan, Planner } from "./planner.ts";
@@ -29,7 +29,7 @@ export interface PlanningNode {
   readonly logs: { report(): LogReport | undefined };
 }
 
-export function planKey(key: Uint8Array, access: Access, node: PlanningNode): KeyPlan {
+export function planKey(key: Uint8Array, access: Access, node: PlanningNode, database = 0): KeyPlan {
   const { levels, partitioner, parts: { protocol }, coordinator: { cluster } } = node;
   const { replicas, topology } = cluster;
   const command = protocol.commands.find((command) =>
@@ -39,11 +39,12 @@ export function planKey(key: Uint8Array, access: Access, node: PlanningNode): Ke
   request.bytes = key;
   request.end = key.length;
   request.argCount = 1;
+  request.database = database;
   request.setArg(0, 0, key.length);
   const plan = new Plan();
   new Planner(protocol, partitioner, levels).plan(request, protocol.createSession(true), cluster, plan);
 
-  const replicaSet = topology.replicaSetOf(partitioner.tokenOf(key, 0, key.length));
+  const replicaSet = topology.replicaSetOf(partitioner.tokenOf(key, 0, key.length, database));
   const [kind, level] = access === Access.Write ? [Kinds.Writes, levels.write] : [Kinds.Reads, levels.read];
   const isLogged = plan.action === Action.Log;
   const failure = plan.action === Action.Refuse
@@ -86,7 +87,8 @@ export function planKey(key: Uint8Array, access: Access, node: PlanningNode): Ke
 export function ownsKey(
   key: Uint8Array,
   node: { readonly topology: Topology; readonly partitioner: Partitioner },
+  database = 0,
 ): boolean {
   const { replicaSets } = node.topology;
-  return (replicaSets.sole ?? replicaSets.at(node.partitioner.tokenOf(key, 0, key.length))).local.includes(0);
+  return (replicaSets.sole ?? replicaSets.at(node.partitioner.tokenOf(key, 0, key.length, database))).local.includes(0);
 }

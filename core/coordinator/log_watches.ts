@@ -49,7 +49,7 @@ export class LogWatches implements DedicatedLink {
     const { router, protocol } = this.#parts;
     const { watchReply, findWatched, readWatched } = protocol.transactions!;
     const ranges = new Ranges(this.#parts);
-    const byRange = Map.groupBy(keys, ({ key }) => ranges.rangeOf(key));
+    const byRange = Map.groupBy(keys, ranges.rangeOf);
     let left = byRange.size;
     let outcome: Reply | Failure = Reply.of(watchReply);
     const answered = () => void (--left === 0 && pass(outcome, sink, target));
@@ -88,7 +88,7 @@ export class LogWatches implements DedicatedLink {
     const [range] = watches.keys();
     const roams = ranges.hasOneKeyspace && ranges.ranges.length > 1 &&
       protocol.spanning!.roams(request, this.#parts.partitioner);
-    if (watches.size === 1 && !roams && keys.every(({ key }) => ranges.rangeOf(key) === range)) {
+    if (watches.size === 1 && !roams && keys.every((key) => ranges.rangeOf(key) === range)) {
       const command = { ...commandOf(request), ...watches.get(range!) };
       router.submit(range!, command, this.#level, new LogReply(protocol, sink, target));
     } else {

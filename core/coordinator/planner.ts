@@ -29,7 +29,8 @@ import { noQuorum } from "./quorum/reply_comparison.ts";
 import { primaryOf } from "./quorum/key_primary.ts";
 import { firstUp, NO_VOTE, planQuorumRead, planWrite, Reach, ReplicaPlan } from "./quorum/replica_plan.ts";
 import { Access, type Command, KeyList, Merge, type Request, Routing, Scope, Span } from "../request.ts";
-import { hasCopy, type Partitioner, type ReplicaSet } from "../ring/replica_set.ts";
+import type { Partitioner } from "../ring/partitioner.ts";
+import { hasCopy, type ReplicaSet } from "../ring/replica_set.ts";
 import type { Session } from "../session.ts";
 import type { ClusterView } from "./cluster_view.ts";
 import type { Reader } from "./latest_read.ts";
@@ -126,7 +127,10 @@ export class Planner {
     } else if (routing === Routing.Subscribers) this.#planNotify(request, cluster, plan);
     else if (request.scope === Scope.Node) this.#planForwarded(request, cluster, plan);
     else if (request.scope === Scope.Share) this.#planShare(request, session, cluster, plan);
-    else if (routing === Routing.Owner) this.#planKey(request, request.keyArg, session, cluster, plan);
+    else if (this.#partitioner.hasDatabaseRule && request.command.namesDatabases && cluster.partitioned) {
+      if (routing === Routing.AllNodes) plan.refuse(differentPlaces);
+      else this.#planKeys(request, session, cluster, plan);
+    } else if (routing === Routing.Owner) this.#planKey(request, request.keyArg, session, cluster, plan);
     else if (routing === Routing.AllNodes) this.#planAllNodes(request, session, cluster, plan);
     else this.#planKeys(request, session, cluster, plan);
   }
@@ -148,7 +152,9 @@ export class Planner {
   replicaSetOf(request: Request, arg: number, { topology: { replicaSets } }: ClusterView): ReplicaSet {
     const { sole } = replicaSets;
     if (sole !== undefined) return sole;
-    return replicaSets.at(this.#partitioner.tokenOf(request.bytes, request.argStart(arg), request.argEnd(arg)));
+    return replicaSets.at(
+      this.#partitioner.tokenOf(request.bytes, request.argStart(arg), request.argEnd(arg), request.database),
+    );
   }
 
   #levelOf(request: Request, session: Session): Consistency {
@@ -241,7 +247,8 @@ export class Planner {
     const { keys } = plan;
     keys.clear();
     this.#protocol.findKeys(request, keys);
-    plan.roams = (keys.hasScript || !keys.complete) && this.roams(request, cluster);
+    plan.roams = (keys.hasScript || !keys.complete || this.#partitioner.hasDatabaseRule) &&
+      this.roams(request, cluster);
     if (plan.roams) return this.#planSpan(request, session, plan);
     if (cluster.partitioned && !keys.complete) return plan.refuse(unnamedKeys);
     if (keys.count === 0) return this.#planWithoutKeys(request, session, cluster, plan);
@@ -417,6 +424,11 @@ const unnamedKeys = new Failure(
   FailureKind.Keys,
   "Dynomite",
   "The request concerns keys of other nodes that it doesn't name; this cluster can't run transactions over several nodes",
+);
+const differentPlaces = new Failure(
+  FailureKind.Keys,
+  "Dynomite",
+  "Databases can't be swapped while one is kept together (dynomite keep-together --db)",
 );
 const noPrimary = new Failure(
   FailureKind.State,

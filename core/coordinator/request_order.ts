@@ -40,7 +40,10 @@ export class RequestOrder {
     }
     // Its locks can overtake requests that wait at a primary.
     const mayRoam = command.routing === Routing.AllNodes ? session.localOnly : command.routing !== Routing.Owner;
-    if (mayRoam && this.#planner.roams(request, cluster)) return true;
+    if (
+      (mayRoam || (command.namesDatabases && command.routing === Routing.Owner)) &&
+      this.#planner.roams(request, cluster)
+    ) return true;
     // Also in a transaction, whose EXEC then follows the earlier writes.
     if (command.publishesTo !== undefined) return order.hasWrite;
     // Writes for the same owner run in their order.

@@ -125,7 +125,7 @@ export interface KeyRange {
   readonly share?: number | undefined;
   /** Other datacenters have these keys, too. */
   readonly isShared?: boolean;
-  owns(key: Uint8Array): boolean;
+  owns(key: Uint8Array, database: number): boolean;
 }
 
 /**

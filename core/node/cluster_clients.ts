@@ -16,7 +16,8 @@ import { Reply, ReplyKind } from "../reply.ts";
 import { Access, KeyList, type Request, Routing, Scope } from "../request.ts";
 import type { Client, RequestSink } from "../request_sink.ts";
 import { tokenOfSlot } from "../ring/hash/redis_slots.ts";
-import type { Partitioner, ReplicaSet } from "../ring/replica_set.ts";
+import type { Partitioner } from "../ring/partitioner.ts";
+import type { ReplicaSet } from "../ring/replica_set.ts";
 import { buildSlotMap, type SlotMap } from "../ring/slot_map.ts";
 import type { Topology, TopologyNode } from "../ring/topology.ts";
 import { type ClusterClientsView, type SlotCodec, type SlotNode, slotOfKey, type SlotView } from "../slots.ts";
@@ -197,8 +198,10 @@ export class ClusterClients implements ClusterClientsView, RequestSink {
       const start = request.argStart(keys.args[i]!);
       const end = request.argEnd(keys.args[i]!);
       const own = slotOfKey(request.bytes, start, end);
-      // hash_tag_prefixes can place a key elsewhere.
-      if (i > 0 && own !== slot || partitioner.tokenOf(request.bytes, start, end) !== tokenOfSlot(own)) return -1;
+      // A prefix or a database can place a key elsewhere.
+      if (
+        i > 0 && own !== slot || partitioner.tokenOf(request.bytes, start, end, request.database) !== tokenOfSlot(own)
+      ) return -1;
       slot = own;
     }
     return slot;

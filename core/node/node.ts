@@ -28,6 +28,7 @@ import { sweepClient, sweepPeer } from "../net/connection_sweep.ts";
 import { Peers } from "../net/peers.ts";
 import { readActivity } from "./activity.ts";
 import { type NodeEvent, NodeEvents, takeSnapshot } from "./events.ts";
+import { GroupedKeys } from "./grouped_keys.ts";
 import { createReplication } from "./replication.ts";
 import { DatacenterWatches } from "./datacenters.ts";
 import type { ClientWatch, NodeOptions, NodeParts, StartSteps } from "./options.ts";
@@ -49,7 +50,7 @@ import type { MapKeeper } from "../replication/membership/map_keeper.ts";
 import type { Replication } from "../replication/replication.ts";
 import { MissedWrites } from "../coordinator/quorum/missed_writes.ts";
 import { hashByName } from "../ring/hash/mod.ts";
-import { Partitioner } from "../ring/replica_set.ts";
+import { Partitioner } from "../ring/partitioner.ts";
 import type { NodeDescription, Topology, TopologyNode } from "../ring/topology.ts";
 import { RingChanges } from "./ring_changes.ts";
 import { SharedSettings } from "./shared_settings.ts";
@@ -107,7 +108,7 @@ export class Node implements NodeView {
   readonly tracing: RequestTracing;
   /** What operators ask a node about its cluster: see AdminNode. */
   readonly insight = {
-    planKey: (key: Uint8Array, access: Access): KeyPlan => planKey(key, access, this),
+    planKey: (key: Uint8Array, access: Access, database = 0): KeyPlan => planKey(key, access, this, database),
     findClientProblems: (): readonly ClientProblem[] => findClientProblems(this),
     whyNotReady: (): string | undefined => whyNotReady(this),
     whyNotSafeToStop: (): string | undefined => whyNotSafeToStop(this),
@@ -117,6 +118,7 @@ export class Node implements NodeView {
   readonly datacenters: DatacenterWatches<TopologyNode> = new DatacenterWatches(this);
   readonly reachability: Reachability = new Reachability(this);
   readonly ringChanges: RingChanges = new RingChanges(this);
+  readonly groupedKeys: GroupedKeys;
   readonly peers: Peers;
   readonly workers: Workers | undefined;
   readonly pubsub: PubSub;
@@ -203,6 +205,7 @@ export class Node implements NodeView {
     this.tracing = new RequestTracing({ protocol, tracer, random, memory, logger });
     this.tracing.sampleEvery = options.traceSampleEvery;
     this.partitioner = new Partitioner(hashByName[options.hash], options.hashTag, options.hashTagPrefixes);
+    this.groupedKeys = new GroupedKeys(this);
     this.storedMap = new StoredMap(this);
     this.map = this.storedMap.keeper;
     this.sharedSettings = new SharedSettings(options.fileSettings ?? {}, {
@@ -224,7 +227,13 @@ export class Node implements NodeView {
       stats: this.stats,
       memory,
       tracing: this.tracing,
-      logs: { router: this.logs, random, partitioner: this.partitioner, limitMs: () => limitMs() || Infinity },
+      logs: {
+        router: this.logs,
+        random,
+        partitioner: this.partitioner,
+        advice: this.groupedKeys.own,
+        limitMs: () => limitMs() || Infinity,
+      },
       times: { tick, clock, limitMs },
       onMissedWrite: (replica, failure) => missedWrites.add(replica, failure),
     });
@@ -242,7 +251,7 @@ export class Node implements NodeView {
     this.gate.onPause = (isPaused) => dataStore.pauseExpiry?.(isPaused);
     dataStore.onScriptCommand = (request) => this.gate.monitor(request);
     dataStore.onMessage = (message) => deliverMessage(message, this);
-    if (dataStore.snapshots !== undefined) dataStore.snapshots.owns = (key) => ownsKey(key, this);
+    if (dataStore.snapshots !== undefined) dataStore.snapshots.owns = (key, database) => ownsKey(key, this, database);
   }
 
   /**
@@ -456,6 +465,7 @@ export class Node implements NodeView {
     this.clusterClients?.update();
     const now = this.clock.now();
     this.peers.sweep(now);
+    this.groupedKeys.update(now);
     this.datacenters.update();
     for (const peer of this.inboundPeers()) sweepPeer(peer, now);
     for (const client of this.clients()) sweepClient(client, this, now);

@@ -5,6 +5,7 @@ import type { Topology, TopologyNode } from "../ring/topology.ts";
 import { withFields } from "../system/logger.ts";
 import { Peer } from "../net/peer.ts";
 import type { PeerNode, Peers } from "../net/peers.ts";
+import type { GroupedKeys } from "./grouped_keys.ts";
 import type { DatacenterWatches } from "./datacenters.ts";
 import { linkOptionsOf, type NodeOptions, type NodeParts } from "./options.ts";
 import { describeHashing, type NodeReport, readReport, type ReportedClientPorts, writeReport } from "../node_report.ts";
@@ -24,6 +25,7 @@ export interface PeersNode extends Pick<NodeView, "clock" | "logger" | "measures
   readonly peers: Peers;
   readonly workers: Workers | undefined;
   readonly timeoutMultiplier: number;
+  readonly groupedKeys: Pick<GroupedKeys, "own">;
   readonly logs: Pick<
     Replication,
     "hasLogs" | "canStartLogs" | "handsOver" | "isAgreed" | "topology" | "awaited" | "isNewcomer" | "update"
@@ -83,6 +85,7 @@ export function createOwnReport(node: PeersNode, isFirst = false): NodeReport {
     cluster: node.map.map?.cluster,
     ...(options.workerLayout === undefined ? {} : { workers: options.workerLayout }),
     handsOver: node.logs.handsOver,
+    advice: node.groupedKeys.own.latest.length > 0 ? node.groupedKeys.own.latest : undefined,
     isFirst,
     keys: dataStore.keyCount?.() ?? null,
     requests,

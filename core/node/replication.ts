@@ -6,7 +6,7 @@ import type { NodeOptions, NodeParts } from "./options.ts";
 import { logSizes } from "../replication/log_sizes.ts";
 import type { MapKeeper } from "../replication/membership/map_keeper.ts";
 import { Replication } from "../replication/replication.ts";
-import type { Partitioner } from "../ring/replica_set.ts";
+import type { Partitioner } from "../ring/partitioner.ts";
 import type { Protocol } from "../protocol.ts";
 import type { RangeHold } from "../replication/replication_parts.ts";
 import { KeyList, type Request, Routing } from "../request.ts";
@@ -94,7 +94,7 @@ export function createReplication(options: NodeOptions, parts: NodeParts, owner:
     connect: ({ host, port }, link) => new LogLink({ kind: "tcp", host, port }, peerCodec, { ...parts, logger }, link),
     onHandshake: (address) => peerOf(address)?.pool.reconnectNow(),
     onAskedToLeave: () => void owner.setState("LEAVING"),
-    tokenOf: (key) => partitioner.tokenOf(key, 0, key.length),
+    partitioner,
     onBusy: (busy) => void (backpressure.busyLink = busy),
     holdRequests: (hold) => owner.gate.hold(hold && holdsRequest(hold, parts.protocol, partitioner)),
     isContacted: () => owner.inboundPeers().length > 0,
@@ -123,8 +123,8 @@ function holdsRequest({ spares }: RangeHold, protocol: Protocol, partitioner: Pa
     if (routing === Routing.Local) return asksDatastores === true;
     if (routing === Routing.Refused || routing === Routing.Subscribers) return false;
     const isSpared = (arg: number) =>
-      spares(partitioner.tokenOf(request.bytes, request.argStart(arg), request.argEnd(arg)));
-    if (routing === Routing.Owner) return !isSpared(request.keyArg);
+      spares(partitioner.tokenOf(request.bytes, request.argStart(arg), request.argEnd(arg), request.database));
+    if (routing === Routing.Owner && !partitioner.hasDatabaseRule) return !isSpared(request.keyArg);
     keys.clear();
     protocol.findKeys(request, keys);
     return keys.count === 0 || !keys.complete || protocol.spanning?.roams(request, partitioner) ||

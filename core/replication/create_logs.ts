@@ -19,7 +19,7 @@ export interface LogsOwner {
   /** See KeyRange. */
   isWhole(): boolean;
   shareOf(log: number): number | undefined;
-  logOf(key: Uint8Array): number;
+  logOf(key: Uint8Array, database: number): number;
   readonly locks: Omit<LockHost, "codec">;
 }
 
@@ -31,7 +31,7 @@ export function createRunningLogs(
   const { clock, random, datastore, protocol } = parts;
   const { links, peers, copyPace, isInService, isWhole, shareOf, logOf } = owner;
   // A whole datastore includes the private copies of scripts (membership/keyspace.ts).
-  const owns = (log: number, key: Uint8Array) => isWhole() || logOf(key) === log;
+  const owns = (log: number, key: Uint8Array, database: number) => isWhole() || logOf(key, database) === log;
   const status = {
     get isServing() {
       return datastore!.isServing && isInService();
@@ -59,7 +59,7 @@ export function createRunningLogs(
           return shareOf(id);
         },
         isShared: remote.length > 0,
-        owns: (key) => owns(id, key),
+        owns: (key, database) => owns(id, key, database),
       }),
     timings,
     sizes,
@@ -68,7 +68,10 @@ export function createRunningLogs(
     keys: {
       scan: async (replicaSet, cursor, count) => {
         const { keys, cursor: next } = await datastore!.scanKeys(cursor, count);
-        return { keys: keys.filter(({ key }) => owns(replicaSet, encodeLatin1(key))), cursor: next };
+        return {
+          keys: keys.filter(({ key, database }) => owns(replicaSet, encodeLatin1(key), database)),
+          cursor: next,
+        };
       },
       existsCommand: (key) => ({ ...datastore!.existsCommand(key), kind: CommandKind.Read }),
       deleteCommand: (key) => datastore!.deleteCommand?.(key),

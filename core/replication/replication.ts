@@ -12,6 +12,7 @@ import type { NodeState } from "../node_state.ts";
 import type { LogReport } from "../node_view.ts";
 import type { KeyPage, LogDatastore } from "../effects/replica_datastore.ts";
 import { Failure, type ReplySink } from "../reply.ts";
+import { groupsText, type GroupWish, isGranted } from "../key_groups.ts";
 import { hasCopy, type ReplicaSet } from "../ring/replica_set.ts";
 import { isSamePlace, type Topology, type TopologyNode } from "../ring/topology.ts";
 import { createRunningLogs } from "./create_logs.ts";
@@ -132,7 +133,7 @@ export class Replication {
     this.#moved = new MovedRequests(
       (command) =>
         (parts.protocol.spanning?.locks.keysOf(command) ?? command.awaited)
-          .map(({ key }) => this.#logOf(encodeLatin1(key))),
+          .map(this.#logOfName),
       (log, { command, level, sink }) => this.submit(log, command, level, sink),
     );
     this.#startedAt = Math.floor(clock.wall());
@@ -213,7 +214,7 @@ export class Replication {
   /** The ring that requests should use, if they don't yet, and why the change is stuck. */
   get change(): { readonly ring: Topology; readonly obstacle: string | undefined } | undefined {
     const { wishes: { ring }, obstacle, mode } = this.#modes;
-    const isPending = this.isFrozen || mode.next !== undefined ||
+    const isPending = this.isFrozen || mode.next !== undefined || this.groupWishes.length > 0 ||
       ringId(this.topology.nodes) !== ringId(ring.nodes);
     return isPending ? { ring, obstacle } : undefined;
   }
@@ -414,6 +415,16 @@ export class Replication {
     this.#modes.wishes.giveUp(node, losesKeys);
     this.update();
     return true;
+  }
+  /** An operator wants a group of keys formed or dissolved. That replaces an earlier wish for it at this node. */
+  wishGroup(wish: GroupWish): void {
+    const { wishes, mode } = this.#modes;
+    wishes.groups = wishes.groups.filter(({ group }) => group.name !== wish.group.name)
+      .concat(isGranted(mode.groups, wish) ? [] : wish);
+    this.update();
+  }
+  get groupWishes(): readonly GroupWish[] {
+    return this.#modes.wishes.groups;
   }
   /** Tells another node to leave the ring. Returns false if it can't be told. */
   askToLeave(node: TopologyNode): boolean {
@@ -633,6 +644,7 @@ export class Replication {
     const waiting = this.#runningLogs?.keep(new Set(ids)) ?? [];
     this.#runningLogs?.freeze([]);
     this.#restartsAtFreeze = undefined;
+    if (groupsText(mode.groups) !== groupsText(transition.last.groups)) this.#parts.partitioner.useGroups(mode.groups);
     this.topology = topology;
     this.awaited = undefined;
     this.isNewcomer = false;
@@ -716,7 +728,7 @@ export class Replication {
       isInService: () => this.#isInService,
       isWhole: () => this.#ranges.isWhole && !this.#modes.hasStrays,
       shareOf: (id) => this.#ranges.shares.get(id),
-      logOf: (key) => this.#logOf(key),
+      logOf: (key, database) => this.ids[this.#replicaSetOf(key, database).id]!,
       locks: {
         canLock: (peer) =>
           this.ids.length > 1 && (peer === this.#self ? this.#canLock : this.#peers.canLock(peer) === true),
@@ -725,9 +737,10 @@ export class Replication {
       },
     });
   }
-  #logOf(key: Uint8Array): number {
-    return this.ids[this.topology.replicaSetOf(this.#parts.tokenOf(key)).id]!;
+  #replicaSetOf(key: Uint8Array, database: number): ReplicaSet {
+    return this.topology.replicaSetOf(this.#parts.partitioner.tokenOf(key, 0, key.length, database));
   }
+  readonly #logOfName = ({ key, database }: KeyName) => this.ids[this.#replicaSetOf(encodeLatin1(key), database).id]!;
 
   #merge(preferred: ReadonlyMap<number, number>): void {
     if (this.#isMerged) return;
@@ -738,12 +751,12 @@ export class Replication {
       datastore: this.#parts.datastore!,
       run: (key, command, level) =>
         new Promise((resolve) => {
-          this.submit(this.#logOf(encodeLatin1(key.key)), command, level, {
+          this.submit(this.#logOfName(key), command, level, {
             replied: resolve,
             failed: () => resolve(undefined),
           });
         }),
-      isRemote: (key) => preferred.get(this.#logOf(encodeLatin1(key.key))) !== self,
+      isRemote: (key) => preferred.get(this.#logOfName(key)) !== self,
       isCancelled,
     });
     merged.then(() => {
@@ -758,7 +771,7 @@ export class Replication {
     this.#logRemovedKeys(runningLogs);
   }
   async #removeStrays(): Promise<void> {
-    const { datastore, tokenOf } = this.#parts;
+    const { datastore } = this.#parts;
     const modes = this.#modes;
     if (!modes.hasStrays || this.#isRemovingStrays || this.isFrozen || !this.#startDatastore()) return;
     if (!modes.haveAllEntered || (this.hasLogs && !haveAllKeys(this.report()!))) return;
@@ -768,7 +781,7 @@ export class Replication {
     const isCurrent = () => modes.mode.number === number;
     const removing = removeStrays(
       datastore!,
-      (key) => isCurrent() && !hasCopy(this.topology.replicaSetOf(tokenOf(key))),
+      (key, database) => isCurrent() && !hasCopy(this.#replicaSetOf(key, database)),
     );
     if (!this.hasLogs) datastore!.deleteLogs();
     if (await removing && isCurrent()) modes.hasStrays = false;
@@ -776,7 +789,7 @@ export class Replication {
   }
   #logRemovedKeys(runningLogs: RunningLogs): void {
     if (this.hasPausedClients || this.isFrozen) return;
-    const logOf = ({ key }: KeyName) => this.#logOf(encodeLatin1(key));
+    const logOf = this.#logOfName;
     logRemovedKeys(
       this.#parts.datastore!,
       (key) => runningLogs.primaryOf(logOf(key)) === runningLogs.self,

@@ -5,6 +5,7 @@ import type { Logger } from "../system/logger.ts";
 import type { Protocol } from "../protocol.ts";
 import type { Random } from "../system/random.ts";
 import type { LogDatastore } from "../effects/replica_datastore.ts";
+import type { Partitioner } from "../ring/partitioner.ts";
 import type { TopologyNode } from "../ring/topology.ts";
 import type { MapKeeper } from "./membership/map_keeper.ts";
 import type { LogTimings } from "./log_node.ts";
@@ -48,7 +49,7 @@ export interface ReplicationParts extends
   readonly archive?: LogArchive | undefined;
   /** Undefined if this node's datastore can't be replicated by a log. */
   readonly datastore: LogDatastore | undefined;
-  tokenOf(key: Uint8Array): number;
+  readonly partitioner: Pick<Partitioner, "tokenOf" | "useGroups">;
   readonly protocol: Pick<Protocol, "isError" | "readOutage" | "lateEffects" | "spanning">;
   /** The client whose request is submitted should wait with its next one while `busy.throttles` returns true. */
   onBusy(busy: { throttles(): boolean }): void;

@@ -14,6 +14,7 @@
  * So a lost rack isn't replaced by the same one everywhere. The preferred rack gets the writes for its datacenter, and
  * forwards them. It is the one that C Dynomite selects.
  */
+import { allGroups, type KeyGroups, tokenIn } from "../key_groups.ts";
 import { type Move, type ReplicaSet, ReplicaSetTable } from "./replica_set.ts";
 import { Ring } from "./ring.ts";
 
@@ -81,6 +82,7 @@ export class Topology {
     nodes: readonly TopologyNode[],
     datacenters: readonly Datacenter[],
     move?: Move,
+    readonly groups?: KeyGroups,
   ) {
     this.version = version;
     this.nodes = nodes;
@@ -94,7 +96,7 @@ export class Topology {
     const own = here!.racks.findIndex(({ name }) => name === this.local.rack);
     this.localRacks = startingAt(here!.racks, own);
     this.remoteRacks = others.map(({ racks }) => startingAt(racks, own % racks.length));
-    this.replicaSets = new ReplicaSetTable(this.localRacks, this.remoteRacks, move);
+    this.replicaSets = new ReplicaSetTable(this.localRacks, this.remoteRacks, move, groups);
   }
 
   /** The datacenter whose logs the nodes of this one use: itself, or the first one while it has no copies of its own. */
@@ -103,7 +105,9 @@ export class Topology {
   }
   /** Returns the same ring with this version. */
   withVersion(version: number): Topology {
-    return version === this.version ? this : new Topology(version, this.nodes, this.datacenters, this.#move);
+    return version === this.version
+      ? this
+      : new Topology(version, this.nodes, this.datacenters, this.#move, this.groups);
   }
   /** Returns the owners of keys with this token. */
   replicaSetOf(token: number): ReplicaSet {
@@ -137,6 +141,7 @@ export function buildTopology(
   self: NodeDescription,
   seeds: readonly NodeDescription[],
   move: { readonly next?: readonly Place[] | undefined; readonly excluded?: readonly Place[] | undefined } = {},
+  groups?: KeyGroups,
 ): Topology {
   const keyOf = ({ datacenter, rack, tokens, claimed = tokens }: Place) =>
     JSON.stringify([datacenter, rack, claimed.toSorted((a, b) => a - b)]);
@@ -152,7 +157,7 @@ export function buildTopology(
     const racks = [...new Set(members.map((node) => node.rack))].sort();
     return { name, racks: racks.map((rack) => buildRack(name, rack, members.filter((node) => node.rack === rack))) };
   });
-  if (move.next === undefined) return new Topology(version, nodes, datacenters);
+  if (move.next === undefined) return new Topology(version, nodes, datacenters, undefined, groups);
   const excluded = nodes.filter((node) => move.excluded?.some((other) => sharesToken(node, other)));
   const owners = move.next.map((place) => ({
     ...byPlace.get(keyOf(place))!,
@@ -160,7 +165,16 @@ export function buildTopology(
   }));
   const nextRacks = [...Map.groupBy(owners, ({ datacenter, rack }) => `${datacenter}/${rack}`).values()]
     .map((members) => buildRack(members[0]!.datacenter, members[0]!.rack, members));
-  return new Topology(version, nodes, datacenters, { racks: nextRacks, excluded: excluded.map(({ index }) => index) });
+  const indexes = excluded.map(({ index }) => index);
+  return new Topology(version, nodes, datacenters, { racks: nextRacks, excluded: indexes }, groups);
+}
+
+/** The replica sets of the same keys in two topologies. Every key has one of these pairs. */
+export function pairReplicaSets(a: Topology, b: Topology): (readonly [ReplicaSet, ReplicaSet])[] {
+  const groups = [...allGroups(a.groups), ...allGroups(b.groups)];
+  return [...a.replicaSets.ends, ...b.replicaSets.ends]
+    .flatMap((end) => [[end, end], ...groups.map((group) => [a, b].map(({ groups }) => tokenIn(groups, group, end)))])
+    .map(([ofA, ofB]) => [a.replicaSetOf(ofA!), b.replicaSetOf(ofB!)]);
 }
 
 /** The circle of racks, from this index on. */

@@ -6,7 +6,8 @@ import type { LogRouter } from "../coordinator/log_router.ts";
 import type { KeyName } from "../effects/effect.ts";
 import { type Logger, messageOf } from "../system/logger.ts";
 import type { Protocol } from "../protocol.ts";
-import type { Partitioner, ReplicaSet } from "../ring/replica_set.ts";
+import type { Partitioner } from "../ring/partitioner.ts";
+import type { ReplicaSet } from "../ring/replica_set.ts";
 import type { VerifyOptions, VerifyReport } from "../verify_report.ts";
 import { ClusterCopies, CopyError } from "./cluster_copies.ts";
 import { addressOf } from "../system/transport.ts";
@@ -141,9 +142,9 @@ export class Verifier {
       );
     }
   }
-  #replicaSetOf({ key }: KeyName): ReplicaSet {
+  #replicaSetOf({ key, database }: KeyName): ReplicaSet {
     const bytes = encodeLatin1(key);
     const { topology } = this.#parts.cluster();
-    return topology.replicaSets.at(this.#parts.partitioner.tokenOf(bytes, 0, bytes.length));
+    return topology.replicaSets.at(this.#parts.partitioner.tokenOf(bytes, 0, bytes.length, database));
   }
 }

@@ -465,7 +465,7 @@ testOrdered("a move lets requests for its range wait briefly, and those for othe
   await fill(cluster, "old");
   const { topology, partitioner, logs } = nodeOf(cluster, 0);
   const [moved, other] = [QUARTER, 3 * QUARTER].map((token) =>
-    keys.find((key) => Math.abs(partitioner.tokenOf(encode(key), 0, key.length) - token + 2 ** 28) < 2 ** 28)!
+    keys.find((key) => Math.abs(partitioner.tokenOf(encode(key), 0, key.length, 0) - token + 2 ** 28) < 2 ** 28)!
   ) as [string, string];
   const otherLog = logs.ids[topology.replicaSetOf(3 * QUARTER).id];
   /** Writes every few ms. Returns the longest wait for a reply. */

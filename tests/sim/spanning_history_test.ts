@@ -10,6 +10,9 @@ for (const seed of simSeeds(6)) {
   Deno.test(`transactions in a single rack are strictly serializable under faults: seed ${seed}`, async () => {
     assertGreater(await runSpanningHistory(seed, 1), 0);
   });
+  Deno.test(`transactions are strictly serializable under faults while keys are regrouped: seed ${seed}`, async () => {
+    assertGreater(await runSpanningHistory(seed, seed % 5 < 2 ? 1 : 3, true), 0);
+  });
 }
 
 Deno.test("a write that a server has run just before its node was killed isn't done twice", async () => {

@@ -57,7 +57,8 @@ export class RandomMessages {
       datacenter: "dc",
       tokens: this.list(() => this.integer()),
     }));
-    const canAbstain = this.flag();
+    const [canAbstain, hasGroups] = [this.flag(), this.flag()];
+    const group = () => ({ name: this.flag() ? this.integer() : `\u00e4${this.integer()}`, token: this.integer() });
     const mode = (): Mode => ({
       number: this.integer(),
       attempt: this.integer(),
@@ -68,6 +69,7 @@ export class RandomMessages {
       excluded: this.optional(() => ring),
       kept: this.optional(() => this.list(() => this.integer())),
       ...canAbstain && this.flag() && { changing: `dc${this.integer()}` },
+      ...hasGroups && this.flag() && { groups: { together: this.list(group), moving: this.optional(group) } },
     });
     const logEnd = () => ({
       id: this.integer(),
@@ -91,6 +93,7 @@ export class RandomMessages {
       readsAtPrimaries: this.optional(() => this.flag()),
       keyspace: this.optional(() => this.#random.below(5) as 0),
       ...canAbstain && { canAbstain },
+      ...hasGroups && { groupWishes: this.list(() => ({ group: group(), isTogether: this.flag() })) },
       isFresh: this.optional(() => this.flag()),
       membership: this.optional(() => ({
         isOrdered: this.flag(),

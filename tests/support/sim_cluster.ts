@@ -240,7 +240,7 @@ export class SimCluster {
   ownerOf(key: string): number {
     const { topology, partitioner } = this.nodes[0]!.running.node;
     const bytes = new TextEncoder().encode(key);
-    return topology.replicaSetOf(partitioner.tokenOf(bytes, 0, bytes.length)).nearest[0]!;
+    return topology.replicaSetOf(partitioner.tokenOf(bytes, 0, bytes.length, 0)).nearest[0]!;
   }
   /** Runs a command directly on a node's engine. */
   async engine(index: number, ...args: string[]): Promise<string> {

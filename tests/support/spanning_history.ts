@@ -14,11 +14,14 @@ import { type AppendOperation, findAnomaly } from "./append_history.ts";
 import { Faults } from "./cluster_faults.ts";
 import type { Args } from "./resp_client.ts";
 import type { RespValue } from "./resp_value.ts";
-import { racks, type SimClient, SimCluster } from "./sim_cluster.ts";
+import { type NodeLocation, racks, type SimClient, SimCluster } from "./sim_cluster.ts";
+import { untilGrouped } from "./spanning_keys.ts";
 import { ownsKey } from "../../core/coordinator/key_plan.ts";
 
 const LISTS = Array.from({ length: 7 }, (_, i) => `${i * 7919}:list`);
 const PURSES = Array.from({ length: 5 }, (_, i) => `${i * 104729}:purse`);
+/** Prefixes of some of these keys, of which one includes another, and their database. */
+const GROUPS = ["1", "2", "3", "31", "4", 0];
 const COINS = ["c1", "c2", "c3", "c4"];
 const CLIENTS = 6;
 const STEPS = 40;
@@ -38,14 +41,20 @@ interface Client {
   operation: AppendOperation | undefined;
 }
 
-/** Returns the number of acknowledged transactions on lists. A single rack keeps its keys in files or servers. */
-export async function runSpanningHistory(seed: number, rackCount: 1 | 3): Promise<number> {
+/**
+ * Returns the number of acknowledged transactions on lists. A single rack keeps its keys in files or servers.
+ * `regroups`: operators keep keys together and undo that, all the time.
+ */
+export async function runSpanningHistory(seed: number, rackCount: 1 | 3, regroups = false): Promise<number> {
   const random = new SeededRandom(seed * 31 + 7);
   const datastore = (["memory", "file", "server"] as const)[rackCount === 1 ? 1 + seed % 2 : seed % 3]!;
   const perRack = random.below(5) === 0 ? 3 : 2;
   const changesRing = random.below(4) === 0;
   const remote = random.below(6) === 0 && rackCount > 1 ? racks(1, 1, "dc2") : [];
-  const locations = [...racks(rackCount, perRack), ...remote];
+  const shift = regroups ? random.below(2) * 2 ** 29 : 0;
+  const shifted = (node: NodeLocation) =>
+    node.rack === "rack3" ? { ...node, tokens: node.tokens.map((token) => (token + shift) % 2 ** 32) } : node;
+  const locations = [...racks(rackCount, perRack).map(shifted), ...remote];
   // Servers keep no entries, so a restart of all nodes can leave a deleted key in the other datacenter.
   const restartsAll = datastore === "file" || (datastore === "server" && remote.length === 0);
   await using cluster = await SimCluster.start(locations, {
@@ -61,7 +70,7 @@ export async function runSpanningHistory(seed: number, rackCount: 1 | 3): Promis
     },
   });
   await cluster.ready();
-  const history = new History(cluster, random, rackCount * perRack);
+  const history = new History(cluster, random, rackCount * perRack, regroups);
   assertEquals(await cluster.call(0, "RPUSH", PURSES[0]!, ...COINS), String(COINS.length));
   const nodes = Array.from({ length: rackCount * perRack }, (_, node) => node);
   const faultsOfRack = () => {
@@ -72,6 +81,7 @@ export async function runSpanningHistory(seed: number, rackCount: 1 | 3): Promis
   const joinsAt = changesRing ? random.below(STEPS) : -1;
   for (let step = 0; step < STEPS; step++) {
     await history.send(faults);
+    if (regroups && random.below(3) === 0) await regroup(cluster, random, faults);
     await cluster.clock.run(random.next() * 12);
     if (step === joinsAt) {
       await faults.repairAll();
@@ -88,8 +98,23 @@ export async function runSpanningHistory(seed: number, rackCount: 1 | 3): Promis
   }
   await faults.repairAll();
   await cluster.ready();
+  if (regroups) await untilGrouped(cluster);
   await untilUnlocked(cluster);
   return await history.check();
+}
+
+/** Returns at some point of the change. */
+async function regroup(cluster: SimCluster, random: SeededRandom, faults: Faults): Promise<void> {
+  // A change needs all nodes.
+  if (random.below(2) === 0) {
+    await faults.repairAll();
+    await cluster.ready();
+  }
+  const [node, name] = [random.below(cluster.nodes.length), GROUPS[random.below(GROUPS.length)]!];
+  if (faults.state.has(node)) return;
+  const { groupedKeys } = cluster.nodes[node]!.running.node;
+  groupedKeys.change(name, !groupedKeys.statuses.some((group) => group.name === name));
+  await cluster.clock.run(random.below(150));
 }
 
 async function restartAll(cluster: SimCluster): Promise<void> {
@@ -115,7 +140,7 @@ class History {
   #clients: Client[] = [];
 
   /** Clients use the first `nodeCount` nodes. */
-  constructor(cluster: SimCluster, random: SeededRandom, nodeCount: number) {
+  constructor(cluster: SimCluster, random: SeededRandom, nodeCount: number, readonly regroups: boolean) {
     this.#cluster = cluster;
     this.#random = random;
     this.#nodeCount = nodeCount;
@@ -188,7 +213,8 @@ class History {
     const form = random.below(5);
     if (keys.length === 1 && form > 0) return [commands, operation];
     // A simulated server doesn't report what a script has changed, so it mustn't run one itself.
-    if (form === 1 && (this.#cluster.servers.length === 0 || this.#span(keys))) {
+    const mayRunScripts = this.#cluster.servers.length === 0 || !this.regroups;
+    if (form === 1 && mayRunScripts && (this.#cluster.servers.length === 0 || this.#span(keys))) {
       return [[["EVAL", SCRIPT, keys.length, ...keys, name, count]], operation];
     }
     if (form === 3) {
@@ -201,7 +227,7 @@ class History {
   /** A new node only divides ranges further. */
   #span(keys: readonly string[]): boolean {
     const { topology, partitioner } = this.#cluster.nodes[0]!.running.node;
-    const tokens = keys.map(encodeLatin1).map((key) => partitioner.tokenOf(key, 0, key.length));
+    const tokens = keys.map(encodeLatin1).map((key) => partitioner.tokenOf(key, 0, key.length, 0));
     const second = tokens.map((token) =>
       topology.replicaSetOf(token).nearest.find((node) => topology.nodes[node]!.rack === "rack2")
     );

@@ -10,7 +10,7 @@ import type { Protocol } from "../../core/protocol.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import type { Replica } from "../../core/replica.ts";
 import { hashByName } from "../../core/ring/hash/mod.ts";
-import { Partitioner } from "../../core/ring/replica_set.ts";
+import { Partitioner } from "../../core/ring/partitioner.ts";
 import type { Topology } from "../../core/ring/topology.ts";
 import { Stats } from "../../core/stats/stats.ts";
 import { RecordingTracer } from "./recording_tracer.ts";

@@ -56,7 +56,9 @@ export const commonFlags: readonly FlagRow[] = [
   },
 ];
 
-type Described = Pick<Command | LocalCommand, "isLocal" | "flags" | "details"> & Pick<Command, "operands">;
+type Described =
+  & Pick<Command | LocalCommand, "isLocal" | "flags" | "details">
+  & Pick<Command, "operands" | "insteadOfOperands">;
 
 function flagsOf({ flags, isLocal }: Described): readonly FlagRow[] {
   return [...flags, ...isLocal ? [helpFlag] : commonFlags];
@@ -70,15 +72,15 @@ function flagsOf({ flags, isLocal }: Described): readonly FlagRow[] {
 export function readCommand(args: readonly string[], command: Described): CommonArguments {
   let address: TcpAddress | undefined;
   let isSecure = false;
-  const names = command.operands ?? [];
   const operands: string[] = [];
-  const { values } = readArguments(flagsOf(command), args, (argument) => {
+  const { values } = readArguments(flagsOf(command), args, (argument) => void operands.push(argument));
+  const names = command.insteadOfOperands?.some((flag) => flag in values) ? [] : command.operands ?? [];
+  for (const argument of operands.splice(names.length)) {
     if (command.isLocal) throw new FlagError(`unexpected argument "${argument}"; expected only options`);
-    if (operands.length < names.length) return void operands.push(argument);
     if (address !== undefined) throw new FlagError(`unexpected argument "${argument}"; expected one address`);
     address = parseAddress(argument);
     isSecure = argument.startsWith("https://");
-  });
+  }
   const missing = names.find((_, i) => !operands[i]);
   if (missing !== undefined && !values.help) throw new FlagError(`expected ${missing}`);
   return { ...values, ...names.length === 0 ? {} : { operands }, address, isSecure };

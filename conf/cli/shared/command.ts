@@ -39,6 +39,11 @@ export const commands = [
     doc: "change the nodes of a rack: choose tokens, print which keys move, and move them",
   },
   {
+    name: "keep-together",
+    usage: "PREFIX|--db=N|--list [host:port] [--undo]",
+    doc: "give the keys of a prefix or a database one owner, which makes their transactions and scripts faster",
+  },
+  {
     name: "healthcheck",
     usage: "[host:port] [--live | --safe-to-stop]",
     doc: "exit with 0 if the node is ready for clients, otherwise with 1 and the reason",
@@ -57,6 +62,8 @@ export interface Command<Flags = unknown> {
   readonly isLocal?: false;
   /** The names of the arguments in front of the address, such as `FILE`. */
   readonly operands?: readonly string[];
+  /** With one of these flags it takes no operands. */
+  readonly insteadOfOperands?: readonly string[];
   readonly flags: readonly FlagRow[];
   /** Shown by `--help` below the command's `doc`. */
   readonly details?: string;

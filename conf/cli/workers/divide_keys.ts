@@ -2,7 +2,7 @@
 import { hashTagOf } from "../../own_node.ts";
 import type { Conf } from "../../schema.ts";
 import { hashByName } from "../../../core/ring/hash/mod.ts";
-import { Partitioner } from "../../../core/ring/replica_set.ts";
+import { Partitioner } from "../../../core/ring/partitioner.ts";
 import { Ring } from "../../../core/ring/ring.ts";
 import type { Dataset } from "../../../core/storage/embedded/dataset.ts";
 import { Engine } from "../../../core/storage/embedded/engine.ts";
@@ -58,7 +58,7 @@ export function divideKeys(
             const keys: Uint8Array[] = [];
             cursor = dataset.keyspace.scan(cursor, KEYS_PER_STEP, (key) => keys.push(key.slice()));
             for (const key of keys) {
-              const file = files[ring.owner(partitioner.tokenOf(key, 0, key.length))]!;
+              const file = files[ring.owner(partitioner.tokenOf(key, 0, key.length, dataset.number))]!;
               if (copyKey(key, source, dataset, file.engine)) count++;
               file.writeBatch();
             }

@@ -87,10 +87,10 @@ function showNotices({ notices = [] }) {
     notices,
     ({ about, name }) => `${about} ${name}`,
     () => element("li", {}),
-    (item, { problem, text }) => {
+    (item, { about, problem, text }) => {
       item.className = problem ? "banner" : "banner progress";
-      // The name of a datacenter stays as it is.
-      setText(item, `${text.replace(/^the /, "The ")}.`);
+      // The name of a datacenter stays as it is, and so does a command at the end.
+      setText(item, `${text.replace(/^the /, "The ")}${about === "keys" ? "" : "."}`);
     },
   );
 }

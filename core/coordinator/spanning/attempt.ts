@@ -86,6 +86,8 @@ export class Attempt {
         next = next.decide(await this.#lockFurther(next));
       }
       if (next instanceof Failure) throw new Ended(next);
+      // A script that declares no key has no owner to run at.
+      if (keys.length > 0) this.#parts.advice.add([...keys, ...watched, ...this.#met]);
       return await this.#decide(next);
     } catch (error) {
       for (const range of this.#tickets.keys()) void this.#run(range, StepKind.Abort, this.#safeLevel);
@@ -101,9 +103,7 @@ export class Attempt {
 
   #byRange(keys: readonly KeyName[]): ReadonlyMap<number, KeyName[]> {
     const { ranges, rangeOf } = this.#ranges;
-    return keys.includes(ANY_KEY)
-      ? new Map(ranges.map((range) => [range, [ANY_KEY]]))
-      : Map.groupBy(keys, ({ key }) => rangeOf(key));
+    return keys.includes(ANY_KEY) ? new Map(ranges.map((range) => [range, [ANY_KEY]])) : Map.groupBy(keys, rangeOf);
   }
   /** Returns the replies to the reads. */
   async #lock(reads?: ByRange<ClientCommand>): Promise<ByRange<Uint8Array>> {

@@ -1,11 +1,12 @@
 /** The key ranges of one view of the cluster, and their primaries. */
 import type { Consistency } from "../../consistency.ts";
-import type { ClientCommand, EntryId } from "../../effects/effect.ts";
+import type { ClientCommand, EntryId, KeyName } from "../../effects/effect.ts";
 import { encodeLatin1 } from "../../lib/bytes.ts";
 import { Failure, FailureKind } from "../../reply.ts";
 import type { Request } from "../../request.ts";
-import type { Partitioner } from "../../ring/replica_set.ts";
+import type { Partitioner } from "../../ring/partitioner.ts";
 import type { SpanContext } from "../../spanning.ts";
+import type { GroupAdvice } from "../../stats/group_advice.ts";
 import type { Stats } from "../../stats/stats.ts";
 import type { Clock } from "../../system/clock.ts";
 import type { Random } from "../../system/random.ts";
@@ -18,6 +19,7 @@ export interface SpanParts extends LogParts {
   readonly random: Random;
   readonly partitioner: Partitioner;
   readonly stats: Stats;
+  readonly advice: Pick<GroupAdvice, "add">;
   readonly databases: number;
   cluster(): ClusterView;
   /** After this time, a transaction that had to begin again fails. */
@@ -60,9 +62,9 @@ export class Ranges implements SpanContext {
   has(range: number): boolean {
     return this.#cluster.logs.includes(range);
   }
-  readonly rangeOf = (key: string): number => {
+  readonly rangeOf = ({ key, database }: KeyName): number => {
     const bytes = encodeLatin1(key);
-    const token = this.#parts.partitioner.tokenOf(bytes, 0, bytes.length);
+    const token = this.#parts.partitioner.tokenOf(bytes, 0, bytes.length, database);
     const range = this.#cluster.logs[this.#cluster.topology.replicaSetOf(token).id]!;
     this.#tokens.set(range, token);
     return range;

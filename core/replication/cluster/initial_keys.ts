@@ -1,6 +1,6 @@
 /** What a node has of each replica set when it was ready for a change to new logs (membership/ring_change.ts). */
 import type { ReplicaSet } from "../../ring/replica_set.ts";
-import type { Topology } from "../../ring/topology.ts";
+import { pairReplicaSets, type Topology } from "../../ring/topology.ts";
 import type { InitialKeys } from "../log_node.ts";
 import { Phase, ringId } from "../membership/mode.ts";
 
@@ -21,10 +21,9 @@ export function findInitialKeys(
 ): (replicaSet: ReplicaSet) => InitialKeys | undefined {
   const { phase, topology } = former;
   const kept = new Set(now.replicaSets.replicaSets);
-  for (const end of [...now.replicaSets.ends, ...topology.replicaSets.ends]) {
-    const { id, local, learners = [] } = topology.replicaSetOf(end);
+  for (const [{ id, local, learners = [] }, next] of pairReplicaSets(topology, now)) {
     const hasKeys = [...local, ...learners].includes(topology.local.index) && former.isComplete(id);
-    if (!hasKeys) kept.delete(now.replicaSetOf(end));
+    if (!hasKeys) kept.delete(next);
   }
   if (phase !== Phase.Merging) return (replicaSet) => kept.has(replicaSet) ? { type: "shared" } : NO_KEYS;
   // Only the preferred replica has all keys. The others have given it theirs.

@@ -1,6 +1,7 @@
 /** Which replica sets share a log, and its id and replicas: the same on all nodes. */
+import { groupsText } from "../../key_groups.ts";
 import type { ReplicaSet } from "../../ring/replica_set.ts";
-import type { Topology, TopologyNode } from "../../ring/topology.ts";
+import { pairReplicaSets, type Topology, type TopologyNode } from "../../ring/topology.ts";
 import type { LogReplicaSet } from "../log_node.ts";
 import { RACKS_MAX } from "../epochs.ts";
 import { hash48, identityOf, locationOf } from "./locations.ts";
@@ -43,14 +44,16 @@ export function logIdOf(replicaSet: ReplicaSet, topology: Topology, { number, ke
 
 /** The replica sets of the ring `before` that have the same keys and the same replicas in the ring `after`. */
 export function findUnchanged(before: Topology, after: Topology): readonly ReplicaSet[] {
+  // A script that was checked with the former groups must not reach a log.
+  if (groupsText(before.groups) !== groupsText(after.groups)) return [];
   const names = new Map(
     [before, after].flatMap((ring) =>
       ring.replicaSets.replicaSets.map((set) => [set, `${hashOf(set, ring)} ${set.nearest.length}`] as const)
     ),
   );
   const changed = new Set<string | undefined>();
-  for (const end of [...before.replicaSets.ends, ...after.replicaSets.ends]) {
-    const [former, next] = [before, after].map((ring) => names.get(ring.replicaSetOf(end)));
+  for (const pair of pairReplicaSets(before, after)) {
+    const [former, next] = pair.map((set) => names.get(set));
     if (former !== next) changed.add(former).add(next);
   }
   return before.replicaSets.replicaSets.filter((set) => !changed.has(names.get(set)));

@@ -3,7 +3,7 @@
  * owners have them, so that commands for all keys of a rack (DBSIZE, SCAN) find each key once.
  */
 import type { LogReport } from "../../node_view.ts";
-import type { LogDatastore } from "../../effects/replica_datastore.ts";
+import type { KeyRange, LogDatastore } from "../../effects/replica_datastore.ts";
 
 /** Each range has a primary with a majority, and no replica is getting a copy. */
 export function haveAllKeys({ replicaSets }: LogReport): boolean {
@@ -13,7 +13,7 @@ export function haveAllKeys({ replicaSets }: LogReport): boolean {
 }
 
 /** Deletes the keys for which `isStray` is true when their turn comes. Resolves to false if the datastore fails. */
-export function removeStrays(datastore: LogDatastore, isStray: (key: Uint8Array) => boolean): Promise<boolean> {
+export function removeStrays(datastore: LogDatastore, isStray: KeyRange["owns"]): Promise<boolean> {
   // No log has this id.
   const strays = datastore.openReplica({ replicaSet: 0, isWhole: false, owns: isStray });
   return new Promise((resolve) => strays.clear({ applied: () => resolve(true), failed: () => resolve(false) }));

@@ -35,8 +35,8 @@ export function isRepetition(value: Announcement, last: Announcement): boolean {
 
 const shortTextOf = memoized((value: Announcement) => JSON.stringify(abridge(value, value)));
 const textOf = memoized((mode: Mode) => {
-  const { number, attempt, origin, phase, ring, next, excluded, kept, changing } = mode;
-  return JSON.stringify([number, attempt, origin, phase, kept, changing, ring, next, excluded]);
+  const { number, attempt, origin, phase, ring, next, excluded, kept, changing, groups } = mode;
+  return JSON.stringify([number, attempt, origin, phase, kept, changing, ring, next, excluded, groups]);
 });
 function isEqual(a: Mode, b: Mode): boolean {
   return a === b || (a.number === b.number && textOf(a) === textOf(b));

@@ -13,6 +13,7 @@ import {
   struct,
   text,
 } from "../../lib/binary_codec.ts";
+import type { GroupName, GroupWish, KeyGroup, KeyGroups } from "../../key_groups.ts";
 import { ProtocolLevel } from "../messages/protocol_level.ts";
 import type { Vote } from "./ballots.ts";
 import { type Mode, Phase, type RingNode } from "./mode.ts";
@@ -144,6 +145,8 @@ export interface Announcement {
   readonly keyspace?: KeyspaceStage | undefined;
   /** It knows `Mode.changing`. */
   readonly canAbstain?: boolean | undefined;
+  /** What operators have asked it for. Undefined if it doesn't know `Mode.groups`. */
+  readonly groupWishes?: readonly GroupWish[] | undefined;
 }
 
 export function modesOf({ mode, membership }: Announcement): Mode[] {
@@ -170,7 +173,14 @@ type FirstFields = Pick<Mode, "number" | "phase" | "ring">;
 type LaterFields = Pick<Mode, "attempt" | "origin" | "excluded" | "kept">;
 const firstFields = { number: integer, phase: choice<Phase>(Phase.Running), ring };
 const laterFields = { attempt: integer, origin: integer, excluded: optional(ring), kept: optional(list(integer)) };
-const mode = struct<Omit<Mode, "changing">>({ ...firstFields, ...laterFields, next: optional(ring) });
+const mode = struct<Omit<Mode, "changing" | "groups">>({ ...firstFields, ...laterFields, next: optional(ring) });
+
+const groupName = converted<GroupName, { database: number | undefined; prefix: string }>(
+  struct({ database: optional(integer), prefix: text }),
+  (name) => typeof name === "number" ? { database: name, prefix: "" } : { database: undefined, prefix: name },
+  ({ database, prefix }) => database ?? prefix,
+);
+const group = struct<KeyGroup>({ name: groupName, token: integer });
 
 const membership = struct<Membership>({
   isOrdered: flag,
@@ -201,6 +211,7 @@ interface WrittenAnnouncement extends Omit<Announcement, "mode" | "level" | "can
   readonly later: LaterFields | undefined;
   /** One for each of its modes. */
   readonly changing: readonly Mode["changing"][] | undefined;
+  readonly groups: readonly Mode["groups"][] | undefined;
 }
 const written = struct<WrittenAnnouncement>({
   offersLog: flag,
@@ -232,20 +243,28 @@ const written = struct<WrittenAnnouncement>({
   readsAtPrimaries: added(flag),
   keyspace: added(choice<KeyspaceStage>(KeyspaceStage.Whole)),
   changing: added(list(optional(text))),
+  groups: added(list(optional(struct<KeyGroups>({ together: list(group), moving: optional(group) })))),
+  groupWishes: added(list(struct<GroupWish>({ group, isTogether: flag }))),
 });
 
 export const announcement: Codec<Announcement> = converted<Announcement, WrittenAnnouncement>(
   written,
   (value) => {
     const changing = value.canAbstain ? modesOf(value).map(({ changing }) => changing) : undefined;
-    return { ...value, next: value.mode.next, later: value.mode, hasMore: true, changing };
+    const groups = value.groupWishes && modesOf(value).map(({ groups }) => groups);
+    return { ...value, next: value.mode.next, later: value.mode, hasMore: true, changing, groups };
   },
-  ({ next, hasMore, level, mode, later, changing, ...value }) =>
+  ({ next, hasMore, level, mode, later, changing, groups, groupWishes, ...value }) =>
     withModes({
       ...value,
       ...changing && { canAbstain: true },
+      ...groupWishes && { groupWishes },
       mode: { attempt: 0, origin: 0, excluded: undefined, kept: undefined, ...mode, ...later, next },
       // The two versions that don't say their level differ in the length of their announcements.
       level: level ?? (hasMore ? ProtocolLevel.Snapshots : ProtocolLevel.First),
-    }, (mode, i) => changing?.[i] === undefined ? mode : { ...mode, changing: changing[i] }),
+    }, (mode, i) => ({
+      ...mode,
+      ...changing?.[i] !== undefined && { changing: changing[i] },
+      ...groups?.[i] && { groups: groups[i] },
+    })),
 );

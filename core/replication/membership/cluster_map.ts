@@ -4,18 +4,7 @@
  *
  * It is stored as JSON. A later version can add fields; one that changes their meaning raises `format`.
  */
-import {
-  array,
-  boolean,
-  type GenericSchema,
-  literal,
-  number,
-  object,
-  optional,
-  parse,
-  picklist,
-  string,
-} from "valibot";
+import { array, boolean, type GenericSchema, number, object, optional, parse, picklist, string, union } from "valibot";
 import { decode, encode } from "../../lib/bytes.ts";
 import { isSamePlace, type NodeDescription, type Place, sharesToken } from "../../ring/topology.ts";
 import { type Setting, settingSchema } from "../../setting.ts";
@@ -44,7 +33,8 @@ export interface Agreement {
 }
 
 export interface ClusterMap {
-  readonly format: 1;
+  /** 2 if keys are kept together. */
+  readonly format: 1 | 2;
   /** The random id of the cluster. It has none until it has keys. */
   readonly cluster?: string | undefined;
   /** The node that has stored this map. Its id is random, and lasts as long as its data. */
@@ -59,6 +49,7 @@ export interface ClusterMap {
 
 const place = { datacenter: string(), rack: string(), tokens: array(number()) };
 const ring = array(object({ ...place, host: string(), port: number() }));
+const group = object({ name: union([string(), number()]), token: number() });
 const mode = object({
   number: number(),
   attempt: number(),
@@ -69,6 +60,7 @@ const mode = object({
   excluded: optional(ring),
   kept: optional(array(number())),
   changing: optional(string()),
+  groups: optional(object({ together: array(group), moving: optional(group) })),
 });
 const logEnd = object({ id: number(), datacenter: number(), epoch: number(), end: number() });
 const agreement = object({
@@ -83,7 +75,7 @@ const agreement = object({
   hasOneKeyspace: optional(boolean()),
 });
 const schema: GenericSchema<ClusterMap> = object({
-  format: literal(1),
+  format: picklist([1, 2]),
   cluster: optional(string()),
   node: object({ ...place, id: string(), address: string(), hashing: string() }),
   members: array(object({ ...place, name: string(), host: string(), port: number(), worker: optional(number()) })),

@@ -20,7 +20,8 @@ import { Obstacle, type Survey } from "./survey.ts";
 /** The change to leaderless replication, if it is due. */
 export function planLeaderless(survey: Survey): Plan | undefined {
   const { mode, wish } = survey;
-  if (mode.number === 0 || mode.ring.length === 0) return undefined;
+  // Without a mode, no node would find the keys of a group.
+  if (mode.number === 0 || mode.ring.length === 0 || mode.groups !== undefined) return undefined;
   const said = wish.nodes.map(survey.saidLast);
   const isOrdered = (node: Announcement | undefined) => node?.membership?.isOrdered ?? node?.offersLog;
   const isDue = hasOutsider(survey) || (

@@ -149,6 +149,11 @@ export class MapKeeper {
     if (bytes.length > 0 && stored === undefined) {
       return this.#refuse("its cluster map is damaged, or was written by a later version");
     }
+    if (!isOrdered && stored?.agreement?.mode.groups && isMember(stored) && !adopted.includes(stored.node.id)) {
+      return this.#refuse(
+        "keys are kept together, which needs replication: ordered; see dynomite keep-together --undo",
+      );
+    }
     if (stored === undefined || !isOrdered || !isMember(stored)) return this.#begin(this.#newMap(), undefined, bytes);
     const misfit = findMisfit(stored, own);
     const isAdopted = adopted.includes(stored.node.id);
@@ -225,6 +230,7 @@ export class MapKeeper {
     const before = this.#written;
     this.#change((map) => ({
       ...withMembers(map, isOrdered ? ring : []),
+      format: agreement?.mode.groups === undefined ? 1 : 2,
       agreement: isOrdered ? agreement : undefined,
     }));
     if (this.#written === before && !await before) this.#store(NO_BYTES);

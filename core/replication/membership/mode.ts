@@ -10,6 +10,7 @@
  * Only an agreed mode is stored, and takes precedence over the seeds. first_mode.ts has the other arrows.
  */
 import { memoized } from "../../lib/memoized.ts";
+import { groupsText, type KeyGroups, settled } from "../../key_groups.ts";
 import {
   buildTopology,
   isSamePlace,
@@ -51,6 +52,8 @@ export interface Mode {
   readonly kept?: readonly number[] | undefined;
   /** The only datacenter that the next step changes. The others lead that step, and can decide it alone (survey.ts). */
   readonly changing?: string | undefined;
+  /** Undefined for none. While one of them moves, `next` is the same ring. */
+  readonly groups?: KeyGroups | undefined;
 }
 
 export const NO_MODE: Mode = { number: 0, attempt: 0, origin: 0, phase: Phase.None, ring: [] };
@@ -83,12 +86,14 @@ export function findLater(own: Claim, others: readonly Claim[]): Mode | undefine
 /** The mode after `last`, in which requests use this ring and no keys move. */
 export function modeWith(last: Mode, ring: readonly RingNode[]): Mode {
   const phase = isOneRack(ring) ? Phase.None : Phase.Running;
-  return { number: last.number + 1, attempt: 0, origin: last.origin, phase, ring };
+  const groups = settled(last.groups, false);
+  return { number: last.number + 1, attempt: 0, origin: last.origin, phase, ring, ...groups && { groups } };
 }
 
 /** True if the mode `next` ends a move of keys, so that its voters include the learners of `mode`. */
 export function promotesLearners(mode: Mode, next: Mode): boolean {
-  return mode.next !== undefined && next.next === undefined && ringId(mode.next) === ringId(next.ring);
+  return mode.next !== undefined && next.next === undefined && ringId(mode.next) === ringId(next.ring) &&
+    groupsText(settled(mode.groups, true)) === groupsText(next.groups);
 }
 
 /** The datacenter whose nodes differ between these modes, if there is exactly one, and another one has members. */
@@ -106,9 +111,9 @@ export const ringId: (nodes: readonly Place[]) => number = memoized((nodes: read
   hash48(nodes.filter(({ tokens }) => tokens.length > 0).map(locationOf).sort().join(";"))
 );
 /** The id of the change to this mode. Earlier versions compute the same one. */
-export function changeId({ number, phase, ring, next, excluded }: Mode): number {
+export function changeId({ number, phase, ring, next, excluded, groups }: Mode): number {
   const rings = [ring, next, excluded].flatMap((nodes) => nodes === undefined ? [] : ringId(nodes));
-  return hash48([number, phase, ...rings].join(" "));
+  return hash48([number, phase, ...rings].join(" ") + groupsText(groups));
 }
 
 export function isOneRack(ring: readonly Place[]): boolean {
@@ -143,7 +148,7 @@ export function withAddresses(mode: Mode, nodes: readonly (RingNode & Place)[]):
  * will get one. `wish`: the ring of the seeds. `self`: this node, with the tokens of its configuration.
  */
 export function topologyOf(
-  { phase, ring, next, excluded }: Pick<Mode, "phase" | "ring" | "next" | "excluded">,
+  { phase, ring, next, excluded, groups }: Pick<Mode, "phase" | "ring" | "next" | "excluded" | "groups">,
   wish: Topology,
   self: NodeDescription,
 ): Topology {
@@ -164,7 +169,7 @@ export function topologyOf(
     const described = isSamePlace(self, node) ? self : findPlace(wish.nodes, node) ?? { ...node, name: node.host };
     return { ...described, tokens, claimed };
   });
-  return buildTopology(wish.version, nodes.find((node) => isSamePlace(node, self))!, nodes, { next, excluded });
+  return buildTopology(wish.version, nodes.find((node) => isSamePlace(node, self))!, nodes, { next, excluded }, groups);
 }
 
 /** The ring without the nodes that leave. If all do, it stays as it is. */

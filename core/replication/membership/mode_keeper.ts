@@ -2,9 +2,10 @@
  * Keeps the mode of a node (mode.ts). It collects what the node sees, lets ring_change.ts decide, and acts on the result:
  * it pauses clients, freezes logs, stores votes, and enters modes. A vote is announced only after it was stored.
  */
+import { isGranted } from "../../key_groups.ts";
 import { hasCopy } from "../../ring/replica_set.ts";
 import type { LogDatastore } from "../../effects/replica_datastore.ts";
-import type { Place, Topology, TopologyNode } from "../../ring/topology.ts";
+import { pairReplicaSets, type Place, type Topology, type TopologyNode } from "../../ring/topology.ts";
 import type { Clock } from "../../system/clock.ts";
 import type { Logger } from "../../system/logger.ts";
 import type { Random } from "../../system/random.ts";
@@ -197,7 +198,8 @@ export class ModeKeeper {
   get expectsLogs(): boolean {
     const { mode } = this;
     const { map, peers: { all }, status } = this.#parts;
-    if (status().isSpanning || all.some(({ isSpanning }) => isSpanning)) return true;
+    if (status().isSpanning || this.wishes.groups.length > 0) return true;
+    if (all.some(({ isSpanning, groupWishes }) => isSpanning || groupWishes?.length)) return true;
     const modes = [mode, map.restored?.agreement?.mode, ...all.map(({ mode }) => mode)];
     const wished = [ringId(this.wishes.ring.nodes), ...all.map(({ ring }) => ring)];
     return modes.some((other) => other !== undefined && other.phase !== Phase.None) ||
@@ -278,6 +280,7 @@ export class ModeKeeper {
       cluster: map.cluster,
       keyspace: this.#keyspace.stage,
       canAbstain: true,
+      groupWishes: this.wishes.groups,
       status: {
         isLeaving: isLeaving(),
         hasOwnKeys: this.ownKeys.exist,
@@ -406,7 +409,7 @@ export class ModeKeeper {
     const source = [listed, wish, mode.number, ringId(ring)];
     if (source.every((part, i) => part === this.#source[i])) return;
     this.#source = source;
-    const isWished = mode.next === undefined && ringId(ring) === ringId(wish.nodes);
+    const isWished = mode.next === undefined && mode.groups === undefined && ringId(ring) === ringId(wish.nodes);
     const self = this.wishes.isDisplaced ? listed.local : this.wishes.self;
     const topology = ring.length === 0 ? listed : isWished ? wish : topologyOf({ ...mode, ring }, wish, self);
     if (topology.nodes === this.topology.nodes) return;
@@ -462,6 +465,7 @@ export class ModeKeeper {
       ? next
       : { ...next, mode: withAddresses(mode, [...before.nodes, ...this.wishes.listed.nodes]) };
     if (!isOther) return void ((next.part.name === "frozen") !== (former.part.name === "frozen") && onFrozen());
+    this.wishes.groups = this.wishes.groups.filter((wish) => !isGranted(mode.groups, wish));
     this.#source = [];
     this.#updateTopology();
     this.awaited = undefined;
@@ -476,8 +480,7 @@ export class ModeKeeper {
     this.#repair = this.#repair === "done" ? "due" : this.#repair;
     this.#resumeBy = former.part.name === "serving" ? -Infinity : clock.now() + RESUME_MS_MAX;
     const { topology } = this;
-    const lost = [...before.replicaSets.ends, ...topology.replicaSets.ends]
-      .filter((token) => hasCopy(before.replicaSetOf(token)) && !hasCopy(topology.replicaSetOf(token)));
+    const lost = pairReplicaSets(before, topology).filter(([was, is]) => hasCopy(was) && !hasCopy(is));
     // A node that was given up may have the only copy of its keys.
     const mayDelete = isPrepared || topology.voters.includes(topology.local) || !before.voters.includes(before.local);
     if (!isAgreed(mode)) this.hasStrays = false;

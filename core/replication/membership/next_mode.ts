@@ -14,8 +14,9 @@
  */
 import { majority } from "../../consistency.ts";
 import { memoized } from "../../lib/memoized.ts";
+import { type GroupWish, isGranted, settled } from "../../key_groups.ts";
 import type { ReplicaSet } from "../../ring/replica_set.ts";
-import type { Topology, TopologyNode } from "../../ring/topology.ts";
+import { pairReplicaSets, type Topology, type TopologyNode } from "../../ring/topology.ts";
 import { addressOf } from "../../system/transport.ts";
 import { identityOf } from "../cluster/locations.ts";
 import { canShareLogs, findUnchanged, logIdOf } from "../cluster/log_replica_sets.ts";
@@ -42,7 +43,9 @@ import { findAbstaining, Obstacle, type Survey } from "./survey.ts";
 /** Returns undefined if the ring is as it should be, or while keys are moving. */
 export function planNext(survey: Survey): Plan | Obstacle | undefined {
   const { mode, topology, wish, said } = survey;
-  if (mode.next === undefined && ringId(mode.ring) === ringId(wish.nodes)) return planLogs(survey);
+  if (mode.next === undefined && ringId(mode.ring) === ringId(wish.nodes)) {
+    return planGroups(survey) ?? planLogs(survey);
+  }
   const members = topology.voters;
   const isWanted = (node: TopologyNode) => includesPlace(wish.owners, node);
   const gone = members.filter((node) => said(node) === undefined && !isWanted(node));
@@ -53,7 +56,8 @@ export function planNext(survey: Survey): Plan | Obstacle | undefined {
   if (mode.next !== undefined) {
     const learners = topology.nodes.filter((node) => includesPlace(mode.next, node) && !includesPlace(members, node));
     const leavers = members.filter((node) => !includesPlace(mode.next, node));
-    const isOutdated = !learners.every(isWanted) || leavers.some(isWanted);
+    const isOutdated = !learners.every(isWanted) || leavers.some(isWanted) ||
+      groupWishes(survey).some(({ group }) => group.name === mode.groups?.moving?.name);
     // A node that was excluded has missed writes, so there is no way back.
     if (isOutdated && mode.excluded === undefined) return planOf(survey, modeWith(mode, mode.ring));
     const absent = learners.filter((node) => said(node) === undefined);
@@ -61,7 +65,7 @@ export function planNext(survey: Survey): Plan | Obstacle | undefined {
     if (absent.length > 0) return new Obstacle(absent[0]!, "is down");
     const receivers = topology.replicaSets.replicaSets.flatMap(({ learners = [] }) => learners);
     const isCopying = receivers.some((node) => said(topology.nodes[node]!)?.status?.isComplete === false);
-    return isCopying ? undefined : planOf(survey, modeWith(mode, mode.next));
+    return isCopying ? undefined : planOf(survey, modeWith({ ...mode, groups: settled(mode.groups, true) }, mode.next));
   }
   // A move would leave them behind.
   const holder = members.find((node) => hasToMove(said(node)?.keyspace, said(topology.local)?.keyspace));
@@ -76,6 +80,22 @@ export function planNext(survey: Survey): Plan | Obstacle | undefined {
   }
   if (!isOneRack(wish.owners) && !canShareLogs(wish)) return new Obstacle(joining, "would exceed the limit of racks");
   return planOf(survey, moveTo(survey, ringOf(wish.owners)));
+}
+
+/** Begins to form or dissolve a group of keys. */
+function planGroups(survey: Survey): Plan | Obstacle | undefined {
+  const { mode, topology, said } = survey;
+  const [wish] = groupWishes(survey);
+  if (wish === undefined) return undefined;
+  const unable = topology.voters.find((node) => said(node) && said(node)!.groupWishes === undefined);
+  if (unable !== undefined) return new Obstacle(unable, "runs an earlier version");
+  const groups = { together: mode.groups?.together ?? [], moving: wish.group };
+  const moving = { ...modeWith(mode, mode.ring), phase: Phase.Running, next: mode.ring, groups };
+  return findDissent(survey) ?? planOf(survey, moving);
+}
+function groupWishes({ mode, nodes }: Survey): readonly GroupWish[] {
+  return [...nodes.values()].flatMap(({ groupWishes = [] }) => groupWishes)
+    .filter((wish) => !isGranted(mode.groups, wish));
 }
 
 /** A single rack starts its logs when a node needs them, and ends them when all nodes say that they don't. */
@@ -145,9 +165,8 @@ function effectOf({ mode, topology, wish }: Survey, next: Mode): Effect {
   const effect = {
     replicas: [...new Set(indexes)].map((node) => topology.nodes[node]!),
     kept: [...unchanged].map((set) => logIdOf(set, topology, mode)),
-    hasNewOwners: [...after.replicaSets.ends].some((token) => {
-      const { nearest, learners } = after.replicaSetOf(token);
-      const former = topology.replicaSetOf(token).nearest.map((node) => topology.nodes[node]!);
+    hasNewOwners: pairReplicaSets(topology, after).some(([before, { nearest, learners }]) => {
+      const former = before.nearest.map((node) => topology.nodes[node]!);
       return learners !== undefined || nearest.some((node) => !includesPlace(former, after.nodes[node]!));
     }),
   };
@@ -177,7 +196,7 @@ function findDissent({ mode, topology, wish, said, hasGossip }: Survey): Obstacl
     if (announcement === undefined) {
       // It may still run an earlier version.
       if (mode.origin === 0 && includesPlace(wish.owners, node)) return new Obstacle(node, "is down");
-    } else if (announcement.membership === undefined) {
+    } else if (announcement.membership === undefined || (mode.groups && announcement.groupWishes === undefined)) {
       return new Obstacle(node, "runs an earlier version, and the ring stays as it is until all nodes are upgraded");
     } else if (includesPlace(wish.owners, node)) {
       if (announcement.ring !== id) return new Obstacle(node, `has other ${hasGossip ? "peers" : "seeds"}`);

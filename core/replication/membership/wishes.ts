@@ -1,4 +1,5 @@
 /** The ring that a node is asked for: that of its seeds, without the nodes that leave or were given up. */
+import type { GroupWish } from "../../key_groups.ts";
 import {
   isSamePlace,
   type NodeDescription,
@@ -17,6 +18,8 @@ export class Wishes {
   ring: Topology;
   /** This node as its configuration describes it. */
   readonly self: NodeDescription;
+  /** What an operator has asked this node for, until a mode grants it. It isn't stored. */
+  groups: readonly GroupWish[] = [];
   readonly #peers: LogPeers;
   /** The indexes of the nodes that `ring` leaves out. */
   #leaving = "";

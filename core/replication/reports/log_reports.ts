@@ -3,8 +3,9 @@ import type { EntryId } from "../../effects/effect.ts";
 import type { Logger } from "../../system/logger.ts";
 import type { LogReport, ReplicaSetReport } from "../../node_view.ts";
 import { type Topology, type TopologyNode } from "../../ring/topology.ts";
+import { describeGroup, isTogether } from "../../key_groups.ts";
 import { addressOf } from "../../system/transport.ts";
-import { includesPlace, isAgreed, isOneRack, type Mode, Phase, ringId } from "../membership/mode.ts";
+import { includesPlace, isAgreed, isOneRack, type Mode, Phase, promotesLearners } from "../membership/mode.ts";
 import { membersOf } from "../log_node.ts";
 import type { RunningLogs } from "../running_logs.ts";
 import type { CopyReports } from "./copy_reports.ts";
@@ -137,7 +138,11 @@ export function reportMode(mode: Mode, last: Mode, before: Topology, now: Topolo
     const learners = now.replicaSets.replicaSets.flatMap(({ learners = [] }) => learners);
     const nodes = namesOf(learners.map((node) => now.nodes[node]!)) || "their next owners";
     logger.notice("moving keys to {nodes}; their current owners serve them meanwhile", { nodes });
-  } else if (last.next !== undefined && ringId(last.next) === ringId(mode.ring)) {
+  } else if (promotesLearners(last, mode) && last.groups?.moving !== undefined) {
+    const { moving } = last.groups;
+    const state = isTogether(mode.groups, moving) ? "now" : "no longer";
+    logger.notice("{keys} are {state} kept together", { keys: describeGroup(moving.name), state });
+  } else if (promotesLearners(last, mode)) {
     logger.notice("the keys have moved; requests use the new ring", {});
   } else if (last.next !== undefined) {
     logger.notice("the move of keys was cancelled; they stay with their owners", {});

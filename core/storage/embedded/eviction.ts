@@ -60,7 +60,7 @@ export class Eviction {
   /** Number of evicted keys. */
   evicted = 0;
   /** If set, only these keys may be evicted: those of the replica set whose primary this node is. */
-  owns: ((key: Uint8Array) => boolean) | undefined;
+  owns: ((key: Uint8Array, database: number) => boolean) | undefined;
   /** Gets every evicted key. `key` is borrowed. */
   onEvicted: ((database: number, key: Uint8Array) => void) | undefined;
   readonly #parts: EvictionParts;
@@ -141,7 +141,7 @@ export class Eviction {
 
   #remove({ dataset: { keyspace, number }, key }: Candidate): boolean {
     // It may have been removed since, or belong to another replica set.
-    const id = this.owns?.(key) === false ? 0 : keyspace.peek(key);
+    const id = this.owns?.(key, number) === false ? 0 : keyspace.peek(key);
     if (id === 0) return false;
     keyspace.remove(id);
     this.evicted++;

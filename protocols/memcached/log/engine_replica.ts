@@ -72,7 +72,7 @@ class ItemReplica extends EngineReplica {
     expiry.onRemoved = eviction.owns = undefined;
     task.executed(reply, this.#effects);
   }
-  readonly #owns = (key: Uint8Array): boolean => this.#range.owns(key);
+  readonly #owns = (key: Uint8Array): boolean => this.#range.owns(key, 0);
   readonly #onRemoved = (_: number, key: Uint8Array): void => this.#effects.add(deletionOf(decodeLatin1(key)));
 
   protected readNow(command: ClientCommand, task: ExecuteTask): void {

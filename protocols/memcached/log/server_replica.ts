@@ -118,7 +118,7 @@ export class ServerReplica extends SequentialReplica implements ReplicaDatastore
     const page = this.#server.scans.next(cursor, Math.min(count, COPIED_KEYS_MAX), this.#owns);
     this.#copy(page.keys, page.cursor, task);
   }
-  readonly #owns = (key: string): boolean => this.#range.owns(encodeLatin1(key));
+  readonly #owns = (key: string): boolean => this.#range.owns(encodeLatin1(key), 0);
   #copy(keys: readonly string[], cursor: string | undefined, task: CopyTask): void {
     const { link } = this.#server;
     const values = keys.map((key) => deletionOf(key));

@@ -20,8 +20,6 @@ export interface RedisCommand extends Command {
   /** Argument index of the first key; 0 if there is none or its position varies. */
   readonly firstKey: number;
   readonly subcommands: NameTable<RedisCommand> | undefined;
-  /** Some arguments can be numbers of databases (databases.ts). */
-  readonly namesDatabases: boolean;
   /** The datastore has it, but this program doesn't know it. */
   readonly isLearned: boolean;
   /** A module of the datastore has it. */

@@ -296,8 +296,8 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
   }
 
   // ---- Keys that the server deletes
-  owns({ key }: KeyName): boolean {
-    return this.#range.owns(encodeLatin1(key));
+  owns({ key, database }: KeyName): boolean {
+    return this.#range.owns(encodeLatin1(key), database);
   }
   /** The server has reported that it has deleted the key. */
   report(key: DeletedKey): void {

@@ -33,7 +33,7 @@ interface Part {
 }
 
 export class Snapshots implements SnapshotService {
-  owns: (key: Uint8Array) => boolean = () => true;
+  owns: (key: Uint8Array, database: number) => boolean = () => true;
   readonly command: Command;
   readonly #open: () => Snapshot;
   readonly #parts: { readonly clock: Clock; readonly random: Random };
@@ -99,7 +99,7 @@ export class Snapshots implements SnapshotService {
       const entry = snapshot.next();
       if (entry === undefined) break;
       bytes += entry.key.length + entry.body.length;
-      if (!this.owns(entry.key)) continue;
+      if (!this.owns(entry.key, entry.database)) continue;
       if (entry.database !== database) writeDatabase(database = entry.database, out);
       writeEntry(entry, out);
     }

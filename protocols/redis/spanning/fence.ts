@@ -19,14 +19,19 @@ export const FENCE_ERROR = "CROSSSLOT The script was stopped at";
 /** How its code begins. */
 export const FENCE_START = "local __key,__command";
 
-/** `own` is the beginning of the last key that has passed, up to the end of its tag. */
+/**
+ * `own` is the beginning of the last key that has passed, up to the end of its tag, if no longer prefix begins with it.
+ * Keys with the prefix number `MOVING` have no common owner.
+ */
 const KEYS = `
-local find,sub,type,KEYS,own=string.find,string.sub,type,KEYS
+local find,sub,type,KEYS,prefixes,own=string.find,string.sub,type,KEYS,{PREFIXES}
 local function stop(what)
   error({err='${FENCE_ERROR} '..what..', which may concern another node than its declared keys; its earlier writes stay'})
 end
 local function tagOf(key)
-  for _,prefix in ipairs({PREFIXES}) do if sub(key,1,#prefix)==prefix then return prefix,#prefix end end
+  for i,prefix in ipairs(prefixes) do
+    if sub(key,1,#prefix)==prefix then if i==MOVING then return {} end return prefix,#prefix end
+  end
   local open=OPEN and find(key,OPEN,1,true)
   local close=open and find(key,CLOSE,open+1,true)
   if close and close>open+1 then return sub(key,open+1,close-1),close end
@@ -35,7 +40,10 @@ end
 local function check(key)
   if type(key)=='number' then key=tostring(key) elseif type(key)~='string' or own and sub(key,1,#own)==own then return end
   local tag,length=tagOf(key)
-  for i=1,#KEYS do if tagOf(KEYS[i])==tag then own=length and sub(key,1,length) return end end
+  for _,prefix in ipairs(prefixes) do
+    if length and #prefix>length and sub(prefix,1,length)==sub(key,1,length) then length=nil end
+  end
+  for i=1,#KEYS do if KEYS[i]==key or tagOf(KEYS[i])==tag then own=length and sub(key,1,length) return end end
   stop('the key "'..string.gsub(key,'%c',' ')..'"')
 end
 function __key(key) check(key) return key end`;
@@ -62,19 +70,21 @@ end`;
 export function fenced(
   text: Uint8Array,
   { doubts = [], start }: Reach,
-  { hashTag, prefixes }: KeyTags,
+  { hashTag, rules }: KeyTags,
   table: CommandTable,
 ): Uint8Array {
   const literal = (word: string | undefined) => word === undefined ? "nil" : luaText(encode(word));
+  const prefixes = rules.filter(({ prefix }) => prefix.length > 0);
   const hasCommands = doubts.some(({ kind }) => kind === "command");
   const parts: Readonly<Record<string, string>> = {
-    PREFIXES: prefixes.map(literal).join(),
+    PREFIXES: prefixes.map(({ prefix }) => luaText(prefix)).join(),
+    MOVING: String(1 + prefixes.findIndex(({ isMoving }) => isMoving)),
     OPEN: literal(hashTag?.[0]),
     CLOSE: literal(hashTag?.[1]),
     SPECS: hasCommands ? disguised(writeSpecs(table)) : "",
   };
   const fence = `${FENCE_START} do ${KEYS} ${hasCommands ? COMMAND : ""} end `.replaceAll(/\s*\n\s*/g, " ")
-    .replace(/\b(?:PREFIXES|OPEN|CLOSE|SPECS)\b/g, (name) => parts[name]!);
+    .replace(/\b(?:PREFIXES|MOVING|OPEN|CLOSE|SPECS)\b/g, (name) => parts[name]!);
   const insertions = doubts.flatMap(({ kind, start, end }) => [[start, `__${kind}(`], [end, ")"]] as const);
   let code = decodeLatin1(text);
   for (const [offset, inserted] of [...insertions.sort(([a], [b]) => b - a), [start, fence] as const]) {

@@ -94,7 +94,7 @@ export class FetchedKeys {
   read(name: KeyName, words: readonly Word[]): Reply | undefined {
     const id = `read ${name.database} ${decodeLatin1(encodeCommands([words]))}`;
     const add = (reads: Batch) => {
-      const reply = reads.add(this.#context.rangeOf(name.key), name.database, Access.Read, words);
+      const reply = reads.add(this.#context.rangeOf(name), name.database, Access.Read, words);
       const exists = this.#readKey(reads, name, "EXISTS");
       // A lock doesn't keep a key from expiring.
       return () => integerOf(exists()) === 0 ? this.#set(name, undefined, 0) : this.#replies.set(id, reply());
@@ -113,7 +113,9 @@ export class FetchedKeys {
       return () =>
         this.#lists.set(
           id,
-          ranges.flatMap((range, i) => textsOf(cursorOf(replies[i]!)).filter((key) => rangeOf(key) === range)),
+          ranges.flatMap((range, i) =>
+            textsOf(cursorOf(replies[i]!)).filter((key) => rangeOf({ database, key }) === range)
+          ),
         );
     };
     if (!this.#lists.has(id)) this.#asked.set(id, { name: ANY_KEY, add });
@@ -127,7 +129,7 @@ export class FetchedKeys {
     this.#asked.clear();
     const takers: (() => void)[] = [];
     for (
-      const names of Map.groupBy(probed, ({ database, key }) => `${database} ${this.#context.rangeOf(key)}`).values()
+      const names of Map.groupBy(probed, (name) => `${name.database} ${this.#context.rangeOf(name)}`).values()
     ) {
       while (names.length > 0) takers.push(this.#probe(reads, names.splice(0, PROBED_MAX)));
     }
@@ -136,7 +138,7 @@ export class FetchedKeys {
   }
   #probe(reads: Batch, names: readonly KeyName[]): () => void {
     const words = ["EVAL_RO", PROBE, String(names.length), ...names.map(({ key }) => encodeLatin1(key))];
-    const reply = reads.add(this.#context.rangeOf(names[0]!.key), names[0]!.database, Access.Read, words);
+    const reply = reads.add(this.#context.rangeOf(names[0]!), names[0]!.database, Access.Read, words);
     return () => {
       const cursor = cursorOf(reply);
       for (const name of names) {
@@ -153,7 +155,7 @@ export class FetchedKeys {
     };
   }
   #readKey(reads: Batch, { database, key }: KeyName, command: string): LaterReply {
-    return reads.add(this.#context.rangeOf(key), database, Access.Read, [command, encodeLatin1(key)]);
+    return reads.add(this.#context.rangeOf({ database, key }), database, Access.Read, [command, encodeLatin1(key)]);
   }
   /** `expiry`: the reply to PEXPIRETIME, which is -2 for a key that has expired since its value was read. */
   #set({ database, key }: KeyName, value: FetchedKey["value"], expiry: number): void {

@@ -3,6 +3,7 @@
  *
  *     it uses only its declared keys     at their owner, as it is
  *     it may use others, with a tag      at the owner of the tag, behind a fence (fence.ts)
+ *     its database is kept together      at the owner of the database, as it is
  *     it may use any key: it *roams*     at this node, on copies of the keys that it meets (scratch.ts)
  *
  * Redis knows a script after one EVAL, but here that has reached only one owner. So the node loads a script everywhere
@@ -16,6 +17,7 @@ import type { KeyTags, ScriptContext } from "../../../core/spanning.ts";
 import { type ScriptGuard, UNKNOWN_HASH } from "../acl/script_guard.ts";
 import type { CommandTable } from "../commands/command_table.ts";
 import type { Script, Scripts } from "../effects/scripts.ts";
+import { readLibraries } from "../engine/dump/libraries.ts";
 import type { RedisSession } from "../session.ts";
 import { numberAt } from "../transaction_codec.ts";
 import { resolvedRequest } from "../wire/build_request.ts";
@@ -25,6 +27,8 @@ import { type Reach, reachOf } from "./script_reach.ts";
 
 /** A script in use is loaded again this often, because owners restart and change. */
 const RELOAD_MS = 10_000;
+const PRIVATE_COPIES = "the script {hash} may use keys that it doesn't declare, and sees only those of one node, " +
+  "because this cluster can't run transactions over several nodes; give its keys a common hash tag";
 const FIRST_KEY = 3;
 const ANY_KEYS: Reach = { doubts: undefined, start: 0 };
 const DECLARED_KEYS: Reach = { doubts: [], start: 0 };
@@ -35,10 +39,14 @@ export class KnownScripts {
   readonly #guard: ScriptGuard;
   #loads = new WeakMap<Script, { readonly at: number; isDone: boolean }>();
   /** The fenced form of a script, and the reverse. */
-  readonly #fenced = new WeakMap<Script, Script>();
+  #fenced = new WeakMap<Script, Script>();
   readonly #originals = new WeakMap<Script, Script>();
   /** Scripts that their fence has stopped. They roam from then on. */
-  readonly #stopped = new WeakSet<Script>();
+  #stopped = new WeakSet<Script>();
+  /** The fences hold for these. */
+  #rules: KeyTags["rules"] | undefined;
+  /** Scripts of which the log has said that they can make private copies. */
+  readonly #reported = new WeakSet<Script>();
   readonly #reachOf = memoized(({ text }: Script) =>
     decodeLatin1(text).includes(FENCE_START) ? DECLARED_KEYS : reachOf(text, this.#table)
   );
@@ -55,6 +63,10 @@ export class KnownScripts {
     if (name.startsWith("fcall")) return this.#guard.findLibrary(command);
     return name.startsWith("evalsha") ? this.#scripts.find(command) : this.#scripts.learn(command, 1);
   }
+  /** Takes the libraries that a function needs, from FUNCTION DUMP. Its next call may then not have to roam. */
+  learnLibraries(command: Request, dump: Uint8Array): void {
+    if (this.find(command) === undefined) { for (const code of readLibraries(dump)) this.#scripts.addLibrary(code); }
+  }
   /** Like `find`, without a fence. */
   findOriginal(command: Request): Script | undefined {
     const script = this.find(command);
@@ -63,13 +75,30 @@ export class KnownScripts {
   reachOf(script: Script | undefined): Reach {
     return script === undefined || this.#stopped.has(script) ? ANY_KEYS : this.#reachOf(script);
   }
-  /** True for a command that runs a script which roams. */
-  roams(command: Request, tags: KeyTags): boolean {
-    const script = this.find(command);
+  /** True for a command that runs a script which roams. `wasQueued`: it has got its form some time ago. */
+  roams(command: Request, tags: KeyTags, wasQueued: boolean): boolean {
+    const sent = this.find(command);
     // EVALSHA gets NOSCRIPT.
-    if (script === undefined) return command.command.name.startsWith("fcall") && !hasTag(command, tags);
-    const { doubts } = this.reachOf(script);
-    return doubts === undefined || (doubts.length > 0 && !hasTag(command, tags));
+    if (sent === undefined) return command.command.name.startsWith("fcall");
+    const script = this.#originals.get(sent) ?? sent;
+    const way = this.#wayOf(command, script, tags);
+    if (way === "roaming" || (sent === script && !wasQueued)) return way === "roaming";
+    return sent !== (way === "fenced" ? this.#fenced.get(script) : script);
+  }
+  #wayOf(command: Request, script: Script, tags: KeyTags): "plain" | "fenced" | "roaming" {
+    if (tags.rules !== this.#rules) {
+      this.#rules = tags.rules;
+      this.#fenced = new WeakMap();
+      this.#stopped = new WeakSet();
+    }
+    const { doubts, namesDatabases, serverCommand } = this.reachOf(script);
+    if (doubts === undefined || (namesDatabases && tags.hasDatabaseRule)) return "roaming";
+    if (doubts.length === 0) return "plain";
+    const tag = findTag(command, tags);
+    if (tag === undefined) return "roaming";
+    if (tag.length === 0) return "plain";
+    // The datastore has the code of a function, so it gets no fence. Commands of modules can't run on copies.
+    return command.command.name.startsWith("eval") ? "fenced" : serverCommand === undefined ? "roaming" : "plain";
   }
 
   /** See `SpanningCodec.forAnyOwner`. */
@@ -85,8 +114,12 @@ export class KnownScripts {
     const { tags, hasOneKeyspace } = context;
     // An owner may have it, but this node can't tell which keys it uses.
     if (script === undefined) return hasOneKeyspace() ? this.#calling(request, name, UNKNOWN_HASH) : request;
-    const needsFence = this.reachOf(script).doubts?.length && hasOneKeyspace() && hasTag(request, tags);
-    const sent = needsFence ? this.#fence(script, tags) : script;
+    const way = this.#wayOf(request, script, tags);
+    if (way === "roaming" && !hasOneKeyspace() && !this.#reported.has(script)) {
+      this.#reported.add(script);
+      context.logger.warn(PRIVATE_COPIES, { hash: script.hash });
+    }
+    const sent = way === "fenced" && hasOneKeyspace() ? this.#fence(script, tags) : script;
     const isByHash = name.startsWith("evalsha");
     // The scripts of limited users are always sent as text.
     if (isByHash && session.user.isUnrestricted && this.#isLoaded(sent, context)) {
@@ -144,11 +177,12 @@ export class KnownScripts {
   }
 }
 
-/** True if one of the keys that a script declares is hashed by a part of its name. */
-function hasTag(command: Request, tags: KeyTags): boolean {
+/** The first tag among the keys that a script declares (`KeyTags.tagOf`). */
+function findTag(command: Request, tags: KeyTags): Uint8Array | undefined {
   const end = Math.min(command.argCount, FIRST_KEY + numberAt(command, FIRST_KEY - 1));
-  for (let arg = FIRST_KEY; arg < end; arg++) if (tags.tagOf(command.arg(arg)) !== undefined) return true;
-  return false;
+  let tag;
+  for (let arg = FIRST_KEY; arg < end && tag === undefined; arg++) tag = tags.tagOf(command.arg(arg), command.database);
+  return tag;
 }
 
 function withHash(request: Request, hash: string): Request {

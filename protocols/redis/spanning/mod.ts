@@ -31,8 +31,9 @@ export function spanningCodec(protocol: RedisProtocol, createProtocol: () => Red
         part,
         (command) =>
           command.command.scripts === "run"
-            ? scripts.roams(command, tags)
-            : command.command.routing === Routing.AllNodes || hasKeyPattern(command),
+            ? scripts.roams(command, tags, command === part)
+            : command.command.routing === Routing.AllNodes || hasKeyPattern(command) ||
+              (tags.hasDatabaseRule && command.command.namesDatabases === true),
       ),
     locks: lockCodec(table, effects, protocol.createRequestParser({ maxRequestBytes: Infinity })),
     programOf: (request, context) =>
@@ -62,10 +63,12 @@ export function spanningCodec(protocol: RedisProtocol, createProtocol: () => Red
       const reads = observer.command.name === "xread" ? streamReads(observer) : countReads(observer);
       const { database } = observer;
       const batch = new Batch(ReplyFormat.Resp2);
-      for (const { key, words } of reads) batch.add(rangeOf(decodeLatin1(key)), database, Access.Read, words);
+      for (const { key, words } of reads) {
+        batch.add(rangeOf({ database, key: decodeLatin1(key) }), database, Access.Read, words);
+      }
       const awaited = Map.groupBy(
         reads.map(({ key }) => ({ database, key: decodeLatin1(key) })),
-        ({ key }) => rangeOf(key),
+        rangeOf,
       );
       return new Map([...batch.commands].map(([range, read]) => [range, { ...read, awaited: awaited.get(range)! }]));
     },

@@ -37,7 +37,7 @@ import type { ScratchCommand, ScratchResult, ScratchWork } from "./scratch.ts";
 
 export interface ProgramParts {
   readonly table: CommandTable;
-  readonly scripts: Pick<KnownScripts, "findOriginal" | "reachOf">;
+  readonly scripts: Pick<KnownScripts, "findOriginal" | "reachOf" | "learnLibraries">;
   readonly context: SpanContext;
   runOnCopies(work: ScratchWork): ScratchResult | string;
 }
@@ -67,7 +67,7 @@ export function programOf(request: Request, parts: ProgramParts): Program | Fail
   const finish = (ran: ScratchResult): Decision => {
     const ofRules = applying.map((rule) => rule?.next().value as LaterReply | undefined);
     const written = ran.writes.map(({ database, keys, bytes }) =>
-      steps.add(rangeOf(keys[0]!), database, Access.Write, wordsIn(bytes))
+      steps.add(rangeOf({ database, key: keys[0]! }), database, Access.Write, wordsIn(bytes))
     );
     return {
       commands: steps.commands,
@@ -115,8 +115,9 @@ function onCopies(
     if (hasScript) fetched.get(name);
     else fetched.wantWhole(name);
   }
-  const libraries = copied.some(({ command }) => command.command.name.startsWith("fcall"))
-    ? first.add(context.rangeOf(anyKey.key), anyKey.database, Access.Read, ["FUNCTION", "DUMP"])
+  const called = copied.find(({ command }) => command.command.name.startsWith("fcall"));
+  const libraries = called !== undefined
+    ? first.add(context.rangeOf(anyKey), anyKey.database, Access.Read, ["FUNCTION", "DUMP"])
     : undefined;
   const commands = copied.map(({ command }) => scratchCommandOf(command, scripts));
   let work: ScratchWork | undefined;
@@ -134,7 +135,9 @@ function onCopies(
       };
       const ran = runOnCopies(work);
       if (fetched.missingCount > 0) return round(new Batch(ReplyFormat.Resp2));
-      return typeof ran === "string" ? refusal(ran) : finish(ran);
+      if (typeof ran === "string") return refusal(ran);
+      if (called !== undefined) scripts.learnLibraries(called.command, work.libraries!);
+      return finish(ran);
     });
   };
   return round(first);
@@ -155,7 +158,7 @@ function plan(commands: readonly Request[], { scripts, context: { rangeOf } }: P
     const isKeyless = keys.length === 0 && command.command.routing !== Routing.AllNodes &&
       keyArgsOf(command).isComplete;
     if (isKeyless && !isScript) return { command, keys, rule: withoutKeys };
-    const isInOneRange = new Set(keys.map(({ key }) => rangeOf(key))).size === 1;
+    const isInOneRange = new Set(keys.map(rangeOf)).size === 1;
     const rule = isScript || sharesAll ? undefined : isInOneRange ? whole : ruleOf(command);
     const readsOldValue = rule?.isBlind !== true && keys.some((key) => written.has(textOf(key)));
     if (command.command.access === Access.Write) { for (const key of keys) written.add(textOf(key)); }
@@ -194,10 +197,11 @@ function callOf(
   steps: Batch,
 ): RuleCall {
   const { database, command: { access } } = command;
-  const rangeOfKey = (key: Uint8Array | undefined) => rangeOf(key === undefined ? anyKey.key : decodeLatin1(key));
+  const rangeOfKey = (key: Uint8Array | undefined) =>
+    rangeOf(key === undefined ? anyKey : { database, key: decodeLatin1(key) });
   return {
     command,
-    rangeOf,
+    rangeOf: rangeOfKey,
     read: (key, words) => reads.add(rangeOfKey(key), database, Access.Read, words),
     run: (key, words) => steps.add(rangeOfKey(key), database, access, words),
   };

@@ -4,7 +4,7 @@
  *
  * All other commands run on copies of their keys (scratch.ts), and so do those that a rule declines.
  */
-import { ByteWriter, concatBytes, decode, decodeLatin1, encode } from "../../../core/lib/bytes.ts";
+import { ByteWriter, concatBytes, decode, encode } from "../../../core/lib/bytes.ts";
 import { type Reply, ReplyKind } from "../../../core/reply.ts";
 import { type Request, Routing } from "../../../core/request.ts";
 import { timeoutMsOf } from "../blocking.ts";
@@ -16,7 +16,7 @@ import { keyArgsOf, type LaterReply, replyOf, type Word, wordsOf } from "./comma
 
 export interface RuleCall {
   readonly command: Request;
-  rangeOf(key: string): number;
+  rangeOf(key: Uint8Array): number;
   /** Reads from a key before any command of the transaction runs. The reply is in RESP2. */
   read(key: Uint8Array, words: readonly Word[]): LaterReply;
   /** Has the range of a key run a command; without one, any range. */
@@ -45,7 +45,7 @@ const split: Rule = {
     yield;
     const { step } = (command.command as RedisCommand).metadata.keys;
     const { args } = keyArgsOf(command);
-    const ranges = args.map((arg) => rangeOf(decodeLatin1(command.arg(arg))));
+    const ranges = args.map((arg) => rangeOf(command.arg(arg)));
     const parts = Map.groupBy(args, (_, i) => ranges[i]!);
     const order = [...parts.keys()];
     const ran = [...parts.values()].map((own) =>

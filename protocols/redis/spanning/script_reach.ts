@@ -22,6 +22,8 @@ export interface Reach {
   readonly start: number;
   /** A command of it that only a server can run. */
   readonly serverCommand?: string | undefined;
+  /** It may use other databases than that of its caller. */
+  readonly namesDatabases?: boolean;
 }
 
 /** Stands for an unknown argument. As a number of keys, it makes keys of all that follow. */
@@ -42,6 +44,7 @@ export function reachOf(text: Uint8Array, table: CommandTable): Reach {
   return {
     doubts: values.hidesCalls || doubts.includes(undefined) ? undefined : doubts as Doubt[],
     start,
+    namesDatabases: calls.some(({ commands }) => commands?.some(({ namesDatabases }) => namesDatabases) !== false),
     serverCommand: calls.flatMap(({ commands }) => commands ?? []).find(({ isLearned, row }) => isLearned && !row.run)
       ?.name,
   };

@@ -65,8 +65,8 @@ export const bugs: readonly MembershipBug[] = [
       ["replication.ts", "(this.hasLogs && !haveAllKeys(this.report()!))", "false"],
       [
         "replication.ts",
-        "!hasCopy(this.topology.replicaSetOf(tokenOf(key)))",
-        "!hasCopy(modes.wishes.ring.replicaSetOf(tokenOf(key)))",
+        "!hasCopy(this.#replicaSetOf(key, database))",
+        "!hasCopy(modes.wishes.ring.replicaSetOf(this.#parts.partitioner.tokenOf(key, 0, key.length, 0)))",
       ],
     ],
     scenario: "one-rack-grows-and-shrinks",

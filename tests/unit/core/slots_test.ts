@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import { encode } from "../../../core/lib/bytes.ts";
 import { hashByName } from "../../../core/ring/hash/mod.ts";
 import { tokenOfSlot } from "../../../core/ring/hash/redis_slots.ts";
-import { Partitioner } from "../../../core/ring/replica_set.ts";
+import { Partitioner } from "../../../core/ring/partitioner.ts";
 import { slotOfKey } from "../../../core/slots.ts";
 
 /** What Redis 7.0 answers to CLUSTER KEYSLOT. */
@@ -25,6 +25,6 @@ Deno.test("slotOfKey() gives the slots of Redis Cluster, and the hash redis_slot
   for (const [key, slot] of Object.entries(slots)) {
     const bytes = encode(`{x${key}y}`);
     assertEquals(slotOfKey(bytes, 2, bytes.length - 2), slot, key);
-    assertEquals(partitioner.tokenOf(bytes, 2, bytes.length - 2), tokenOfSlot(slot), key);
+    assertEquals(partitioner.tokenOf(bytes, 2, bytes.length - 2, 0), tokenOfSlot(slot), key);
   }
 });

@@ -68,7 +68,7 @@ export abstract class EngineReplica extends SequentialReplica implements Replica
       do {
         const page = scanKeys(engine, cursor, SCANNED_KEYS);
         for (const { dataset, key } of page.keys) {
-          if (!this.#range.owns(key)) continue;
+          if (!this.#range.owns(key, dataset.number)) continue;
           const value = this.copyOf(dataset, key);
           bytes += value.bytes.length;
           values.push(value);
@@ -110,10 +110,10 @@ export abstract class EngineReplica extends SequentialReplica implements Replica
       else for (const { keyspace } of databases) keyspace.clear();
       return;
     }
-    for (const { keyspace } of databases) {
+    for (const { keyspace, number } of databases) {
       keyspace.scanIds(0, Infinity, (id) => {
         const key = keyspace.records.nameOf(id);
-        if (this.#range.owns(key)) keyspace.remove(id);
+        if (this.#range.owns(key, number)) keyspace.remove(id);
       });
     }
   }

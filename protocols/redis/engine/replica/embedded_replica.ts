@@ -110,7 +110,7 @@ export class EmbeddedReplica extends EngineReplica {
     const reply = this.#reply;
     task.executed(reply.start === reply.end ? undefined : reply, this.#effects);
   }
-  readonly #owns = (key: Uint8Array): boolean => this.#range.owns(key);
+  readonly #owns = (key: Uint8Array, database: number): boolean => this.#range.owns(key, database);
   readonly #onExpired = (database: number, key: Uint8Array): void => {
     this.#effects.add(deletionOf({ database, key: decodeLatin1(key) }));
   };

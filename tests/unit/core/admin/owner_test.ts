@@ -4,7 +4,7 @@ import { Consistency } from "../../../../core/consistency.ts";
 import type { LogReport } from "../../../../core/node_view.ts";
 import { Failure, FailureKind } from "../../../../core/reply.ts";
 import { Access } from "../../../../core/request.ts";
-import { Partitioner } from "../../../../core/ring/replica_set.ts";
+import { Partitioner } from "../../../../core/ring/partitioner.ts";
 import { murmur } from "../../../../core/ring/hash/murmur.ts";
 import { ringView } from "../../../support/ring_view.ts";
 

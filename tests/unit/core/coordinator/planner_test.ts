@@ -9,7 +9,7 @@ import { type Replica, SendFlags } from "../../../../core/replica.ts";
 import { NO_VOTE } from "../../../../core/coordinator/quorum/replica_plan.ts";
 import { type Request, Scope } from "../../../../core/request.ts";
 import { hashByName } from "../../../../core/ring/hash/mod.ts";
-import { Partitioner } from "../../../../core/ring/replica_set.ts";
+import { Partitioner } from "../../../../core/ring/partitioner.ts";
 import { buildTopology } from "../../../../core/ring/topology.ts";
 import { RedisProtocol } from "../../../../protocols/redis/mod.ts";
 import { redisRequest } from "../../../support/redis_request.ts";

@@ -7,7 +7,7 @@ import { RequestOrder } from "../../../../core/coordinator/request_order.ts";
 import { ReplyQueue } from "../../../../core/reply_queue.ts";
 import { Span } from "../../../../core/request.ts";
 import { hashByName } from "../../../../core/ring/hash/mod.ts";
-import { Partitioner } from "../../../../core/ring/replica_set.ts";
+import { Partitioner } from "../../../../core/ring/partitioner.ts";
 import { buildTopology } from "../../../../core/ring/topology.ts";
 import { RedisProtocol } from "../../../../protocols/redis/mod.ts";
 import { CollectedOutput } from "../../../support/collected_output.ts";

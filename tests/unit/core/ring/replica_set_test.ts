@@ -1,7 +1,7 @@
 import { assertEquals, assertStrictEquals } from "@std/assert";
 import fc from "../../../support/properties.ts";
 import { hashByName } from "../../../../core/ring/hash/mod.ts";
-import { Partitioner } from "../../../../core/ring/replica_set.ts";
+import { Partitioner } from "../../../../core/ring/partitioner.ts";
 import { buildTopology, type NodeDescription, type Topology } from "../../../../core/ring/topology.ts";
 
 function node(datacenter: string, rack: string, ...tokens: number[]): NodeDescription {
@@ -67,7 +67,7 @@ Deno.test("Topology.replicaSetOf() agrees with the ring of every rack, and retur
 Deno.test("Partitioner.tokenOf() hashes the hash tag, or the whole key if there is none or it is empty", () => {
   const [tagged, untagged] = [new Partitioner(hashByName.murmur, "{}"), new Partitioner(hashByName.murmur)];
   const token = (key: string, partitioner = tagged) =>
-    partitioner.tokenOf(new TextEncoder().encode(key), 0, key.length);
+    partitioner.tokenOf(new TextEncoder().encode(key), 0, key.length, 0);
   assertEquals(token("a{tag}b"), token("tag"));
   assertEquals(token("{tag}{other}"), token("tag"));
   for (const key of ["a{}b", "a{b", "a}b{", "{}", "}{", ""]) assertEquals(token(key), token(key, untagged), key);
@@ -78,7 +78,7 @@ Deno.test("Partitioner.tokenOf() hashes only the prefix of keys that begin with 
   const partitioner = new Partitioner(hashByName.murmur, "{}", ["rq:", "ré"]);
   const token = (key: string, by = partitioner) => {
     const bytes = new TextEncoder().encode(`x${key}x`);
-    return by.tokenOf(bytes, 1, bytes.length - 1);
+    return by.tokenOf(bytes, 1, bytes.length - 1, 0);
   };
   for (const key of ["rq:job:1", "rq:", "rq:{tag}"]) assertEquals(token(key), token("rq:", plain), key);
   assertEquals(token("rést"), token("ré", plain));
@@ -92,11 +92,11 @@ Deno.test("Partitioner.tagOf() returns the part that is hashed", () => {
     new TextEncoder().encode(letters.join(""))
   );
   fc.assert(fc.property(keys, (key) => {
-    const hashed = partitioner.tagOf(key) ?? key;
-    assertEquals(hashByName.murmur(hashed, 0, hashed.length), partitioner.tokenOf(key, 0, key.length));
+    const hashed = partitioner.tagOf(key, 0) ?? key;
+    assertEquals(hashByName.murmur(hashed, 0, hashed.length), partitioner.tokenOf(key, 0, key.length, 0));
   }));
   const tagOf = (key: string, by = partitioner) => {
-    const tag = by.tagOf(new TextEncoder().encode(key));
+    const tag = by.tagOf(new TextEncoder().encode(key), 0);
     return tag && new TextDecoder().decode(tag);
   };
   assertEquals([tagOf("x{user}y"), tagOf("abc"), tagOf("a{}")], ["user", "ab", undefined]);

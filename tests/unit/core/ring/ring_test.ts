@@ -2,7 +2,7 @@ import { assertEquals, assertThrows } from "@std/assert";
 import fc from "../../../support/properties.ts";
 import { Ring } from "../../../../core/ring/ring.ts";
 import { hashByName, type HashName } from "../../../../core/ring/hash/mod.ts";
-import { Partitioner } from "../../../../core/ring/replica_set.ts";
+import { Partitioner } from "../../../../core/ring/partitioner.ts";
 import { buildTopology } from "../../../../core/ring/topology.ts";
 import vectors from "../../../fixtures/ring_vectors.json" with { type: "json" };
 
@@ -58,7 +58,7 @@ for (const ring of vectors.rings) {
     const partitioner = new Partitioner(hashByName[ring.hash as HashName], ring.hashTag ?? undefined);
     for (const [hex, expected, owner] of ring.keys as [string, number | null, number][]) {
       const key = Uint8Array.from(hex.match(/../g) ?? [], (pair) => parseInt(pair, 16));
-      const at = partitioner.tokenOf(key, 0, key.length);
+      const at = partitioner.tokenOf(key, 0, key.length, 0);
       if (expected === null) continue;
       assertEquals(at, expected, `token of ${hex}`);
       assertEquals(topology.localRacks[0]!.ring.owner(at), owner, `owner of ${hex}`);

@@ -1,0 +1,65 @@
+/** `dynomite keep-together`: gives keys one owner, undoes that, or lists the groups. The nodes do the work. */
+import { groupsBody } from "../../../core/admin_bodies.ts";
+import { describeGroup, type GroupName } from "../../../core/key_groups.ts";
+import { describeAdvice } from "../../../core/stats/group_advice.ts";
+import { sleep } from "../../../core/system/clock.ts";
+import { integer } from "../../value_types.ts";
+import { type AdminClient, AdminError } from "../shared/admin_client.ts";
+import type { Command } from "../shared/command.ts";
+import { FlagError } from "../shared/getopt.ts";
+import { printable } from "../shared/text_table.ts";
+
+const POLL_MS = 250;
+const states = {
+  together: "have one owner",
+  gathering: "are moving to one owner",
+  spreading: "are being spread again",
+};
+
+export const keepTogether: Command<{ operands: [string]; db: number; undo: true; list: true }> = {
+  operands: ["PREFIX"],
+  insteadOfOperands: ["db", "list"],
+  flags: [
+    {
+      long: "db",
+      argument: { shown: "N", type: integer(0, 1023) },
+      doc: "the keys of a database, instead of a prefix",
+    },
+    { long: "undo", doc: "spread the keys over the nodes again, or cancel their move" },
+    { long: "list", doc: "print which keys are kept together, and which would profit from it" },
+  ],
+  details:
+    "Clients can use the cluster meanwhile. The command waits until the keys have moved; they also do if it is " +
+    "interrupted.",
+  async run({ operands, db, undo, list }, client) {
+    if (list && (undo || db !== undefined)) throw new FlagError("--list: expected neither --db nor --undo");
+    await (list ? printGroups(client) : change(client, db ?? operands![0], !undo));
+    return 0;
+  },
+};
+
+async function printGroups(client: AdminClient): Promise<void> {
+  const { groups, advice } = await client.getObject("/keep_together", groupsBody);
+  if (groups.length === 0) console.log("no keys are kept together");
+  for (const { name, state } of groups) console.log(printable(`${describeGroup(name)} ${states[state]}`));
+  for (const one of advice) console.log(printable(describeAdvice(one)));
+}
+
+async function change(client: AdminClient, name: GroupName, isTogether: boolean): Promise<void> {
+  const keys = printable(describeGroup(name));
+  const read = async () => {
+    const { groups, obstacle } = await client.getObject("/keep_together", groupsBody);
+    return { state: groups.find((group) => group.name === name)?.state, obstacle };
+  };
+  if (!isTogether && (await read()).state === undefined) return console.log(`${keys} aren't kept together`);
+  const query = new URLSearchParams({ [typeof name === "number" ? "db" : "prefix"]: String(name) });
+  await client.getText(`/keep_together/${isTogether ? "add" : "remove"}?${query}`);
+  const [moving, done] = isTogether ? ["gathering", "together"] as const : ["spreading", undefined] as const;
+  for (let shown;; await sleep(POLL_MS)) {
+    const { state, obstacle } = await read();
+    if (state === done) return console.log(`${keys} ${isTogether ? states.together : "are spread over the nodes"}`);
+    if (state !== moving) throw new AdminError(`the move of ${keys} was cancelled`);
+    const line = obstacle === null ? `${keys} ${states[moving]}` : printable(obstacle);
+    if (line !== shown) console.log(shown = line);
+  }
+}

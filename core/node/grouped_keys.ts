@@ -1,0 +1,87 @@
+/** What a node does for `dynomite keep-together`, besides moving keys: it checks requests, and gives advice. */
+import type { Peers } from "../net/peers.ts";
+import type { Replication } from "../replication/replication.ts";
+import { allGroups, type GroupName, GROUPS_MAX, isTogether } from "../key_groups.ts";
+import type { Partitioner } from "../ring/partitioner.ts";
+import { type Advice, describeAdvice, GroupAdvice } from "../stats/group_advice.ts";
+import type { Clock } from "../system/clock.ts";
+import type { Logger } from "../system/logger.ts";
+import type { GroupStatus } from "../admin_bodies.ts";
+import type { RingChanges } from "./ring_changes.ts";
+
+interface GroupingNode {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly peers: Peers;
+  readonly logs: Replication;
+  readonly partitioner: Partitioner;
+  readonly ringChanges: Pick<RingChanges, "problem">;
+}
+
+const LOG_PERIOD_MS = 3_600_000;
+
+export class GroupedKeys {
+  /** Counts the requests of this node's clients. */
+  readonly own: GroupAdvice;
+  readonly #node: GroupingNode;
+  /** When the advice for these groups was logged. */
+  readonly #loggedAt = new Map<GroupName, number>();
+
+  constructor(node: GroupingNode) {
+    this.#node = node;
+    this.own = new GroupAdvice(node.clock.now());
+  }
+
+  /** The groups of the cluster, and those that this node was asked for. */
+  get statuses(): GroupStatus[] {
+    const { topology: { groups }, groupWishes } = this.#node.logs;
+    const states = new Map<GroupName, GroupStatus["state"]>();
+    for (const group of allGroups(groups)) {
+      const isMoving = group.name === groups!.moving?.name;
+      states.set(group.name, !isMoving ? "together" : isTogether(groups, group) ? "spreading" : "gathering");
+    }
+    for (const { group, isTogether } of groupWishes) states.set(group.name, isTogether ? "gathering" : "spreading");
+    return [...states].map(([name, state]) => ({ name, state }));
+  }
+  /** Asks the cluster to form or dissolve a group. Returns why that isn't possible, or undefined. */
+  change(name: GroupName, isTogether: boolean): string | undefined {
+    const { logs, partitioner } = this.#node;
+    const problem = isTogether ? this.#findProblem(name) : undefined;
+    if (problem === undefined) logs.wishGroup({ group: partitioner.groupOf(name), isTogether });
+    return problem;
+  }
+  #findProblem(name: GroupName): string | undefined {
+    const { logs, ringChanges: { problem } } = this.#node;
+    if (logs.topology.nodes.length === 1) return "the cluster is a single node, which has all keys";
+    if (problem !== undefined) return `keys can't move: ${problem}`;
+    if (logs.keyspace === "coming") {
+      return `the nodes first move all keys to their owners, but ${logs.keyspaceObstacle}`;
+    }
+    if (logs.keyspace === "private") return "this cluster can't run transactions over several nodes";
+    const others = this.statuses.filter((other) => other.name !== name);
+    return others.length < GROUPS_MAX ? undefined : `at most ${GROUPS_MAX} prefixes and databases can be kept together`;
+  }
+
+  /** For the requests at all nodes. */
+  get advice(): readonly Advice[] {
+    const reported = this.#node.peers.list().flatMap(({ up, report }) => up && report?.advice || []);
+    return [...Map.groupBy([...this.own.latest, ...reported], ({ name }) => name)]
+      .map(([name, parts]) => ({ name, rate: parts.reduce((sum, { rate }) => sum + rate, 0) }))
+      .filter(({ name }) => this.#isUseful(name));
+  }
+  #isUseful(name: GroupName): boolean {
+    const includes = (other: GroupName) =>
+      typeof name === "string" && typeof other === "string" ? name.startsWith(other) : name === other;
+    return !this.statuses.some((group) => includes(group.name)) && this.#findProblem(name) === undefined;
+  }
+  /** To be called a few times per second. */
+  update(now: number): void {
+    this.own.update(now);
+    for (const [name, at] of this.#loggedAt) if (now - at > LOG_PERIOD_MS) this.#loggedAt.delete(name);
+    for (const advice of this.own.latest) {
+      if (this.#loggedAt.has(advice.name) || !this.#isUseful(advice.name)) continue;
+      this.#loggedAt.set(advice.name, now);
+      this.#node.logger.notice("{advice}", { advice: describeAdvice(advice) });
+    }
+  }
+}

@@ -1,0 +1,89 @@
+/** Turns keys into tokens. */
+import { encode, equalBytes } from "../lib/bytes.ts";
+import type { KeyHash } from "./hash/mod.ts";
+import { allGroups, type GroupName, type KeyGroup, type KeyGroups, MOVING } from "../key_groups.ts";
+
+/** Gives the keys with a prefix, or those of a database, one token. */
+export interface PlacementRule {
+  readonly database: number | undefined;
+  /** Empty for a database. */
+  readonly prefix: Uint8Array;
+  readonly token: number;
+  /** Its keys have no common token meanwhile (key_groups.ts). */
+  readonly isMoving: boolean;
+}
+
+export class Partitioner {
+  /** The first one that fits a key applies. Another array takes its place when they change. */
+  rules: readonly PlacementRule[];
+  /** Keys with the same name can have different owners. */
+  hasDatabaseRule = false;
+  readonly #hash: KeyHash;
+  readonly #tagOpen: number;
+  readonly #tagClose: number;
+  readonly #configured: readonly PlacementRule[];
+
+  /**
+   * `hashTag` is two characters: of a key that contains both, only what is between them is hashed. Of a key that begins
+   * with one of `prefixes`, only that is hashed.
+   */
+  constructor(hash: KeyHash, readonly hashTag?: string, prefixes: readonly string[] = []) {
+    this.#hash = hash;
+    this.#tagOpen = hashTag?.charCodeAt(0) ?? -1;
+    this.#tagClose = hashTag?.charCodeAt(1) ?? -1;
+    this.rules = this.#configured = prefixes.map((prefix) => ruleOf(this.groupOf(prefix), false));
+  }
+
+  groupOf(name: GroupName): KeyGroup {
+    const bytes = encode(typeof name === "number" ? `${name} database` : name);
+    return { name, token: this.#hash(bytes, 0, bytes.length) };
+  }
+  /** To be called together with each change of the ring that has other groups. */
+  useGroups(groups: KeyGroups | undefined): void {
+    const rules = allGroups(groups).map((group) => ruleOf(group, group.name === groups!.moving?.name));
+    this.rules = [...rules, ...this.#configured];
+    this.hasDatabaseRule = rules.some(({ database }) => database !== undefined);
+  }
+
+  /** Returns the token of the key `bytes[start, end)`. A key whose hash tag is empty is hashed whole. */
+  tokenOf(bytes: Uint8Array, start: number, end: number, database: number): number {
+    if (this.rules.length === 0) return this.#hashOf(bytes, start, end);
+    let turn = 0;
+    for (const rule of this.rules) {
+      if (!fits(rule, bytes, start, end, database)) continue;
+      if (!rule.isMoving) return turn + rule.token;
+      turn = MOVING;
+    }
+    return turn + this.#hashOf(bytes, start, end);
+  }
+  #hashOf(bytes: Uint8Array, start: number, end: number): number {
+    if (this.#tagOpen >= 0) {
+      let open = start;
+      while (open < end && bytes[open] !== this.#tagOpen) open++;
+      let close = open + 1;
+      while (close < end && bytes[close] !== this.#tagClose) close++;
+      if (close < end && close > open + 1) return this.#hash(bytes, open + 1, close);
+    }
+    return this.#hash(bytes, start, end);
+  }
+
+  /** The part of a key that gives it the owner of other keys; empty if its database does, undefined if nothing does. */
+  tagOf(key: Uint8Array, database: number): Uint8Array | undefined {
+    const rule = this.rules.find((rule) => fits(rule, key, 0, key.length, database));
+    if (rule !== undefined) return rule.isMoving ? undefined : rule.prefix;
+    const open = this.#tagOpen < 0 ? -1 : key.indexOf(this.#tagOpen);
+    if (open < 0) return undefined;
+    const close = key.indexOf(this.#tagClose, open + 1);
+    return close > open + 1 ? key.subarray(open + 1, close) : undefined;
+  }
+}
+
+function ruleOf({ name, token }: KeyGroup, isMoving: boolean): PlacementRule {
+  const [database, prefix] = typeof name === "number" ? [name, ""] : [undefined, name];
+  return { database, prefix: encode(prefix), token, isMoving };
+}
+function fits(rule: PlacementRule, bytes: Uint8Array, start: number, end: number, database: number): boolean {
+  if (rule.database !== undefined) return rule.database === database;
+  const { length } = rule.prefix;
+  return end - start >= length && equalBytes(bytes, start, start + length, rule.prefix);
+}
