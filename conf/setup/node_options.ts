@@ -3,7 +3,7 @@ import { aclFile } from "../acl_file.ts";
 import { describeConf } from "../describe.ts";
 import { hashTagOf } from "../own_node.ts";
 import type { Conf } from "../schema.ts";
-import { machinesOf } from "../worker_conf.ts";
+import { areWorkersAlone, machinesOf } from "../worker_conf.ts";
 import { databasesOf, DATASTORE_REPLY_BYTES_MAX } from "./datastore.ts";
 import type { NodeOptions } from "../../core/node/options.ts";
 import type { FileSettings } from "../../core/node/shared_settings.ts";
@@ -84,6 +84,7 @@ export function nodeOptions(
     deferredWrites: { count: conf.maxHeldWrites, bytes: conf.maxHeldBytes },
     configuration: describeConf(machine),
     workerLayout: describeWorkers(machinesOf(machine)),
+    hasLoneWorkers: areWorkersAlone(machine) && machine.dataStore === "redis",
   };
 }
 

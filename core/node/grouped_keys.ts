@@ -53,7 +53,7 @@ export class GroupedKeys {
   #findProblem(name: GroupName): string | undefined {
     const { logs, ringChanges: { problem } } = this.#node;
     if (logs.topology.nodes.length === 1) return "the cluster is a single node, which has all keys";
-    if (problem !== undefined) return `keys can't move: ${problem}`;
+    if (!logs.canHandOver) return `keys can't move: ${problem}`;
     if (logs.keyspace === "coming") {
       return `the nodes first move all keys to their owners, but ${logs.keyspaceObstacle}`;
     }

@@ -414,7 +414,7 @@ export class Node implements NodeView {
    */
   setState(state: NodeState): string | undefined {
     if (state === "JOINING" || state === "DOWN") return `the state ${state} can't be set by an operator`;
-    const canHandOver = this.logs.canHandOver && this.latestTopology.nodes.length > 1;
+    const canHandOver = this.logs.canHandOver && this.latestTopology.nodes.length > 1 && !this.options.hasLoneWorkers;
     if (state === "LEAVING" && this.parts.gossip === undefined && !canHandOver) {
       return "the state LEAVING needs gossip, or other nodes, all with replication: ordered; enable_gossip is false";
     }

@@ -76,6 +76,8 @@ export interface NodeOptions extends FixedOptions {
   };
   /** The machines with several workers (`describeWorkers`), on which all nodes have to agree. */
   readonly workerLayout?: string | undefined;
+  /** The workers of this machine are the whole cluster, and need transactions over their keys. */
+  readonly hasLoneWorkers?: boolean;
   /** Undefined for a node that is configured to have no peers: it uses only a map that it has stored itself. */
   readonly membership?: {
     /** Where other nodes reach this one: `host:port`. */

@@ -73,7 +73,10 @@ export function createReplication(options: NodeOptions, parts: NodeParts, owner:
   const requestBytesMax = Math.min(REQUEST_BYTES_MAX, backpressure.requests.limitBytes / 2);
   const offersLog = options.logs?.areOffered ?? false;
   const hasGossip = parts.gossip !== undefined;
-  const ring = { canChange: options.workerLayout === undefined || hasGossip, hasGossip };
+  const ring = {
+    canChange: options.workerLayout === undefined || hasGossip || options.hasLoneWorkers === true,
+    hasGossip,
+  };
   return new Replication({ offersLog, ...ring, copyRate: options.logs?.copyRate, timings, sizes, requestBytesMax }, {
     ...parts,
     logger,

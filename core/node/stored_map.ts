@@ -1,6 +1,7 @@
 /** Connects the cluster map (replication/membership/) to the parts of a node that depend on it. */
 import type { DataStore } from "../datastore.ts";
 import { describeHashing } from "../node_report.ts";
+import { locationOf } from "../replication/cluster/locations.ts";
 import { placeOf } from "../replication/membership/cluster_map.ts";
 import { MapKeeper } from "../replication/membership/map_keeper.ts";
 import type { Topology } from "../ring/topology.ts";
@@ -41,7 +42,8 @@ export class StoredMap {
     const { options, parts, options: { topology: { local }, membership } } = node;
     const address = membership?.address ?? addressOf(local);
     this.#use = membership !== undefined ? "yes" : options.dynListen === undefined ? "no" : "unknown";
-    const own = { ...placeOf(local), address, hashing: describeHashing(options) };
+    const alone = options.hasLoneWorkers && { loneWorkers: options.topology.nodes.map(locationOf).sort().join(" ") };
+    const own = { ...placeOf(local), address, hashing: describeHashing(options), ...alone };
     const isOrdered = options.logs?.areOffered ?? false;
     this.keeper = new MapKeeper({ own, adopted: membership?.adopted ?? [], isOrdered }, {
       ...parts,

@@ -21,7 +21,7 @@ export interface RangeHold {
 export interface ReplicationOptions {
   /** `replication: ordered`. */
   readonly offersLog: boolean;
-  /** Nodes can join and leave. In a cluster with workers, that needs gossip. */
+  /** Keys can move between nodes. With workers on several machines, that needs gossip. */
   readonly canChange: boolean;
   readonly hasGossip: boolean;
   /** Limit for copies of keys to all peers, bytes per second. */

@@ -27,7 +27,7 @@ export interface FrameworkOptions<Programs> {
   readonly needs?: readonly string[];
   /** False if the framework leaves timers or sockets behind after it is closed. */
   readonly sanitize?: boolean;
-  /** For the rack and the workers. Default: `hash_tag: "{}"`. */
+  /** For the rack of two nodes. Default: `hash_tag: "{}"`. */
   readonly rack?: Partial<Pick<Conf, "hashTag" | "hashTagPrefixes">>;
   /** Keeps the framework busy until the key `upgraded` exists. Meanwhile the servers of three racks are replaced. */
   readonly duringUpgrade?: (ports: Ports, programs: Programs) => Promise<void>;
@@ -80,13 +80,9 @@ export function testFramework<Programs extends AsyncDisposable>(
     await run(test, [cluster.ports[0]!, cluster.ports[3]!]);
   }, options);
   if (Deno.build.os === "linux") {
-    testWith(needs, `${name} on two workers`, async (test) => {
+    testWith(needs, `${name} on two workers, without hash tags`, async (test) => {
       await using machine = new Machine();
-      await machine.start({
-        workers: 2,
-        ...rack.hashTag && { hash_tag: JSON.stringify(rack.hashTag) },
-        ...rack.hashTagPrefixes && { hash_tag_prefixes: JSON.stringify(rack.hashTagPrefixes) },
-      });
+      await machine.start({ workers: 2 });
       await run(test, [machine.port, machine.port]);
     }, options);
   }

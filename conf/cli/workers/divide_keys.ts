@@ -1,6 +1,8 @@
 /** Copies the keys of data files to those of other workers. */
 import { hashTagOf } from "../../own_node.ts";
 import type { Conf } from "../../schema.ts";
+import { LOCKS_DATABASE } from "../../../core/effects/locks.ts";
+import { findDependence, readMap } from "../../../core/replication/membership/cluster_map.ts";
 import { hashByName } from "../../../core/ring/hash/mod.ts";
 import { Partitioner } from "../../../core/ring/partitioner.ts";
 import { Ring } from "../../../core/ring/ring.ts";
@@ -51,6 +53,7 @@ export function divideKeys(
     for (const path of sources) {
       const source = open(path, 2);
       try {
+        checkAtRest(source);
         for (const { engine } of files) copyRest(source, engine);
         for (const dataset of source.datasets) {
           let cursor = 0;
@@ -80,6 +83,17 @@ export function divideKeys(
   const seconds = ((clock.now() - startedAt) / 1000).toFixed(1);
   const fields = { count, before: sources.length, workers: targets.length, seconds };
   logger.notice("redistributed {count} keys, from {before} to {workers} workers, in {seconds} s", fields);
+}
+
+/** Throws if the keys need the cluster map, which the new files won't have. */
+function checkAtRest(source: Engine): void {
+  const map = readMap(source.file!.logs.map);
+  if (map?.agreement === undefined) return;
+  const { mode: { groups, next }, hasStrays } = map.agreement;
+  // Logs alone are no reason to refuse: only a record says that a transaction is half done.
+  const isBusy = groups || next || hasStrays || source.dataset(LOCKS_DATABASE).keyspace.size() > 0;
+  const dependence = isBusy && findDependence(map);
+  if (dependence) throw new Error(dependence);
 }
 
 /** Opens a data file outside of a node. */

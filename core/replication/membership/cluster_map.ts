@@ -19,6 +19,8 @@ export interface OwnNode extends Place {
   readonly address: string;
   /** How it maps keys to tokens (`describeHashing`). */
   readonly hashing: string;
+  /** The places of the workers of its machine, if these are the whole cluster. */
+  readonly loneWorkers?: string | undefined;
 }
 
 /** What the members have agreed on, and this node's part in the next decision (ring_change.ts). */
@@ -77,7 +79,7 @@ const agreement = object({
 const schema: GenericSchema<ClusterMap> = object({
   format: picklist([1, 2]),
   cluster: optional(string()),
-  node: object({ ...place, id: string(), address: string(), hashing: string() }),
+  node: object({ ...place, id: string(), address: string(), hashing: string(), loneWorkers: optional(string()) }),
   members: array(object({ ...place, name: string(), host: string(), port: number(), worker: optional(number()) })),
   agreement: optional(agreement),
   settings: array(settingSchema),
@@ -134,6 +136,18 @@ export function withMembers(map: ClusterMap, ring: readonly NodeDescription[]): 
 }
 export function placeOf({ datacenter, rack, tokens }: Place): Place {
   return { datacenter, rack, tokens };
+}
+
+/** The workers of one machine are a cluster only as long as they stay as they are. With other options they found a new one. */
+export function isObsolete({ node }: ClusterMap, own: OwnNode): boolean {
+  return node.loneWorkers !== undefined && (node.loneWorkers !== own.loneWorkers || node.hashing !== own.hashing);
+}
+/** Why the keys of an obsolete map can't be used without it; undefined if they can. */
+export function findDependence({ agreement }: ClusterMap): string | undefined {
+  const before = "Start the machine with its former workers and options";
+  if (agreement?.mode.groups) return `keys are kept together. ${before}, and use dynomite keep-together --undo`;
+  if (agreement?.mode.phase !== Phase.Running && !agreement?.hasStrays) return undefined;
+  return `transactions over several workers may be unfinished. ${before}, and stop it after ten seconds without clients`;
 }
 
 /** Why `own` must not serve the keys that were stored with this map; undefined if it may. */

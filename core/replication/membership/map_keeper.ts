@@ -24,8 +24,10 @@ import {
   type Agreement,
   type ClusterMap,
   emptyMap,
+  findDependence,
   findMisfit,
   isMember,
+  isObsolete,
   isOutvoted,
   type OwnNode,
   readMap,
@@ -157,6 +159,12 @@ export class MapKeeper {
     if (stored === undefined || !isOrdered || !isMember(stored)) return this.#begin(this.#newMap(), undefined, bytes);
     const misfit = findMisfit(stored, own);
     const isAdopted = adopted.includes(stored.node.id);
+    if (isObsolete(stored, own) && !isAdopted) {
+      const dependence = findDependence(stored);
+      if (dependence !== undefined) return this.#refuse(dependence);
+      if (await datastore!.mapStore!.erase()) this.#begin(this.#newMap(), undefined, NO_BYTES);
+      return;
+    }
     if (misfit === undefined && !isAdopted) {
       const { node: { id, address }, cluster, members } = stored;
       const hasMoved = address !== own.address && cluster !== undefined && members.length > 1;
