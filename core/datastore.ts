@@ -107,6 +107,8 @@ export interface DataStore extends Replica {
    * (`Command.publishesTo`).
    */
   onMessage?: ((message: Request) => void) | undefined;
+  /** Set by the node: the reply to a script that publishes this message. Only the embedded engine calls it. */
+  countReceivers?: ((message: Request) => number) | undefined;
   /** Gets each command of a script, borrowed. Only the embedded engine calls it. */
   onScriptCommand?: ((request: Request) => void) | undefined;
 }

@@ -20,6 +20,8 @@ export interface Program {
   readonly keys: readonly KeyName[];
   /** They run when their range has locked its keys. */
   readonly reads: ByRange<ClientCommand>;
+  /** Settles when other nodes have answered what it has asked them. */
+  readonly asked?: Promise<unknown>;
   /** To be called once, with the replies to `reads`. Returns a program if it needs further keys or reads first. */
   decide(replies: ByRange<Uint8Array>): Decision | Program | Failure;
 }
@@ -39,6 +41,15 @@ export interface SpanContext {
   readonly databases: number;
   readonly clock: Clock;
   readonly random: Random;
+  /** How many times the clients of all nodes would get this message now. */
+  countReceivers(message: Request): Promise<number>;
+}
+
+/** A request that other nodes answer without their datastores. */
+export interface PeerQuestion {
+  readonly request: Request;
+  /** Gets each answer, borrowed. */
+  take(answer: Reply): void;
 }
 
 /** What gives keys a common owner: see `Partitioner`. */
@@ -63,6 +74,9 @@ export interface SpanningCodec {
   readonly locks: LockCodec;
   /** For a client's request with `Command.scripts`: the form in which it doesn't matter which owner has seen a script. */
   forAnyOwner(request: Request, session: Session, context: ScriptContext): Request;
+  /** For a client's request with `Command.scripts`: asks for the scripts that it names, and that this node doesn't know. */
+  askForScripts(request: Request): readonly PeerQuestion[];
+  askForReceivers(message: Request, add: (count: number) => void): PeerQuestion;
   /** Takes note of an error for a client, and returns it as if `forAnyOwner` hadn't changed the request. */
   explainError(error: Reply): Reply;
   /** True if a command or a transaction may use keys of any owner, besides those that it names. */

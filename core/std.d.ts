@@ -105,7 +105,7 @@ declare module "luaparse" {
   export interface Node extends
     Readonly<Record<"type" | "name" | "operator" | "indexer", string>>,
     Readonly<
-      Record<"base" | "index" | "identifier" | "left" | "right" | "argument" | "variable", Node>
+      Record<"base" | "index" | "identifier" | "left" | "right" | "argument" | "variable" | "expression", Node>
     >,
     Readonly<
       Record<"arguments" | "variables" | "init" | "parameters" | "body" | "iterators" | "fields", readonly Node[]>

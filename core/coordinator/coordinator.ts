@@ -45,6 +45,7 @@ import { LocalReader } from "./local_reader.ts";
 import { commandOf } from "../replication/requests/batched_request.ts";
 import { LogReply } from "../replication/requests/pending_request.ts";
 import { countParts, MergedReply, type MergedReplyParts } from "./merged_reply.ts";
+import { PeerQuestions } from "./peer_questions.ts";
 import { Action, Plan, type Planner } from "./planner.ts";
 import { QuestionReply, type SendPart } from "./question.ts";
 import { ReadRetries, type RetryTimes } from "./read_retries.ts";
@@ -97,6 +98,7 @@ export class Coordinator implements RequestSink {
   readonly #order: RequestOrder;
   readonly #blockedParts: BlockedClientParts;
   readonly #scriptContext: ScriptContext | undefined;
+  readonly #questions: PeerQuestions | undefined;
   readonly #plan = new Plan();
   /** The plan of a part of a split request, while `#plan` is that of the whole. */
   readonly #partPlan = new Plan();
@@ -123,6 +125,7 @@ export class Coordinator implements RequestSink {
     this.#order = new RequestOrder(protocol, planner);
     const { clock, logger } = parts.node;
     this.#blockedParts = { codec: protocol.blocking!, clock, findPrimary: this.#findPrimary };
+    this.#questions = protocol.spanning && new PeerQuestions(protocol.spanning, clock);
     this.#scriptContext = parts.logs && {
       clock,
       logger,
@@ -138,6 +141,7 @@ export class Coordinator implements RequestSink {
       stats,
       databases: parts.node.options.databases,
       cluster: () => this.cluster,
+      countReceivers: (message) => this.#questions!.countReceivers(message, parts.node.pubsub, this.cluster),
       publish: (message) => {
         parts.node.pubsub.publish(message);
         this.#relay(message, noSink, 0);
@@ -156,6 +160,9 @@ export class Coordinator implements RequestSink {
 
   mustWait(request: Request, client: Client): boolean {
     return this.#order.mustWait(request, client, this.cluster);
+  }
+  awaitsScripts(request: Request, client: Client): boolean {
+    return this.#questions?.awaitsScripts(request, client, this.cluster) === true;
   }
 
   submit(received: Request, client: Client): void {

@@ -47,6 +47,14 @@ export function deliverMessage(message: Request, node: MessageNode): void {
   }
 }
 
+/** A script in the datastore can't wait for other nodes, so each one with subscribers counts once. */
+export function estimateReceivers(message: Request, { pubsub, coordinator: { cluster } }: MessageNode): number {
+  // Each replica runs the script, and all need the same reply.
+  if (cluster.logs.length === 0 && !cluster.hasPrimaries) return 0;
+  return pubsub.countReceivers(message.command.publishesTo!, message.arg(1)) +
+    cluster.replicas.filter((replica) => replica.concerns?.(message)).length;
+}
+
 const NO_REPLY = new Reply();
 
 /** Sends a request to all other nodes. Later replies of the client wait until they have answered. */

@@ -345,6 +345,9 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
       const hasOwnLink = this.watchedKeys !== undefined || request.command.byPrimary === "watch" ||
         (!isPeer && request.command.interrupts === true);
       if (replies.count > 0 && (hasOwnLink || (!isPeer && sink.mustWait(request, this)))) this.#waitsForReplies = true;
+      else if (request.command.scripts !== undefined && !isPeer && sink.awaitsScripts?.(request, this)) {
+        this.#waitsForReplies = true;
+      }
       const isEarly = isNew && replies.count >= NEW_PENDING_MAX && request.command.access !== Access.Write;
       if (
         isEarly || this.#waitsForReplies ||

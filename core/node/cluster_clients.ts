@@ -127,6 +127,9 @@ export class ClusterClients implements ClusterClientsView, RequestSink {
   mustWait(request: Request, client: Client): boolean {
     return this.#node.coordinator.mustWait(request, client);
   }
+  awaitsScripts(request: Request, client: Client): boolean {
+    return this.#node.coordinator.awaitsScripts?.(request, client) === true;
+  }
 
   submit(request: Request, client: Client): void {
     const { command } = request;

@@ -17,7 +17,7 @@ import { createClusterView } from "../coordinator/cluster_view.ts";
 import { ClientAddresses } from "./client_addresses.ts";
 import { ClusterClients } from "./cluster_clients.ts";
 import { Coordinator } from "../coordinator/coordinator.ts";
-import { deliverMessage } from "../coordinator/datastore_messages.ts";
+import { deliverMessage, estimateReceivers } from "../coordinator/datastore_messages.ts";
 import { Planner } from "../coordinator/planner.ts";
 import { RequestTracing } from "../coordinator/request_tracing.ts";
 import type { DataStore } from "../datastore.ts";
@@ -251,6 +251,7 @@ export class Node implements NodeView {
     this.gate.onPause = (isPaused) => dataStore.pauseExpiry?.(isPaused);
     dataStore.onScriptCommand = (request) => this.gate.monitor(request);
     dataStore.onMessage = (message) => deliverMessage(message, this);
+    dataStore.countReceivers = (message) => estimateReceivers(message, this);
     if (dataStore.snapshots !== undefined) dataStore.snapshots.owns = (key, database) => ownsKey(key, this, database);
   }
 

@@ -132,6 +132,14 @@ export class PubSub {
     return receivers;
   }
 
+  /** What `publish` would return. */
+  countReceivers(kind: ChannelKind, name: Uint8Array): number {
+    let count = this.tableOf(kind).find(name, 0, name.length)?.subscribers.size ?? 0;
+    if (kind === ChannelKind.Shard) return count;
+    for (const { glob, subscribers } of this.patterns.all) if (glob.matches(name)) count += subscribers.size;
+    return count;
+  }
+
   #deliver(request: Request, { subscribers }: Channel, pattern: Uint8Array | undefined): number {
     const frames = this.#frames;
     let receivers = 0;

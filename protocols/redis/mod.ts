@@ -58,6 +58,7 @@ import { RedisRequestParser } from "./wire/request_parser.ts";
 import { scanCodec } from "./scan.ts";
 import { handshake, serverCodec } from "./server_codec.ts";
 import { RedisSession } from "./session.ts";
+import { answerQuestion } from "./spanning/questions.ts";
 import { datastoreChanges, trackingCodec } from "./tracking.ts";
 import { type QueuedTransaction, TransactionPool } from "./transaction.ts";
 import { countCommands, FIRST_COMMAND, readCommand, writeDiscarded, writeTransaction } from "./transaction_codec.ts";
@@ -194,6 +195,7 @@ export class RedisProtocol implements Protocol {
     return this.effects.scriptOf(request)?.publishes !== false;
   }
   answer(request: Request, client: ClientView, node: NodeView, out: ByteWriter) {
+    if (request.command === this.table.ask) return answerQuestion(request, this.effects.scripts, node.pubsub, out);
     return answer(request, client, node, this.table, out);
   }
   applySettings(settings: readonly string[], node: NodeView, datastore: Pick<Replica, "send">): void {

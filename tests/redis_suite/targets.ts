@@ -86,10 +86,10 @@ export const targets: Readonly<Record<string, Target>> = {
       const cluster = await ProcessCluster.start([
         { rack: "r1", tokens: [0], redisPort: a.port },
         { rack: "r1", tokens: [2 ** 31], redisPort: b.port },
-      ], [...lines, 'hash_tag: "{}"']);
+      ], lines);
       return clusterServer(cluster, [a, b]);
     },
-    options: [...tags, "--cluster-mode"],
+    options: tags,
   },
   direct: {
     name: "direct",

@@ -56,9 +56,28 @@ Deno.test("SCRIPT EXISTS denies a script that only the servers have, because it 
   await using cluster = await SimCluster.start(racks(1, 2), { hasRedis: true });
   await cluster.call(0, "SCRIPT", "LOAD", SCRIPT);
   assertEquals(await cluster.call(1, "SCRIPT", "EXISTS", HASH), "[1]");
-  await cluster.crash(1);
-  await cluster.restart(1);
+  for (const [nodes, exists] of [[[1], "[1]"], [[0, 1], "[0]"]] as const) {
+    await Promise.all(nodes.map((node) => cluster.crash(node)));
+    await Promise.all(nodes.map((node) => cluster.restart(node)));
+    await cluster.ready();
+    assertEquals(await cluster.call(1, "SCRIPT", "EXISTS", HASH), exists);
+  }
+});
+
+Deno.test("a script that one node has seen is known to all, in the order of a pipeline", async () => {
+  await using cluster = await SimCluster.start(racks(3, 2), { delayMs: 1 });
   await cluster.ready();
-  assertEquals(await cluster.call(0, "SCRIPT", "EXISTS", HASH), "[1]");
-  assertEquals(await cluster.call(1, "SCRIPT", "EXISTS", HASH), "[0]");
+  const { a, b } = keysOf(cluster);
+  await cluster.call(0, "EVAL", SCRIPT, 1, a);
+  const call = ["EVALSHA", HASH, 1, b];
+  const replies = await (await cluster.connect(3)).pipeline([
+    ["SET", b, 5],
+    call,
+    ["GET", b],
+    ["SCRIPT", "FLUSH"],
+    call,
+  ]);
+  assertMatch(replies.map(show).join(), /^OK,6,6,OK,-NOSCRIPT/);
+  await cluster.call(0, "EVAL", SCRIPT, 1, a);
+  assertEquals(await exec(await cluster.connect(4), ["EVALSHA", HASH, 1, b], ["PING"]), "[7 PONG]");
 });

@@ -152,3 +152,31 @@ for (const [count, hasRedis] of [[1, false], [3, false], [1, true]] as const) {
     assertEquals(cluster.nodes[0]!.running.node.logs.keyspace, "whole");
   });
 }
+
+for (
+  const [count, perRack, expected] of [[1, 1, "[4 2 0]"], [3, 1, "[2 1 0]"], [1, 2, "[4 2 0]"], [
+    3,
+    2,
+    "[4 2 0]",
+  ]] as const
+) {
+  Deno.test(`PUBLISH in a script counts its receivers, in ${count} racks of ${perRack}`, async () => {
+    await using cluster = await SimCluster.start(racks(count, perRack), { delayMs: 1 });
+    await cluster.ready();
+    const last = cluster.nodes.length - 1;
+    const subscriptions = [[0, "SUBSCRIBE", "news"], [last, "PSUBSCRIBE", "n*"], [last, "SSUBSCRIBE", "news"]] as const;
+    const clients = [];
+    // In racks of one node, the subscribers of another node count as one.
+    for (
+      const [node, ...command] of count === 3 && perRack === 1 ? subscriptions : [...subscriptions, ...subscriptions]
+    ) {
+      clients.push(await cluster.connect(node));
+      await clients.at(-1)!.call(...command);
+    }
+    const script =
+      "local c = 'ne' .. 'ws' return {redis.call('PUBLISH', c, 1), redis.call('SPUBLISH', c, 2), redis.call('PUBLISH', 'x', 3)}";
+    assertEquals(await cluster.call(0, "EVAL", script, 1, "key"), expected);
+    await cluster.clock.run(100);
+    assertEquals(clients.map(({ arrived }) => arrived.length), clients.map(() => 1));
+  });
+}

@@ -114,7 +114,8 @@ export class Attempt {
     return replies;
   }
   /** These keys are out of order. If one is locked, the next attempt waits for them together with the first ones. */
-  async #lockFurther({ keys, reads }: Program): Promise<ByRange<Uint8Array>> {
+  async #lockFurther({ keys, reads, asked }: Program): Promise<ByRange<Uint8Array>> {
+    await asked;
     await this.#lock();
     this.#met = [...new Map(this.#met.concat(keys).map((name) => [`${name.database} ${name.key}`, name])).values()];
     if (this.#met.length > KEYS_MAX) throw new Ended(tooMany);

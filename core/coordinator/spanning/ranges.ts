@@ -15,7 +15,7 @@ import type { ClusterView } from "../cluster_view.ts";
 import type { LogParts, LogRouter } from "../log_router.ts";
 import { differentOwners } from "../planner.ts";
 
-export interface SpanParts extends LogParts {
+export interface SpanParts extends LogParts, Pick<SpanContext, "countReceivers"> {
   readonly random: Random;
   readonly partitioner: Partitioner;
   readonly stats: Stats;
@@ -58,6 +58,9 @@ export class Ranges implements SpanContext {
   }
   get hasOneKeyspace(): boolean {
     return this.#cluster.keyspace === "whole";
+  }
+  countReceivers(message: Request): Promise<number> {
+    return this.#parts.countReceivers(message);
   }
   has(range: number): boolean {
     return this.#cluster.logs.includes(range);

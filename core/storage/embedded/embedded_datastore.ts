@@ -56,6 +56,8 @@ export interface Executor {
   refuse(request: Request, watch?: Watch): boolean;
   /** Set by the data store: called with each message that a script publishes, as a borrowed request. */
   onMessage?: ((message: Request) => void) | undefined;
+  /** Set by the data store: the reply that the script gets. */
+  countReceivers?: ((message: Request) => number) | undefined;
   /** Set by the data store: called with each command of a script, borrowed. */
   onScriptCommand?: ((request: Request) => void) | undefined;
   /** Gets the commands inside transactions and scripts. */
@@ -115,6 +117,7 @@ export class EmbeddedDataStore implements DataStore {
   readonly hop = new HopStats();
   readonly logDatastore: EmbeddedReplicas | undefined;
   onMessage: ((message: Request) => void) | undefined;
+  countReceivers: ((message: Request) => number) | undefined;
   onScriptCommand: ((request: Request) => void) | undefined;
   onChanges: ((changes: Request) => void) | undefined;
   /** Messages of scripts and keyspace notifications, which are delivered after the replies of the tick. */
@@ -157,6 +160,7 @@ export class EmbeddedDataStore implements DataStore {
     });
     parts.executor.onScriptCommand = (request) => this.onScriptCommand?.(request);
     parts.executor.onMessage = (message) => void this.#messages.push(message.copy());
+    parts.executor.countReceivers = (message) => this.countReceivers?.(message) ?? 0;
     this.#changes = new ChangedKeys(parts.protocol.pubsub?.datastoreChanges, (changes) => this.onChanges?.(changes));
     this.#largeReads = new LargeReads(parts.backpressure, ({ request, sink, target, flags }) => {
       parts.tick.begin();

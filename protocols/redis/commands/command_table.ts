@@ -58,6 +58,8 @@ export class CommandTable {
   readonly digest: RedisCommand;
   /** Reports which keys have changed (ChangeKind). Only other nodes and the datastore can send it. */
   readonly changes: RedisCommand;
+  /** See spanning/questions.ts. Only other nodes can send it. */
+  readonly ask: RedisCommand;
   /** Questions of this node to the datastores. */
   readonly info: RedisCommand;
   readonly infoKeyspace: RedisCommand;
@@ -110,6 +112,7 @@ export class CommandTable {
     });
     this.digest = placeholder("dynomite.digest", { asksDatastores: true });
     this.changes = placeholder("dynomite.changes", { routing: Routing.Subscribers });
+    this.ask = placeholder("dynomite.ask", { routing: Routing.Subscribers });
     top.set("post", this.http);
     top.set("host:", this.http);
     for (const [name, metadata] of Object.entries({ ...commandMetadata, ...addedMetadata("") })) {
@@ -254,6 +257,7 @@ export class CommandTable {
     const { command } = request;
     if (command === this.unknown) {
       if (request.isWord(0, this.changes.name)) request.command = this.changes;
+      if (request.argCount === 3 && request.isWord(0, this.ask.name)) request.command = this.ask;
       const isDigest = request.argCount > 2 && request.isWord(0, this.digest.name);
       if (isDigest) request.command = this.digest;
       return;

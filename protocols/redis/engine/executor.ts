@@ -77,6 +77,7 @@ export interface ScriptHooks {
 export class RedisExecutor implements Executor {
   /** Called with each message that a script publishes, and with keyspace notifications, as a borrowed request. */
   onMessage: ((message: Request) => void) | undefined;
+  countReceivers: ((message: Request) => number) | undefined;
   /** Called with each command of a script, borrowed. */
   onScriptCommand: ((request: Request) => void) | undefined;
   scriptHooks: ScriptHooks | undefined;
@@ -287,7 +288,7 @@ export class RedisExecutor implements Executor {
     // Of a script, or logged by a replica that has run one.
     if (request.command.publishesTo !== undefined) {
       this.onMessage?.(request);
-      return call.out.integer(0);
+      return call.out.integer(this.countReceivers?.(request) ?? 0);
     }
     const { out } = call.out;
     const start = out.length;

@@ -6,7 +6,7 @@ import type { KeyName } from "../../../core/effects/effect.ts";
 import { ANY_KEY } from "../../../core/effects/replica_datastore.ts";
 import { decodeLatin1, encodeLatin1 } from "../../../core/lib/bytes.ts";
 import { type Reply, ReplyKind } from "../../../core/reply.ts";
-import { Access } from "../../../core/request.ts";
+import { Access, type Request } from "../../../core/request.ts";
 import type { SpanContext } from "../../../core/spanning.ts";
 import { encodeCommands } from "../wire/build_request.ts";
 import { integerOf, ReplyCursor } from "../wire/reply_cursor.ts";
@@ -54,15 +54,18 @@ export class ReadError extends Error {
 }
 
 export class FetchedKeys {
-  readonly #context: Pick<SpanContext, "rangeOf" | "ranges">;
+  readonly #context: Pick<SpanContext, "rangeOf" | "ranges" | "countReceivers">;
   readonly #keys = new Map<string, FetchedKey>();
   readonly #replies = new Map<string, Reply>();
   readonly #lists = new Map<string, readonly string[]>();
+  /** By command and channel. */
+  readonly #receivers = new Map<string, number>();
+  readonly #uncounted = new Map<string, Request>();
   /** What is missing: keys, and other reads. Each of those adds its commands, and returns what takes their replies. */
   readonly #probed = new Map<string, KeyName>();
   readonly #asked = new Map<string, { readonly name: KeyName; add(reads: Batch): () => void }>();
 
-  constructor(context: Pick<SpanContext, "rangeOf" | "ranges">) {
+  constructor(context: Pick<SpanContext, "rangeOf" | "ranges" | "countReceivers">) {
     this.#context = context;
   }
 
@@ -70,7 +73,7 @@ export class FetchedKeys {
     return this.#keys.values();
   }
   get missingCount(): number {
-    return this.#probed.size + this.#asked.size;
+    return this.#probed.size + this.#asked.size + this.#uncounted.size;
   }
 
   // ---- Each of these returns undefined for what is missing, and asks for it.
@@ -102,6 +105,12 @@ export class FetchedKeys {
     if (!this.#replies.has(id)) this.#asked.set(id, { name, add });
     return this.#replies.get(id);
   }
+  /** The reply to a PUBLISH or SPUBLISH, which is borrowed. */
+  receiversOf(message: Request): number | undefined {
+    const id = `${message.command.name} ${decodeLatin1(message.arg(1))}`;
+    if (!this.#receivers.has(id)) this.#uncounted.set(id, message.copy());
+    return this.#receivers.get(id);
+  }
   /** The keys that match a pattern. This locks all keys. */
   list(database: number, pattern: Uint8Array): readonly string[] | undefined {
     const { ranges, rangeOf } = this.#context;
@@ -122,6 +131,13 @@ export class FetchedKeys {
     return this.#lists.get(id);
   }
 
+  /** Counts the receivers that are missing. */
+  async countReceivers(): Promise<void> {
+    await Promise.all([...this.#uncounted].map(async ([id, message]) => {
+      this.#receivers.set(id, await this.#context.countReceivers(message));
+      this.#uncounted.delete(id);
+    }));
+  }
   /** Adds the reads for all that is missing. `take` is to be called when they have their replies; it throws `ReadError`. */
   request(reads: Batch): { readonly keys: readonly KeyName[]; take(): void } {
     const [probed, asked] = [[...this.#probed.values()], [...this.#asked.values()]];

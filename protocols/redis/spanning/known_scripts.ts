@@ -7,13 +7,14 @@
  *     it may use any key: it *roams*     at this node, on copies of the keys that it meets (scratch.ts)
  *
  * Redis knows a script after one EVAL, but here that has reached only one owner. So the node loads a script everywhere
- * when clients call it by its hash, and sends its text until that is done.
+ * when clients call it by its hash, and sends its text until that is done. For a hash that it doesn't know, it first asks
+ * the other nodes of its datacenter.
  */
 import { decode, decodeLatin1, encode, encodeLatin1 } from "../../../core/lib/bytes.ts";
 import { memoized } from "../../../core/lib/memoized.ts";
 import { Reply } from "../../../core/reply.ts";
 import type { Request } from "../../../core/request.ts";
-import type { KeyTags, ScriptContext } from "../../../core/spanning.ts";
+import type { KeyTags, PeerQuestion, ScriptContext } from "../../../core/spanning.ts";
 import { type ScriptGuard, UNKNOWN_HASH } from "../acl/script_guard.ts";
 import type { CommandTable } from "../commands/command_table.ts";
 import type { Script, Scripts } from "../effects/scripts.ts";
@@ -21,14 +22,18 @@ import { readLibraries } from "../engine/dump/libraries.ts";
 import type { RedisSession } from "../session.ts";
 import { numberAt } from "../transaction_codec.ts";
 import { resolvedRequest } from "../wire/build_request.ts";
+import { ReplyCursor } from "../wire/reply_cursor.ts";
 import { type Word, wordsOf } from "./commands.ts";
 import { FENCE_ERROR, FENCE_START, fenced } from "./fence.ts";
+import { buildQuestion } from "./questions.ts";
 import { type Reach, reachOf } from "./script_reach.ts";
 
 /** A script in use is loaded again this often, because owners restart and change. */
 const RELOAD_MS = 10_000;
 const PRIVATE_COPIES = "the script {hash} may use keys that it doesn't declare, and sees only those of one node, " +
   "because this cluster can't run transactions over several nodes; give its keys a common hash tag";
+/** For one SCRIPT EXISTS. */
+const QUESTIONS_MAX = 64;
 const FIRST_KEY = 3;
 const ANY_KEYS: Reach = { doubts: undefined, start: 0 };
 const DECLARED_KEYS: Reach = { doubts: [], start: 0 };
@@ -67,6 +72,20 @@ export class KnownScripts {
   learnLibraries(command: Request, dump: Uint8Array): void {
     if (this.find(command) === undefined) { for (const code of readLibraries(dump)) this.#scripts.addLibrary(code); }
   }
+  /** See `SpanningCodec.askForScripts`. */
+  askFor(request: Request): PeerQuestion[] {
+    const { name } = request.command;
+    const hashes = name.startsWith("evalsha") ? [request.arg(1)] : name === "script|exists" ? wordsOf(request, 2) : [];
+    const take = (answer: Reply) => {
+      const { isNull, value } = new ReplyCursor().begin(answer);
+      if (!isNull) this.#learn(value);
+    };
+    return hashes.filter((hash) => hash.length === UNKNOWN_HASH.length && !this.#scripts.has(decode(hash)))
+      .slice(0, QUESTIONS_MAX).map((hash) => ({ request: buildQuestion(this.#table, "script", hash), take }));
+  }
+  #learn(text: Uint8Array): Script {
+    return this.#scripts.learn(resolvedRequest(this.#table, ["EVAL", text, "0"]), 1);
+  }
   /** Like `find`, without a fence. */
   findOriginal(command: Request): Script | undefined {
     const script = this.find(command);
@@ -91,7 +110,8 @@ export class KnownScripts {
       this.#fenced = new WeakMap();
       this.#stopped = new WeakSet();
     }
-    const { doubts, namesDatabases, serverCommand } = this.reachOf(script);
+    const { doubts, namesDatabases, serverCommand, countsReceivers } = this.reachOf(script);
+    if (countsReceivers && serverCommand === undefined) return "roaming";
     if (doubts === undefined || (namesDatabases && tags.hasDatabaseRule)) return "roaming";
     if (doubts.length === 0) return "plain";
     const tag = findTag(command, tags);
@@ -115,7 +135,9 @@ export class KnownScripts {
     // An owner may have it, but this node can't tell which keys it uses.
     if (script === undefined) return hasOneKeyspace() ? this.#calling(request, name, UNKNOWN_HASH) : request;
     const way = this.#wayOf(request, script, tags);
-    if (way === "roaming" && !hasOneKeyspace() && !this.#reported.has(script)) {
+    if (
+      way === "roaming" && !hasOneKeyspace() && this.reachOf(script).doubts?.length !== 0 && !this.#reported.has(script)
+    ) {
       this.#reported.add(script);
       context.logger.warn(PRIVATE_COPIES, { hash: script.hash });
     }
@@ -131,7 +153,7 @@ export class KnownScripts {
     const known = this.#fenced.get(script);
     if (known !== undefined) return known;
     const text = fenced(script.text, this.#reachOf(script), tags, this.#table);
-    const result = this.#scripts.learn(resolvedRequest(this.#table, ["EVAL", text, "0"]), 1);
+    const result = this.#learn(text);
     this.#fenced.set(script, result);
     this.#originals.set(result, script);
     return result;

@@ -14,6 +14,8 @@ export interface LuaCall {
   readonly args: readonly Node[];
   /** The offset behind it. */
   readonly end: number;
+  /** Nothing uses its result. */
+  readonly isStatement: boolean;
 }
 
 /** Other ways to the globals, and to code that isn't in the text. */
@@ -146,6 +148,8 @@ export class LuaValues {
         return follow(node.left, node.right);
       case "TableKeyString":
         return this.#visit(node.value as Node);
+      case "CallStatement":
+        return this.#visitCall(node.expression, true);
       case "CallExpression":
       case "StringCallExpression":
       case "TableCallExpression":
@@ -178,12 +182,12 @@ export class LuaValues {
     if (target.type === "Identifier") this.#assign(target, values);
     else this.#visitChildren(target);
   }
-  #visitCall(node: Node): void {
+  #visitCall(node: Node, isStatement = false): void {
     const { base: callee } = node;
     // `f "text"` and `f {}` have one argument.
     const args = [node.argument ?? node.arguments].flat();
     const name = nameOf(callee);
-    this.calls.push({ callee, args, end: node.range[1] });
+    this.calls.push({ callee, args, end: node.range[1], isStatement });
     this.#visit(callee, true);
     if (/^(redis|server)\.register_function$/.test(name)) return this.#visitRegistered(args);
     for (const arg of args) this.#visit(arg, true);

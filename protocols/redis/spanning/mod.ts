@@ -8,10 +8,12 @@ import type { RedisSession } from "../session.ts";
 import { hasCommand } from "../transaction_codec.ts";
 import { resolvedRequest } from "../wire/build_request.ts";
 import { ReplyFormat } from "../wire/encode.ts";
+import { integerOf } from "../wire/reply_cursor.ts";
 import { Batch } from "./commands.ts";
 import { KnownScripts } from "./known_scripts.ts";
 import { lockCodec } from "./locks.ts";
 import { programOf } from "./program.ts";
+import { buildQuestion } from "./questions.ts";
 import { counterOf, streamReads } from "./rules.ts";
 import { Scratch } from "./scratch.ts";
 
@@ -23,6 +25,11 @@ export function spanningCodec(protocol: RedisProtocol, createProtocol: () => Red
   const part = new Request(table.unknown);
   return {
     forAnyOwner: (request, session, context) => scripts.forAnyOwner(request, session as RedisSession, context),
+    askForScripts: (request) => scripts.askFor(request),
+    askForReceivers: (message, add) => ({
+      request: buildQuestion(table, message.command.name, message.arg(1)),
+      take: (answer) => add(integerOf(answer)),
+    }),
     explainError: (error) => scripts.explainError(error),
     roams: (request, tags) =>
       hasCommand(

@@ -110,9 +110,9 @@ function onCopies(
   { context, scripts, runOnCopies }: ProgramParts,
 ): Program {
   const fetched = new FetchedKeys(context);
-  const hasScript = copied.some(({ command }) => command.command.scripts === "run");
+  const scripted = copied.filter(({ command }) => command.command.scripts === "run");
   for (const name of copied.flatMap(({ keys }) => keys)) {
-    if (hasScript) fetched.get(name);
+    if (scripted.length > 0) fetched.get(name);
     else fetched.wantWhole(name);
   }
   const called = copied.find(({ command }) => command.command.name.startsWith("fcall"));
@@ -129,12 +129,15 @@ function onCopies(
         keys: fetched,
         libraries: libraries && new ReplyCursor().begin(libraries()).value,
         commands,
+        countsReceivers: scripted.some(({ command }) =>
+          scripts.reachOf(scripts.findOriginal(command)).countsReceivers !== false
+        ),
         replyFormat: copied[0]!.command.replyFormat,
         wallMs: Math.floor(context.clock.wall()),
         seed: context.random.below(2 ** 32),
       };
       const ran = runOnCopies(work);
-      if (fetched.missingCount > 0) return round(new Batch(ReplyFormat.Resp2));
+      if (fetched.missingCount > 0) return { ...round(new Batch(ReplyFormat.Resp2)), asked: fetched.countReceivers() };
       if (typeof ran === "string") return refusal(ran);
       if (called !== undefined) scripts.learnLibraries(called.command, work.libraries!);
       return finish(ran);

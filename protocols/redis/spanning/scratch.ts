@@ -31,6 +31,8 @@ export interface ScratchWork {
   readonly libraries: Uint8Array | undefined;
   readonly commands: readonly ScratchCommand[];
   readonly replyFormat: number;
+  /** False if no script looks at the reply to PUBLISH. */
+  readonly countsReceivers: boolean;
   /** They are the same in each run of a request, so that it meets the same keys. */
   readonly wallMs: number;
   readonly seed: number;
@@ -83,7 +85,11 @@ export class Scratch {
     } catch (error) {
       return messageOf(error);
     } finally {
-      executor.recorder = executor.scriptHooks = executor.onMessage = undefined;
+      executor.recorder =
+        executor.scriptHooks =
+        executor.onMessage =
+        executor.countReceivers =
+          undefined;
       engine.clear();
       engine.maintain();
     }
@@ -94,11 +100,12 @@ export class Scratch {
     this.#libraries = kind === ReplyKind.Error ? NO_BYTES : libraries.slice();
     return kind !== ReplyKind.Error;
   }
-  #run({ keys, commands, replyFormat }: ScratchWork): ScratchResult | string {
+  #run({ keys, commands, replyFormat, countsReceivers }: ScratchWork): ScratchResult | string {
     const { executor, table } = this.#parts;
     const run = executor.recorder = new ScratchRun(this.#parts, keys);
     const messages: Uint8Array[][] = [];
     executor.onMessage = (message) => void messages.push([0, 1, 2].map((arg) => message.arg(arg).slice()));
+    executor.countReceivers = (message) => countsReceivers && keys.receiversOf(message) || 0;
     const answers = (command: Request, out: ValueWriter) => {
       const reply = run.answer(command, out.replyFormat);
       if (reply !== undefined) replay(reply, out);

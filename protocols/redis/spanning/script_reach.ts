@@ -24,6 +24,8 @@ export interface Reach {
   readonly serverCommand?: string | undefined;
   /** It may use other databases than that of its caller. */
   readonly namesDatabases?: boolean;
+  /** It uses the reply to PUBLISH or SPUBLISH; undefined if its text doesn't show whether it does. */
+  readonly countsReceivers?: boolean | undefined;
 }
 
 /** Stands for an unknown argument. As a number of keys, it makes keys of all that follow. */
@@ -41,7 +43,10 @@ export function reachOf(text: Uint8Array, table: CommandTable): Reach {
   const calls = values.calls.filter(({ callee, args }) => args.length > 0 && values.of(callee).includes("call"))
     .map((call) => ({ call, commands: commandsOf(call, values, table) }));
   const doubts = calls.flatMap(({ call, commands }) => doubtsOf(call, commands, values, code));
+  const used = calls.filter(({ call }) => !call.isStatement).flatMap(({ commands }) => commands);
+  const isUnclear = values.hidesCalls || used.includes(undefined);
   return {
+    countsReceivers: used.some((command) => command?.publishesTo !== undefined) || (isUnclear ? undefined : false),
     doubts: values.hidesCalls || doubts.includes(undefined) ? undefined : doubts as Doubt[],
     start,
     namesDatabases: calls.some(({ commands }) => commands?.some(({ namesDatabases }) => namesDatabases) !== false),
