@@ -32,6 +32,8 @@ export interface BlockedRequest {
 export interface Blockable {
   /** True while a request waits for an element. */
   readonly isBlocked: boolean;
+  /** That request has found nothing, and has its place among those that wait. */
+  readonly hasWaited?: boolean;
   /** Ends the waiting. A connection of another node can have several requests that wait; `id` names one of them. */
   unblock(reason: Unblock, id?: number): void;
 }

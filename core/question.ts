@@ -20,6 +20,8 @@ export interface QuestionPart {
   readonly request: Request;
   /** It is for the datastore of this node, whatever the cluster looks like. */
   readonly isLocal: boolean;
+  /** The index of an argument that is a key. If this node has no copy of it, the nearest owner answers. */
+  readonly keyArg?: number | undefined;
   /** Gets the request in place of a datastore: another worker of this machine. */
   readonly via?: Pick<Replica, "send">;
 }

@@ -129,6 +129,9 @@ export class ReplyQueue implements RetryingSink {
   get isBlocked(): boolean {
     return this.#blocked !== undefined && this.#blocked.isWaiting;
   }
+  get hasWaited(): boolean {
+    return this.isBlocked && this.#blocked!.hasWaited;
+  }
   /** Sends the request that is being submitted, which may wait for any time, to the primary of its keys. */
   block(request: Request, primary: Pick<Replica, "block">): void {
     const number = this.#blockedNumber = this.push(request.quiet);

@@ -463,8 +463,11 @@ export class Coordinator implements RequestSink {
     const origin = new Request(request.command);
     origin.copyOrigin(request);
     const plan = this.#plan;
-    const send: SendPart = ({ request: asked, isLocal }, sink, part) => {
+    const send: SendPart = ({ request: asked, isLocal, keyArg }, sink, part) => {
       asked.copyOrigin(origin);
+      const owner = keyArg && origin.scope === Scope.Ring &&
+        this.#planner.replicaSetOf(asked, keyArg, cluster).nearest[0];
+      if (owner) return cluster.replicas[owner]!.send(asked, sink, part, SendFlags.None);
       if (isLocal) asked.scope = Scope.Node;
       this.#planner.plan(asked, session, cluster, plan);
       const { replicas, candidates, first, flags, readers } = plan;

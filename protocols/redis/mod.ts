@@ -218,7 +218,12 @@ export class RedisProtocol implements Protocol {
       if (!node.options.allowsDebug) return undefined;
       // The next command may run at any primary.
       const isSetting = request.argCount > 2 && /^set-/i.test(decode(request.arg(1)));
-      return { ...passOn(request, this.table.passedOn), relayed: isSetting ? request : undefined };
+      const hasKey = request.argCount === 3 &&
+        (name === "pfdebug" || /^(object|digest-value)$/i.test(decode(request.arg(1))));
+      return {
+        ...passOn(request, this.table.passedOn, hasKey ? 2 : undefined),
+        relayed: isSetting ? request : undefined,
+      };
     }
     const args = Array.from({ length: request.argCount }, (_, index) => decode(request.arg(index)));
     if (name === "client|no-touch") {
@@ -252,9 +257,9 @@ export class RedisProtocol implements Protocol {
 }
 
 /** Sends a request to the datastore of this node. */
-function passOn(request: Request, command: Command): Question {
+function passOn(request: Request, command: Command, keyArg?: number): Question {
   return {
-    parts: [{ request: Object.assign(request.copy(), { command }), isLocal: true }],
+    parts: [{ request: Object.assign(request.copy(), { command }), isLocal: true, keyArg }],
     answer: ([reply], out) => out.copy(reply!.bytes),
   };
 }

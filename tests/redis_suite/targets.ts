@@ -30,8 +30,18 @@ export interface Target {
 const DATABASES = 16;
 /** Some tests run scripts of several seconds. */
 const lines = [`databases: ${DATABASES}`, "enable_debug_command: true", "timeout: 60000"];
-const startDatastore = () =>
-  startRedis({ args: ["--databases", String(DATABASES + 1), "--enable-debug-command", "yes"] });
+/** Servers that run together need append-only files with different names. */
+const startDatastore = (name = "first") =>
+  startRedis({
+    args: [
+      "--databases",
+      String(DATABASES + 1),
+      "--enable-debug-command",
+      "yes",
+      "--appenddirname",
+      `dynomite_suite_${name}`,
+    ],
+  });
 
 /** A cluster of which the suite uses the first node, and the Redis servers behind it. */
 function clusterServer(cluster: ProcessCluster, servers: readonly RealServer[]): Server {
@@ -82,7 +92,7 @@ export const targets: Readonly<Record<string, Target>> = {
     name: "rack",
     setups: ["server"],
     async start() {
-      const [a, b] = [await startDatastore(), await startDatastore()];
+      const [a, b] = [await startDatastore(), await startDatastore("second")];
       const cluster = await ProcessCluster.start([
         { rack: "r1", tokens: [0], redisPort: a.port },
         { rack: "r1", tokens: [2 ** 31], redisPort: b.port },

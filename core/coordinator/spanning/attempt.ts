@@ -24,7 +24,7 @@ import { Failure, FailureKind, Reply, ReplyKind } from "../../reply.ts";
 import type { ByRange, Decision, Program } from "../../spanning.ts";
 import type { Ranges, SpanParts, StepReply } from "./ranges.ts";
 
-/** Limits for the keys that a request uses without naming them, and for the round trips in which it finds them. */
+/** Limits for the keys that a request names, for those that it meets, and for the round trips in which it meets them. */
 const KEYS_MAX = 100_000;
 const ROUNDS_MAX = 500;
 
@@ -77,6 +77,7 @@ export class Attempt {
   /** `met`: the `Restart.keys` of the attempt before. */
   async run({ keys, reads, decide }: Program, met: readonly KeyName[]): Promise<Outcome> {
     const watched = [...this.#watches.values()].flatMap(({ watched }) => watched.keys);
+    if (keys.length > KEYS_MAX && distinct(keys).length > KEYS_MAX) return tooMany;
     this.#met = met;
     this.#unlocked = [...this.#byRange([...keys, ...watched, ...met])].sort(([a], [b]) => a - b);
     try {
@@ -117,7 +118,7 @@ export class Attempt {
   async #lockFurther({ keys, reads, asked }: Program): Promise<ByRange<Uint8Array>> {
     await asked;
     await this.#lock();
-    this.#met = [...new Map(this.#met.concat(keys).map((name) => [`${name.database} ${name.key}`, name])).values()];
+    this.#met = distinct(this.#met.concat(keys));
     if (this.#met.length > KEYS_MAX) throw new Ended(tooMany);
     const replies = new Map<number, Uint8Array>();
     await all([...this.#byRange(keys)].map(async ([range, keys]) => {
@@ -220,6 +221,10 @@ export class Attempt {
   }
 }
 
+function distinct(keys: readonly KeyName[]): KeyName[] {
+  return [...new Map(keys.map((name) => [`${name.database} ${name.key}`, name])).values()];
+}
+
 /** Waits for all of them, so that no step is on its way when the attempt ends. */
 async function all(steps: readonly Promise<void>[]): Promise<void> {
   const failed = (await Promise.allSettled(steps)).find(({ status }) => status === "rejected");
@@ -248,7 +253,7 @@ const tooLarge = new Failure(
 const tooMany = new Failure(
   FailureKind.Overloaded,
   "Dynomite",
-  `The request uses more than ${KEYS_MAX} keys that it doesn't name, or more than ${ROUNDS_MAX} that each follow from ` +
+  `The request uses more than ${KEYS_MAX} keys of several nodes, or more than ${ROUNDS_MAX} that each follow from ` +
     "the one before; a common hash tag keeps them together (option hash_tag)",
   undefined,
   false,

@@ -4,10 +4,10 @@
  * become EVAL: the node remembers the texts of SCRIPT LOAD and FUNCTION LOAD.
  */
 import { createHash } from "node:crypto";
-import { concatBytes, encode, encodeLatin1, LF } from "../../../core/lib/bytes.ts";
+import { ByteWriter, concatBytes, encode, encodeLatin1, LF } from "../../../core/lib/bytes.ts";
 import { type Reply, ReplyKind } from "../../../core/reply.ts";
-import { type Request, Routing } from "../../../core/request.ts";
-import { buildRequest } from "../wire/build_request.ts";
+import { type Command, Request, Routing } from "../../../core/request.ts";
+import { writeRequest } from "../wire/build_request.ts";
 import type { KeySpec } from "../commands/command_metadata.ts";
 import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
 import type { Script, Scripts } from "../effects/scripts.ts";
@@ -77,12 +77,13 @@ export class ScriptGuard {
     const isReadOnly = name.endsWith("_ro");
     const args = Array.from({ length: request.argCount - 2 }, (_, i) => request.arg(i + 2));
     const command = this.#table.find(isReadOnly ? "eval_ro" : "eval")!;
-    const build = (code: Uint8Array) => buildRequest(command, command.name.toUpperCase(), code, ...args);
+    const build = (code: Uint8Array | string, row: Command = command) =>
+      writeRequest([row.name.toUpperCase(), code, ...args], new Request(row), new ByteWriter());
     let guarded: Request;
     if (name.startsWith("fcall")) guarded = build(this.#function(request, user));
     else {
       const script = name.startsWith("evalsha") ? this.#scripts.find(request) : this.#scripts.learn(request, 1);
-      if (script === undefined) guarded = buildRequest(request.command, name.toUpperCase(), UNKNOWN_HASH, ...args);
+      if (script === undefined) guarded = build(UNKNOWN_HASH, request.command);
       else {
         const code = this.#insert(script.text, user);
         this.#remember(code, script.hash);

@@ -149,7 +149,7 @@ function clients(node: NodeView): Entries {
     ["maxclients", node.clientsMax],
     ["client_recent_max_output_buffer", outputBytes.reduce((max, bytes) => Math.max(max, bytes), 0)],
     ["tracking_clients", node.tracking.counts.clients],
-    ["blocked_clients", clients.filter((client) => client.replies.isBlocked || node.gate.isWaiting(client)).length],
+    ["blocked_clients", clients.filter((client) => client.replies.hasWaited || node.gate.isWaiting(client)).length],
   ];
 }
 

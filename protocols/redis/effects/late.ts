@@ -4,7 +4,7 @@ import { KeyList, type Request } from "../../../core/request.ts";
 import { findKeys } from "../commands/multi_key.ts";
 import { decodeLatin1, equalsIgnoreCase } from "../../../core/lib/bytes.ts";
 import { type Effect, EffectKind, type KeyName } from "../../../core/effects/effect.ts";
-import { commandOf } from "../wire/build_request.ts";
+import { encodeCommands } from "../wire/build_request.ts";
 import type { CommandTable } from "../commands/command_table.ts";
 import { RedisRequestParser } from "../wire/request_parser.ts";
 import { idArgOf } from "./streams.ts";
@@ -39,7 +39,7 @@ export class LateEffects {
     // Redis refuses INCR if the value isn't an integer.
     if (kind === EffectKind.Commutative && elements[0] === FLOAT_SUM) {
       const args = asFloatIncrement(this.#parse(effect)!);
-      return args === undefined ? effect : { ...effect, bytes: commandOf(...args) };
+      return args === undefined ? effect : { ...effect, bytes: encodeCommands([args]) };
     }
     const name = bytes.indexOf(0x0a, bytes.indexOf(0x0a) + 1) + 1;
     if (!equalsIgnoreCase(bytes, name, name + 4, "xadd") || bytes[name + 4] !== 0x0d) return effect;
@@ -47,7 +47,7 @@ export class LateEffects {
     if (request === undefined || request.argCount > ARGS_MAX) return effect;
     const args = Array.from({ length: request.argCount - 2 }, (_, i) => request.arg(i + 2));
     const place = String(idArgOf(request) - 1);
-    return { ...effect, bytes: commandOf("EVAL", ADD, "1", request.arg(1), place, ...args) };
+    return { ...effect, bytes: encodeCommands([["EVAL", ADD, "1", request.arg(1), place, ...args]]) };
   };
   /** See `LateEffectCodec.keysOf`. */
   readonly keysOf = (effect: Effect): readonly KeyName[] => {

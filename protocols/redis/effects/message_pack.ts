@@ -141,7 +141,7 @@ export class PackedReader {
       this.#skip();
     }
     const { offset } = this;
-    const length = Math.max(0, ...elements.keys());
+    const length = elements.keys().reduce((max, index) => Math.max(max, index), 0);
     out.ascii(`*${length}\r\n`);
     for (let i = 1; i <= length; i++) {
       const element = elements.get(i);

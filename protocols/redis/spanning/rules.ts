@@ -4,7 +4,7 @@
  *
  * All other commands run on copies of their keys (scratch.ts), and so do those that a rule declines.
  */
-import { ByteWriter, concatBytes, decode, encode } from "../../../core/lib/bytes.ts";
+import { ByteWriter, decode } from "../../../core/lib/bytes.ts";
 import { type Reply, ReplyKind } from "../../../core/reply.ts";
 import { type Request, Routing } from "../../../core/request.ts";
 import { timeoutMsOf } from "../blocking.ts";
@@ -152,8 +152,10 @@ function mergeStreams(ran: readonly LaterReply[]): LaterReply {
     const replies = ran.map((later) => later());
     const found = replies.filter((reply) => !isNil(reply));
     if (found.length === 0 || found.some(isError)) return found.find(isError) ?? replies[0]!;
-    const head = encode(`${decode(found[0]!.bytes, 0, 1)}${found.length}\r\n`);
-    return replyOf(concatBytes(head, ...found.map(({ bytes }) => bytes.subarray(firstElement(bytes, 0)))));
+    const out = new ByteWriter();
+    out.ascii(`${decode(found[0]!.bytes, 0, 1)}${found.length}\r\n`);
+    for (const { bytes } of found) out.copy(bytes, firstElement(bytes, 0));
+    return replyOf(out.take());
   };
 }
 

@@ -1,10 +1,10 @@
 /** Finds out from the text of a script which keys it can use. In doubt, it can use any. */
 import type { Node } from "luaparse";
-import { decodeLatin1 } from "../../../core/lib/bytes.ts";
-import { Routing } from "../../../core/request.ts";
+import { ByteWriter, decodeLatin1 } from "../../../core/lib/bytes.ts";
+import { Request, Routing } from "../../../core/request.ts";
 import { findOwnCode } from "../acl/script_guard.ts";
 import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
-import { buildRequest } from "../wire/build_request.ts";
+import { writeRequest } from "../wire/build_request.ts";
 import { keyArgsOf } from "./commands.ts";
 import { isMultiple, type LuaCall, LuaValues, type Value } from "./lua_values.ts";
 
@@ -91,7 +91,9 @@ function doubtsOf(
     if (command.routing === Routing.AllNodes) return undefined;
     const unknown = command.name.startsWith("sort") ? "*" : UNKNOWN;
     for (const list of lists) {
-      const found = keyArgsOf(buildRequest(command, ...list.map((arg) => textOf(arg) ?? unknown)));
+      const found = keyArgsOf(
+        writeRequest(list.map((arg) => textOf(arg) ?? unknown), new Request(command), new ByteWriter()),
+      );
       const hasKeywords = command.metadata.key_specs?.some(({ begin_search }) => begin_search.type !== "index");
       if (!found.isComplete || (hasKeywords && lists.length > 1)) return undefined;
       list.forEach((arg, i) => (found.args.includes(i) && command.publishesTo === undefined ? keys : others).add(arg));

@@ -139,8 +139,18 @@ export class Resp2Replies {
     }
   }
 
-  /** Converts the next value with its elements. */
+  /** Converts the next value with its elements. A script can nest them deeper than the stack allows. */
   #value(): void {
+    for (let left = 1; left > 0; left--) {
+      const type = this.#bytes[this.#next];
+      if (type === ARRAY || type === SET || type === PUSH || type === MAP) {
+        const count = this.#line() * (type === MAP ? 2 : 1);
+        writeLine(ARRAY, count, this.#out);
+        left += Math.max(0, count);
+      } else this.#single();
+    }
+  }
+  #single(): void {
     const bytes = this.#bytes;
     const out = this.#out;
     const start = this.#next;
@@ -178,15 +188,6 @@ export class Resp2Replies {
         for (let left = 2 * this.#line(); left > 0; left--) this.#value();
         out.length = length;
         return this.#value();
-      }
-      case ARRAY:
-      case SET:
-      case PUSH:
-      case MAP: {
-        const count = this.#line() * (type === MAP ? 2 : 1);
-        writeLine(ARRAY, count, this.#out);
-        for (let i = 0; i < count; i++) this.#value();
-        return;
       }
       default:
         this.#line();

@@ -21,3 +21,9 @@ Deno.test("Resp2Replies.convert() flattens the replies to VSIM", () => {
   );
   assertEquals(convert("%0\r\n"), "*0\r\n");
 });
+
+Deno.test("Resp2Replies.convert() takes the reply of a script that returns a table which contains itself", () => {
+  const nested = "*1\r\n".repeat(100_000);
+  const reply = new Resp2Replies(table).convert(table.find("eval")!, 3, Reply.of(fromLatin1(`${nested}_\r\n`)));
+  assertEquals(latin1(reply.copyBytes()), `${nested}$-1\r\n`);
+});
