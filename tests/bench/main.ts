@@ -7,6 +7,7 @@ import { baselineLauncher } from "./contenders.ts";
 import { benchEmbedded } from "./embedded.ts";
 import { benchGossip } from "./gossip.ts";
 import { benchIdleClients } from "./idle_clients.ts";
+import { benchKeepTogether } from "./keep_together.ts";
 import { benchManyKeys } from "./many_keys.ts";
 import { benchOrdered } from "./ordered.ts";
 import { busyProcessors } from "./process_usage.ts";
@@ -48,6 +49,7 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   ordered: benchOrdered,
   transactions: benchTransactions,
   spanning: benchSpanning,
+  keep_together: benchKeepTogether,
   cluster_clients: benchClusterClients,
   workers: benchWorkers,
   transfers: benchTransfers,

@@ -49,6 +49,11 @@ testWith([...programs, LOOPBACK_ADDRESSES], "bench spanning prints the rates wit
   assertEquals(row.slice(2, 5).map((cell) => /^[\d,.]+$/.test(cell)), [true, true, true]);
 });
 
+testWith([LOOPBACK_ADDRESSES], "bench keep_together prints the jobs per second of BullMQ", async () => {
+  const { rows } = await bench("keep_together");
+  assertEquals(rows.filter((row) => /^[\d,]+$/.test(row[2] ?? "")).map((row) => row[1]), ["before", "after"]);
+});
+
 if (Deno.build.os === "linux") {
   testWith(programs, "bench workers prints what it measured, and what it calculates for more cores", async () => {
     const { rows } = await bench("workers", "--commands", "SET");
