@@ -2,7 +2,7 @@
 import { assert, assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
 import { defaultConf, startNode } from "../../mod.ts";
 import { freePorts, Machine } from "../support/machine.ts";
-import { until } from "../support/program.ts";
+import { ownCommand, Program, until } from "../support/program.ts";
 import { parseMetrics, valueOf } from "../support/prometheus_text.ts";
 import { startRedis, testWith } from "../support/real_servers.ts";
 import { type Arg, RespClient } from "../support/resp_client.ts";
@@ -268,4 +268,20 @@ if (!ignore) {
 
 Deno.test("startNode() refuses several workers", async () => {
   await assertRejects(() => startNode({ ...defaultConf(), workers: 2 }), Error, "workers: expected 1");
+});
+
+Deno.test("workers outlive the signals of their node, and the replacement of the executable", { ignore }, async () => {
+  await using machine = new Machine();
+  const [executable, ...args] = ownCommand;
+  const copy = `${machine.folder}/dynomite`;
+  await Deno.copyFile(executable!, copy);
+  const options = machine.configure({ workers: 2, servers: "embedded:node.db" });
+  machine.program = await Program.start(options, machine.folder, [], { program: [copy, ...args] });
+  using client = await machine.connect(1);
+  await fill(client);
+  for (const signal of ["SIGUSR2", "SIGTTIN", "SIGTTOU"] as const) Deno.kill(machine.pidsOf(1)[0]!, signal);
+  await Deno.remove(copy);
+  await Deno.writeTextFile(copy, "another version");
+  await machine.killWorker(2);
+  await assertFilled(client);
 });

@@ -47,7 +47,9 @@ export class Worker implements WorkerCalls {
   /** Returns the exit code if the supervisor was killed. Then the worker ends like a killed node. */
   async run(): Promise<number> {
     // A service manager may signal all processes. The supervisor stops them in order.
-    for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) Deno.addSignalListener(signal, () => {});
+    for (const signal of ["SIGINT", "SIGTERM", "SIGHUP", "SIGUSR1", "SIGUSR2", "SIGTTIN", "SIGTTOU"] as const) {
+      Deno.addSignalListener(signal, () => {});
+    }
     refuseDebugger();
     await Deno.permissions.revoke({ name: "run" });
     await this.#supervisor.serve<WorkerCalls>(Deno.stdin.readable, this);

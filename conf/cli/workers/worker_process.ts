@@ -12,6 +12,12 @@ export async function workerArguments(): Promise<string[]> {
   return [...await runtimeArguments(seedVariables, v8Flags), "--worker-child"];
 }
 
+/** An upgrade may have replaced the file. Linux still has the one of this process, and a worker needs the same version. */
+function ownExecutable(): string {
+  const path = Deno.execPath();
+  return path.endsWith(" (deleted)") ? `/proc/${Deno.pid}/exe` : path;
+}
+
 export class WorkerProcess {
   /** From 1. */
   readonly number: number;
@@ -27,7 +33,7 @@ export class WorkerProcess {
   /** Throws if the process can't be created. */
   constructor(number: number, args: readonly string[], callsOf: (worker: WorkerProcess) => SupervisorCalls) {
     this.number = number;
-    const command = new Deno.Command(Deno.execPath(), { args: [...args], stdin: "piped", stdout: "piped" });
+    const command = new Deno.Command(ownExecutable(), { args: [...args], stdin: "piped", stdout: "piped" });
     const child = this.#child = command.spawn();
     const writer = child.stdin.getWriter();
     this.channel = new Channel((bytes) => writer.write(bytes));
