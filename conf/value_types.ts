@@ -127,7 +127,7 @@ export function autoOr(type: ValueType<number>, choose = () => AUTO): ValueType<
   return {
     expected,
     parse(text) {
-      const value = text === "auto" ? choose() : type.parse(text);
+      const value = text.toLowerCase() === "auto" ? choose() : type.parse(text);
       return value instanceof Problem ? mismatch(expected, text) : value;
     },
     format: (value) => value === AUTO ? "auto" : type.format(value),
@@ -158,7 +158,7 @@ export const outputLimits: ValueType<OutputLimits> = {
 /** `true` or `false`. The other booleans of YAML 1.1 (`yes`, `On`) are refused: YAML 1.2 reads them as strings. */
 export const boolean: ValueType<boolean> = {
   expected: "true or false",
-  parse: (text) => text === "true" ? true : text === "false" ? false : mismatch(boolean.expected, text),
+  parse: (text) => /^true$/i.test(text) ? true : /^false$/i.test(text) ? false : mismatch(boolean.expected, text),
   format: String,
 };
 
@@ -283,7 +283,7 @@ function splitName(written: string): { address: string; name: string | undefined
 }
 
 function parseEmbedded(written: string): DataStoreAddress | Problem {
-  if (written === "embedded") return { kind: "embedded", path: undefined, name: "embedded" };
+  if (!written.includes(":")) return { kind: "embedded", path: undefined, name: "embedded" };
   const path = written.slice("embedded:".length);
   // `embedded:6379` would be a host with that name, which is surely a mistake.
   if (path === "" || /^[0-9:]+$/.test(path)) return mismatch(dataStoreAddress.expected, written, "no path");
@@ -297,7 +297,8 @@ export const dataStoreAddress: ValueType<DataStoreAddress> = {
   expected: "host:port:weight [name], rediss://host:port [name], /path/to.sock:weight [name], embedded, or " +
     "embedded:/path/to.db",
   parse(written) {
-    if (written === "embedded" || written.startsWith("embedded:")) return parseEmbedded(written);
+    // `EMBEDDED:6379:1` is a server with that name.
+    if (written.startsWith("embedded:") || /^embedded($|:(?!\d+(:| |$)))/i.test(written)) return parseEmbedded(written);
     if (written.startsWith(TLS_SCHEME)) {
       const server = dataStoreAddress.parse(written.slice(TLS_SCHEME.length));
       const isTcp = !(server instanceof Problem) && server.kind === "tcp";

@@ -6,11 +6,13 @@
  *
  * All racks have the same tokens. All nodes of a rack own equal shares, also with several tokens per node.
  */
+import { parse } from "@std/yaml";
 import { evenTokens } from "../../core/ring/even_tokens.ts";
 import type { Address } from "../../core/system/transport.ts";
 import { findOption, optionRows } from "../schema.ts";
 import { suggest } from "../suggest.ts";
-import { dataStoreAddress, Problem } from "../value_types.ts";
+import type { Option } from "../option.ts";
+import { dataStoreAddress, mismatch, Problem } from "../value_types.ts";
 import { assignHosts, isIpAddress } from "./hosts.ts";
 import type { DatacenterLayout } from "./layout.ts";
 import { fillPlaceholders, type PlaceholderValues } from "./placeholders.ts";
@@ -48,7 +50,7 @@ export interface PlannedNode {
   /** The port of `dyn_listen`. */
   readonly peerPort: number;
   /** The other options of its configuration file, by key. */
-  readonly values: Readonly<Record<string, string>>;
+  readonly values: Readonly<Record<string, string | readonly string[]>>;
 }
 
 /** Distance of the ports of nodes on the same host. */
@@ -89,7 +91,7 @@ export function planCluster(request: ClusterRequest): readonly PlannedNode[] {
   const nodes = positions.map((position, index) => {
     const host = assigned[index]!;
     const values = optionValues(settings, { ...position, host }, host);
-    const addresses = addressKeys.map((key) => [key, ports.allocate(host, key, values[key]!)] as const);
+    const addresses = addressKeys.map((key) => [key, ports.allocate(host, key, String(values[key]))] as const);
     if (Number(values.workers) > PORT_STEP && assigned.indexOf(host) < index) {
       throw new ClusterError(`--set: workers: expected at most ${PORT_STEP} for nodes on the same host`);
     }
@@ -141,10 +143,10 @@ function optionValues(
   settings: readonly ClusterSetting[],
   placeholders: PlaceholderValues,
   host: string,
-): Record<string, string> {
+): PlannedNode["values"] {
   // A host name may resolve to another address on the host itself, so the node listens on all interfaces.
   const listenHost = isIpAddress(host) ? (host.includes(":") ? `[${host}]` : host) : "0.0.0.0";
-  const values: Record<string, string> = {
+  const values: Record<string, string | readonly string[]> = {
     listen: `${listenHost}:8102`,
     dyn_listen: `${listenHost}:8101`,
     stats_listen: `${listenHost}:22222`,
@@ -153,15 +155,32 @@ function optionValues(
   };
   for (const { key, value } of settings) {
     const filled = fillPlaceholders(value, placeholders);
-    const parsed = filled instanceof Problem ? filled : findOption(key)![1].type.parse(filled);
-    if (parsed instanceof Problem) throw new ClusterError(`--set: ${key}: ${parsed.text}`);
-    values[key] = filled as string;
+    const read = filled instanceof Problem ? filled : readValue(filled, findOption(key)![1]);
+    if (read instanceof Problem) throw new ClusterError(`--set: ${key}: ${read.text}`);
+    values[key] = read;
   }
-  if (values.workers === "auto") throw new ClusterError("--set: workers: expected a number, which dyn_seeds needs");
+  if (/^auto$/i.test(String(values.workers))) {
+    throw new ClusterError("--set: workers: expected a number, which dyn_seeds needs");
+  }
   // The second worker would have the port of the clients.
   const needsRange = Number(values.workers) > 1 && !settings.some(({ key }) => key === "dyn_listen");
   if (needsRange) values.dyn_listen = `${listenHost}:8201`;
   return values;
+}
+
+/** An option that has a list takes one as in a file: `[a, b]`. */
+function readValue(text: string, { type, shape }: Option<unknown>): string | readonly string[] | Problem {
+  const value = shape !== "scalar" && /^\[.*\]$/s.test(text.trim()) ? readList(text) : text;
+  if (value === undefined) return mismatch('a list such as ["a:", "b:"]', text);
+  return [value].flat().map((item) => type.parse(item)).find((parsed) => parsed instanceof Problem) ?? value;
+}
+function readList(text: string): readonly string[] | undefined {
+  try {
+    const items = parse(text, { schema: "failsafe" }) as unknown[];
+    return items.length > 0 && items.every((item) => typeof item === "string") ? items : undefined;
+  } catch {
+    return undefined;
+  }
 }
 
 /** Gives nodes on the same host different ports. */
@@ -191,15 +210,16 @@ class PortAllocator {
 /** Nodes that share a datastore would overwrite each other's data. */
 function checkDatastores(nodes: readonly PlannedNode[]): void {
   const used = new Set<string>();
-  for (const { host, values } of nodes) {
-    const server = dataStoreAddress.parse(values.servers!);
+  const servers = nodes.flatMap(({ host, values }) => [values.servers!].flat().map((text) => ({ host, text })));
+  for (const { host, text } of servers) {
+    const server = dataStoreAddress.parse(text);
     if (server instanceof Problem || (server.kind === "embedded" && server.path === undefined)) continue;
     const isRemote = server.kind === "tcp" && !/^(?:127\.[0-9.]+|localhost|::1)$/.test(server.host);
     const address = server.kind === "tcp" ? `${server.host}:${server.port}` : server.path;
     const datastore = isRemote ? address! : `${host} ${address}`;
     if (used.has(datastore)) {
       throw new ClusterError(
-        `--set: servers: ${values.servers} would be shared by several nodes; expected a different one for each, with a ` +
+        `--set: servers: ${text} would be shared by several nodes; expected a different one for each, with a ` +
           "placeholder, such as embedded:/var/lib/dynomite/{n}.db or 127.0.0.1:700{n}:1",
       );
     }

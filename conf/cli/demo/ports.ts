@@ -28,7 +28,7 @@ export function demoRequest(datacenters: readonly DatacenterLayout[], port: numb
 
 export function portsOf({ values }: PlannedNode): { clients: number; peers: number; stats: number } {
   const port = (key: string) => {
-    const address = tcpAddress.parse(values[key]!);
+    const address = tcpAddress.parse(String(values[key]));
     return "port" in address ? address.port : 0;
   };
   return { clients: port("listen"), peers: port("dyn_listen"), stats: port("stats_listen") };

@@ -22,7 +22,7 @@ interface Row {
 
 /** Texts that aren't integers; C Dynomite accepts some of them. */
 const notIntegers = ["-1", "+5", "1.5", "5mm", "0x10", "1e3", "abc", "''", "~", "[1, 2]", "{a: 1}", "99999999999"];
-const notBooleans = ["True", "yes", "on", "1", "0", "TRUE", "''", "[true, false]"];
+const notBooleans = ["yes", "on", "1", "0", "''", "[true, false]"];
 const notAddresses = [
   "127.0.0.1",
   ":8102",
@@ -71,6 +71,9 @@ const current: readonly Row[] = [
       ["/run/redis.sock:1", "/run/redis.sock:1 /run/redis.sock"],
       ["/run/redis.sock:1 main", "/run/redis.sock:1 main"],
       own("embedded"),
+      ["EMBEDDED", "embedded"],
+      ["Embedded:/Data.db", "embedded:/Data.db"],
+      ["EMBEDDED:6379:1 main", "EMBEDDED:6379:1 main"],
       own("embedded:/var/lib/d.db"),
     ],
     invalid: ["127.0.0.1", "127.0.0.1:0:1", "127.0.0.1:6379:heavy", "''", "[]", "[embedded, embedded]", "'embedded:'"],
@@ -202,7 +205,7 @@ const current: readonly Row[] = [
   { key: "timeout", default: "5000", valid: [["0", "5000"], own("1"), own("2147483647")], invalid: [...notIntegers] },
   { key: "backlog", default: "512", valid: [["0", "512"], own("1"), own("65535")], invalid: [...notIntegers, "65536"] },
   { key: "client_connections", default: "10000", valid: [own("0"), own("1"), own("16384")], invalid: notIntegers },
-  { key: "preconnect", default: "true", valid: [own("false"), own("true")], invalid: notBooleans },
+  { key: "preconnect", default: "true", valid: [["False", "false"], ["TRUE", "true"]], invalid: notBooleans },
   { key: "auto_eject_hosts", default: "true", valid: [own("false"), own("true")], invalid: notBooleans },
   {
     key: "server_retry_timeout",
@@ -321,7 +324,7 @@ const ours: readonly Row[] = [
     invalid: [...notIntegers, "99", "60001"],
   },
   { key: "enable_debug_command", default: "false", valid: [own("true"), own("false")], invalid: notBooleans },
-  { key: "workers", default: "1", valid: [own("1")], invalid: ["0", "129", "Auto", ...notIntegers] },
+  { key: "workers", default: "1", valid: [own("1")], invalid: ["0", "129", ...notIntegers] },
   {
     key: "data_store_sync",
     default: "normal",
@@ -349,7 +352,7 @@ const ours: readonly Row[] = [
   {
     key: "buffer_budget",
     default: "auto",
-    valid: [own("64mb"), own("1gb"), own("auto")],
+    valid: [own("64mb"), own("1gb"), own("auto"), ["AUTO", "auto"]],
     invalid: ["1mb", "0", "2tb", "''"],
   },
   { key: "max_client_pending", default: "4096", valid: [own("1"), own("1048576")], invalid: [...notIntegers, "0"] },

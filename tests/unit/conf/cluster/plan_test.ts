@@ -109,6 +109,14 @@ Deno.test("planCluster() applies settings to every node and fills their placehol
   assertEquals(confs[1]!.statsListen, { kind: "tcp", host: "127.0.0.1", port: 9010 });
 });
 
+Deno.test("planCluster() reads a setting in brackets as a list, if the option has one", () => {
+  const key = "hash_tag_prefixes";
+  const settings = [{ key, value: '["rq:", jobs]' }, { key: "hash_tag", value: "[]" }];
+  const [conf] = confsOf({ datacenters: two, settings });
+  assertEquals([conf!.hashTagPrefixes, conf!.hashTag], [["rq:", "jobs"], "[]"]);
+  for (const value of ["[rq:]", "[[a]]", '["a]']) refused({ settings: [{ key, value }] }, /expected a list such as/);
+});
+
 Deno.test("planCluster() rejects invalid settings with one line", () => {
   const set = (key: string, value: string) => ({ settings: [{ key, value }] });
   refused(set("lisen", "a:1"), /^--set: lisen: unknown option; did you mean listen\?$/);
