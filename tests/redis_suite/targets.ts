@@ -5,6 +5,7 @@
  *     embedded  a node with the embedded engine, and a file
  *     racks     three racks, each a node with the embedded engine and a file
  *     rack      a rack of two nodes, each in front of a Redis server
+ *     untagged  the same without hash tags, and with the tests that Redis Cluster skips
  *     direct    Redis itself: shows which tests fail against any server that the runner hasn't started
  */
 import { ProcessCluster } from "../support/process_cluster.ts";
@@ -60,6 +61,22 @@ function clusterServer(cluster: ProcessCluster, servers: readonly RealServer[]):
 /** The suite's own names for what a server may lack: here SYNC and SAVE. */
 const tags = ["--tags", "-needs:repl -needs:save"];
 
+function rackOfTwo(name: string, moreLines: readonly string[], options: readonly string[]): Target {
+  return {
+    name,
+    setups: ["server"],
+    async start() {
+      const [a, b] = [await startDatastore(), await startDatastore("second")];
+      const cluster = await ProcessCluster.start([
+        { rack: "r1", tokens: [0], redisPort: a.port },
+        { rack: "r1", tokens: [2 ** 31], redisPort: b.port },
+      ], [...lines, ...moreLines]);
+      return clusterServer(cluster, [a, b]);
+    },
+    options: [...tags, ...options],
+  };
+}
+
 export const targets: Readonly<Record<string, Target>> = {
   redis: {
     name: "redis",
@@ -88,19 +105,8 @@ export const targets: Readonly<Record<string, Target>> = {
     },
     options: tags,
   },
-  rack: {
-    name: "rack",
-    setups: ["server"],
-    async start() {
-      const [a, b] = [await startDatastore(), await startDatastore("second")];
-      const cluster = await ProcessCluster.start([
-        { rack: "r1", tokens: [0], redisPort: a.port },
-        { rack: "r1", tokens: [2 ** 31], redisPort: b.port },
-      ], lines);
-      return clusterServer(cluster, [a, b]);
-    },
-    options: tags,
-  },
+  rack: rackOfTwo("rack", ['hash_tag: "{}"'], ["--cluster-mode"]),
+  untagged: rackOfTwo("untagged", [], []),
   direct: {
     name: "direct",
     setups: [],
