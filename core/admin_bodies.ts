@@ -91,6 +91,8 @@ export const topologyBody = looseObject({
   hash_tag: nullable(string()),
   /** What fails for clients now. */
   client_problems: optional(array(looseObject({ what: string(), all_keys: boolean(), reason: string() }))),
+  /** What clients speak. */
+  protocol: optional(string()),
   notices: optional(array(notice), []),
   datacenters: array(datacenter),
   /** The replica sets; null with `replication: leaderless`. */

@@ -29,7 +29,7 @@ spec:
           containers:
             - name: backup
               image: ghcr.io/dynomite/dynomite:0.4.0
-              args: [backup, /backup/dynomite.rdb, "dynomite-nodes:22222"]
+              args: [backup, /backup/dynomite.rdb, "dynomite-nodes:22222", --keep=3]
               env:
                 - name: DYNOMITE_ADMIN_TOKEN
                   valueFrom: { secretKeyRef: { name: dynomite-admin, key: token } }
@@ -49,7 +49,7 @@ spec:
             - name: tmp
               emptyDir: { sizeLimit: 256Mi }
 ---
-# Room for two backups: the last one stays until the next one is complete.
+# Room for four backups: the last three stay until the next one is complete.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:

@@ -104,7 +104,11 @@ export const routes: readonly Route[] = [
     path: "/topology",
     doc: "The ring: racks, tokens, states, and the percentage of its rack's keys that each node owns. `notices` " +
       "lists unreachable datacenters, unavailable datastores, ring changes and keys to keep together.",
-    handle: ({ node }) => json(describeTopology(ringOf(node), node.options.hash, node.options.hashTag)),
+    handle: ({ node }) =>
+      json({
+        protocol: node.parts.protocol.name,
+        ...describeTopology(ringOf(node), node.options.hash, node.options.hashTag),
+      }),
   },
   {
     path: "/ring",

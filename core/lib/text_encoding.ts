@@ -1,16 +1,17 @@
 /** Text files as people save them. Editors and the shell of Windows write UTF-16. */
 import { encode } from "./bytes.ts";
 
-/**
- * Converts UTF-16 to UTF-8, and returns other bytes as they are. Without a byte order mark, UTF-16 is told by the zero
- * byte of its first character.
- */
+/** The encoding that the first bytes show: by a byte order mark, or UTF-16 by the zero byte of its first character. */
+export function markedEncodingOf([first, second, third]: Uint8Array): "utf-8" | "utf-16le" | "utf-16be" | undefined {
+  if (first === 0xef && second === 0xbb && third === 0xbf) return "utf-8";
+  if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return "utf-16le";
+  return (first === 0xfe && second === 0xff) || (first === 0 && second !== 0) ? "utf-16be" : undefined;
+}
+
+/** Converts UTF-16 to UTF-8, and returns other bytes as they are. */
 export function toUtf8(bytes: Uint8Array): Uint8Array {
-  const [first, second] = bytes;
-  const isLittle = (first === 0xff && second === 0xfe) || (first !== 0 && second === 0);
-  const isBig = (first === 0xfe && second === 0xff) || (first === 0 && second !== 0);
-  if (bytes.length % 2 !== 0 || (!isLittle && !isBig)) return bytes;
-  return encode(new TextDecoder(isLittle ? "utf-16le" : "utf-16be").decode(bytes));
+  const encoding = markedEncodingOf(bytes) ?? "utf-8";
+  return bytes.length % 2 !== 0 || encoding === "utf-8" ? bytes : encode(new TextDecoder(encoding).decode(bytes));
 }
 
 /** The text of a file in UTF-8 or UTF-16, without a byte order mark. Undefined if it is neither. */

@@ -2,11 +2,23 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { decode, encode } from "../../core/lib/bytes.ts";
 import { NameList } from "../../protocols/redis/transfer/backup_sources.ts";
+import { CertificateFolder, TestAuthority } from "../support/certificates.ts";
+import { freePort, Program } from "../support/program.ts";
 import { ProcessCluster } from "../support/process_cluster.ts";
 import { LOOPBACK_ADDRESSES, REDIS_7_0, startRedis, testWith } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";
-import { startEmbeddedNode } from "../support/test_node.ts";
-import { assertData, dataOf, fill, Folder, LIBRARY, SAMPLE_KEYS, samples, statsOf } from "../support/transfers.ts";
+import { startEmbeddedNode, startEngineNode } from "../support/test_node.ts";
+import {
+  assertData,
+  dataOf,
+  fill,
+  Folder,
+  LATE,
+  LIBRARY,
+  SAMPLE_KEYS,
+  samples,
+  statsOf,
+} from "../support/transfers.ts";
 
 const statsOfFirst = ({ nodes: [node] }: ProcessCluster) => statsOf({ statsUrl: `${node!.host}:${node!.statsPort}` });
 
@@ -87,4 +99,70 @@ Deno.test("NameList yields each name once, however often SCAN has returned it", 
   }
   assertEquals([...list.groups()].flat().map((name) => decode(name)).sort(), names);
   assertEquals(folder.names.length, 5);
+});
+
+Deno.test("a backup keeps the former ones that --keep asks for, and one that has far more keys", async () => {
+  await using folder = new Folder();
+  await using node = await startEmbeddedNode();
+  using client = await RespClient.connect(node.port);
+  for (const key of ["a", "b", "c"]) {
+    await client.call("SET", key, 1);
+    await folder.output("backup", "b.rdb", ...statsOf(node), "--keep=2");
+  }
+  await client.call("FLUSHALL");
+  const { stderr } = await folder.run("backup", "b.rdb", ...statsOf(node));
+  const kept = /has 3 keys, far more than this one, so it stays as (\S+)/.exec(stderr)![1]!;
+  assertEquals(folder.names, ["b.rdb", "b.rdb.1", kept]);
+  assertEquals(await folder.output("import", "b.rdb.1", ...statsOf(node)), "imported 2 keys\n");
+  assertEquals(await folder.output("import", kept, ...statsOf(node)), "imported 3 keys\n");
+});
+
+testWith(["valkey-server"], "fields that expire get into Valkey by a backup, and out of it by snapshots", async () => {
+  await using folder = new Folder();
+  await using node = await startEmbeddedNode();
+  using client = await RespClient.connect(node.port);
+  await fill(client, [["HSETEX", "h", "PXAT", LATE, "FIELDS", 1, "f", 1]]);
+  await folder.output("backup", "dump.rdb", ...statsOf(node), "--for-valkey");
+  await client.call("FLUSHALL");
+  const args = ["--repl-diskless-sync-delay", "0"];
+  await using valkey = await startRedis({ program: "valkey-server", folder: folder.path, args });
+  assertMatch(await folder.output("import", `redis://127.0.0.1:${valkey.port}`, ...statsOf(node), "--once"), /PSYNC/);
+  assertEquals((await client.call("HPEXPIRETIME", "h", "FIELDS", 1, "f")).items![0]!.text, String(LATE));
+  await using front = await startEngineNode(valkey);
+  const { stdout, stderr } = await folder.run("backup", "b.rdb", ...statsOf(front));
+  assertEquals([stdout, stderr.includes("one by one")], ["saved 1 key to b.rdb\n", false]);
+});
+
+Deno.test("backup and restore work where the only port wants a client certificate", async () => {
+  await using folder = new Folder();
+  await using certificates = new CertificateFolder();
+  const { tlsCertFile, tlsKeyFile, authorities } = certificates.write(
+    "node",
+    await (await TestAuthority.create()).issue(),
+  );
+  const stats = `127.0.0.1:${freePort()}`;
+  const options = {
+    listen_tls: `127.0.0.1:${freePort()}`,
+    stats_listen: stats,
+    servers: "embedded",
+    tls_cert_file: tlsCertFile,
+    tls_key_file: tlsKeyFile,
+    tls_client_ca_file: authorities,
+  };
+  const lines = Object.entries(options).map(([key, value]) => `  ${key}: ${value}\n`);
+  await Deno.writeTextFile(`${folder.path}/node.yml`, `dyn_o_mite:\n${lines.join("")}`);
+  await using _ = await Program.start(["-c", "node.yml"], folder.path);
+  await folder.output("backup", "b.rdb", "-c", "node.yml", "--timeout=60000");
+  const restore = ["restore", "b.rdb", ...statsOf({ statsUrl: stats }), "--tls", "--ca-file", authorities];
+  assertMatch(await folder.error(...restore), /--cert-file/);
+  await folder.output(...restore, "--cert-file", tlsCertFile, "--key-file", tlsKeyFile);
+});
+
+Deno.test("a backup of a node for Memcached says that it can't be made", async () => {
+  await using folder = new Folder();
+  await using node = await startEmbeddedNode({ dataStore: "memcached" });
+  assertMatch(
+    await folder.error("backup", "b.rdb", ...statsOf(node)),
+    /for Memcached; this command works only with Redis/,
+  );
 });

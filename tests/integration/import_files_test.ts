@@ -1,7 +1,9 @@
 /** `dynomite import` of the files that real servers write. */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import { gzipSync } from "node:zlib";
+import { Buffer } from "node:buffer";
 import { CertificateFolder, TestAuthority } from "../support/certificates.ts";
-import { freePort, until } from "../support/program.ts";
+import { freePort, ownCommand, runProgram, until } from "../support/program.ts";
 import { startRedis, testWith } from "../support/real_servers.ts";
 import { type Args, encodeCommand, joined, RespClient } from "../support/resp_client.ts";
 import { startCluster, startEmbeddedNode, startEngineNode } from "../support/test_node.ts";
@@ -148,7 +150,7 @@ testWith(["redis-server"], "dynomite import reads append-only files and commands
     const unfinished = resp([["MULTI"], ["DEL", "text"], ["DEL", "set"]]).subarray(0, -3);
     await Deno.writeFile(`${folder.path}/appendonlydir/${name}`, unfinished, { append: true });
     const { code, stdout, stderr } = await folder.run("import", "appendonlydir", ...stats, "--verify");
-    assertEquals(code, 0, stdout + stderr);
+    assertEquals(code, 2, stdout + stderr);
     assertMatch(
       stderr,
       new RegExp(`ends within the command or transaction at byte \\d+; skipped its ${unfinished.length} bytes`),
@@ -171,7 +173,7 @@ testWith(["redis-server"], "dynomite import reads append-only files and commands
   });
   await test.step("a command that fails is named, and nothing is written", async () => {
     await Deno.writeTextFile(`${folder.path}/bad`, "SET new 1\nLPUSH new 1\n");
-    assertMatch(await folder.error("import", "bad", ...stats), /bad, byte 10: "LPUSH" failed: WRONGTYPE/);
+    assertMatch(await folder.error("import", "bad", ...stats), /bad, line 2, byte 10: "LPUSH" failed: WRONGTYPE/);
     assertEquals((await client.call("EXISTS", "new")).text, "0");
   });
 });
@@ -207,10 +209,8 @@ testWith(
     assertStringIncludes(output, '"vectors": the datastore lacks the module');
     await using oldServer = await startRedis({ program: "redis-server" });
     await using oldNode = await startEngineNode(oldServer);
-    assertMatch(
-      await folder.output("import", "dump.rdb", ...statsOf(oldNode), "--match=hash"),
-      /fields don't expire .* 1 key/,
-    );
+    const { code, stdout } = await folder.run("import", "dump.rdb", ...statsOf(oldNode), "--match=hash");
+    assertMatch(`${code} ${stdout}`, /^2 .*fields don't expire .* 1 key/s);
 
     // The embedded engine gets the times from an RDB file, from its own backup, and from commands.
     await using node = await startEmbeddedNode();
@@ -234,3 +234,62 @@ testWith(
     assertEquals([first, Math.abs(second! - Date.now() - 100_000) < 60_000], [LATE, true]);
   },
 );
+
+Deno.test("dynomite import reads files as people save them", async (test) => {
+  await using folder = new Folder();
+  await using node = await startEmbeddedNode();
+  using client = await RespClient.connect(node.port);
+  const stats = statsOf(node);
+  const long = "x".repeat(3_000_000);
+  const text = `SET a \u00e4\r\nSET b ${long}\r\nSET c 3`;
+  const takeValues = async () => {
+    const [a, length, c] = await client.pipeline([["GET", "a"], ["STRLEN", "b"], ["GET", "c"], ["FLUSHALL"]]);
+    assertEquals([a!.text, +length!.text, c!.text], ["\xc3\xa4", long.length, "3"]);
+  };
+  const forms = {
+    "with a long line, and no last line break": Buffer.from(text),
+    "with a byte order mark": Buffer.from(`\ufeff${text}`),
+    "in UTF-16, big-endian": Buffer.from(text, "utf16le").swap16(),
+    "in UTF-16 and gzip": gzipSync(Buffer.from(`\ufeff${text}`, "utf16le")),
+    "in two members of gzip": Buffer.concat([gzipSync(text.slice(0, 20)), gzipSync(text.slice(20))]),
+  };
+  for (const [name, bytes] of Object.entries(forms)) {
+    await test.step(name, async () => {
+      await Deno.writeFile(`${folder.path}/file`, bytes);
+      await folder.output("import", "file", ...stats);
+      await takeValues();
+      assertEquals(folder.names, ["file"]);
+    });
+  }
+  await test.step("a compressed backup from standard input, and an incomplete one not at all", async () => {
+    await folder.output("import", "file", ...stats);
+    await folder.output("backup", "file", ...stats);
+    await takeValues();
+    const bytes = gzipSync(await Deno.readFile(`${folder.path}/file`));
+    await Deno.writeFile(`${folder.path}/file`, bytes);
+    const program = ["sh", "-c", 'cat file | "$@"', "sh", ...ownCommand];
+    assertEquals((await runProgram(["restore", "-", ...stats], folder.path, { program })).stdout, "restored 3 keys\n");
+    await takeValues();
+    await Deno.writeFile(`${folder.path}/file`, gzipSync(text).subarray(0, -20));
+    assertMatch(await folder.error("import", "file", ...stats), /file: can't decompress it with gzip/);
+    assertEquals([folder.names, (await client.call("DBSIZE")).text], [["file"], "0"]);
+  });
+  await test.step("XADD with IDMP and an ID, as Redis logs it", async () => {
+    await Deno.writeTextFile(
+      `${folder.path}/file`,
+      [0, 1].map((i) => `XADD x IDMP p once ${LATE}-${i} f 1\n`).join(""),
+    );
+    await folder.output("import", "file", ...stats);
+    assertEquals((await client.call("XLEN", "x")).text, "2");
+  });
+  await test.step("a stream of version 9 whose stored length is wrong", async () => {
+    await fill(client, [["XADD", "s", "1-1", "f", 1], ["XADD", "s", "2-1", "f", 1]]);
+    // Without its type, the length, three IDs, two counts and the footer.
+    const nodes = (await client.call("DUMP", "s")).text.slice(1, -19);
+    const file = `REDIS0009\x0f\x03old${nodes}\x05\x02\x01\x00\xff${"\0".repeat(8)}`;
+    await Deno.writeFile(`${folder.path}/file`, Buffer.from(file, "latin1"));
+    const { code, stdout, stderr } = await folder.run("import", "file", ...stats, "--verify");
+    assertMatch(`${code} ${stderr}${stdout}`, /^0 .*"old" has the stored length 5; using its true one, 2/);
+    assertEquals((await client.call("XLEN", "old")).text, "2");
+  });
+});

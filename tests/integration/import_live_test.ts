@@ -324,3 +324,49 @@ testWith(["redis-server"], "dynomite import goes on at the master that Sentinel 
   assertStringIncludes(running.output, `${first.port} is no longer the master`);
   assertEquals((await client.call("GET", "counter")).text, "2");
 });
+
+testWith(["redis-server"], "an import isn't a replica for WAIT, FAILOVER or min-replicas-to-write", async () => {
+  await using folder = new Folder();
+  await using master = await startRedis({ folder: folder.path, args: SOURCE });
+  await using node = await startEmbeddedNode();
+  using source = await RespClient.connect(master.port);
+  using client = await RespClient.connect(node.port);
+  await source.call("CONFIG", "SET", "min-replicas-to-write", 1);
+  assertMatch(
+    await folder.output("import", urlOf(master), ...statsOf(node), "--once"),
+    /SCAN: .*min-replicas-to-write/,
+  );
+  await source.call("CONFIG", "SET", "min-replicas-to-write", 0);
+  await using running = folder.start("import", urlOf(master), ...statsOf(node));
+  const arrives = (value: string) =>
+    running.until(`the cluster has ${value}`, async () => (await client.call("GET", "a")).text === value);
+  await running.prints(CAUGHT_UP);
+  await source.call("SET", "a", "first");
+  await arrives("first");
+  assertEquals((await source.call("WAIT", 1, 500)).text, "0");
+
+  const args = [...SOURCE, "--dbfilename", "replica.rdb", "--replicaof", "127.0.0.1", String(master.port)];
+  await using replica = await startRedis({ folder: folder.path, args });
+  using next = await RespClient.connect(replica.port);
+  await until("the replica follows", async () => await infoField(next, "master_link_status") === "up");
+  await fill(source, [["FAILOVER"]]);
+  await until("the replica is the master", async () => await infoField(next, "role") === "master");
+  await next.call("SET", "a", "second");
+  await arrives("second");
+});
+
+testWith(["redis-server"], "a source that shuts down doesn't wait for an import that has all its writes", async () => {
+  await using folder = new Folder();
+  await using master = await startRedis({ folder: folder.path, args: [...SOURCE, "--shutdown-timeout", "3600"] });
+  await using node = await startEmbeddedNode();
+  using source = await RespClient.connect(master.port);
+  using client = await RespClient.connect(node.port);
+  await using running = folder.start("import", urlOf(master), ...statsOf(node));
+  await running.prints(CAUGHT_UP);
+  await source.call("SET", "a", "last");
+  let hasEnded = false;
+  const ended = master.stop("SIGTERM").then(() => hasEnded = true);
+  await running.until("the source has ended", () => hasEnded);
+  await ended;
+  await running.until("the cluster has the key", async () => (await client.call("GET", "a")).text === "last");
+});

@@ -3,6 +3,8 @@ import { type TopologyBody, topologyBody } from "../../../core/admin_bodies.ts";
 import { type AdminClient, AdminError } from "../shared/admin_client.ts";
 import type { Command } from "../shared/command.ts";
 import { amount, nodeName } from "../shared/format.ts";
+import { numberArgument } from "../shared/getopt.ts";
+import { integer } from "../../value_types.ts";
 import { writeBackup } from "../../../protocols/redis/transfer/backup.ts";
 import { localNodesOf } from "./cluster.ts";
 import { TransferError, Unavailable } from "../../../protocols/redis/client/errors.ts";
@@ -11,14 +13,20 @@ import { openSession, type SessionFlags, sessionFlags } from "./session.ts";
 /** A replica that is further behind lacks keys that the backup should have. */
 const LAG_MS_MAX = 5000;
 
-export const backupCommand: Command<SessionFlags & { readonly scan: true }> = {
+export const backupCommand: Command<SessionFlags & { scan: true; keep: number; forValkey: true }> = {
   operands: ["FILE"],
   flags: [
     { long: "scan", field: "scan", doc: "read the keys one by one, so that no Redis server has to fork" },
+    {
+      long: "keep",
+      argument: numberArgument(integer(1, 1000)),
+      doc: "keep this many backups: FILE, FILE.1, FILE.2 and so on (default: 1)",
+    },
+    { long: "for-valkey", doc: "write a file that Valkey can load, also if fields of hashes expire" },
     ...sessionFlags,
   ],
   details: "Clients can use the cluster meanwhile. The keys of each node are saved as they were at one moment. FILE " +
-    "is replaced only by a complete backup.",
+    "is replaced only by a complete backup, and stays under another name if it has over twice as many keys.",
   async run(given, admin) {
     const path = given.operands![0]!;
     const existing = await Deno.stat(path).catch(() => undefined);
@@ -28,6 +36,8 @@ export const backupCommand: Command<SessionFlags & { readonly scan: true }> = {
     const keys = await writeBackup(path, {
       client,
       progress,
+      keep: given.keep ?? 1,
+      isForValkey: given.forValkey === true,
       scanReason: given.scan ? "--scan" : findScanReason(await admin.getObject("/topology", topologyBody)),
       whileComplete: (read) =>
         retries.run(async () => {

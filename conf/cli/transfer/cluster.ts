@@ -63,7 +63,11 @@ async function findAddresses(admin: AdminClient, nodes: readonly LocalNode[], us
 
 /** Throws if no node accepts a client now. */
 export async function connectCluster(admin: AdminClient, access: ClusterAccess, retries: Retries): Promise<Cluster> {
-  const nodes = localNodesOf(await admin.getObject("/topology", topologyBody));
+  const topology = await admin.getObject("/topology", topologyBody);
+  if (topology.protocol === "memcached") {
+    throw new TransferError(`${admin.name} is a node for Memcached; this command works only with Redis`);
+  }
+  const nodes = localNodesOf(topology);
   const addresses = access.addresses ?? await findAddresses(admin, nodes, access.usesTls);
   if (addresses.length === 0) {
     throw new TransferError(`${admin.name} names no TCP port for clients; pass one with --clients`);
@@ -75,7 +79,9 @@ export async function connectCluster(admin: AdminClient, access: ClusterAccess, 
   };
   await open(0).then((connection) => connection.close(), (error) => {
     if (!(error instanceof TransferError)) throw error;
-    throw new TransferError(`${error.message}\nSee --clients, --tls, --user and --password-file for the client port.`);
+    throw new TransferError(
+      `${error.message}\nSee --clients, --tls, --cert-file, --user and --password-file for the client port.`,
+    );
   });
   const client: Client = new Client("the cluster", () => open(client.generation), retries);
   const places = nodes.map((node) => `${nameOf(node)} ${node.datacenter} ${node.rack} ${node.tokens}`).sort();

@@ -7,7 +7,7 @@ import { integer, oneOf } from "../../value_types.ts";
 import { isUrl, nameOf, parseUrl } from "../../../protocols/redis/client/endpoint.ts";
 import { Comparison, withRest } from "../../../protocols/redis/transfer/comparison.ts";
 import { TransferError, Unfollowable } from "../../../protocols/redis/client/errors.ts";
-import { findFiles, importFiles } from "../../../protocols/redis/transfer/files/file_import.ts";
+import { findFiles, importFiles, type SourceFile } from "../../../protocols/redis/transfer/files/file_import.ts";
 import { isRdbFile } from "../../../protocols/redis/transfer/files/rdb_reader.ts";
 import type { Job } from "../../../protocols/redis/transfer/job.ts";
 import { KeyWriter } from "../../../protocols/redis/transfer/key_writer.ts";
@@ -29,6 +29,9 @@ interface ImportFlags extends SessionFlags {
   readonly sourcePasswordFile: string;
   readonly sourceCaFile: string;
 }
+
+const EXIT_CODES =
+  "Exits with 1 if a key can't be written, or differs, and with 2 if a part of the source was skipped.";
 
 const fileArgument = textArgument("a file name");
 const flagsWith = (conflictDefault: string): readonly FlagRow[] => [
@@ -81,9 +84,10 @@ const liveFlags: readonly FlagRow[] = [
 export const importCommand: Command<ImportFlags> = {
   operands: ["SOURCE"],
   flags: [...liveFlags, ...flagsWith("replace")],
-  details: "SOURCE is an RDB file, an append-only file or folder, a file for redis-cli --pipe, redis://host:port, " +
+  details: "SOURCE is an RDB file, an append-only file or folder, a file for redis-cli --pipe, - for standard " +
+    "input, redis://host:port, " +
     "rediss://host:port or redis+sentinel://host:port/master. A server is followed until Ctrl-C. After an " +
-    "interruption, the same command resumes. Exits with 1 if a key can't be written, or differs.",
+    "interruption, the same command resumes. " + EXIT_CODES,
   async run(given, admin) {
     const source = await (isUrl(given.operands![0]!) ? liveSource : fileSource)(given);
     return await runImport(given, admin, source, "imported");
@@ -93,12 +97,12 @@ export const importCommand: Command<ImportFlags> = {
 export const restoreCommand: Command<ImportFlags> = {
   operands: ["FILE"],
   flags: flagsWith("refuse a cluster that has keys"),
-  details: "The whole file is checked first. After an interruption, the same command resumes. Exits with 1 if a key " +
-    "can't be written, or differs.",
+  details: "The whole file is checked first. After an interruption, the same command resumes. " + EXIT_CODES,
   async run(given, admin) {
     const path = given.operands![0]!;
     const source = await fileSource(given);
-    if ((await Deno.stat(path)).isDirectory || !await isRdbFile(path)) {
+    const [{ name, path: plain }] = source.files as [SourceFile];
+    if ((name !== path && path !== "-") || !await isRdbFile(plain)) {
       throw new TransferError(`${path}: expected an RDB file; dynomite import reads other sources`);
     }
     return await runImport(given, admin, { ...source, needsEmptyCluster: given.onConflict === undefined }, "restored");
@@ -114,11 +118,12 @@ interface Source {
   run(job: Job, untilInterrupt: () => Promise<void>): Promise<void>;
 }
 
-async function fileSource(given: Partial<ImportFlags>): Promise<Source> {
+async function fileSource(given: Partial<ImportFlags>): Promise<Source & { readonly files: readonly SourceFile[] }> {
   const misplaced = liveFlags.find(({ field }) => field! in given);
   if (misplaced !== undefined) throw new FlagError(`--${misplaced.long} is for a server, not for a file`);
-  const files = await findFiles(given.operands![0]!);
-  return { identity: files, databases: given.databases, run: (job) => importFiles(files, job) };
+  const files = await findFiles(given.operands![0]!, given.stateDir ?? ".");
+  const identity = files.map(({ name, size, modifiedAt }) => ({ path: name, size, modifiedAt }));
+  return { files, identity, databases: given.databases, run: (job) => importFiles(files, job) };
 }
 
 async function liveSource(given: Partial<ImportFlags>): Promise<Source> {
@@ -197,7 +202,8 @@ async function runImport(
   state?.remove();
   const lines = describeResult(isDryRun ? `would have ${verb}` : verb, writer.counts, failures);
   for (const line of [...lines, ...comparison?.describe() ?? []]) progress.print(line);
-  return Object.keys(failures).length + (comparison?.different ?? 0) > 0 ? 1 : 0;
+  if (Object.keys(failures).length + (comparison?.different ?? 0) > 0) return 1;
+  return writer.counts.skippedBytes + writer.counts.withoutFieldExpiry > 0 ? 2 : 0;
 }
 
 function describeResult(verb: string, counts: KeyWriter["counts"], failures: Record<string, string>): string[] {

@@ -4,6 +4,7 @@ import type { AdminClient, TcpAddress } from "../shared/admin_client.ts";
 import type { CommonArguments } from "../shared/arguments.ts";
 import { FlagError, type FlagRow, numberArgument, textArgument } from "../shared/getopt.ts";
 import { loadConf } from "../../load.ts";
+import type { Conf } from "../../schema.ts";
 import { describeReadError } from "../../../core/system/read_error.ts";
 import { byteSize, integer, mismatch, oneOf, Problem, tcpAddress, type ValueType } from "../../value_types.ts";
 import { Retries } from "../../../protocols/redis/client/client.ts";
@@ -19,6 +20,8 @@ export interface SessionFlags extends CommonArguments {
   readonly retrySeconds: number;
   readonly clients: readonly TcpAddress[];
   readonly usesTls: true;
+  readonly certFile: string;
+  readonly keyFile: string;
   readonly user: string;
   readonly passwordFile: string;
 }
@@ -59,7 +62,17 @@ export const sessionFlags: readonly FlagRow[] = [
     repeated: true,
     doc: "host:port of a node's client port; can be repeated (default: those that the node names)",
   },
-  { long: "tls", field: "usesTls", doc: "use TLS on the client port. --ca-file names the CA certificates" },
+  {
+    long: "tls",
+    field: "usesTls",
+    doc: "use TLS on the client port (default with -c: if it has no other one). --ca-file names the CA certificates",
+  },
+  {
+    long: "cert-file",
+    argument: textArgument("a file name"),
+    doc: "a client certificate for TLS (default: tls_cert_file with -c, if the node asks for one)",
+  },
+  { long: "key-file", argument: textArgument("a file name"), doc: "the private key of that certificate" },
   { long: "user", field: "user", argument: textArgument("a name"), doc: "the user for the client port" },
   {
     long: "password-file",
@@ -78,6 +91,18 @@ export async function readFlagFile(path: string | undefined): Promise<string | u
   return text.replace(/\r?\n$/, "");
 }
 
+async function readIdentity({ certFile, keyFile }: Partial<SessionFlags>, conf: Conf | undefined) {
+  if ((certFile === undefined) !== (keyFile === undefined)) {
+    throw new FlagError("expected --cert-file and --key-file together");
+  }
+  const own = conf?.tlsClientCaFile === undefined ? undefined : conf;
+  const [cert, key] = [
+    await readFlagFile(certFile ?? own?.tlsCertFile),
+    await readFlagFile(keyFile ?? own?.tlsKeyFile),
+  ];
+  return cert === undefined ? undefined : { cert, key: key! };
+}
+
 export interface Session extends Cluster, Disposable {
   readonly progress: Progress;
   readonly retries: Retries;
@@ -86,12 +111,14 @@ export interface Session extends Cluster, Disposable {
 export async function openSession(given: Partial<SessionFlags>, admin: AdminClient): Promise<Session> {
   const { confFile, clients: addresses, level = DEFAULT_LEVEL, retrySeconds = DEFAULT_RETRY_SECONDS, user } = given;
   const conf = confFile === undefined ? undefined : (await loadConf(confFile)).conf;
-  const usesTls = given.usesTls === true;
+  const hasOnlyTls = addresses === undefined && conf?.listenTls !== undefined && conf.listen?.kind !== "tcp";
+  const usesTls = given.usesTls === true || given.certFile !== undefined || hasOnlyTls;
+  const identity = await readIdentity(given, usesTls ? conf : undefined);
   const password = await readFlagFile(given.passwordFile) ?? conf?.requirepass;
   if (user !== undefined && password === undefined) throw new FlagError("--user needs --password-file");
-  const ca = usesTls ? await readFlagFile(given.caFile ?? conf?.tlsCaFile) : undefined;
+  const ca = usesTls ? await readFlagFile(given.caFile ?? conf?.tlsCaFile ?? conf?.tlsClientCaFile) : undefined;
   const progress = new Progress(given.maxRate);
   const retries = new Retries(1000 * retrySeconds, progress.notice);
-  const cluster = await connectCluster(admin, { addresses, level, usesTls, ca, user, password }, retries);
+  const cluster = await connectCluster(admin, { addresses, level, usesTls, ca, identity, user, password }, retries);
   return { ...cluster, progress, retries, [Symbol.dispose]: () => progress[Symbol.dispose]() };
 }

@@ -72,6 +72,8 @@ export class Engine {
   readonly latencySpikes = new LatencySpikes();
   /** Set by HOTKEYS START. */
   keyCosts: KeyCosts | undefined;
+  /** It runs the commands of a server's append-only file, which has forms that clients can't send. */
+  isReplaying = false;
   /** Number of scripts that EVALSHA finds. */
   cachedScripts = 0;
   /** Number of databases that clients can select. */

@@ -36,6 +36,8 @@ export interface DumpedGroup extends ConsumerGroup {
 export interface DumpedStream extends StreamMetadata {
   readonly entries: readonly StreamEntry[];
   readonly groups: readonly DumpedGroup[];
+  /** The number of entries that a file has claimed, if that is wrong. */
+  readonly storedLength?: number;
   /** Undefined if it never had any. */
   readonly producers?: StreamProducers | undefined;
 }

@@ -18,10 +18,13 @@ export function isTemporary(reply: Reply | undefined): boolean {
   return reply instanceof ErrorReply && TEMPORARY.test(reply.text);
 }
 
-function connectSocket({ host: hostname, port, usesTls, ca }: Endpoint): Promise<Deno.Conn> {
+function connectSocket({ host: hostname, port, usesTls, ca, identity }: Endpoint): Promise<Deno.Conn> {
+  const caCerts = ca === undefined ? [] : [ca];
+  // `startTls` takes no certificate.
+  if (identity !== undefined) return Deno.connectTls({ hostname, port, caCerts, ...identity });
   return Deno.connect({ hostname, port, signal: AbortSignal.timeout(CONNECT_MS_MAX) }).then<Deno.Conn>((socket) => {
     socket.setNoDelay(true);
-    return usesTls ? Deno.startTls(socket, { hostname, caCerts: ca === undefined ? [] : [ca] }) : socket;
+    return usesTls ? Deno.startTls(socket, { hostname, caCerts }) : socket;
   });
 }
 

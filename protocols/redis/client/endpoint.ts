@@ -7,6 +7,8 @@ export interface Endpoint {
   readonly usesTls: boolean;
   /** The authorities to trust besides the usual ones, in PEM format. */
   readonly ca?: string | undefined;
+  /** What this side shows, and its private key, in PEM format. */
+  readonly identity?: { readonly cert: string; readonly key: string } | undefined;
   readonly user?: string | undefined;
   readonly password?: string | undefined;
 }

@@ -13,7 +13,7 @@ import type { Connection as Stream } from "../../../core/system/transport.ts";
 import { Connection } from "../client/connection.ts";
 import { Truncated } from "../engine/dump/encoding.ts";
 import { VERSION } from "../engine/dump/payload.ts";
-import { type Entry, HEADER_BYTES, RdbParser, versionOfFile } from "../engine/dump/rdb_file.ts";
+import { type Entry, HEADER_BYTES, NEWEST_VALKEY, RdbParser, versionOfFile } from "../engine/dump/rdb_file.ts";
 import { EntryQueue, type Snapshot } from "./snapshot.ts";
 
 /** Keys that wait to be taken, without those of the last read. */
@@ -61,6 +61,7 @@ export class ServerSnapshot implements Snapshot {
     if (this.#isClosed) return;
     const { input } = connection;
     await connection.logIn(credentials.username, credentials.password);
+    await connection.call([NEWEST_VALKEY]);
     // A server accepts SYNC only when it has sent all replies.
     await connection.expect(["REPLCONF", "capa", "eof", "rdb-only", "1"]);
     connection.send([["SYNC"]]);

@@ -20,10 +20,15 @@ import { NoSnapshot, readOneByOne, readSnapshots, type SourceParts } from "./bac
 import { Input } from "../wire/input.ts";
 import { describeKey, TransferError } from "../client/errors.ts";
 import { writeAll } from "./files/write_all.ts";
+import { retireBackup } from "./former_backups.ts";
 
 export interface BackupParts extends SourceParts {
   /** Why the keys are read one by one; undefined to take snapshots. */
   readonly scanReason: string | undefined;
+  /** Number of backups to keep, with this one. */
+  readonly keep: number;
+  /** Valkey has to be able to load the file. */
+  readonly isForValkey: boolean;
 }
 
 /** The first attempt can fail because a node or its server restarts. */
@@ -38,6 +43,8 @@ export async function writeBackup(path: string, parts: BackupParts): Promise<num
   try {
     const writer = await writeKeys(file, folder, parts);
     await writer.finish();
+    const notice = await retireBackup(path, { keys: writer.keys, bytes: (await file.stat()).size }, parts.keep);
+    if (notice !== undefined) parts.progress.notice(notice);
     await Deno.rename(partial, path);
     await syncFolderOf(path);
     return writer.keys;
@@ -54,7 +61,8 @@ async function writeKeys(file: Deno.FsFile, folder: string, parts: BackupParts):
   const write = async (source: AsyncIterable<readonly Entry[]>) => {
     await file.truncate();
     await file.seek(0, Deno.SeekMode.Start);
-    const writer = new RdbWriter(file, readLibraries(await client.expect(0, ["FUNCTION", "DUMP"]) as Uint8Array));
+    const libraries = readLibraries(await client.expect(0, ["FUNCTION", "DUMP"]) as Uint8Array);
+    const writer = new RdbWriter(file, libraries, parts.isForValkey);
     for await (const entries of source) await progress.pace(entries.length, writer.write(entries));
     return writer;
   };
@@ -85,7 +93,7 @@ class RdbWriter {
   #version: number = VERSION;
   #database = -1;
 
-  constructor(file: Deno.FsFile, libraries: readonly Uint8Array[]) {
+  constructor(file: Deno.FsFile, libraries: readonly Uint8Array[], readonly isForValkey: boolean) {
     this.#file = file;
     const out = this.#out;
     out.copy(headerOf(VERSION));
@@ -111,6 +119,11 @@ class RdbWriter {
   #fit(entry: Entry): Entry {
     const { database, key, expiresAt } = entry;
     let payload = portablePayload(payloadOf(entry));
+    if (this.isForValkey) {
+      const converted = convertPayload(payload, VALKEY_VERSION);
+      if (converted === undefined) throw new TransferError(`Valkey lacks the type of ${describeKey(database, key)}`);
+      payload = converted;
+    }
     const version = firstVersionOf(payload);
     if (reads(version, this.#version)) this.#version = version;
     else if (!reads(this.#version, version)) {

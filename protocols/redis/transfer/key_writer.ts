@@ -4,7 +4,7 @@ import { amount, formatBytes, parseBytes } from "../../../core/lib/amounts.ts";
 import { ByteWriter } from "../../../core/lib/bytes.ts";
 import { convertPayload, hasExpiringFields, portablePayload } from "../engine/dump/conversion.ts";
 import { BadPayload, PayloadReader } from "../engine/dump/encoding.ts";
-import { FIELD_EXPIRY_VERSION, Type, VALKEY_VERSION, writePayload } from "../engine/dump/payload.ts";
+import { FIELD_EXPIRY_VERSION, readPayload, Type, VALKEY_VERSION, writePayload } from "../engine/dump/payload.ts";
 import { type Entry, payloadOf } from "../engine/dump/rdb_file.ts";
 import type { Client } from "../client/client.ts";
 import { type Command, elementsOf, ErrorReply, textOf } from "../client/resp.ts";
@@ -40,7 +40,15 @@ interface Limits {
 }
 
 export class KeyWriter {
-  readonly counts = { written: 0, changes: 0, kept: 0, expired: 0, withoutFieldExpiry: 0, libraries: 0 };
+  readonly counts = {
+    written: 0,
+    changes: 0,
+    kept: 0,
+    expired: 0,
+    withoutFieldExpiry: 0,
+    libraries: 0,
+    skippedBytes: 0,
+  };
   readonly #options: WriterOptions;
   /** The datastore lets the fields of a hash expire. Undefined until there is such a hash. */
   #hasFieldExpiry: boolean | undefined;
@@ -199,6 +207,7 @@ export class KeyWriter {
   }
   /** Undefined if all fields of a hash have expired. */
   #payloadFor(entry: Entry, now: number): Uint8Array | undefined {
+    if (entry.type === Type.PlainStream) return this.#withTrueLength(entry);
     if (!hasExpiringFields(entry.type)) return portablePayload(payloadOf(entry));
     const value = liveValueOf(entry, now);
     if (value.elements.length === 0) return undefined;
@@ -206,6 +215,19 @@ export class KeyWriter {
     if (value.fieldExpiries!.some((time) => time !== 0)) this.counts.withoutFieldExpiry++;
     const out = new ByteWriter();
     writePayload({ ...value, fieldExpiries: undefined }, out);
+    return out.take();
+  }
+  #withTrueLength(entry: Entry): Uint8Array {
+    const payload = portablePayload(payloadOf(entry));
+    const value = readPayload(payload);
+    const { storedLength, entries: { length } } = value.stream!;
+    if (storedLength === undefined) return payload;
+    const key = describeKey(entry.database, entry.key);
+    this.#options.progress.notice(
+      `the stream ${key} has the stored length ${storedLength}; using its true one, ${length}`,
+    );
+    const out = new ByteWriter();
+    writePayload(value, out);
     return out.take();
   }
   #restore({ key, expiresAt }: Entry, payload: Uint8Array): Command {

@@ -161,7 +161,7 @@ export function xadd(call: Call): void {
   const { dataset: { streams, keyspace, clock }, out } = call;
   const { trimming, createsStream, id: idArg, isAutomatic, idempotent } = readOptions(call, true);
   const newId = isAutomatic || idArg === call.argCount ? undefined : readNewId(call.arg(idArg));
-  if (newId !== undefined && idempotent !== undefined) {
+  if (newId !== undefined && idempotent !== undefined && !call.engine.isReplaying) {
     throw new CommandError("ERR syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs");
   }
   const fields = call.argCount - idArg - 1;
@@ -174,7 +174,8 @@ export function xadd(call: Call): void {
   if (stream === 0) stream = keyspace.create(call.arg(1), KeyType.Stream);
   const tagged = idempotent && { producer: idempotent.producer, tag: idempotent.tag ?? tagOfFields(call, idArg + 1) };
   const earlier = tagged && findDuplicate(call, stream, tagged);
-  if (earlier !== undefined) {
+  // Redis has logged an entry with its ID, so it was no duplicate there.
+  if (earlier !== undefined && newId === undefined) {
     call.events = [];
     return writeId(out, earlier);
   }
@@ -182,7 +183,7 @@ export function xadd(call: Call): void {
   for (let i = idArg + 1; i < call.argCount; i++) streams.addField(call.bytes, call.startOf(i), call.endOf(i));
   const entry = id === undefined ? streams.insertAt(stream, Math.floor(clock.wall())) : streams.insert(stream, id);
   if (entry === 0) throw new CommandError(exhausted);
-  if (tagged !== undefined) remember(call, stream, tagged, streams.idOf(entry));
+  if (tagged !== undefined && earlier === undefined) remember(call, stream, tagged, streams.idOf(entry));
   // The entry itself may be trimmed.
   streams.writeId(entry, out);
   keyspace.setLength(stream, keyspace.count + 1);

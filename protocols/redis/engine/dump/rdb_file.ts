@@ -199,3 +199,6 @@ export function writeEntry({ key, type, body, expiresAt }: Entry, out: ByteWrite
   writeString(key, out);
   out.copy(body);
 }
+
+/** Without it, Valkey sends a replica the format of 7.2, and no snapshot at all if a value doesn't fit. Redis refuses it. */
+export const NEWEST_VALKEY: readonly string[] = ["REPLCONF", "version", "9.1.0"];

@@ -148,8 +148,11 @@ function writeNode(entries: readonly StreamEntry[]): Uint8Array {
 export function readStream(reader: PayloadReader, form: StreamForm): DumpedStream {
   const entries: StreamEntry[] = [];
   for (let nodes = reader.length(); nodes > 0; nodes--) readNode(idIn(reader.string()), reader.string(), entries);
-  if (reader.length() !== entries.length) throw new BadPayload("a stream with a wrong length");
-  return readAfterEntries(reader, form, entries);
+  const storedLength = reader.length();
+  if (storedLength === entries.length) return readAfterEntries(reader, form, entries);
+  // Files of version 9 exist whose lengths are off after trimming, and Redis loads them.
+  if (form !== StreamForm.Plain) throw new BadPayload("a stream with a wrong length");
+  return { ...readAfterEntries(reader, form, entries), storedLength };
 }
 export function skipStream(reader: PayloadReader, form: StreamForm): void {
   for (let strings = 2 * reader.length(); strings > 0; strings--) reader.skipString();

@@ -8,8 +8,15 @@ import { TransferError } from "../../client/errors.ts";
 
 /** Begins an annotation, such as `#TS:1700000000`. */
 const HASH = 35;
-/** Redis' limit for an inline command. */
-const LINE_BYTES_MAX = 64 * 1024;
+/** Redis' limit for a value. */
+const LINE_BYTES_MAX = 512 * 2 ** 20;
+
+/** A file whose commands begin at the byte `start`. `name` is for messages. */
+export interface CommandFile {
+  readonly path: string;
+  readonly name: string;
+  readonly start: number;
+}
 
 export interface FileCommand {
   /** In lower case. */
@@ -26,15 +33,27 @@ function splitLine(line: Uint8Array): Uint8Array[] | undefined {
   return Array.from({ length: words.count }, (_, i) => words.at(i));
 }
 
+/** `commands.txt, line 2, byte 10`. A file that begins with RDB has no lines. */
+export async function describePlace({ path, name, start }: CommandFile, position: number): Promise<string> {
+  if (start > 0) return `${name}, byte ${position}`;
+  using file = await Deno.open(path);
+  let line = 1;
+  for (const input = new Input(file); input.position < position && await input.fill();) {
+    const bytes = input.take(position - input.position);
+    for (let offset = bytes.indexOf(LF); offset >= 0; offset = bytes.indexOf(LF, offset + 1)) line++;
+  }
+  return `${name}, line ${line}, byte ${position}`;
+}
+
 /**
- * Yields the commands of a file from the byte `start` on, without MULTI and EXEC. If the file ends within a command or
+ * Yields the commands of a file, without MULTI and EXEC. If the file ends within a command or
  * a transaction, that is left out, and `onIncomplete` gets its position.
  */
 export async function* readCommands(
-  path: string,
-  start: number,
+  source: CommandFile,
   onIncomplete: (position: number) => void,
 ): AsyncGenerator<FileCommand[]> {
+  const { path, start } = source;
   using file = await Deno.open(path);
   await file.seek(start, Deno.SeekMode.Start);
   const input = new Input(file, start);
@@ -42,6 +61,7 @@ export async function* readCommands(
   let position = start;
   let transaction: FileCommand[] | undefined;
   let transactionStart = 0;
+  let hasEnded = false;
   const next = (): readonly Uint8Array[] | undefined => {
     if (parser.isWithinValue || input.bytes[input.start] === ARRAY) {
       const value = parser.next();
@@ -49,9 +69,9 @@ export async function* readCommands(
       if (elementsOf(value).every((arg) => arg instanceof Uint8Array)) return elementsOf(value) as Uint8Array[];
       throw new BadResp("expected a command whose arguments are strings");
     }
-    const length = input.unread.indexOf(LF) + 1;
+    const length = input.unread.indexOf(LF) + 1 || (hasEnded ? input.unread.length : 0);
     if ((length || input.unread.length) > LINE_BYTES_MAX) {
-      throw new BadResp("expected a command, got a line of over 64 KB");
+      throw new BadResp("expected a command, got a line of over 512 MB");
     }
     if (length === 0) return undefined;
     const line = input.take(length);
@@ -59,7 +79,8 @@ export async function* readCommands(
     if (words === undefined) throw new BadResp("expected a command, got a line with an open quote");
     return words;
   };
-  while (await input.fill()) {
+  while (!hasEnded) {
+    hasEnded = !await input.fill();
     const commands: FileCommand[] = [];
     try {
       for (let args = next(); args !== undefined; position = input.position, args = next()) {
@@ -72,7 +93,8 @@ export async function* readCommands(
         } else (transaction ?? commands).push({ name, args, position });
       }
     } catch (error) {
-      throw error instanceof BadResp ? new TransferError(`${path}, byte ${position}: ${error.message}`) : error;
+      if (!(error instanceof BadResp)) throw error;
+      throw new TransferError(`${await describePlace(source, position)}: ${error.message}`);
     }
     yield commands;
   }

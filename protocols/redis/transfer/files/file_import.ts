@@ -14,43 +14,58 @@ import { describeKey, TransferError } from "../../client/errors.ts";
 import type { Job } from "../job.ts";
 import { sizeOf } from "../key_writer.ts";
 import { idOf, Selection, sum } from "../keys.ts";
-import { readCommands, readManifest } from "./command_reader.ts";
+import { type CommandFile, describePlace, readCommands, readManifest } from "./command_reader.ts";
+import { isPlain, writePlainCopy } from "./plain_copy.ts";
 import { isRdbFile, RdbFile } from "./rdb_reader.ts";
 import { Replay } from "./replay.ts";
 
 /** If commands use more keys, all keys of the base are loaded for them. */
 const USED_KEYS_MAX = 4_000_000;
 
+const STANDARD_INPUT = "-";
+
 export interface SourceFile {
+  /** As the operator knows it. */
+  readonly name: string;
+  /** The file, or its plain copy. */
   readonly path: string;
   readonly size: number;
+  /** Of a pipe: when it was read, so that no other import resumes this one. */
   readonly modifiedAt: number | undefined;
 }
 
-/** The files that `path` stands for, in the order in which they are read. */
-export async function findFiles(path: string): Promise<SourceFile[]> {
-  const stat = (path: string) =>
-    Deno.stat(path).catch((error) => {
-      throw new TransferError(`can't read ${path}: ${describeReadError(error)}`);
-    });
-  const info = await stat(path);
-  if (info.isDirectory) return await findFiles(`${path}/${await chooseIn(path)}`);
-  if (!info.isFile) throw new TransferError(`${path}: expected a file or a folder; a pipe can't be read twice`);
+/** The files that `path` stands for, in the order in which they are read. `copies`: the folder for plain copies. */
+export async function findFiles(path: string, copies: string): Promise<SourceFile[]> {
+  if (path !== STANDARD_INPUT && (await stat(path)).isDirectory) {
+    return await findFiles(`${path}/${await chooseIn(path)}`, copies);
+  }
   const folder = path.replace(/[^/\\]*$/, "");
   const paths = path.endsWith(".manifest")
     ? readManifest(path, await Deno.readFile(path)).map((name) => folder + name)
     : [path];
   if (paths.length === 0) throw new TransferError(`${path} lists no file`);
-  return await Promise.all(paths.map(async (path) => {
-    const { size, mtime } = await stat(path);
-    return { path, size, modifiedAt: mtime?.getTime() };
-  }));
+  return await Promise.all(paths.map((path) => prepare(path, copies)));
+}
+
+async function prepare(given: string, copies: string): Promise<SourceFile> {
+  const info = given === STANDARD_INPUT ? undefined : await stat(given);
+  const name = info === undefined ? "standard input" : given;
+  const path = info?.isFile && await isPlain(given)
+    ? given
+    : await writePlainCopy(name, (info === undefined ? Deno.stdin : await Deno.open(given)).readable, copies);
+  return { name, path, size: (await stat(path)).size, modifiedAt: info?.isFile ? info.mtime?.getTime() : Date.now() };
+}
+
+function stat(path: string): Promise<Deno.FileInfo> {
+  return Deno.stat(path).catch((error) => {
+    throw new TransferError(`can't read ${path}: ${describeReadError(error)}`);
+  });
 }
 
 async function chooseIn(folder: string): Promise<string> {
   const names = (await Array.fromAsync(Deno.readDir(folder))).map(({ name }) => name).sort();
-  const manifests = names.filter((name) => name.endsWith(".manifest"));
-  const found = manifests.length > 0 ? manifests : names.filter((name) => /\.(rdb|aof)$|^appendonlydir$/.test(name));
+  const found = [/\.manifest$/, /\.(rdb|aof)$|^appendonlydir$/, /\.(rdb|aof)\.gz$/]
+    .map((form) => names.filter((name) => form.test(name))).find(({ length }) => length > 0) ?? [];
   if (found.length === 1) return found[0]!;
   throw new TransferError(
     found.length === 0
@@ -99,10 +114,10 @@ async function compare(content: Content, comparison: Comparison, { writer, progr
 }
 
 async function readContent(files: readonly SourceFile[], job: Job): Promise<Content> {
-  const { selection, writer, progress } = job;
+  const { selection, writer } = job;
   const first = files[0]!;
-  const base = await isRdbFile(first.path) ? await RdbFile.check(first.path, selection) : undefined;
-  const parts = files.map(({ path, size }, i) => ({ path, size, start: i === 0 ? base?.end ?? 0 : 0 }))
+  const base = await isRdbFile(first.path) ? await RdbFile.check(first.path, selection, first.name) : undefined;
+  const parts = files.map((file, i) => ({ ...file, start: i === 0 ? base?.end ?? 0 : 0 }))
     .filter(({ size, start }) => start < size);
   if (base !== undefined && parts.length === 0) {
     base.announce(job);
@@ -117,7 +132,7 @@ async function readContent(files: readonly SourceFile[], job: Job): Promise<Cont
     // A command can read a key that isn't selected, and write one that is.
     for await (const entries of base.entries(0, new Selection())) {
       for (const entry of entries) {
-        if (isUsed(entry)) load(entry, replay, base.path);
+        if (isUsed(entry)) load(entry, replay, base.name);
         else if (selection.has(entry.database, entry.key)) {
           keys.set(entry.database, (keys.get(entry.database) ?? 0) + 1);
         }
@@ -125,10 +140,10 @@ async function readContent(files: readonly SourceFile[], job: Job): Promise<Cont
     }
     for (const code of base.records.libraries) {
       const error = replay.addLibrary(code);
-      if (error !== undefined) throw new TransferError(`${base.path}: can't load a library: ${error}`);
+      if (error !== undefined) throw new TransferError(`${base.name}: can't load a library: ${error}`);
     }
   }
-  for (const part of parts) await runCommands(part, part === parts.at(-1), replay, progress);
+  for (const part of parts) await runCommands(part, part === parts.at(-1), replay, job);
   const replayed = replay.count(selection);
   for (const database of [...keys.keys(), ...replayed.keys()]) writer.checkDatabase(database);
   return {
@@ -142,20 +157,15 @@ async function readContent(files: readonly SourceFile[], job: Job): Promise<Cont
   };
 }
 
-/** The commands of a file begin at `start`. */
-interface Part {
-  readonly path: string;
-  readonly size: number;
-  readonly start: number;
-}
+type Part = SourceFile & CommandFile;
 
 const LIVE_HINT = "import from a running server, or from its RDB file";
 
 async function findUsedKeys(parts: readonly Part[], replay: Replay): Promise<(entry: Entry) => boolean> {
   const used = new Set<string>();
-  for (const { path, start } of parts) {
+  for (const part of parts) {
     let database = 0;
-    for await (const commands of readCommands(path, start, () => {})) {
+    for await (const commands of readCommands(part, () => {})) {
       for (const command of commands) {
         if (command.name === "select") database = Number(decode(command.args.at(-1)!));
         const keys = replay.keysOf(command);
@@ -174,22 +184,23 @@ function load(entry: Entry, replay: Replay, path: string): void {
   throw new TransferError(`${path}: can't run later commands with ${key}: ${error}; ${LIVE_HINT}`);
 }
 
-async function runCommands(part: Part, isLast: boolean, replay: Replay, progress: Job["progress"]): Promise<void> {
-  const { path, size, start } = part;
+async function runCommands(part: Part, isLast: boolean, replay: Replay, { progress, writer }: Job): Promise<void> {
+  const { name, size } = part;
   const onIncomplete = (position: number) => {
-    const what = `${path} ends within the command or transaction at byte ${position}`;
+    const what = `${name} ends within the command or transaction at byte ${position}`;
     if (!isLast || position === 0) {
       throw new TransferError(isLast ? `${what}, its first` : `${what}, and other files follow`);
     }
+    writer.counts.skippedBytes += size - position;
     progress.notice(`${what}; skipped its ${amount(size - position, "byte")}`);
   };
   replay.database = 0;
-  for await (const commands of readCommands(path, start, onIncomplete)) {
+  for await (const commands of readCommands(part, onIncomplete)) {
     for (const command of commands) {
       const error = replay.run(command);
       if (error === undefined) continue;
       throw new TransferError(
-        `${path}, byte ${command.position}: ${describeKey(0, command.args[0]!)} failed: ${error}`,
+        `${await describePlace(part, command.position)}: ${describeKey(0, command.args[0]!)} failed: ${error}`,
       );
     }
     progress.add(commands.length, sum(commands.flatMap(({ args }) => args.map(({ length }) => length))));

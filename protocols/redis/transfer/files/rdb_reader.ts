@@ -25,13 +25,13 @@ export class RdbFile {
   end = 0;
   readonly #selection: Selection;
 
-  private constructor(readonly path: string, selection: Selection) {
+  private constructor(readonly path: string, readonly name: string, selection: Selection) {
     this.#selection = selection;
   }
 
-  /** Reads the whole file once. Throws a TransferError if it is damaged. */
-  static async check(path: string, selection: Selection): Promise<RdbFile> {
-    const file = new RdbFile(path, selection);
+  /** Reads the whole file once. Throws a TransferError with its `name` if it is damaged. */
+  static async check(path: string, selection: Selection, name: string = path): Promise<RdbFile> {
+    const file = new RdbFile(path, name, selection);
     for await (const entries of file.#read(selection, new Uint8Array(8))) {
       for (const { database } of entries) file.keys.set(database, (file.keys.get(database) ?? 0) + 1);
     }
@@ -60,7 +60,7 @@ export class RdbFile {
   async *#read(selection: Selection, checksum?: Uint8Array): AsyncGenerator<Entry[]> {
     using file = await Deno.open(this.path);
     const input = new Input(file);
-    const fail = (reason: string) => new TransferError(`${this.path}: ${reason}`);
+    const fail = (reason: string) => new TransferError(`${this.name}: ${reason}`);
     const incomplete = () => fail(`the file is incomplete: it ends within the record at byte ${input.position}`);
     const onBytes = checksum && ((bytes: Uint8Array) => crc64(bytes, checksum));
     await input.need(HEADER_BYTES);

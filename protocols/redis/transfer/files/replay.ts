@@ -49,6 +49,10 @@ export class Replay {
   readonly #executor = new RedisExecutor(this.#engine, this.#protocol);
   readonly #reply = new ByteWriter();
 
+  constructor() {
+    this.#engine.isReplaying = true;
+  }
+
   /** The keys that a command reads or writes; undefined if it may use others too. */
   keysOf({ name, args }: FileCommand): Uint8Array[] | undefined {
     if (unbounded.has(name)) return undefined;

@@ -11,7 +11,7 @@ import { amount } from "../../../../core/lib/amounts.ts";
 import { Client } from "../../client/client.ts";
 import { Connection } from "../../client/connection.ts";
 import { Input } from "../../wire/input.ts";
-import { elementsOf, RespParser } from "../../client/resp.ts";
+import { elementsOf, RespParser, textOf } from "../../client/resp.ts";
 import { TransferError, Unavailable } from "../../client/errors.ts";
 import { RdbFile } from "../files/rdb_reader.ts";
 import type { Job } from "../job.ts";
@@ -19,7 +19,7 @@ import { currentOffset, KeyReader, sum } from "../keys.ts";
 import type { ImportState, Position } from "../state.ts";
 import { ChangeWriter, type StreamCommand } from "./change_writer.ts";
 import type { Follower } from "./follower.ts";
-import { ReplicaLink } from "./replica_link.ts";
+import { Refused, ReplicaLink } from "./replica_link.ts";
 import { hasFailedOver, type SourceServer } from "./servers.ts";
 import { Spool } from "./spool.ts";
 import { sleep } from "../../../../core/system/clock.ts";
@@ -28,6 +28,8 @@ const BATCH_COMMANDS = 5000;
 const POLL_MS = 20;
 /** Interval at which it asks whether another server has taken over. */
 const LOCATE_MS = 2000;
+/** Interval at which it asks whether the server is shutting down. */
+const SHUTDOWN_MS = 250;
 /** If a change is older than this, its key may have expired in the cluster while the change waited. */
 const LATE_MS = 10_000;
 /** Each snapshot is a burden for the server. */
@@ -55,6 +57,8 @@ export class ReplicaFollower implements Follower {
   /** Undefined while it is lost. */
   #link: ReplicaLink | undefined;
   #lostSnapshots = 0;
+  /** A server that shuts down needs a moment without this replica. */
+  #connectsAt = 0;
   /** The received part of a snapshot. */
   #snapshotBytes = 0;
 
@@ -68,6 +72,7 @@ export class ReplicaFollower implements Follower {
 
   /** Throws `Refused` if the server takes no replica. */
   static async open(server: SourceServer, job: Job, state: ImportState): Promise<ReplicaFollower> {
+    await job.retries.run(() => refuseIfCounted(server));
     const follower = new ReplicaFollower(server, job, state);
     const position = state.saved.servers[server.name];
     if (position !== undefined) follower.#begin(position);
@@ -128,6 +133,7 @@ export class ReplicaFollower implements Follower {
     this.#link = undefined;
     this.client.disconnect();
     round?.source?.disconnect();
+    await sleep(this.#connectsAt - performance.now());
     const known = round && { id: round.position.id, offset: round.spool.end };
     const link = await retries.run(async () => ReplicaLink.open(await this.#server.locate(), known));
     this.#link = link;
@@ -175,12 +181,23 @@ export class ReplicaFollower implements Follower {
     while (!round.isOver) {
       const link = this.#link!;
       try {
-        await Promise.race([link.receiveChanges(round.spool), this.#watch(link)]);
+        await Promise.race([link.receiveChanges(round.spool), this.#watch(link), this.#leaveAtShutdown(link, round)]);
       } catch (error) {
         if (!(error instanceof Unavailable)) throw error;
         this.#job.progress.notice(error.message);
         await this.#connect();
       }
+    }
+  }
+  /** A master that shuts down pauses writes until its replicas have acknowledged all of them, or have left. */
+  async #leaveAtShutdown(link: ReplicaLink, { spool }: Round): Promise<void> {
+    using connection = await Connection.open(link.endpoint);
+    for (; link === this.#link; await sleep(SHUTDOWN_MS)) {
+      const info = (await connection.call([["INFO", "server"], ["INFO", "replication"]])).map(textOf).join();
+      const offset = Number(/^master_repl_offset:(\d+)/m.exec(info)?.[1]);
+      if (!/^shutdown_in_milliseconds:/m.test(info) || spool.end < offset) continue;
+      this.#connectsAt = performance.now() + LOCATE_MS;
+      throw new Unavailable(`${connection.name} is shutting down`);
     }
   }
   /** A former master can stay reachable. Throws when the link goes to one. */
@@ -238,5 +255,16 @@ export class ReplicaFollower implements Follower {
     position.snapshotKeys = null;
     this.#state.save();
     await Deno.remove(file.path);
+  }
+}
+
+/** A replica that stays connected counts for `min-replicas-to-write`, whatever it acknowledges. */
+async function refuseIfCounted(server: SourceServer): Promise<void> {
+  using connection = await Connection.open(await server.locate());
+  const info = textOf((await connection.call([["INFO", "replication"]]))[0]);
+  if (/^role:master/m.test(info) && /^min_slaves_good_slaves:/m.test(info)) {
+    throw new Refused(
+      `${connection.name} would count the import for min-replicas-to-write, unlike one of its replicas`,
+    );
   }
 }

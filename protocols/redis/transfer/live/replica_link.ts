@@ -6,9 +6,10 @@
  *                                     <--  +CONTINUE [new id]        or   +FULLRESYNC id offset
  *                                     <--                                 $length, or $EOF:mark, and the snapshot
  *                                     <--  commands, without end
- *     REPLCONF ACK offset             -->  a few times per second
+ *     REPLCONF ACK 0                  -->  a few times per second
  *
- * While it prepares a snapshot, the server sends empty lines.
+ * While it prepares a snapshot, the server sends empty lines. With its real offset, the import would count for WAIT, and
+ * FAILOVER could make it the master.
  */
 import { encode, equalBytes } from "../../../../core/lib/bytes.ts";
 import { sleep } from "../../../../core/system/clock.ts";
@@ -16,6 +17,7 @@ import { Connection, isTemporary } from "../../client/connection.ts";
 import type { Endpoint } from "../../client/endpoint.ts";
 import { ErrorReply } from "../../client/resp.ts";
 import { TransferError, Unavailable } from "../../client/errors.ts";
+import { NEWEST_VALKEY } from "../../engine/dump/rdb_file.ts";
 import type { Spool } from "./spool.ts";
 import { writeAll } from "../files/write_all.ts";
 
@@ -45,7 +47,7 @@ export class ReplicaLink {
     const connection = await Connection.open(endpoint);
     try {
       // Changed keys are read together with the offset that ROLE tells. Older servers lack the capabilities.
-      const [role] = await connection.call([["ROLE"], ["REPLCONF", "capa", "eof", "capa", "psync2"]]);
+      const [role] = await connection.call([["ROLE"], ["REPLCONF", "capa", "eof", "capa", "psync2"], NEWEST_VALKEY]);
       if (role instanceof ErrorReply) throw failure(connection, "ROLE", role);
       connection.send([known === undefined ? ["PSYNC", "?", "-1"] : ["PSYNC", known.id, String(known.offset + 1)]]);
       const line = await connection.receiveLine();
@@ -92,7 +94,7 @@ export class ReplicaLink {
   /** Stores the changes until the connection is lost. */
   async receiveChanges(spool: Spool): Promise<never> {
     const { connection } = this;
-    const acknowledge = () => connection.send([["REPLCONF", "ACK", String(spool.end)]]);
+    const acknowledge = () => connection.send([["REPLCONF", "ACK", "0"]]);
     const timer = setInterval(acknowledge, ACK_INTERVAL_MS);
     try {
       for (acknowledge();; await connection.input.fill()) {

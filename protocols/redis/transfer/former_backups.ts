@@ -1,0 +1,44 @@
+/** What becomes of the file that a backup replaces. */
+import { amount } from "../../../core/lib/amounts.ts";
+import { TransferError } from "../client/errors.ts";
+import { RdbFile } from "./files/rdb_reader.ts";
+import { Selection, sum } from "./keys.ts";
+
+/** A backup with less than this share of the former keys may follow a mistaken FLUSHALL. */
+const SHARE_MIN = 1 / 2;
+
+/**
+ * Renames the file at `path`, if there is one and it is to be kept. `next`: the backup that is about to take its place.
+ * `count`: backups to keep, with that one. Returns what the operator should know.
+ */
+export async function retireBackup(
+  path: string,
+  next: { readonly keys: number; readonly bytes: number },
+  count: number,
+): Promise<string | undefined> {
+  const former = await Deno.stat(path).catch(unlessMissing);
+  if (former === undefined) return undefined;
+  // To count its keys takes as long as to read all of it.
+  const keys = next.bytes < former.size ? await countKeys(path) : 0;
+  if (next.keys < SHARE_MIN * keys) {
+    const kept = `${path}.${(former.mtime ?? new Date()).toISOString().replaceAll(/[-:]/g, "")}`;
+    await Deno.rename(path, kept);
+    return `the former backup has ${amount(keys, "key")}, far more than this one, so it stays as ${kept}`;
+  }
+  for (let age = count - 1; age > 0; age--) {
+    await Deno.rename(age === 1 ? path : `${path}.${age - 1}`, `${path}.${age}`).catch(unlessMissing);
+  }
+}
+
+/** 0 for a file that can't be restored. */
+async function countKeys(path: string): Promise<number> {
+  try {
+    return sum((await RdbFile.check(path, new Selection())).keys.values());
+  } catch (error) {
+    if (error instanceof TransferError) return 0;
+    throw error;
+  }
+}
+function unlessMissing(error: unknown): undefined {
+  if (!(error instanceof Deno.errors.NotFound)) throw error;
+}
