@@ -53,7 +53,9 @@ async function bundle(work: string): Promise<void> {
 /** `deno bundle --declaration` fails on imports of texts, so they are taken from the archive of `deno pack`. */
 async function writeTypes(work: string): Promise<void> {
   const archive = join(work, "package.tgz");
-  await run(Deno.execPath(), "pack", "--allow-dirty", "--no-source-maps", "--output", archive);
+  const messages = await run(Deno.execPath(), "pack", "--allow-dirty", "--no-source-maps", "--output", archive);
+  // After a type that isn't explicit, it succeeds without any declarations.
+  if (messages.includes("slow-type")) throw new Error(`deno pack wrote no types:\n${messages}`);
   await run("tar", "-xzf", archive, "-C", work);
   await copyDeclarations(join(work, "package"), join(output, "types"));
 }
@@ -67,8 +69,10 @@ async function copyDeclarations(from: string, to: string): Promise<void> {
   }
 }
 
-/** Runs a program in the checkout. Its output is shown only if it fails. */
-async function run(program: string, ...args: string[]): Promise<void> {
+/** Runs a program in the checkout. Returns what it wrote to stderr. */
+async function run(program: string, ...args: string[]): Promise<string> {
   const { success, stderr } = await new Deno.Command(program, { args, cwd: root }).output();
-  if (!success) throw new Error(`${program} ${args[0]} failed:\n${new TextDecoder().decode(stderr)}`);
+  const messages = new TextDecoder().decode(stderr);
+  if (!success) throw new Error(`${program} ${args[0]} failed:\n${messages}`);
+  return messages;
 }
