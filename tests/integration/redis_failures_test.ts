@@ -74,3 +74,43 @@ for (const fault of ["SIGSTOP", "SIGKILL"] as const) {
       }),
   );
 }
+
+testWith(
+  [LOOPBACK_ADDRESSES, "redis-server"],
+  "servers without free memory give their keys to an empty one, and can be flushed",
+  () =>
+    withRedisRacks(async (racks) => {
+      const { engines, client } = racks;
+      await write(racks);
+      await client.pipeline([["SELECT", 3], ["SET", "other", 1, "PXAT", 2 ** 42], ["SELECT", 0]]);
+      await until("all have the same data", () => haveAll(racks));
+      const emptied = racks.primary === 0 ? 1 : 0;
+      for (const engine of engines.toSpliced(emptied, 1)) await engine.call("CONFIG", "SET", "maxmemory", 1);
+      await engines[emptied]!.pipeline([["FLUSHALL"], ["CLIENT", "KILL", "USER", "default"]]);
+      const expireAt = async (time: number) => {
+        const commands = [["SELECT", 3], ["PEXPIRETIME", "other"], ["SELECT", 0]];
+        const replies = await Promise.all(engines.map((engine) => engine.pipeline(commands)));
+        return replies.every((reply) => reply[1]!.text === String(time));
+      };
+      await until("the keys are copied", async () => await haveAll(racks) && await expireAt(2 ** 42));
+      await engines[emptied]!.call("CONFIG", "SET", "maxmemory", 1);
+      assertEquals((await client.call("FLUSHALL")).text, "OK");
+      await until("all are empty", async () => await areEqual(engines, keys, 0) && await expireAt(-2));
+    }),
+);
+
+testWith(
+  [LOOPBACK_ADDRESSES, "redis-server"],
+  "a function that fills the primary's server is replicated",
+  () =>
+    withRedisRacks(async ({ engines, client, primary }) => {
+      const fill = "function(keys) for _, key in ipairs(keys) do redis.call('SETRANGE', key, 8e6, 'x') end end";
+      await client.call("FUNCTION", "LOAD", `#!lua name=lib\nredis.register_function('fill', ${fill})`);
+      const used = Number(/used_memory:(\d+)/.exec((await engines[primary]!.call("INFO", "memory")).text)![1]);
+      await engines[primary]!.call("CONFIG", "SET", "maxmemory", used + 4e6);
+      assertEquals((await client.call("FCALL", "fill", 1, "large")).type, "$-1");
+      for (const engine of engines) {
+        await until("it has the key", async () => (await engine.call("STRLEN", "large")).text === "8000001");
+      }
+    }),
+);

@@ -8,6 +8,7 @@
 import type { Effect, KeyName } from "../../../core/effects/effect.ts";
 import type { CopyTask } from "../../../core/effects/replica_datastore.ts";
 import { type Reply, ReplyKind } from "../../../core/reply.ts";
+import type { OwnTransactions } from "./own_transactions.ts";
 import type { WriteLink } from "./write_link.ts";
 import { type RedisReplicaCodec, SCAN_START, type ScanPosition } from "./replica_codec.ts";
 import { integerOf } from "../wire/reply_cursor.ts";
@@ -15,6 +16,7 @@ import { sinkOf } from "./datastore_calls.ts";
 
 export interface KeyCopiesParts {
   readonly link: WriteLink;
+  readonly transactions: OwnTransactions;
   readonly codec: RedisReplicaCodec;
   readonly databases: number;
   owns(key: KeyName): boolean;
@@ -77,10 +79,10 @@ export class KeyCopies {
     this.#send({ keys: keys.slice(0, this.#keysMax), scan: isAll ? scan : undefined, rest, task }, count);
   }
   #send(copy: Copy, count: number): void {
-    const { link, codec } = this.#parts;
+    const { link, codec, transactions } = this.#parts;
     if (!link.isOpen) return copy.task.failed();
-    const sink = sinkOf((reply) => this.#copied(copy, reply), () => copy.task.failed());
-    link.send(codec.copyRequest(copy.keys, copy.scan, count), sink, 0);
+    const request = codec.copyRequest(copy.keys, copy.scan, count);
+    transactions.send(request, (reply) => this.#copied(copy, reply), () => copy.task.failed());
   }
 
   #copied({ keys, scan, rest, task }: Copy, reply: Reply): void {

@@ -26,6 +26,7 @@ import { DatastoreSubscription } from "../../../core/storage/datastore_subscript
 import type { RedisProtocol } from "../mod.ts";
 import { buildRequest } from "../wire/build_request.ts";
 import { Journal } from "./journal.ts";
+import { OwnTransactions } from "./own_transactions.ts";
 import { RecentOverwrites } from "./recent_overwrites.ts";
 import { RedisReplica, type RedisReplicaParts } from "./redis_replica.ts";
 import { ServerCursors } from "./server_cursors.ts";
@@ -79,6 +80,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
   /** The address of the server, for the log. */
   readonly #address: string;
   readonly #link: WriteLink;
+  readonly #transactions: OwnTransactions;
   readonly #rights: ServerRights;
   readonly #cursors: ServerCursors;
   /** A script has failed to publish although the server seemed to allow it. */
@@ -111,6 +113,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
       parts,
       this,
     );
+    this.#transactions = new OwnTransactions(this.#link, options.protocol.table, codec.locksDatabase);
     this.#rights = new ServerRights(options.protocol.table, parts.logger, this.#address);
     this.#cursors = new ServerCursors(parts.random);
     this.#overwrites = new RecentOverwrites(() => parts.clock.wall());
@@ -228,6 +231,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
     const own = {
       journal,
       link: this.#link,
+      transactions: this.#transactions,
       overwrites: this.#overwrites,
       keyCount: () => this.#keyCount,
       rights: this.#rights,
@@ -296,7 +300,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
   async #run(request: () => Request): Promise<Reply> {
     for (;;) {
       if (this.isServing) {
-        const reply = await this.#link.run(request()).catch(() => undefined);
+        const reply = await this.#transactions.run(request()).catch(() => undefined);
         if (reply?.kind === ReplyKind.Value) return reply;
       }
       await this.#pause();

@@ -33,6 +33,7 @@ import { NO_TOUCH } from "../../../core/session.ts";
 import { Applying, type CallOwner, Execution, Reading, sinkOf } from "./datastore_calls.ts";
 import type { Journal } from "./journal.ts";
 import { KeyCopies } from "./key_copies.ts";
+import { wasNotQueued } from "./own_transactions.ts";
 import { BatchedCalls, BatchedKind } from "./batched_calls.ts";
 import type { RecentOverwrites } from "./recent_overwrites.ts";
 import { ReportedKeys } from "./reported_keys.ts";
@@ -281,6 +282,8 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
   /** Like `refuses`, for a command of the node itself: no client gets the error, so a denial is logged. */
   #refusesOwn(error: Reply): boolean {
     if (isDenied(error)) this.parts.rights.logDenied(error);
+    // Only a replica that starts again repeats a copy.
+    if (wasNotQueued(error)) this.parts.journal.reopen();
     return this.refuses(error);
   }
   rejectsEffect(error: Reply, isOfScript: boolean): boolean {
@@ -443,9 +446,9 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
 
   /** Returns the error of a server that denies FLUSHDB. */
   async #flush(databases: readonly number[]): Promise<Reply | undefined> {
-    const { link, codec } = this.parts;
+    const { transactions, codec } = this.parts;
     this.#reported.clear();
-    const reply = await link.run(codec.flushRequest(databases));
+    const reply = await transactions.run(codec.flushRequest(databases));
     if (isDenied(reply)) return reply;
     this.#check(reply);
     return undefined;
@@ -454,7 +457,7 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
     if (this.#range.isWhole && await this.#flush(databases) === undefined) return;
     this.#reported.clear();
     // The server has other keys too, or refuses FLUSHDB: the keys are deleted one by one.
-    const { codec, link } = this.parts;
+    const { codec, transactions } = this.parts;
     for (const database of databases) {
       let cursor = SCAN_START;
       do {
@@ -462,10 +465,10 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
         const page = codec.readCopies(
           [],
           scan,
-          this.#check(await link.run(codec.copyRequest([], scan, DELETED_KEYS_MAX))),
+          this.#check(await transactions.run(codec.copyRequest([], scan, DELETED_KEYS_MAX))),
         );
         const owned = page.names.filter((name) => this.owns(name));
-        if (owned.length > 0) this.#check(await link.run(codec.deleteRequest(owned)));
+        if (owned.length > 0) this.#check(await transactions.run(codec.deleteRequest(owned)));
         cursor = page.cursor;
       } while (cursor !== SCAN_START);
     }

@@ -81,7 +81,7 @@ export class RedisReplicaCodec {
   readonly payloadQuery = commandOf("FUNCTION", "DUMP");
   /** Writes the transactions of replicas. */
   readonly transactions: TransactionCodec;
-  readonly #locksDatabase: number;
+  readonly locksDatabase: number;
   readonly #protocol: RedisProtocol;
   readonly #out: CommandWriter;
   readonly #resp2: Resp2Replies;
@@ -105,7 +105,7 @@ export class RedisReplicaCodec {
   /** `locksDatabase`: the server's number of `LOCKS_DATABASE`, which is that of the journal. */
   constructor(protocol: RedisProtocol, locksDatabase = LOCKS_DATABASE) {
     const { table } = protocol;
-    this.#locksDatabase = locksDatabase;
+    this.locksDatabase = locksDatabase;
     this.transactions = {
       ...protocol.transactions,
       write: (request, linkDatabase, out) => writeTransaction(request, linkDatabase, out, locksDatabase),
@@ -251,7 +251,7 @@ export class RedisReplicaCodec {
       if (effects.database !== database) {
         database = effects.database;
         selectCount++;
-        out.copy(commandOf("SELECT", String(database === LOCKS_DATABASE ? this.#locksDatabase : database)));
+        out.copy(commandOf("SELECT", String(database === LOCKS_DATABASE ? this.locksDatabase : database)));
       }
       if (isRestore(effects.bytes, effects.start)) count += this.#writeRestore(effects, out);
       else if (this.#lacksFieldExpiry && isFieldExpiry(effects.bytes, effects.start)) out.copy(PING);

@@ -13,12 +13,14 @@ import type { Protocol } from "../../../core/protocol.ts";
 import type { Clock } from "../../../core/system/clock.ts";
 import type { RedisScriptRecorder } from "./script_recorder.ts";
 import { reasonOf, refusalOf, type ServerRights } from "./server_rights.ts";
+import type { OwnTransactions } from "./own_transactions.ts";
 import type { WriteLink } from "./write_link.ts";
 import type { RedisReplicaCodec } from "./replica_codec.ts";
 import { copyReply } from "./datastore_calls.ts";
 
 export interface ScriptParts {
   readonly link: WriteLink;
+  readonly transactions: OwnTransactions;
   readonly codec: RedisReplicaCodec;
   readonly effects: LoggedEffects;
   readonly scripts: RedisScriptRecorder;
@@ -131,7 +133,7 @@ class RecordedCall implements ReplySink {
 }
 
 function runWatched(replica: ScriptReplica, write: Request, task: ExecuteTask): void {
-  const { link, scripts, codec, databases } = replica.parts;
+  const { link, transactions, scripts, codec, databases } = replica.parts;
   let reply: Reply | undefined;
   const copies: Reply[] = [];
   let keys: readonly KeyName[] = [];
@@ -163,7 +165,7 @@ function runWatched(replica: ScriptReplica, write: Request, task: ExecuteTask): 
     const watched = link.watchedScript = link.watchedScript?.then(watch, watch) ?? watch();
     await watched.finally(() => link.watchedScript === watched && (link.watchedScript = undefined));
     for (let i = 0; i < keys.length; i += KEYS_MAX) {
-      copies.push(check(await link.run(codec.copyRequest(keys.slice(i, i + KEYS_MAX), undefined, 0))));
+      copies.push(check(await transactions.run(codec.copyRequest(keys.slice(i, i + KEYS_MAX), undefined, 0))));
     }
   };
   const answer = () => {

@@ -1,0 +1,67 @@
+/**
+ * Sends the transactions with which a node copies and deletes keys. They must work when the server is full, because
+ * they are the way out of that. Before 7.4, Redis then queues no command after MULTI, but still runs a script.
+ */
+import { LOCKS_DATABASE } from "../../../core/effects/locks.ts";
+import { decode } from "../../../core/lib/bytes.ts";
+import { type Reply, ReplyKind } from "../../../core/reply.ts";
+import type { Request } from "../../../core/request.ts";
+import type { CommandTable } from "../commands/command_table.ts";
+import { wordsOf } from "../spanning/commands.ts";
+import { FIRST_COMMAND } from "../transaction_codec.ts";
+import { resolvedRequest } from "../wire/build_request.ts";
+import { sinkOf } from "./datastore_calls.ts";
+import type { WriteLink } from "./write_link.ts";
+
+/**
+ * Takes the server's number of `LOCKS_DATABASE`, and the commands as in transaction_codec.ts. Lua rounds an expiry time
+ * that is over 285,000 years away, by up to a second; the latest ones must not overflow by that.
+ */
+const SCRIPT = `local replies, i = {}, 2
+while i <= #ARGV do
+  if ARGV[i + 1] == 'SELECT' and ARGV[i + 2] == '${LOCKS_DATABASE}' then ARGV[i + 2] = ARGV[1] end
+  local reply = redis.call(unpack(ARGV, i + 1, i + ARGV[i]))
+  if type(reply) == 'number' then reply = math.min(reply, 2^63 - 1024) end
+  replies[#replies + 1], i = reply, i + ARGV[i] + 1
+end
+return replies`;
+
+/** True if the error says that a transaction lacked memory. */
+export function wasNotQueued({ bytes, start, end }: Reply): boolean {
+  return /^-EXECABORT [^:]*: OOM /.test(decode(bytes, start, end));
+}
+
+export class OwnTransactions {
+  readonly #link: WriteLink;
+  readonly #table: CommandTable;
+  readonly #locksDatabase: string;
+  /** A transaction has lacked memory. */
+  #usesScript = false;
+
+  constructor(link: WriteLink, table: CommandTable, locksDatabase: number) {
+    this.#link = link;
+    this.#table = table;
+    this.#locksDatabase = String(locksDatabase);
+  }
+
+  /** It runs between the same commands as with `WriteLink.send`, so the first one that meets a full server fails. */
+  send(request: Request, onReply: (reply: Reply) => void, onFailure: () => void): void {
+    this.#link.send(this.#formOf(request), sinkOf((reply) => onReply(this.#learn(reply)), onFailure), 0);
+  }
+  /** Like `WriteLink.run`, for a request that later commands may overtake. */
+  async run(request: Request): Promise<Reply> {
+    const kept = request.copy();
+    const attempt = async () => this.#learn(await this.#link.run(this.#formOf(kept)));
+    const reply = await attempt();
+    return reply.kind === ReplyKind.Error && wasNotQueued(reply) ? attempt() : reply;
+  }
+
+  #formOf(request: Request): Request {
+    if (!this.#usesScript || request.command !== this.#table.transaction) return request;
+    return resolvedRequest(this.#table, ["EVAL", SCRIPT, "0", this.#locksDatabase, ...wordsOf(request, FIRST_COMMAND)]);
+  }
+  #learn(reply: Reply): Reply {
+    this.#usesScript ||= reply.kind === ReplyKind.Error && wasNotQueued(reply);
+    return reply;
+  }
+}
