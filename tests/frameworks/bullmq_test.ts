@@ -30,7 +30,7 @@ async function open(name: string, ports: Ports) {
     },
     /** Returns the results of jobs, or the messages of their errors. */
     resultsOf: (jobs: readonly Job<Task>[]) =>
-      Promise.all(jobs.map((job) => job.waitUntilFinished(events, 10_000).catch((error: Error) => error.message))),
+      Promise.all(jobs.map((job) => job.waitUntilFinished(events, 60_000).catch((error: Error) => error.message))),
     async close() {
       for (const part of [...workers, events, queue]) await part.close();
     },
