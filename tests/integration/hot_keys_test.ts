@@ -42,8 +42,9 @@ const conversation = [
   ...["START METRICS 2 net cpu COUNT 2", "START METRICS 1 CPU", "RESET"].map((words) => `HOTKEYS ${words}`),
   // Both keys have far more bytes than the probes that a node sends to its server meanwhile.
   ...[`SET large ${"v".repeat(5000)}`, "GET large", `SET medium ${"v".repeat(5000)}`, "SET small 1", "INCR small"],
-  ...["GET", "STOP", "STOP", "GET", "START METRICS 1 NET", "GET", "STOP", "RESET", "GET"]
-    .map((words) => `HOTKEYS ${words}`),
+  ...["GET", "STOP", "STOP", "GET", "START METRICS 1 NET COUNT 1"].map((words) => `HOTKEYS ${words}`),
+  "GET medium",
+  ...["GET", "STOP", "RESET", "GET"].map((words) => `HOTKEYS ${words}`),
 ];
 
 /** The replies, without figures of time. */
