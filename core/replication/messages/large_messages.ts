@@ -7,15 +7,17 @@ import type { RunningLogsLinks } from "../running_logs_links.ts";
 /** A link that only has heartbeats takes less in a heartbeat interval. */
 export const IDLE_BYTES = 1024;
 
+type Links = Pick<RunningLogsLinks, "sentBytes" | "unsentBytes">;
+
 export class Transfers {
   /** Peers of which a part of a message has arrived, and since when. */
   readonly #incoming = new Map<number, number>();
   /** What each link had taken at the last heartbeat. */
   readonly #sentBytes = new Map<number, number>();
   readonly #active = new Set<number>();
-  readonly #links: RunningLogsLinks;
+  readonly #links: Links;
 
-  constructor(links: RunningLogsLinks) {
+  constructor(links: Links) {
     this.#links = links;
   }
 
@@ -31,7 +33,9 @@ export class Transfers {
   tick(peers: readonly number[], now: number, ms: number): void {
     for (const peer of peers) {
       const sentBytes = this.#links.sentBytes(peer);
-      const isSending = sentBytes - (this.#sentBytes.get(peer) ?? 0) > IDLE_BYTES && this.#links.unsentBytes(peer) > 0;
+      // The heartbeat of this tick is always unsent.
+      const isSending = sentBytes - (this.#sentBytes.get(peer) ?? 0) > IDLE_BYTES &&
+        this.#links.unsentBytes(peer) > IDLE_BYTES;
       const isReceiving = now - (this.#incoming.get(peer) ?? now) >= ms;
       this.#sentBytes.set(peer, sentBytes);
       if (isSending || isReceiving) this.#active.add(peer);
