@@ -114,3 +114,19 @@ testWith(
       }
     }),
 );
+
+testWith(
+  [LOOPBACK_ADDRESSES, "redis-server"],
+  "a new primary without free memory serves reads and deletions",
+  () =>
+    withRedisRacks(async (racks) => {
+      const { engines, cluster, primary } = racks;
+      await write(racks);
+      await until("all have the same data", () => haveAll(racks));
+      for (const engine of engines) await engine.call("CONFIG", "SET", "maxmemory", 1);
+      await cluster.stop(primary);
+      using client = await cluster.connect(primary === 0 ? 1 : 0);
+      const replies = await client.pipeline([["GET", "key 0"], ["DEL", "key 1", "key 2"], ["FLUSHALL"]]);
+      assertEquals(replies.map(({ text }) => text), ["1", "2", "OK"]);
+    }),
+);

@@ -25,6 +25,7 @@ while i <= #ARGV do
   replies[#replies + 1], i = reply, i + ARGV[i] + 1
 end
 return replies`;
+const READ = "redis.setresp(3) redis.call('SELECT', ARGV[1]) return redis.call(unpack(ARGV, 2))";
 
 /** True if the error says that a transaction lacked memory. */
 export function wasNotQueued({ bytes, start, end }: Reply): boolean {
@@ -54,6 +55,10 @@ export class OwnTransactions {
     const attempt = async () => this.#learn(await this.#link.run(this.#formOf(kept)));
     const reply = await attempt();
     return reply.kind === ReplyKind.Error && wasNotQueued(reply) ? attempt() : reply;
+  }
+  /** For a read in `LOCKS_DATABASE`, without which a new primary serves nothing. It would need a transaction, too. */
+  readOfLocks(request: Request): Request {
+    return resolvedRequest(this.#table, ["EVAL", READ, "0", this.#locksDatabase, ...wordsOf(request)]);
   }
 
   #formOf(request: Request): Request {

@@ -32,6 +32,7 @@ import type { Request } from "../../../core/request.ts";
 import { NO_TOUCH } from "../../../core/session.ts";
 import { Applying, type CallOwner, Execution, Reading, sinkOf } from "./datastore_calls.ts";
 import type { Journal } from "./journal.ts";
+import { LOCKS_DATABASE } from "../../../core/effects/locks.ts";
 import { KeyCopies } from "./key_copies.ts";
 import { wasNotQueued } from "./own_transactions.ts";
 import { BatchedCalls, BatchedKind } from "./batched_calls.ts";
@@ -192,7 +193,8 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
       return this.#send(request, new Reading(this, request.copy(), task, isAtPrimary));
     }
     this.#batched.push(isAtPrimary ? BatchedKind.ReadAtPrimary : BatchedKind.Read, request, 0, task);
-    if (request.command.cursorArg === undefined) this.#send(request, this);
+    if (request.database === LOCKS_DATABASE) this.#send(this.parts.transactions.readOfLocks(request), this);
+    else if (request.command.cursorArg === undefined) this.#send(request, this);
     else this.#send(...this.parts.cursors.adapt(request, this));
   }
 

@@ -238,7 +238,7 @@ export class RedisReplicaCodec {
     let count = 0;
     let selectCount = 0;
     let database = 0;
-    const deletions = effects.byteCount > MANY_BYTES ? this.#deletions : undefined;
+    const deletions = joinsDeletions(effects) ? this.#deletions : undefined;
     this.writesUncheckedValues = false;
     out.copy(MULTI);
     effects.rewind();
@@ -327,13 +327,13 @@ export class RedisReplicaCodec {
     // A single script can reply with an array, too.
     const isSingle = cursor.count < 0 || isSingleEffect(effects);
     let selected = 0;
-    const joinsDeletions = effects.byteCount > MANY_BYTES;
+    const joins = joinsDeletions(effects);
     /** Those in the command that the reply is for. */
     let deletions = 0;
     effects.rewind();
     while (effects.next()) {
       const { kind, database } = effects;
-      const isJoined = joinsDeletions && database === selected && isDeletion(effects.bytes, effects.start);
+      const isJoined = joins && database === selected && isDeletion(effects.bytes, effects.start);
       const hasReply = !isJoined || deletions % KEYS_MAX === 0;
       deletions = isJoined ? deletions + 1 : 0;
       if (hasReply && !isSingle) cursor.next();
@@ -466,6 +466,12 @@ export class RedisReplicaCodec {
 
 function isRestoreCommand({ command }: Request): boolean {
   return command.name === "restore";
+}
+/** Deletions alone then need no transaction, which a full server refuses before Redis 7.4. */
+function joinsDeletions(effects: EffectList): boolean {
+  if (effects.byteCount > MANY_BYTES) return true;
+  effects.rewind();
+  return effects.next() && isDeletion(effects.bytes, effects.start) && effects.next();
 }
 /** True if `writeEffects` writes no transaction for them. */
 function isSingleEffect(effects: EffectList): boolean {
