@@ -295,6 +295,37 @@ export const expectedFailures: readonly ExpectedFailures[] = [
       ],
     },
   },
+  {
+    reason: "the test waits for `BUSY` as the reply to `PING`, which the node answers itself",
+    neverRun: true,
+    with: "shards",
+    tests: { "unit/scripting": ["Timedout read-only scripts can be killed by SCRIPT KILL even when use pcall"] },
+  },
+  {
+    reason: "each owner reports its changed keys in a message of its own; the test expects one message",
+    neverRun: true,
+    with: "shards",
+    tests: {
+      "unit/tracking": [
+        "The connection gets invalidation messages about all the keys",
+        "Clients can enable the BCAST mode with prefixes",
+        "Adding prefixes to BCAST mode works",
+      ],
+    },
+  },
+  {
+    reason:
+      "a request with keys of several nodes needs memory at their owners, also with `allow-oom`, and before Redis 7.4 with `no-writes`",
+    neverRun: true,
+    with: "shards",
+    tests: {
+      "unit/scripting": ["allow-oom shebang flag"],
+      "unit/functions": [
+        "FUNCTION - verify allow-omm allows running any command",
+        "FUNCTION - deny oom on no-writes function",
+      ],
+    },
+  },
 ];
 
 export interface ListedTest {

@@ -11,8 +11,8 @@
 import { ProcessCluster } from "../support/process_cluster.ts";
 import { type RealServer, startRedis } from "../support/real_servers.ts";
 
-/** What a target has: a Redis server, the embedded engine, or replicas in several racks. */
-export type Setup = "server" | "embedded" | "replicas";
+/** What a target has: a Redis server, the embedded engine, replicas in several racks, or untagged keys at two nodes. */
+export type Setup = "server" | "embedded" | "replicas" | "shards";
 
 export interface Server extends AsyncDisposable {
   readonly host: string;
@@ -106,7 +106,7 @@ export const targets: Readonly<Record<string, Target>> = {
     options: tags,
   },
   rack: rackOfTwo("rack", ['hash_tag: "{}"'], ["--cluster-mode"]),
-  untagged: rackOfTwo("untagged", [], []),
+  untagged: { ...rackOfTwo("untagged", [], []), setups: ["server", "shards"] },
   direct: {
     name: "direct",
     setups: [],

@@ -20,7 +20,7 @@ export function describeFailures(list: readonly ExpectedFailures[]): string {
 
 /** Returns the text of README.md with all tables up to date. */
 export function describeAll(readme: string): string {
-  return [undefined, "server", "embedded", "replicas"].reduce((text: string, setup) => {
+  return [undefined, "server", "embedded", "replicas", "shards"].reduce((text: string, setup) => {
     const table = describeFailures(expectedFailures.filter((group) => group.with === setup));
     return replaceMarked(text, setup === undefined ? "redis-suite" : `redis-suite-${setup}`, table);
   }, readme);
