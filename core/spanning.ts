@@ -83,6 +83,8 @@ export interface SpanningCodec {
   roams(request: Request, tags: KeyTags): boolean;
   /** `request` is a command or a transaction, and stays valid. */
   programOf(request: Request, context: SpanContext): Program | Failure;
+  /** The outcome of a program as the reply to its request: owners get transactions, also for a single command. */
+  replyTo(request: Request, outcome: Reply): Reply;
   /** A request that waits for the same elements as this blocking one, and takes none from a stream. */
   observerOf(request: Request): Request;
   /** For each range, the read that shows whether an observer's keys have elements. `awaited` has these keys. */

@@ -8,14 +8,15 @@
  * n` and `EXEC` at once, and replies to each.
  */
 import { LOCKS_DATABASE } from "../../core/effects/locks.ts";
-import { ByteWriter, encode, NINE, ZERO } from "../../core/lib/bytes.ts";
-import type { Reply } from "../../core/reply.ts";
+import { ByteWriter, concatBytes, encode, equalBytes, NINE, ZERO } from "../../core/lib/bytes.ts";
+import { Reply } from "../../core/reply.ts";
 import { Request } from "../../core/request.ts";
 import { type CommandResolver, writeLine, writeRequest } from "./wire/build_request.ts";
 import { ARRAY } from "./wire/type_bytes.ts";
 
 const MULTI = encode("*1\r\n$5\r\nMULTI\r\n");
 const EXEC = encode("*1\r\n$4\r\nEXEC\r\n");
+const DISCARDED = encode("-EXECABORT Transaction discarded because of: ");
 /** Argument index of the first command. */
 export const FIRST_COMMAND = 2;
 const DIGITS_MAX = 7;
@@ -138,6 +139,13 @@ function writeSelect(database: number, out: ByteWriter): void {
 
 /** Writes what Redis 7 replies to EXEC itself. `error` is `-OOM command not allowed ...`. */
 export function writeDiscarded({ bytes, start, end }: Reply, out: ByteWriter): void {
-  out.ascii("-EXECABORT Transaction discarded because of: ");
+  out.copy(DISCARDED);
   out.copy(bytes, start + 1, end);
+}
+/** The reverse of `writeDiscarded`. Returns other replies as they are. */
+export function withoutDiscarded(reply: Reply): Reply {
+  const { bytes, start, end, kind } = reply;
+  const cause = start + DISCARDED.length;
+  if (cause > end || !equalBytes(bytes, start, cause, DISCARDED)) return reply;
+  return Reply.of(concatBytes(encode("-"), bytes.subarray(cause, end)), kind);
 }

@@ -166,3 +166,14 @@ testWith(
     assertEquals([await run("{u}n"), (await client.call("GET", "{u}n")).text], ["1", "1"]);
   },
 );
+
+testWith(["redis-server"], "full owners reply OOM to a command and EXECABORT to EXEC, and can be flushed", async () => {
+  await using cluster = await startTwoPerRack(true);
+  using client = await RespClient.connect(cluster.ports[0]!);
+  await until("the cluster has settled", () => cluster.nodes[0]!.running.node.logs.keyspace === "whole");
+  const write = ["MSETNX", ...allKeys.flatMap((key) => [key, 1])];
+  await client.call("CONFIG", "SET", "maxmemory", 1);
+  assertMatch((await client.call(...write)).text, /^OOM /);
+  assertMatch((await client.pipeline([["MULTI"], write, ["EXEC"]]))[2]!.text, /^EXECABORT .*: OOM /);
+  assertEquals((await client.call("FLUSHALL")).text, "OK");
+});

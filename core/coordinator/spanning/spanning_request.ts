@@ -45,7 +45,8 @@ async function runAttempts(
     const outcome: Reply | Failure | Restart = program instanceof Failure
       ? program
       : await new Attempt(parts, ranges, level, watches).run(program, met);
-    if (!(outcome instanceof Restart)) return outcome;
+    if (outcome instanceof Failure) return outcome;
+    if (outcome instanceof Reply) return protocol.spanning!.replyTo(request, outcome);
     if (clock.now() >= deadline) return outcome.failure;
     met = outcome.keys;
     parts.stats.spanning_restarts++;

@@ -5,7 +5,7 @@ import type { SpanningCodec } from "../../../core/spanning.ts";
 import { hasKeyPattern } from "../commands/multi_key.ts";
 import type { RedisProtocol } from "../mod.ts";
 import type { RedisSession } from "../session.ts";
-import { hasCommand } from "../transaction_codec.ts";
+import { hasCommand, withoutDiscarded } from "../transaction_codec.ts";
 import { resolvedRequest } from "../wire/build_request.ts";
 import { ReplyFormat } from "../wire/encode.ts";
 import { integerOf } from "../wire/reply_cursor.ts";
@@ -50,6 +50,7 @@ export function spanningCodec(protocol: RedisProtocol, createProtocol: () => Red
         context,
         runOnCopies: (work) => (scratch ??= new Scratch(createProtocol(), context)).run(work),
       }),
+    replyTo: (request, outcome) => request.command === table.transaction ? outcome : withoutDiscarded(outcome),
     observerOf(request) {
       if (request.command.name !== "xreadgroup") return request;
       const keys = streamReads(request).map(({ key }) => key);
