@@ -42,6 +42,7 @@ export interface OpenFile extends Disposable {
   /** Writes all bytes, which are borrowed. If it throws, it may have written some. */
   write(bytes: Uint8Array, offset: number): void;
   truncate(size: number): void;
+  /** Needs a mode other than `read`, as `flushInBackground` does. */
   flush(): void;
   /** Doesn't block. Until it settles, the file can be used only through other handles. */
   flushInBackground(): Promise<void>;

@@ -216,6 +216,11 @@ class Process implements FileSystem {
     const file = this.#get(path);
     if (!(file instanceof File)) throw new Error(`${path} is a folder`);
     const handle = new Handle(this, file, path);
+    if (mode === "read") {
+      handle.flush = handle.flushInBackground = () => {
+        throw new Error(`${path}: Windows can't flush through a handle that only reads`);
+      };
+    }
     if (mode === "replace" && file.current.size > 0) handle.truncate(0);
     return handle;
   }

@@ -19,8 +19,8 @@ export const addSystemListener: AddSignalListener = (signal, handler) => {
   try {
     Deno.addSignalListener(signal, handler);
   } catch (error) {
-    // Windows has few signals; Deno throws a TypeError for the others.
-    if (Deno.build.os !== "windows" || !(error instanceof TypeError)) throw error;
+    // Windows has few signals.
+    if (Deno.build.os !== "windows") throw error;
   }
 };
 

@@ -245,7 +245,8 @@ export class Segment {
   /** Doesn't block the event loop. */
   async syncInBackground(): Promise<void> {
     const { size } = this;
-    this.#syncedFile ??= this.#files.open(this.path, "read");
+    // Windows flushes only through a handle that may write.
+    this.#syncedFile ??= this.#files.open(this.path, "write");
     await this.#syncedFile.flushInBackground();
     this.synced = Math.max(this.synced, size);
   }
