@@ -12,9 +12,9 @@ import { isCommand } from "./conf/cli/shared/command.ts";
 import { ConfError } from "./conf/conf_error.ts";
 import { describeBriefly, describeUsage, shortUsage } from "./conf/cli/help.ts";
 import { FlagError, type Flags, parseFlags } from "./conf/cli/flags.ts";
-import { loadProgramConf } from "./conf/load.ts";
+import { COMMAND_LINE, loadConf, loadProgramConf } from "./conf/load.ts";
 import { fileOutput, Log, type LogOutput, noOutput, stderrOutput } from "./conf/cli/process/log.ts";
-import { findOpenPorts } from "./conf/open_ports.ts";
+import { findOpenPorts, findWeaknesses } from "./conf/open_ports.ts";
 import type { ParsedConf } from "./conf/parse.ts";
 import { startBanner } from "./conf/cli/process/banner.ts";
 import { programCommit } from "./conf/cli/process/commit.ts";
@@ -24,7 +24,7 @@ import { PidFile } from "./conf/cli/process/pid_file.ts";
 import { addSystemListener, handleSignals, refuseDebugger } from "./conf/cli/process/signals.ts";
 import { describeReload } from "./conf/reload.ts";
 import { summarizeRing } from "./conf/ring_summary.ts";
-import type { Values } from "./conf/schema.ts";
+import { confVariables } from "./conf/settings.ts";
 import { describeStats } from "./core/admin/stats_table.ts";
 import { type Logger, messageOf } from "./core/system/logger.ts";
 import { evenTokens } from "./core/ring/even_tokens.ts";
@@ -36,6 +36,8 @@ import { type Conf, type RunningNode, startNode, version } from "./mod.ts";
 interface Running extends Pick<RunningNode, "addresses" | "stop" | "finished" | "reload" | "reloadCertificates"> {
   readonly keyCount: number | undefined;
   whyStopped?(): string | undefined;
+  /** A node with `host` completes its configuration when it joins. */
+  readonly joined?: { readonly conf: Conf; readonly hints: readonly string[]; readConf(): Promise<Conf> };
 }
 
 interface NamedConf extends ParsedConf {
@@ -49,6 +51,10 @@ interface NamedConf extends ParsedConf {
 
 function printError(text: string): void {
   console.error(`dynomite: ${text}`);
+}
+
+function describeCheck(source: string, result: "valid" | "invalid"): string {
+  return source === COMMAND_LINE ? `the options are ${result}` : `configuration file '${source}' syntax is ${result}`;
 }
 
 /** Returns the exit code. */
@@ -87,21 +93,22 @@ export async function main(args: readonly string[]): Promise<number> {
   if (flags.testConf) {
     for (const line of [...flags.notices, ...named.notices, ...named.warnings]) console.error(line);
     for (const rack of summarizeRing(named.conf).racks) console.log(rack);
-    printError(`configuration file '${named.source}' syntax is valid`);
+    printError(describeCheck(named.source, "valid"));
     return 0;
   }
   if (!flags.daemonize || flags.daemonChild) return await runNode(flags, named);
   if (flags.output === undefined) printError("the daemon will have no log; set a log file with -o");
-  return await startDaemon(args, seedVariables);
+  return await startDaemon(args, [...seedVariables, confVariables]);
 }
 
 async function generateCluster(flags: Flags, datacenters: readonly DatacenterLayout[]): Promise<number> {
   const { outputDir = ".", tokensPerNode, settings, tls: hasTls, redisCluster } = flags;
   try {
     const request = { datacenters, hosts: await readHosts(flags.hosts), tokensPerNode, settings, hasTls, redisCluster };
-    for (const { path, host, values } of await writeCluster(request, outputDir)) {
-      console.log(`${path}  on ${host}, clients on ${values.listen}`);
-    }
+    const nodes = await writeCluster(request, outputDir);
+    for (const { path, host, values } of nodes) console.log(`${path}  on ${host}, clients on ${values.listen}`);
+    const { conf } = await loadConf(nodes[0]!.path);
+    for (const line of [...findWeaknesses(conf), ...findOpenPorts(conf)]) console.error(line);
     return 0;
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;
@@ -110,38 +117,29 @@ async function generateCluster(flags: Flags, datacenters: readonly DatacenterLay
   }
 }
 
-/** Flags take precedence over the options of the file. */
-function applyFlags({ port, data, gossip, statsAddr, statsPort }: Flags, written: Values): Values {
-  const values = { ...written };
-  const { listen, statsListen } = written;
-  if (port !== undefined && listen?.kind === "tcp") values.listen = { ...listen, port };
-  if (data !== undefined) {
-    values.server = { kind: "embedded", path: data, name: "embedded" };
-    values.workerServers = undefined;
-  }
-  if (gossip) values.enableGossip = true;
-  if (statsListen?.kind === "tcp") {
-    values.statsListen = { kind: "tcp", host: statsAddr ?? statsListen.host, port: statsPort ?? statsListen.port };
-  }
-  return values;
-}
-
 /** The configuration with the flags applied, or undefined after printing its errors. */
 async function readConf(flags: Flags): Promise<NamedConf | undefined> {
-  const load = () => loadProgramConf(flags.confFile, (values) => applyFlags(flags, values));
+  const load = () => loadProgramConf(flags.options);
   try {
     const { conf: written, notices, source } = await load();
-    const isBesideOthers = flags.port !== undefined && flags.confFile === undefined && !flags.testConf;
+    const isBesideOthers = flags.port !== undefined && flags.confFile === undefined && !flags.testConf &&
+      written.host === undefined;
     const ports = isBesideOthers ? choosePorts(written, flags.statsPort !== undefined) : undefined;
     const conf = { ...written, ...ports?.addresses };
     const readAgain = async () => ({ ...(await load()).conf, ...ports?.addresses });
     const doubts = summarizeRing(conf).doubts.map((text) => `${source}: dyn_seeds: ${text}`);
     const warnings = findOpenPorts(conf).map((text) => `${source}: ${text}`);
-    return { conf, notices: [...notices, ...doubts, ...ports?.notices ?? []], warnings, source, readAgain };
+    return {
+      conf,
+      notices: [...notices, ...doubts, ...findWeaknesses(conf), ...ports?.notices ?? []],
+      warnings,
+      source,
+      readAgain,
+    };
   } catch (error) {
     if (!(error instanceof ConfError)) throw error;
     console.error(error.message);
-    printError(`configuration file '${error.source}' syntax is invalid`);
+    printError(describeCheck(error.source, "invalid"));
     return undefined;
   }
 }
@@ -168,7 +166,7 @@ async function runNode(flags: Flags, { conf, notices, warnings, source, readAgai
   exitOnUnhandledErrors(log);
   const reload = async () => {
     if (node === undefined) throw new Error("the node is starting");
-    return await reloadNode(node, readAgain, log);
+    return await reloadNode(node, node.joined?.readConf ?? readAgain, log);
   };
   refuseDebugger();
   handleSignals(addSystemListener, log, {
@@ -182,15 +180,19 @@ async function runNode(flags: Flags, { conf, notices, warnings, source, readAgai
     if (conf.workers === 1) await Deno.permissions.revoke({ name: "run" });
     for (const notice of [...flags.notices, ...notices]) log.notice(notice);
     for (const warning of warnings) log.warn(warning);
-    node = await start(conf, log, reload);
+    // A node with `host` can wait for its cluster without end.
+    if (flags.stopWithStdin) void endOfInput().then(() => node === undefined ? Deno.exit(0) : node.stop());
+    node = await start(flags, conf, log, reload);
     log.notice("ready for clients on {address}: dynomite {version}, pid {pid}", {
       address: node.addresses.listen,
       version,
       pid: Deno.pid,
     });
-    console.log(startBanner(version, source, conf, node.addresses, node.keyCount).trimEnd());
+    console.log([
+      startBanner(version, source, node.joined?.conf ?? conf, node.addresses, node.keyCount).trimEnd(),
+      ...node.joined?.hints ?? [],
+    ].join("\n"));
     if (flags.daemonChild) reportReady();
-    if (flags.stopWithStdin) void stopAtEndOfInput(node);
     await node.finished;
     const refusal = node.whyStopped?.();
     if (refusal !== undefined) {
@@ -231,7 +233,7 @@ async function reloadNode(node: Running, read: () => Promise<Conf>, log: Log): P
   }
 }
 
-async function start(conf: Conf, log: Log, reload: () => Promise<string>): Promise<Running> {
+async function start(flags: Flags, conf: Conf, log: Log, reload: () => Promise<string>): Promise<Running> {
   if (conf.workers > 1) {
     const { Supervisor } = await import("./conf/cli/workers/supervisor.ts");
     const supervisor = new Supervisor(conf, log, reload);
@@ -239,14 +241,18 @@ async function start(conf: Conf, log: Log, reload: () => Promise<string>): Promi
     return supervisor;
   }
   openDataFiles(conf, log).close();
-  const running = await startNode(conf, { logger: log, logLevel: log, reload });
+  const overrides = { logger: log, logLevel: log, reload };
+  if (conf.host !== undefined) {
+    const { JoinedNode } = await import("./conf/cli/join/joined_node.ts");
+    return await JoinedNode.start(flags.options, overrides);
+  }
+  const running = await startNode(conf, overrides);
   return { ...running, keyCount: running.node.dataStore.keyCount?.() };
 }
 
-async function stopAtEndOfInput(node: Running): Promise<void> {
+async function endOfInput(): Promise<void> {
   const bytes = new Uint8Array(64);
   while (await Deno.stdin.read(bytes) !== null);
-  await node.stop();
 }
 
 /** An unhandled error is a bug: the node logs it and exits, because its state may be inconsistent. */

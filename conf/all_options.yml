@@ -40,12 +40,42 @@ dyn_o_mite:
   #sentinel_spread: false
 
   # Address for other nodes; without it the node can't have peers. It gives access to all data: keep
-  # it on a private network, or set tls_ca_file.
+  # it on a private network, or set secret or tls_ca_file.
   dyn_listen: 127.0.0.1:8101
 
   # Address of the HTTP server for statistics, metrics and admin commands. The default listens on
   # every interface; 127.0.0.1:22222 restricts it to this machine. See also admin_token.
   stats_listen: 127.0.0.1:22222
+
+  # ---- Joining ----
+
+  # The name under which other nodes reach this one; the port is 8101 by default. With it the node
+  # founds or joins a cluster that chooses racks and tokens by itself, and has safer defaults: see
+  # docs/start/cluster.md.
+  #host:
+
+  # The host of one or more nodes of the cluster. Without it, a new node founds a cluster. New nodes
+  # that all list each other found one together.
+  #join:
+
+  # Nodes authenticate each other and encrypt their links with it. It gives access to all data. A node
+  # with host that founds a cluster makes one up. C Dynomite doesn't support it.
+  #secret:
+
+  # A new node with host begins a new rack until its datacenter has this many, and otherwise joins the
+  # rack with the fewest nodes. New nodes inherit it. Each rack has one copy of all keys.
+  #copies: 3
+
+  # If true, a new node with host waits until it can replace another one. See replace_after.
+  #spare: false
+
+  # A spare takes the place of a node that has been down for this time. Set it well above the time of
+  # a restart, because all keys of that node are copied. 0: only on the command dynomite replace.
+  #replace_after: 0 # ms
+
+  # If true, a node with host opens listen and stats_listen to other machines also without requirepass
+  # and admin_token. No node warns of that.
+  #insecure: false
 
   # ---- Storage ----
 
@@ -92,8 +122,9 @@ dyn_o_mite:
   # replica has no vote after a crash until it has caught up.
   #data_store_sync: normal
 
-  # Maximum memory for the keys of the embedded engine; 0 for no limit. data_store_maxmemory_policy
-  # selects what happens at the limit. CONFIG SET maxmemory changes it at run time.
+  # Maximum memory for the keys of the embedded engine; 0 for no limit. With host, the default follows
+  # the memory limit of the container or service. data_store_maxmemory_policy selects what happens at
+  # the limit. CONFIG SET maxmemory changes it at run time.
   #data_store_maxmemory: 0
 
   # Which keys the embedded engine evicts at data_store_maxmemory, as in Redis. With noeviction and a

@@ -6,6 +6,7 @@ import { Consistency } from "../core/consistency.ts";
 import { isSamePlace, type Place, sharesToken } from "../core/ring/topology.ts";
 import { workersOf } from "../core/ring/worker_tokens.ts";
 import { type Address, addressOf, formatAddress, isWildcard } from "../core/system/transport.ts";
+import { checkJoining } from "./check_joining.ts";
 import { checkTls } from "./check_tls.ts";
 import type { ConfProblem } from "./conf_error.ts";
 import { type ConfField, options, type Values } from "./schema.ts";
@@ -42,6 +43,7 @@ export function checkConf(values: Values, written: WrittenValues): CheckedConf {
   check.replication();
   check.readRepairs();
   checkTls(values, check);
+  checkJoining(values, (field) => written.has(field), check);
   check.accents();
   const dynSeeds = check.seeds();
   check.workerServers();
@@ -183,7 +185,7 @@ class Check {
   }
 
   peers(): void {
-    if (!this.#hasPeers()) return;
+    if (!this.#hasPeers() || this.#values.host !== undefined || !("host" in this.#values)) return;
     // An invalid value is missing from the values, and has its own problem.
     if ("dynListen" in this.#values && this.#values.dynListen === undefined) this.#missing("dynListen");
     if ("tokens" in this.#values && !this.#written.has("tokens")) this.#missing("tokens");

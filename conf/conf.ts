@@ -57,7 +57,7 @@ export type Conf = {
   readonly sentinelSpread: boolean;
   /**
    * `dyn_listen`: Address for other nodes; without it the node can't have peers. It gives access to all data: keep it
-   * on a private network, or set tls_ca_file.
+   * on a private network, or set secret or tls_ca_file.
    */
   readonly dynListen: Address | undefined;
   /**
@@ -65,6 +65,38 @@ export type Conf = {
    * interface; 127.0.0.1:22222 restricts it to this machine. See also admin_token.
    */
   readonly statsListen: Address;
+  /**
+   * `host`: The name under which other nodes reach this one; the port is 8101 by default. With it the node founds or
+   * joins a cluster that chooses racks and tokens by itself, and has safer defaults: see docs/start/cluster.md.
+   */
+  readonly host: (Address & { readonly kind: "tcp" }) | undefined;
+  /**
+   * `join`: The host of one or more nodes of the cluster. Without it, a new node founds a cluster. New nodes that all
+   * list each other found one together.
+   */
+  readonly join: readonly Address[] | undefined;
+  /**
+   * `secret`: Nodes authenticate each other and encrypt their links with it. It gives access to all data. A node with
+   * host that founds a cluster makes one up. C Dynomite doesn't support it.
+   */
+  readonly secret: string | undefined;
+  /**
+   * `copies`: A new node with host begins a new rack until its datacenter has this many, and otherwise joins the rack
+   * with the fewest nodes. New nodes inherit it. Each rack has one copy of all keys.
+   */
+  readonly copies: number;
+  /** `spare`: If true, a new node with host waits until it can replace another one. See replace_after. */
+  readonly spare: boolean;
+  /**
+   * `replace_after`: A spare takes the place of a node that has been down for this time. Set it well above the time of a
+   * restart, because all keys of that node are copied. 0: only on the command dynomite replace.
+   */
+  readonly replaceAfterMs: number;
+  /**
+   * `insecure`: If true, a node with host opens listen and stats_listen to other machines also without requirepass and
+   * admin_token. No node warns of that.
+   */
+  readonly insecure: boolean;
   /**
    * `servers`: The datastore of this node. host:port:weight or /path/to.sock:weight is a Redis or Memcached server,
    * with an optional name for the statistics; the weight has no effect and may be omitted. rediss://host:port is a
@@ -110,7 +142,8 @@ export type Conf = {
    */
   readonly dataStoreSync: "full" | "normal" | "off";
   /**
-   * `data_store_maxmemory`: Maximum memory for the keys of the embedded engine; 0 for no limit.
+   * `data_store_maxmemory`: Maximum memory for the keys of the embedded engine; 0 for no limit. With host, the
+   * default follows the memory limit of the container or service.
    * data_store_maxmemory_policy selects what happens at the limit. CONFIG SET maxmemory changes it at run time.
    */
   readonly maxMemoryBytes: number;

@@ -6,6 +6,8 @@ export interface ConfProblem {
   readonly key: string;
   /** `expected an integer from 1 to 255, got "5x"` */
   readonly text: string;
+  /** Where the value is from, if not from the file: a variable of the environment, or the command line. */
+  readonly source?: string;
 }
 
 /** A configuration that can't be used, with every problem that was found. */
@@ -34,6 +36,6 @@ export class ConfError extends Error {
 }
 
 /** `conf/dynomite.yml:12: timeout: expected an integer from 1 to 2147483647, got "5x"` */
-export function describeProblem(source: string, { line, key, text }: ConfProblem): string {
+export function describeProblem(file: string, { line, key, text, source = file }: ConfProblem): string {
   return `${line > 0 ? `${source}:${line}` : source}: ${key === "" ? "" : `${key}: `}${text}`;
 }

@@ -1,14 +1,32 @@
-/** Reads configuration files. */
+/**
+ * Reads configurations. For the program, each of these takes precedence over those before it:
+ *
+ *     the defaults, what the cluster has passed on, the file, earlier flags (node_file.ts), the environment, the flags
+ */
+import process from "node:process";
+import { messageOf } from "../core/system/logger.ts";
 import { ConfError } from "./conf_error.ts";
 import builtInText from "./dynomite.yml" with { type: "text" };
-import { parseConf, type ParsedConf } from "./parse.ts";
-import type { Conf, Values } from "./schema.ts";
-import { readTextFile } from "./text_file.ts";
+import { emptyNodeFile, type NodeFile, nodeFileOf, readNodeFile } from "./node_file.ts";
+import { type Entries, parseAmended, parseConf, type ParsedConf } from "./parse.ts";
+import { type Conf, findOption, type Values } from "./schema.ts";
+import {
+  defaultsWithHost,
+  flagOnlyKeys,
+  readSetting,
+  readVariables,
+  secretKeys,
+  type Settings,
+  variableOf,
+} from "./settings.ts";
+import { readTextFile, readTextFileSync } from "./text_file.ts";
+import { dataStoreAddress, Problem } from "./value_types.ts";
 
 /** Used without `-c`, if it exists. */
 const DEFAULT_PATH = "conf/dynomite.yml";
 
 const BUILT_IN_NAME = "conf/dynomite.yml (built in)";
+export const COMMAND_LINE = "the command line";
 
 /**
  * Reads the configuration file at `path`.
@@ -16,24 +34,123 @@ const BUILT_IN_NAME = "conf/dynomite.yml (built in)";
  * @throws {ConfError} when the file can't be read, or with every problem in it.
  */
 export async function loadConf(path: string, adjust?: (values: Values) => Values): Promise<ParsedConf> {
-  const text = await readTextFile(path).catch((error) => {
+  return parseConf(await readConfFile(path), path, adjust);
+}
+function readConfFile(path: string): Promise<string> {
+  return readTextFile(path).catch((error) => {
     throw new ConfError(path, [{ line: 0, key: "", text: error.message }]);
   });
-  return parseConf(text, path, adjust);
+}
+
+export interface ProgramConf extends ParsedConf {
+  /** The name of the file, of the built-in configuration, or `COMMAND_LINE`. */
+  readonly source: string;
+  /** The options that the operator has set. */
+  readonly chosen: ReadonlySet<string>;
+  /** For a node with `host`: what it remembers, with these flags, and where. Without a data file it has no path. */
+  readonly remembered: NodeFile;
+  readonly nodeFile: string | undefined;
 }
 
 /**
- * The configuration of the program, and its name: the file of `-c`, or else `conf/dynomite.yml` in the working directory,
- * or else the built-in one.
+ * The configuration of the program. Its file is that of `-c`; without `host`, else `conf/dynomite.yml` in the working
+ * directory, or else the built-in one. `known` is used in place of the node file.
  */
-export async function loadProgramConf(
-  path: string | undefined,
-  adjust?: (values: Values) => Values,
-): Promise<ParsedConf & { readonly source: string }> {
-  const source = path ??
-    await Deno.stat(DEFAULT_PATH).then((info) => info.isFile && DEFAULT_PATH, () => false as const);
-  if (source) return { ...await loadConf(source, adjust), source };
-  return { ...parseConf(builtInText, BUILT_IN_NAME, adjust), source: BUILT_IN_NAME };
+export async function loadProgramConf(flags: Settings, known?: NodeFile): Promise<ProgramConf> {
+  const variables = readVariables();
+  const given = { ...variables, ...flags };
+  let data = given.data ?? embeddedPathOf(given.servers);
+  const recall = () => known ?? (data === undefined ? undefined : readNodeFile(nodeFileOf(data))) ?? emptyNodeFile;
+  const { conf_file: path, host } = merge(recall().flags, given);
+  const [text, source] = await findText(path, host !== undefined);
+  let [remembered, chosen] = [emptyNodeFile, new Set<string>()];
+  const amend = (entries: Entries) => {
+    const textOf = (key: string) => entries.has(key) ? String(entries.get(key)!.value) : undefined;
+    data ??= embeddedPathOf(textOf("servers"));
+    const stored = recall();
+    remembered = { ...stored, flags: merge(stored.flags, flags) };
+    const nodeFile = () => data === undefined ? "the cluster" : nodeFileOf(data);
+    override(entries, remembered.flags, nodeFile);
+    override(entries, variables, variableOf);
+    override(entries, merge({}, flags), () => COMMAND_LINE);
+    readSecrets(entries, source);
+    chosen = new Set(entries.keys());
+    const servers = textOf("servers");
+    if (entries.has("host") && servers !== undefined && !isEmbedded(servers)) {
+      const text = "requires --data FILE: in FILE.cluster the node remembers which keys its server has";
+      if (data === undefined) throw new ConfError(source, [{ line: 0, key: "servers", text }]);
+    } else if (given.data !== undefined) {
+      override(entries, { servers: `embedded:${data!.replace(/^[\d:]+$/, "./$&")}` }, () => COMMAND_LINE);
+    }
+    if (!entries.has("host")) return;
+    const unset = (settings: Settings) =>
+      Object.fromEntries(Object.entries(settings).filter(([key]) => !entries.has(key)));
+    override(entries, unset(stored.inherited), nodeFile);
+    const memoryBytes = isEmbedded(servers ?? "embedded") ? process.constrainedMemory() : 0;
+    override(entries, unset(defaultsWithHost(textOf, memoryBytes)), () => source);
+  };
+  const parsed = parseAmended(text, source, amend, (values) => withPorts(values, remembered.flags));
+  return { ...parsed, source, chosen, remembered, nodeFile: data && nodeFileOf(data) };
+}
+
+async function findText(path: string | undefined, hasHost: boolean): Promise<[text: string, source: string]> {
+  if (path === undefined && hasHost) return ["dyn_o_mite: {}", COMMAND_LINE];
+  path ??= await Deno.stat(DEFAULT_PATH).then((info) => info.isFile ? DEFAULT_PATH : undefined, () => undefined);
+  return path === undefined ? [builtInText, BUILT_IN_NAME] : [await readConfFile(path), path];
+}
+
+function isEmbedded(servers: string): boolean {
+  const server = dataStoreAddress.parse(servers);
+  return !(server instanceof Problem) && server.kind === "embedded";
+}
+function embeddedPathOf(servers = ""): string | undefined {
+  const server = dataStoreAddress.parse(servers);
+  return server instanceof Problem || server.kind !== "embedded" ? undefined : server.path;
+}
+
+/** A secret and its file are one option. */
+function optionOf(key: string): string {
+  return secretKeys.find((secret) => `${secret}_file` === key) ?? key;
+}
+/** An empty value removes an earlier one. */
+function merge(earlier: Settings, later: Settings): Settings {
+  const replaced = Object.keys(later).map(optionOf);
+  const kept = Object.entries(earlier).filter(([key]) => !replaced.includes(optionOf(key)));
+  return Object.fromEntries([...kept, ...Object.entries(later).filter(([, value]) => value !== "")]);
+}
+
+function override(entries: Entries, settings: Settings, sourceOf: (key: string) => string): void {
+  for (const [key, text] of Object.entries(settings)) {
+    if (flagOnlyKeys.some((flag) => flag === key)) continue;
+    for (const other of entries.keys()) if (optionOf(other) === optionOf(key)) entries.delete(other);
+    const option = findOption(key)?.[1];
+    const value = option === undefined ? text : readSetting(option, text) ?? null;
+    entries.set(key, { value, source: sourceOf(key) });
+  }
+}
+
+function readSecrets(entries: Entries, confSource: string): void {
+  for (const secret of secretKeys) {
+    const key = `${secret}_file`;
+    const { value, source = confSource } = entries.get(key) ?? {};
+    if (!entries.delete(key)) continue;
+    try {
+      if (entries.has(secret)) throw new Error(`${secret} is set, too; expected only one of them`);
+      entries.set(secret, { value: readTextFileSync(String(value)).replace(/[\r\n]+$/, ""), source: String(value) });
+    } catch (error) {
+      throw new ConfError(source, [{ line: 0, key, text: `${value}: ${messageOf(error)}` }]);
+    }
+  }
+}
+
+function withPorts(written: Values, { port, stats_addr, stats_port }: Settings): Values {
+  const values = { ...written };
+  const { listen, statsListen: stats } = written;
+  if (port !== undefined && listen?.kind === "tcp") values.listen = { ...listen, port: Number(port) };
+  if (stats?.kind === "tcp") {
+    values.statsListen = { kind: "tcp", host: stats_addr ?? stats.host, port: Number(stats_port ?? stats.port) };
+  }
+  return values;
 }
 
 /** The built-in configuration. */

@@ -6,6 +6,7 @@ import type { ValueType } from "./value_types.ts";
 /** The groups of the documentation, in order. */
 export const groups = [
   "Addresses",
+  "Joining",
   "Storage",
   "Ring",
   "Consistency",
@@ -67,7 +68,9 @@ export function list<T>(key: string, type: ValueType<T>): Option<readonly T[]> {
   return { key, type, shape: "list" };
 }
 
-export function commaList<T>(key: string, type: ValueType<T>, row: { readonly default: string }): Option<T> {
+export function commaList<T>(key: string, type: ValueType<T>, row: { readonly default: string }): Option<T>;
+export function commaList<T>(key: string, type: ValueType<T>): Option<T | undefined>;
+export function commaList<T>(key: string, type: ValueType<T>, row?: Row): Option<T | undefined> {
   return { ...row, key, type, shape: "comma list" };
 }
 

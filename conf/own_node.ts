@@ -5,7 +5,7 @@ import { Problem, seedAddress } from "./value_types.ts";
 
 /** This node as an entry of its topology. */
 export function describeSelf(conf: Conf): NodeDescription {
-  const peers = conf.dynListen?.kind === "tcp" ? conf.dynListen : undefined;
+  const peers = conf.host ?? (conf.dynListen?.kind === "tcp" ? conf.dynListen : undefined);
   return {
     name: peers === undefined ? "local" : peers.host,
     host: peers?.host ?? "127.0.0.1",

@@ -29,7 +29,6 @@ export interface ParsedConf {
 const otherNames: Readonly<Record<string, string>> = {
   port: "listen",
   bind: "listen",
-  host: "listen",
   address: "listen",
   unixsocket: "listen",
   dir: "servers",
@@ -59,7 +58,20 @@ const expectedPool = "expected a pool, such as `dyn_o_mite:`, with the options i
  * ```
  */
 export function parseConf(text: string, source: string, adjust?: (values: Values) => Values): ParsedConf {
-  return new ConfParser(source).parse(text, adjust);
+  return parseAmended(text, source, () => {}, adjust);
+}
+
+/** The options by name, as YAML has read them. `source` is set for those that aren't from the file. */
+export type Entries = Map<string, { readonly value: unknown; readonly source?: string }>;
+
+/** Like `parseConf`. `amend` changes the options of the file before they are parsed. */
+export function parseAmended(
+  text: string,
+  source: string,
+  amend: (entries: Entries) => void,
+  adjust = (values: Values) => values,
+): ParsedConf {
+  return new ConfParser(source).parse(text, amend, adjust);
 }
 
 class ConfParser {
@@ -67,16 +79,19 @@ class ConfParser {
   readonly #problems: ConfProblem[] = [];
   readonly #notices: ConfProblem[] = [];
   readonly #written = new Map<ConfField, WrittenValue>();
+  readonly #entries: Entries = new Map();
 
   constructor(source: string) {
     this.#source = source;
   }
 
-  parse(text: string, adjust: (values: Values) => Values = (values) => values): ParsedConf {
+  parse(text: string, amend: (entries: Entries) => void, adjust: (values: Values) => Values): ParsedConf {
     const root = this.#parseYaml(text);
     const outline = outlineYaml(text);
     const { name, entries } = this.#findPool(root, outline);
-    const values = adjust(this.#readOptions(name, entries, outline));
+    for (const [key, value] of entries) this.#entries.set(key, { value });
+    amend(this.#entries);
+    const values = adjust(this.#readOptions(name, outline));
     const checked = checkConf(values, this.#written);
     this.#problems.push(...checked.problems);
     this.#notices.push(...checked.notices);
@@ -84,7 +99,7 @@ class ConfParser {
     return {
       // Without a problem, every option has a value. The check has removed this node from its own seeds.
       conf: { ...values, dynSeeds: checked.dynSeeds } as Conf,
-      notices: this.#notices.toSorted((a, b) => a.line - b.line).map((notice) => describeProblem(this.#source, notice)),
+      notices: this.#locate(this.#notices).map((notice) => describeProblem(this.#source, notice)),
     };
   }
 
@@ -93,7 +108,14 @@ class ConfParser {
   }
 
   #throw(): never {
-    throw new ConfError(this.#source, this.#problems.toSorted((a, b) => a.line - b.line));
+    throw new ConfError(this.#source, this.#locate(this.#problems));
+  }
+
+  #locate(problems: readonly ConfProblem[]): ConfProblem[] {
+    return problems.map((problem) => {
+      const source = this.#entries.get(problem.key)?.source;
+      return source === undefined ? problem : { ...problem, line: 0, source };
+    }).sort((a, b) => a.line - b.line);
   }
 
   /** Adds a problem that hides all others. */
@@ -143,11 +165,11 @@ class ConfParser {
     return { name, entries: Object.entries(pool) };
   }
 
-  #readOptions(pool: string, entries: [string, unknown][], outline: readonly OutlineKey[]): Values {
+  #readOptions(pool: string, outline: readonly OutlineKey[]): Values {
     const values: Record<string, unknown> = { poolName: pool };
     const keys = this.#findKeys(pool, outline);
     const invalid = new Set<string>();
-    for (const [key, value] of entries) {
+    for (const [key, { value }] of this.#entries) {
       const outlined = keys.get(key);
       const line = outlined?.line ?? 0;
       const found = findOption(key);

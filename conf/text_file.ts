@@ -6,15 +6,23 @@ import { decodeText } from "../core/lib/text_encoding.ts";
 
 /** Throws an error that says why the file can't be read, without its path. */
 export async function readTextFile(path: string): Promise<string> {
-  let bytes: Uint8Array | undefined;
+  return textOf(await Deno.readFile(storedName(path)).catch(throwReadError));
+}
+/** See `readTextFile`. */
+export function readTextFileSync(path: string): string {
+  let bytes: Uint8Array;
   try {
-    path = storedName(path);
-    // The error of reading a directory would be `Is a directory (os error 21)`.
-    if (!(await Deno.stat(path)).isDirectory) bytes = await Deno.readFile(path);
+    bytes = Deno.readFileSync(storedName(path));
   } catch (error) {
-    throw new Error(describeReadError(error));
+    throwReadError(error);
   }
-  if (bytes === undefined) throw new Error("expected a file, got a directory");
+  return textOf(bytes);
+}
+function throwReadError(error: unknown): never {
+  const isFolder = error instanceof Deno.errors.IsADirectory;
+  throw new Error(isFolder ? "expected a file, got a directory" : describeReadError(error));
+}
+function textOf(bytes: Uint8Array): string {
   const text = decodeText(bytes);
   if (text === undefined) throw new Error("expected text in UTF-8 or UTF-16, got other bytes");
   return text;

@@ -12,7 +12,7 @@ import {
   parseOutputLimits,
 } from "../core/output_limits.ts";
 import type { NodeDescription } from "../core/ring/topology.ts";
-import { type Address, addressOf, formatAddress } from "../core/system/transport.ts";
+import { type Address, addressOf, formatAddress, isWildcard } from "../core/system/transport.ts";
 
 /** Why a string isn't a valid value: `expected an integer from 1 to 255, got "5x"`. */
 export class Problem {
@@ -243,6 +243,30 @@ export const tcpAddress: ValueType<Address> = {
     return typeof parts === "string" ? mismatch(tcpAddress.expected, written, parts) : { kind: "tcp", ...parts };
   },
   format: formatAddress,
+};
+
+const PEER_PORT = 8101;
+
+/** Where other nodes reach a node. Names are compared as text, so they are read in lower case. */
+export const peerAddress: ValueType<Address & { readonly kind: "tcp" }> = {
+  expected: "a host name or IP address, with an optional port, such as a.example or 10.0.0.1:8101",
+  parse(written) {
+    const hasPort = /^(\[.*\]|[^:]*):[^:]*$/.test(written);
+    const parts = parseHostPort((hasPort ? written : `${written}:${PEER_PORT}`).toLowerCase());
+    if (typeof parts === "string") return mismatch(peerAddress.expected, written, parts);
+    if (isWildcard(parts.host)) return mismatch(peerAddress.expected, written, "no other node can connect to it");
+    return { kind: "tcp", ...parts };
+  },
+  format: formatAddress,
+};
+
+export const peerAddresses: ValueType<readonly Address[]> = {
+  expected: "hosts with optional ports, separated by commas, such as a.example,b.example",
+  parse(written) {
+    const addresses = written.split(",").map((text) => peerAddress.parse(text.trim()));
+    return addresses.find((address) => address instanceof Problem) ?? addresses as Address[];
+  },
+  format: (addresses) => addresses.map(formatAddress).join(),
 };
 
 /** `host:port`, or the absolute path of a unix socket. */

@@ -11,6 +11,7 @@ import {
   looseObject,
   nullable,
   number,
+  object,
   optional,
   picklist,
   record,
@@ -46,6 +47,8 @@ const ringNode = looseObject({
   ...nodeAddress,
   /** The tokens in decimal, from 0 to 2 ** 32 - 1. */
   tokens: array(string()),
+  /** While the ring is changing: the tokens that it will have. */
+  next_tokens: optional(array(string())),
   /** Its part of its rack's keys. */
   ownership_percent: number(),
   state: string(),
@@ -91,6 +94,8 @@ export const topologyBody = looseObject({
   hash_tag: nullable(string()),
   /** What fails for clients now. */
   client_problems: optional(array(looseObject({ what: string(), all_keys: boolean(), reason: string() }))),
+  /** The option, if the node has `host`. */
+  copies: optional(number()),
   /** What clients speak. */
   protocol: optional(string()),
   notices: optional(array(notice), []),
@@ -100,6 +105,21 @@ export const topologyBody = looseObject({
     array(looseObject({ primary: nullable(string()), degraded: boolean(), cut_off: optional(boolean(), false) })),
   ),
 });
+
+/** The body of `/capacity`. Null stands for no limit, and for what isn't known. */
+export const capacityBody = array(looseObject({
+  /** Its `host:port`. */
+  node: string(),
+  memory_bytes: nullable(number()),
+  memory_limit_bytes: nullable(number()),
+  disk_bytes: nullable(number()),
+  disk_limit_bytes: nullable(number()),
+  certificate_days: nullable(number()),
+  problems: array(looseObject({ about: string(), failing: boolean(), text: string() })),
+}));
+
+/** The body of `/events`. `time` is wall clock ms, and `text` continues a sentence that begins with `node`. */
+export const eventsBody = array(object({ time: number(), type: string(), node: string(), text: string() }));
 
 /** A prefix, or the number of a database. */
 const groupName = union([string(), number()]);
@@ -211,6 +231,8 @@ export type RingDatacenter = InferOutput<typeof datacenter>;
 export type Notice = InferOutput<typeof notice>;
 export type GroupsBody = InferOutput<typeof groupsBody>;
 export type GroupStatus = { name: string | number; state: "gathering" | "together" | "spreading" };
+export type CapacityBody = InferOutput<typeof capacityBody>;
+export type ClusterEvent = { time: number; type: string; node: string; text: string };
 export type RingBody = InferOutput<typeof ringBody>;
 export type TopologyBody = InferOutput<typeof topologyBody>;
 export type Owner = InferOutput<typeof owner>;

@@ -2,6 +2,7 @@
  * How the copies of a key are listed, compared and repaired (core/verify). All requests own their bytes; a read goes to
  * one replica.
  */
+import type { Memory } from "./capacity.ts";
 import type { Question } from "./question.ts";
 import type { Reply } from "./reply.ts";
 import type { Request } from "./request.ts";
@@ -59,10 +60,9 @@ export interface CopyCodec {
   /** A write that changes nothing, but whose effect is the key's current value (effects/effect.ts). */
   logAgain(key: Uint8Array): Request;
 
-  /** How much more memory a datastore may use. */
-  askRoom(): Request;
-  /** Returns bytes; undefined if it has no limit, or evicts keys to keep it. */
-  readRoom(reply: Reply): number | undefined;
+  /** How much memory a datastore uses, and may use. */
+  askMemory(): Request;
+  readMemory(reply: Reply): Memory | undefined;
 
   /** The libraries of functions that a datastore has. */
   dumpLibraries(): Request;

@@ -19,6 +19,7 @@ import {
   transform,
   union,
 } from "valibot";
+import type { Capacity } from "./capacity.ts";
 import type { DatacenterLink } from "./datacenter_status.ts";
 import { decode, encode } from "./lib/bytes.ts";
 import { type Setting, settingSchema } from "./setting.ts";
@@ -52,6 +53,7 @@ export interface NodeReport {
   readonly settings?: readonly Setting[] | undefined;
   /** See stats/group_advice.ts; undefined for none. */
   readonly advice?: readonly { readonly name: string | number; readonly rate: number }[] | undefined;
+  readonly capacity?: Capacity | undefined;
   /** Where its clients connect. Without a host, that of its port for nodes. */
   readonly clients?: ReportedClientPorts | undefined;
 }
@@ -101,6 +103,13 @@ const link = object({
   waited: number(),
 });
 
+const use = { usedBytes: number(), limitBytes: number(), isFull: boolean() };
+const capacity = object({
+  memory: optional(object({ ...use, makesRoom: boolean() })),
+  disk: optional(object(use)),
+  expiresAt: optional(number()),
+});
+
 const report = object({
   datacenter: string(),
   rack: string(),
@@ -118,6 +127,7 @@ const report = object({
   links: fallback(pipe(array(orUndefined(link)), transform((links) => links.filter((one) => one !== undefined))), []),
   users: orUndefined(string()),
   settings: orUndefined(array(settingSchema)),
+  capacity: orUndefined(capacity),
   clients: orUndefined(clientPorts),
 });
 

@@ -5,6 +5,7 @@
 import { clusterLayout, type DatacenterLayout } from "../cluster/layout.ts";
 import { expectedHosts } from "../cluster/hosts.ts";
 import type { ClusterSetting } from "../cluster/plan.ts";
+import { findOption } from "../schema.ts";
 import { commands } from "./shared/command.ts";
 import {
   describeFlagRows,
@@ -16,6 +17,7 @@ import {
   readArguments,
   textArgument,
 } from "./shared/getopt.ts";
+import { flagOnlyKeys, type Settings } from "../settings.ts";
 import { suggest } from "../suggest.ts";
 import { integer, mismatch, Problem, tcpAddress, type ValueType } from "../value_types.ts";
 
@@ -41,6 +43,8 @@ export interface Flags {
   readonly data: string | undefined;
   readonly statsPort: number | undefined;
   readonly statsAddr: string | undefined;
+  /** All flags that set options, for `loadProgramConf`. */
+  readonly options: Settings;
   /** Print this many tokens and exit. */
   readonly generateTokens: number | undefined;
   /** Write the configuration files of this cluster and exit. The next six fields belong to it. */
@@ -64,6 +68,8 @@ export interface Flags {
 interface NodeFlagRow extends FlagRow {
   /** For the short help, which has only the flags with it. */
   readonly brief?: string;
+  /** The key in `Flags.options` that it sets. */
+  readonly option?: string;
 }
 
 const VERBOSITY_MAX = 11;
@@ -103,6 +109,16 @@ function obsolete(short: string, long: string, type: ValueType<number>, notice: 
   return { short, long, argument: numberArgument(type), doc: "no effect; accepted for older scripts", notice };
 }
 
+function optionFlag(long: string, doc: string): NodeFlagRow {
+  return { long, option: long.replaceAll("-", "_"), argument: textArgument("a value"), doc };
+}
+function secretFlags(long: string, option: string, doc: string): readonly NodeFlagRow[] {
+  return [
+    { ...optionFlag(long, `${doc}. Other users can see it in the list of processes`), option },
+    { long: `${long}-file`, option: `${option}_file`, argument: fileName, doc: `a file with ${doc}` },
+  ];
+}
+
 /** The flags of C Dynomite. Only these can be abbreviated. */
 const classicRows: readonly NodeFlagRow[] = [
   { short: "h", long: "help", doc: "print a short help and exit; --help options prints everything" },
@@ -132,11 +148,11 @@ const classicRows: readonly NodeFlagRow[] = [
     long: "output",
     argument: fileName,
     doc: "log file (default: stderr)",
-    brief: "log file (default: stderr)",
   },
   {
     short: "c",
     long: "conf-file",
+    option: "conf_file",
     argument: fileName,
     doc: "configuration file (default: conf/dynomite.yml if it exists, else the built-in configuration)",
     brief: "configuration file",
@@ -145,16 +161,18 @@ const classicRows: readonly NodeFlagRow[] = [
   {
     short: "s",
     long: "stats-port",
+    option: "stats_port",
     argument: numberArgument(integer(1, 65535)),
     doc: "port of the stats listener; overrides stats_listen",
   },
   {
     short: "a",
     long: "stats-addr",
+    option: "stats_addr",
     argument: { shown: "S", type: host },
     doc: "address of the stats listener; overrides stats_listen",
   },
-  { short: "g", long: "gossip", doc: "enable gossip; the same as enable_gossip: true" },
+  { short: "g", long: "gossip", option: "enable_gossip", doc: "enable gossip; the same as enable_gossip: true" },
   obsolete("i", "stats-interval", integer(0, 2147483647), "statistics are computed for each request"),
   obsolete(
     "m",
@@ -174,15 +192,44 @@ const classicRows: readonly NodeFlagRow[] = [
 const addedRows: readonly NodeFlagRow[] = [
   {
     long: "port",
+    option: "port",
     argument: numberArgument(integer(1, 65535)),
     doc: "port for clients; overrides that of listen",
     brief: "port for clients (default: 8102)",
   },
   {
     long: "data",
+    option: "data",
     argument: fileName,
-    doc: "keep the data in this file, with the embedded engine; overrides servers",
+    doc: "keep the data in this file, with the embedded engine; overrides servers, except with --host",
     brief: "keep the data in this file (default: in memory)",
+  },
+  {
+    ...optionFlag("host", "found or join a cluster, whose nodes reach this one under this name, or name:port"),
+    brief: "found a cluster, as the node with this name",
+  },
+  {
+    ...optionFlag("join", "with --host: one or more nodes of the cluster, separated by commas"),
+    brief: "with --host and --secret: join this node's cluster",
+  },
+  ...secretFlags("secret", "secret", "the secret of the cluster"),
+  ...secretFlags("password", "requirepass", "the password of clients"),
+  ...secretFlags("token", "admin_token", "the token of the stats port"),
+  { long: "insecure", option: "insecure", doc: "with --host: accept other machines without --password and --token" },
+  optionFlag("rack", "the rack of this node (default with --host: chosen by the cluster)"),
+  optionFlag("datacenter", "its datacenter (default with --host: that of the node that it joins)"),
+  optionFlag("copies", "with --host: the number of racks in a datacenter (default: 3)"),
+  { long: "spare", option: "spare", doc: "with --join: wait until this node can replace another one" },
+  optionFlag("replace-after", "with --spare: replace a node that has been down for this time, such as 30m"),
+  optionFlag("servers", "keep the data in the Redis or Memcached server at this host:port"),
+  {
+    long: "set",
+    field: "settings",
+    argument: { shown: "key=value", type: setting },
+    doc:
+      "set any option; may be repeated. With --generate-cluster it is for all nodes, and the value can contain the " +
+      "placeholders of --hosts, and {host}: --set servers=embedded:/var/lib/dynomite/{n}.db",
+    repeated: true,
   },
   {
     long: "generate-tokens",
@@ -216,14 +263,6 @@ const clusterRows: readonly FlagRow[] = [
     long: "tokens-per-node",
     argument: numberArgument(integer(1, 1024)),
     doc: "tokens (virtual nodes) per node (default: 1, the maximum of C Dynomite)",
-  },
-  {
-    long: "set",
-    field: "settings",
-    argument: { shown: "key=value", type: setting },
-    doc: "an option for all nodes; may be repeated. The value can contain the placeholders of " +
-      "--hosts, and {host}: --set servers=embedded:/var/lib/dynomite/{n}.db",
-    repeated: true,
   },
   {
     long: "tls",
@@ -276,7 +315,20 @@ export function parseFlags(args: readonly string[]): Flags {
   checkClusterFlags(values);
   const switches = Object.fromEntries(rows.filter((row) => !row.argument).map((row) => [fieldOf(row), false]));
   const defaults: Partial<Flags> = { ...switches, verbosity: VERBOSITY_DEFAULT, settings: [] };
-  return { ...defaults, ...values, helpOptions, notices } as Flags;
+  return { ...defaults, ...values, options: optionsOf(values), helpOptions, notices } as Flags;
+}
+
+function optionsOf(values: Readonly<Record<string, unknown>>): Settings {
+  const settings = values.settings as readonly ClusterSetting[] | undefined ?? [];
+  const flag = settings.find(({ key, value }) => value !== "" && flagOnlyKeys.some((flag) => flag === key));
+  if (flag !== undefined && values.generateCluster === undefined) {
+    throw new FlagError(`option --set: expected an option, got ${flag.key}; use --${flag.key.replace("_", "-")}`);
+  }
+  const given = rows.filter((row) => row.option !== undefined && values[fieldOf(row)] !== undefined);
+  return Object.fromEntries([
+    ...settings.map(({ key, value }) => [key, value]),
+    ...given.map((row) => [row.option, String(values[fieldOf(row)])]),
+  ]);
 }
 
 function checkClusterFlags(values: Readonly<Record<string, unknown>>): void {
@@ -287,6 +339,13 @@ function checkClusterFlags(values: Readonly<Record<string, unknown>>): void {
     throw new FlagError("options --generate-tokens and --generate-cluster can't be combined");
   } else if (values.outputDir === undefined) {
     throw new FlagError("option --generate-cluster requires --output-dir, the folder for its files");
+  } else {
+    const stray = addedRows.find((row) =>
+      findOption(row.option?.replace(/_file$/, "") ?? "") && fieldOf(row) in values
+    );
+    if (stray !== undefined) {
+      throw new FlagError(`option --${stray.long}: with --generate-cluster, use --set or --hosts`);
+    }
   }
 }
 

@@ -4,16 +4,19 @@ import { docOf, groups, isRequired, type Option } from "../option.ts";
 import { optionRows } from "../schema.ts";
 import { wrap } from "../wrap.ts";
 import { describeCommonFlags, describeFlags } from "./flags.ts";
-import { commands } from "./shared/command.ts";
+import { type CommandName, commands } from "./shared/command.ts";
 import { formatHelp } from "./shared/getopt.ts";
 
 /** The output of `--help` after the version: it fits a terminal of 80 columns and 24 lines. */
 export function describeBriefly(): string {
+  const rare: readonly CommandName[] = ["describe", "ring", "keep-together", "healthcheck", "certificate", "torture"];
+  const common = commands.filter(({ name }) => !rare.includes(name));
   return [
     "Usage: dynomite [flags]                  start a node",
     "       dynomite COMMAND [...]            run a command; each has its own --help",
     "Commands:",
-    ...formatHelp(commands.map(({ name, doc }) => ({ usage: name, doc: doc.split(/[:,]/)[0]! })), 80),
+    ...formatHelp(common.map(({ name, doc }) => ({ usage: name, doc: doc.split(/[:,]/)[0]! })), 80),
+    `  also: ${rare.join(", ")}`,
     "",
     "Flags (dynomite --help options lists all, and those of configuration files):",
     ...formatHelp(describeCommonFlags(), 80),
@@ -40,6 +43,7 @@ export function describeUsage(width = 100): string {
 export function shortUsage(): string {
   return "Usage: dynomite [-?hVdDtg] [-v verbosity level] [-o output file]\n" +
     "                [-c conf file] [-p pid file] [-s stats port] [-a stats addr]\n" +
+    "       dynomite --host name [--data file] [--join hosts --secret secret]\n" +
     "       dynomite --generate-tokens nodes\n" +
     "       dynomite --generate-cluster layout --output-dir folder [--hosts hosts]\n" +
     "                [--tokens-per-node N] [--set key=value]... [--tls]\n" +

@@ -13,11 +13,18 @@ import { connect, describeCommand, readCommand } from "./shared/arguments.ts";
 import { type Command, type CommandName, type LocalCommand } from "./shared/command.ts";
 import { describe } from "./status/describe.ts";
 import { healthcheck } from "./status/healthcheck.ts";
+import { status } from "./status/status.ts";
+import { removeCommand, replaceCommand } from "./ring/node_commands.ts";
+import { certificate } from "./certificate.ts";
 import { top } from "./status/top/mod.ts";
 import { verify } from "./status/verify.ts";
 
 /** The commands by name. */
 export const implementations: Readonly<Record<CommandName, Command | LocalCommand>> = {
+  status,
+  remove: removeCommand,
+  replace: replaceCommand,
+  certificate,
   top,
   describe,
   verify,

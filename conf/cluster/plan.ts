@@ -6,7 +6,7 @@
  *
  * All racks have the same tokens. All nodes of a rack own equal shares, also with several tokens per node.
  */
-import { parse } from "@std/yaml";
+import { readSetting } from "../settings.ts";
 import { evenTokens } from "../../core/ring/even_tokens.ts";
 import type { Address } from "../../core/system/transport.ts";
 import { findOption, optionRows } from "../schema.ts";
@@ -168,19 +168,10 @@ function optionValues(
   return values;
 }
 
-/** An option that has a list takes one as in a file: `[a, b]`. */
 function readValue(text: string, { type, shape }: Option<unknown>): string | readonly string[] | Problem {
-  const value = shape !== "scalar" && /^\[.*\]$/s.test(text.trim()) ? readList(text) : text;
+  const value = readSetting({ shape }, text);
   if (value === undefined) return mismatch('a list such as ["a:", "b:"]', text);
   return [value].flat().map((item) => type.parse(item)).find((parsed) => parsed instanceof Problem) ?? value;
-}
-function readList(text: string): readonly string[] | undefined {
-  try {
-    const items = parse(text, { schema: "failsafe" }) as unknown[];
-    return items.length > 0 && items.every((item) => typeof item === "string") ? items : undefined;
-  } catch {
-    return undefined;
-  }
 }
 
 /** Gives nodes on the same host different ports. */

@@ -11,8 +11,8 @@ import { addressOf, isWildcard } from "../../core/system/transport.ts";
 import type { Node } from "../../core/node/node.ts";
 
 /** The public name of this host that gossip announces, if the environment variables have one. */
-export function gossipHost({ enableGossip, env }: Conf): string | undefined {
-  return enableGossip ? namesFromEnvironment(env, readEnvironment)[0] : undefined;
+export function gossipHost({ enableGossip, env, host }: Conf): string | undefined {
+  return enableGossip && host === undefined ? namesFromEnvironment(env, readEnvironment)[0] : undefined;
 }
 
 /** Throws if there is no address to announce. `nodeOf` is called only after the node was created. */

@@ -14,6 +14,8 @@ export interface NodeNetworks {
   readonly peers: Transport;
   readonly datastore: Transport;
   readonly stats: Transport;
+  /** When the first certificate of `tls_cert_file` expires, in wall clock ms. */
+  readonly expiresAt: number | undefined;
   /**
    * Reads the certificate files that `conf` names, for all handshakes from now on. Open connections are kept. Throws if
    * they can't be used.
@@ -66,6 +68,9 @@ export async function openNetworks(conf: Conf, parts: PeerNetworkParts): Promise
     peers: await openPeerNetwork(conf, nodeTls, parts),
     datastore: usesTlsServer ? secure("datastore", createTls("datastoreCaFile")) : transport,
     stats: statsTls ? secure("admin", createTls()) : transport,
+    get expiresAt() {
+      return users.keys().next().value?.expiresAt;
+    },
     use,
     async reload() {
       try {

@@ -14,7 +14,7 @@ import type { NodeState } from "../../core/node_state.ts";
 import type { ProcessInfo } from "../../core/system/process_info.ts";
 import type { Random } from "../../core/system/random.ts";
 import type { Tracer } from "../../core/tracer.ts";
-import type { Transport } from "../../core/system/transport.ts";
+import type { Connection, Transport } from "../../core/system/transport.ts";
 
 /** Replacements for parts that depend on the machine. */
 export interface Overrides {
@@ -55,6 +55,18 @@ export interface Overrides {
   readonly files?: FileSystem | undefined;
   /** Internal: set in the process of a worker. */
   readonly worker?: WorkerRole;
+  /**
+   * Set by the program for a node with `host`.
+   *
+   * @internal
+   */
+  readonly joined?: {
+    onCall(connection: Connection): Promise<void>;
+    /** Returns why the node at this address can't be replaced, or undefined. */
+    replace(address: string): Promise<string | undefined>;
+    /** The cluster would replace keys that the datastore has without a map. */
+    readonly needsEmptyDatastore: boolean;
+  };
 }
 
 /** A node that `startNode` has started. */

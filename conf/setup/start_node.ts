@@ -6,6 +6,8 @@ import { AUTO } from "../value_types.ts";
 import { machinesOf, workerConf } from "../worker_conf.ts";
 import { AdminServer, responderOf } from "../../core/admin/admin_server.ts";
 import { sleep, SystemClock, Tick } from "../../core/system/clock.ts";
+import { decode } from "../../core/lib/bytes.ts";
+import { readCapacity } from "./capacity.ts";
 import { ArchiveFile } from "../../core/system/archive_file.ts";
 import { DescriptorReserve } from "../../core/system/descriptor_reserve.ts";
 import { type Logger, silentLogger, withFields } from "../../core/system/logger.ts";
@@ -40,7 +42,10 @@ import type { Overrides, RunningNode } from "./running_node.ts";
  * retried. Only the program can start several `workers`.
  */
 export async function startNode(machine: Conf, overrides: Overrides = {}): Promise<RunningNode> {
-  const { worker } = overrides;
+  const { worker, joined } = overrides;
+  if (machine.host !== undefined && joined === undefined) {
+    throw new Error("host: expected tokens and dyn_seeds in its place for a node inside a program");
+  }
   if (machine.workers > 1 && worker === undefined) {
     throw new Error(`workers: expected 1 for a node inside a program, got ${machine.workers}`);
   }
@@ -58,7 +63,7 @@ export async function startNode(machine: Conf, overrides: Overrides = {}): Promi
   const transport = overrides.transport ?? new DenoTransport();
   const nodeProtocol = protocols[conf.dataStore]!();
   const { protocol } = nodeProtocol;
-  const networks = await openNetworks(conf, { transport, protocol, logger, locate });
+  const networks = await openNetworks(conf, { transport, protocol, logger, locate, onCall: joined?.onCall });
   const tick = new Tick(clock);
   const self = worker === undefined ? describeSelf(conf) : { ...describeSelf(conf), worker: worker.number };
   const seeds = openSeeds(
@@ -80,8 +85,9 @@ export async function startNode(machine: Conf, overrides: Overrides = {}): Promi
     },
     overrides.seeds && currentProvider(overrides.seeds),
   );
-  // The machine's name is meaningless on a simulated network.
-  const publicHost = overrides.transport === undefined || worker !== undefined ? gossipHost(conf) : undefined;
+  // The machine's name and disk are meaningless on a simulated network.
+  const isOnMachine = overrides.transport === undefined || worker !== undefined;
+  const publicHost = isOnMachine ? gossipHost(conf) : undefined;
   const rackWorkers = digestRackWorkers(machinesOf(machine));
   const gossip = conf.enableGossip
     ? openGossip(conf, { self: { ...self, host: publicHost ?? self.host }, siblings, rackWorkers, version }, {
@@ -135,6 +141,7 @@ export async function startNode(machine: Conf, overrides: Overrides = {}): Promi
         overrides.tracer ?? openTelemetry({ version, rack: conf.rack, datacenter: conf.datacenter }),
       ),
       gossip,
+      readCapacity: isOnMachine ? () => readCapacity(conf, dataStore, networks.expiresAt) : undefined,
       onMapChange: () => gossipSeeds?.update(),
       onPeerConnected: (address) => gossipSeeds?.onConnected(address),
       onRefused: () => void stop(),
@@ -159,6 +166,7 @@ export async function startNode(machine: Conf, overrides: Overrides = {}): Promi
         token: () => reloader.conf.adminToken,
         logLevel: overrides.logLevel,
         reload: overrides.reload,
+        joined: joined && { copies: conf.copies, replace: joined.replace },
       }),
       { ...parts, transport: networks.stats },
     )
@@ -175,6 +183,7 @@ export async function startNode(machine: Conf, overrides: Overrides = {}): Promi
     await node.start({
       onListening: () => admin?.start(),
       async findNodes() {
+        if (joined?.needsEmptyDatastore) await refuseKeys(node);
         await seeds?.poll();
         const listed = seeds?.peers ?? conf.dynSeeds;
         const found = gossipSeeds?.start(listed) ?? listed;
@@ -236,6 +245,22 @@ export async function startNode(machine: Conf, overrides: Overrides = {}): Promi
   };
 }
 
+/** Throws if the datastore has keys that aren't those of a member. Waits until it answers. */
+async function refuseKeys({ dataStore, map, clock }: Node): Promise<void> {
+  for (;; await sleep(INSPECT_MS, clock)) {
+    await map.check();
+    if (map.restored !== undefined || map.refusal !== undefined) return;
+    const content = map.isOpen ? await dataStore.logDatastore!.inspect(0) : undefined;
+    if (content?.hasKeys === false) return;
+    if (content === undefined) continue;
+    throw new Error(
+      `the datastore ${dataStore.name} has keys, which the cluster would replace; expected an empty one. ` +
+        "To add them to the cluster, use dynomite import",
+    );
+  }
+}
+const INSPECT_MS = 200;
+
 /** Writes for a datacenter that can't be reached. */
 const ARCHIVE_BYTES_MAX = 2 ** 30;
 
@@ -250,7 +275,11 @@ function loadUsers({ users, sharedUsers, options, dataStore, logger }: Node, pat
   if (options.aclFile === undefined) return;
   if (users === undefined) throw new Error("aclfile: requires data_store: redis");
   // Only a server can have commands that this program doesn't know.
-  const errors = users.load(options.aclFile.read(), dataStore.keyCount === undefined);
+  const content = options.aclFile.read();
+  if (!/^\s*user\s/im.test(decode(content))) {
+    logger.warn("aclfile {path} has no user, so it protects nothing", { category: "clients", path });
+  }
+  const errors = users.load(content, dataStore.keyCount === undefined);
   if (errors.length > 0) throw new Error(`aclfile ${path}: ${errors.join("; ")}`);
   try {
     sharedUsers.restore();

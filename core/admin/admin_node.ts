@@ -15,7 +15,8 @@ import type { Replica } from "../replica.ts";
 import type { Failure } from "../reply.ts";
 import type { Access } from "../request.ts";
 import type { ClientUsageJson } from "../stats/client_usage.ts";
-import type { GroupStatus } from "../admin_bodies.ts";
+import type { Memory } from "../capacity.ts";
+import type { ClusterEvent, GroupStatus } from "../admin_bodies.ts";
 import type { KeyGroups } from "../key_groups.ts";
 import type { Advice } from "../stats/group_advice.ts";
 import type { Stats } from "../stats/stats.ts";
@@ -148,10 +149,11 @@ export interface AdminNode extends NodeView {
     readonly report: VerifyReport | undefined;
     /** Of one copy of all keys; undefined if no rack responds. */
     estimateSize(): Promise<{ readonly keys: number; readonly bytes: number } | undefined>;
-    /** By `host:port`: the free memory of the nodes that have a limit, bytes. */
-    findRoom(): Promise<Record<string, number>>;
+    /** By `host:port`: the memory of the datastores that answer. */
+    findMemory(isWanted?: (node: string) => boolean, limitMs?: number): Promise<ReadonlyMap<string, Memory>>;
   };
   readonly map: { readonly cluster: string | undefined; readonly dataId: string | undefined };
+  readonly eventLog: { readonly events: readonly ClusterEvent[] };
   readonly ringChanges: {
     /** Why keys can't move in this cluster; undefined if they can. */
     readonly problem: string | undefined;
@@ -189,6 +191,8 @@ export interface AdminNode extends NodeView {
   readonly logs: {
     /** Undefined while no replicas share a log. */
     report(): LogReport | undefined;
+    /** Undefined unless the ring is changing. */
+    readonly change: { readonly ring: Topology } | undefined;
     /** Whether the replicas of a node are complete; undefined if that isn't known. */
     hasAllKeysAt(node: RingNode): boolean | undefined;
   };

@@ -44,6 +44,8 @@ export interface RingView {
   /** The other datacenters that are, or were, cut off. */
   readonly datacenters?: readonly DatacenterStatus[];
   readonly change?: RingNotice | undefined;
+  /** The ring after that change. */
+  readonly next?: Topology | undefined;
   readonly advice?: readonly Advice[];
 }
 
@@ -57,6 +59,7 @@ export function ringOf(node: AdminNode): RingView {
     logs: node.logs.report(),
     hasAllKeysAt: (one) => node.logs.hasAllKeysAt(one),
     change: node.ringChanges.notice,
+    next: node.logs.change?.ring,
     advice: node.groupedKeys.advice,
     reportOf: (one) => node.insight.reportOf(addressOf(one)),
     get clientProblems() {
@@ -107,6 +110,7 @@ export function describeCluster({ topology, stateOf }: RingView): unknown {
  */
 export function describeTopology(view: RingView, hash: string, hashTag: string | undefined): TopologyBody {
   const { topology, logs } = view;
+  const next = view.next && new Map(view.next.nodes.map((node) => [addressOf(node), node.tokens.map(String)]));
   const replicasOf = logs && replicasByNode(logs);
   const datacenters = topology.datacenters.map(({ name, racks }) => ({
     name,
@@ -117,6 +121,7 @@ export function describeTopology(view: RingView, hash: string, hashTag: string |
         host: node.host,
         port: node.port,
         tokens: node.tokens.map(String),
+        ...next && { next_tokens: next.get(addressOf(node)) ?? [] },
         ownership_percent: Number((ring.ownership(node.index) * 100).toFixed(6)),
         state: view.stateOf(node),
         problem: view.problemOf(node) ?? null,

@@ -52,7 +52,7 @@ export function mergeHistories([first = [], ...others]: readonly (readonly Sampl
       const other = samples.findLast(({ time }) => time <= sample.time);
       if (other === undefined || sample.time - other.time > 2 * SAMPLE_MS) continue;
       for (const [name, value] of Object.entries(other)) {
-        if (name !== "time" && value !== null) {
+        if (name !== "time" && !name.startsWith("cluster_") && value !== null) {
           merged[name] = (latencies.has(name) ? Math.max : add)(merged[name] ?? 0, value);
         }
       }

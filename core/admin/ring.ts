@@ -1,8 +1,11 @@
-/** `/ring`: what `dynomite ring plan` needs besides the topology. */
-import type { RingBody } from "../admin_bodies.ts";
+/** What the nodes have and can take: `/ring` for `dynomite ring plan`, and `/capacity`. */
+import type { CapacityBody, RingBody } from "../admin_bodies.ts";
+import { daysLeft, findLimits } from "../capacity.ts";
 import { addressOf } from "../system/transport.ts";
 import type { AdminNode } from "./admin_node.ts";
 import { json } from "./responses.ts";
+
+const ASK_MS = 1_000;
 
 /** `/ring` */
 export async function showRing({ options, parts, topology, ringChanges, verifier }: AdminNode): Promise<Response> {
@@ -16,7 +19,32 @@ export async function showRing({ options, parts, topology, ringChanges, verifier
     seed_file: provider === "file_provider" ? valueOf("dyn_seed_file") ?? null : null,
     problem,
     size: problem === null ? await verifier.estimateSize() ?? null : null,
-    room: problem === null ? await verifier.findRoom() : {},
+    room: problem === null ? await findRoom(verifier) : {},
   };
   return json(body);
+}
+
+/** `/capacity`. Nodes don't report the memory of their servers, so these are asked now. */
+export async function showCapacity({ topology, insight, verifier, clock, stateOf }: AdminNode): Promise<Response> {
+  const nodes = topology.nodes.map(addressOf).filter((node) => stateOf(node) !== "DOWN");
+  const reported = new Map(nodes.map((node) => [node, insight.reportOf(node)?.capacity]));
+  const asked = await verifier.findMemory((node) => reported.get(node)?.memory === undefined, ASK_MS);
+  const body: CapacityBody = nodes.map((node) => {
+    const { memory = asked.get(node), disk, expiresAt } = reported.get(node) ?? {};
+    return {
+      node,
+      memory_bytes: memory?.usedBytes ?? null,
+      memory_limit_bytes: memory?.limitBytes || null,
+      disk_bytes: disk?.usedBytes ?? null,
+      disk_limit_bytes: disk?.limitBytes ?? null,
+      certificate_days: expiresAt === undefined ? null : daysLeft(expiresAt, clock.wall()),
+      problems: findLimits({ memory, disk, expiresAt }, clock.wall()),
+    };
+  });
+  return json(body);
+}
+
+async function findRoom(verifier: AdminNode["verifier"]): Promise<Record<string, number>> {
+  const limited = [...await verifier.findMemory()].filter(([, { limitBytes, makesRoom }]) => limitBytes && !makesRoom);
+  return Object.fromEntries(limited.map(([node, one]) => [node, Math.max(0, one.limitBytes - one.usedBytes)]));
 }

@@ -16,6 +16,8 @@ export interface AdminTarget {
   readonly logLevel: LogLevelControl | undefined;
   /** Undefined if the configuration belongs to a program that embeds the node. */
   readonly reload: Reload | undefined;
+  /** Only a node with `host` has it. `replace` returns why the node at this address can't be replaced. */
+  readonly joined?: { readonly copies: number; replace(address: string): Promise<string | undefined> } | undefined;
 }
 
 /** A request that a handler gets. */

@@ -6,7 +6,7 @@ import { changeGroup, showGroups } from "./key_groups.ts";
 import { showOwners } from "./owner.ts";
 import { controlPeer, describePeers } from "./peers.ts";
 import { json, OK, okUnless, text } from "./responses.ts";
-import { showRing } from "./ring.ts";
+import { showCapacity, showRing } from "./ring.ts";
 import type { Route } from "./router.ts";
 import {
   describeReadRepairs,
@@ -104,11 +104,23 @@ export const routes: readonly Route[] = [
     path: "/topology",
     doc: "The ring: racks, tokens, states, and the percentage of its rack's keys that each node owns. `notices` " +
       "lists unreachable datacenters, unavailable datastores, ring changes and keys to keep together.",
-    handle: ({ node }) =>
+    handle: ({ node, joined }) =>
       json({
         protocol: node.parts.protocol.name,
+        copies: joined?.copies,
         ...describeTopology(ringOf(node), node.options.hash, node.options.hashTag),
       }),
+  },
+  {
+    path: "/capacity",
+    doc: "For each node that is up: its memory and disk with their limits, and the days until its certificate expires.",
+    handle: ({ node }) => showCapacity(node),
+  },
+  {
+    path: "/events",
+    doc:
+      "The last 200 events that this node has seen, newest first: nodes that joined, left, failed or became primary.",
+    handle: ({ node }) => json(node.eventLog.events),
   },
   {
     path: "/ring",
@@ -124,6 +136,16 @@ export const routes: readonly Route[] = [
     handle: ({ node, args: [address], query }) =>
       okUnless(
         node.ringChanges.remove(address!, query.get("lose_keys") === "true", query.get("only_worker") === "true"),
+        409,
+      ),
+  },
+  {
+    path: "/ring/replace/<host:port>",
+    changes: true,
+    doc: "For `dynomite replace`: a node that joins within ten seconds, or a spare, takes the place of this one.",
+    handle: async ({ joined, args: [address] }) =>
+      okUnless(
+        joined ? await joined.replace(address!) : "expected a node with --host; use dynomite ring plan replace",
         409,
       ),
   },

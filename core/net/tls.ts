@@ -29,6 +29,8 @@ export class MissingCertificate extends Error {
   override message = "it has no certificate";
 }
 
+export class UntrustedCertificate extends Error {}
+
 export class UnsupportedRuntime extends Error {
   override message = "this version of the runtime can't check the certificates of others: use Deno 2.9 or newer";
 }
@@ -41,6 +43,8 @@ interface TlsOptions {
 }
 
 export class Tls {
+  /** When the first of its own certificates expires, in wall clock ms. */
+  expiresAt: number | undefined;
   readonly #minVersion: SecureVersion;
   #options!: TlsOptions;
   #authorities: readonly X509Certificate[] | undefined;
@@ -61,6 +65,9 @@ export class Tls {
       }
     }
     this.#authorities = authorities === undefined ? undefined : readCertificates(authorities);
+    if (certificate !== undefined) {
+      this.expiresAt = Math.min(...readCertificates(certificate).map(({ validTo }) => Date.parse(validTo)));
+    }
     this.#options = { cert: certificate, key, ca: authorities, minVersion: this.#minVersion };
   }
 
@@ -122,7 +129,7 @@ export class Tls {
     if (now > Date.parse(leaf.validTo)) throw new Error(`its certificate expired on ${leaf.validTo}`);
     if (now < Date.parse(leaf.validFrom)) throw new Error(`its certificate is valid only from ${leaf.validFrom}`);
     if (!socket.authorized || (this.#authorities !== undefined && !isSigned(chain, this.#authorities))) {
-      throw new Error(`its certificate (${leaf.subject}) isn't signed by a trusted CA`);
+      throw new UntrustedCertificate(`its certificate (${leaf.subject}) isn't signed by a trusted CA`);
     }
     if (host !== undefined && (isIP(host) ? leaf.checkIP(host) : leaf.checkHost(host)) === undefined) {
       throw new Error(`its certificate is for ${leaf.subjectAltName ?? leaf.subject}, not for ${host}`);

@@ -1,17 +1,23 @@
 /** What a node reads of itself for its history (stats/history.ts). */
+import type { NodeReport } from "../node_report.ts";
 import type { NodeView } from "../node_view.ts";
 import type { Activity } from "../stats/history.ts";
 import { type QueueGauges, sumQueues } from "../stats/upstream_stats.ts";
 
 interface ActiveNode extends Pick<NodeView, "stats" | "measures" | "processInfo"> {
   readonly localStore: { queues(): QueueGauges };
-  readonly peers: { queues(sameDatacenter: boolean): QueueGauges };
+  readonly peers: {
+    queues(sameDatacenter: boolean): QueueGauges;
+    list(): readonly { readonly up: boolean; readonly report: NodeReport | undefined }[];
+  };
   inboundPeers(): readonly { queues(): QueueGauges }[];
 }
 
 export function readActivity(node: ActiveNode): Activity {
   const { stats, measures, processInfo, localStore, peers } = node;
   const countQueued = ({ in_queue, out_queue }: QueueGauges) => in_queue + out_queue;
+  const reports = [measures.history.latest, ...peers.list().filter(({ up }) => up).map(({ report }) => report)];
+  const sumOf = (name: "requests" | "errors") => reports.reduce((sum, report) => sum + (report?.[name] ?? 0), 0);
   return {
     counters: {
       requests: stats.client_requests,
@@ -23,6 +29,9 @@ export function readActivity(node: ActiveNode): Activity {
       sent_bytes: stats.bytes_out,
     },
     gauges: {
+      cluster_requests: sumOf("requests"),
+      cluster_errors: sumOf("errors"),
+      cluster_p99: Math.max(...reports.map((report) => report?.p99 ?? 0)),
       clients: stats.client_connections,
       resident_bytes: processInfo.memory().rssBytes,
       datastore_queue: countQueued(localStore.queues()),

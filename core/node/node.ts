@@ -52,6 +52,7 @@ import { MissedWrites } from "../coordinator/quorum/missed_writes.ts";
 import { hashByName } from "../ring/hash/mod.ts";
 import { Partitioner } from "../ring/partitioner.ts";
 import type { NodeDescription, Topology, TopologyNode } from "../ring/topology.ts";
+import { EventLog } from "./event_log.ts";
 import { RingChanges } from "./ring_changes.ts";
 import { SharedSettings } from "./shared_settings.ts";
 import { SharedUsers } from "./shared_users.ts";
@@ -67,7 +68,7 @@ import { DeferringDataStore } from "../storage/deferring_datastore.ts";
 import type { UserDirectory } from "../users.ts";
 import { Workers } from "./workers.ts";
 import { Verifier } from "../verify/verifier.ts";
-import { type Address, addressError, formatAddress, type Listener } from "../system/transport.ts";
+import { type Address, addressError, addressOf, formatAddress, type Listener } from "../system/transport.ts";
 
 const SWEEP_MS = 250;
 const REPORT_MS = 5_000;
@@ -113,11 +114,12 @@ export class Node implements NodeView {
     whyNotReady: (): string | undefined => whyNotReady(this),
     whyNotSafeToStop: (): string | undefined => whyNotSafeToStop(this),
     reportOf: (address: string): NodeReport | undefined =>
-      this.peers.find(address)?.report ?? (address === this.peerAddress ? createOwnReport(this) : undefined),
+      this.peers.find(address)?.report ?? (this.#isOwn(address) ? createOwnReport(this) : undefined),
   };
   readonly datacenters: DatacenterWatches<TopologyNode> = new DatacenterWatches(this);
   readonly reachability: Reachability = new Reachability(this);
   readonly ringChanges: RingChanges = new RingChanges(this);
+  readonly eventLog: EventLog = new EventLog(this);
   readonly groupedKeys: GroupedKeys;
   readonly peers: Peers;
   readonly workers: Workers | undefined;
@@ -278,7 +280,7 @@ export class Node implements NodeView {
     await this.#abortIfRefused();
     this.localStore.enter(this.options.startState ?? "NORMAL");
     if (this.#peerListener !== undefined) this.#inboundPeers = servePeers(this, this.#peerListener);
-    const found = await findNodes?.();
+    const found = await findNodes?.().catch((error) => this.#abort(error));
     if (found !== undefined) this.changeTopology(...found);
     this.#timers.push(clock.every(REPORT_MS, () => sendReports(this)));
     await this.peers.start(clock, PEERS_WAIT_MS);
@@ -474,6 +476,7 @@ export class Node implements NodeView {
     this.pubsub.announcer.sweep(now);
     this.keyChanges.sweep();
     this.missedWrites.report((name) => this.datacenters.isCutOff(name));
+    this.eventLog.update(now);
     this.#events.poll(() => takeSnapshot(this));
   }
 
@@ -500,7 +503,10 @@ export class Node implements NodeView {
   }
   /** The state of this node or of a peer by its `host:port`, as far as this node knows. */
   readonly stateOf = (address: string): NodeState =>
-    address === this.peerAddress ? this.state : this.peers.find(address)?.state ?? "DOWN";
+    this.#isOwn(address) ? this.state : this.peers.find(address)?.state ?? "DOWN";
+  #isOwn(address: string): boolean {
+    return address === this.peerAddress || address === addressOf(this.topology.local);
+  }
   get listenAddress(): Address {
     return this.clientPort?.listener.address ?? this.options.listen ?? this.options.listenTls!;
   }

@@ -1,4 +1,5 @@
 /** The constructor parameters of a node: its options, and the parts it is built from. */
+import type { Capacity } from "../capacity.ts";
 import type { Clock, Tick } from "../system/clock.ts";
 import type { Levels } from "../consistency.ts";
 import type { DataStore } from "../datastore.ts";
@@ -119,6 +120,7 @@ export interface ClientWatch {
 }
 
 export interface NodeParts {
+  readonly readCapacity?: (() => Capacity) | undefined;
   /** Connects this node and others. */
   readonly transport: Transport;
   /** The networks of `listen` and `listenTls`. Default: `transport`. */

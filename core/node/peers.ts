@@ -94,6 +94,7 @@ export function createOwnReport(node: PeersNode, isFirst = false): NodeReport {
     links: [...datacenters.links],
     users: sharedUsers.digest,
     ...(settings.length === 0 ? {} : { settings }),
+    capacity: node.serving ? node.parts.readCapacity?.() : undefined,
     clients: clientAddresses.reported,
   };
 }

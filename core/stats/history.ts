@@ -23,6 +23,8 @@ const counterNames = [
 const gaugeNames = [
   ...["clients", "resident_bytes"] as const,
   ...["datastore_queue", "local_peer_queue", "remote_peer_queue", "inbound_peer_queue"] as const,
+  // The sums of the rates that all nodes have reported last, and their highest latency.
+  ...["cluster_requests", "cluster_errors", "cluster_p99"] as const,
 ];
 /** Microseconds; null without a request. */
 const latencyNames = ["mean", "p50", "p95", "p99", "p999", "max"] as const;

@@ -57,10 +57,14 @@ export function pemOf(key: KeyObject): string {
  * An identity that all nodes with the same private key have. They accept only certificates of the key that is derived
  * from it, so no CA is needed.
  */
-export async function deriveIdentity(privateKey: string) {
+export function deriveIdentity(privateKey: string) {
   const secret = createPrivateKey(privateKey).export({ type: "pkcs8", format: "der" }) as Buffer;
   const seed = hkdfSync("sha256", secret, new Uint8Array(0), "dynomite: TLS between nodes", 32);
-  const key = keyOfSeed(new Uint8Array(seed));
+  return identityOfSeed(new Uint8Array(seed));
+}
+/** `seed` has 32 bytes. */
+export async function identityOfSeed(seed: Uint8Array) {
+  const key = keyOfSeed(seed);
   const validity = { validFrom: new Date("2000-01-01T00:00:00Z"), validUntil: new Date("9999-12-31T23:59:59Z") };
   const certificate = await writeCertificate({ name: "dynomite", hosts: ["dynomite"], key, ...validity });
   return { certificate, key: pemOf(key), authorities: certificate };

@@ -1,6 +1,7 @@
 /** Compares the copies of a cluster when an operator asks for it, one comparison at a time (verification.ts). */
+import type { Memory } from "../capacity.ts";
 import { encodeLatin1 } from "../lib/bytes.ts";
-import type { Clock } from "../system/clock.ts";
+import { type Clock, within } from "../system/clock.ts";
 import type { ClusterView } from "../coordinator/cluster_view.ts";
 import type { LogRouter } from "../coordinator/log_router.ts";
 import type { KeyName } from "../effects/effect.ts";
@@ -102,20 +103,21 @@ export class Verifier {
       databases,
     );
   }
-  /** By `host:port`: the free memory of the nodes whose datastores refuse writes at a limit, bytes. */
-  async findRoom(): Promise<Record<string, number>> {
+  /** By `host:port`: the memory of the datastores that answer. */
+  async findMemory(isWanted = (_node: string) => true, limitMs?: number): Promise<ReadonlyMap<string, Memory>> {
     const { protocol, clock, cluster } = this.#parts;
-    if (protocol.copies === undefined) return {};
+    const found = new Map<string, Memory>();
+    if (protocol.copies === undefined) return found;
     const view = cluster();
     const copies = new ClusterCopies(protocol.copies, protocol, clock, () => view);
-    const { askRoom, readRoom } = copies.codec;
-    const found = await Promise.all(
-      view.topology.owners.filter(({ index }) => view.replicas[index]!.up).map(async (node) => {
-        const room = await copies.run(node.index, 0, askRoom()).then(readRoom, () => undefined);
-        return room === undefined ? [] : [[addressOf(node), room] as const];
-      }),
-    );
-    return Object.fromEntries(found.flat());
+    const { askMemory, readMemory } = copies.codec;
+    const nodes = view.topology.owners.filter((node) => view.replicas[node.index]!.up && isWanted(addressOf(node)));
+    const asked = nodes.map(async (node) => {
+      const memory = await copies.run(node.index, 0, askMemory()).then(readMemory, () => undefined);
+      if (memory !== undefined) found.set(addressOf(node), memory);
+    });
+    await (limitMs === undefined ? Promise.all(asked) : within(Promise.all(asked), limitMs, clock));
+    return found;
   }
   /**
    * Gives this node's datastore the libraries of functions that the nearest other owner of keys has. Without `replaces`,

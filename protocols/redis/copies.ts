@@ -114,12 +114,15 @@ export function copyCodec(table: CommandTable, toPortable: (payload: Uint8Array)
     },
     logAgain: (key) => resolvedRequest(table, ["EVAL", REPLACE, "1", key]),
 
-    askRoom: () => build("INFO memory"),
-    readRoom({ bytes, start, end }) {
+    askMemory: () => build("INFO memory"),
+    readMemory({ bytes, start, end }) {
       const text = decode(bytes.subarray(start, end));
       const field = (name: string) => new RegExp(`^${name}:(.*?)\r?$`, "m").exec(text)?.[1];
-      const [used, limit] = [Number(field("used_memory")), Number(field("maxmemory"))];
-      return limit > 0 && field("maxmemory_policy") === "noeviction" ? Math.max(0, limit - used) : undefined;
+      const [usedBytes, limitBytes] = [Number(field("used_memory")), Number(field("maxmemory"))];
+      const makesRoom = field("maxmemory_policy") !== "noeviction";
+      const counted = usedBytes - Number(field("mem_not_counted_for_evict") ?? 0);
+      const isFull = limitBytes > 0 && counted > limitBytes && !makesRoom;
+      return usedBytes >= 0 && limitBytes >= 0 ? { usedBytes, limitBytes, makesRoom, isFull } : undefined;
     },
 
     dumpLibraries: () => build("FUNCTION DUMP"),

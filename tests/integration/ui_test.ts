@@ -7,7 +7,8 @@ import type { Page } from "playwright-core";
 import { accessibilityFindings } from "../support/accessibility.ts";
 import { BROWSER, Browser, type WatchedPage } from "../support/browser.ts";
 import { ProcessCluster } from "../support/process_cluster.ts";
-import { runProgram, until } from "../support/program.ts";
+import { freePort, Program, runProgram, until } from "../support/program.ts";
+import { RespClient } from "../support/resp_client.ts";
 import { LOOPBACK_ADDRESSES, testWith } from "../support/real_servers.ts";
 import { fixture, racksOf } from "../support/ui_fixtures.ts";
 import { UiServer } from "../support/ui_server.ts";
@@ -379,3 +380,37 @@ testWith(
     assertEquals(await accessibilityFindings(page), []);
   },
 );
+
+testWith([BROWSER, LOOPBACK_ADDRESSES], "/ui shows moving keys, events and a full node, also on a phone", async () => {
+  await using stack = new AsyncDisposableStack();
+  const [port, statsPort, peerPort] = [freePort(), freePort(), freePort()];
+  const start = async (host: string) => {
+    const line = `--host ${host}:${peerPort} --port ${port} -s ${statsPort} --join 127.0.0.1:${peerPort} --copies 1 ` +
+      "--secret 0123456789abcdef --set redis_cluster=false --set copy_rate=1mb";
+    stack.use(await Program.start(line.split(" "), "."));
+  };
+  await start("127.0.0.1");
+  using client = await RespClient.connect(port);
+  const fill = (count: number) =>
+    client.pipeline(Array.from({ length: count }, (_, i) => ["SET", i, new Uint8Array(20_000)]));
+  await fill(1500);
+  await using browser = await Browser.start();
+  const watched = await browser.open(`http://127.0.0.1:${statsPort}/ui`, { width: 390, height: 844 });
+  const { page } = watched;
+  await Promise.all([start("127.0.0.2"), untilText(page, ".ring .move", "of the keys move to 127.0.0.2")]);
+  assertMatch(await text(page, ".ring .move"), /^50/);
+  await untilText(page, "#events-body", `127.0.0.2:${peerPort} joined dc1/rack1`);
+  assertMatch(await text(page, "#cluster-throughput .legend-value"), /\d/);
+
+  await client.call("CONFIG", "SET", "maxmemory", "1mb");
+  await fill(20);
+  await untilText(page, "#limits-text", `127.0.0.2:${peerPort}: its memory is full`);
+  assertMatch(
+    (await runProgram(["top", "--once", `127.0.0.1:${statsPort}`], ".")).stdout,
+    /its memory is full[^]*% of 1.00 MB/,
+  );
+  const hidden = "((frame) => frame.scrollHeight - frame.clientHeight)(document.querySelector('#nodes-card .scroll'))";
+  assertEquals([await page.evaluate(hidden), await page.evaluate("document.documentElement.scrollWidth")], [0, 390]);
+  assertEquals(await accessibilityFindings(page), []);
+  assertQuiet(watched);
+});

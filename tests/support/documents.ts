@@ -29,6 +29,7 @@ import operateResize from "../../docs/operate/resize.md" with { type: "text" };
 import operateDisasters from "../../docs/operate/disasters.md" with { type: "text" };
 import operateDiscovery from "../../docs/operate/discovery.md" with { type: "text" };
 import operateBackup from "../../docs/operate/backup.md" with { type: "text" };
+import startCluster from "../../docs/start/cluster.md" with { type: "text" };
 import operateKeepTogether from "../../docs/operate/keep-together.md" with { type: "text" };
 import operateImport from "../../docs/operate/import.md" with { type: "text" };
 import operateUpgrade from "../../docs/operate/upgrade.md" with { type: "text" };
@@ -85,6 +86,7 @@ export const documents: Readonly<Record<string, string>> = {
   "docs/operate/disasters.md": operateDisasters,
   "docs/operate/discovery.md": operateDiscovery,
   "docs/operate/backup.md": operateBackup,
+  "docs/start/cluster.md": startCluster,
   "docs/operate/keep-together.md": operateKeepTogether,
   "docs/operate/import.md": operateImport,
   "docs/operate/upgrade.md": operateUpgrade,

@@ -94,6 +94,19 @@ function hasLoopbackAddresses(): boolean {
   }
 }
 
+/** Needed by support/machines.ts. */
+export const NAMESPACES = "the right to create namespaces and bridges";
+
+function hasNamespaces(): boolean {
+  if (Deno.build.os !== "linux" || !["ip", "unshare", "nsenter"].every(isInstalled)) return false;
+  const script = "ip link add type bridge && ip link add type veth && mount --bind /dev/null /etc/hosts";
+  return new Deno.Command("unshare", { args: ["--net", "--mount", "--uts", "sh", "-c", script] }).outputSync().success;
+}
+const checks: Readonly<Record<string, () => boolean>> = {
+  [LOOPBACK_ADDRESSES]: hasLoopbackAddresses,
+  [NAMESPACES]: hasNamespaces,
+};
+
 /** Whether a missing program fails its tests. */
 const isCi = Deno.env.get("CI") === "true" && Deno.build.os === "linux";
 
@@ -107,7 +120,7 @@ export function testWith(
   fn: (test: Deno.TestContext) => void | Promise<void>,
   options: Pick<Deno.TestDefinition, "sanitizeOps" | "sanitizeResources"> = {},
 ): void {
-  const missing = needs.filter((need) => need === LOOPBACK_ADDRESSES ? !hasLoopbackAddresses() : !isInstalled(need));
+  const missing = needs.filter((need) => !(checks[need] ?? isInstalled)(need));
   const installable = missing.filter((need) => Object.hasOwn(packages, need));
   if (missing.length === 0) {
     Deno.test({ name, fn, ...options });

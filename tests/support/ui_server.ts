@@ -44,6 +44,7 @@ export class UiServer implements AsyncDisposable {
     if (pathname === "/info") return Response.json(this.fixture.info());
     const after = Number(searchParams.get("after"));
     if (pathname === "/history") return Response.json(history.filter(({ time }) => time > after));
+    if (pathname === "/capacity" || pathname === "/events") return Response.json([]);
     if (pathname === "/clients") return Response.json(this.fixture.clients);
     if (pathname === "/hotkeys") return Response.json(hotkeys);
     if (pathname === "/owner" && key !== null) return Response.json(this.fixture.owner(key));

@@ -1,5 +1,5 @@
 /** The lines that a started node prints to stdout: its addresses, and how to connect. */
-import { type Address, reachableHost } from "../../../core/system/transport.ts";
+import { type Address, formatAddress, isLocal, reachableHost } from "../../../core/system/transport.ts";
 import type { Conf } from "../../schema.ts";
 import type { RunningNode } from "../../setup/running_node.ts";
 
@@ -28,6 +28,30 @@ export function startBanner(
     `  data     ${describeStore(conf)}${keys === undefined ? "" : keys === 0 ? ", empty" : `, ${keys} keys`}`,
     "",
   ].join("\n");
+}
+
+/**
+ * What a node with `host` adds. Output often ends up in logs, so it shows the secret only when it has just made it up;
+ * later it names `secretFile`, if it has one.
+ */
+export function joinHints(conf: Conf, showsSecret: boolean, secretFile: string | undefined): string[] {
+  const { host, listen, statsListen, datacenter, rack, server } = conf;
+  const data = server.kind !== "embedded"
+    ? " --data node.db --servers HOST:PORT"
+    : server.path
+    ? " --data node.db"
+    : "";
+  const closed = [
+    ...listen && isLocal(listen) && (conf.requirepass ?? conf.aclFile) === undefined ? ["clients need --password"] : [],
+    ...isLocal(statsListen) && conf.adminToken === undefined ? ["the stats port needs --token"] : [],
+  ];
+  return [
+    `  place    ${datacenter}/${rack}, as ${formatAddress(host!)}`,
+    ...closed.length > 0 && !isLocal(host!) ? [`for access from other machines, ${closed.join(" and ")}`] : [],
+    `to add a node, run there: dynomite --host HOST${data} --join ${formatAddress(host!).replace(/:8101$/, "")} ` +
+    `--secret ${showsSecret ? conf.secret : "SECRET"}`,
+    ...!showsSecret && secretFile !== undefined ? [`the secret is in ${secretFile}`] : [],
+  ];
 }
 
 function describeStore({ server, workerServers = [server], dataStore }: Conf): string {

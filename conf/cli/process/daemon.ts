@@ -57,7 +57,7 @@ export async function runtimeArguments(variables: readonly string[], flags: read
   if (Deno.build.standalone) return [];
   const permissions: readonly (readonly [flag: string, permission: Deno.PermissionDescriptor])[] = [
     ...(["net", "read", "write", "run"] as const).map((name) => [`--allow-${name}`, { name }] as const),
-    ...(["hostname", "networkInterfaces"] as const).map((kind) =>
+    ...(["hostname", "networkInterfaces", "statfs", "systemMemoryInfo"] as const).map((kind) =>
       [`--allow-sys=${kind}`, { name: "sys", kind }] as const
     ),
     ...variables.map((variable) => [`--allow-env=${variable}`, { name: "env", variable }] as const),

@@ -64,7 +64,7 @@ export function say(lines: readonly string[]): void {
 }
 
 /** Returns when the machines are out of the ring. The requests are repeated, because a node that restarts forgets them. */
-async function remove(client: AdminClient, machines: readonly string[], losesKeys: boolean): Promise<void> {
+export async function remove(client: AdminClient, machines: readonly string[], losesKeys: boolean): Promise<void> {
   const request = (node: string, losesKeys: boolean) => client.getText(removePath(encodeURIComponent(node), losesKeys));
   for (const node of machines) await request(node, losesKeys);
   let repeatAt = performance.now() + REPEAT_MS;
@@ -105,7 +105,14 @@ export function findPending(topology: TopologyBody, plan: Plan, { after, joining
   const isStarting = nodesOf(topology).some((node) => addressOf(node) === joining && node.state !== "NORMAL");
   return isStarting ? `waiting for ${joining}` : findWithoutPrimary(topology);
 }
-function nodesOf({ datacenters }: TopologyBody): RingNode[] {
+/** Why not all copies are complete; undefined if they are. */
+export function findActivity(topology: TopologyBody): string | undefined {
+  const incomplete = nodesOf(topology).find(({ replicas, state }) =>
+    replicas?.complete === false || state === "JOINING"
+  );
+  return findCopying(topology) ?? findNotice(topology) ?? (incomplete && `waiting for ${addressOf(incomplete)}`);
+}
+export function nodesOf({ datacenters }: TopologyBody): RingNode[] {
   return datacenters.flatMap(({ racks }) => racks.flatMap(({ nodes }) => nodes));
 }
 function findCopying(topology: TopologyBody): string | undefined {
@@ -119,7 +126,10 @@ function findWithoutPrimary({ placements }: TopologyBody): string | undefined {
   return placements?.some(({ primary }) => primary === null) ? "waiting for primaries" : undefined;
 }
 
-async function waitFor(client: AdminClient, find: (topology: TopologyBody) => string | undefined): Promise<void> {
+export async function waitFor(
+  client: AdminClient,
+  find: (topology: TopologyBody) => string | undefined,
+): Promise<void> {
   let [reachedAt, pendingAt] = [performance.now(), performance.now()];
   await showWhile(async () => {
     let topology: TopologyBody;
@@ -138,7 +148,7 @@ async function waitFor(client: AdminClient, find: (topology: TopologyBody) => st
 }
 
 /** Shows what `poll` returns on stderr, until that is undefined. */
-async function showWhile(poll: () => Promise<string | undefined>): Promise<void> {
+export async function showWhile(poll: () => Promise<string | undefined>): Promise<void> {
   let shownAt = performance.now();
   try {
     for (let text; (text = await poll()) !== undefined;) {

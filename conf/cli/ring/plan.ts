@@ -3,7 +3,7 @@ import type { RingNode, TopologyBody } from "../../../core/admin_bodies.ts";
 import { machineOf } from "../../../core/ring/worker_tokens.ts";
 import { addressOf } from "../../../core/system/transport.ts";
 import { AdminError } from "../shared/admin_client.ts";
-import { balance, type RackTokens, RING_SIZE } from "./tokens.ts";
+import { balance, type RackTokens, tokensBehind } from "./tokens.ts";
 
 /** `rack`: `name`, or `datacenter/name`. Machines are the `host:port` of their `dyn_listen`. */
 export type Change =
@@ -181,18 +181,6 @@ function stepsOf(change: Change, machines: Machines, start: RackTokens, mayStop:
     }
   }
   return steps;
-}
-
-/** The next free token behind each one of these nodes. Their owners get the ranges of the nodes when these leave. */
-function tokensBehind(rack: RackTokens, nodes: readonly (readonly number[])[]): number[][] {
-  const taken = new Set([...rack.values()].flat());
-  return nodes.map((tokens) =>
-    tokens.map((token) => {
-      while (taken.has(token)) token = (token + 1) % RING_SIZE;
-      taken.add(token);
-      return token;
-    }).sort((a, b) => a - b)
-  );
 }
 
 /** A record of a seeds list can't have other names. */

@@ -57,7 +57,7 @@ export function describePlan(plan: Plan, ring: RingBody): string[] {
   ];
 }
 
-function describeMoves(plan: Plan, { before, after, leaving, joining }: Step, ring: RingBody): string[] {
+export function describeMoves(plan: Plan, { before, after, leaving, joining }: Step, ring: RingBody): string[] {
   const sizeOfShare = (size: number) => describeSize(size / RING_SIZE, ring);
   if (before.size === 0) return [`all tokens${sizeOfShare(RING_SIZE)}: an additional copy at ${joining}`];
   if (after.size === 0) return ["all tokens: one copy less"];

@@ -72,3 +72,15 @@ export function movesOf(before: RackTokens, after: RackTokens): Move[] {
     .map(({ first, last, size }) => ({ first, last, size, from: ownerIn(old, last), to: ownerIn(now, last) }))
     .filter(({ from, to }) => from !== to);
 }
+
+/** The next free token behind each one of these nodes. Their owners get the ranges of the nodes when these leave. */
+export function tokensBehind(rack: RackTokens, nodes: readonly (readonly number[])[]): number[][] {
+  const taken = new Set([...rack.values()].flat());
+  return nodes.map((tokens) =>
+    tokens.map((token) => {
+      while (taken.has(token)) token = (token + 1) % RING_SIZE;
+      taken.add(token);
+      return token;
+    }).sort((a, b) => a - b)
+  );
+}

@@ -1,6 +1,8 @@
 /** The arguments that all commands share: the node to query, by address or by its configuration file, and its token. */
 import { describeFlagRows, FlagError, type FlagRow, formatHelp, readArguments, textArgument } from "./getopt.ts";
 import { loadProgramConf } from "../../load.ts";
+import { nodeFileOf } from "../../node_file.ts";
+import type { Conf } from "../../schema.ts";
 import { describeReadError } from "../../../core/system/read_error.ts";
 import { reachableHost } from "../../../core/system/transport.ts";
 import { integer, Problem, tcpAddress } from "../../value_types.ts";
@@ -18,6 +20,7 @@ export interface CommonArguments {
   readonly isSecure: boolean;
   readonly caFile?: string;
   readonly confFile?: string;
+  readonly data?: string;
   readonly token?: string;
   readonly timeoutMs?: number;
 }
@@ -37,6 +40,12 @@ export const commonFlags: readonly FlagRow[] = [
     long: "conf-file",
     argument: textArgument("a file name"),
     doc: "query the node of this configuration file: stats_listen is its address and admin_token its token",
+  },
+  {
+    long: "data",
+    argument: textArgument("a file name"),
+    doc: "query the node that was started with --host and this --data",
+    wholeName: true,
   },
   {
     long: "token",
@@ -100,20 +109,33 @@ function parseAddress(text: string): TcpAddress {
  * @throws {ConfError} if the configuration is needed and invalid.
  */
 export async function connect(given: CommonArguments): Promise<AdminClient> {
-  const { address, isSecure, confFile, caFile, token, timeoutMs } = given;
+  const { address, isSecure, caFile, token, timeoutMs } = given;
   const options = { token: token ?? environmentToken(), timeoutMs: timeoutMs ?? DEFAULT_TIMEOUT_MS };
   const httpsWith = async (path: string | undefined, anyHost: boolean) => {
     if (path === undefined) throw new FlagError("the stats port uses HTTPS: expected --ca-file");
     return { ca: await readCaFile(path), anyHost };
   };
-  if (address !== undefined && confFile === undefined) {
-    return new AdminClient(address, { ...options, https: isSecure ? await httpsWith(caFile, false) : undefined });
+  const conf = await findConf(given);
+  if (conf === undefined) {
+    return new AdminClient(address!, { ...options, https: isSecure ? await httpsWith(caFile, false) : undefined });
   }
-  const { conf } = await loadProgramConf(confFile);
   const https = conf.statsTls ? await httpsWith(caFile ?? conf.tlsCaFile, address === undefined) : undefined;
   const listener = conf.statsListen as TcpAddress;
   const own = { ...listener, host: reachableHost(listener.host) };
   return new AdminClient(address ?? own, { ...options, token: options.token ?? conf.adminToken, https });
+}
+
+/** The configuration of the node to query; undefined if the arguments only have its address. */
+export async function findConf({ address, confFile, data }: Partial<CommonArguments>): Promise<Conf | undefined> {
+  if (address !== undefined && confFile === undefined && data === undefined) return undefined;
+  // A command opens no port.
+  const { conf } = await loadProgramConf({
+    insecure: "true",
+    ...confFile && { conf_file: confFile },
+    ...data && { data },
+  });
+  if (data === undefined || conf.host !== undefined) return conf;
+  throw new FlagError(`--data: expected the file of a node with --host, but ${nodeFileOf(data)} doesn't exist`);
 }
 
 async function readCaFile(path: string): Promise<string> {

@@ -4,6 +4,21 @@ import type { AdminClient } from "./admin_client.ts";
 
 export const commands = [
   {
+    name: "status",
+    usage: "[host:port] [--json]",
+    doc: "say whether the cluster is healthy, what is wrong, and what to do",
+  },
+  {
+    name: "remove",
+    usage: "NODE [host:port] [--dry-run]",
+    doc: "take a node out of the cluster, after its keys have moved to the others of its rack",
+  },
+  {
+    name: "replace",
+    usage: "NODE [host:port] [--dry-run]",
+    doc: "put a new node in the place of another one",
+  },
+  {
     name: "top",
     usage: "[host:port] [--interval=seconds] [--once]",
     doc: "show a live table of the cluster: node states, throughput, latency, errors, queues and memory",
@@ -45,8 +60,13 @@ export const commands = [
   },
   {
     name: "healthcheck",
-    usage: "[host:port] [--live | --safe-to-stop]",
+    usage: "[host:port] [--live | --safe-to-stop] [--wait=seconds]",
     doc: "exit with 0 if the node is ready for clients, otherwise with 1 and the reason",
+  },
+  {
+    name: "certificate",
+    usage: "HOST [--dir=folder]",
+    doc: "make the certificate for a further node, with the CA of --generate-cluster --tls",
   },
   {
     name: "torture",
@@ -76,7 +96,7 @@ export interface Command<Flags = unknown> {
 }
 
 /** Doesn't query a node, so it takes no address. */
-export interface LocalCommand<Flags = unknown> extends Pick<Command, "flags" | "details"> {
+export interface LocalCommand<Flags = unknown> extends Pick<Command, "flags" | "details" | "operands"> {
   readonly isLocal: true;
   /** Returns the exit code. */
   run(given: Partial<Flags>): Promise<number>;

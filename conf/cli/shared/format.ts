@@ -42,3 +42,10 @@ export function nodeName({ name, host, port }: Pick<NodeDescription, "name" | "h
   const address = addressOf({ host, port });
   return name === host || name === address ? address : `${name} ${address}`;
 }
+
+/** `writes fail for some keys: write needs 2 of 3 racks` */
+export function describeFailing(
+  { what, all_keys, reason }: { what: string; all_keys: boolean; reason: string },
+): string {
+  return `${what} fail${all_keys ? "" : " for some keys"}: ${reason}`;
+}

@@ -3,7 +3,7 @@ import { consistencyNames } from "../../../core/consistency.ts";
 import type { AdminClient, TcpAddress } from "../shared/admin_client.ts";
 import type { CommonArguments } from "../shared/arguments.ts";
 import { FlagError, type FlagRow, numberArgument, textArgument } from "../shared/getopt.ts";
-import { loadConf } from "../../load.ts";
+import { findConf } from "../shared/arguments.ts";
 import type { Conf } from "../../schema.ts";
 import { describeReadError } from "../../../core/system/read_error.ts";
 import { byteSize, integer, mismatch, oneOf, Problem, tcpAddress, type ValueType } from "../../value_types.ts";
@@ -109,8 +109,8 @@ export interface Session extends Cluster, Disposable {
 }
 
 export async function openSession(given: Partial<SessionFlags>, admin: AdminClient): Promise<Session> {
-  const { confFile, clients: addresses, level = DEFAULT_LEVEL, retrySeconds = DEFAULT_RETRY_SECONDS, user } = given;
-  const conf = confFile === undefined ? undefined : (await loadConf(confFile)).conf;
+  const { clients: addresses, level = DEFAULT_LEVEL, retrySeconds = DEFAULT_RETRY_SECONDS, user } = given;
+  const conf = await findConf(given);
   const hasOnlyTls = addresses === undefined && conf?.listenTls !== undefined && conf.listen?.kind !== "tcp";
   const usesTls = given.usesTls === true || given.certFile !== undefined || hasOnlyTls;
   const identity = await readIdentity(given, usesTls ? conf : undefined);

@@ -1,14 +1,16 @@
 // @ts-check
 /// <reference lib="dom" />
-/** The tables of the slow log, the clients and the hot keys. */
+/** The tables of capacity, events, the slow log, the clients and the hot keys. */
 import { byId, element, setText, syncRows } from "./dom.js";
-import { bytes, count, duration, percent, plural, rate, timeOfDay } from "./format.js";
+import { bytes, count, duration, NONE, percent, plural, rate, timeOfDay } from "./format.js";
 
+/** @import { CapacityBody, ClusterEvent } from "../../admin_bodies.ts" */
 /** @import { ClientUsageJson } from "../../stats/client_usage.ts" */
 /** @import { HotKeysJson } from "../../stats/hot_keys.ts" */
 /** @import { SlowEntryJson } from "../../stats/slow_log.ts" */
 
 const ROWS_MAX = 50;
+const LIMITS_MAX = 3;
 /** With fewer samples, the rank of a key is chance. */
 const SAMPLES_MIN = 10;
 
@@ -29,6 +31,54 @@ function fill(at, texts) {
     const cell = at.children[i];
     if (cell) setText(cell, text);
   });
+}
+
+/** @param {number} share in percent */
+function bar(share) {
+  const created = element("span", { class: "bar", "aria-hidden": "true" });
+  created.style.setProperty("--share", `${Math.min(100, share)}%`);
+  return created;
+}
+
+/**
+ * @param {number | null} used
+ * @param {number | null} limit
+ */
+function usage(used, limit) {
+  return used === null || !limit ? [bytes(used)] : [bar(100 * used / limit), `${bytes(used)} of ${bytes(limit)}`];
+}
+
+/** @param {CapacityBody} nodes */
+export function showCapacity(nodes) {
+  const sorted = nodes.toSorted((a, b) => b.problems.length - a.problems.length);
+  syncRows(byId("capacity-body"), sorted, (item) => item.node, () => row(4), (at, item) => {
+    fill(at, [item.node, "", "", item.certificate_days === null ? NONE : plural(item.certificate_days, "day")]);
+    at.children[1]?.replaceChildren(...usage(item.memory_bytes, item.memory_limit_bytes));
+    at.children[2]?.replaceChildren(...usage(item.disk_bytes, item.disk_limit_bytes));
+    ["memory", "disk", "certificate"].forEach((name, i) =>
+      at.children[i + 1]?.classList.toggle("behind", item.problems.some(({ about }) => about === name))
+    );
+  });
+  byId("capacity-table").hidden = false;
+  setText(byId("capacity-note"), "of the nodes that are up");
+  const limits = sorted.flatMap(({ node, problems }) => problems.map(({ text }) => `${node}: ${text}.`));
+  const more = limits.splice(LIMITS_MAX).length;
+  byId("limits").hidden = limits.length === 0;
+  setText(byId("limits-text"), `${limits.join(" ")}${more > 0 ? ` And ${more} more.` : ""}`);
+}
+
+/** @param {readonly ClusterEvent[]} events */
+export function showEvents(events) {
+  const today = new Date().toDateString();
+  syncRows(byId("events-body"), events, (item) => JSON.stringify(item), () => row(2), (at, { time, node, text }) => {
+    const date = new Date(time);
+    fill(at, [
+      `${date.toDateString() === today ? "" : `${date.toLocaleDateString()} `}${timeOfDay(time)}`,
+      `${node} ${text}`,
+    ]);
+  });
+  byId("events-table").hidden = events.length === 0;
+  setText(byId("events-note"), events.length === 0 ? "None since this node started." : "as seen from this node");
 }
 
 /** @param {readonly SlowEntryJson[]} commands */
@@ -70,12 +120,7 @@ export function showHotKeys({ sampled_requests, window_seconds, keys }) {
   const shown = keys.filter((key) => key.share_percent / 100 * sampled_requests >= SAMPLES_MIN).slice(0, ROWS_MAX);
   syncRows(body, shown, (item) => item.key, () => row(4), (at, item) => {
     fill(at, [item.key, "", rate(item.per_second), percent(item.read_percent)]);
-    const share = at.children[1];
-    if (share) {
-      const bar = element("span", { class: "bar", "aria-hidden": "true" });
-      bar.style.setProperty("--share", `${item.share_percent}%`);
-      share.replaceChildren(bar, percent(item.share_percent));
-    }
+    at.children[1]?.replaceChildren(bar(item.share_percent), percent(item.share_percent));
   });
   byId("hot-table").hidden = shown.length === 0;
   const window = window_seconds > 0 ? ` in the last ${count(window_seconds)} s` : "";

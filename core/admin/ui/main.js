@@ -7,7 +7,7 @@ import { ConnectionView } from "./connection_view.js";
 import { byId, setText } from "./dom.js";
 import { count, duration, rate } from "./format.js";
 import { History } from "./history.js";
-import { showClients, showHotKeys, showSlowLog } from "./lists_view.js";
+import { showCapacity, showClients, showEvents, showHotKeys, showSlowLog } from "./lists_view.js";
 import { NodesView } from "./nodes_view.js";
 import { OwnerView } from "./owner_view.js";
 import { Poller } from "./poller.js";
@@ -18,7 +18,7 @@ import { startTheme } from "./theme.js";
 /** @import { ApiError } from "./api.js" */
 /** @import { ClientUsageJson } from "../../stats/client_usage.ts" */
 /** @import { HotKeysJson } from "../../stats/hot_keys.ts" */
-/** @import { InfoBody, Peer, TopologyBody } from "../../admin_bodies.ts" */
+/** @import { CapacityBody, ClusterEvent, InfoBody, Peer, TopologyBody } from "../../admin_bodies.ts" */
 /** @import { Sample } from "../../stats/history.ts" */
 /** @import { SlowEntryJson } from "../../stats/slow_log.ts" */
 
@@ -75,6 +75,23 @@ const charts = [
       count,
       HOUR_S,
     ),
+  },
+  {
+    names: ["cluster_requests", "cluster_errors"],
+    chart: new Chart(
+      byId("cluster-throughput"),
+      [{ label: "Requests", color: "--series-1", filled: true }, {
+        label: "Errors",
+        color: "--series-4",
+        dash: [2, 3],
+      }],
+      rate,
+      HOUR_S,
+    ),
+  },
+  {
+    names: ["cluster_p99"],
+    chart: new Chart(byId("cluster-latency"), [{ label: "Highest p99", color: "--series-3" }], duration, HOUR_S),
   },
 ];
 
@@ -219,6 +236,20 @@ const pollers = [
     SLOW_MS,
     onBody("hot", (body) => showHotKeys(/** @type {HotKeysJson} */ (body))),
     onError("hot"),
+  ),
+  new Poller(
+    api,
+    "capacity",
+    SLOW_MS,
+    onBody("capacity", (body) => showCapacity(/** @type {CapacityBody} */ (body))),
+    onError("capacity"),
+  ),
+  new Poller(
+    api,
+    "events",
+    FAST_MS,
+    onBody("events", (body) => showEvents(/** @type {ClusterEvent[]} */ (body))),
+    onError("events"),
   ),
 ];
 

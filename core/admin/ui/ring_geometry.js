@@ -47,6 +47,26 @@ export function arcsOf(rack) {
 }
 
 /**
+ * The arcs of a rack that get another owner when the change of the ring is done, each with that owner.
+ *
+ * @param {RingRack} rack
+ * @returns {Arc[]}
+ */
+export function movingArcs(rack) {
+  /** @param {(node: RingNode) => readonly string[]} tokensOf */
+  const ringOf = (tokensOf) =>
+    rack.nodes.flatMap((node) => tokensOf(node).map((token) => ({ end: angleOf(token), node })))
+      .sort((a, b) => a.end - b.end);
+  const rings = [ringOf((node) => node.tokens), ringOf((node) => node.next_tokens ?? [])];
+  const ends = rings[1]?.length ? [...new Set(rings.flat().map(({ end }) => end))].sort((a, b) => a - b) : [];
+  return ends.flatMap((end, index) => {
+    const [before, node] = rings.map((ring) => (ring.find((one) => one.end >= end) ?? ring[0])?.node);
+    const start = ends[index - 1] ?? (ends.at(-1) ?? end) - 1;
+    return node === undefined || node === before ? [] : [{ start, end, node, index }];
+  });
+}
+
+/**
  * Reduces the number of arcs to `limit` by merging short ones with their neighbor. An arc of a node that isn't serving
  * stays visible.
  *

@@ -11,7 +11,17 @@ import { percent, plural } from "./format.js";
 import { namer, nodeId } from "./node_id.js";
 import { lookOf, serves } from "./node_states.js";
 import { stateChip } from "./state_chip.js";
-import { angleOf, arcsOf, bandPath, besideTop, coverage, mergeArcs, pointAt, textPath } from "./ring_geometry.js";
+import {
+  angleOf,
+  arcsOf,
+  bandPath,
+  besideTop,
+  coverage,
+  mergeArcs,
+  movingArcs,
+  pointAt,
+  textPath,
+} from "./ring_geometry.js";
 
 /** @import { OwnerBody, RingDatacenter, RingNode, RingRack, TopologyBody } from "../../admin_bodies.ts" */
 /** @import { Arc } from "./ring_geometry.js" */
@@ -149,6 +159,9 @@ export class RingView {
       ),
       svgElement("text", { class: `ring-status ${tone}`, y: 28 }, copies),
     );
+    if (svg.querySelector(".move")) {
+      svg.append(svgElement("text", { class: "ring-status moving", y: 46 }, "keys are moving"));
+    }
     return element("div", { class: "ring-frame" }, svg);
   }
 
@@ -183,6 +196,14 @@ export class RingView {
       else shape.classList.add("bare");
       group.append(shape);
       this.#arcs.set(id, [...this.#arcs.get(id) ?? [], shape]);
+    }
+    for (const { start, end, node } of movingArcs(rack).slice(0, ARCS_MAX)) {
+      const title = svgElement(
+        "title",
+        {},
+        `${percent(100 * (end - start))} of the keys move to ${this.#nameOf(node)}`,
+      );
+      group.append(svgElement("path", { class: "move", d: bandPath(start, end, outer - 7, outer, 2) }, title));
     }
     return group;
   }

@@ -412,6 +412,23 @@ const ours: readonly Row[] = [
   { key: "client_rate_limit", default: "0", valid: [own("0"), own("5000")], invalid: notIntegers },
   { key: "client_identity", default: "name", valid: [own("user"), own("address")], invalid: ["ip", "''"] },
   { key: "log_admin_commands", default: "false", valid: [own("true"), own("false")], invalid: notBooleans },
+  {
+    key: "host",
+    valid: [["A.example", "a.example:8101"], ["fd00::1", "[fd00::1]:8101"], own("a:1")],
+    invalid: ["a b", "a:0", "0.0.0.0"],
+    with: ["insecure: true"],
+  },
+  {
+    key: "join",
+    valid: [["[a, b:1]", "a:8101,b:1"], ["a, b", "a:8101,b:8101"]],
+    invalid: ["a,,b", "''"],
+    with: ["insecure: true", "host: a", "secret: 0123456789abcdef"],
+  },
+  { key: "secret", valid: [own("0123456789abcdef")], invalid: ["short", "''"] },
+  { key: "copies", default: "3", valid: [own("1"), own("7")], invalid: [...notIntegers, "0", "8"] },
+  { key: "spare", default: "false", valid: [own("true")], invalid: notBooleans },
+  { key: "replace_after", default: "0", valid: [["30m", "1800000"]], invalid: notIntegers },
+  { key: "insecure", default: "false", valid: [own("true")], invalid: notBooleans },
   { key: "log_format", default: "text", valid: [own("text"), own("json")], invalid: ["xml", "''"] },
 ];
 

@@ -1,8 +1,18 @@
 /** Renders a sample of the cluster as the lines of a page. */
-import { bytes, count, countStates, duration, microseconds, nodeName, percent, rate } from "../../shared/format.ts";
+import {
+  bytes,
+  count,
+  countStates,
+  describeFailing,
+  duration,
+  microseconds,
+  nodeName,
+  percent,
+  rate,
+} from "../../shared/format.ts";
 import { describeLag } from "../../shared/replicas.ts";
 import { type Column, formatTable, printable, truncate } from "../../shared/text_table.ts";
-import { errorPercent } from "./counters.ts";
+import { errorPercent, type Rates } from "./counters.ts";
 import type { ClusterSample, NodeSample, PeerSample } from "./sampler.ts";
 
 /** Infinity: no limit. */
@@ -27,6 +37,7 @@ export interface PageFrame {
 
 /** Lines reserved for the table of peers if both tables don't fit, but at most half of the page. */
 const MIN_PEER_ROWS = 4;
+const EVENT_ROWS = 5;
 const REASON_WIDTH = 40;
 
 export function renderPage(sample: ClusterSample, frame: PageFrame, { columns, rows }: PageSize): PageLine[] {
@@ -36,6 +47,13 @@ export function renderPage(sample: ClusterSample, frame: PageFrame, { columns, r
     problem === "" ? styled(summary(sample), "plain") : styled(printable(problem), "alert"),
   ];
   if (sample.note !== undefined) head.push(styled(printable(`other nodes are not shown: ${sample.note}`), "alert"));
+  const limits = sample.nodes.flatMap(({ capacity = [] }) => capacity)
+    .flatMap(({ node, problems }) => problems.map(({ text }) => `${node}: ${text}`));
+  const alerts = [
+    ...sample.clientProblems?.map(describeFailing) ?? [],
+    ...limits.length > 0 ? [limits.join("; ")] : [],
+  ];
+  head.push(...alerts.map((text) => styled(printable(text), "alert")));
   head.push(...sample.notices.map(({ text, problem }) => styled(printable(text), problem ? "alert" : "plain")));
   const foot = hint === "" ? [] : [styled(hint, "dim")];
   // Two blank lines and two lines of titles.
@@ -44,15 +62,24 @@ export function renderPage(sample: ClusterSample, frame: PageFrame, { columns, r
   const peerRoom = Math.min(sample.peers.length, Math.max(minPeerRoom, room - sample.nodes.length));
   const isOrdered = sample.nodes.some(({ node }) => node.replicas !== null);
   const hasReasons = sample.nodes.some(({ node }) => node.problem !== null);
-  const nodeTable = [...nodeColumns, ...isOrdered ? replicaColumns : []].flatMap((column) =>
+  const known = capacityColumns.filter(({ cell }) => sample.nodes.some((node) => cell(node) !== NONE));
+  const nodeTable = [...nodeColumns, ...known, ...isOrdered ? replicaColumns : []].flatMap((column) =>
     column === stateColumn && hasReasons ? [column, reasonColumn] : [column]
   );
   const nodes = renderTable(nodeTable, sample.nodes, isNodeAlert, room - peerRoom, columns, "nodes");
   const peerTable = isOrdered ? peerColumns.filter((column) => column !== missedColumn) : peerColumns;
   const peers = renderTable(peerTable, sample.peers, ({ peer }) => isBad(peer.state), peerRoom, columns, "peers");
   const body = sample.peers.length === 0 ? nodes : [...nodes, styled("", "plain"), ...peers];
-  const lines = [...head, styled("", "plain"), ...body, ...foot];
+  const events = renderEvents(sample, Math.min(EVENT_ROWS, rows - head.length - body.length - foot.length - 3));
+  const lines = [...head, styled("", "plain"), ...body, ...events, ...foot];
   return lines.slice(0, rows).map((line) => ({ ...line, text: truncate(line.text, columns) }));
+}
+
+function renderEvents({ events = [] }: ClusterSample, maxRows: number): PageLine[] {
+  const lines = events.slice(0, Math.max(0, maxRows)).map(({ time, node, text }) =>
+    styled(printable(` ${new Date(time).toLocaleString("sv")}  ${node} ${text}`), "plain")
+  );
+  return lines.length === 0 ? [] : [styled("", "plain"), styled("EVENTS", "title"), ...lines];
 }
 
 function styled(text: string, style: PageLine["style"]): PageLine {
@@ -65,9 +92,9 @@ function headline({ source, version, nodes }: ClusterSample, time: string): stri
   return printable(`dynomite ${version}  ${source}${uptime}  ${time}`);
 }
 
-function summary({ nodes }: ClusterSample): string {
+function summary({ nodes, clientProblems = [] }: ClusterSample): string {
   const reachable = nodes.filter(({ counters }) => counters !== undefined);
-  const rates = reachable.flatMap(({ rates }) => rates === undefined ? [] : [rates]);
+  const rates = nodes.flatMap((node) => totalsOf(node) ?? []);
   const total = {
     readsPerSecond: rates.reduce((sum, { readsPerSecond }) => sum + readsPerSecond, 0),
     writesPerSecond: rates.reduce((sum, { writesPerSecond }) => sum + writesPerSecond, 0),
@@ -77,11 +104,18 @@ function summary({ nodes }: ClusterSample): string {
   const parts = [
     `${count(nodes.length)} ${nodes.length === 1 ? "node" : "nodes"}: ${countStates(nodes.map(({ node }) => node))}`,
     `${rate(total.readsPerSecond + total.writesPerSecond)} requests/s`,
-    `${percent(errorPercent(total))} errors`,
+    clientProblems.length > 0 ? "REQUESTS FAIL" : `${percent(errorPercent(total))} errors`,
     `highest p99 ${maxP99 === 0 ? NONE : microseconds(maxP99)}`,
   ];
   if (reachable.length < nodes.length) parts.push(`statistics of ${count(reachable.length)} nodes`);
   return parts.join("  ");
+}
+
+/** Without its stats port, the report of a node stands in. That doesn't tell reads from writes. */
+function totalsOf({ rates, counters, node }: NodeSample): Rates | undefined {
+  const { state, worker, requests_per_second: requests, errors_per_second: errors } = node;
+  if (counters !== undefined || state === "DOWN" || worker !== undefined || typeof requests !== "number") return rates;
+  return { readsPerSecond: requests, writesPerSecond: 0, errorsPerSecond: errors ?? 0 };
 }
 
 const NONE = "-";
@@ -108,10 +142,14 @@ const nodeColumns: readonly Column<NodeSample>[] = [
   { title: "DC", cell: ({ datacenter }) => datacenter, dropOrder: 4 },
   { title: "RACK", cell: ({ rack }) => rack, dropOrder: 3 },
   stateColumn,
-  numeric("REQ/S", 0, ({ rates }) => ifKnown(rates, (rates) => rate(rates.readsPerSecond + rates.writesPerSecond))),
+  numeric(
+    "REQ/S",
+    0,
+    (sample) => ifKnown(totalsOf(sample), (rates) => rate(rates.readsPerSecond + rates.writesPerSecond)),
+  ),
   numeric("READ/S", 6, ({ rates }) => ifKnown(rates?.readsPerSecond, rate)),
   numeric("WRITE/S", 6, ({ rates }) => ifKnown(rates?.writesPerSecond, rate)),
-  numeric("ERRORS", 0, ({ rates }) => ifKnown(rates, (rates) => percent(errorPercent(rates)))),
+  numeric("ERRORS", 0, (sample) => ifKnown(totalsOf(sample), (rates) => percent(errorPercent(rates)))),
   numeric("P50", 2, ({ counters }) => ifKnown(counters?.p50, microseconds)),
   numeric("P99", 0, ({ counters }) => ifKnown(counters?.p99, microseconds)),
   numeric("CLIENTS", 5, ({ counters }) => ifKnown(counters?.clients, count)),
@@ -119,6 +157,26 @@ const nodeColumns: readonly Column<NodeSample>[] = [
   numeric("PEER QUEUE", 1, ({ counters }) => ifKnown(counters?.peerQueue, count)),
   numeric("MEMORY", 2, ({ counters }) => ifKnown(counters?.memoryBytes, bytes)),
 ];
+
+/** Each is shown if some node has a value. */
+const capacityColumns: readonly Column<NodeSample>[] = [
+  numeric("DATA", 2, ({ capacity = [] }) => {
+    const [used, limit] = [
+      sumOf(capacity, (one) => one.memory_bytes ?? 0),
+      sumOf(capacity, (one) => one.memory_limit_bytes ?? 0),
+    ];
+    return limit > 0 ? shareOf(used, limit) : NONE;
+  }),
+  numeric(
+    "DISK",
+    2,
+    ({ capacity: [one] = [] }: NodeSample) => ifKnown(one?.disk_limit_bytes, (all) => shareOf(one!.disk_bytes!, all)),
+  ),
+  numeric("CERT DAYS", 5, ({ capacity: [one] = [] }: NodeSample) => ifKnown(one?.certificate_days, count)),
+];
+function shareOf(used: number, limit: number): string {
+  return `${Math.floor(100 * used / limit)}% of ${bytes(limit)}`;
+}
 
 /** With `replication: ordered`. */
 const replicaColumns: readonly Column<NodeSample>[] = [
@@ -129,8 +187,9 @@ const replicaColumns: readonly Column<NodeSample>[] = [
       ifKnown(replicas, (replicas) => describeLag(replicas) || (replicas.lag_known ? "up to date" : "unknown")),
   },
 ];
-function isNodeAlert({ node: { state, replicas } }: NodeSample): boolean {
-  return isBad(state) || (replicas !== null && describeLag(replicas) !== "");
+function isNodeAlert({ node: { state, replicas }, capacity = [] }: NodeSample): boolean {
+  return isBad(state) || capacity.some(({ problems }) => problems.length > 0) ||
+    (replicas !== null && describeLag(replicas) !== "");
 }
 function isBad(state: string): boolean {
   return state !== "NORMAL" && state !== "?";

@@ -7,6 +7,10 @@
  */
 import type { GenericSchema, InferOutput } from "valibot";
 import {
+  type CapacityBody,
+  capacityBody,
+  type ClusterEvent,
+  eventsBody,
   type InfoBody,
   infoBody,
   type PeersBody,
@@ -39,6 +43,8 @@ export interface NodeSample extends LocatedNode {
   readonly counters: Counters | undefined;
   /** Since the previous sample; undefined in the first one. */
   readonly rates: Rates | undefined;
+  /** One entry for each worker that is up. */
+  readonly capacity?: CapacityBody;
 }
 
 export interface PeerSample {
@@ -55,6 +61,9 @@ export interface ClusterSample {
   readonly peers: readonly PeerSample[];
   /** What operators should know, as the queried node says. */
   readonly notices: TopologyBody["notices"];
+  readonly clientProblems?: TopologyBody["client_problems"];
+  /** The newest first. */
+  readonly events?: readonly ClusterEvent[];
   /** Why the other nodes are missing, if the queried node doesn't show them. */
   readonly note: string | undefined;
 }
@@ -101,6 +110,14 @@ export class ClusterSampler {
       if (!(error instanceof AdminError)) throw error;
       note = error.message;
     }
+    // A node of an earlier version has neither.
+    const [capacity, events] = await Promise.all([
+      this.#client.getObject("/capacity", capacityBody).catch(() => []),
+      this.#client.getObject("/events", eventsBody).catch(() => []),
+    ]);
+    const workers = topology?.datacenters.flatMap(({ racks }) => racks).flatMap(({ nodes }) => nodes) ?? [];
+    const machines = new Map(workers.map((node) => [addressOf(node), machineOf(node)]));
+    const capacities = Map.groupBy(capacity, ({ node }) => machines.get(node));
     const nodes = topology === undefined ? [] : nodesOf(topology);
     const self = nodes.find(({ node }) => node.self);
     if (self === undefined) nodes.unshift(describeSelf(info, this.#client.address));
@@ -118,10 +135,17 @@ export class ClusterSampler {
         const current = located.node.self ? ownCounters : counters.get(located);
         const last = previous.get(key);
         if (current !== undefined) this.#counters.set(key, current);
-        return { ...located, counters: current, rates: last && current && ratesBetween(last, current) };
+        return {
+          ...located,
+          counters: current,
+          rates: last && current && ratesBetween(last, current),
+          capacity: capacities.get(machineOf(located.node)) ?? [],
+        };
       }),
       peers: this.#samplePeers(peers),
       notices: topology?.notices ?? [],
+      clientProblems: topology?.client_problems,
+      events,
       note,
     };
   }

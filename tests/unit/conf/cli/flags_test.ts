@@ -119,7 +119,7 @@ Deno.test("parseFlags() rejects invalid flags for generated tokens and clusters"
     "option --generate-cluster requires --output-dir, the folder for its files",
   );
   assertRejected(["--hosts=a"], "option --hosts requires --generate-cluster");
-  assertRejected(["--set=hash=md5"], "option --set requires --generate-cluster");
+  assertRejected(["--set=port=1"], "option --set: expected an option, got port; use --port");
   assertRejected(
     ["--generate-tokens=1", "--generate-cluster=a:1x1", "--output-dir=x"],
     "options --generate-tokens and --generate-cluster can't be combined",

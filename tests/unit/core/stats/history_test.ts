@@ -6,7 +6,10 @@ import { SimClock } from "../../../support/sim_clock.ts";
 function activity(requests: number, clients = 0): Activity {
   const none = { reads: 0, writes: 0, errors: 0, missed_writes: 0, received_bytes: 0, sent_bytes: 0 };
   const queues = { datastore_queue: 0, local_peer_queue: 0, remote_peer_queue: 0, inbound_peer_queue: 0 };
-  return { counters: { ...none, requests }, gauges: { ...queues, clients, resident_bytes: 1 } };
+  return {
+    counters: { ...none, requests },
+    gauges: { ...queues, clients, resident_bytes: 1, cluster_requests: 0, cluster_errors: 0, cluster_p99: 0 },
+  };
 }
 
 Deno.test("History.start() adds a sample with rates every five seconds, and keeps an hour", () => {

@@ -1,12 +1,13 @@
 import { assert, assertEquals } from "@std/assert";
 import { tokenVariable } from "../../../../conf/cli/shared/arguments.ts";
 import { startFlags } from "../../../../conf/cli/process/start_task.ts";
+import { confVariables } from "../../../../conf/settings.ts";
 import { documents } from "../../../support/documents.ts";
 import { seedVariables } from "../../../../gossip/seeds/environment.ts";
 
-Deno.test("deno task start may read exactly seedVariables and the admin token, and the docs explain each", () => {
+Deno.test("deno task start may read exactly the variables of the program, and the docs explain each", () => {
   const allowed = startFlags.find((flag) => flag.startsWith("--allow-env="));
-  const variables = [...seedVariables, tokenVariable];
+  const variables = [...seedVariables, tokenVariable, confVariables];
   assertEquals(allowed, `--allow-env=${variables.join(",")}`);
   const readme = Object.values(documents).join("\n");
   for (const variable of variables) assert(readme.includes(`\`${variable}\``), variable);

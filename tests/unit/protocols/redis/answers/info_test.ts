@@ -31,7 +31,7 @@ Deno.test("INFO shows the figures of the node", () => {
   stats.client_requests = 2;
   stats.client_accepted = 4;
   const queues = noQueues;
-  const node = { ...client.node, localStore: { queues }, peers: { queues }, inboundPeers: () => [] };
+  const node = { ...client.node, localStore: { queues }, peers: { queues, list: () => [] }, inboundPeers: () => [] };
   measures.start(client.clock, () => readActivity(node));
   stats.client_requests = 9;
   client.clock.advance(5_000);

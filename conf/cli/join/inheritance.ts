@@ -1,0 +1,30 @@
+/** The options that a new node takes from the member that it joins, unless it has its own. */
+import { formatField } from "../../describe.ts";
+import type { ProgramConf } from "../../load.ts";
+import { type Conf, type ConfField, options } from "../../schema.ts";
+import type { Settings } from "../../settings.ts";
+
+/** All nodes need the same values. */
+const binding = ["dataStore", "hash", "hashTag", "hashTagPrefixes"] as const;
+const others = ["copies", "requirepass", "adminToken", "readConsistency", "writeConsistency", "strictOrder"] as const;
+
+function textOf(conf: Conf, field: ConfField): string | undefined {
+  const items = formatField(options[field], conf[field]);
+  return options[field].shape === "list" && items.length > 0 ? JSON.stringify(items) : items[0];
+}
+
+export function sharedOptions(conf: Conf): Settings {
+  const entries = [...binding, ...others].map((field) => [options[field].key, textOf(conf, field)]);
+  return Object.fromEntries(entries.filter(([, text]) => text));
+}
+
+/** Throws if the node has an option that contradicts its cluster. */
+export function inherit(shared: Settings, { conf, chosen }: Pick<ProgramConf, "conf" | "chosen">): Settings {
+  for (const field of binding) {
+    const { key } = options[field];
+    if (!chosen.has(key) || textOf(conf, field) === shared[key]) continue;
+    throw new Error(`${key}: expected ${shared[key] ?? "none"}, as the cluster has, got ${textOf(conf, field)}`);
+  }
+  const keys = [...binding, ...others].map((field) => options[field].key);
+  return Object.fromEntries(Object.entries(shared).filter(([key]) => keys.includes(key) && !chosen.has(key)));
+}

@@ -1,0 +1,119 @@
+/**
+ * Which place in the ring a node gets. These are pure functions. A place is only a wish: the members agree on each
+ * change of the ring as they do for tokens from a file (core/replication/membership/).
+ */
+import { majority } from "../../../core/consistency.ts";
+import { addressOf } from "../../../core/system/transport.ts";
+import type { Member, NodeFile } from "../../node_file.ts";
+import { balance, type RackTokens, RING_SIZE, sizeOf, tokensBehind } from "../ring/tokens.ts";
+import type { Answer, Wish } from "./calls.ts";
+
+export type Place = NonNullable<NodeFile["place"]>;
+
+/** What a member knows of its cluster. */
+export interface ClusterState {
+  readonly members: readonly Member[];
+  /** By address: for how long a member has been down. */
+  readonly downMs: ReadonlyMap<string, number>;
+  /** What is under way, and has to end before the next change. */
+  readonly activity: string | undefined;
+  /** The address of the member that an operator wants replaced. */
+  readonly replaced: string | undefined;
+}
+
+/** How far the share of a node may be from an even one. */
+const TOLERANCE = 0.1;
+
+export function placeOf({ datacenter, rack, tokens }: Place): Place {
+  return { datacenter, rack, tokens };
+}
+function rackOf(members: readonly Member[], { datacenter, rack }: Omit<Place, "tokens">): RackTokens {
+  const nodes = members.filter((node) => node.datacenter === datacenter && node.rack === rack);
+  // In the order of the tokens, so that equal racks get equal tokens, and so share their replica sets.
+  return new Map(nodes.sort((a, b) => a.tokens[0]! - b.tokens[0]!).map((node) => [addressOf(node), node.tokens]));
+}
+function racksIn(members: readonly Member[], datacenter: string): Map<string, Member[]> {
+  return Map.groupBy(members.filter((node) => node.datacenter === datacenter), ({ rack }) => rack);
+}
+
+/**
+ * The place of a node without data, or what it has to wait for. `salt` is a small random number: in a single rack, two
+ * nodes with the same token would lose keys, even if two members had handed it out at the same time.
+ */
+export function choosePlace(state: ClusterState, address: string, wish: Wish, salt: number): Place | string {
+  const { members, downMs, activity } = state;
+  const former = members.find((node) => addressOf(node) === address);
+  if (former !== undefined) return placeOf(former);
+  const isDue = (node: string) =>
+    node === state.replaced || (downMs.get(node) ?? 0) >= (wish.replaceAfterMs || Infinity);
+  const replaced = members.find((node) =>
+    isDue(addressOf(node)) && findSuccessor(rackOf(members, node), addressOf(node)) === undefined &&
+    node.datacenter === wish.datacenter && node.rack === (wish.rack ?? node.rack)
+  );
+  if (replaced !== undefined && downMs.has(addressOf(replaced))) return findRisk(state, replaced) ?? placeOf(replaced);
+  if (replaced === undefined && wish.replaceAfterMs !== undefined) return "this node is a spare, and none is needed";
+  const obstacle = findDown(state) ?? activity;
+  if (obstacle !== undefined) return obstacle;
+  if (replaced !== undefined) {
+    return { ...placeOf(replaced), tokens: tokensBehind(rackOf(members, replaced), [replaced.tokens])[0]! };
+  }
+  const racks = racksIn(members, wish.datacenter);
+  const location = { datacenter: wish.datacenter, rack: wish.rack ?? chooseRack(racks, wish.copies) };
+  if (!racks.has(location.rack)) return { ...location, tokens: [0] };
+  const tokens = balance(new Map([...rackOf(members, location), [address, []]]), [address]).get(address)!;
+  return { ...location, tokens: tokens.map((token) => racks.size === 1 && token > salt ? token - salt : token) };
+}
+
+/** The node that has joined to replace a running one: it owns only its own tokens, which follow those of that node. */
+export function findSuccessor(rack: RackTokens, node: string): string | undefined {
+  const first = (rack.get(node)![0]! + 1) % RING_SIZE;
+  return [...rack].find(([other, tokens]) => tokens.includes(first) && sizeOf(rack, other) === tokens.length)?.[0];
+}
+
+function chooseRack(racks: ReadonlyMap<string, readonly Member[]>, copies: number): string {
+  if (racks.size >= copies) {
+    return [...racks.keys()].sort().sort((a, b) => racks.get(a)!.length - racks.get(b)!.length)[0]!;
+  }
+  for (let number = 1;; number++) if (!racks.has(`rack${number}`)) return `rack${number}`;
+}
+
+function findDown({ downMs }: ClusterState): string | undefined {
+  const [node] = downMs.keys();
+  return node && `${node} is down; start it, or use dynomite replace ${node} or dynomite remove ${node}`;
+}
+
+/** Why an empty node must not take the place of this one, which is down. */
+export function findRisk({ members, downMs }: ClusterState, lost: Member): string | undefined {
+  const racks = [...racksIn(members, lost.datacenter).values()];
+  const damaged = racks.filter((nodes) => nodes.some((node) => downMs.has(addressOf(node))));
+  if (damaged.length < majority(racks.length)) return undefined;
+  return `${addressOf(lost)} is down, and may have writes that no running node has; start it, or use dynomite remove`;
+}
+
+/** The place of a member with further tokens, if its rack is uneven and it has the smallest share there. */
+export function grownPlace(state: ClusterState, address: string): Place | undefined {
+  const { members, activity, replaced } = state;
+  const own = members.find((node) => addressOf(node) === address);
+  if (own === undefined || (findDown(state) ?? activity ?? replaced) !== undefined) return undefined;
+  const rack = rackOf(members, own);
+  const shares = [...rack.keys()].map((node) => sizeOf(rack, node) * rack.size / RING_SIZE);
+  const share = sizeOf(rack, address) * rack.size / RING_SIZE;
+  // A node that replaces a running one owns next to nothing until that one has left.
+  if (share > Math.min(...shares) || sizeOf(rack, address) === own.tokens.length || shares.every(isEven)) {
+    return undefined;
+  }
+  const tokens = [...balance(rack, [address]).get(address)!];
+  return tokens.length > own.tokens.length ? { ...placeOf(own), tokens } : undefined;
+}
+/** `share`: 1 for an even one. */
+export function isEven(share: number): boolean {
+  return Math.abs(share - 1) <= TOLERANCE;
+}
+
+/**
+ * True if this node founds the cluster. `founders` has its address and those that have given `answers`. They all have to
+ * name the same nodes, so a node that the others don't list founds nothing.
+ */
+export function isFounder(address: string, founders: readonly string[], answers: readonly Answer[]): boolean {
+  return founders[0] === address && answers.every((answer) => answer.founders?.join() === founders.join());
+}

@@ -1,0 +1,108 @@
+/** `dynomite status`: is the cluster healthy, what is wrong, and what to do. */
+import { type CapacityBody, capacityBody, type TopologyBody, topologyBody } from "../../../core/admin_bodies.ts";
+import { machineOf } from "../../../core/ring/worker_tokens.ts";
+import { addressOf } from "../../../core/system/transport.ts";
+import { isEven } from "../join/places.ts";
+import { say } from "../ring/apply.ts";
+import { type Rack, racksOf } from "../ring/plan.ts";
+import { AdminError } from "../shared/admin_client.ts";
+import type { Command } from "../shared/command.ts";
+import { amount, describeFailing, percent } from "../shared/format.ts";
+import { describeLag } from "../shared/replicas.ts";
+
+/** The index is the exit code, as for the checks of Nagios. */
+const levels = ["healthy", "degraded", "failing", "unknown"] as const;
+
+export interface Finding {
+  readonly level: typeof levels[number];
+  readonly text: string;
+  readonly remedy?: string;
+}
+
+/** A replica that is less far behind is only busy. */
+const LAG_MS = 5_000;
+
+export const status: Command<{ json: true }> = {
+  flags: [{ long: "json", doc: "print the result as JSON" }],
+  details: "It exits with 0 if the cluster is healthy, 1 if it is degraded, 2 if requests fail, and 3 if the node " +
+    "doesn't answer.",
+  async run({ json }, client) {
+    let [summary, findings]: [string, Finding[]] = ["no answer", []];
+    try {
+      const topology = await client.getObject("/topology", topologyBody);
+      const capacity = await client.getObject("/capacity", capacityBody).catch(({ message }) => {
+        findings.push({ level: "degraded", text: `the capacity isn't known: ${message}` });
+        return [];
+      });
+      [summary, findings] = [summarize(topology), [...examine(topology, capacity), ...findings]];
+    } catch (error) {
+      if (!(error instanceof AdminError)) throw error;
+      findings = [{ level: "unknown", text: error.message }];
+    }
+    const code = Math.max(0, ...findings.map(({ level }) => levels.indexOf(level)));
+    if (json) console.log(JSON.stringify({ status: levels[code], summary, findings }));
+    else {
+      const lines = findings.flatMap(({ text, remedy }) => [`- ${text}`, ...remedy ? [`  ${remedy}`] : []]);
+      say([`${levels[code]}: ${summary}`, ...lines]);
+    }
+    return code;
+  },
+};
+
+function copiesOf({ length }: readonly Rack[]): string {
+  return length === 1 ? "1 copy" : `${length} copies`;
+}
+
+function summarize(topology: TopologyBody): string {
+  return [...Map.groupBy(racksOf(topology), ({ datacenter }) => datacenter)].map(([name, racks]) =>
+    `${name} has ${amount(racks.flatMap(({ nodes }) => nodes).length, "node")} and ${copiesOf(racks)} of each key`
+  ).join("; ");
+}
+
+const remedies: Readonly<Record<string, string>> = {
+  memory: "Delete keys, raise maxmemory, or add a node to each rack.",
+  disk: "Delete keys, enlarge the disk, or add a node to each rack.",
+  certificate: "Renew it, and reload the node.",
+};
+
+/** The worst findings come first. */
+export function examine(topology: TopologyBody, capacity: CapacityBody): Finding[] {
+  const { client_problems: problems = [], notices, copies } = topology;
+  const racks = racksOf(topology);
+  const findings: Finding[] = problems.map((problem) => ({ level: "failing", text: describeFailing(problem) }));
+  const add = (text: string, remedy?: string, level: Finding["level"] = "degraded") =>
+    findings.push({ level, text, ...remedy && { remedy } });
+  for (const { about, problem, text } of notices) {
+    add(text, undefined, problem || about !== "keys" ? "degraded" : "healthy");
+  }
+  for (const { datacenter, name: rack, nodes, workers } of racks) {
+    for (const node of workers) {
+      const { state, problem, replicas, missed_writes: missed } = node;
+      const name = `${addressOf(node)} (${datacenter}/${rack})`;
+      const replace = `dynomite ${copies ? "replace" : "ring plan replace --new ADDRESS --node"} ${machineOf(node)}`;
+      const remedy = state === "DOWN" ? `Start it. If it is lost: ${replace}` : undefined;
+      if (state !== "NORMAL") add(`${name} is ${state}${problem ? `: ${problem}` : ""}`, remedy);
+      else if (problem !== null) add(`${name}: ${problem}`);
+      else if (replicas === null) {
+        if (missed > 0) {
+          add(`${name} has missed ${amount(missed, "write")}`, "Run dynomite verify --repair.", "healthy");
+        }
+      } else if (replicas.complete === false || replicas.lag_ms > LAG_MS) {
+        add(`${name}: ${describeLag(replicas)}`, "Stop no other node until it has caught up.");
+      }
+    }
+    const shares = workers.map(({ ownership_percent }) => ownership_percent);
+    if (nodes.length === 1 || shares.every((share) => isEven(share * shares.length / 100))) continue;
+    const text = `the nodes of ${datacenter}/${rack} own ${shares.map(percent).join(", ")} of its keys`;
+    add(text, copies ? undefined : `Run dynomite ring plan rebalance --rack ${datacenter}/${rack}.`, "healthy");
+  }
+  const own = racks.find(({ workers }) => workers.some(({ self }) => self))?.datacenter;
+  const local = racks.filter(({ datacenter }) => datacenter === own);
+  if (own !== undefined && local.length < (copies ?? 0)) {
+    add(`${own} has ${local.length} of ${copies} copies`, `Add ${amount(copies! - local.length, "node")} with --join.`);
+  }
+  for (const { node, problems } of capacity) {
+    for (const one of problems) add(`${node}: ${one.text}`, remedies[one.about], one.failing ? "failing" : "degraded");
+  }
+  return findings.sort((a, b) => levels.indexOf(b.level) - levels.indexOf(a.level));
+}

@@ -1,0 +1,55 @@
+/**
+ * What a node with `host` remembers between its starts, as JSON next to its data. It stands in for the configuration
+ * file that an operator would write: the cluster map in the data still decides whether the two belong together.
+ */
+import { array, type InferOutput, literal, number, object, optional, parse, record, string } from "valibot";
+import { encode } from "../core/lib/bytes.ts";
+import { messageOf } from "../core/system/logger.ts";
+import { ConfError } from "./conf_error.ts";
+import { exists, readTextFileSync, replaceFile } from "./text_file.ts";
+
+export const placeSchema = object({ datacenter: string(), rack: string(), tokens: array(number()) });
+export const memberSchema = object({ ...placeSchema.entries, host: string(), port: number() });
+export const settingsSchema = record(string(), string());
+
+const schema = object({
+  format: literal(1),
+  /** From the command lines of its starts. */
+  flags: settingsSchema,
+  /** From the cluster; for its first node, the secret that it has made up. */
+  inherited: settingsSchema,
+  /** Missing until the node is in the cluster map, and after it has left. */
+  place: optional(placeSchema),
+  /** The latest addresses that its place has had, also those of a node that it has replaced. */
+  addresses: array(string()),
+  /** The other nodes that own keys. */
+  members: array(memberSchema),
+});
+
+export type NodeFile = InferOutput<typeof schema>;
+export type Member = InferOutput<typeof memberSchema>;
+
+export const emptyNodeFile: NodeFile = { format: 1, flags: {}, inherited: {}, addresses: [], members: [] };
+
+export function nodeFileOf(data: string): string {
+  return `${data}.cluster`;
+}
+
+/** Returns undefined if there is none. Throws a ConfError if it can't be read. */
+export function readNodeFile(path: string): NodeFile | undefined {
+  if (!exists(path)) return undefined;
+  let text: string | undefined;
+  try {
+    text = readTextFileSync(path);
+    return parse(schema, JSON.parse(text));
+  } catch (error) {
+    // The message of a parser can quote the secret.
+    const damaged = "damaged, or written by a later version; delete it, and start with --host, --join and --secret";
+    throw new ConfError(path, [{ line: 0, key: "", text: text === undefined ? messageOf(error) : damaged }]);
+  }
+}
+
+/** Only the owner may read it. */
+export function writeNodeFile(path: string, content: NodeFile): void {
+  replaceFile(path, ".new", encode(`${JSON.stringify(content, undefined, 2)}\n`));
+}

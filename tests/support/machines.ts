@@ -1,0 +1,169 @@
+/**
+ * Machines as namespaces on one bridge, which reaches no other network. Each has its own address, host name, /run and
+ * /var/lib/dynomite, so the program runs there with the ports and paths that users have.
+ */
+import { assertEquals, assertStringIncludes } from "@std/assert";
+import { kill, readLines } from "../../conf/cli/process/child.ts";
+import { type Ended, ownCommand, ownEnvironment, until } from "./program.ts";
+import { RespClient } from "./resp_client.ts";
+import { runTool } from "./run_tool.ts";
+
+async function shell(script: string, prefix: readonly string[] = []): Promise<void> {
+  const [program, ...args] = [...prefix, "sh", "-ec", script];
+  const { code, stderr } = await runTool(program!, args);
+  assertEquals(code, 0, `${script}: ${stderr}`);
+}
+
+export class Machines implements AsyncDisposable {
+  readonly folder = Deno.makeTempDirSync({ prefix: "dynomite_machines_" });
+  /** RFC 2544 reserves these addresses for tests. */
+  readonly #subnet = `198.18.${Deno.pid % 256}`;
+  readonly #bridge = `dyn${crypto.randomUUID().slice(0, 6)}`;
+  readonly #machines: Machine[] = [];
+  /** The address of the test itself. */
+  readonly gateway = `${this.#subnet}.1`;
+
+  static async create(): Promise<Machines> {
+    const network = new Machines();
+    const bridge = network.#bridge;
+    await shell(`ip link add ${bridge} up type bridge; ip addr add ${network.gateway}/24 dev ${bridge}`);
+    network.name("localhost", "127.0.0.1");
+    return network;
+  }
+
+  name(name: string, address: string): void {
+    Deno.writeTextFileSync(`${this.folder}/hosts`, `${address} ${name}\n`, { append: true });
+  }
+
+  /** `disk`: that of another machine. */
+  async add(name: string, disk = `${this.folder}/${name}`): Promise<Machine> {
+    const number = this.#machines.length + 2;
+    const args = ["--net", "--mount", "--uts", "sh", "-c", "echo; exec cat"];
+    const holder = new Deno.Command("unshare", { args, stdin: "piped", stdout: "piped" }).spawn();
+    const machine = new Machine(name, `${this.#subnet}.${number}`, disk, holder);
+    this.#machines.push(machine);
+    for await (const _ of holder.stdout) break;
+    this.name(name, machine.address);
+    await shell(
+      `mkdir -p ${disk}; ip link add ${this.#bridge}-${number} up master ${this.#bridge} type veth peer name eth0 netns ${holder.pid}`,
+    );
+    await machine.shell(`ip link set lo up; ip addr add ${machine.address}/24 dev eth0; ip link set eth0 up
+      hostname ${name.split(".")[0]}; mount --bind ${this.folder}/hosts /etc/hosts; mount -t tmpfs none /run
+      mount -t tmpfs none /var/lib; mkdir /var/lib/dynomite; mount --bind ${disk} /var/lib/dynomite`);
+    return machine;
+  }
+
+  /** Runs `test`, and adds the end of all logs to its error. */
+  async explain(test: () => Promise<void>): Promise<void> {
+    await test().catch((error) => {
+      const logs = this.#machines.map(({ name, output }) =>
+        `---- ${name}\n${output.split("\n").slice(-25).join("\n")}`
+      );
+      throw new Error(`${error.stack}\n${logs.join("")}`);
+    });
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all(this.#machines.map((machine) => machine.close()));
+    await shell(`ip link delete ${this.#bridge}`);
+    await Deno.remove(this.folder, { recursive: true });
+  }
+}
+
+export class Machine {
+  /** What its node has printed and logged since its last start. */
+  output = "";
+  env: Readonly<Record<string, string>> = {};
+  /** The exit code of its node. */
+  ended: Promise<number> = Promise.resolve(0);
+  readonly #holder: Deno.ChildProcess;
+  readonly #children: Deno.ChildProcess[] = [];
+  #node: Deno.ChildProcess | undefined;
+
+  constructor(readonly name: string, readonly address: string, readonly disk: string, holder: Deno.ChildProcess) {
+    this.#holder = holder;
+  }
+
+  get #prefix(): string[] {
+    return ["nsenter", `--target=${this.#holder.pid}`, "--net", "--mount", "--uts", "env", `--chdir=${this.disk}`];
+  }
+  shell(script: string): Promise<void> {
+    return shell(script, this.#prefix);
+  }
+  /** The process ends with the machine. */
+  spawn(command: readonly string[], output: "piped" | "null" = "null"): Deno.ChildProcess {
+    const [program, ...args] = [...this.#prefix, ...command];
+    const env = { ...ownEnvironment, ...this.env };
+    this.#children.push(
+      new Deno.Command(program!, { args, env, stdin: "null", stdout: output, stderr: output }).spawn(),
+    );
+    return this.#children.at(-1)!;
+  }
+
+  /** Runs `dynomite` with these arguments until it ends, or for two minutes. */
+  async run(line: string): Promise<Ended> {
+    const { code, stdout, stderr } = await this.spawn(["timeout", "120", ...ownCommand, ...line.split(" ")], "piped")
+      .output();
+    return { code, stdout: new TextDecoder().decode(stdout), stderr: new TextDecoder().decode(stderr) };
+  }
+  async succeed(line: string): Promise<string> {
+    const { code, stdout, stderr } = await this.run(line);
+    assertEquals(code, 0, `${line}: ${stdout}${stderr}`);
+    return stdout;
+  }
+
+  start(line: string): this {
+    const node = this.#node = this.spawn([...ownCommand, ...line.split(" ")], "piped");
+    this.output = "";
+    const collect = async (stream: ReadableStream<Uint8Array<ArrayBuffer>>) => {
+      for await (const text of readLines(stream)) this.output += `${text}\n`;
+    };
+    this.ended = Promise.all([node.status, collect(node.stdout), collect(node.stderr)]).then(([{ code }]) => code);
+    return this;
+  }
+  async says(text: string): Promise<void> {
+    let hasEnded = false;
+    void this.ended.then(() => hasEnded = true);
+    await until(`${this.name} says "${text}"`, () => hasEnded || this.output.includes(text), 120_000);
+    assertStringIncludes(this.output, text);
+  }
+  /** Needs an open stats port. */
+  async isReady(): Promise<boolean> {
+    try {
+      using connection = await Deno.connect({ hostname: this.address, port: 22222 });
+      await connection.write(new TextEncoder().encode("GET /readyz HTTP/1.0\r\n\r\n"));
+      return (await new Response(connection.readable).text()).includes(" 200 ");
+    } catch {
+      return false;
+    }
+  }
+  async ready(): Promise<void> {
+    await this.says("to add a node");
+    await until(`${this.name} is ready`, () => this.isReady());
+  }
+  /** Waits until `dynomite status` prints this. */
+  async reports(text: string): Promise<void> {
+    let last = "";
+    await until(
+      `status says "${text}"`,
+      async () => (last = (await this.run("status --data node.db")).stdout) === `${text}\n`,
+      120_000,
+    )
+      .catch(() => assertEquals(last, `${text}\n`));
+  }
+  async connect(password: string): Promise<RespClient> {
+    const client = await RespClient.connect(8102, 2, this.address);
+    await client.call("AUTH", password).catch(() => {});
+    return client;
+  }
+  stop(signal: Deno.Signal = "SIGTERM"): Promise<number> {
+    kill(this.#node!, signal);
+    return this.ended;
+  }
+
+  async close(): Promise<void> {
+    for (const child of this.#children) kill(child, child === this.#node ? "SIGKILL" : "SIGTERM");
+    await this.#holder.stdin.close();
+    await Promise.all([this.ended, ...[this.#holder, ...this.#children].map(({ status }) => status)]);
+  }
+}

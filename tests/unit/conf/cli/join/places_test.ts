@@ -1,0 +1,69 @@
+import { assert, assertEquals, assertStringIncludes } from "@std/assert";
+import type { Wish } from "../../../../../conf/cli/join/calls.ts";
+import { choosePlace, type ClusterState, grownPlace, isEven } from "../../../../../conf/cli/join/places.ts";
+import { RING_SIZE, sizeOf } from "../../../../../conf/cli/ring/tokens.ts";
+import type { Member } from "../../../../../conf/node_file.ts";
+import { addressOf } from "../../../../../core/system/transport.ts";
+
+const wish: Wish = { datacenter: "dc1", copies: 3 };
+const calm = { downMs: new Map(), activity: undefined, replaced: undefined };
+
+function clusterOf(count: number, copies = 3): Member[] {
+  const members: Member[] = [];
+  for (let i = 0; i < count; i++) {
+    const place = choosePlace({ ...calm, members }, `n${i}:1`, { ...wish, copies }, i);
+    assert(typeof place === "object");
+    members.push({ ...place, host: `n${i}`, port: 1 });
+  }
+  return members;
+}
+function assertEven(members: readonly Member[]): void {
+  for (const nodes of Map.groupBy(members, ({ rack }) => rack).values()) {
+    const rack = new Map(nodes.map((node) => [addressOf(node), node.tokens]));
+    for (const node of rack.keys()) {
+      assert(isEven(sizeOf(rack, node) * rack.size / RING_SIZE), `${node} of ${rack.size}`);
+    }
+  }
+}
+
+Deno.test("choosePlace() makes the copies first, and then racks with equal tokens and even shares", () => {
+  assertEquals(clusterOf(7).map(({ rack }) => rack.at(-1)).join(""), "1231231");
+  const members = clusterOf(36);
+  for (const [i, { tokens }] of members.entries()) {
+    assertEquals(tokens, members[i - i % 3]!.tokens);
+    assertEven(members.slice(0, i + 1));
+  }
+  assertEven(clusterOf(12, 1));
+});
+
+Deno.test("grownPlace() makes a rack even after the removal of any node, and then rests", () => {
+  for (let size = 2; size <= 9; size++) {
+    for (let removed = 0; removed < size; removed++) {
+      const members = clusterOf(size, 1).toSpliced(removed, 1);
+      const grow = (node: Member) => grownPlace({ ...calm, members }, addressOf(node));
+      for (let steps = 0, node; (node = members.find(grow)) !== undefined; steps++) {
+        assert(steps < size && node.tokens.every((token) => grow(node!)!.tokens.includes(token)));
+        Object.assign(node, grow(node));
+      }
+      assertEven(members);
+    }
+  }
+});
+
+Deno.test("choosePlace() gives away the place of a node only when that is asked for and loses nothing", () => {
+  const choose = (state: Partial<ClusterState>, own: Partial<Wish> = {}, address = "new:1") =>
+    JSON.stringify(choosePlace({ ...calm, members: clusterOf(3), ...state }, address, { ...wish, ...own }, 0));
+  const [downMs, second] = [new Map([["n1:1", 500]]), '"rack":"rack2","tokens":[0]'];
+  assertStringIncludes(choose({ downMs }), "n1:1 is down; start it");
+  assertStringIncludes(choose({ downMs }, {}, "n1:1"), second);
+  assertStringIncludes(choose({ downMs, replaced: "n1:1" }), second);
+  assertStringIncludes(choose({ downMs }, { replaceAfterMs: 500 }), second);
+  for (const own of [{ replaceAfterMs: 501 }, { replaceAfterMs: 0 }, { replaceAfterMs: 1, rack: "rack3" }]) {
+    assertStringIncludes(choose({ downMs }, own), "none is needed");
+  }
+  assertStringIncludes(choose({ downMs: new Map([...downMs, ["n2:1", 0]]) }, { replaceAfterMs: 1 }), "may have writes");
+  assertStringIncludes(choose({ replaced: "n1:1" }), '"rack":"rack2","tokens":[1]');
+  const members = [...clusterOf(3), { ...clusterOf(3)[1]!, host: "successor", tokens: [1] }];
+  assertStringIncludes(choose({ members, replaced: "n1:1" }, { replaceAfterMs: 0 }), "none is needed");
+  assertEquals(grownPlace({ ...calm, members }, "successor:1"), undefined);
+});
