@@ -83,11 +83,11 @@ jobs:
       - name: Test the executable
         if: runner.os == 'macOS'
         run: DYNOMITE_BIN="$PWD/dist/dynomite" deno task test:binary
-      - name: Start the executable
+      - name: Test the executable
         if: runner.os == 'Windows'
-        run: |
-          dist/dynomite.exe -V
-          dist/dynomite.exe -t
+        env:
+          DYNOMITE_BIN: ${{ github.workspace }}\dist\dynomite.exe
+        run: deno test --config tests/deno.json -A tests/binary/portable_test.ts
 
   container:
     runs-on: ubuntu-latest
@@ -96,11 +96,12 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-      - name: Start the cluster of compose.yaml and read a write in every datacenter
+      - name: Start the cluster of compose.yaml and read a write at every node
         run: |
+          export SECRET=$(openssl rand -hex 20) PASSWORD=$(openssl rand -hex 20) TOKEN=$(openssl rand -hex 20)
           compose="docker compose --project-name dynomite -f conf/deploy/compose.yaml"
           $compose up --build --detach --wait --wait-timeout 300
-          redis="docker run --rm --network host redis:7.4-bookworm redis-cli"
+          redis="docker run --rm --network host --env REDISCLI_AUTH=$PASSWORD redis:7.4-bookworm redis-cli"
           $redis -p 8102 set city Lisbon
-          for port in 8112 8122 8132; do test "$($redis -p $port get city)" = Lisbon; done
+          for port in 8112 8122; do test "$($redis -p $port get city)" = Lisbon; done
           $compose down --volumes

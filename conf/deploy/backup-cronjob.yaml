@@ -1,13 +1,8 @@
-# A nightly backup of the cluster in kubernetes/. Each replaces the last one in the volume dynomite-backup; take
-# snapshots of that volume to keep older ones.
-#
-# The nodes need the option admin_token, and the job the same token:
-#
-#     kubectl create secret generic dynomite-admin --from-literal token=...
+# A nightly backup of the cluster in kubernetes/. The volume dynomite-db-backup keeps the last three.
 apiVersion: batch/v1
 kind: CronJob
 metadata:
-  name: dynomite-backup
+  name: dynomite-db-backup
 spec:
   schedule: "0 3 * * *"
   concurrencyPolicy: Forbid
@@ -16,7 +11,7 @@ spec:
       backoffLimit: 3
       template:
         metadata:
-          labels: { app.kubernetes.io/name: dynomite-backup }
+          labels: { app.kubernetes.io/name: dynomite-db-backup }
         spec:
           restartPolicy: Never
           automountServiceAccountToken: false
@@ -29,10 +24,16 @@ spec:
           containers:
             - name: backup
               image: ghcr.io/dynomite/dynomite:0.4.0
-              args: [backup, /backup/dynomite.rdb, "dynomite-nodes:22222", --keep=3]
+              args: [
+                backup,
+                /backup/dynomite.rdb,
+                "dynomite-db-nodes:22222",
+                --keep=3,
+                --password-file=/secret/password,
+              ]
               env:
                 - name: DYNOMITE_ADMIN_TOKEN
-                  valueFrom: { secretKeyRef: { name: dynomite-admin, key: token } }
+                  valueFrom: { secretKeyRef: { name: dynomite-db, key: token } }
               resources:
                 requests: { cpu: 500m, memory: 1Gi }
                 limits: { memory: 1Gi }
@@ -42,10 +43,13 @@ spec:
                 capabilities: { drop: [ALL] }
               volumeMounts:
                 - { name: backup, mountPath: /backup }
+                - { name: secret, mountPath: /secret, readOnly: true }
                 - { name: tmp, mountPath: /tmp }
           volumes:
             - name: backup
-              persistentVolumeClaim: { claimName: dynomite-backup }
+              persistentVolumeClaim: { claimName: dynomite-db-backup }
+            - name: secret
+              secret: { secretName: dynomite-db, items: [{ key: password, path: password }] }
             - name: tmp
               emptyDir: { sizeLimit: 256Mi }
 ---
@@ -53,7 +57,7 @@ spec:
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
-  name: dynomite-backup
+  name: dynomite-db-backup
 spec:
   accessModes: [ReadWriteOnce]
   resources:
@@ -62,15 +66,15 @@ spec:
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  name: dynomite-backup
+  name: dynomite-db-backup
 spec:
   podSelector:
-    matchLabels: { app.kubernetes.io/name: dynomite }
+    matchLabels: { app.kubernetes.io/name: dynomite-db }
   policyTypes: [Ingress]
   ingress:
     - from:
         - podSelector:
-            matchLabels: { app.kubernetes.io/name: dynomite-backup }
+            matchLabels: { app.kubernetes.io/name: dynomite-db-backup }
       ports:
         - { port: clients }
         - { port: stats }

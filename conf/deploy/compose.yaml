@@ -1,90 +1,47 @@
-# Two datacenters with two racks each. Every rack is one node with its own Redis server, so each key has four replicas.
+# Three nodes, each with a copy of all keys. Put the three secrets into a file .env next to this one, or export them:
 #
+#     export SECRET=$(openssl rand -hex 20) PASSWORD=$(openssl rand -hex 20) TOKEN=$(openssl rand -hex 20)
 #     docker compose --project-name dynomite -f conf/deploy/compose.yaml up --build --detach --wait
-#     redis-cli -p 8102 set city Lisbon      dc1, rack1
-#     redis-cli -p 8132 get city             dc2, rack2
 x-node: &node
   image: dynomite:local
+  pull_policy: never
   restart: unless-stopped
   stop_grace_period: 90s
   read_only: true
   tmpfs: [/tmp]
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
-  mem_limit: 768m
-  logging: &logging
+  mem_limit: 1g
+  logging:
     driver: json-file
     options: { max-size: 10m, max-file: "3" }
 
-x-redis: &redis
-  image: redis:7.4-bookworm
-  command: [redis-server, --appendonly, "yes", --maxmemory, 512mb, --maxmemory-policy, noeviction]
-  restart: unless-stopped
-  mem_limit: 1g
-  logging: *logging
-  healthcheck:
-    test: [CMD, redis-cli, ping]
-    interval: 5s
-    timeout: 3s
-    retries: 10
+x-cluster: &cluster
+  DYNOMITE_CONF_JOIN: node1,node2,node3
+  DYNOMITE_CONF_SECRET: ${SECRET:?the secret of the nodes}
+  DYNOMITE_CONF_REQUIREPASS: ${PASSWORD:?the password of clients}
+  DYNOMITE_CONF_ADMIN_TOKEN: ${TOKEN:?the token of the stats port}
 
 services:
-  dc1-rack1:
+  # Only this one builds the image.
+  node1:
     <<: *node
-    build: &build
-      context: ../..
+    build: { context: ../.. }
+    environment: { <<: *cluster, DYNOMITE_CONF_HOST: node1 }
     ports: ["127.0.0.1:8102:8102", "127.0.0.1:22222:22222"]
-    volumes: ["./compose/dc1-rack1.yml:/etc/dynomite/dynomite.yml:ro"]
-    networks: [nodes, dc1]
-    depends_on: { redis-dc1-rack1: { condition: service_healthy } }
-  dc1-rack2:
+    volumes: ["node1:/var/lib/dynomite"]
+  node2:
     <<: *node
-    build: *build
+    environment: { <<: *cluster, DYNOMITE_CONF_HOST: node2 }
     ports: ["127.0.0.1:8112:8102", "127.0.0.1:22232:22222"]
-    volumes: ["./compose/dc1-rack2.yml:/etc/dynomite/dynomite.yml:ro"]
-    networks: [nodes, dc1]
-    depends_on: { redis-dc1-rack2: { condition: service_healthy } }
-  dc2-rack1:
+    volumes: ["node2:/var/lib/dynomite"]
+  node3:
     <<: *node
-    build: *build
+    environment: { <<: *cluster, DYNOMITE_CONF_HOST: node3 }
     ports: ["127.0.0.1:8122:8102", "127.0.0.1:22242:22222"]
-    volumes: ["./compose/dc2-rack1.yml:/etc/dynomite/dynomite.yml:ro"]
-    networks: [nodes, dc2]
-    depends_on: { redis-dc2-rack1: { condition: service_healthy } }
-  dc2-rack2:
-    <<: *node
-    build: *build
-    ports: ["127.0.0.1:8132:8102", "127.0.0.1:22252:22222"]
-    volumes: ["./compose/dc2-rack2.yml:/etc/dynomite/dynomite.yml:ro"]
-    networks: [nodes, dc2]
-    depends_on: { redis-dc2-rack2: { condition: service_healthy } }
-
-  redis-dc1-rack1:
-    <<: *redis
-    volumes: ["redis-dc1-rack1:/data"]
-    networks: [dc1]
-  redis-dc1-rack2:
-    <<: *redis
-    volumes: ["redis-dc1-rack2:/data"]
-    networks: [dc1]
-  redis-dc2-rack1:
-    <<: *redis
-    volumes: ["redis-dc2-rack1:/data"]
-    networks: [dc2]
-  redis-dc2-rack2:
-    <<: *redis
-    volumes: ["redis-dc2-rack2:/data"]
-    networks: [dc2]
-
-networks:
-  # Connects the nodes with each other and with clients.
-  nodes: {}
-  # Connect the nodes of a datacenter with its Redis servers.
-  dc1: { internal: true }
-  dc2: { internal: true }
+    volumes: ["node3:/var/lib/dynomite"]
 
 volumes:
-  redis-dc1-rack1: {}
-  redis-dc1-rack2: {}
-  redis-dc2-rack1: {}
-  redis-dc2-rack2: {}
+  node1: {}
+  node2: {}
+  node3: {}

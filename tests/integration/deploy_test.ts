@@ -1,5 +1,5 @@
 /**
- * Runs the clusters of compose.yaml and the Kubernetes manifests as processes on this machine, with their own
+ * Runs the cluster of compose-datacenters.yaml as processes on this machine, with its own
  * configuration files; only host names and ports are replaced. Checks the systemd unit if systemd is installed.
  */
 import { assert, assertEquals } from "@std/assert";
@@ -8,7 +8,6 @@ import dockerfile from "../../Dockerfile" with { type: "text" };
 import unit from "../../conf/deploy/dynomite.service" with { type: "text" };
 import { nodeFiles } from "../support/deploy/compose.ts";
 import { readDockerfile } from "../support/deploy/dockerfile.ts";
-import { podFiles, podsOf, statefulSets } from "../support/deploy/manifests.ts";
 import { freePort, Program, until } from "../support/program.ts";
 import { type RealServer, startRedis, testWith } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";
@@ -18,7 +17,6 @@ interface DeployedNode {
   /** The host name that other nodes use. */
   readonly name: string;
   readonly text: string;
-  readonly env: Readonly<Record<string, string>>;
 }
 
 interface Deployed extends AsyncDisposable {
@@ -50,9 +48,8 @@ async function deploy(nodes: readonly DeployedNode[], redisPorts: ReadonlyMap<st
   try {
     await Promise.all(nodes.map(async (node) => {
       await Deno.writeTextFile(`${folder}/${node.name}.yml`, localized(node));
-      const env = Object.entries(node.env).map(([key, value]) => `${key}=${value}`);
       const args = ["-c", `${folder}/${node.name}.yml`];
-      programs.set(node.name, await Program.start(args, folder, env.length > 0 ? ["env", ...env] : []));
+      programs.set(node.name, await Program.start(args, folder));
     }));
   } catch (error) {
     await dispose();
@@ -73,12 +70,12 @@ function becomes(what: string, get: () => Promise<string>, expected: string): Pr
 
 testWith(
   ["redis-server"],
-  "the cluster of compose.yaml writes to every Redis server, and survives the loss of a node",
+  "the cluster of compose-datacenters.yaml writes to every Redis server, and survives the loss of a node",
   async () => {
     const servers = new Map<string, RealServer>();
     try {
       for (const name of Object.keys(nodeFiles)) servers.set(`redis-${name}`, await startRedis());
-      const nodes = Object.entries(nodeFiles).map(([name, text]) => ({ name, text, env: {} }));
+      const nodes = Object.entries(nodeFiles).map(([name, text]) => ({ name, text }));
       await using cluster = await deploy(nodes, new Map([...servers].map(([name, { port }]) => [name, port])));
       const port = (name: string) => cluster.ports.get(name)!;
       // Until the nodes are connected, a replica may miss the write.
@@ -98,31 +95,6 @@ testWith(
     } finally {
       for (const server of servers.values()) await server[Symbol.asyncDispose]();
     }
-  },
-);
-
-testWith(
-  ["env"],
-  "the cluster of the Kubernetes manifests connects six pods, and keeps a quorum without one",
-  async () => {
-    const pods = statefulSets.flatMap(podsOf);
-    const nodes = pods.map(({ args, env }) => ({
-      name: env.PUBLIC_HOSTNAME!,
-      text: podFiles[args[1]!.replace("/etc/dynomite/", "")]!,
-      env: { PUBLIC_HOSTNAME: "127.0.0.1" },
-    }));
-    await using cluster = await deploy(nodes, new Map());
-    const [first, ...others] = [...cluster.ports.values()] as [number, ...number[]];
-    const keys = Array.from({ length: 20 }, (_, i) => `key${i}`);
-    for (const key of keys) await becomes("a quorum has the write", () => call(first, "SET", key, key), "OK");
-    for (const port of others) {
-      for (const key of keys) {
-        await becomes("each node reads it", () => call(port, "GET", key), key);
-      }
-    }
-    await cluster.programs.get("dynomite-rack2-1.dynomite-nodes")![Symbol.asyncDispose]();
-    for (const key of keys) await becomes("writes succeed", () => call(first, "SET", key, `${key}!`), "OK");
-    for (const key of keys) await becomes("reads succeed", () => call(others.at(-1)!, "GET", key), `${key}!`);
   },
 );
 

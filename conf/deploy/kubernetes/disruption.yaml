@@ -2,9 +2,9 @@
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: dynomite
-  labels: { app.kubernetes.io/name: dynomite }
+  name: dynomite-db
+  labels: { app.kubernetes.io/name: dynomite-db }
 spec:
   maxUnavailable: 1
   selector:
-    matchLabels: { app.kubernetes.io/name: dynomite }
+    matchLabels: { app.kubernetes.io/name: dynomite-db }

@@ -5,16 +5,16 @@
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  name: dynomite
-  labels: { app.kubernetes.io/name: dynomite }
+  name: dynomite-db
+  labels: { app.kubernetes.io/name: dynomite-db }
 spec:
   podSelector:
-    matchLabels: { app.kubernetes.io/name: dynomite }
+    matchLabels: { app.kubernetes.io/name: dynomite-db }
   policyTypes: [Ingress]
   ingress:
     - from:
         - podSelector:
-            matchLabels: { app.kubernetes.io/name: dynomite }
+            matchLabels: { app.kubernetes.io/name: dynomite-db }
       ports:
         - { port: peers }
     - from:
@@ -22,6 +22,7 @@ spec:
             matchLabels: { dynomite-client: "true" }
       ports:
         - { port: clients }
+        - { port: cluster }
     - from:
         - namespaceSelector:
             matchLabels: { kubernetes.io/metadata.name: monitoring }

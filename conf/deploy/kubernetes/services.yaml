@@ -1,14 +1,14 @@
-# Headless: gives each pod a name, such as dynomite-rack1-1.dynomite-nodes, by which nodes connect to each other. Pods that
+# Headless: gives each pod a name, such as dynomite-db-0.dynomite-db-nodes, by which nodes connect to each other. Pods that
 # aren't ready have one too, because a node connects to the others before it is ready.
 apiVersion: v1
 kind: Service
 metadata:
-  name: dynomite-nodes
-  labels: { app.kubernetes.io/name: dynomite }
+  name: dynomite-db-nodes
+  labels: { app.kubernetes.io/name: dynomite-db }
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
-  selector: { app.kubernetes.io/name: dynomite }
+  selector: { app.kubernetes.io/name: dynomite-db }
   ports:
     - { name: peers, port: 8101, targetPort: peers }
     - { name: stats, port: 22222, targetPort: stats }
@@ -17,9 +17,9 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  name: dynomite
-  labels: { app.kubernetes.io/name: dynomite }
+  name: dynomite-db
+  labels: { app.kubernetes.io/name: dynomite-db }
 spec:
-  selector: { app.kubernetes.io/name: dynomite }
+  selector: { app.kubernetes.io/name: dynomite-db }
   ports:
     - { name: clients, port: 8102, targetPort: clients }

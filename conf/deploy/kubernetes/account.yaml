@@ -1,0 +1,23 @@
+# A pod that stops reads the size of its StatefulSet, to tell a restart from its removal. It may do nothing else.
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: dynomite-db
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: dynomite-db
+rules:
+  - apiGroups: [apps]
+    resources: [statefulsets/scale]
+    resourceNames: [dynomite-db]
+    verbs: [get]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: dynomite-db
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: dynomite-db }
+subjects:
+  - { kind: ServiceAccount, name: dynomite-db }

@@ -1,0 +1,102 @@
+# The first three pods become three copies, and further ones take a share of the keys. Needs Kubernetes 1.30 or newer,
+# and the Secret dynomite-db with the keys secret, password and token: see docs/operate/install.md.
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: dynomite-db
+  labels: { app.kubernetes.io/name: dynomite-db }
+spec:
+  serviceName: dynomite-db-nodes
+  # At least 3. Change it here, or a later kubectl apply undoes kubectl scale.
+  replicas: 3
+  # A pod is ready only with a majority, so all must start together. A rollout still replaces one at a time.
+  podManagementPolicy: Parallel
+  selector:
+    matchLabels: { app.kubernetes.io/name: dynomite-db }
+  template:
+    metadata:
+      labels: { app.kubernetes.io/name: dynomite-db }
+    spec:
+      serviceAccountName: dynomite-db
+      # A pod that is scaled away hands over its keys in this time. A restart takes seconds.
+      terminationGracePeriodSeconds: 3600
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: { type: RuntimeDefault }
+      affinity:
+        podAntiAffinity:
+          # No machine has two copies of a key. Remove this to try the cluster on fewer machines.
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: { app.kubernetes.io/name: dynomite-db }
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: topology.kubernetes.io/zone
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: { app.kubernetes.io/name: dynomite-db }
+      containers:
+        - name: dynomite
+          image: ghcr.io/dynomite/dynomite:0.4.0
+          env:
+            - name: POD_NAME
+              valueFrom: { fieldRef: { fieldPath: metadata.name } }
+            - name: DYNOMITE_CONF_HOST
+              value: $(POD_NAME).dynomite-db-nodes
+            - name: DYNOMITE_CONF_JOIN
+              value: dynomite-db-0.dynomite-db-nodes,dynomite-db-1.dynomite-db-nodes,dynomite-db-2.dynomite-db-nodes
+            - name: DYNOMITE_CONF_SECRET
+              valueFrom: { secretKeyRef: { name: dynomite-db, key: secret } }
+            - name: DYNOMITE_CONF_REQUIREPASS
+              valueFrom: { secretKeyRef: { name: dynomite-db, key: password } }
+            - name: DYNOMITE_CONF_ADMIN_TOKEN
+              valueFrom: { secretKeyRef: { name: dynomite-db, key: token } }
+          ports:
+            - { name: clients, containerPort: 8102 }
+            - { name: cluster, containerPort: 18102 }
+            - { name: peers, containerPort: 8101 }
+            - { name: stats, containerPort: 22222 }
+          # New pods join one after the other, and open this port when it is their turn.
+          startupProbe:
+            httpGet: { path: /healthz, port: stats }
+            periodSeconds: 2
+            failureThreshold: 1800
+          livenessProbe:
+            httpGet: { path: /healthz, port: stats }
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+            terminationGracePeriodSeconds: 90
+          readinessProbe:
+            httpGet: { path: /readyz, port: stats }
+            periodSeconds: 5
+            timeoutSeconds: 3
+          lifecycle:
+            preStop:
+              exec: { command: [/usr/local/bin/dynomite, remove, --if-scaled-down, --timeout=30000] }
+          # data_store_maxmemory follows this limit.
+          resources:
+            requests: { cpu: 500m, memory: 2Gi }
+            limits: { memory: 2Gi }
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
+          volumeMounts:
+            - { name: data, mountPath: /var/lib/dynomite }
+            - { name: tmp, mountPath: /tmp }
+      volumes:
+        - name: tmp
+          emptyDir: { sizeLimit: 256Mi }
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: { storage: 10Gi }
