@@ -5,7 +5,7 @@ import { dirname } from "node:path";
 import denoJson from "../../deno.json" with { type: "json" };
 import packageJson from "../../package.json" with { type: "json" };
 import { freePort, Program } from "../support/program.ts";
-import { testWith } from "../support/real_servers.ts";
+import { isInstalled, testWith } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";
 
 const root = new URL("../../", import.meta.url);
@@ -58,6 +58,30 @@ await using node = await startNode(conf);
 console.log(node.addresses.lisen ?? node.addresses.listen);
 `;
 
+const FAILOVER = `
+import { equal, rejects } from "node:assert/strict";
+import { once } from "node:events";
+import { connect } from "node:net";
+import { startCluster, startNode } from "${name}";
+
+async function call({ host, port }, line) {
+  const socket = connect(port, host, () => socket.write(line + "\\r\\n"));
+  const [reply] = await once(socket, "data");
+  socket.destroy();
+  return String(reply).trim();
+}
+await rejects(startNode({ options: { timeout: "soon" } }), /timeout: expected an integer/);
+const cluster = await startCluster();
+equal(await call(cluster.nodes[0], "INCR n"), ":1");
+await cluster.nodes[0].kill();
+equal(await call(cluster.nodes[1], "INCR n"), ":2");
+await cluster.nodes[0].restart();
+await cluster.ready();
+equal(await call(cluster.nodes[0], "INCR n"), ":3");
+await cluster.stop();
+await rejects(call(cluster.nodes[2], "PING"));
+`;
+
 Deno.test("package.json has the name, version and licence of deno.json", () => {
   assertEquals([name, version, packageJson.license], [denoJson.name, denoJson.version, denoJson.license]);
 });
@@ -82,6 +106,12 @@ testWith(["git", "npm", "tar"], "the package starts a node, however it is instal
   const fromGit = await folder("git");
   await install(fromGit, `git+file://${top}/source`);
   await test.step("npm install, from a git URL", () => checkNode(fromGit, [`${fromGit}/node_modules/.bin/dynomite`]));
+
+  await Deno.writeTextFile(`${fromGit}/failover.mjs`, FAILOVER);
+  for (const runtime of ["node", "bun"]) {
+    const fn = async () => void await run(fromGit, runtime, "failover.mjs");
+    await test.step({ name: `${runtime} starts a cluster, and kills a node`, ignore: !isInstalled(runtime), fn });
+  }
 
   const packed = await run(top, "npm", "pack", "--ignore-scripts", `${fromGit}/node_modules/${name}`);
   const tarball = `${top}/${packed.trim().split("\n").at(-1)}`;

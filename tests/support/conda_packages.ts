@@ -13,6 +13,7 @@ export const redisPackages: Readonly<Record<string, string>> = {
 export const condaPackages: Readonly<Record<string, string>> = {
   ...redisPackages,
   actionlint: "actionlint",
+  bun: "bun",
   "python-redis-7": "redis-py=7.4",
 };
 

@@ -4,6 +4,7 @@
  *
  *     bin.js  start.json     the command, and the options of `deno task start` for it
  *     main.js  mod.js  ...   the program and the library, bundled: Deno refuses TypeScript inside of packages
+ *     children.js            the library for Node.js and Bun
  *     types/                 the declarations of mod.js
  */
 import { join } from "node:path";
@@ -32,9 +33,10 @@ export async function buildPackage(): Promise<string> {
   }
   const flags = [...unstableFlags, ...startFlags];
   await Deno.writeTextFile(join(output, "start.json"), JSON.stringify({ flags, environment: startEnvironment }));
-  await Deno.writeFile(join(output, "bin.js"), await Deno.readFile(new URL("bin.js", import.meta.url)), {
-    mode: 0o755,
-  });
+  for (const name of ["bin.js", "spawn.js", "children.js", "children.d.ts"]) {
+    const mode = name === "bin.js" ? 0o755 : 0o644;
+    await Deno.writeFile(join(output, name), await Deno.readFile(new URL(name, import.meta.url)), { mode });
+  }
   return output;
 }
 
