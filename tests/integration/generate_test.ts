@@ -32,7 +32,8 @@ Deno.test("--generate-cluster writes valid files and never overwrites one", () =
     await Deno.writeTextFile(`${folder}/hosts.txt`, "# east\n10.0.0.1\n10.0.0.2 # second\n\n10.0.0.3\n10.0.0.4\n");
     const args = ["--generate-cluster", "dc1:2x2", "--output-dir", "made/here", "--hosts", "@hosts.txt"];
     const { code, stdout, stderr } = await runProgram(args, folder);
-    assertEquals([code, stderr], [0, ""]);
+    assertEquals(code, 0);
+    assertMatch(stderr, /^not durable: .*\nnot protected: .*\ndyn_listen: every program .*\n$/);
     const names = filesIn(`${folder}/made/here`);
     assertEquals(names, [1, 2].flatMap((rack) => [1, 2].map((node) => `dc1-rack${rack}-node${node}.yml`)));
     assertEquals(
@@ -43,7 +44,7 @@ Deno.test("--generate-cluster writes valid files and never overwrites one", () =
       const tested = await runProgram(["-t", "-c", name], `${folder}/made/here`);
       assertEquals(tested.code, 0);
       // Without --tls, every program that can connect to the port for nodes has all rights.
-      assertMatch(tested.stderr, /^\S+: dyn_listen: every program .*\ndynomite: .* syntax is valid\n$/);
+      assertMatch(tested.stderr, /^(not .*\n){2}\S+: dyn_listen: every program .*\ndynomite: .* syntax is valid\n$/);
     }
 
     await Deno.remove(`${folder}/made/here/${names[0]}`);
@@ -92,7 +93,8 @@ Deno.test("--generate-cluster --tls writes a certificate for each node, and priv
   inFolder(async (folder) => {
     const args = ["--generate-cluster", "dc1:2x1", "--tls", "--output-dir", "."];
     const generated = await runProgram(args, folder);
-    assertEquals([generated.code, generated.stderr], [0, ""]);
+    assertEquals(generated.code, 0);
+    assertMatch(generated.stderr, /^not durable: .*\n$/);
     const nodes = ["dc1-rack1-node1", "dc1-rack2-node1"];
     const files = ["ca.crt", "ca.key", ...nodes.flatMap((name) => [`${name}.crt`, `${name}.key`, `${name}.yml`])];
     assertEquals(filesIn(folder), files);

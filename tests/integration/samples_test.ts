@@ -26,7 +26,8 @@ async function checkNode(text: string, [requests, replies]: readonly [string, st
       .replace("/var/lib/dynomite", folder);
     await Deno.writeTextFile(`${folder}/node.yml`, conf);
     const tested = await runProgram(["-t", "-c", "node.yml"], folder);
-    assertEquals([tested.code, tested.stderr], [0, "dynomite: configuration file 'node.yml' syntax is valid\n"]);
+    assertEquals(tested.code, 0);
+    assertMatch(tested.stderr, /^(not durable: .*\n)?dynomite: configuration file 'node.yml' syntax is valid\n$/);
 
     await using node = await Program.start(["-c", "node.yml"], folder);
     assertStringIncludes(node.banner, `clients  127.0.0.1:${port}`);
@@ -61,7 +62,7 @@ async function checkCluster(text: string, command: string): Promise<void> {
     assertEquals(tested.code, 0);
     assertMatch(
       tested.stderr,
-      /^(sample.yml: dyn_listen: every program .*\n)?dynomite: .* 'sample.yml' syntax is valid\n$/,
+      /^(not (durable|protected): .*\n)*(sample.yml: dyn_listen: every program .*\n)?dynomite: .* 'sample.yml' syntax is valid\n$/,
     );
     const written = await writeCluster({ ...request, settings: [...request.settings!, ...ownSettings] }, folder);
     for (const { path } of written) nodes.push(await Program.start(["-c", path], folder));
