@@ -30,6 +30,11 @@ dyn_o_mite:
   # DBSIZE, KEYS and SCAN for all keys.
   #redis_cluster_port_offset: 10000
 
+  # If above 0, the node also listens on the ports of listen and listen_tls plus this number. There it
+  # calls itself a sentinel, as StackExchange.Redis requires, and subscribers get only the messages of
+  # sentinels, as Lettuce expects. The offset is added to announced ports too.
+  #sentinel_port_offset: 0
+
   # Master names that SENTINEL MASTERS lists, for clients such as redis-py that look for the cluster
   # there. Without this option, the name is mymaster. Clients that query a master by name can use any
   # name.

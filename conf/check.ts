@@ -33,7 +33,7 @@ export interface CheckedConf {
 export function checkConf(values: Values, written: WrittenValues): CheckedConf {
   const check = new Check(values, written);
   check.addresses();
-  check.redisCluster();
+  check.clientPorts();
   check.dataStore();
   check.embeddedEngine();
   check.bufferBudget();
@@ -104,25 +104,42 @@ class Check {
     }
   }
 
-  redisCluster(): void {
+  clientPorts(): void {
+    this.#clusterPorts();
+    this.#sentinelPorts();
+  }
+  #clusterPorts(): void {
     const { redisCluster, redisClusterPortOffset: offset = 0, dataStore, hash, hashTag } = this.#values;
     if (hash === "redis_slots" && hashTag !== undefined && hashTag !== "{}") {
       this.problem("hashTag", `expected {}, as hash: redis_slots requires, got ${hashTag}`);
     }
     if (redisCluster === false) this.noEffect("redisClusterPortOffset", "redis_cluster is false");
     if (redisCluster !== true) return;
-    const { listen, listenTls, dynListen, statsListen, server } = this.#values;
+    const { listen, listenTls } = this.#values;
     if (dataStore === "memcached") this.problem("redisCluster", "requires data_store: redis");
     if (listen?.kind === "unix" && listenTls === undefined) {
       this.problem("redisCluster", "requires a TCP port for clients, but listen is a unix socket");
     }
-    if (offset === 0) return;
     const field = this.#written.has("redisClusterPortOffset") ? "redisClusterPortOffset" : "redisCluster";
+    if (offset > 0) this.#shiftedPorts(field, "redis_cluster_port_offset", offset);
+  }
+  #sentinelPorts(): void {
+    const { sentinelPortOffset: offset = 0, redisCluster, redisClusterPortOffset = 0, dataStore, workers = 1 } =
+      this.#values;
+    if (offset === 0) return;
+    if (dataStore === "memcached") this.problem("sentinelPortOffset", "requires data_store: redis");
+    if (redisCluster && offset >= redisClusterPortOffset && offset < redisClusterPortOffset + workers) {
+      this.problem("sentinelPortOffset", "expected other ports than those of redis_cluster_port_offset");
+    }
+    this.#shiftedPorts("sentinelPortOffset", "sentinel_port_offset", offset);
+  }
+  #shiftedPorts(field: ConfField, key: string, offset: number): void {
+    const { listen, listenTls, dynListen, statsListen, server } = this.#values;
     for (const source of ["listen", "listenTls", "announcedListen", "announcedListenTls"] as const) {
       const address = this.#values[source];
       if (address?.kind !== "tcp") continue;
       const shifted = { ...address, port: address.port + offset };
-      const sum = `the port of ${options[source].key} plus redis_cluster_port_offset is ${shifted.port}`;
+      const sum = `the port of ${options[source].key} plus ${key} is ${shifted.port}`;
       if (shifted.port > 65535) this.problem(field, `${sum}; expected at most 65535`);
       if (source !== "listen" && source !== "listenTls") continue;
       const isTaken = [listen, listenTls, dynListen, statsListen].some((other) => other && overlap(shifted, other)) ||

@@ -46,6 +46,12 @@ export type Conf = {
    */
   readonly redisClusterPortOffset: number;
   /**
+   * `sentinel_port_offset`: If above 0, the node also listens on the ports of listen and listen_tls plus this number.
+   * There it calls itself a sentinel, as StackExchange.Redis requires, and subscribers get only the messages of
+   * sentinels, as Lettuce expects. The offset is added to announced ports too.
+   */
+  readonly sentinelPortOffset: number;
+  /**
    * `sentinel_masters`: Master names that SENTINEL MASTERS lists, for clients such as redis-py that look for the
    * cluster there. Without this option, the name is mymaster. Clients that query a master by name can use any name.
    */

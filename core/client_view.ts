@@ -10,6 +10,7 @@ export interface ClientView {
   readonly remote: string;
   readonly local: string;
   readonly session: Session;
+  readonly isClosed?: boolean;
   /** Monotonic ms. */
   readonly connectedAt: number;
   readonly lastRequestAt: number;

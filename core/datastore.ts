@@ -1,3 +1,4 @@
+import type { ShardListener } from "./pubsub/interest.ts";
 import type { LatencySpikes } from "./stats/latency_spikes.ts";
 import type { CostMeter } from "./stats/key_costs.ts";
 import type { HopStats } from "./stats/hop_stats.ts";
@@ -104,9 +105,11 @@ export interface DataStore extends Replica {
   onChanges?: ((changes: Request) => void) | undefined;
   /**
    * Set by the node. Called with each message that was published in the datastore itself, as a borrowed request
-   * (`Command.publishesTo`).
+   * (`Command.publishesTo`). `isUnlogged`: it is from a script, and the other replicas won't publish it.
    */
-  onMessage?: ((message: Request) => void) | undefined;
+  onMessage?: ((message: Request, isUnlogged?: boolean) => void) | undefined;
+  /** Undefined if `onMessage` gets the messages of all shard channels. */
+  readonly shardListener?: ShardListener | undefined;
   /** Set by the node: the reply to a script that publishes this message. Only the embedded engine calls it. */
   countReceivers?: ((message: Request) => number) | undefined;
   /** Gets each command of a script, borrowed. Only the embedded engine calls it. */

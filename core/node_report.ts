@@ -69,6 +69,8 @@ export interface ReportedClientPorts extends PortPair {
   readonly tlsHost: string | null;
   /** The ports for clients of Redis Cluster, on the same hosts. Undefined without the option redis_cluster. */
   readonly cluster?: PortPair | undefined;
+  /** Undefined without the option sentinel_port_offset. */
+  readonly sentinel?: PortPair | undefined;
   /** It serves all requests. A node sends a report when that changes. */
   readonly isReady: boolean;
 }
@@ -85,6 +87,7 @@ const clientPorts = pipe(
     host: fallback(host, null),
     tlsHost: fallback(optional(host), (given) => given?.value === undefined ? undefined : null),
     cluster: orUndefined(portPair),
+    sentinel: orUndefined(portPair),
     isReady: fallback(boolean(), true),
   }),
   transform(({ tlsHost, ...ports }) => ({ ...ports, tlsHost: tlsHost === undefined ? ports.host : tlsHost })),

@@ -2,6 +2,7 @@
  * What a node shows of itself to its protocols (INFO, CONFIG, CLIENT, `stats`) and to the stats port. Nothing here has
  * the names or formats of one protocol.
  */
+import type { RackData } from "./rack_data.ts";
 import type { ClientAddress, ClientView } from "./client_view.ts";
 import type { Clock } from "./system/clock.ts";
 import type { Levels } from "./consistency.ts";
@@ -60,6 +61,7 @@ export interface FixedOptions {
   readonly sentinelMasters?: readonly string[];
   /** Each node recommends itself to clients, instead of the same node as all others. */
   readonly sentinelSpread?: boolean;
+  readonly sentinelPortOffset?: number;
   /** Clients can send commands to the datastore that serve only tests (DEBUG). */
   readonly allowsDebug?: boolean;
   /** Every option as it was at the start or the last reload, without passwords. */
@@ -214,6 +216,8 @@ export interface NodeView {
   readonly sharedUsers: UserSharing;
   readonly sharedSettings: SettingSharing;
   readonly clientAddresses: {
+    /** See ClientAddresses. */
+    otherSentinels?(local: string): readonly ClientAddress[] | undefined;
     /**
      * Addresses of the ready nodes in the nearest datacenter that has some, the one that clients should use first.
      * `local`: see ClientView.
@@ -222,6 +226,7 @@ export interface NodeView {
   };
   /** Undefined without the option redis_cluster. */
   readonly clusterClients?: ClusterClientsView | undefined;
+  readonly rackData?: RackData;
   readonly levels: Levels;
   readonly slowLog: SlowLog;
   readonly hotKeys: HotKeys;

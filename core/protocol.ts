@@ -186,6 +186,12 @@ export interface DatastoreMessages {
   readonly replyFormat: number;
   /** Logs in, and subscribes to all messages. */
   handshake(credentials: Credentials): Handshake;
+  /** Its parser takes the confirmation of `shardRequest` for the reply. */
+  createParser(bytesMax: number): ReplyParser;
+  /** Subscribes to a shard channel, or ends that. Undefined for a channel that nodes use themselves. */
+  shardRequest(name: string, isWanted: boolean): Request | undefined;
+  /** True for the message before those of a script that aren't logged, false for that behind them; else undefined. */
+  markOf(message: Request): boolean | undefined;
   /** The key that a message is about, and its database, if it is a keyspace event. */
   eventOf(message: Request): { readonly database: number; readonly key: Uint8Array } | undefined;
   /**
@@ -311,7 +317,7 @@ export interface PubSubCodec {
   lostMessages(lost: ClientAddress, next: ClientAddress, names: readonly string[]): readonly Request[];
   readonly datastoreMessages: DatastoreMessages;
   /** The changes of keys that a datastore reports. */
-  readonly datastoreChanges: Omit<DatastoreMessages, "eventOf"> & ChangeCodec;
+  readonly datastoreChanges: Pick<DatastoreMessages, "replyFormat" | "handshake" | "read"> & ChangeCodec;
   readonly tracking: TrackingCodec;
 }
 
@@ -324,6 +330,8 @@ export interface LateEffectCodec {
 }
 
 export interface Protocol extends ErrorCodec {
+  /** Ends what it runs by itself, when its node stops. */
+  close?(): void;
   readonly name: "redis" | "memcached";
   /**
    * The command table; `commands[i].id` is i. All rows have the same fields in the same order, also fields without a

@@ -11,8 +11,9 @@
  * The queue is itself the sink of the replicas, so a request that goes to one replica needs no object of its own. With
  * thousands of requests in flight, an object per request is a cache miss per request.
  */
+import { REPEATED } from "./slots.ts";
 import { type BlockedRequest, Unblock } from "./blocked_request.ts";
-import { ByteWriter } from "./lib/bytes.ts";
+import { ByteWriter, NO_BYTES } from "./lib/bytes.ts";
 import { PendingOrder } from "./pending_order.ts";
 import type { Pool } from "./lib/pool.ts";
 import type { Protocol } from "./protocol.ts";
@@ -224,12 +225,12 @@ export class ReplyQueue implements RetryingSink {
     if (this.closed) return false;
     const index = number & this.ring.mask;
     this.#releaseRetry(index);
-    const isSuppressed = this.#quietCount > 0 && this.#isSuppressed(number, reply);
+    if (this.#quietCount > 0) reply = this.#quietened(number, reply);
     if (number !== this.ring.head) {
-      this.#keep(index, reply, isSuppressed ? reply.start : reply.end);
+      this.#keep(index, reply, reply.end);
       return true;
     }
-    if (!isSuppressed && reply.end > reply.start) this.emit(reply);
+    if (reply.end > reply.start) this.emit(reply);
     this.#removeOldest();
     this.#emitEarly();
     return true;
@@ -309,13 +310,15 @@ export class ReplyQueue implements RetryingSink {
     this.#retries = this.ring.moved(this.#retries, new Int32Array(capacity).fill(NO_RETRY));
   }
 
-  /** Returns whether the client asked not to get this reply. */
-  #isSuppressed(number: number, reply: Reply): boolean {
+  /** Returns what the client gets for the reply: no bytes if it has asked for none. */
+  #quietened(number: number, reply: Reply): Reply {
     const quiet = this.#quiet.get(number);
-    if (quiet === undefined) return false;
+    if (quiet === undefined) return reply;
     this.#quiet.delete(number);
     this.#quietCount--;
-    return this.#parts.protocol.isSuppressed(quiet, reply);
+    const { protocol } = this.#parts;
+    if (quiet === REPEATED) return protocol.slots!.replyToRepeated(reply);
+    return protocol.isSuppressed(quiet, reply) ? Reply.of(NO_BYTES, reply.kind) : reply;
   }
 
   /** Writes the early replies that are next, and sends what was written. */

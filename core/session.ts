@@ -12,6 +12,10 @@ export const NO_TOUCH = 2;
 
 /** The state of one client connection. Each protocol extends it with its own. */
 export interface Session {
+  /** It gets the changes of all keys, and needn't send anything. */
+  readonly isReplica?: boolean;
+  /** It has subscribed at the sentinel port, so it gets no messages of applications. */
+  readonly isAtSentinel?: boolean;
   /** Form of the replies that the client wants, by `Protocol.replyFormats`. */
   replyFormat: number;
   /**

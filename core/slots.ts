@@ -3,12 +3,15 @@
  * each key has one of 16,384 slots, and each slot a master and replicas. Any node serves any key, so the map decides
  * only how many hops a request takes. ring/slot_map.ts makes it.
  */
+import type { Reply } from "./reply.ts";
 import type { ByteWriter } from "./lib/bytes.ts";
 import { crc16Table } from "./lib/crc16_table.ts";
 import type { ClientAddress } from "./client_view.ts";
 import type { Command } from "./request.ts";
 
 export const SLOT_COUNT = 16_384;
+/** As `Request.quiet`: see `SlotCodec.isRepeated`. */
+export const REPEATED = -1;
 
 const OPEN_BRACE = 123;
 const CLOSE_BRACE = 125;
@@ -73,6 +76,8 @@ export interface SlotView {
 export interface ClusterClientsView {
   /** `local`: see ClientView. */
   describe(local: string): SlotView;
+  /** Only cluster clients connect there. */
+  isOwnPort(local: string): boolean;
   /** The other nodes that this one is connected to, by their ids, and the bytes that wait to be sent to each. */
   links(): readonly { readonly id: string; readonly unsentBytes: number }[];
 }
@@ -86,4 +91,10 @@ export interface SlotCodec {
    * without keys. Undefined for other commands.
    */
   emptyReplyOf(command: Command): Uint8Array | undefined;
+  /** The command counts subscriptions. */
+  isAddedUp(command: Command): boolean;
+  /** Clients send it to every master, and it fails once one of them has run it for the whole cluster. */
+  isRepeated(command: Command): boolean;
+  /** Turns that error into success. */
+  replyToRepeated(reply: Reply): Reply;
 }

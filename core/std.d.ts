@@ -105,7 +105,7 @@ declare module "luaparse" {
   export interface Node extends
     Readonly<Record<"type" | "name" | "operator" | "indexer", string>>,
     Readonly<
-      Record<"base" | "index" | "identifier" | "left" | "right" | "argument" | "variable" | "expression", Node>
+      Record<"base" | "key" | "index" | "identifier" | "left" | "right" | "argument" | "variable" | "expression", Node>
     >,
     Readonly<
       Record<"arguments" | "variables" | "init" | "parameters" | "body" | "iterators" | "fields", readonly Node[]>
@@ -113,6 +113,11 @@ declare module "luaparse" {
     readonly value: Node | string | number;
     readonly range: readonly [start: number, end: number];
   }
-  const luaparse: { parse(code: string, options: { comments: boolean; ranges: boolean; encodingMode: string }): Node };
+  const luaparse: {
+    parse(
+      code: string,
+      options: { comments?: boolean; ranges?: boolean; encodingMode: string; onCreateNode?(node: Node): void },
+    ): Node;
+  };
   export default luaparse;
 }

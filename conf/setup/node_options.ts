@@ -45,6 +45,7 @@ export function nodeOptions(
     announcedListen: conf.announcedListen,
     announcedListenTls: conf.announcedListenTls,
     redisCluster: conf.redisCluster ? { portOffset: conf.redisClusterPortOffset } : undefined,
+    sentinelPortOffset: conf.sentinelPortOffset,
     sentinelMasters: conf.sentinelMasters,
     sentinelSpread: conf.sentinelSpread,
     allowsDebug: conf.enableDebugCommand,

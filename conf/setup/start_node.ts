@@ -10,7 +10,7 @@ import { decode } from "../../core/lib/bytes.ts";
 import { readCapacity } from "./capacity.ts";
 import { ArchiveFile } from "../../core/system/archive_file.ts";
 import { DescriptorReserve } from "../../core/system/descriptor_reserve.ts";
-import { type Logger, silentLogger, withFields } from "../../core/system/logger.ts";
+import { silentLogger, withFields } from "../../core/system/logger.ts";
 import { RemoteOutages } from "../../core/node/remote_outages.ts";
 import { RepeatLimiter } from "../../core/system/repeat_limiter.ts";
 import { denoProcess } from "../../core/system/deno_process.ts";
@@ -111,7 +111,7 @@ export async function startNode(machine: Conf, overrides: Overrides = {}): Promi
   const storeParts = { ...parts, transport: networks.datastore, logger: withFields(logger, { category: "datastore" }) };
   const dataStore = overrides.dataStore ?? openDataStore(conf, nodeProtocol, storeParts, overrides.files);
   const ownArchive = overrides.archive === undefined
-    ? openArchive(conf, withFields(logger, { category: "log" }))
+    ? new ArchiveFile(ARCHIVE_BYTES_MAX, dataFolderOf(conf), withFields(logger, { category: "log" }))
     : undefined;
   const address = addressOf({ ...self, host: publicHost ?? self.host });
   const membership = hasPeers ? { address, adopted: conf.adoptData } : undefined;
@@ -141,6 +141,7 @@ export async function startNode(machine: Conf, overrides: Overrides = {}): Promi
         overrides.tracer ?? openTelemetry({ version, rack: conf.rack, datacenter: conf.datacenter }),
       ),
       gossip,
+      dataFolder: dataFolderOf(conf),
       readCapacity: isOnMachine ? () => readCapacity(conf, dataStore, networks.expiresAt) : undefined,
       onMapChange: () => gossipSeeds?.update(),
       onPeerConnected: (address) => gossipSeeds?.onConnected(address),
@@ -264,10 +265,9 @@ const INSPECT_MS = 200;
 /** Writes for a datacenter that can't be reached. */
 const ARCHIVE_BYTES_MAX = 2 ** 30;
 
-/** It is next to the file of the embedded engine, or among the system's temporary files. */
-function openArchive({ server }: Conf, logger: Logger): ArchiveFile {
-  const path = server?.kind === "embedded" ? server.path : undefined;
-  return new ArchiveFile(ARCHIVE_BYTES_MAX, path && dirname(path), logger);
+/** Temporary files are next to the file of the embedded engine, if it has one. */
+function dataFolderOf({ server }: Conf): string | undefined {
+  return server?.kind === "embedded" ? server.path && dirname(server.path) : undefined;
 }
 
 /** Throws if the ACL file can't be read, or has an error. */

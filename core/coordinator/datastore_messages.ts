@@ -26,11 +26,11 @@ export interface MessageNode {
   readonly logs: { leads(log: number): boolean };
 }
 
-export function deliverMessage(message: Request, node: MessageNode): void {
+export function deliverMessage(message: Request, node: MessageNode, isUnlogged = false): void {
   const { pubsub, partitioner, logs, options: { databases }, coordinator: { cluster }, parts: { protocol } } = node;
   const { replicas, topology } = cluster;
   const event = protocol.pubsub!.datastoreMessages.eventOf(message);
-  let targets = topology.localRacks[0]!.nodes;
+  let targets = isUnlogged && event === undefined ? topology.nodes : topology.localRacks[0]!.nodes;
   if (event !== undefined) {
     // Of the node's own data.
     if (event.database >= databases) return;

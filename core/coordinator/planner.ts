@@ -364,10 +364,10 @@ export class Planner {
   #planNotify(request: Request, { replicas }: ClusterView, plan: Plan): void {
     plan.action = Action.Answer;
     // Another node has chosen this one.
-    if (request.scope !== Scope.Ring) return;
+    if (request.scope !== Scope.Ring && request.scope !== Scope.Share) return;
     const { several } = plan;
     several.clear(Consistency.One);
-    for (let node = 1; node < replicas.length; node++) {
+    for (let node = 1; node < replicas.length && request.scope === Scope.Ring; node++) {
       if (replicas[node]!.concerns?.(request)) several.add(node, SendFlags.Subscribers, NO_VOTE);
     }
     plan.replicas = replicas;

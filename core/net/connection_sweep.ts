@@ -12,8 +12,8 @@ export function sweepClient(client: ClientConnection, node: NodeView, now: numbe
   if (client.outputBytes > 0) limitOutput(client, node, now);
   const idleMsMax = node.clientIdleMsMax;
   if (idleMsMax === 0 || now - client.lastRequestAt <= idleMsMax || !client.isIdle) return;
-  // Subscribers only listen.
-  if (!node.pubsub.isSubscriber(client)) client.close();
+  // Subscribers and replicas only listen.
+  if (!node.pubsub.isSubscriber(client) && !client.session.isReplica) client.close();
 }
 
 /** True if the connection can be closed for another one. A node of C Dynomite may vanish without a trace. */

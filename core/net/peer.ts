@@ -7,8 +7,8 @@ import { type NodeReport, readReport } from "../node_report.ts";
 import type { Outage } from "../outage.ts";
 import { type NoticeHandler, type PeerCodec, PeerMessage } from "../peer_codec.ts";
 import type { Protocol } from "../protocol.ts";
-import { confirmationOf, watchMessage } from "../pubsub/announcer.ts";
-import { RemoteInterest } from "../pubsub/interest.ts";
+import { confirmationOf, watchMessage, watchShardsMessage } from "../pubsub/announcer.ts";
+import { RemoteInterest, type ShardListener } from "../pubsub/interest.ts";
 import { type DedicatedLink, type Replica, SendFlags } from "../replica.ts";
 import { Failure, FailureKind, type ReplySink } from "../reply.ts";
 import type { Request } from "../request.ts";
@@ -32,6 +32,8 @@ export interface PeerOptions extends Omit<UpstreamPoolOptions, "kind" | "address
   readonly onConnected?: () => void;
   /** Called when its clients may be interested in other messages. */
   readonly onInterest?: () => void;
+  readonly shardListener?: ShardListener | undefined;
+  readonly sameRack?: boolean;
   /** Called when it has said that it belongs to another cluster. */
   readonly onForeign?: () => void;
   /** It is in this node's datacenter. */
@@ -46,6 +48,7 @@ export class Peer implements Replica {
   readonly rack: string;
   readonly sameDatacenter: boolean;
   readonly pool: UpstreamPool;
+  readonly #sameRack: boolean;
   readonly #identity: PeerIdentity;
   readonly #protocol: Protocol;
   readonly #codec: PeerCodec;
@@ -77,6 +80,8 @@ export class Peer implements Replica {
     this.#protocol = protocol;
     this.#codec = codec;
     this.#onInterest = options.onInterest;
+    this.#sameRack = options.sameRack === true;
+    this.#interest.shardListener = options.shardListener;
     this.#logger = parts.logger;
     const answer = (payload: Uint8Array) => void this.sendGossip(payload);
     const onNotice: NoticeHandler = (kind, bytes, start, end) => {
@@ -102,7 +107,9 @@ export class Peer implements Replica {
         if (link === this.#firstLink && options.report !== undefined) this.sendReport(options.report());
         if (link === this.#firstLink) options.onConnected?.();
         const hasInterest = protocol.pubsub !== undefined && !identity.legacy;
-        if (hasInterest && link === this.#firstLink) this.#sendInterest(watchMessage);
+        if (hasInterest && link === this.#firstLink) {
+          this.#sendInterest(options.shardListener ? watchShardsMessage : watchMessage);
+        }
       },
       onDown: (link) => {
         if (link !== this.#firstLink) return;
@@ -217,6 +224,7 @@ export class Peer implements Replica {
     return this.up && !this.#identity.legacy && this.#interest.concerns(request);
   }
   get changesLink(): number | undefined {
+    if (!this.#sameRack && this.#interest.wantsOnlyOwnRack) return undefined;
     return this.up && !this.#identity.legacy ? this.#interest.changesLink : undefined;
   }
   get wantsWrites(): boolean {
@@ -232,7 +240,7 @@ export class Peer implements Replica {
     const version = this.#interest.read(bytes, start, end);
     if (version === undefined) return;
     this.#onInterest?.();
-    this.#sendInterest(confirmationOf(version));
+    this.#interest.whenApplied(() => this.#sendInterest(confirmationOf(version)));
   }
 
   openLink(replyFormat: number, database: number): DedicatedLink | Failure {

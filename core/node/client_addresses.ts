@@ -8,7 +8,6 @@ import type { ClientAddress } from "../client_view.ts";
 import type { NodeView } from "../node_view.ts";
 import type { ReportedClientPorts } from "../node_report.ts";
 import { identityOf } from "../replication/cluster/locations.ts";
-import { ChannelKind } from "../request.ts";
 import type { TopologyNode } from "../ring/topology.ts";
 import { type Address, addressOf, isLocal, isWildcard } from "../system/transport.ts";
 import type { PeersNode } from "./peers.ts";
@@ -22,8 +21,8 @@ export interface ClientEnd {
   /** Undefined for a unix socket. */
   readonly host: string | undefined;
   readonly usesTls: boolean;
-  /** It is a port that only the map of slots names. */
-  readonly isClusterPort: boolean;
+  /** Undefined for the usual ports. Only the map of slots names those of cluster clients. */
+  readonly kind?: "cluster" | "sentinel" | undefined;
 }
 
 /** What it needs of its node. */
@@ -55,17 +54,18 @@ export class ClientAddresses {
     const portOf = (name: ClientPortName) => tcpOf(this.#node.clientPort?.addresses[name])?.port ?? null;
     const plain = listen?.kind === "tcp" ? tcpOf(announcedListen)?.port ?? portOf("plain") : null;
     const tls = listenTls === undefined ? null : tcpOf(announcedListenTls)?.port ?? portOf("tls");
-    const clusterPortOf = (port: number | null, announced: Address | undefined, name: ClientPortName) =>
-      port !== null && announced !== undefined ? port + redisCluster!.portOffset : portOf(name) ?? port;
+    const shifted = (name: "cluster" | "sentinel", offset: number) => ({
+      plain: plain !== null && announcedListen !== undefined ? plain + offset : portOf(name) ?? plain,
+      tls: tls !== null && announcedListenTls !== undefined ? tls + offset : portOf(`${name}Tls`) ?? tls,
+    });
+    const { sentinelPortOffset } = this.#node.options;
     return {
       host: hostOf(announcedListen) ?? hostOf(listen) ?? null,
       plain,
       tls,
       tlsHost: hostOf(announcedListenTls) ?? hostOf(announcedListen) ?? hostOf(listenTls) ?? null,
-      cluster: redisCluster && {
-        plain: clusterPortOf(plain, announcedListen, "cluster"),
-        tls: clusterPortOf(tls, announcedListenTls, "clusterTls"),
-      },
+      cluster: redisCluster && shifted("cluster", redisCluster.portOffset),
+      sentinel: sentinelPortOffset ? shifted("sentinel", sentinelPortOffset) : undefined,
       isReady: this.isReady(this.#node.topology.local),
     };
   }
@@ -77,7 +77,8 @@ export class ClientAddresses {
       const address = tcpOf(this.#node.clientPort?.addresses[name]);
       return address !== undefined && address.port === Number(port);
     };
-    return { host, usesTls: is("tls") || is("clusterTls"), isClusterPort: is("cluster") || is("clusterTls") };
+    const kind = (["cluster", "sentinel"] as const).find((kind) => is(kind) || is(`${kind}Tls`));
+    return { host, usesTls: is(kind === undefined ? "tls" : `${kind}Tls`), kind };
   }
 
   /** Whether a node of the topology serves all requests, as far as this one knows. Its replicas needn't be complete. */
@@ -97,13 +98,12 @@ export class ClientAddresses {
   }
 
   /**
-   * The address of a node for a client like that of `end`; undefined if it has none, or hasn't reported it. `isCluster`:
-   * for clients of Redis Cluster.
+   * The address of a node for a client like that of `end`; undefined if it has none, or hasn't reported it.
    */
-  addressOf(other: TopologyNode, end: Omit<ClientEnd, "isClusterPort">, isCluster = false): ClientAddress | undefined {
+  addressOf(other: TopologyNode, end: ClientEnd, kind?: ClientEnd["kind"]): ClientAddress | undefined {
     const isSelf = other === this.#node.topology.local;
     const reported = isSelf ? this.reported : this.#node.peers.find(addressOf(other))?.report?.clients;
-    const port = (isCluster ? reported?.cluster : reported)?.[end.usesTls ? "tls" : "plain"] ?? null;
+    const port = (kind === undefined ? reported : reported?.[kind])?.[end.usesTls ? "tls" : "plain"] ?? null;
     if (port === null) return undefined;
     const isHere = isSelf || this.#node.workers?.has(addressOf(other)) === true;
     const host = (end.usesTls ? reported!.tlsHost : reported!.host) ?? (isHere ? end.host : undefined) ?? other.host;
@@ -116,16 +116,23 @@ export class ClientAddresses {
   find(local: string): readonly ClientAddress[] {
     return this.#readyFor(this.endOf(local));
   }
-  #readyFor(end: Omit<ClientEnd, "isClusterPort">): readonly ClientAddress[] {
+  /** The sentinel ports of the other nodes; undefined unless `local` is that of this one. */
+  otherSentinels(local: string): readonly ClientAddress[] | undefined {
+    const end = this.endOf(local);
+    if (end.kind !== "sentinel") return undefined;
+    const own = addressOf(this.addressOf(this.#node.topology.local, end, end.kind)!);
+    return this.#readyFor(end, end.kind).filter((address) => addressOf(address) !== own);
+  }
+  #readyFor(end: ClientEnd, kind?: "sentinel"): readonly ClientAddress[] {
     const { topology: { localRacks, remoteRacks }, options, logs } = this.#node;
     for (const racks of [localRacks, ...remoteRacks]) {
       const ready = racks.flatMap(({ nodes }) => nodes).filter((node) => this.isReady(node));
       const found = (options.sentinelSpread ? ready : inCommonOrder(ready, logs.solePrimary))
-        .flatMap((node) => this.addressOf(node, end) ?? []);
+        .flatMap((node) => this.addressOf(node, end, kind) ?? []);
       // The workers of a machine have the same address.
       if (found.length > 0) return [...new Map(found.map((address) => [addressOf(address), address])).values()];
     }
-    const own = this.isLastResort ? this.addressOf(this.#node.topology.local, end) : undefined;
+    const own = this.isLastResort ? this.addressOf(this.#node.topology.local, end, kind) : undefined;
     return own === undefined ? [] : [own];
   }
   /** Clients are sent to this node if none is ready. If all are full, for example, they can still read and delete. */
@@ -160,15 +167,13 @@ export class ClientAddresses {
       const isShared = [...this.#seen.values()].some((other) => addressOf(other.address) === addressOf(address));
       if (isShared && isWorker) continue;
       // A message is the same for all subscribers, so it names this node as the latest of them reaches it.
-      const subscriber = [...this.#node.clients()].findLast((client) =>
-        pubsub.subscriptionsOf(client, ChannelKind.Channel).size > 0
-      );
+      const subscriber = [...this.#node.clients()].findLast((client) => pubsub.isSubscriber(client));
       const [next] = subscriber === undefined
         ? this.#readyFor({ host: local.host, usesTls })
         : this.find(subscriber.local);
       if (next === undefined) continue;
       for (const message of protocol.pubsub.lostMessages(address, next, options.sentinelMasters ?? [])) {
-        pubsub.publish(message);
+        pubsub.publish(message, true);
       }
     }
   }

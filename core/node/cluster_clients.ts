@@ -6,6 +6,7 @@
  *
  *     another node would save a hop   MOVED, which makes the client read the map again
  *     DBSIZE, KEYS, SCAN              this node's share of the keys, because the client asks every master
+ *     PUBSUB NUMSUB and the like      this node's clients, because the client adds up the replies of all nodes
  */
 import { createHash } from "node:crypto";
 import { Consistency } from "../consistency.ts";
@@ -20,7 +21,14 @@ import type { Partitioner } from "../ring/partitioner.ts";
 import type { ReplicaSet } from "../ring/replica_set.ts";
 import { buildSlotMap, type SlotMap } from "../ring/slot_map.ts";
 import type { Topology, TopologyNode } from "../ring/topology.ts";
-import { type ClusterClientsView, type SlotCodec, type SlotNode, slotOfKey, type SlotView } from "../slots.ts";
+import {
+  type ClusterClientsView,
+  REPEATED,
+  type SlotCodec,
+  type SlotNode,
+  slotOfKey,
+  type SlotView,
+} from "../slots.ts";
 import { addressOf } from "../system/transport.ts";
 import type { ClientAddresses, ClientEnd } from "./client_addresses.ts";
 import type { PeersNode } from "./peers.ts";
@@ -72,7 +80,7 @@ export class ClusterClients implements ClusterClientsView, RequestSink {
   #refresh(usesTls: boolean): CurrentMap {
     const { topology, clientAddresses, logs, options, clock } = this.#node;
     const end = { host: undefined, usesTls };
-    const hasPort = topology.nodes.filter((node) => clientAddresses.addressOf(node, end, true) !== undefined);
+    const hasPort = topology.nodes.filter((node) => clientAddresses.addressOf(node, end, "cluster") !== undefined);
     const ready = new Set(hasPort.filter((node) => clientAddresses.isReady(node)).map(({ index }) => index));
     if (ready.size === 0 && clientAddresses.isLastResort && hasPort.includes(topology.local)) ready.add(SELF);
     const primaries = new Map<number, number>();
@@ -102,7 +110,7 @@ export class ClusterClients implements ClusterClientsView, RequestSink {
       nodes.set(index, {
         id: idOf(node),
         // Only this node can be without one: its clients use a unix socket.
-        address: clientAddresses.addressOf(node, end, true) ?? { host: "", port: 0 },
+        address: clientAddresses.addressOf(node, end, "cluster") ?? { host: "", port: 0 },
         peerPort: node.port,
         isSelf: index === SELF,
       });
@@ -114,6 +122,10 @@ export class ClusterClients implements ClusterClientsView, RequestSink {
       nodes: [...nodes.values()],
       ranges: ranges.map((range) => ({ ...range, master: nodeAt(range.master), replicas: range.replicas.map(nodeAt) })),
     };
+  }
+
+  isOwnPort(local: string): boolean {
+    return this.#node.clientAddresses.endOf(local).kind === "cluster";
   }
 
   links(): { readonly id: string; readonly unsentBytes: number }[] {
@@ -134,6 +146,11 @@ export class ClusterClients implements ClusterClientsView, RequestSink {
   submit(request: Request, client: Client): void {
     const { command } = request;
     if (command.routing === Routing.AllNodes) return this.#submitShare(request, client);
+    if (
+      command.routing === Routing.Subscribers && this.#codec.isAddedUp(command) && this.#mapFor(client) !== undefined
+    ) {
+      return this.#node.coordinator.submit(Object.assign(request.copy(), { scope: Scope.Share }), client);
+    }
     // Libraries retry a single command, but pass the errors of a pipeline on, or retry it in another order.
     const isAlone = command.access !== Access.None && client.isRequestAlone === true;
     if (!isAlone || !this.#redirect(request, client)) this.#node.coordinator.submit(request, client);
@@ -141,8 +158,8 @@ export class ClusterClients implements ClusterClientsView, RequestSink {
 
   /** Returns undefined for a plain client, and for one whose commands are queued or refused. */
   #mapFor(client: Client): CurrentMap | undefined {
-    const { isClusterPort, usesTls } = this.#endOf(client);
-    if (!isClusterPort || client.session.localOnly) return undefined;
+    const { kind, usesTls } = this.#endOf(client);
+    if (kind !== "cluster" || client.session.localOnly) return undefined;
     const map = this.#maps[Number(usesTls)];
     return map?.topology === this.#node.topology ? map : this.#refresh(usesTls);
   }
@@ -155,6 +172,9 @@ export class ClusterClients implements ClusterClientsView, RequestSink {
   /** The shares of all masters have each key once. If nodes don't have the keys of their slots, the first has all. */
   #submitShare(request: Request, client: Client): void {
     const { coordinator } = this.#node;
+    if (request.quiet === 0 && this.#codec.isRepeated(request.command) && this.#mapFor(client) !== undefined) {
+      return coordinator.submit(Object.assign(request.copy(), { quiet: REPEATED }), client);
+    }
     const empty = this.#codec.emptyReplyOf(request.command);
     const map = empty && this.#mapFor(client);
     if (map === undefined) return coordinator.submit(request, client);
@@ -181,7 +201,7 @@ export class ClusterClients implements ClusterClientsView, RequestSink {
     const { clientAddresses, clock } = this.#node;
     const node = map.topology.nodes[master]!;
     if (clock.now() - map.changedAt < SETTLE_MS || !clientAddresses.isReady(node)) return false;
-    const address = clientAddresses.addressOf(node, this.#endOf(client), true);
+    const address = clientAddresses.addressOf(node, this.#endOf(client), "cluster");
     if (address === undefined) return false;
     const out = new ByteWriter(64);
     this.#codec.writeMoved(slot, address, out);

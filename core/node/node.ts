@@ -52,6 +52,8 @@ import { MissedWrites } from "../coordinator/quorum/missed_writes.ts";
 import { hashByName } from "../ring/hash/mod.ts";
 import { Partitioner } from "../ring/partitioner.ts";
 import type { NodeDescription, Topology, TopologyNode } from "../ring/topology.ts";
+import type { RackData } from "../rack_data.ts";
+import { rackDataOf } from "./rack_data.ts";
 import { EventLog } from "./event_log.ts";
 import { RingChanges } from "./ring_changes.ts";
 import { SharedSettings } from "./shared_settings.ts";
@@ -119,6 +121,7 @@ export class Node implements NodeView {
   readonly datacenters: DatacenterWatches<TopologyNode> = new DatacenterWatches(this);
   readonly reachability: Reachability = new Reachability(this);
   readonly ringChanges: RingChanges = new RingChanges(this);
+  readonly rackData: RackData = rackDataOf(this);
   readonly eventLog: EventLog = new EventLog(this);
   readonly groupedKeys: GroupedKeys;
   readonly peers: Peers;
@@ -187,6 +190,7 @@ export class Node implements NodeView {
     this.clientUsage = new ClientUsage(clock);
     this.#events = new NodeEvents(logger);
     this.pubsub = new PubSub(protocol, tick, subscriptionsBudget(parts.processInfo.heapLimitBytes));
+    this.pubsub.announcer.shardListener = dataStore.shardListener;
     this.tracking = new Tracking(
       protocol.pubsub?.tracking,
       clock,
@@ -251,8 +255,11 @@ export class Node implements NodeView {
     this.clusterClients = options.redisCluster && new ClusterClients(this, protocol.slots!);
     this.keyChanges = new KeyChanges(this);
     this.gate.onPause = (isPaused) => dataStore.pauseExpiry?.(isPaused);
-    dataStore.onScriptCommand = (request) => this.gate.monitor(request);
-    dataStore.onMessage = (message) => deliverMessage(message, this);
+    dataStore.onScriptCommand = (request) => {
+      this.commandStats.inScripts[request.command.id]!++;
+      this.gate.monitor(request);
+    };
+    dataStore.onMessage = (message, isUnlogged) => deliverMessage(message, this, isUnlogged);
     dataStore.countReceivers = (message) => estimateReceivers(message, this);
     if (dataStore.snapshots !== undefined) dataStore.snapshots.owns = (key, database) => ownsKey(key, this, database);
   }
@@ -323,6 +330,7 @@ export class Node implements NodeView {
     this.clientAddresses.reportChange();
     this.storedMap.close();
     this.verifier.stop();
+    this.parts.protocol.close?.();
     this.parts.gossip?.stop();
     this.localStore.stop();
     await this.#clients?.close(patienceMs);

@@ -120,6 +120,8 @@ export interface ClientWatch {
 }
 
 export interface NodeParts {
+  /** For temporary files. Default: that of the system. */
+  readonly dataFolder?: string | undefined;
   readonly readCapacity?: (() => Capacity) | undefined;
   /** Connects this node and others. */
   readonly transport: Transport;

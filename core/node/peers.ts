@@ -17,7 +17,7 @@ import type { Workers } from "./workers.ts";
 import { sleep } from "../system/clock.ts";
 
 /** What these functions need of their node. */
-export interface PeersNode extends Pick<NodeView, "clock" | "logger" | "measures" | "dataStore"> {
+export interface PeersNode extends Pick<NodeView, "clock" | "logger" | "measures" | "dataStore" | "pubsub"> {
   readonly options: NodeOptions;
   readonly parts: NodeParts;
   readonly topology: Topology;
@@ -52,6 +52,8 @@ export function createPeer(node: PeersNode, { host, port, rack, datacenter }: Pe
       port,
       rack: sameDatacenter ? rack : `${datacenter}/${rack}`,
       hop: sameDatacenter ? measures.peers : measures.remotePeers,
+      shardListener: node.pubsub.announcer.shardListener,
+      sameRack: sameDatacenter && rack === options.rack,
       onInterest: () => node.keyChanges.update(),
       report: () => writeReport(createOwnReport(node, true)),
       onForeign: () => onForeign(node, peer),

@@ -23,7 +23,7 @@ type PortsNode = NodeView & PeersNode & {
 };
 
 /** `cluster` and `clusterTls` are for clients of Redis Cluster (cluster_clients.ts). */
-export type ClientPortName = "plain" | "tls" | "cluster" | "clusterTls";
+export type ClientPortName = "plain" | "tls" | "cluster" | "clusterTls" | "sentinel" | "sentinelTls";
 
 /** The ports for clients, as one listener. */
 export interface ClientPort {
@@ -32,18 +32,23 @@ export interface ClientPort {
   readonly addresses: Readonly<Partial<Record<ClientPortName, Address>>>;
 }
 
+/** The address `offset` ports higher; undefined for the offset 0. */
+export function shifted(address: Address | undefined, offset: number): Address | undefined {
+  return address?.kind === "tcp" && offset > 0
+    ? { ...address, port: address.port && address.port + offset }
+    : undefined;
+}
+
 export async function bindClients({ options, parts }: PortsNode): Promise<ClientPort> {
-  const { listen, listenTls, backlog, redisCluster: { portOffset = 0 } = {} } = options;
+  const { listen, listenTls, backlog, sentinelPortOffset = 0, redisCluster: { portOffset = 0 } = {} } = options;
   const { plain, tls } = parts.clientNetworks ?? { plain: parts.transport };
-  const shifted = (address: Address | undefined) =>
-    address?.kind === "tcp" && portOffset > 0
-      ? { ...address, port: address.port && address.port + portOffset }
-      : undefined;
   const wanted = [
     ["plain", plain, "listen", listen],
     ["tls", tls, "listen_tls", listenTls],
-    ["cluster", plain, "redis_cluster_port_offset", shifted(listen)],
-    ["clusterTls", tls, "redis_cluster_port_offset", shifted(listenTls)],
+    ["cluster", plain, "redis_cluster_port_offset", shifted(listen, portOffset)],
+    ["clusterTls", tls, "redis_cluster_port_offset", shifted(listenTls, portOffset)],
+    ["sentinel", plain, "sentinel_port_offset", shifted(listen, sentinelPortOffset)],
+    ["sentinelTls", tls, "sentinel_port_offset", shifted(listenTls, sentinelPortOffset)],
   ] as const;
   const listeners: Listener[] = [];
   const addresses: Partial<Record<ClientPortName, Address>> = {};

@@ -11,11 +11,11 @@
  * A node that hasn't read the summary yet sends everything. So when the reply to SUBSCRIBE has come, no later message
  * is missed, whichever node it is published on. A node that doesn't confirm in time is not waited for until it does.
  */
-import { decode, encode } from "../lib/bytes.ts";
+import { decode, decodeLatin1, encode } from "../lib/bytes.ts";
 import type { Flushable, Tick } from "../system/clock.ts";
 import { Reply, type ReplySink } from "../reply.ts";
 import type { Channel } from "./channels.ts";
-import { LocalInterest } from "./interest.ts";
+import { LocalInterest, type ShardListener } from "./interest.ts";
 
 /** How long a reply to SUBSCRIBE waits for the other nodes. */
 const PATIENCE_MS = 1_000;
@@ -23,6 +23,8 @@ const PATIENCE_MS = 1_000;
 const WATCH = 87; // W
 const CONFIRM = 67; // C
 export const watchMessage: Uint8Array = encode("W");
+/** Also asks for the names of shard channels. Earlier versions read only its first byte. */
+export const watchShardsMessage: Uint8Array = encode("WS");
 
 /** The message that confirms a version. */
 export function confirmationOf(version: number): Uint8Array {
@@ -40,6 +42,7 @@ interface WatcherState {
   confirmed: number;
   /** It has not confirmed in time. */
   isSlow: boolean;
+  readonly wantsShards: boolean;
 }
 
 interface Waiting {
@@ -63,6 +66,7 @@ export class Announcer implements Flushable {
   readonly #waiting: Waiting[] = [];
   /** Called when a connection of another node has ended, so that messages may be missing. */
   onLost: () => void = () => {};
+  shardListener: ShardListener | undefined;
 
   constructor(tick: Tick) {
     this.#tick = tick;
@@ -83,11 +87,18 @@ export class Announcer implements Flushable {
     this.#interest.remove(channel);
   }
 
+  /** To be called with `add` and `remove` for the shard channels of clients. */
+  setShard({ name }: Channel, isWanted: boolean): void {
+    this.#interest.setShard(decodeLatin1(name), isWanted);
+    this.shardListener?.listen(decodeLatin1(name), isWanted);
+  }
+
   /** Handles a message of another node, `bytes[start, end)`. */
   receive(watcher: Watcher, bytes: Uint8Array, start: number, end: number): void {
     if (bytes[start] === WATCH) {
-      this.#watchers.set(watcher, { confirmed: this.#version, isSlow: false });
-      for (const message of this.#interest.summary(this.#version)) watcher.announce(message);
+      const wantsShards = end > start + 1 && bytes[start + 1] === watchShardsMessage[1];
+      this.#watchers.set(watcher, { confirmed: this.#version, isSlow: false, wantsShards });
+      for (const message of this.#interest.summary(this.#version, wantsShards)) watcher.announce(message);
     } else if (bytes[start] === CONFIRM) {
       const state = this.#watchers.get(watcher);
       if (state === undefined) return;
@@ -109,6 +120,10 @@ export class Announcer implements Flushable {
 
   /** Gives `sink` an empty reply for `target` when all nodes know the current subscriptions. */
   whenKnown(sink: ReplySink, target: number): void {
+    if (this.shardListener === undefined) this.#whenConfirmed(sink, target);
+    else this.shardListener.whenListening(() => this.#whenConfirmed(sink, target));
+  }
+  #whenConfirmed(sink: ReplySink, target: number): void {
     const version = this.#interest.hasAdditions ? this.#version + 1 : this.#version;
     if (version <= this.#knownVersion) sink.onReply(target, NO_REPLY);
     else this.#waiting.push({ version, sink, target, since: this.#tick.now });
@@ -129,8 +144,11 @@ export class Announcer implements Flushable {
 
   #announceChanges(): void {
     if (!this.#interest.hasChanges) return;
+    const shards = this.#interest.takeShards();
     const messages = this.#interest.takeChanges(++this.#version);
-    for (const watcher of this.#watchers.keys()) for (const message of messages) watcher.announce(message);
+    for (const [watcher, { wantsShards }] of this.#watchers) {
+      for (const message of wantsShards ? [...shards, ...messages] : messages) watcher.announce(message);
+    }
     this.#release();
   }
 

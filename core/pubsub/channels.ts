@@ -9,7 +9,7 @@ import { ChannelKind } from "../request.ts";
 /** A client that can subscribe. */
 export interface Subscriber {
   /** `replyFormat` is an index in `Protocol.replyFormats`. */
-  readonly session: { readonly replyFormat: number };
+  readonly session: { readonly replyFormat: number; readonly isAtSentinel?: boolean };
   /** Sends it `message[0, length)`, borrowed for the call, behind the replies to its earlier requests. */
   push(message: Uint8Array, length: number): void;
 }

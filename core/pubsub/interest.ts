@@ -9,10 +9,11 @@
  *     F  + numbers  + numbers  P patterns  V 7        a summary, for a new link
  *     + numbers  - numbers  V 8                       the changes since
  *
+ * A node in front of a server also gets the names of shard channels: `S name` was added, and `U name` removed.
  * Each message holds whole sections, and `V` ends what belongs together.
  */
 import { BinaryError, BinaryReader, byteString, integer, list } from "../lib/binary_codec.ts";
-import { ByteWriter, encode } from "../lib/bytes.ts";
+import { ByteWriter, decodeLatin1, encode, encodeLatin1 } from "../lib/bytes.ts";
 import { Glob } from "../lib/glob.ts";
 import { ChannelKind, type Request } from "../request.ts";
 import { Channel, hashName } from "./channels.ts";
@@ -21,6 +22,8 @@ const FORGET = 70; // F
 const ADDED = 43; // +
 const REMOVED = 45; // -
 const PATTERNS = 80; // P
+const SHARDS_ADDED = 83; // S
+const SHARDS_REMOVED = 85; // U
 const VERSION = 86; // V
 
 /** Limit of one message; the receiver accepts 64 KB. */
@@ -47,6 +50,19 @@ function numberOf(kind: ChannelKind, hash: number): number {
  */
 export const changesChannel: Channel = ownChannel("dynomite:changes");
 export const writesChannel: Channel = ownChannel("dynomite:writes");
+/** The node wants the changes only from its own rack. */
+export const ownRackChannel: Channel = ownChannel("dynomite:own-rack");
+
+/**
+ * Gets the messages that are published in the shard channels of a server. Names are in latin-1.
+ *
+ * @internal
+ */
+export interface ShardListener {
+  listen(name: string, isWanted: boolean): void;
+  /** Calls `done` when the server has answered the changes so far, or can't. */
+  whenListening(done: () => void): void;
+}
 
 function ownChannel(name: string): Channel {
   const bytes = encode(name);
@@ -63,9 +79,27 @@ export class LocalInterest {
   /** Numbers that were added or removed since the last `takeChanges`. */
   readonly #changed = new Set<number>();
   #patternsChanged = false;
+  readonly #shards = new Set<string>();
+  readonly #changedShards = new Set<string>();
+
+  /** A shard channel has got its first subscriber, or lost its last. */
+  setShard(name: string, isWanted: boolean): void {
+    if (name.length > MESSAGE_BYTES_MAX) return;
+    if (isWanted) this.#shards.add(name);
+    else this.#shards.delete(name);
+    this.#changedShards.add(name);
+    this.hasAdditions ||= isWanted;
+  }
+  /** The messages to send before those of `takeChanges`. */
+  takeShards(): Uint8Array[] {
+    const messages = new Messages();
+    for (const name of this.#changedShards) messages.addShard(name, this.#shards.has(name));
+    this.#changedShards.clear();
+    return messages.out.length === 0 ? [] : messages.take();
+  }
 
   get hasChanges(): boolean {
-    return this.#changed.size > 0 || this.#patternsChanged;
+    return this.#changed.size + this.#changedShards.size > 0 || this.#patternsChanged;
   }
 
   /** The channel has got its first subscriber. */
@@ -100,9 +134,10 @@ export class LocalInterest {
   }
 
   /** The messages that tell everything. */
-  summary(version: number): Uint8Array[] {
+  summary(version: number, withShards = false): Uint8Array[] {
     const messages = new Messages();
     messages.out.byte(FORGET);
+    for (const name of withShards ? this.#shards : []) messages.addShard(name, true);
     messages.addNumbers(ADDED, [...this.#numbers.keys()]);
     messages.addPatterns([...this.#patterns]);
     return messages.end(version);
@@ -144,9 +179,18 @@ class Messages {
     patternNames.write(names, this.out);
   }
 
+  addShard(name: string, isWanted: boolean): void {
+    this.#makeRoom(name.length);
+    this.out.byte(isWanted ? SHARDS_ADDED : SHARDS_REMOVED);
+    byteString.write(encodeLatin1(name), this.out);
+  }
+
   end(version: number): Uint8Array[] {
     this.out.byte(VERSION);
     integer.write(version, this.out);
+    return this.take();
+  }
+  take(): Uint8Array[] {
     return [...this.#full, this.out.take()];
   }
 
@@ -166,6 +210,21 @@ export class RemoteInterest {
   #isWhole = false;
   readonly #numbers = new Set<number>();
   #patterns: Glob[] = [];
+  readonly #shards = new Set<string>();
+  shardListener: ShardListener | undefined;
+
+  /** Calls `done` when this node acts on what it has read, unless the link ends before. */
+  whenApplied(done: () => void): void {
+    const restarts = this.#restarts;
+    if (this.shardListener === undefined) done();
+    else this.shardListener.whenListening(() => restarts === this.#restarts && done());
+  }
+  #setShard(name: string, isWanted: boolean): void {
+    if (isWanted === this.#shards.has(name)) return;
+    if (isWanted) this.#shards.add(name);
+    else this.#shards.delete(name);
+    this.shardListener?.listen(name, isWanted);
+  }
 
   /** The link that the node announced it on has ended. */
   clear(): void {
@@ -173,6 +232,7 @@ export class RemoteInterest {
     this.#restarts++;
     this.#numbers.clear();
     this.#patterns = [];
+    for (const name of this.#shards) this.#setShard(name, false);
   }
 
   /** Reads a message. Returns the version that is complete with it, or undefined. */
@@ -195,7 +255,9 @@ export class RemoteInterest {
       } else if (section === ADDED) distances.read(input).forEach((step) => this.#numbers.add(number += step));
       else if (section === REMOVED) distances.read(input).forEach((step) => this.#numbers.delete(number += step));
       else if (section === PATTERNS) this.#patterns = patternNames.read(input).map((name) => new Glob(name));
-      else if (section === VERSION) {
+      else if (section === SHARDS_ADDED || section === SHARDS_REMOVED) {
+        this.#setShard(decodeLatin1(byteString.read(input)), section === SHARDS_ADDED);
+      } else if (section === VERSION) {
         version = integer.read(input);
         this.#isKnown = this.#isWhole;
       } else {
@@ -210,6 +272,9 @@ export class RemoteInterest {
   /** See Replica.changesLink. */
   get changesLink(): number | undefined {
     return this.#wants(changesChannel) ? this.#restarts : undefined;
+  }
+  get wantsOnlyOwnRack(): boolean {
+    return this.#wants(ownRackChannel);
   }
   /** See Replica.wantsWrites. */
   get wantsWrites(): boolean {

@@ -4,11 +4,13 @@
  *     datastore --> its node --> each node that has announced its interest --> Tracking
  *
  * Every replica reports a change when it has it, so a client that reads an old value from a slow replica is told later.
+ * With logs, a client reads only from its own rack or the primary, so that rack's report suffices while all is well.
  * When a part of this way was interrupted, changes may be missing: then any key counts as changed.
  *
  * A datastore doesn't say which client has changed a key. So a node whose clients aren't told about their own writes
  * (NOLOOP) also learns which keys the clients of other nodes write, before these send their requests.
  */
+import type { RackData } from "../rack_data.ts";
 import { decodeLatin1 } from "../lib/bytes.ts";
 import type { Clock } from "../system/clock.ts";
 import { ChangeKind, type DataStore } from "../datastore.ts";
@@ -17,7 +19,7 @@ import { noSink, type ReplySink } from "../reply.ts";
 import type { Request } from "../request.ts";
 import type { Announcer } from "./announcer.ts";
 import type { Channel } from "./channels.ts";
-import { changesChannel, writesChannel } from "./interest.ts";
+import { changesChannel, ownRackChannel, writesChannel } from "./interest.ts";
 import type { Tracking } from "./tracking.ts";
 
 /** The datastore reports changes for this time after they were needed, ms: clients often reconnect. */
@@ -39,6 +41,7 @@ export interface KeyChangesNode {
   readonly dataStore: DataStore;
   readonly pubsub: { readonly announcer: Announcer };
   readonly clock: Clock;
+  readonly rackData: Pick<RackData, "isCurrent">;
   /** This node and the others. */
   readonly coordinator: { readonly cluster: { readonly replicas: readonly Replica[] } };
 }
@@ -110,6 +113,7 @@ export class KeyChanges {
     const { tracking, gate, dataStore, clock, parts: { protocol }, coordinator: { cluster } } = this.#node;
     const codec = protocol.pubsub?.datastoreChanges;
     if (codec === undefined) return;
+    this.#announce(ownRackChannel, tracking.isUsed && this.#node.rackData.isCurrent);
     const before = this.#receivers;
     const receivers = this.#receivers = new Map<Replica, number>();
     const isReporting = dataStore.reportsChanges === true;

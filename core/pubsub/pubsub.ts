@@ -82,6 +82,7 @@ export class PubSub {
       channel = table.add(name);
       this.usedBytes += name.length;
       this.announcer.add(channel);
+      if (kind === ChannelKind.Shard) this.announcer.setShard(channel, true);
     } else if (channel.subscribers.has(client)) return;
     channel.subscribers.add(client);
     this.usedBytes += SUBSCRIPTION_BYTES;
@@ -112,22 +113,23 @@ export class PubSub {
     this.tableOf(kind).remove(channel);
     this.usedBytes -= name.length;
     this.announcer.remove(channel);
+    if (kind === ChannelKind.Shard) this.announcer.setShard(channel, false);
   }
 
   /**
    * Sends the message of a request (`Command.publishesTo`) to the subscribers among the clients of this node. Returns
    * how many times: a client gets it once for its channel, and once for each pattern that matches.
    */
-  publish(request: Request): number {
+  publish(request: Request, isOfSentinel = false): number {
     const kind = request.command.publishesTo!;
     const { bytes } = request;
     const [start, end] = [request.argStart(1), request.argEnd(1)];
     const channel = this.tableOf(kind).find(bytes, start, end);
-    let receivers = channel === undefined ? 0 : this.#deliver(request, channel, undefined);
+    let receivers = channel === undefined ? 0 : this.#deliver(request, channel, undefined, isOfSentinel);
     if (kind === ChannelKind.Shard || this.patterns.all.size === 0) return receivers;
     const name = bytes.subarray(start, end);
     for (const pattern of this.patterns.all) {
-      if (pattern.glob.matches(name)) receivers += this.#deliver(request, pattern, pattern.name);
+      if (pattern.glob.matches(name)) receivers += this.#deliver(request, pattern, pattern.name, isOfSentinel);
     }
     return receivers;
   }
@@ -140,11 +142,12 @@ export class PubSub {
     return count;
   }
 
-  #deliver(request: Request, { subscribers }: Channel, pattern: Uint8Array | undefined): number {
+  #deliver(request: Request, { subscribers }: Channel, pattern: Uint8Array | undefined, isOfSentinel: boolean): number {
     const frames = this.#frames;
     let receivers = 0;
     for (const client of subscribers) {
-      const { replyFormat } = client.session;
+      const { replyFormat, isAtSentinel } = client.session;
+      if (isAtSentinel === true && !isOfSentinel) continue;
       const frame = frames[replyFormat]!;
       if (frame.length === 0) this.#protocol.pubsub!.writeMessage(request, pattern, replyFormat, frame);
       client.push(frame.bytes, frame.length);

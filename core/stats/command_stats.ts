@@ -21,6 +21,8 @@ export class CommandStats {
   readonly #commands: readonly Command[];
   /** The latencies by command id. Created by the first `call`; commands of the same name share one. */
   readonly latencyUs: (Histogram | undefined)[];
+  /** The calls inside scripts, by command id. */
+  readonly inScripts: Float64Array;
   readonly #rejected: Float64Array;
   readonly #failed: Float64Array;
   readonly #errors = new Map<string, number>();
@@ -28,6 +30,7 @@ export class CommandStats {
   constructor(commands: readonly Command[]) {
     this.#commands = commands;
     this.latencyUs = new Array<Histogram | undefined>(commands.length).fill(undefined);
+    this.inScripts = new Float64Array(commands.length);
     this.#rejected = new Float64Array(commands.length);
     this.#failed = new Float64Array(commands.length);
   }
@@ -49,16 +52,17 @@ export class CommandStats {
   }
 
   /** Every command that was requested, in the order of the command table. */
-  list(): CommandCalls[] {
+  list(withScripts = false): CommandCalls[] {
     const byName = new Map<string, CommandCalls>();
     for (const { id, name, isPlaceholder } of this.#commands) {
       const latencyUs = this.latencyUs[id];
       const [rejected, failed] = [this.#rejected[id]!, this.#failed[id]!];
-      if (isPlaceholder || (latencyUs === undefined && rejected === 0)) continue;
+      const inScripts = withScripts ? this.inScripts[id]! : 0;
+      if (isPlaceholder || (latencyUs === undefined && rejected + inScripts === 0)) continue;
       const other = byName.get(name);
       byName.set(name, {
         name,
-        calls: (latencyUs ?? other?.latencyUs)?.count ?? 0,
+        calls: inScripts + (other?.calls ?? 0) + (other?.latencyUs === undefined ? latencyUs?.count ?? 0 : 0),
         rejected: rejected + (other?.rejected ?? 0),
         failed: failed + (other?.failed ?? 0),
         latencyUs: latencyUs ?? other?.latencyUs,
@@ -73,6 +77,7 @@ export class CommandStats {
 
   reset(): void {
     this.latencyUs.fill(undefined);
+    this.inScripts.fill(0);
     this.#rejected.fill(0);
     this.#failed.fill(0);
     this.#errors.clear();

@@ -3,6 +3,7 @@
  * published there by scripts, by other programs and as keyspace notifications, or the names of changed keys. Clients
  * are connected to nodes, not to datastores, so without it they would miss them.
  */
+import { SUBSCRIBING_MAX } from "./shard_subscriptions.ts";
 import { Throttled } from "../net/backpressure.ts";
 import { UpstreamConnection } from "../net/upstream_connection.ts";
 import {
@@ -14,8 +15,8 @@ import {
   type UpstreamOptions,
   type UpstreamParts,
 } from "../net/upstream_options.ts";
-import type { Credentials, Handshake, Protocol } from "../protocol.ts";
-import type { Reply } from "../reply.ts";
+import type { Credentials, Handshake, Protocol, ReplyParser } from "../protocol.ts";
+import type { Reply, ReplySink } from "../reply.ts";
 import type { Request } from "../request.ts";
 import { HopStats } from "../stats/hop_stats.ts";
 import { UpstreamStats } from "../stats/upstream_stats.ts";
@@ -24,8 +25,8 @@ import { formatAddress } from "../system/transport.ts";
 const SWEEP_MS = 1_000;
 /** A failure is logged after this many sweeps. */
 const LOGGED_SWEEPS = 3;
-/** Only probes are sent. */
-const PENDING_MAX = 16;
+/** With probes. */
+const PENDING_MAX = SUBSCRIBING_MAX + 16;
 /** Read buffer while it is idle. */
 const READ_BYTES = 4 * 1024;
 
@@ -34,6 +35,7 @@ export interface DatastoreEvents<Event> {
   readonly replyFormat: number;
   /** Logs in, and subscribes. */
   handshake(credentials: Credentials): Handshake;
+  createParser?(bytesMax: number): ReplyParser;
   /** Returns undefined for anything else. */
   read(push: Reply): Event | undefined;
 }
@@ -54,7 +56,8 @@ interface Options<Event> extends SubscriptionOptions<Event>, Pick<UpstreamOption
   /** Called with each message, borrowed. */
   onMessage(message: Event): void;
   /** Called when messages begin to arrive, and when some may be lost. */
-  onInterruption?(): void;
+  onInterruption?(isUp: boolean): void;
+  onSweep?(): void;
 }
 
 export class DatastoreSubscription<Event = Request> implements UpstreamObserver {
@@ -71,7 +74,7 @@ export class DatastoreSubscription<Event = Request> implements UpstreamObserver 
     this.#options = options;
     this.#parts = parts;
     const framing: LinkFraming = {
-      parser: protocol.createReplyParser(replyBytesMax),
+      parser: messages.createParser?.(replyBytesMax) ?? protocol.createReplyParser(replyBytesMax),
       numbered: false,
       replyId: 0,
       readOutage: () => undefined,
@@ -117,6 +120,9 @@ export class DatastoreSubscription<Event = Request> implements UpstreamObserver 
     void this.start();
     this.#link.reconnectNow();
   }
+  send(request: Request, sink: ReplySink): void {
+    this.#link.send(request, sink, 0);
+  }
   get up(): boolean {
     return this.#link.up;
   }
@@ -127,7 +133,8 @@ export class DatastoreSubscription<Event = Request> implements UpstreamObserver 
 
   /** A lost datastore is logged by the links for requests. Here only a failure of this link alone is news. */
   #sweep(): void {
-    const { datastoreIsUp } = this.#options;
+    const { datastoreIsUp, onSweep } = this.#options;
+    if (this.up) onSweep?.();
     this.#link.sweep(this.#parts.clock.now());
     if (this.#link.up || !datastoreIsUp()) this.#failedSweeps = 0;
     else if (++this.#failedSweeps === LOGGED_SWEEPS) {
@@ -141,10 +148,10 @@ export class DatastoreSubscription<Event = Request> implements UpstreamObserver 
 
   onDown(_link: Link, { reason }: SessionEnd): void {
     this.#lastError = reason;
-    this.#options.onInterruption?.();
+    this.#options.onInterruption?.(false);
   }
   onUp(): void {
-    this.#options.onInterruption?.();
+    this.#options.onInterruption?.(true);
   }
   onAlive(): void {}
   onOutage(): void {}

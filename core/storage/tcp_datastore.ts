@@ -1,4 +1,5 @@
 /** A Redis or Memcached server as the local datastore, over TCP or a unix socket. */
+import { ShardSubscriptions } from "./shard_subscriptions.ts";
 import type { Clock } from "../system/clock.ts";
 import { ChangeKind, type DataStore, type SnapshotService } from "../datastore.ts";
 import type { ExpiryCodec } from "../expiry_codec.ts";
@@ -72,7 +73,8 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
   #convertsTimes: boolean;
 
   sessions = 0;
-  onMessage: ((message: Request) => void) | undefined;
+  onMessage: ((message: Request, isUnlogged?: boolean) => void) | undefined;
+  readonly shardListener: ShardSubscriptions | undefined;
   onChanges: ((changes: Request) => void) | undefined;
   snapshots: SnapshotService | undefined;
   cursors: CursorTags | undefined;
@@ -112,13 +114,29 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
       areDue: () => this.busyLinks.length > 0,
       wait: (onArrived: () => void) => this.#awaitReplies(onArrived),
     };
-    const order = new MessageOrder(replies, (message) => this.onMessage?.(message));
+    const codec = subscription?.protocol.pubsub?.datastoreMessages;
+    let isUnlogged = false;
+    const order = new MessageOrder(replies, (message) => {
+      const mark = codec?.markOf(message);
+      if (mark === undefined) this.onMessage?.(message, isUnlogged);
+      else isUnlogged = mark;
+    });
+    this.shardListener = codec && new ShardSubscriptions((name, isWanted, sink) => {
+      const request = codec.shardRequest(name, isWanted);
+      if (request !== undefined) this.#subscription!.send(request, sink);
+      return request !== undefined;
+    });
     this.#subscription = subscription && new DatastoreSubscription({
       ...options,
       ...subscription,
       warning: "messages published in datastore {datastore} don't reach clients: {reason}",
       datastoreIsUp: () => this.up,
       onMessage: (message) => order.add(message),
+      onSweep: () => this.shardListener?.retry(),
+      onInterruption: (isUp) => {
+        isUnlogged = false;
+        this.shardListener?.reset(isUp);
+      },
     }, parts);
     const messages = subscription?.protocol.pubsub?.datastoreChanges;
     if (subscription !== undefined && messages !== undefined) {

@@ -14,7 +14,8 @@ export class ArchiveFile implements LogArchive {
   #file: OpenFile | undefined;
   #slotCount = 0;
   readonly #free: number[] = [];
-  #hasWarned = false;
+  /** Why the last `store` has failed. */
+  problem: string | undefined;
 
   /** `folder`: undefined for that of the system's temporary files. */
   constructor(readonly maxBytes: number, readonly folder: string | undefined, readonly logger: Logger) {}
@@ -38,7 +39,7 @@ export class ArchiveFile implements LogArchive {
       this.#warn(messageOf(error));
       return undefined;
     }
-    this.#hasWarned = false;
+    this.problem = undefined;
     const { length } = bytes;
     return { length, read: () => this.#read(slots, length), delete: () => this.#delete(slots) };
   }
@@ -49,8 +50,8 @@ export class ArchiveFile implements LogArchive {
     return file;
   }
   #warn(reason: string): void {
-    if (this.#hasWarned) return;
-    this.#hasWarned = true;
+    if (this.problem !== undefined) return;
+    this.problem = reason;
     this.logger.warn(
       "failed to store writes for a datacenter that can't be reached: {reason}. Those that don't fit in memory are " +
         "dropped: it will get the values of the changed keys",

@@ -3,6 +3,9 @@ import type { NodeProtocol } from "../../core/storage/node_protocol.ts";
 import { SNAPSHOT } from "./commands/rows.ts";
 import { RedisExecutor } from "./engine/executor.ts";
 import { EmbeddedLogDatastore } from "./engine/replica/embedded_log_datastore.ts";
+import { EngineChanges } from "./feed/engine_changes.ts";
+import { Feeds } from "./feed/mod.ts";
+import { tapServer } from "./feed/server_changes.ts";
 import { RedisProtocol } from "./mod.ts";
 import { RedisJournalCodec } from "./server/journal_codec.ts";
 import { RedisLogDatastore } from "./server/redis_log_datastore.ts";
@@ -25,6 +28,8 @@ export function createRedis(): NodeProtocol {
       protocol.guard.libraries = () => engine.libraries.codes();
       const executor: RedisExecutor = new RedisExecutor(engine, protocol, parts.logger);
       executor.snapshots = new Snapshots(snapshotCommand, () => new EngineSnapshot(engine, executor), parts);
+      const changes = new EngineChanges(engine, executor, table);
+      protocol.feeds = new Feeds((queue) => changes.open(queue), parts);
       return { executor, replication: (host) => new EmbeddedLogDatastore({ ...host, effects }) };
     },
     forServer({ credentials, replyBytesMax, databases, configuredDatabases, connect }, parts) {
@@ -34,6 +39,10 @@ export function createRedis(): NodeProtocol {
       const codec = new RedisReplicaCodec(protocol, configuredDatabases);
       const journalCodec = new RedisJournalCodec(protocol, database, configuredDatabases);
       const options = { credentials, replyBytesMax, databases, protocol, codec, journalCodec, effects, scripts };
+      protocol.feeds = new Feeds(
+        (queue) => tapServer({ connect, credentials, databases }, table, parts.clock, queue),
+        parts,
+      );
       return {
         replication: { scripts, open: (host) => new RedisLogDatastore({ ...host, ...options }, parts) },
         cursors: new ServerCursors(parts.random),

@@ -1,4 +1,5 @@
 /** CLIENT PAUSE, MONITOR and log_admin_commands, as far as they depend on Redis' commands. See core/request_gate.ts. */
+import type { Scripts } from "./effects/scripts.ts";
 import { BACKSLASH, ByteWriter, decode, encode, QUOTE } from "../../core/lib/bytes.ts";
 import { Access, Request } from "../../core/request.ts";
 import type { GateCodec } from "../../core/request_gate.ts";
@@ -9,10 +10,6 @@ import { countCommands, FIRST_COMMAND, readCommand } from "./transaction_codec.t
 /** They aren't writes, but Redis sends them to its replicas. */
 const replicatedCommands = new Set(["publish", "spublish", "pfcount"]);
 
-const SCRIPT = "eval";
-/** The first line of a script can say that it only reads. */
-const READ_ONLY_SCRIPT = /^#!.*\bflags=[^ ]*\bno-writes\b/;
-
 const escapes = new Map([[7, "\\a"], [8, "\\b"], [9, "\\t"], [10, "\\n"], [13, "\\r"]]);
 const redacted = encode("(redacted)");
 
@@ -22,6 +19,7 @@ type SecretArgs = (command: RedisCommand, args: readonly Uint8Array[]) => readon
 export function gateCodec(
   table: CommandTable,
   secretArgs: SecretArgs,
+  scripts: Pick<Scripts, "writesNothing">,
 ): GateCodec {
   const exec = table.find("exec")!;
   const command = new Request(exec);
@@ -29,7 +27,7 @@ export function gateCodec(
   const isReplicated = (request: Request): boolean => {
     const { access, name, interrupts } = request.command;
     if (access !== Access.Write) return replicatedCommands.has(name);
-    return !interrupts && !(name === SCRIPT && READ_ONLY_SCRIPT.test(decode(request.arg(1)).split("\n", 1)[0]!));
+    return !interrupts && name !== "script|load" && !scripts.writesNothing(request);
   };
   const hasReplicated = (transaction: Request): boolean => {
     let index = FIRST_COMMAND;

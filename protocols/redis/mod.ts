@@ -57,6 +57,7 @@ import { errorName, isError, RedisReplyParser } from "./wire/reply_parser.ts";
 import { RedisRequestParser } from "./wire/request_parser.ts";
 import { scanCodec } from "./scan.ts";
 import { handshake, serverCodec } from "./server_codec.ts";
+import type { Feeds } from "./feed/mod.ts";
 import { RedisSession } from "./session.ts";
 import { answerQuestion } from "./spanning/questions.ts";
 import { datastoreChanges, trackingCodec } from "./tracking.ts";
@@ -116,11 +117,13 @@ export class RedisProtocol implements Protocol {
   readonly blocking = blockingCodec(this.table);
   /** Set for the protocol of a node (datastore.ts). */
   spanning: SpanningCodec | undefined;
+  feeds: Feeds | undefined;
+  readonly close = (): void => this.feeds?.close();
   readonly copiesWait: CopiesWaitCodec = {
     read: readWait,
     writeReply: (copies, out) => new RespWriter(out, ReplyFormat.Resp2).integer(copies),
   };
-  readonly gate = gateCodec(this.table, secretArgs);
+  readonly gate = gateCodec(this.table, secretArgs, this.effects.scripts);
   readonly copies = copyCodec(this.table, portablePayload);
   readonly lateEffects = new LateEffects(this.table);
   readonly server = serverCodec(this.table, this.guard);
@@ -158,7 +161,7 @@ export class RedisProtocol implements Protocol {
     writeMessage,
     mayPublish: (request) => this.#mayPublish(request),
     lostMessages: (lost, next, names) => lostMessages(lost, next, names, this.table),
-    datastoreMessages: datastoreMessages(this.table.find("publish")!, handshake),
+    datastoreMessages: datastoreMessages(this.table, handshake),
     datastoreChanges: datastoreChanges(this.table, handshake),
     tracking: trackingCodec(this.table),
   };
@@ -175,7 +178,12 @@ export class RedisProtocol implements Protocol {
     return new RedisReplyParser(maxReplyBytes);
   }
   createSession(authenticated: boolean, users?: UserDirectory): RedisSession {
-    return new RedisSession(authenticated, this.#transactions, ((users ?? this.#unrestricted) as Users).default);
+    return new RedisSession(
+      authenticated,
+      this.#transactions,
+      ((users ?? this.#unrestricted) as Users).default,
+      this.feeds,
+    );
   }
   #forUser(request: Request, { localOnly, user }: RedisSession): Request {
     // Of a client that isn't logged in, or of a transaction, which EXEC looks after.
@@ -195,7 +203,7 @@ export class RedisProtocol implements Protocol {
     return this.effects.scriptOf(request)?.publishes !== false;
   }
   answer(request: Request, client: ClientView, node: NodeView, out: ByteWriter) {
-    if (request.command === this.table.ask) return answerQuestion(request, this.effects.scripts, node.pubsub, out);
+    if (request.command === this.table.ask) return answerQuestion(request, this.effects.scripts, this.feeds, node, out);
     return answer(request, client, node, this.table, out);
   }
   applySettings(settings: readonly string[], node: NodeView, datastore: Pick<Replica, "send">): void {
@@ -230,7 +238,7 @@ export class RedisProtocol implements Protocol {
       return node.dataStore.keyCount ? undefined : askNoTouch(args, session as RedisSession, this.table);
     }
     if (name.startsWith("cluster|")) return node.clusterClients && askKeysInSlot(args, replyFormat, this.table);
-    if (name === "info") return askInfo(args, replyFormat, node, this.table);
+    if (name === "info") return askInfo(args, replyFormat, { client, node, table: this.table });
     const isRelayed = request.scope !== Scope.Ring;
     return name.startsWith("config|") ? askSettings(args, replyFormat, node, this.table, isRelayed) : undefined;
   }

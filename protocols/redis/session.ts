@@ -5,6 +5,8 @@ import { NO_TOUCH, type Session } from "../../core/session.ts";
 import type { User } from "./acl/user.ts";
 import type { RedisCommand } from "./commands/command_table.ts";
 import { namesMissingDatabase } from "./databases.ts";
+import type { ReaderState } from "./feed/feed.ts";
+import type { Feeds } from "./feed/mod.ts";
 import { isResp3, ReplyFormat } from "./wire/encode.ts";
 import type { QueuedTransaction, TransactionPool } from "./transaction.ts";
 
@@ -41,6 +43,9 @@ export class RedisSession implements Session {
   /** A restricted user's requests are checked by `admit`. */
   user: User;
   failedLogins = 0;
+  isReplica = false;
+  isAtSentinel = false;
+  reader: ReaderState | undefined;
   #authenticated = false;
   #isSubscriber = false;
   readonly #refusedModes = new Set<RefusedMode>();
@@ -49,7 +54,7 @@ export class RedisSession implements Session {
   /** Where `transaction` comes from. */
   readonly transactions: TransactionPool;
 
-  constructor(authenticated: boolean, transactions: TransactionPool, user: User) {
+  constructor(authenticated: boolean, transactions: TransactionPool, user: User, readonly feeds?: Feeds) {
     this.transactions = transactions;
     this.user = user;
     this.authenticated = authenticated;

@@ -17,7 +17,10 @@ Deno.test("embedded engine names an unsupported command in the error, and keeps 
   for (const command of unsupported) {
     const { type, text } = await client.call(...command);
     assertEquals(type, "-", showCommand(command));
-    assertEquals(text, `ERR the embedded engine does not support ${command[0]}`);
+    assertEquals(
+      text,
+      `ERR the embedded engine does not support ${command[0]}; it works with Redis 8 as the datastore`,
+    );
   }
   assertEquals((await client.call("PING")).text, "PONG");
 });

@@ -4,7 +4,7 @@ import { until } from "../support/program.ts";
 import { type RedisOptions, SEARCH_MODULE, startRedis, testWith } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";
 import { showValue } from "../support/resp_value.ts";
-import { startRacks, type TestNode } from "../support/test_node.ts";
+import { startEmbeddedNode, startRacks, type TestNode } from "../support/test_node.ts";
 
 async function connect(nodes: readonly TestNode[], command: string): Promise<RespClient[]> {
   const clients = await Promise.all([nodes[0]!, nodes.at(-1)!].map(({ port }) => RespClient.connect(port)));
@@ -69,8 +69,31 @@ async function checkModule(nodes: readonly TestNode[]): Promise<void> {
   await until("no copy has the index", isGone);
 }
 
+async function checkVectors(nodes: readonly TestNode[]): Promise<void> {
+  const clients = await connect(nodes, "VADD");
+  using first = clients[0]!;
+  using second = clients[1]!;
+  assertEquals((await first.call("VADD", "points", "VALUES", 2, 1, 0, "east")).text, "1");
+  assertEquals((await second.call("VADD", "points", "VALUES", 2, 0, 1, "north")).text, "1");
+  for (const client of clients) {
+    const nearest = async () => (await client.call("VSIM", "points", "VALUES", 2, 1, 9)).items?.map(({ text }) => text);
+    await until("all copies have the vectors", async () => String(await nearest()) === "north,east");
+  }
+}
+
+Deno.test("the embedded engine offers no modules, and says where their commands work", async () => {
+  await using node = await startEmbeddedNode();
+  using client = await RespClient.connect(node.port);
+  assertEquals((await client.call("MODULE", "LIST")).items, []);
+  for (const name of ["JSON.SET", "BF.ADD", "TS.ADD", "FT.SEARCH", "VADD"]) {
+    assertEquals((await client.call("COMMAND", "INFO", name)).items![0]!.items, undefined);
+    assertMatch((await client.call(name, "k", "$", 1)).text, /^ERR .* with Redis 8 as the datastore/);
+  }
+});
+
 const engines: readonly [name: string, needs: readonly string[], options: RedisOptions, check: typeof checkValkey][] = [
   ["Valkey 9 runs commands that are new in it", ["valkey-server"], { program: "valkey-server" }, checkValkey],
+  ["Redis 8 has vector sets", ["redis-server-8.8"], { program: "redis-server-8.8" }, checkVectors],
   [
     "Redis runs commands of a module",
     ["redis-server", SEARCH_MODULE],

@@ -48,7 +48,8 @@ export const expectedFailures: readonly ExpectedFailures[] = [
     },
   },
   {
-    reason: "the test reads the replication stream with `SYNC`, which is refused",
+    reason: "the test expects the very commands of Redis' replication stream; that of a node has the same effects",
+    neverRun: true,
     tests: {
       "unit/type/list": [
         "SWAPDB wants to wake blocked client, but the key already expired",
@@ -80,11 +81,6 @@ export const expectedFailures: readonly ExpectedFailures[] = [
       "it passes, but the tests behind it then run as a user with limits, whose scripts can't use `_G` and `load`",
     neverRun: true,
     tests: { "unit/scripting": ["Script ACL check"] },
-  },
-  {
-    reason: "a node doesn't know the flags of a script that is called by its hash or name",
-    neverRun: true,
-    tests: { "unit/pause": ["Test RO scripts are not blocked by pause RO"] },
   },
   {
     reason: "the node's own subscription counts as a receiver of `PUBLISH` in a script",
@@ -126,8 +122,19 @@ export const expectedFailures: readonly ExpectedFailures[] = [
   },
   {
     reason: "`INFO commandstats` counts the requests of clients, not the commands inside scripts",
+    with: "server",
+    tests: { "unit/introspection-2": ["command stats for scripts"] },
+  },
+  {
+    reason:
+      "`INFO commandstats` counts the commands inside a script at the node that runs it, which can be another one",
+    neverRun: true,
+    with: "replicas",
+    tests: { "unit/introspection-2": ["command stats for scripts"] },
+  },
+  {
+    reason: "`INFO commandstats` counts an error inside a script for the script, not for its command",
     tests: {
-      "unit/introspection-2": ["command stats for scripts"],
       "unit/scripting": ["Consistent eval error reporting"],
     },
   },
@@ -170,15 +177,9 @@ export const expectedFailures: readonly ExpectedFailures[] = [
     tests: { "unit/tracking": ["Regression test for #11715"] },
   },
   {
-    reason: "no reply of the embedded engine has attributes",
-    neverRun: true,
+    reason: "`PFCOUNT` doesn't store its result in the key",
     with: "embedded",
-    tests: { "unit/protocol": ["RESP3 attributes", "RESP3 attributes readraw"] },
-  },
-  {
-    reason: "`PFCOUNT` doesn't store its result in the key, and there is no `PFSELFTEST`",
-    with: "embedded",
-    tests: { "unit/hyperloglog": ["HyperLogLog self test passes", "PFADD / PFCOUNT cache invalidation works"] },
+    tests: { "unit/hyperloglog": ["PFADD / PFCOUNT cache invalidation works"] },
   },
   {
     reason: "`OBJECT ENCODING` follows from the present value, not from earlier ones",
@@ -236,24 +237,6 @@ export const expectedFailures: readonly ExpectedFailures[] = [
     neverRun: true,
     with: "replicas",
     tests: { "unit/type/stream-cgroups": ["Blocking XREAD: key type changed with SET"] },
-  },
-  {
-    reason:
-      "each replica reports a change, so that a read from any of them is invalidated; the test expects one message",
-    neverRun: true,
-    with: "replicas",
-    tests: {
-      "unit/tracking": [
-        "The connection gets invalidation messages about all the keys",
-        "Clients can enable the BCAST mode with prefixes",
-        "Adding prefixes to BCAST mode works",
-        "Tracking NOLOOP mode in BCAST mode works",
-        "Tracking gets notification of expired keys",
-        "Tracking only occurs for scripts when a command calls a read-only command",
-        "Server is able to evacuate enough keys when num of keys surpasses limit by more than defined initial effort",
-        "After switching from normal tracking to BCAST mode, no invalidation message is produced for pre-BCAST keys",
-      ],
-    },
   },
   {
     reason: "a replica reports a change when it has it, which is before the write is committed and answered",

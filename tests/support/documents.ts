@@ -32,6 +32,7 @@ import operateBackup from "../../docs/operate/backup.md" with { type: "text" };
 import startCluster from "../../docs/start/cluster.md" with { type: "text" };
 import operateKeepTogether from "../../docs/operate/keep-together.md" with { type: "text" };
 import operateImport from "../../docs/operate/import.md" with { type: "text" };
+import operateReplicas from "../../docs/operate/replicas.md" with { type: "text" };
 import operateUpgrade from "../../docs/operate/upgrade.md" with { type: "text" };
 import operateFromCDynomite from "../../docs/operate/from-c-dynomite.md" with { type: "text" };
 import referenceOptions from "../../docs/reference/options.md" with { type: "text" };
@@ -89,6 +90,7 @@ export const documents: Readonly<Record<string, string>> = {
   "docs/start/cluster.md": startCluster,
   "docs/operate/keep-together.md": operateKeepTogether,
   "docs/operate/import.md": operateImport,
+  "docs/operate/replicas.md": operateReplicas,
   "docs/operate/upgrade.md": operateUpgrade,
   "docs/operate/from-c-dynomite.md": operateFromCDynomite,
   "docs/reference/options.md": referenceOptions,

@@ -164,7 +164,6 @@ async function runImport(
   verb: string,
 ): Promise<number> {
   const { match, onConflict, dryRun: isDryRun = false, verify, stateDir = "." } = given;
-  if (isDryRun && verify) throw new FlagError("expected --dry-run or --verify, got both");
   using session = await openSession(given, admin);
   const { client, progress, retries } = session;
   const identity = [source.identity, session.identity, match, source.databases, onConflict];

@@ -21,12 +21,9 @@ export class SharedPorts extends DenoTransport {
   readonly #isShared: ReadonlyMap<string, boolean>;
   readonly #opens: (() => void)[] = [];
 
-  /** `clusterOffset`: this worker alone has the ports of `shared` plus that number. */
-  constructor(shared: readonly Address[], clusterOffset: number | undefined) {
+  /** `own`: the ports that this worker alone has. */
+  constructor(shared: readonly Address[], own: readonly Address[]) {
     super();
-    const own = clusterOffset === undefined
-      ? []
-      : shared.flatMap((address) => address.kind === "tcp" ? { ...address, port: address.port + clusterOffset } : []);
     this.#isShared = new Map([...shared, ...own].map((address) => [formatAddress(address), shared.includes(address)]));
   }
 

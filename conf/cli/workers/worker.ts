@@ -1,4 +1,5 @@
 /** The process of a worker: one node, which does what its supervisor asks (supervisor.ts). */
+import { shifted } from "../../../core/node/ports.ts";
 import { lineWriter } from "../process/log.ts";
 import { refuseDebugger } from "../process/signals.ts";
 import { areWorkersAlone, ownWorkers, workerConf } from "../../worker_conf.ts";
@@ -82,9 +83,11 @@ export class Worker implements WorkerCalls {
       setMonitoring: (hasMonitors) => supervisor.call("setMonitoring", hasMonitors),
       showMonitored: (lines) => supervisor.tell("showMonitored", lines),
     };
+    const ports = [conf.listen, conf.listenTls].filter((address) => address !== undefined);
+    const above = (offset: number) => ports.flatMap((address) => shifted(address, offset) ?? []);
     this.#ports = new SharedPorts(
-      [conf.listen, conf.listenTls].filter((address) => address !== undefined),
-      conf.redisCluster ? workerConf(conf, number).redisClusterPortOffset : undefined,
+      [...ports, ...above(conf.sentinelPortOffset)],
+      conf.redisCluster ? above(workerConf(conf, number).redisClusterPortOffset) : [],
     );
     this.#running = await startNode(conf, {
       logger: this.logger,

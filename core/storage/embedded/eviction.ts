@@ -146,6 +146,7 @@ export class Eviction {
     keyspace.remove(id);
     this.evicted++;
     this.#parts.expiry.onRemoved?.(number, key);
+    this.#parts.expiry.onDropped?.(number, key);
     this.onEvicted?.(number, key);
     return true;
   }

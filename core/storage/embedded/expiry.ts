@@ -28,6 +28,8 @@ export class Expiry {
   onFieldsRemoved: ((database: number, key: Uint8Array, fields: readonly Uint8Array[]) => void) | undefined;
   /** Gets every hash whose expired fields were removed. `isEmpty`: the key went with them. `key` is borrowed. */
   onFieldsExpired: ((database: number, key: Uint8Array, isEmpty: boolean) => void) | undefined;
+  /** Gets all keys and fields that expire or are evicted, by a lookup or a sweep. They are borrowed. */
+  onDropped: ((database: number, key: Uint8Array, fields?: readonly Uint8Array[]) => void) | undefined;
   /** The only fields of a hash that the running write can see; undefined if it may see all of them. */
   visibleFields: () => readonly Uint8Array[] | undefined = () => undefined;
   readonly #clock: Clock;

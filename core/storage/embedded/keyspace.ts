@@ -185,10 +185,13 @@ export class Keyspace {
     if (isMany && expired === count) {
       this.remove(id);
       expiry.onRemoved?.(this.#database, key);
+      expiry.onDropped?.(this.#database, key);
       removed = expired;
     } else {
       const report = (names: readonly Uint8Array[]) => {
-        if (names.length > 0) expiry.onFieldsRemoved?.(this.#database, key, names);
+        if (names.length === 0) return;
+        expiry.onFieldsRemoved?.(this.#database, key, names);
+        expiry.onDropped?.(this.#database, key, names);
         removed += names.length;
       };
       const visible = !isMany ? undefined : usage.isReading ? [] : expiry.visibleFields();
@@ -209,11 +212,12 @@ export class Keyspace {
   /** A lookup has found that the key has expired. `key`: its name. */
   #expire(id: number, key: Uint8Array): void {
     if (this.#hidesExpired) return;
-    const { onRemoved, onExpired } = this.#parts.expiry;
+    const { onRemoved, onExpired, onDropped } = this.#parts.expiry;
     this.remove(id);
     this.#parts.expiry.expired++;
     onRemoved?.(this.#database, key);
     onExpired?.(this.#database, key);
+    onDropped?.(this.#database, key);
   }
 
   /** Number of keys, including expired ones that were not removed yet. */
@@ -427,14 +431,15 @@ export class Keyspace {
    */
   removeExpired(limit: number): number {
     const now = this.#parts.expiry.wall();
-    const { onExpired } = this.#parts.expiry;
+    const { onExpired, onDropped } = this.#parts.expiry;
     let removed = 0;
     for (; removed < limit && this.#queue.size > 0 && this.#queue.timeAt(1) < now; removed++) {
       const id = this.#queue.keyAt(1);
-      const key = onExpired === undefined ? undefined : this.records.nameOf(id);
+      const key = (onExpired ?? onDropped) === undefined ? undefined : this.records.nameOf(id);
       this.remove(id);
       this.#parts.expiry.expired++;
-      if (key !== undefined) onExpired!(this.#database, key);
+      onExpired?.(this.#database, key!);
+      onDropped?.(this.#database, key!);
     }
     const hashes = this.#timedNames.before(this.#expiringHashes, now, limit);
     const { usage } = this.#parts;

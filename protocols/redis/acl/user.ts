@@ -32,6 +32,8 @@ function hashOf(password: string): string {
   return createHash("sha256").update(encodeLatin1(password)).digest("hex");
 }
 
+const readAllKeys: readonly string[] = [SNAPSHOT, "sync", "psync"];
+
 /** All strings have a character for each byte (latin-1). */
 export class User {
   readonly name: string;
@@ -149,7 +151,7 @@ export class User {
     let arg = 0;
     let lacksKeys = false;
     for (const selector of this.selectors) {
-      if (request.command.name === SNAPSHOT && !selector.readsAllKeys) continue;
+      if (readAllKeys.includes(request.command.name) && !selector.readsAllKeys) continue;
       const found = selector.check(request, keys);
       if (found === Refused.Nothing) {
         if (!keys.areFound || keys.pattern === undefined || selector.readsAllKeys) return undefined;

@@ -2,6 +2,7 @@
  * Commands that the node answers itself: those about the connection, the node, subscriptions or the command table, and
  * errors for invalid requests. The handlers are in answers/, one file per subject.
  */
+import { lacksModuleOf, MODULE_ADVICE } from "../commands/modules.ts";
 import type { ClientView } from "../../../core/client_view.ts";
 import { ChangeKind } from "../../../core/datastore.ts";
 import { ByteWriter, decode, encode } from "../../../core/lib/bytes.ts";
@@ -139,7 +140,7 @@ function refuse(request: Request, client: ClientView, node: NodeView, table: Com
   const command = request.command as RedisCommand;
   const { flags } = command.metadata;
   const inTransaction = session.transaction !== undefined;
-  if (command === table.unknown) unknownCommand(request, out);
+  if (command === table.unknown) unknownCommand(request, node, out);
   else if (command === table.wrongArity) wrongArity(request, client, table, out);
   else if (command === table.unknownSubcommand) unknownSubcommand(request, out);
   else if (!session.authenticated && !openCommands.has(command.name)) out.error("NOAUTH Authentication required.");
@@ -182,7 +183,7 @@ function titleOf({ name }: Command): string {
 const QUOTED_BYTES_MAX = 128;
 
 /** The error quotes arguments until they have filled 128 bytes. */
-function unknownCommand(request: Request, out: RespWriter): void {
+function unknownCommand(request: Request, node: NodeView, out: RespWriter): void {
   const quoted = new ByteWriter();
   for (let i = 1; i < request.argCount && quoted.length < QUOTED_BYTES_MAX; i++) {
     const lengthMax = QUOTED_BYTES_MAX - quoted.length;
@@ -191,6 +192,7 @@ function unknownCommand(request: Request, out: RespWriter): void {
     quoted.ascii("' ");
   }
   const name = quotable(request.arg(0), QUOTED_BYTES_MAX);
+  if (lacksModuleOf(decode(name), node)) quoted.ascii(`(the embedded engine has no modules; ${MODULE_ADVICE})`);
   out.errorParts("ERR unknown command '", name, "', with args beginning with: ", quoted.take());
 }
 

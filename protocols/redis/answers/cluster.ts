@@ -5,7 +5,7 @@
 import { decode, encode } from "../../../core/lib/bytes.ts";
 import { Consistency } from "../../../core/consistency.ts";
 import type { Question } from "../../../core/question.ts";
-import { ReplyKind } from "../../../core/reply.ts";
+import { Reply, ReplyKind } from "../../../core/reply.ts";
 import {
   SLOT_COUNT,
   type SlotCodec,
@@ -32,6 +32,10 @@ export const slotCodec: SlotCodec = {
   // Redis writes no brackets around an IPv6 address, and clients split at the last colon.
   writeMoved: (slot, { host, port }, out) => out.text(`-MOVED ${slot} ${host}:${port}\r\n`),
   emptyReplyOf: ({ name }) => emptyReplies.get(name),
+  isAddedUp: ({ name }) => name.endsWith("numsub") || name === "pubsub|numpat",
+  isRepeated: ({ name }) => name === "function|delete",
+  replyToRepeated: (reply) =>
+    decode(reply.copyBytes()).startsWith("-ERR Library not found") ? Reply.of(encode("+OK\r\n")) : reply,
 };
 
 /** A master with its slots and replicas, or a node that has neither. */
@@ -49,6 +53,13 @@ function shardsOf({ nodes, ranges }: SlotView): Shard[] {
     return { master, ranges, replicas: ranges.flatMap(({ replicas }) => replicas).filter((node) => left.delete(node)) };
   });
   return [...shards, ...[...left].map((master) => ({ master, ranges: [], replicas: [] }))];
+}
+
+/** Undefined unless the client is a cluster client, and this node a replica for it. */
+export function masterOf({ client, node }: Pick<Call, "client" | "node">): SlotNode["address"] | undefined {
+  if (node.clusterClients?.isOwnPort(client.local) !== true) return undefined;
+  const shards = shardsOf(node.clusterClients.describe(client.local));
+  return shards.find(({ replicas }) => replicas.some(({ isSelf }) => isSelf))?.master.address;
 }
 
 function writeFields(out: RespWriter, fields: Readonly<Record<string, string | number>>): void {

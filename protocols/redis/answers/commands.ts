@@ -1,4 +1,5 @@
 /** COMMAND: the command table. */
+import { lacksModuleOf } from "../commands/modules.ts";
 import { decode, encode } from "../../../core/lib/bytes.ts";
 import { Glob } from "../../../core/lib/glob.ts";
 import { KeyList, Request, Routing } from "../../../core/request.ts";
@@ -9,13 +10,15 @@ import { findKeys, findKeysOf } from "../commands/multi_key.ts";
 import type { Call, Handler } from "./call.ts";
 
 /** The commands and subcommands that this node supports. */
-export function listed(table: CommandTable): RedisCommand[] {
-  return [...table.byName.values()].filter(({ routing }) => routing !== Routing.Refused);
+export function listed(table: CommandTable, node?: Call["node"]): RedisCommand[] {
+  return [...table.byName.values()].filter(({ name, routing }) =>
+    routing !== Routing.Refused && !(node && lacksModuleOf(name, node))
+  );
 }
 
 /** The top-level ones. */
-export function supported(table: CommandTable): RedisCommand[] {
-  return listed(table).filter(({ name }) => !name.includes("|"));
+export function supported(table: CommandTable, node: Call["node"]): RedisCommand[] {
+  return listed(table, node).filter(({ name }) => !name.includes("|"));
 }
 
 function info(table: CommandTable, name: string, metadata: CommandMetadata, out: RespWriter): void {
@@ -67,8 +70,8 @@ function writeSpec(spec: KeySpec, out: RespWriter): void {
   }
 }
 
-function all({ table, out }: Call): void {
-  const rows = supported(table);
+function all({ table, node, out }: Call): void {
+  const rows = supported(table, node);
   out.array(rows.length);
   for (const row of rows) info(table, row.name, row.metadata, out);
 }
@@ -137,8 +140,8 @@ function getKeysAndFlags({ request, table, out }: Call): void {
   }
 }
 
-function list({ args, table, out }: Call): void {
-  let rows = listed(table);
+function list({ args, table, node, out }: Call): void {
+  let rows = listed(table, node);
   if (args.length > 2) {
     const [filter, by, value] = [args[2]!.toLowerCase(), args[3]?.toLowerCase(), args[4]];
     if (filter !== "filterby" || by === undefined || value === undefined || args.length !== 5) {
@@ -163,14 +166,14 @@ export function globPattern(glob: string): { test(name: string): boolean } {
 
 export const commandHandlers: Readonly<Record<string, Handler>> = {
   command: all,
-  "command|count": ({ table, out }) => out.integer(supported(table).length),
+  "command|count": ({ table, node, out }) => out.integer(supported(table, node).length),
   "command|info": (call) => {
     const { args, table, out } = call;
     if (args.length === 2) return all(call);
     out.array(args.length - 2);
     for (const name of args.slice(2)) {
       const row = table.find(name.toLowerCase());
-      if (row === undefined) out.nil();
+      if (row === undefined || lacksModuleOf(row.name, call.node)) out.nil();
       else info(table, row.name, row.metadata, out);
     }
   },

@@ -1,4 +1,6 @@
 /** Commands about the client's connection: HELLO, AUTH, SELECT, PING, QUIT, RESET and others. */
+import { modeOf } from "./role.ts";
+import { masterOf } from "./cluster.ts";
 import { NO_BYTES } from "../../../core/lib/bytes.ts";
 import { consistencyNames, parseConsistency } from "../../../core/consistency.ts";
 import { After } from "../../../core/protocol.ts";
@@ -74,9 +76,9 @@ function hello(call: Call): void {
   out.bulkText("id");
   out.integer(client.id);
   out.bulkText("mode");
-  out.bulkText(call.node.clusterClients === undefined ? "standalone" : "cluster");
+  out.bulkText(modeOf(call));
   out.bulkText("role");
-  out.bulkText("master");
+  out.bulkText(masterOf(call) === undefined ? "master" : "replica");
   out.bulkText("modules");
   out.array(0);
 }

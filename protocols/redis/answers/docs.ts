@@ -7,10 +7,10 @@ import type { RespWriter } from "../wire/encode.ts";
 import type { Call, Handler } from "./call.ts";
 import { listed, supported } from "./commands.ts";
 
-function commandDocs({ args, table, out }: Call): void {
+function commandDocs({ args, table, node, out }: Call): void {
   const rows = args.length > 2
     ? args.slice(2).map((name) => table.find(name.toLowerCase())).filter((row) => row !== undefined)
-    : supported(table);
+    : supported(table, node);
   writeRows(rows, table, out);
 }
 

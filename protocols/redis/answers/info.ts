@@ -2,19 +2,20 @@
  * INFO: the sections that Redis clients and tools read, with the figures of this node, and those of its datastore about
  * the data.
  */
+import { modeOf, replicationInfo } from "./role.ts";
 import { decode } from "../../../core/lib/bytes.ts";
 import { consistencyNames } from "../../../core/consistency.ts";
 import type { NodeView } from "../../../core/node_view.ts";
 import type { Question, QuestionPart } from "../../../core/question.ts";
 import { type Reply, ReplyKind } from "../../../core/reply.ts";
 import { buildRequest } from "../wire/build_request.ts";
-import type { CommandTable } from "../commands/command_table.ts";
-import type { DatastoreVersion } from "../datastore_version.ts";
 import { RespWriter } from "../wire/encode.ts";
 import { readKeyspace } from "../keyspace.ts";
 import type { Call } from "./call.ts";
 
 type Entries = readonly (readonly [name: string, value: string | number])[];
+
+type Asker = Pick<Call, "client" | "node" | "table">;
 
 interface Section {
   readonly name: string;
@@ -23,7 +24,7 @@ interface Section {
   /** Names of the figures that come from the datastore, if it has them. */
   readonly stored?: RegExp;
   /** Undefined where the node doesn't know: the section is left out. */
-  read(node: NodeView, keyspace: Reply | undefined, version: DatastoreVersion): Entries | undefined;
+  read(node: NodeView, asker: Asker, keyspace: Reply | undefined): Entries | undefined;
 }
 
 const sections: readonly Section[] = [
@@ -36,7 +37,7 @@ const sections: readonly Section[] = [
     read: stats,
     stored: /^expire|^evicted_keys|eviction_exceeded|^keyspace_|fork|active_defrag|^dump_payload|^migrate_cached/,
   },
-  { name: "Replication", read: replication },
+  { name: "Replication", read: (_, asker) => replicationInfo(asker) },
   { name: "CPU", read: cpu },
   { name: "Dynomite", read: dynomite },
   { name: "Cluster", read: ({ clusterClients }) => [["cluster_enabled", clusterClients === undefined ? 0 : 1]] },
@@ -56,14 +57,15 @@ function sectionsOf(args: readonly string[]): readonly Section[] {
 
 /** INFO. `keyspace` is what the datastores of the rack say, `own` the INFO of this node's datastore. */
 export function info(
-  { args, node, table, out }: Pick<Call, "args" | "node" | "table" | "out">,
+  call: Asker & Pick<Call, "args" | "out">,
   keyspace?: Reply,
   own?: Reply,
 ): void {
+  const { args, node, out } = call;
   const texts: string[] = [];
   const storedText = own === undefined ? "" : decode(own.bytes);
   for (const { name, read, stored } of sectionsOf(args)) {
-    const known = read(node, keyspace, table.version);
+    const known = read(node, call, keyspace);
     if (known === undefined) continue;
     const entries = stored === undefined ? known : withStored(known, readSection(storedText, name), stored);
     texts.push(`# ${name}\r\n${entries.map(([key, value]) => `${key}:${value}\r\n`).join("")}`);
@@ -94,8 +96,7 @@ function withStored(known: Entries, stored: Entries, names: RegExp): Entries {
 export function askInfo(
   args: readonly string[],
   replyFormat: number,
-  node: NodeView,
-  table: CommandTable,
+  { client, node, table }: Asker,
 ): Question | undefined {
   const wanted = sectionsOf(args);
   const parts: QuestionPart[] = [];
@@ -116,18 +117,18 @@ export function askInfo(
     answer(replies, out) {
       const known = replies.map((reply) => reply.kind === ReplyKind.Error ? undefined : reply);
       const [keyspace, own] = asksKeyspace ? known : [undefined, ...known];
-      info({ args, node, table, out: new RespWriter(out, replyFormat) }, keyspace, own);
+      info({ args, client, node, table, out: new RespWriter(out, replyFormat) }, keyspace, own);
     },
   };
 }
 
-function server(node: NodeView, _keyspace: Reply | undefined, datastore: DatastoreVersion): Entries {
+function server(node: NodeView, asker: Asker): Entries {
   const { version, processInfo, clock, startedAt, listenAddress } = node;
   const uptimeSeconds = Math.floor((clock.wall() - startedAt) / 1000);
   return [
-    ...datastore.entries,
+    ...asker.table.version.entries,
     ["redis_git_sha1", "00000000"],
-    ["redis_mode", node.clusterClients === undefined ? "standalone" : "cluster"],
+    ["redis_mode", modeOf(asker)],
     ["dynomite_version", version],
     ["os", processInfo.platform],
     ["arch_bits", 64],
@@ -227,17 +228,6 @@ function stats({ stats, measures, pubsub, commandStats, dataStore, tracking: { c
   ];
 }
 
-/** As a Redis server without replicas: copies on other nodes are none of its kind. */
-function replication({ processInfo }: NodeView): Entries {
-  return [
-    ["role", "master"],
-    ["connected_slaves", 0],
-    ["master_failover_state", "no-failover"],
-    ["master_replid", processInfo.runId],
-    ["master_repl_offset", 0],
-  ];
-}
-
 function cpu({ processInfo }: NodeView): Entries {
   const { systemSeconds, userSeconds } = processInfo.cpu();
   return [
@@ -266,7 +256,7 @@ function dynomite({ dataStore, options, levels, processInfo, workers }: NodeView
 }
 
 /** Databases that clients can't select belong to Dynomite. */
-function keyspace({ options: { databases } }: NodeView, reply: Reply | undefined): Entries | undefined {
+function keyspace({ options: { databases } }: NodeView, _: Asker, reply: Reply | undefined): Entries | undefined {
   if (reply === undefined) return undefined;
   return [...readKeyspace([reply])].filter(([database]) => database < databases).map((
     [database, { keys, expires, ttlMs }],
@@ -275,7 +265,7 @@ function keyspace({ options: { databases } }: NodeView, reply: Reply | undefined
 
 /** Times are those of whole client requests, not of the datastore alone. */
 function commandStats({ commandStats }: NodeView): Entries {
-  return commandStats.list().map(({ name, calls, rejected, failed, latencyUs }) => {
+  return commandStats.list(true).map(({ name, calls, rejected, failed, latencyUs }) => {
     const usec = Math.round(latencyUs?.sum ?? 0);
     const perCall = (calls === 0 ? 0 : usec / calls).toFixed(2);
     const counts = `rejected_calls=${rejected},failed_calls=${failed}`;

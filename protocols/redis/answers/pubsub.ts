@@ -3,6 +3,7 @@
  * and PUBSUB (Routing.Subscribers), also to the replies that need no other node: those of PUBSUB are the input of
  * `Merge`.
  */
+import { modeOf } from "./role.ts";
 import type { ByteWriter } from "../../../core/lib/bytes.ts";
 import { Glob } from "../../../core/lib/glob.ts";
 import { ChannelKind, type Request, Scope } from "../../../core/request.ts";
@@ -59,6 +60,7 @@ function subscribe(word: string, kind: ChannelKind): Handler {
       confirm(call, word, kind, request.arg(arg));
     }
     session.isSubscriber = true;
+    session.isAtSentinel = modeOf(call) === "sentinel";
   };
 }
 

@@ -14,7 +14,7 @@ import type { Call, Handler } from "./call.ts";
 const DEFAULT_NAME = "mymaster";
 
 /** The names of `sentinel_masters`. Any other name is accepted where a client sends one. */
-function namesOf({ node }: Pick<Call, "node">): readonly string[] {
+export function namesOf({ node }: Pick<Call, "node">): readonly string[] {
   const { sentinelMasters = [] } = node.options;
   return sentinelMasters.length === 0 ? [DEFAULT_NAME] : sentinelMasters;
 }
@@ -87,12 +87,13 @@ function masterAddress(call: Call): void {
 /** The nodes but the one that is the master. They also are the other sentinels. */
 function others(flags: string): Handler {
   return (call) => {
-    const [first, ...addresses] = addressesOf(call);
-    const { out } = call;
+    const [first, ...rest] = addressesOf(call);
+    const { client, node, out } = call;
+    const addresses = flags === "slave" ? rest : node.clientAddresses.otherSentinels?.(client.local) ?? rest;
     out.array(addresses.length);
     for (const address of addresses) {
       const fields = describe(`${address.host}:${address.port}`, address, flags);
-      const ofReplica = { "master-link-status": "ok", "master-host": first!.host, "master-port": first!.port };
+      const ofReplica = first && { "master-link-status": "ok", "master-host": first.host, "master-port": first.port };
       writeFields(flags === "slave" ? { ...fields, ...ofReplica } : fields, out);
     }
   };

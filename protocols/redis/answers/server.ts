@@ -1,8 +1,10 @@
 /** Commands about the server: TIME, ROLE, WAIT, MEMORY, ACL and others that tools expect an answer to. */
+import { role } from "./role.ts";
 import { decode } from "../../../core/lib/bytes.ts";
 import type { NodeView } from "../../../core/node_view.ts";
 import type { Request } from "../../../core/request.ts";
 import { clusterHandlers } from "./cluster.ts";
+import { replconf } from "../feed/mod.ts";
 import { isInteger } from "../wire/integers.ts";
 import type { Call, Handler } from "./call.ts";
 import { info, memory } from "./info.ts";
@@ -39,24 +41,27 @@ function dataMemory({ dataStore, processInfo }: NodeView): (readonly [name: stri
   ];
 }
 
+function sync(call: Call): void {
+  if (call.session.feeds === undefined) call.out.error("ERR this datastore can't have replicas");
+  else call.session.feeds.begin(call);
+}
+
 const empty: Handler = ({ out }) => out.array(0);
 const ok: Handler = ({ out }) => out.status("OK");
 
 export const serverHandlers: Readonly<Record<string, Handler>> = {
   info: (call) => info(call),
   wait,
+  sync,
+  psync: sync,
+  replconf,
   time: ({ node, out }) => {
     const micros = Math.floor(node.clock.wall() * 1000);
     out.array(2);
     out.bulkText(String(Math.floor(micros / 1_000_000)));
     out.bulkText(String(micros % 1_000_000));
   },
-  role: ({ out }) => {
-    out.array(3);
-    out.bulkText("master");
-    out.integer(0);
-    out.array(0);
-  },
+  role,
   lolwut: ({ node, out }) => out.verbatim(`Dynomite ver. ${node.version}\n`),
   ...latencyHandlers,
   "memory|doctor": ({ node: { buffers }, out }) =>

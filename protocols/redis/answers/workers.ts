@@ -128,8 +128,8 @@ export function askWorkers(
   const written = new ByteWriter();
   const call = new Call(request, client, node, table, new RespWriter(written, ReplyFormat.Resp2));
   const { args } = call;
-  const ask = name === "info" ? askInfo : name.startsWith("config|") ? askSettings : undefined;
-  const own = ask?.(args, ReplyFormat.Resp2, node, table);
+  const settings = name.startsWith("config|") ? askSettings(args, ReplyFormat.Resp2, node, table) : undefined;
+  const own = name === "info" ? askInfo(args, ReplyFormat.Resp2, call) : settings;
   const after = own === undefined ? handlers[name]!(call) : undefined;
   const ownParts = own?.parts ?? [];
   const ownReply = (replies: readonly Reply[]) => {

@@ -466,8 +466,8 @@ export const rows: Readonly<Record<string, Row>> = {
   monitor: { local: true, asksDatastores: true },
   pfdebug: { isTest: true },
   pfselftest: { isTest: true },
-  psync: { refusal: REPLICATED },
-  replconf: { refusal: REPLICATED },
+  psync: { local: true },
+  replconf: { local: true },
   replicaof: { refusal: REPLICATED },
   role: { local: true },
   save: { refusal: ONE_DATASTORE },
@@ -477,7 +477,7 @@ export const rows: Readonly<Record<string, Row>> = {
   "slowlog|get": { asksDatastores: true },
   "slowlog|len": { asksDatastores: true },
   "slowlog|reset": { asksDatastores: true },
-  sync: { refusal: REPLICATED },
+  sync: { local: true },
   time: { run: connection.time, local: true },
 
   // ---- Later versions of Redis and Valkey: these rows apply if the datastore has the command

@@ -5,8 +5,9 @@
  * - Of others, the primary's server records what they change (recorded_script.ts).
  * - Of functions, and of scripts whose code isn't known or that load code, it tells which keys they have changed.
  */
+import { isReadOnlyScript, readOnlyFunctionsOf } from "./script_flags.ts";
 import { createHash } from "node:crypto";
-import { decode, equalBytes } from "../../../core/lib/bytes.ts";
+import { decode, decodeLatin1, equalBytes } from "../../../core/lib/bytes.ts";
 import { Access, type Request, Routing } from "../../../core/request.ts";
 import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
 
@@ -27,6 +28,7 @@ export interface Script {
   readonly usesHashes: boolean;
   /** False if all commands that it names are reads. */
   readonly writes: boolean;
+  readonly readOnlyFunctions?: readonly string[];
 }
 
 /** Memory for the texts of all scripts. */
@@ -102,13 +104,23 @@ export class Scripts {
   /** Takes note of a library. */
   addLibrary(code: Uint8Array): void {
     const text = code.slice();
-    const library = { text, hash: "", ...analyze(decode(text), this.#table) };
+    const readOnlyFunctions = readOnlyFunctionsOf(decodeLatin1(text));
+    const library = { text, hash: "", readOnlyFunctions, ...analyze(decode(text), this.#table) };
     if (this.#functions.size >= FUNCTIONS_MAX) this.#functions.clear();
     for (const [, name, named] of decode(text).matchAll(FUNCTION)) this.#functions.set((name ?? named)!, library);
   }
   /** The library of FCALL's function, if it is known. */
   findFunction(request: Request): Script | undefined {
     return this.#functions.get(decode(request.arg(1)));
+  }
+  /** True if the request runs a script or function that is known to have the flag `no-writes`. */
+  writesNothing(request: Request): boolean {
+    const { name } = request.command;
+    if (name === "fcall") {
+      return this.findFunction(request)?.readOnlyFunctions?.includes(decode(request.arg(1))) === true;
+    }
+    const text = name === "eval" ? request.arg(1) : name === "evalsha" ? this.find(request)?.text : undefined;
+    return text !== undefined && isReadOnlyScript(decode(text));
   }
 }
 

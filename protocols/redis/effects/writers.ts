@@ -1,4 +1,5 @@
 /** The functions behind the rules of `Row.log` that depend on the reply. Streams have a file of their own. */
+import { MINUS } from "../../../core/lib/bytes.ts";
 import { Needs } from "./needs.ts";
 import type { Request } from "../../../core/request.ts";
 import type { WrittenRule } from "../commands/row.ts";
@@ -76,7 +77,7 @@ const expire: EffectWriter = (write, reply, nowMs, out) =>
 
 /** Writes the expiry time of a key, or its removal if that time is past. */
 function writeExpiry(write: Request, timeArg: number, nowMs: number, out: CommandWriter): Outcome {
-  const time = timeAt(write, timeArg);
+  const time = write.bytes[write.argStart(timeArg)] === MINUS ? 0 : timeAt(write, timeArg);
   // A time in the distant future, which is too large for an exact number.
   if (Number.isNaN(time)) return Outcome.AsIs;
   out.beginWith(time <= nowMs ? "DEL" : "PEXPIREAT", write, 1);

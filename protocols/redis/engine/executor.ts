@@ -1,3 +1,4 @@
+import { MODULE_ADVICE, OF_MODULES } from "../commands/modules.ts";
 import { LOCKS_DATABASE } from "../../../core/effects/locks.ts";
 import { assert } from "../../../core/lib/assert.ts";
 import { ByteWriter } from "../../../core/lib/bytes.ts";
@@ -83,7 +84,10 @@ export class RedisExecutor implements Executor {
   scriptHooks: ScriptHooks | undefined;
   recorder: WriteRecorder | undefined;
   refusesLaterWrites = false;
-  observer: WriteObserver | undefined;
+  /** Undefined for none. */
+  observers: readonly WriteObserver[] | undefined;
+  /** Gets each single write, also while `recorder` does. */
+  feeds: (WriteRecorder & Pick<WriteObserver, "changedAll">) | undefined;
   snapshots: Snapshots | undefined;
   /** Called with each key that has changed, or without one if any may have. */
   onChange: ((key?: Uint8Array) => void) | undefined;
@@ -234,7 +238,7 @@ export class RedisExecutor implements Executor {
   #executeParts(call: Call, transaction: Request, recorder?: WriteRecorder): void {
     const { firstCommand, readCommand } = this.#protocol.transactions;
     // A recorder runs queries in between, which may be transactions.
-    const part = recorder === undefined ? this.#part : new Request(this.#part.command);
+    const part = (recorder ?? this.feeds) === undefined ? this.#part : new Request(this.#part.command);
     let { database } = transaction;
     for (let arg = firstCommand; arg < transaction.argCount;) {
       arg = readCommand(transaction, arg, part);
@@ -284,7 +288,23 @@ export class RedisExecutor implements Executor {
     this.recorder!.ran(write, this.#replyAt(recorded.out, 0), this.#query);
   }
 
-  #execute(call: Call, request: Request): void {
+  #executeForFeeds(call: Call, request: Request, feeds: WriteRecorder): void {
+    const writer = call.out;
+    // A script gets Lua values.
+    const hasBytes = writer instanceof RespWriter || writer instanceof RecordedReply;
+    const { out } = hasBytes ? writer : call.out = this.#recordedReply.begin(writer);
+    const start = out.length;
+    this.#engine.expiry.stopDuring(() => {
+      const write = feeds.prepare(request)!;
+      this.#execute(call, write, true);
+      feeds.ran(write, this.#replyAt(out, start), this.#query);
+    });
+  }
+
+  #execute(call: Call, request: Request, isFed = false): void {
+    if (this.feeds !== undefined && !isFed && isSingleWrite(request)) {
+      return this.#executeForFeeds(call, request, this.feeds);
+    }
     // Of a script, or logged by a replica that has run one.
     if (request.command.publishesTo !== undefined) {
       this.onMessage?.(request);
@@ -296,8 +316,8 @@ export class RedisExecutor implements Executor {
     usage.isReading = request.command.access === Access.Read;
     this.#running = request;
     const isOfClient = request.database !== LOCKS_DATABASE;
-    const observer = usage.isReading || !isOfClient ? undefined : this.observer;
-    observer?.willWrite(request);
+    const observers = usage.isReading || !isOfClient ? undefined : this.observers;
+    if (observers !== undefined) notify(observers, "willWrite", request);
     // The commands of a script note their own changes.
     const changeCount = request.command.scripts === "run" ? -1 : watches.changeCount;
     const sizes = changeCount >= 0 && changesSizes(request.command)
@@ -315,21 +335,32 @@ export class RedisExecutor implements Executor {
       }
       handler(call);
       if (isObserved) this.#events.end(request, call.events);
-      if ((this.onChange ?? observer) !== undefined && changesAll.has(request.command.name)) this.changedAll();
+      if ((this.onChange ?? observers ?? this.feeds) !== undefined && changesAll.has(request.command.name)) {
+        this.changedAll();
+      }
     } catch (error) {
       if (!(error instanceof CommandError)) throw error;
       // The handler may have written the head of an array.
       out.length = start;
       call.out.error(error.message);
     }
-    observer?.wrote(request);
+    if (observers !== undefined) notify(observers, "wrote", request);
     if (changeCount >= 0) watches.onCommand(request, changeCount, this.#protocol.findWrittenKeys, sizes);
     this.#running = undefined;
   }
   changedAll(): void {
     this.onChange?.();
-    this.observer?.changedAll();
+    for (const observer of this.observers ?? []) observer.changedAll();
+    this.feeds?.changedAll();
   }
+}
+
+function notify(observers: readonly WriteObserver[], event: "willWrite" | "wrote", request: Request): void {
+  for (const observer of observers) observer[event](request);
+}
+
+function isSingleWrite({ command: { access, scripts, publishesTo }, database }: Request): boolean {
+  return access === Access.Write && scripts !== "run" && publishesTo === undefined && database !== LOCKS_DATABASE;
 }
 
 /** True if a command may write several keys, and changes the number of elements of each that it does write. */
@@ -339,5 +370,7 @@ function changesSizes(command: Command): boolean {
 
 function notSupported(command: Command): CommandError {
   const name = command.name.replace("|", " ").toUpperCase();
-  return new CommandError(`ERR the embedded engine does not support ${name}`);
+  return new CommandError(
+    `ERR the embedded engine does not support ${name}${OF_MODULES.test(name) ? `; ${MODULE_ADVICE}` : ""}`,
+  );
 }

@@ -2,9 +2,12 @@
  * Messages that are published in the Redis server itself: by a script, by another program, or by Redis as keyspace
  * notifications. The node subscribes to all of them, and delivers them like those of clients.
  */
+import { EventReplyParser } from "./event_parser.ts";
 import { ByteWriter, concatBytes, decodeLatin1, encode, encodeLatin1, equalBytes } from "../../../core/lib/bytes.ts";
 import type { Credentials, DatastoreMessages, Handshake } from "../../../core/protocol.ts";
-import { type Command, Request } from "../../../core/request.ts";
+import { Request } from "../../../core/request.ts";
+import type { CommandTable } from "../commands/command_table.ts";
+import { commandOf, resolvedRequest } from "../wire/build_request.ts";
 import { ReplyFormat } from "../wire/encode.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
 
@@ -12,17 +15,25 @@ import { ReplyCursor } from "../wire/reply_cursor.ts";
 const SUBSCRIBE = encode("*2\r\n$10\r\nPSUBSCRIBE\r\n$1\r\n*\r\n*1\r\n$4\r\nPING\r\n");
 /** Behind it follow the channel and the message. */
 const HEAD = encode(">4\r\n$8\r\npmessage\r\n$1\r\n*\r\n");
+const SHARD_HEAD = encode(">3\r\n$8\r\nsmessage\r\n");
 
 /** `__keyspace@0__:the key`, with the event as the message, and `__keyevent@0__:the event`, with the key. */
 const EVENT = /^__key(space|event)@(\d+)__:([^]*)$/;
 
-/** `publish` is the command PUBLISH. */
+const MARK = "dynomite:unlogged";
+/** To be sent directly before and behind a script whose commands aren't recorded. */
+export const unloggedMarks: readonly [Uint8Array, Uint8Array] = [
+  commandOf("PUBLISH", MARK, "1"),
+  commandOf("PUBLISH", MARK, ""),
+];
+
 export function datastoreMessages(
-  publish: Command,
+  table: CommandTable,
   handshake: (replyFormat: number, credentials: Credentials) => Handshake | undefined,
 ): DatastoreMessages {
   const out = new ByteWriter();
   const cursor = new ReplyCursor();
+  const [publish, spublish] = [table.find("publish")!, table.find("spublish")!];
   const request = new Request(publish);
   request.argCount = 3;
   return {
@@ -32,16 +43,25 @@ export function datastoreMessages(
       const login = handshake(ReplyFormat.Resp3, credentials)!;
       return { ...login, bytes: concatBytes(login.bytes, SUBSCRIBE), replies: login.replies + 1 };
     },
+    createParser: (bytesMax) => new EventReplyParser(bytesMax, () => {}),
+    // Recorded scripts publish their changes under the name of an event.
+    shardRequest: (name, isWanted) =>
+      EVENT.test(name)
+        ? undefined
+        : resolvedRequest(table, [isWanted ? "SSUBSCRIBE" : "SUNSUBSCRIBE", encodeLatin1(name)]),
+    markOf: (message) => message.isWord(1, MARK) ? message.arg(2).length > 0 : undefined,
     eventOf(message) {
       const [, kind, database, key] = EVENT.exec(decodeLatin1(message.arg(1))) ?? [];
       if (kind === undefined) return undefined;
       return { database: Number(database), key: kind === "event" ? message.arg(2) : encodeLatin1(key!) };
     },
     read({ bytes, start, end }) {
-      if (end - start < HEAD.length || !equalBytes(bytes, start, start + HEAD.length, HEAD)) return undefined;
+      const head = bytes[start + 1] === HEAD[1] ? HEAD : SHARD_HEAD;
+      if (end - start < head.length || !equalBytes(bytes, start, start + head.length, head)) return undefined;
+      request.command = head === HEAD ? publish : spublish;
       out.reset();
-      out.ascii("*3\r\n$7\r\nPUBLISH\r\n");
-      out.copy(bytes, start + HEAD.length, end);
+      out.ascii(head === HEAD ? "*3\r\n$7\r\nPUBLISH\r\n" : "*3\r\n$8\r\nSPUBLISH\r\n");
+      out.copy(bytes, start + head.length, end);
       cursor.beginAt(out.bytes, 0);
       for (let arg = 0; arg < 3; arg++) request.setArg(arg, cursor.next().start, cursor.end);
       request.bytes = out.bytes;

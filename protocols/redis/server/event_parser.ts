@@ -11,7 +11,11 @@ import { ReplyCursor } from "../wire/reply_cursor.ts";
 import { RedisReplyParser } from "../wire/reply_parser.ts";
 import { PUSH } from "../wire/type_bytes.ts";
 
-const CONFIRMATION = encode(">3\r\n$10\r\nssubscribe\r\n");
+const CONFIRMATIONS = [encode(">3\r\n$10\r\nssubscribe\r\n"), encode(">3\r\n$12\r\nsunsubscribe\r\n")];
+
+function isConfirmation(bytes: Uint8Array, start: number): boolean {
+  return CONFIRMATIONS.some((head) => equalBytes(bytes, start, start + head.length, head));
+}
 
 export class EventReplyParser extends RedisReplyParser {
   readonly #onEvent: (event: Reply) => void;
@@ -30,7 +34,7 @@ export class EventReplyParser extends RedisReplyParser {
     if (next < 0) return next;
     const { reply } = this;
     if (this.nestedPushes > 0) this.#takeEvents(reply);
-    else if (reply.kind === ReplyKind.Push && equalBytes(bytes, frame, frame + CONFIRMATION.length, CONFIRMATION)) {
+    else if (reply.kind === ReplyKind.Push && isConfirmation(bytes, frame)) {
       reply.kind = ReplyKind.Value;
     }
     return next;

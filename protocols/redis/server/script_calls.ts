@@ -2,6 +2,7 @@
  * Runs scripts on the Redis server of a primary, and finds out what they have changed: see script_recorder.ts. While the
  * changed keys of a watched script are copied, other commands wait, so that these values belong to its place in the log.
  */
+import { unloggedMarks } from "./datastore_messages.ts";
 import type { KeyName } from "../../../core/effects/effect.ts";
 import { ScriptRun } from "../effects/needs.ts";
 import type { LoggedEffects } from "../effects/logged_effects.ts";
@@ -152,7 +153,7 @@ function runWatched(replica: ScriptReplica, write: Request, task: ExecuteTask): 
       refusal = scripts.isUnknownHash(write) ? NO_SCRIPT : refusalOf("CLIENT TRACKING", reasonOf(watching));
       return;
     }
-    reply = await link.run(write);
+    [, reply] = await Promise.all([link.ask(unloggedMarks[0]), link.run(write), link.ask(unloggedMarks[1])]);
     // The server names the keys before this reply.
     check(await link.ask(scripts.unwatchCommand));
     if (replica.refuses(reply)) throw new Error("the server is unavailable");

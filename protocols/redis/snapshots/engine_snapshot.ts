@@ -8,10 +8,10 @@
 import { KeyList, type Request } from "../../../core/request.ts";
 import type { Dataset } from "../../../core/storage/embedded/dataset.ts";
 import type { Engine } from "../../../core/storage/embedded/engine.ts";
-import { findWrittenKeys } from "../commands/multi_key.ts";
+import { findKeys, findWrittenKeys } from "../commands/multi_key.ts";
 import { dumpFound, FIELD_EXPIRY_VERSION } from "../engine/dump/payload.ts";
 import { type Entry, entryOf } from "../engine/dump/rdb_file.ts";
-import type { WriteObserver } from "../engine/executor.ts";
+import type { RedisExecutor, WriteObserver } from "../engine/executor.ts";
 import { EntryQueue, type Snapshot } from "./snapshot.ts";
 
 /** Old values that wait to be read, without the last one. */
@@ -40,7 +40,8 @@ export class EngineSnapshot implements Snapshot, WriteObserver {
   readonly version = FIELD_EXPIRY_VERSION;
   problem: string | undefined;
   readonly #engine: Engine;
-  readonly #executor: { observer: WriteObserver | undefined };
+  readonly #executor: Pick<RedisExecutor, "observers">;
+  readonly #isFollowed: boolean;
   readonly #savedBytesMax: number;
   readonly #marks = new Marks();
   #saved = new EntryQueue();
@@ -48,12 +49,18 @@ export class EngineSnapshot implements Snapshot, WriteObserver {
   readonly #unscanned: Dataset[];
   #cursor = 0;
 
-  constructor(engine: Engine, executor: { observer: WriteObserver | undefined }, savedBytesMax = SAVED_BYTES_MAX) {
+  /** `isFollowed`: the later changes are applied to it, so it also has expired keys, and those that these changes read. */
+  constructor(
+    engine: Engine,
+    executor: Pick<RedisExecutor, "observers">,
+    { savedBytesMax = SAVED_BYTES_MAX, isFollowed = false } = {},
+  ) {
+    this.#isFollowed = isFollowed;
     this.#engine = engine;
     this.#executor = executor;
     this.#savedBytesMax = savedBytesMax;
     this.#unscanned = [...engine.datasets];
-    executor.observer = this;
+    executor.observers = [...executor.observers ?? [], this];
   }
 
   get isDone(): boolean {
@@ -64,7 +71,8 @@ export class EngineSnapshot implements Snapshot, WriteObserver {
     return this.#saved.shift();
   }
   close(): void {
-    if (this.#executor.observer === this) this.#executor.observer = undefined;
+    const others = this.#executor.observers?.filter((observer) => observer !== this);
+    this.#executor.observers = others?.length ? others : undefined;
   }
   #scan(): void {
     const dataset = this.#unscanned[0]!;
@@ -76,6 +84,10 @@ export class EngineSnapshot implements Snapshot, WriteObserver {
     if (this.#unscanned.length === 0) this.close();
   }
   #save(dataset: Dataset, key: Uint8Array): void {
+    if (this.#isFollowed) this.#engine.expiry.ignoreDuring(() => this.#saveVisible(dataset, key));
+    else this.#saveVisible(dataset, key);
+  }
+  #saveVisible(dataset: Dataset, key: Uint8Array): void {
     const { keyspace, number } = dataset;
     const id = keyspace.idOf(key);
     if (id === 0 || !this.#marks.add(id) || keyspace.peek(key) === 0) return;
@@ -97,9 +109,11 @@ export class EngineSnapshot implements Snapshot, WriteObserver {
   }
   #forEachKey(request: Request, visit: (dataset: Dataset, key: Uint8Array) => void): void {
     const keys = new KeyList();
-    findWrittenKeys(request, keys);
-    // COPY can write to another database.
-    const datasets = request.command.name === "copy" ? this.#engine.datasets : [this.#engine.dataset(request.database)];
+    (this.#isFollowed ? findKeys : findWrittenKeys)(request, keys);
+    // These can write to another database.
+    const datasets = ["copy", "move"].includes(request.command.name)
+      ? this.#engine.datasets
+      : [this.#engine.dataset(request.database)];
     for (const dataset of datasets) for (let i = 0; i < keys.count; i++) visit(dataset, request.arg(keys.args[i]!));
   }
   #fail(problem: string): void {

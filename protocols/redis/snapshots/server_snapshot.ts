@@ -19,21 +19,32 @@ import { EntryQueue, type Snapshot } from "./snapshot.ts";
 /** Keys that wait to be taken, without those of the last read. */
 const QUEUED_BYTES_MAX = 2 * 1024 * 1024;
 
+const CHECKSUM_BYTES = 8;
+
+type Follow = (connection: Connection) => Promise<void>;
+
 export class ServerSnapshot implements Snapshot {
   version: number = VERSION;
   problem: string | undefined;
+  /** Complete when all keys have arrived. */
+  readonly libraries: Uint8Array[] = [];
+  readonly #follow: Follow | undefined;
   readonly #queue = new EntryQueue();
   #connection: Connection | undefined;
   #hasEnded = false;
   #isClosed = false;
   #onRoom: (() => void) | undefined;
 
-  /** The keys are those of `databases` databases of the server, from `credentials.database` on. */
-  constructor(connect: () => Promise<Stream>, credentials: Credentials, databases: number) {
+  /**
+   * The keys are those of `databases` databases of the server, from `credentials.database` on. With `follow`,
+   * the server also sends its changes, which that reads.
+   */
+  constructor(connect: () => Promise<Stream>, credentials: Credentials, databases: number, follow?: Follow) {
+    this.#follow = follow;
     this.#receive(connect, credentials, databases)
       .catch((error) => {
         const reason = error instanceof Truncated ? "it has closed the connection" : messageOf(error);
-        this.problem = `the datastore sends no snapshot: ${reason}`;
+        this.problem = `the datastore sends no ${this.#hasEnded ? "changes" : "snapshot"}: ${reason}`;
       })
       .finally(() => this.close());
   }
@@ -63,7 +74,7 @@ export class ServerSnapshot implements Snapshot {
     await connection.logIn(credentials.username, credentials.password);
     await connection.call([NEWEST_VALKEY]);
     // A server accepts SYNC only when it has sent all replies.
-    await connection.expect(["REPLCONF", "capa", "eof", "rdb-only", "1"]);
+    await connection.expect(["REPLCONF", "capa", "eof", "rdb-only", this.#follow ? "0" : "1"]);
     connection.send([["SYNC"]]);
     const line = await connection.receiveLine();
     if (line.startsWith("-")) throw new Error(`it refused SYNC: ${line.slice(1)}`);
@@ -77,8 +88,16 @@ export class ServerSnapshot implements Snapshot {
         const database = entry.database - (credentials.database ?? 0);
         if (database >= 0 && database < databases) this.#queue.push({ ...entry, database });
       }
-      if (parser.hasEnded) return void (this.#hasEnded = true);
+      if (parser.hasEnded) continue;
       if (this.#queue.bytes >= QUEUED_BYTES_MAX && !this.#isClosed) await new Promise<void>((go) => this.#onRoom = go);
     }
+    this.libraries.push(...parser.libraries);
+    this.#hasEnded = true;
+    if (this.#follow === undefined) return;
+    connection.expectsEnd = false;
+    const endBytes = CHECKSUM_BYTES + (/^\$EOF:(.*)/.exec(line)?.[1]?.length ?? 0);
+    await input.need(endBytes);
+    input.take(endBytes);
+    await this.#follow(connection);
   }
 }

@@ -1,5 +1,6 @@
 import { Deque } from "../../../core/lib/deque.ts";
-import type { Entry } from "../engine/dump/rdb_file.ts";
+import type { ByteWriter } from "../../../core/lib/bytes.ts";
+import { type Entry, headerOf, writeDatabase, writeEntry } from "../engine/dump/rdb_file.ts";
 
 /** The keys of a datastore as they were at one moment. */
 export interface Snapshot {
@@ -13,6 +14,27 @@ export interface Snapshot {
   next(): Entry | undefined;
   /** May be called twice. */
   close(): void;
+}
+
+/** Size of the keys in one part, without the last one. Clients wait while the embedded engine reads them. */
+const PART_BYTES = 256 * 1024;
+
+/** Writes up to `count` of the next keys, as an RDB file without its end. */
+export function writePart(
+  snapshot: Snapshot,
+  count: number,
+  owns: (key: Uint8Array, database: number) => boolean,
+  out: ByteWriter,
+): void {
+  out.copy(headerOf(snapshot.version));
+  for (let bytes = 0, database = 0; count > 0 && bytes < PART_BYTES; count--) {
+    const entry = snapshot.next();
+    if (entry === undefined) break;
+    bytes += entry.key.length + entry.body.length;
+    if (!owns(entry.key, entry.database)) continue;
+    if (entry.database !== database) writeDatabase(database = entry.database, out);
+    writeEntry(entry, out);
+  }
 }
 
 /** The keys of a snapshot that wait to be read. */

@@ -14,12 +14,10 @@ import type { ValueWriter } from "../../../core/reply_writer.ts";
 import type { Command, Request } from "../../../core/request.ts";
 import type { Clock } from "../../../core/system/clock.ts";
 import type { Random } from "../../../core/system/random.ts";
-import { headerOf, writeDatabase, writeEntry } from "../engine/dump/rdb_file.ts";
+import { headerOf } from "../engine/dump/rdb_file.ts";
 import { ReplyFormat, RespWriter } from "../wire/encode.ts";
-import type { Snapshot } from "./snapshot.ts";
+import { type Snapshot, writePart } from "./snapshot.ts";
 
-/** Size of the keys in one reply, without the last one. Clients wait while the embedded engine reads them. */
-const PART_BYTES = 256 * 1024;
 /** A snapshot that isn't read for this time is ended. */
 const IDLE_MS = 60_000;
 /** Leaves room for the rack and the node in a client's cursor. */
@@ -93,16 +91,7 @@ export class Snapshots implements SnapshotService {
   }
   #read(snapshot: Snapshot, cursor: number, count: number): Part {
     const out = new ByteWriter();
-    out.copy(headerOf(snapshot.version));
-    let database = 0;
-    for (let bytes = 0, left = count; left > 0 && bytes < PART_BYTES; left--) {
-      const entry = snapshot.next();
-      if (entry === undefined) break;
-      bytes += entry.key.length + entry.body.length;
-      if (!this.owns(entry.key, entry.database)) continue;
-      if (entry.database !== database) writeDatabase(database = entry.database, out);
-      writeEntry(entry, out);
-    }
+    writePart(snapshot, count, this.owns, out);
     if (snapshot.isDone) snapshot.close();
     return { cursor, next: snapshot.isDone ? 0 : cursor + 1, bytes: out.bytes.subarray(0, out.length) };
   }

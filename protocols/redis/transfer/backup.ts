@@ -1,24 +1,14 @@
 /** Writes all keys of a cluster to an RDB file. The file gets its name when it is complete and on the disk. */
 import { tryLock } from "../../../core/system/file_lock.ts";
 import { ByteWriter } from "../../../core/lib/bytes.ts";
-import { convertPayload, firstVersionOf, portablePayload, reads } from "../engine/dump/conversion.ts";
+import { RdbEncoder } from "../snapshots/rdb_encoder.ts";
 import { crc64 } from "../engine/dump/crc64.ts";
-import { writeString } from "../engine/dump/encoding.ts";
 import { readLibraries } from "../engine/dump/libraries.ts";
-import { Type, VALKEY_VERSION, VERSION } from "../engine/dump/payload.ts";
-import {
-  type Entry,
-  entryOf,
-  headerOf,
-  Opcode,
-  payloadOf,
-  writeDatabase,
-  writeEntry,
-  writeFact,
-} from "../engine/dump/rdb_file.ts";
+import { VERSION } from "../engine/dump/payload.ts";
+import { type Entry, headerOf, Opcode, writeFact, writeLibrary } from "../engine/dump/rdb_file.ts";
 import { NoSnapshot, readOneByOne, readSnapshots, type SourceParts } from "./backup_sources.ts";
 import { Input } from "../wire/input.ts";
-import { describeKey, TransferError } from "../client/errors.ts";
+import { TransferError } from "../client/errors.ts";
 import { writeAll } from "./files/write_all.ts";
 import { retireBackup } from "./former_backups.ts";
 
@@ -85,57 +75,26 @@ async function syncFolderOf(path: string): Promise<void> {
   await folder.sync();
 }
 
-/** Writes a file in the oldest version that can hold its values: that of Redis 7.0, if possible. */
 class RdbWriter {
   keys = 0;
   readonly #file: Deno.FsFile;
   readonly #out = new ByteWriter();
-  #version: number = VERSION;
-  #database = -1;
+  readonly #encoder: RdbEncoder;
 
-  constructor(file: Deno.FsFile, libraries: readonly Uint8Array[], readonly isForValkey: boolean) {
+  constructor(file: Deno.FsFile, libraries: readonly Uint8Array[], isForValkey: boolean) {
+    this.#encoder = new RdbEncoder(isForValkey);
     this.#file = file;
     const out = this.#out;
     out.copy(headerOf(VERSION));
     writeFact("ctime", String(Math.floor(Date.now() / 1000)), out);
-    for (const code of libraries) {
-      out.byte(Opcode.Library);
-      writeString(code, out);
-    }
+    for (const code of libraries) writeLibrary(code, out);
   }
 
   /** Returns the number of bytes. */
   write(entries: readonly Entry[]): number {
-    for (const entry of entries) {
-      if (entry.database !== this.#database) writeDatabase(this.#database = entry.database, this.#out);
-      const isOld = entry.type < Type.SetListpack && entry.type !== Type.Module;
-      writeEntry(isOld ? entry : this.#fit(entry), this.#out);
-    }
+    this.#encoder.write(entries, this.#out);
     this.keys += entries.length;
     return this.#flush();
-  }
-
-  /** Converts the value, or raises the version of the file. */
-  #fit(entry: Entry): Entry {
-    const { database, key, expiresAt } = entry;
-    let payload = portablePayload(payloadOf(entry));
-    if (this.isForValkey) {
-      const converted = convertPayload(payload, VALKEY_VERSION);
-      if (converted === undefined) throw new TransferError(`Valkey lacks the type of ${describeKey(database, key)}`);
-      payload = converted;
-    }
-    const version = firstVersionOf(payload);
-    if (reads(version, this.#version)) this.#version = version;
-    else if (!reads(this.#version, version)) {
-      // The nodes have servers of both Redis and Valkey.
-      const converted = convertPayload(payload, this.#version);
-      const other = this.#version === VALKEY_VERSION ? "Valkey" : "Redis";
-      if (converted === undefined) {
-        throw new TransferError(`${describeKey(database, key)} and the values of ${other} don't fit into one file`);
-      }
-      payload = converted;
-    }
-    return entryOf(database, key, payload, expiresAt);
   }
 
   async finish(): Promise<void> {
@@ -144,7 +103,7 @@ class RdbWriter {
     this.#flush();
     // The version is known only now, and the checksum covers it.
     await file.seek(0, Deno.SeekMode.Start);
-    writeAll(file, headerOf(this.#version));
+    writeAll(file, headerOf(this.#encoder.version));
     await file.seek(0, Deno.SeekMode.Start);
     const checksum = new Uint8Array(8);
     for (const input = new Input(file); await input.fill();) crc64(input.take(Infinity), checksum);

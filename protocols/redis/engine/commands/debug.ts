@@ -2,12 +2,13 @@
  * DEBUG, for tests: the subcommands that make sense for this engine. Clients may use it only if the option
  * `enable_debug_command` allows it.
  */
+import { isResp3, RespWriter } from "../../wire/encode.ts";
 import { decode } from "../../../../core/lib/bytes.ts";
 import { CommandError, wrongSubcommand } from "../../../../core/storage/embedded/command_error.ts";
 import type { Call, Handler } from "../call.ts";
 import { Digest, digestAll, digestValue } from "../dump/digest.ts";
 import { dumpFound, FOOTER_BYTES } from "../dump/payload.ts";
-import { debugHyperLogLog } from "./hyperloglog.ts";
+import { debugHyperLogLog, testHyperLogLog } from "./hyperloglog.ts";
 import { findExistingKey } from "../arguments.ts";
 import { writeData } from "../reply_data.ts";
 import { ownValue } from "../../../../core/lib/own_value.ts";
@@ -31,8 +32,14 @@ const examples: Readonly<Record<string, (out: Call["out"]) => void>> = {
       out.boolean(i === 1);
     }
   },
-  // Without an attribute, which no other reply of this engine has.
-  attrib: (out) => out.bulkText("Some real reply following the attribute"),
+  attrib: (out) => {
+    if (out instanceof RespWriter && isResp3(out.replyFormat)) {
+      out.out.ascii("|1\r\n");
+      out.bulkText("key-popularity");
+      writeData(out, ["key:123", 90]);
+    }
+    out.bulkText("Some real reply following the attribute");
+  },
   verbatim: (out) => out.verbatim("This is a verbatim\nstring"),
   true: (out) => out.boolean(true),
   false: (out) => out.boolean(false),
@@ -98,9 +105,10 @@ function reload(call: Call): void {
   call.out.status("OK");
 }
 
-/** DEBUG, and PFDEBUG, which comes as the same command. */
+/** DEBUG, and PFDEBUG and PFSELFTEST, which come as the same command. */
 export function debug(call: Call): void {
   if (call.word(0) === "pfdebug") return debugHyperLogLog(call);
+  if (call.word(0) === "pfselftest") return testHyperLogLog(call);
   const [argCount, run] = ownValue(subcommands, call.word(1)) ?? [-1];
   if (run === undefined || (argCount !== Infinity && call.argCount !== 2 + argCount)) throw wrongSubcommand(call);
   run(call);

@@ -1,3 +1,4 @@
+import { encode } from "../../../../core/lib/bytes.ts";
 import { CommandError } from "../../../../core/storage/embedded/command_error.ts";
 import { HyperLogLog, isHyperLogLog, patchesFor } from "../../../../core/storage/embedded/data_types/hyperloglog.ts";
 import { StringForm } from "../../../../core/storage/embedded/data_types/strings.ts";
@@ -71,4 +72,25 @@ export function debugHyperLogLog(call: Call): void {
     strings.load(call.arg(2));
     strings.store(call.arg(2), value.encode(0), StringForm.Changed);
   } else throw new CommandError(`ERR Unknown PFDEBUG subcommand '${word}'`);
+}
+
+/** Six times the standard error of 16,384 registers. */
+const ERROR_MAX = 6 * 1.04 / 128;
+
+/** PFSELFTEST: both encodings keep the registers, and the estimates are close. */
+export function testHyperLogLog({ out }: Call): void {
+  const value = new HyperLogLog();
+  for (let count = 0, next = 1; next <= 100_000; next *= 10) {
+    while (count < next) value.add(encode(String(count++)));
+    for (const sparseBytesMax of [3_000, 0]) {
+      const copy = new HyperLogLog();
+      if (!copy.merge(value.encode(sparseBytesMax)) || copy.registers.some((one, i) => one !== value.registers[i])) {
+        throw new CommandError(`TESTFAILED an encoding changes the registers of ${count} elements`);
+      }
+    }
+    if (Math.abs(value.count() - count) > Math.ceil(count * ERROR_MAX)) {
+      throw new CommandError(`TESTFAILED ${count} elements count as ${value.count()}`);
+    }
+  }
+  out.status("OK");
 }

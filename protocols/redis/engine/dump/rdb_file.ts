@@ -185,6 +185,11 @@ export function writeFact(name: string, value: string, out: ByteWriter): void {
   writeString(encode(value), out);
 }
 
+export function writeLibrary(code: Uint8Array, out: ByteWriter): void {
+  out.byte(Opcode.Library);
+  writeString(code, out);
+}
+
 export function writeDatabase(database: number, out: ByteWriter): void {
   out.byte(Opcode.Database);
   writeLength(database, out);

@@ -72,7 +72,7 @@ export class ReplicaFollower implements Follower {
 
   /** Throws `Refused` if the server takes no replica. */
   static async open(server: SourceServer, job: Job, state: ImportState): Promise<ReplicaFollower> {
-    await job.retries.run(() => refuseIfCounted(server));
+    await job.retries.run(() => refuseIfUnfit(server));
     const follower = new ReplicaFollower(server, job, state);
     const position = state.saved.servers[server.name];
     if (position !== undefined) follower.#begin(position);
@@ -259,9 +259,11 @@ export class ReplicaFollower implements Follower {
 }
 
 /** A replica that stays connected counts for `min-replicas-to-write`, whatever it acknowledges. */
-async function refuseIfCounted(server: SourceServer): Promise<void> {
+async function refuseIfUnfit(server: SourceServer): Promise<void> {
   using connection = await Connection.open(await server.locate());
-  const info = textOf((await connection.call([["INFO", "replication"]]))[0]);
+  const info = textOf((await connection.call([["INFO"]]))[0]);
+  // Each of its feeds counts its own offsets, so the import couldn't tell when it has caught up.
+  if (/^dynomite_version:/m.test(info)) throw new Refused(`${connection.name} is a Dynomite node`);
   if (/^role:master/m.test(info) && /^min_slaves_good_slaves:/m.test(info)) {
     throw new Refused(
       `${connection.name} would count the import for min-replicas-to-write, unlike one of its replicas`,

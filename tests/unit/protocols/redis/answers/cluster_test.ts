@@ -20,7 +20,7 @@ const ranges = [
 function clusterClient(changes: Partial<SlotView> = {}): RedisAnswers {
   const client = new RedisAnswers();
   const view = { id: "c", usesTls: false, nodes: [a, b, c], ranges, ...changes };
-  const clusterClients = { describe: () => view, links: () => [{ id: "a", unsentBytes: 7 }] };
+  const clusterClients = { describe: () => view, isOwnPort: () => false, links: () => [{ id: "a", unsentBytes: 7 }] };
   Object.assign(client.node, { clusterClients });
   return client;
 }

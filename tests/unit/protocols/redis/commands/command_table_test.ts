@@ -11,6 +11,7 @@ import { requestOf, table } from "../../../../support/redis_requests.ts";
 
 const classes: Readonly<Record<string, string>> = {
   local: `
+    psync replconf sync
     acl|cat acl|deluser acl|dryrun acl|genpass acl|getuser acl|help acl|list acl|load acl|log acl|save acl|setuser acl|users
     acl|whoami asking auth client|getname client|getredir client|help client|id
     client|info client|kill client|list client|no-evict client|no-touch client|reply client|setinfo client|setname
@@ -59,8 +60,8 @@ const classes: Readonly<Record<string, string>> = {
     script|load swapdb`,
   refused: `
     debug
-    failover migrate module|load module|loadex module|unload pfdebug pfselftest psync replconf replicaof
-    restore-asking save script|debug shutdown slaveof sync`,
+    failover migrate module|load module|loadex module|unload pfdebug pfselftest replicaof
+    restore-asking save script|debug shutdown slaveof`,
 };
 
 const rowClasses: Readonly<Record<string, readonly [Routing, Access]>> = {

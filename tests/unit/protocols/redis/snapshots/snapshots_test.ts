@@ -61,7 +61,7 @@ for (const [name, generate] of Object.entries({ ...generators, ...laterGenerator
       const before = keysOf(redis);
       const snapshot = new EngineSnapshot(redis.engine, redis.executor);
       assertEquals(readAll(snapshot, () => run(2)), before, `seed ${seed}`);
-      assertEquals(redis.executor.observer, undefined);
+      assertEquals(redis.executor.observers, undefined);
     }
   });
 }
@@ -89,10 +89,10 @@ for (const command of ["FLUSHALL", "FLUSHDB", "SWAPDB 0 1"]) {
 Deno.test("EngineSnapshot fails when too many old values wait, and writes go on", () => {
   using redis = new EmbeddedRedis();
   for (const key of "abc") redis.args("SET", key, "x".repeat(600));
-  const snapshot = new EngineSnapshot(redis.engine, redis.executor, 1000);
+  const snapshot = new EngineSnapshot(redis.engine, redis.executor, { savedBytesMax: 1000 });
   for (const key of "abc") assertEquals(redis.run(`SET ${key} new`), "OK");
   assertEquals(snapshot.problem, "keys change faster than the snapshot is read");
-  assertEquals(redis.executor.observer, undefined);
+  assertEquals(redis.executor.observers, undefined);
 });
 
 function serviceOf(redis: EmbeddedRedis) {
@@ -124,7 +124,7 @@ Deno.test("Snapshots ends one that another has replaced, or that isn't read", ()
   const next = cursorOf(ask(second));
   redis.clock.advance(60_000);
   assertMatch(ask(next), /^-ERR the snapshot has ended/);
-  assertEquals(redis.executor.observer, undefined);
+  assertEquals(redis.executor.observers, undefined);
   assertMatch(ask("x"), /^-ERR expected a cursor/);
   assertMatch(ask("0", "0"), /^-ERR expected a cursor/);
 });

@@ -1,0 +1,90 @@
+import { createHash } from "node:crypto";
+import { ownsKey } from "../coordinator/key_plan.ts";
+import { memoized } from "../lib/memoized.ts";
+import type { Peers } from "../net/peers.ts";
+import type { RackData, Spool } from "../rack_data.ts";
+import { SendFlags } from "../replica.ts";
+import type { Replication } from "../replication/replication.ts";
+import { Reply } from "../reply.ts";
+import type { Request } from "../request.ts";
+import type { Partitioner } from "../ring/partitioner.ts";
+import type { Topology, TopologyNode } from "../ring/topology.ts";
+import { ArchiveFile } from "../system/archive_file.ts";
+import { silentLogger } from "../system/logger.ts";
+import { addressOf } from "../system/transport.ts";
+import type { ClientAddresses } from "./client_addresses.ts";
+import type { GroupedKeys } from "./grouped_keys.ts";
+
+interface RackNode {
+  readonly parts: { readonly dataFolder?: string | undefined };
+  readonly topology: Topology;
+  readonly partitioner: Partitioner;
+  readonly peers: Peers;
+  readonly logs: Pick<Replication, "hasAllKeysAt" | "hasCaughtUp" | "hasLogs">;
+  readonly groupedKeys: Pick<GroupedKeys, "statuses">;
+  readonly clientAddresses: Pick<ClientAddresses, "isReady">;
+  stateOf(address: string): string;
+}
+
+export function rackDataOf(node: RackNode): RackData {
+  const tokensOf = memoized((nodes: readonly TopologyNode[]) => {
+    const owners = nodes.map(({ tokens }) => tokens.toSorted().join()).filter((tokens) => tokens !== "");
+    return createHash("sha1").update(owners.sort().join(" ")).digest("hex");
+  });
+  const layoutOf = (nodes: readonly TopologyNode[]) =>
+    JSON.stringify([
+      tokensOf(nodes),
+      ...node.groupedKeys.statuses.filter(({ state }) => state !== "gathering").map(({ name }) => name),
+    ]);
+  const isUsable = (owner: TopologyNode) =>
+    node.stateOf(addressOf(owner)) === "NORMAL" && node.logs.hasAllKeysAt(owner) !== false &&
+    (owner.index === 0 ? node.logs.hasCaughtUp : !node.peers.find(addressOf(owner))!.legacy);
+  const askAt = (address: string) => (request: Request) =>
+    new Promise<Reply>((resolve, reject) => {
+      const peer = node.peers.find(address);
+      if (peer === undefined) throw new Error("it has left the ring");
+      const onReply = (_: number, reply: Reply) => (resolve(Reply.of(reply.copyBytes(), reply.kind)), true);
+      peer.send(request, { onReply, onFailure: (_, { text }) => reject(new Error(text)) }, 0, SendFlags.Subscribers);
+    });
+  return {
+    choose() {
+      const racks = node.topology.localRacks.map(({ nodes }) => nodes.filter(({ tokens }) => tokens.length > 0))
+        .filter((owners) => owners.length > 0 && owners.every(isUsable));
+      // A full node isn't ready, but can be read.
+      const owners = racks.find((owners) => owners.every((owner) => node.clientAddresses.isReady(owner))) ?? racks[0];
+      const nodes = owners?.map((one) => ({
+        name: addressOf(one),
+        ask: one.index === 0 ? undefined : askAt(addressOf(one)),
+      }));
+      return owners && { name: owners[0]!.rack, layout: layoutOf(owners), nodes: nodes! };
+    },
+    get layout() {
+      return layoutOf(node.topology.localRacks[0]!.nodes);
+    },
+    get isComplete() {
+      return node.logs.hasAllKeysAt(node.topology.local) ?? node.logs.hasCaughtUp;
+    },
+    get isCurrent() {
+      const { topology: { localRacks }, logs, clientAddresses } = node;
+      const owners = localRacks[0]!.nodes.filter(({ tokens }) => tokens.length > 0);
+      return logs.hasLogs && localRacks.every(({ nodes }) => nodes.every((one) => clientAddresses.isReady(one))) &&
+        owners.length > 0 && owners.every(isUsable);
+    },
+    owns: (key, database) => ownsKey(key, node, database),
+    openSpool: () => openSpool(node.parts.dataFolder),
+  };
+}
+
+function openSpool(folder: string | undefined): Spool {
+  const file = new ArchiveFile(Infinity, folder, silentLogger);
+  return {
+    store(bytes) {
+      const stored = file.store(bytes);
+      if (stored === undefined) {
+        throw new Error(`can't write a temporary file in ${folder ?? "TMPDIR"}: ${file.problem}`);
+      }
+      return stored;
+    },
+    [Symbol.dispose]: () => file.close(),
+  };
+}

@@ -1,0 +1,66 @@
+/**
+ * What ROLE, HELLO and INFO say about replication. A node is a master, and only the readers of its feeds are its replicas.
+ * At the port of cluster clients it has the role of CLUSTER NODES.
+ */
+import { namesOf } from "./sentinel.ts";
+import type { RedisSession } from "../session.ts";
+import type { Call } from "./call.ts";
+import { masterOf } from "./cluster.ts";
+
+type Asker = Pick<Call, "client" | "node">;
+
+const readersOf = ({ client }: Asker) => (client.session as RedisSession).feeds?.list() ?? [];
+
+export function modeOf({ client, node }: Asker): "standalone" | "cluster" | "sentinel" {
+  if (node.options.sentinelPortOffset && node.clientAddresses.otherSentinels?.(client.local)) return "sentinel";
+  return node.clusterClients === undefined ? "standalone" : "cluster";
+}
+
+export function role(call: Call): void {
+  const { out } = call;
+  if (modeOf(call) === "sentinel") {
+    out.array(2);
+    out.bulkText("sentinel");
+    out.array(namesOf(call).length);
+    return namesOf(call).forEach((name) => out.bulkText(name));
+  }
+  const master = masterOf(call);
+  if (master !== undefined) {
+    out.array(5);
+    out.bulkText("slave");
+    out.bulkText(master.host);
+    out.integer(master.port);
+    out.bulkText("connected");
+    return out.integer(0);
+  }
+  const readers = readersOf(call).filter(({ isOnline }) => isOnline);
+  out.array(3);
+  out.bulkText("master");
+  out.integer(0);
+  out.array(readers.length);
+  for (const { host, port, offset } of readers) {
+    out.array(3);
+    for (const field of [host, port, offset]) out.bulkText(String(field));
+  }
+}
+
+export function replicationInfo(asker: Asker): [name: string, value: string | number][] {
+  const { clock, processInfo } = asker.node;
+  const master = masterOf(asker);
+  const readers = readersOf(asker).map(({ host, port, isOnline, offset, heardAt }, i) => {
+    const lag = Math.floor((clock.now() - heardAt) / 1000);
+    return [
+      `slave${i}`,
+      `ip=${host},port=${port},state=${isOnline ? "online" : "send_bulk"},offset=${offset},lag=${lag}`,
+    ];
+  });
+  return Object.entries({
+    role: master === undefined ? "master" : "slave",
+    ...master && { master_host: master.host, master_port: master.port, master_link_status: "up" },
+    connected_slaves: readers.length,
+    ...Object.fromEntries(readers),
+    master_failover_state: "no-failover",
+    master_replid: processInfo.runId,
+    master_repl_offset: 0,
+  });
+}

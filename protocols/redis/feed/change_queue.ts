@@ -1,0 +1,107 @@
+/** The changes of one datastore that wait for a feed, as the commands of Redis' replication stream. */
+import { ByteWriter, encode } from "../../../core/lib/bytes.ts";
+import { Deque } from "../../../core/lib/deque.ts";
+import { KeyList, type Request } from "../../../core/request.ts";
+import { findKeys } from "../commands/multi_key.ts";
+import { convertPayload, portablePayload } from "../engine/dump/conversion.ts";
+import { VALKEY_VERSION } from "../engine/dump/payload.ts";
+import { type Word, wordsOf } from "../spanning/commands.ts";
+import { writeLine, writeWords } from "../wire/build_request.ts";
+import { ARRAY } from "../wire/type_bytes.ts";
+
+/** Without the last command. */
+export const QUEUED_BYTES_MAX = 128 * 1024 * 1024;
+const PART_BYTES = 256 * 1024;
+const MULTI = encode("*1\r\n$5\r\nMULTI\r\n");
+const changesAll: ReadonlySet<string> = new Set(["flushall", "flushdb", "swapdb"]);
+export const CHANGED_ALL = "a database was emptied or swapped";
+
+export interface QueueOptions {
+  /** A datastore also has keys that are moving to its node, or have moved away. */
+  owns(key: Uint8Array, database: number): boolean;
+  /** Commands without keys run on all nodes, so only one passes them on. */
+  readonly isFirst: boolean;
+  readonly isForValkey: boolean;
+}
+
+export class ChangeQueue {
+  /** Why changes are missing. */
+  problem: string | undefined;
+  readonly #options: QueueOptions;
+  readonly #keys = new KeyList();
+  /** Each has whole transactions, and selects its database. So the parts of several nodes can take turns. */
+  #parts = new Deque<Uint8Array>();
+  #bytes = 0;
+  #part = new ByteWriter();
+  /** The commands since the last `commit`, and their number. */
+  #open = new ByteWriter();
+  #count = 0;
+  #database = -1;
+
+  constructor(options: QueueOptions) {
+    this.#options = options;
+  }
+
+  /** `command` is borrowed. */
+  add(database: number, command: Request): void {
+    const { owns, isFirst, isForValkey } = this.#options;
+    const { name, publishesTo } = command.command;
+    if (this.problem !== undefined || publishesTo !== undefined) return;
+    // At the reader they would also hit the keys of the other nodes.
+    if (changesAll.has(name)) return this.fail(CHANGED_ALL);
+    if (this.#bytes + this.#open.length > QUEUED_BYTES_MAX) return this.fail("keys change faster than they are read");
+    let words = wordsOf(command);
+    const keys = this.#keys;
+    keys.clear();
+    findKeys(command, keys);
+    if (name === "del" || name === "unlink") {
+      words = words.filter((word, i) => i === 0 || owns(word, database));
+      if (words.length === 1) return;
+    } else if (keys.count === 0 ? !isFirst : !owns(words[keys.args[0]!]!, database)) return;
+    if (name === "restore") {
+      const portable = portablePayload(words[3]!);
+      const payload = isForValkey ? convertPayload(portable, VALKEY_VERSION) : portable;
+      if (payload === undefined) return this.fail("Valkey lacks the type of a value");
+      words[3] = payload;
+    }
+    if (database !== this.#database) write(["SELECT", String(this.#database = database)], this.#open);
+    write(words, this.#open);
+    this.#count++;
+  }
+
+  /** The reader applies the commands since the last call in one piece. */
+  commit(): void {
+    if (this.#count === 0) return;
+    const [part, open] = [this.#part, this.#open];
+    if (this.#count > 1) part.copy(MULTI);
+    part.copy(open.bytes, 0, open.length);
+    if (this.#count > 1) write(["EXEC"], part);
+    open.reset();
+    this.#count = 0;
+    if (part.length >= PART_BYTES) this.#endPart();
+  }
+  #endPart(): void {
+    this.#bytes += this.#part.length;
+    this.#parts.push(this.#part.bytes.slice(0, this.#part.length));
+    this.#part.reset();
+    this.#database = -1;
+  }
+
+  take(): Uint8Array | undefined {
+    // An open transaction relies on the database that its part has selected.
+    if (this.#parts.length === 0 && this.#part.length > 0 && this.#count === 0) this.#endPart();
+    const part = this.#parts.shift();
+    this.#bytes -= part?.length ?? 0;
+    return part;
+  }
+
+  fail(problem: string): void {
+    this.problem ??= problem;
+    [this.#parts, this.#part, this.#open, this.#count] = [new Deque(), new ByteWriter(), new ByteWriter(), 0];
+  }
+}
+
+function write(words: readonly Word[], out: ByteWriter): void {
+  writeLine(ARRAY, words.length, out);
+  writeWords(words, out);
+}

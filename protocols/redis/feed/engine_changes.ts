@@ -1,0 +1,101 @@
+/** Gives feeds the effects of all writes to the embedded engine, whether a client or a log has made them. */
+import { ReplyCursor } from "../wire/reply_cursor.ts";
+import { findWrittenKeys } from "../commands/multi_key.ts";
+import { ByteWriter } from "../../../core/lib/bytes.ts";
+import { Reply, ReplyKind } from "../../../core/reply.ts";
+import { KeyList, type Request } from "../../../core/request.ts";
+import type { WriteRecorder } from "../../../core/storage/embedded/embedded_datastore.ts";
+import type { Engine } from "../../../core/storage/embedded/engine.ts";
+import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
+import { RedisEffects } from "../effects/effects.ts";
+import { Needs } from "../effects/needs.ts";
+import type { RedisExecutor } from "../engine/executor.ts";
+import { EngineSnapshot } from "../snapshots/engine_snapshot.ts";
+import { commandsOf } from "../spanning/commands.ts";
+import { resolvedRequest } from "../wire/build_request.ts";
+import { CHANGED_ALL, type ChangeQueue } from "./change_queue.ts";
+import type { Tap } from "./sources.ts";
+
+export class EngineChanges implements WriteRecorder {
+  readonly #engine: Engine;
+  readonly #executor: RedisExecutor;
+  readonly #table: CommandTable;
+  /** Not that of the logs, whose requests are in use while a command runs. */
+  readonly #effects: RedisEffects;
+  readonly #queues = new Set<ChangeQueue>();
+  #isCommitDue = false;
+
+  constructor(engine: Engine, executor: RedisExecutor, table: CommandTable) {
+    this.#engine = engine;
+    this.#executor = executor;
+    this.#table = table;
+    this.#effects = new RedisEffects(table);
+  }
+
+  open(queue: ChangeQueue): Tap {
+    const [engine, executor] = [this.#engine, this.#executor];
+    const snapshot = new EngineSnapshot(engine, executor, { isFollowed: true });
+    this.#queues.add(queue);
+    executor.feeds = this;
+    engine.expiry.onDropped = this.#onDropped;
+    const close = () => {
+      snapshot.close();
+      this.#queues.delete(queue);
+      if (this.#queues.size === 0) executor.feeds = engine.expiry.onDropped = undefined;
+    };
+    return { snapshot, libraries: [...engine.libraries.codes()], close };
+  }
+
+  prepare(request: Request): Request {
+    return this.#effects.withAbsoluteTimes(
+      request,
+      Math.floor(this.#engine.expiry.wall() || this.#engine.clock.wall()),
+    );
+  }
+  ran(write: Request, reply: Reply, query: (request: Request, out: ByteWriter) => void): void {
+    const effects = this.#effects;
+    const { name, ignoresDatabase } = write.command as RedisCommand;
+    if (reply.kind === ReplyKind.Error) return;
+    if (ignoresDatabase) return name.startsWith("function|") ? this.#add(0, write) : undefined;
+    if (name === "sort") return this.#addValues(write, query);
+    const state = effects.needsOf(write) === Needs.State ? new ByteWriter() : undefined;
+    if (state !== undefined) query(effects.queryFor(write), state);
+    const effect = effects.effectOf(write, Math.floor(this.#engine.expiry.wall()), reply, state && Reply.of(state));
+    for (const command of effect === undefined ? [] : commandsOf(effect, this.#table)) {
+      if (command.command.name !== "select") this.#add(command.database, command);
+    }
+  }
+  changedAll(): void {
+    for (const queue of this.#queues) queue.fail(CHANGED_ALL);
+  }
+
+  /** For a command that reads keys that it doesn't name: a snapshot may lack them. */
+  #addValues(write: Request, query: (request: Request, out: ByteWriter) => void): void {
+    const [keys, { database }] = [new KeyList(), write];
+    findWrittenKeys(write, keys);
+    for (let i = 0; i < keys.count; i++) {
+      const [key, out] = [write.arg(keys.args[i]!), new ByteWriter()];
+      query(Object.assign(resolvedRequest(this.#table, ["DUMP", key]), { database }), out);
+      const dump = new ReplyCursor().begin(Reply.of(out));
+      const words = dump.isNull ? ["DEL", key] : ["RESTORE", key, "0", dump.value, "REPLACE"];
+      this.#add(database, resolvedRequest(this.#table, words));
+    }
+  }
+
+  /** A replica of Redis lets nothing expire by itself. */
+  readonly #onDropped = (database: number, key: Uint8Array, fields?: readonly Uint8Array[]): void => {
+    if (database >= this.#engine.databases) return;
+    this.#add(database, resolvedRequest(this.#table, fields ? ["HDEL", key, ...fields] : ["DEL", key]));
+  };
+
+  #add(database: number, command: Request): void {
+    for (const queue of this.#queues) queue.add(database, command);
+    if (this.#isCommitDue) return;
+    this.#isCommitDue = true;
+    // A transaction, a script and an entry of a log each run without a pause.
+    queueMicrotask(() => {
+      this.#isCommitDue = false;
+      for (const queue of this.#queues) queue.commit();
+    });
+  }
+}

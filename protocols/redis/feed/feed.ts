@@ -1,0 +1,233 @@
+/**
+ * What one replica of Redis gets after SYNC or PSYNC: the keys of all nodes of one rack as an RDB file, then their
+ * changes. A key has one owner in a rack, so the changes of the nodes can be merged in any order.
+ *
+ *     collecting --> sending --> streaming, also while the reader is disconnected
+ *          '------------'------------'--> ended
+ *
+ * The feed pulls from its sources (sources.ts) only as fast as the reader reads. Whatever goes wrong ends it and closes
+ * the connection; the reader then asks for a new one, and keeps its keys until that has arrived.
+ */
+import type { ClientView } from "../../../core/client_view.ts";
+import { ByteWriter, decode, encode } from "../../../core/lib/bytes.ts";
+import { Deque } from "../../../core/lib/deque.ts";
+import type { Spool } from "../../../core/rack_data.ts";
+import type { Clock } from "../../../core/system/clock.ts";
+import type { ArchivedBytes } from "../../../core/system/log_archive.ts";
+import { type Logger, messageOf } from "../../../core/system/logger.ts";
+import { crc64 } from "../engine/dump/crc64.ts";
+import { PayloadReader } from "../engine/dump/encoding.ts";
+import { HEADER_BYTES, headerOf, Opcode, RdbParser, versionOfFile, writeLibrary } from "../engine/dump/rdb_file.ts";
+import { RdbEncoder } from "../snapshots/rdb_encoder.ts";
+import { commandOf } from "../wire/build_request.ts";
+import { Part, type SourceQuestion } from "./sources.ts";
+
+export interface FeedSource {
+  readonly name: string;
+  /** Rejects if the node doesn't answer. */
+  ask(action: SourceQuestion["action"], part: number): Promise<Uint8Array>;
+}
+
+/** What a reader has said with REPLCONF. */
+export interface ReaderState {
+  port: number;
+  isValkey: boolean;
+  wantsOnlyKeys: boolean;
+  offset: number;
+  /** Monotonic ms. */
+  heardAt: number;
+}
+
+interface FeedParts {
+  readonly sources: readonly FeedSource[];
+  readonly clock: Clock;
+  readonly logger: Logger;
+  openSpool(): Spool;
+  onEnd(): void;
+}
+
+const CHUNK_BYTES = 1024 * 1024;
+/** What was sent last, for a reader that has lost its connection. It is more than the buffers on the way hold. */
+const BACKLOG_BYTES = 16 * 1024 * 1024;
+const POLL_MS = 10;
+/** The time between two signs of life, to the reader and to the sources. */
+const ALIVE_MS = 1_000;
+const RETRY_MS = 3_000;
+/** How long a reader may be disconnected or read nothing. It reads nothing while it loads its keys. */
+const ABSENT_MS = 60_000;
+const STALLED_MS = 600_000;
+const PING = commandOf("PING");
+
+export class Feed {
+  state: "collecting" | "sending" | "streaming" | "ended" = "collecting";
+  client: ClientView;
+  readonly #parts: FeedParts;
+  /** The number of the next part of each source. */
+  readonly #next: number[];
+  readonly #backlog = new Deque<Uint8Array>();
+  /** The positions of the backlog in the stream of changes. */
+  #start = 0;
+  #end = 0;
+  /** The part of the backlog that the current connection hasn't got. */
+  #unsent: Uint8Array[] = [];
+  #keptAt = 0;
+  #wake = () => {};
+
+  constructor(client: ClientView, { isValkey, wantsOnlyKeys }: ReaderState, parts: FeedParts) {
+    this.client = client;
+    this.#parts = parts;
+    this.#next = parts.sources.map(() => 0);
+    this.#sendKeys(isValkey).then(() => wantsOnlyKeys ? undefined : this.#stream())
+      .then(() => this.end(), (error) => this.end(messageOf(error)));
+  }
+
+  /** Continues on another connection, behind the first `offset` bytes of the changes. Returns false if it can't. */
+  resume(client: ClientView, offset: number): boolean {
+    if (this.state !== "streaming" || !(offset >= this.#start && offset <= this.#end)) return false;
+    this.client.close();
+    this.client = client;
+    this.#unsent = [];
+    for (let i = 0, start = this.#start; i < this.#backlog.length; start += this.#backlog.at(i++)!.length) {
+      const rest = this.#backlog.at(i)!.subarray(Math.max(0, offset - start));
+      if (rest.length > 0) this.#unsent.push(rest);
+    }
+    return true;
+  }
+
+  end(reason?: string): void {
+    if (this.state === "ended") return;
+    const { sources, logger, onEnd } = this.#parts;
+    const { client } = this;
+    if (reason !== undefined) {
+      logger.warn("the feed of replica {client} has ended: {reason}", {
+        category: "clients",
+        client: client.remote,
+        reason,
+      });
+      if (this.state === "collecting") this.#push(encode(`-ERR ${reason.replaceAll(/[\r\n]/g, " ")}\r\n`));
+    }
+    if (reason === undefined || this.state === "collecting") client.drain?.();
+    else client.close();
+    this.state = "ended";
+    for (const source of sources) source.ask("close", 0).catch(() => {});
+    this.#wake();
+    onEnd();
+  }
+
+  /** The file begins with its version and is announced with its length, so it is collected first. */
+  async #sendKeys(isForValkey: boolean): Promise<void> {
+    using spool = this.#parts.openSpool();
+    const [encoder, out] = [new RdbEncoder(isForValkey), new ByteWriter()];
+    const chunks: ArchivedBytes[] = [];
+    const left = new Set(this.#next.keys());
+    for (let isIdle = true; left.size > 0; await this.#keepAlive()) {
+      await this.#pause(isIdle ? POLL_MS : 0);
+      if (this.client.isClosed) throw new Error("it has disconnected");
+      isIdle = true;
+      for (const [source, answer] of await this.#read([...left])) {
+        const parser = new RdbParser(versionOfFile(answer.subarray(1))!);
+        encoder.write([...parser.readWhole(new PayloadReader(answer.subarray(1 + HEADER_BYTES)))], out);
+        for (const code of parser.libraries) writeLibrary(code, out);
+        if (answer[0] === Part.LastKeys) left.delete(source);
+        isIdle &&= answer.length === 1 + HEADER_BYTES;
+      }
+      let stored = 0;
+      while (out.length - stored >= CHUNK_BYTES) {
+        chunks.push(spool.store(out.bytes.subarray(stored, stored += CHUNK_BYTES)));
+      }
+      out.bytes.copyWithin(0, stored, out.length);
+      out.length -= stored;
+    }
+    out.byte(Opcode.End);
+    this.#enter("sending");
+    const checksum = new Uint8Array(8);
+    this.#push(encode(`$${HEADER_BYTES + chunks.length * CHUNK_BYTES + out.length + checksum.length}\r\n`));
+    for (const { read } of [{ read: () => headerOf(encoder.version) }, ...chunks, { read: () => out.take() }]) {
+      await this.#awaitReader();
+      const bytes = read();
+      crc64(bytes, checksum);
+      this.#push(bytes);
+    }
+    this.#push(checksum);
+  }
+
+  async #stream(): Promise<never> {
+    this.#enter("streaming");
+    for (let sentAt = 0;; await this.#awaitReader()) {
+      if (this.#unsent.length > 0) {
+        this.#push(this.#unsent.shift()!);
+        sentAt = this.#parts.clock.now();
+        continue;
+      }
+      while (this.#end - this.#start > BACKLOG_BYTES) this.#start += this.#backlog.shift()!.length;
+      const before = this.#end;
+      for (const [, answer] of await this.#read([...this.#next.keys()])) this.#append(answer.subarray(1));
+      if (this.#parts.clock.now() - sentAt > ALIVE_MS) this.#append(PING);
+      if (this.#end === before) await this.#pause(POLL_MS);
+    }
+  }
+  #append(bytes: Uint8Array): void {
+    for (let start = 0; start < bytes.length; start += CHUNK_BYTES) {
+      const chunk = bytes.slice(start, start + CHUNK_BYTES);
+      this.#backlog.push(chunk);
+      this.#unsent.push(chunk);
+    }
+    this.#end += bytes.length;
+  }
+  #push(bytes: Uint8Array): void {
+    this.client.push(bytes, bytes.length);
+  }
+  #enter(state: Feed["state"]): void {
+    if (this.state === "ended") throw new Error("it has ended");
+    this.state = state;
+  }
+
+  /** Returns when the reader is connected, and has room for a chunk. */
+  async #awaitReader(): Promise<void> {
+    const { clock } = this.#parts;
+    for (const since = clock.now();; await this.#pause(clock.now() - since < POLL_MS ? 1 : POLL_MS)) {
+      await this.#keepAlive();
+      const { isClosed, outputBytes } = this.client;
+      if (!isClosed && outputBytes < CHUNK_BYTES) return;
+      if (isClosed && (this.state !== "streaming" || clock.now() - since > ABSENT_MS)) {
+        throw new Error("it has disconnected");
+      }
+      if (clock.now() - since > STALLED_MS) throw new Error(`it has read nothing for ${STALLED_MS / 1000} s`);
+    }
+  }
+  async #keepAlive(): Promise<void> {
+    const now = this.#parts.clock.now();
+    if (now - this.#keptAt < ALIVE_MS) return;
+    this.#keptAt = now;
+    if (this.state === "collecting") this.#push(encode("\n"));
+    await this.#askAll("keep", [...this.#next.keys()]);
+  }
+
+  async #read(indexes: readonly number[]): Promise<(readonly [source: number, answer: Uint8Array])[]> {
+    const answers = await this.#askAll("read", indexes);
+    for (const index of indexes) this.#next[index]!++;
+    return indexes.map((index, i) => [index, answers[i]!]);
+  }
+  /** Tolerates a link that is lost for a moment. */
+  async #askAll(action: "read" | "keep", indexes: readonly number[]): Promise<Uint8Array[]> {
+    const { sources, clock } = this.#parts;
+    for (const since = clock.now();; await this.#pause(10 * POLL_MS)) {
+      const answers = await Promise.all(indexes.map((i) => sources[i]!.ask(action, this.#next[i]!).catch(messageOf)));
+      this.#enter(this.state);
+      for (const [i, answer] of answers.entries()) {
+        const { name } = sources[indexes[i]!]!;
+        if (answer[0] === Part.Problem) throw new Error(`${name}: ${decode(answer as Uint8Array, 1)}`);
+        if (typeof answer === "string" && clock.now() - since > RETRY_MS) throw new Error(`${name}: ${answer}`);
+      }
+      if (answers.every((answer) => typeof answer !== "string")) return answers;
+    }
+  }
+  /** Throws when the feed has ended. */
+  async #pause(ms: number): Promise<void> {
+    this.#enter(this.state);
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const cancel = this.#parts.clock.after(ms, this.#wake = resolve);
+    await promise.finally(cancel);
+    this.#enter(this.state);
+  }
+}

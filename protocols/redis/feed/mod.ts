@@ -1,0 +1,117 @@
+/** SYNC, PSYNC and REPLCONF: a node as the master of a plain Redis or Valkey server, for all keys of its cluster. */
+import { parse } from "valibot";
+import type { ClientView } from "../../../core/client_view.ts";
+import { decode, encode } from "../../../core/lib/bytes.ts";
+import type { RackData } from "../../../core/rack_data.ts";
+import type { Clock } from "../../../core/system/clock.ts";
+import type { Random } from "../../../core/system/random.ts";
+import type { Call } from "../answers/call.ts";
+import { type RedisSession, Replies } from "../session.ts";
+import { buildQuestion } from "../spanning/questions.ts";
+import { ReplyCursor } from "../wire/reply_cursor.ts";
+import type { ChangeQueue } from "./change_queue.ts";
+import { Feed, type FeedSource, type ReaderState } from "./feed.ts";
+import { FEEDS_MAX, sourceQuestion, Sources, type Tap } from "./sources.ts";
+
+export class Feeds {
+  readonly #sources: Sources;
+  readonly #random: Random;
+  /** By their replication ids. */
+  readonly #feeds = new Map<string, Feed>();
+
+  constructor(
+    open: (queue: ChangeQueue) => Tap,
+    { clock, random }: { readonly clock: Clock; readonly random: Random },
+  ) {
+    this.#sources = new Sources(open, clock);
+    this.#random = random;
+  }
+
+  /** The readers that are connected. */
+  list(): (ReaderState & { readonly host: string; readonly isOnline: boolean })[] {
+    return [...this.#feeds.values()].filter(({ client }) => !client.isClosed).map(({ client, state }) => ({
+      ...readerOf(client),
+      host: client.remote.replace(/^\[?(.*?)\]?:\d+$/, "$1"),
+      isOnline: state === "streaming",
+    }));
+  }
+  /** Answers the question of another node; undefined if it is invalid. */
+  answer(text: Uint8Array, rack: RackData): Uint8Array | undefined {
+    let question;
+    try {
+      question = parse(sourceQuestion, JSON.parse(decode(text)));
+    } catch {
+      return undefined;
+    }
+    return this.#sources.answer(question, rack);
+  }
+  close(): void {
+    for (const feed of this.#feeds.values()) feed.end();
+    this.#sources.close();
+  }
+
+  /** SYNC, or PSYNC id offset. */
+  begin(call: Call): void {
+    const { args: [, id = "", offset], client, session, out } = call;
+    if (session.isReplica) return;
+    const former = this.#feeds.get(id);
+    if (former?.resume(client, Number(offset) - 1)) out.status("CONTINUE");
+    else {
+      former?.end("it has asked for changes that are no longer kept");
+      const refusal = this.#beginAnew(call);
+      if (refusal !== undefined) return out.error(refusal);
+    }
+    session.isReplica = true;
+    session.replies = Replies.None;
+  }
+
+  #beginAnew({ args, client, node: { rackData, clock, logger }, table, out }: Call): string | undefined {
+    const rack = rackData!.choose();
+    // A replica tries again after this error, and falls back to SYNC after others.
+    if (rack === undefined) return "NOMASTERLINK no rack of this datacenter is up with all keys";
+    if (this.#feeds.size >= FEEDS_MAX) this.#feeds.values().find(({ client }) => client.isClosed)?.end();
+    if (this.#feeds.size >= FEEDS_MAX) return `NOMASTERLINK this node serves ${FEEDS_MAX} replicas already`;
+    const id = Array.from({ length: 40 }, () => this.#random.below(16).toString(16)).join("");
+    const reader = readerOf(client);
+    const sources = rack.nodes.map(({ name, ask }, i): FeedSource => ({
+      name,
+      ask: async (action, part) => {
+        const question = { action, id, part, layout: rack.layout, isFirst: i === 0, isForValkey: reader.isValkey };
+        if (ask === undefined) return this.#sources.answer(question, rackData!);
+        const answer = new ReplyCursor().begin(
+          await ask(buildQuestion(table, "feed", encode(JSON.stringify(question)))),
+        );
+        if (answer.isError || answer.isNull) throw new Error("it runs an earlier version");
+        return answer.value;
+      },
+    }));
+    const onEnd = () => this.#feeds.delete(id);
+    this.#feeds.set(id, new Feed(client, reader, { sources, clock, logger, openSpool: rackData!.openSpool, onEnd }));
+    logger.notice("replica {client} gets all keys from {rack}", {
+      category: "clients",
+      client: client.remote,
+      rack: rack.name,
+    });
+    if (args.length > 1) out.status(`FULLRESYNC ${id} 0`);
+    return undefined;
+  }
+}
+
+function readerOf({ session, connectedAt: heardAt }: ClientView): ReaderState {
+  return (session as RedisSession).reader ??= { port: 0, isValkey: false, wantsOnlyKeys: false, offset: 0, heardAt };
+}
+
+export function replconf({ args, client, node, out }: Call): void {
+  const reader = readerOf(client);
+  if (args.length % 2 === 0) return out.error("ERR syntax error");
+  for (let i = 1; i < args.length; i += 2) {
+    const [name, value] = [args[i]!.toLowerCase(), Number.parseInt(args[i + 1]!) || 0];
+    if (name === "ack") return void Object.assign(reader, { offset: value, heardAt: node.clock.now() });
+    if (name === "listening-port") reader.port = value;
+    else if (name === "rdb-only") reader.wantsOnlyKeys = value === 1;
+    // Only Valkey names its version.
+    else if (name === "version") reader.isValkey = true;
+    else if (name !== "capa" && name !== "ip-address") return out.error(`ERR Unrecognized REPLCONF option: ${name}`);
+  }
+  out.status("OK");
+}

@@ -1,0 +1,104 @@
+/**
+ * This node as a source of feeds (feed.ts). It is asked for numbered parts: first those of a snapshot of its datastore,
+ * then the changes since that moment. No question waits, and the last one can be repeated.
+ */
+import { boolean, type InferOutput, number, object, picklist, string } from "valibot";
+import { ByteWriter, concatBytes, encode, NO_BYTES } from "../../../core/lib/bytes.ts";
+import type { RackData } from "../../../core/rack_data.ts";
+import type { Clock } from "../../../core/system/clock.ts";
+import { writeLibrary } from "../engine/dump/rdb_file.ts";
+import { type Snapshot, writePart } from "../snapshots/snapshot.ts";
+import { ChangeQueue } from "./change_queue.ts";
+
+export const sourceQuestion = object({
+  /** `keep` only shows that the feed still exists. */
+  action: picklist(["read", "keep", "close"]),
+  id: string(),
+  /** Part 0 begins the feed. */
+  part: number(),
+  /** See `RackData.layout`. */
+  layout: string(),
+  isFirst: boolean(),
+  isForValkey: boolean(),
+});
+export type SourceQuestion = InferOutput<typeof sourceQuestion>;
+
+/** The first byte of an answer. An RDB file without its end follows, or commands, or the text of a problem. */
+export const Part = { Keys: 0, LastKeys: 1, Changes: 2, Problem: 3 } as const;
+
+/** A snapshot, from whose moment on a `ChangeQueue` gets all changes. */
+export interface Tap {
+  readonly snapshot: Snapshot;
+  /** Complete when the snapshot is. */
+  readonly libraries: readonly Uint8Array[];
+  close(): void;
+}
+
+interface Source {
+  readonly tap: Tap;
+  readonly queue: ChangeQueue;
+  last: { readonly part: number; readonly answer: Uint8Array } | undefined;
+  cancelEnd(): void;
+}
+
+export const FEEDS_MAX = 4;
+const IDLE_MS = 15_000;
+const PART_KEYS = 2_000;
+
+export class Sources {
+  readonly #open: (queue: ChangeQueue) => Tap;
+  readonly #clock: Clock;
+  readonly #sources = new Map<string, Source>();
+
+  constructor(open: (queue: ChangeQueue) => Tap, clock: Clock) {
+    this.#open = open;
+    this.#clock = clock;
+  }
+
+  answer(question: SourceQuestion, rack: RackData): Uint8Array {
+    const answer = question.action === "close" ? "closed" : this.#answer(question, rack);
+    if (typeof answer !== "string") return answer;
+    this.#close(question.id);
+    return concatBytes(Uint8Array.of(Part.Problem), encode(answer));
+  }
+  close(): void {
+    for (const id of this.#sources.keys()) this.#close(id);
+  }
+
+  #answer({ action, id, part, layout, isFirst, isForValkey }: SourceQuestion, rack: RackData): Uint8Array | string {
+    if (!rack.isComplete) return "its copy is incomplete";
+    if (rack.layout !== layout) return "keys have moved to other nodes";
+    if (part === 0 && !this.#sources.has(id)) {
+      if (this.#sources.size >= FEEDS_MAX) return `it serves ${FEEDS_MAX} replicas already`;
+      const queue = new ChangeQueue({ owns: rack.owns, isFirst, isForValkey });
+      this.#sources.set(id, { tap: this.#open(queue), queue, last: undefined, cancelEnd() {} });
+    }
+    const source = this.#sources.get(id);
+    if (source === undefined) return "it has restarted, or wasn't asked for too long";
+    const { tap: { snapshot, libraries }, queue, last } = source;
+    source.cancelEnd();
+    source.cancelEnd = this.#clock.after(IDLE_MS, () => this.#close(id));
+    const problem = queue.problem ?? snapshot.problem;
+    if (problem !== undefined || action === "keep") return problem ?? Uint8Array.of(Part.Changes);
+    if (part === last?.part) return last.answer;
+    if (part !== (last?.part ?? -1) + 1) return `expected a question for the next part, got one for part ${part}`;
+    const out = new ByteWriter();
+    const hasKeys = last === undefined || last.answer[0] === Part.Keys;
+    out.byte(hasKeys ? Part.Keys : Part.Changes);
+    if (hasKeys) writePart(snapshot, PART_KEYS, rack.owns, out);
+    else out.copy(queue.take() ?? NO_BYTES);
+    if (hasKeys && snapshot.isDone) {
+      out.bytes[0] = Part.LastKeys;
+      for (const code of isFirst ? libraries : []) writeLibrary(code, out);
+    }
+    source.last = { part, answer: out.bytes.subarray(0, out.length) };
+    return source.last.answer;
+  }
+
+  #close(id: string): void {
+    const source = this.#sources.get(id);
+    this.#sources.delete(id);
+    source?.cancelEnd();
+    source?.tap.close();
+  }
+}

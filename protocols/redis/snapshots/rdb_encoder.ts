@@ -1,0 +1,45 @@
+import type { ByteWriter } from "../../../core/lib/bytes.ts";
+import { describeKey, TransferError } from "../client/errors.ts";
+import { convertPayload, firstVersionOf, portablePayload, reads } from "../engine/dump/conversion.ts";
+import { Type, VALKEY_VERSION, VERSION } from "../engine/dump/payload.ts";
+import { type Entry, entryOf, payloadOf, writeDatabase, writeEntry } from "../engine/dump/rdb_file.ts";
+
+/** Writes the keys of an RDB file in the oldest version that can hold their values: that of Redis 7.0, if possible. */
+export class RdbEncoder {
+  /** What the header has to say, for the keys so far. */
+  version: number = VERSION;
+  #database = -1;
+
+  constructor(readonly isForValkey: boolean) {}
+
+  write(entries: readonly Entry[], out: ByteWriter): void {
+    for (const entry of entries) {
+      if (entry.database !== this.#database) writeDatabase(this.#database = entry.database, out);
+      const isOld = entry.type < Type.SetListpack && entry.type !== Type.Module;
+      writeEntry(isOld ? entry : this.#fit(entry), out);
+    }
+  }
+
+  /** Converts the value, or raises the version of the file. */
+  #fit(entry: Entry): Entry {
+    const { database, key, expiresAt } = entry;
+    let payload = portablePayload(payloadOf(entry));
+    if (this.isForValkey) {
+      const converted = convertPayload(payload, VALKEY_VERSION);
+      if (converted === undefined) throw new TransferError(`Valkey lacks the type of ${describeKey(database, key)}`);
+      payload = converted;
+    }
+    const version = firstVersionOf(payload);
+    if (reads(version, this.version)) this.version = version;
+    else if (!reads(this.version, version)) {
+      // The nodes have servers of both Redis and Valkey.
+      const converted = convertPayload(payload, this.version);
+      const other = this.version === VALKEY_VERSION ? "Valkey" : "Redis";
+      if (converted === undefined) {
+        throw new TransferError(`${describeKey(database, key)} and the values of ${other} don't fit into one file`);
+      }
+      payload = converted;
+    }
+    return entryOf(database, key, payload, expiresAt);
+  }
+}

@@ -1,0 +1,179 @@
+/** Plain Redis and Valkey servers as replicas of a cluster. */
+import { assert, assertEquals, assertMatch } from "@std/assert";
+import { encode } from "../../core/lib/bytes.ts";
+import { SeededRandom } from "../../core/system/random.ts";
+import { commandName } from "../support/comparisons.ts";
+import { Choose } from "../support/generators/choose.ts";
+import { generators } from "../support/generators/mod.ts";
+import { ProcessCluster } from "../support/process_cluster.ts";
+import { until } from "../support/program.ts";
+import { LOOPBACK_ADDRESSES, REDIS_7_0, startRedis, testWith } from "../support/real_servers.ts";
+import { type Args, RespClient } from "../support/resp_client.ts";
+import { seed } from "../support/seed.ts";
+import { startEmbeddedNode } from "../support/test_node.ts";
+import { assertData, dataOf, fill, Folder, LATE, LIBRARY, samples, statsOf } from "../support/transfers.ts";
+import { startTwoPerRack } from "../support/two_per_rack.ts";
+
+async function startReplica(port: number, program = "redis-server", host = "127.0.0.1") {
+  const folder = new Folder();
+  const server = await startRedis({ program, folder: folder.path, args: ["--replicaof", host, String(port)] });
+  const client = await RespClient.connect(server.port);
+  const loads = () => server.output().split("Finished with success").length - 1;
+  let marks = 0;
+  return {
+    server,
+    client,
+    loads,
+    /** Waits until it has what was written through `source`. */
+    async catchUp(source: RespClient) {
+      const [keys, mark] = [[..."abcdefgh"].map((name) => `mark:${name}`), `${server.port} ${++marks}`];
+      await fill(source, [["SELECT", 0], ...keys.map((key) => ["SET", key, mark])]);
+      const hasAll = async () =>
+        (await client.call("MGET", ...keys)).items?.every(({ text }) => text === mark) === true;
+      await until("the replica has caught up", hasAll, 60_000).catch(() => assert(false, server.output()));
+    },
+    async [Symbol.asyncDispose]() {
+      client[Symbol.dispose]();
+      await server[Symbol.asyncDispose]();
+      await folder[Symbol.asyncDispose]();
+    },
+  };
+}
+
+function randomRequest(choose: Choose): Args[] {
+  const commands = Array.from({ length: 4 }, () => choose.of(Object.values(generators))(choose))
+    .filter((command) => !/^(b[lrz]|flush|swapdb)/.test(commandName(command)) && !command.includes("BLOCK"))
+    // The embedded engine caps expiry times at 2 ** 53.
+    .filter((command) =>
+      !/ex|set/.test(commandName(command)) || !command.some((word) => /^\d{16,}$/.test(String(word)))
+    )
+    .map((command) => choose.onceIn(6) ? ["EVAL", "return redis.pcall(unpack(ARGV))", 0, ...command] : command);
+  return choose.onceIn(3) ? [["MULTI"], ...commands, ["EXEC"]] : commands;
+}
+
+for (const hasServers of [false, true]) {
+  const datastore = hasServers ? "in front of Redis" : "with the embedded engine";
+  testWith(["redis-server"], `Redis follows random writes to racks of two nodes ${datastore}`, async () => {
+    await using cluster = await startTwoPerRack(hasServers);
+    using client = await RespClient.connect(cluster.ports[0]!);
+    await fill(client, [...samples, ["FUNCTION", "LOAD", LIBRARY]]);
+    const choose = new Choose(new SeededRandom(seed));
+    await using replica = await startReplica(cluster.ports[3]!);
+    const assertFollows = async () => {
+      await replica.catchUp(client);
+      await assertData(replica.client, await dataOf(client));
+      assertEquals(await dataOf(replica.client, [2, 1, 0]), await dataOf(client, [2, 1, 0]));
+    };
+    await until(
+      "it has the keys",
+      async () => (await client.pipeline(randomRequest(choose)), replica.loads() > 0),
+      60_000,
+    );
+    for (let round = 0; round < 6; round++) {
+      if (round === 3) await replica.client.call("CLIENT", "KILL", "TYPE", "master");
+      for (let i = 0; i < 150; i++) await client.pipeline(randomRequest(choose));
+      await assertFollows();
+    }
+    assertEquals((await replica.client.call("FUNCTION", "LIST")).items!.length, 1);
+    assertEquals(replica.loads(), 1, replica.server.output());
+    assert(!replica.server.output().includes("CRITICAL"), replica.server.output());
+    await client.call("FLUSHDB");
+    await assertFollows();
+  });
+}
+
+testWith(
+  ["redis-server-8.8", "valkey-server", LOOPBACK_ADDRESSES],
+  "Redis 8.8 and Valkey follow three racks of two nodes under writes, through killed primaries",
+  async () => {
+    await using folder = new Folder();
+    await using cluster = await ProcessCluster.start(
+      ["r1", "r2", "r3"].flatMap((rack) => [0, 2 ** 31].map((token) => ({ rack, tokens: [token] }))),
+      ["read_consistency: dc_quorum", "write_consistency: dc_quorum"],
+    );
+    using client = await cluster.connect(0);
+    await fill(client, [...samples, ["HSETEX", "fields", "PXAT", LATE, "FIELDS", 1, "f", 1]]);
+    const [first, , third] = cluster.nodes;
+    await using redis = await startReplica(first!.port, "redis-server-8.8", first!.host);
+    await using valkey = await startReplica(third!.port, "valkey-server", third!.host);
+    let [count, isWriting] = [0, true];
+    const writing = (async () => {
+      using writer = await cluster.connect(4);
+      for (; isWriting; count++) {
+        const n = count % 20;
+        await writer.pipeline([
+          ["INCR", `n${n}`],
+          ["RPUSH", `in${n}`, count],
+          ["LMOVE", `in${n}`, `out${count % 7}`, "LEFT", "RIGHT"],
+          ["HSETEX", `h${n}`, "EX", 5000, "FIELDS", 1, count, 1],
+          ["XADD", `x${n}`, "MAXLEN", "~", 10, "*", "f", count],
+        ]);
+      }
+    })();
+    try {
+      // One of the three owners of a range is its primary.
+      for (const index of [1, 3, 5]) {
+        for (const replica of [redis, valkey]) await replica.catchUp(client);
+        await cluster.crash(index);
+        const before = count;
+        await until("writes go on", () => count > before + 100, 60_000);
+        await cluster.restart(index);
+        await until("it is ready", async () => (await cluster.fetch(index, "/readyz")).status === 200, 60_000);
+      }
+    } finally {
+      isWriting = false;
+      await writing;
+    }
+    const stats = statsOf({ statsUrl: `${first!.host}:${first!.statsPort}` });
+    for (const replica of [redis, valkey]) {
+      const compare = ["import", `redis://127.0.0.1:${replica.server.port}`, "--dry-run", "--verify", ...stats];
+      await replica.catchUp(client);
+      assertMatch(await folder.output(...compare), /no difference/);
+      await fill(replica.client, [["REPLICAOF", "NO", "ONE"], ["INCR", "n1"], ["DEL", "n2"]]);
+      assertMatch((await folder.run(...compare)).stdout, /"n1": another value\nonly in the cluster: 1 key/);
+    }
+  },
+);
+
+testWith(["redis-server", "redis-cli"], "redis-cli --rdb saves all keys, for a user who may read them", async () => {
+  await using folder = new Folder();
+  await using cluster = await startTwoPerRack(false);
+  using client = await RespClient.connect(cluster.ports[0]!);
+  await fill(client, [...samples, ["ACL", "SETUSER", "some", "on", ">pw", "~app:*", "+@all"]]);
+  const args = ["-p", String(cluster.ports[0]), "--rdb", `${folder.path}/dump.rdb`];
+  assert((await new Deno.Command("redis-cli", { args }).output()).success);
+  await using server = await startRedis({ ...REDIS_7_0, folder: folder.path });
+  using loaded = await RespClient.connect(server.port);
+  await assertData(loaded, await dataOf(client));
+  await client.call("AUTH", "some", "pw");
+  for (const { text } of await client.pipeline([["SYNC"], ["PSYNC", "?", -1]])) assertMatch(text, /^NOPERM /);
+});
+
+testWith(["redis-server"], "a replica is listed, and drops the keys that expire", async () => {
+  await using node = await startEmbeddedNode();
+  using client = await RespClient.connect(node.port);
+  await using replica = await startReplica(node.port);
+  await replica.catchUp(client);
+  assertMatch(
+    (await client.call("INFO")).text,
+    new RegExp(`slave0:ip=127.0.0.1,port=${replica.server.port},state=online`),
+  );
+  assertEquals((await client.call("ROLE")).items![2]!.items!.length, 1);
+  await fill(client, [["SET", "gone", 1], ["PEXPIREAT", "gone", "-9223372036854775808"]]);
+  await client.call("SET", "n", 5, "PX", 20);
+  await until("it has expired", async () => (await client.call("EXISTS", "n")).text === "0");
+  await client.call("INCR", "n");
+  await assertData(replica.client, await dataOf(client));
+});
+
+Deno.test("a replica that doesn't read is disconnected, and writes don't wait for it", async () => {
+  await using node = await startEmbeddedNode();
+  using client = await RespClient.connect(node.port);
+  using stalled = await Deno.connect({ port: node.port });
+  await stalled.write(encode("PSYNC ? -1\r\n"));
+  const isOnline = async () => (await client.call("INFO", "replication")).text.includes("state=online");
+  await until("it follows", isOnline);
+  const value = new Uint8Array(1024 * 1024);
+  for (let i = 0; i < 160; i++) assertEquals((await client.call("SET", "k", value)).text, "OK");
+  await until("it is disconnected", async () => !await isOnline());
+});
