@@ -86,7 +86,8 @@ export async function loadProgramConf(flags: Settings, known?: NodeFile): Promis
     const unset = (settings: Settings) =>
       Object.fromEntries(Object.entries(settings).filter(([key]) => !entries.has(key)));
     override(entries, unset(stored.inherited), nodeFile);
-    const memoryBytes = isEmbedded(servers ?? "embedded") ? process.constrainedMemory() : 0;
+    // Deno 2.6 lacks it. The start then says that --host needs a later runtime.
+    const memoryBytes = isEmbedded(servers ?? "embedded") ? process.constrainedMemory?.() ?? 0 : 0;
     override(entries, unset(defaultsWithHost(textOf, memoryBytes)), () => source);
   };
   const parsed = parseAmended(text, source, amend, (values) => withPorts(values, remembered.flags));
