@@ -1,4 +1,4 @@
-import type { ShardListener } from "./pubsub/interest.ts";
+import type { ShardListener } from "./shard_listener.ts";
 import type { LatencySpikes } from "./stats/latency_spikes.ts";
 import type { CostMeter } from "./stats/key_costs.ts";
 import type { HopStats } from "./stats/hop_stats.ts";

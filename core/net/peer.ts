@@ -1,4 +1,5 @@
 /** Another node as a replica: a pool of links to it. Its own requests arrive over its own links (inbound_role.ts). */
+import type { ShardListener } from "../shard_listener.ts";
 import { type BlockedRequest, neverBlocked, PutBackSink } from "../blocked_request.ts";
 import type { GossipReceiver } from "../gossip_port.ts";
 import type { Logger } from "../system/logger.ts";
@@ -8,7 +9,7 @@ import type { Outage } from "../outage.ts";
 import { type NoticeHandler, type PeerCodec, PeerMessage } from "../peer_codec.ts";
 import type { Protocol } from "../protocol.ts";
 import { confirmationOf, watchMessage, watchShardsMessage } from "../pubsub/announcer.ts";
-import { RemoteInterest, type ShardListener } from "../pubsub/interest.ts";
+import { RemoteInterest } from "../pubsub/interest.ts";
 import { type DedicatedLink, type Replica, SendFlags } from "../replica.ts";
 import { Failure, FailureKind, type ReplySink } from "../reply.ts";
 import type { Request } from "../request.ts";

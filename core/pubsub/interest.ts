@@ -12,6 +12,7 @@
  * A node in front of a server also gets the names of shard channels: `S name` was added, and `U name` removed.
  * Each message holds whole sections, and `V` ends what belongs together.
  */
+import type { ShardListener } from "../shard_listener.ts";
 import { BinaryError, BinaryReader, byteString, integer, list } from "../lib/binary_codec.ts";
 import { ByteWriter, decodeLatin1, encode, encodeLatin1 } from "../lib/bytes.ts";
 import { Glob } from "../lib/glob.ts";
@@ -52,17 +53,6 @@ export const changesChannel: Channel = ownChannel("dynomite:changes");
 export const writesChannel: Channel = ownChannel("dynomite:writes");
 /** The node wants the changes only from its own rack. */
 export const ownRackChannel: Channel = ownChannel("dynomite:own-rack");
-
-/**
- * Gets the messages that are published in the shard channels of a server. Names are in latin-1.
- *
- * @internal
- */
-export interface ShardListener {
-  listen(name: string, isWanted: boolean): void;
-  /** Calls `done` when the server has answered the changes so far, or can't. */
-  whenListening(done: () => void): void;
-}
 
 function ownChannel(name: string): Channel {
   const bytes = encode(name);

@@ -1,5 +1,5 @@
 /** A server has no pattern for shard channels, so its node subscribes there to each one that a client of any node has. */
-import type { ShardListener } from "../pubsub/interest.ts";
+import type { ShardListener } from "../shard_listener.ts";
 import { ReplyKind, type ReplySink } from "../reply.ts";
 
 /** Subscriptions that are asked for at a time. */

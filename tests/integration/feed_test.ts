@@ -2,6 +2,7 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { encode } from "../../core/lib/bytes.ts";
 import { SeededRandom } from "../../core/system/random.ts";
+import { mergeInfoTexts } from "../../protocols/redis/answers/merged_info.ts";
 import { commandName } from "../support/comparisons.ts";
 import { Choose } from "../support/generators/choose.ts";
 import { generators } from "../support/generators/mod.ts";
@@ -159,6 +160,9 @@ testWith(["redis-server"], "a replica is listed, and drops the keys that expire"
     new RegExp(`slave0:ip=127.0.0.1,port=${replica.server.port},state=online`),
   );
   assertEquals((await client.call("ROLE")).items![2]!.items!.length, 1);
+  assertMatch((await client.call("CLIENT", "LIST", "TYPE", "replica")).text, /^id=.* flags=S .*\n$/);
+  const { text } = await client.call("INFO", "replication");
+  assertMatch(mergeInfoTexts([text, text]), /connected_slaves:2[^]*slave0:[^]*slave1:/);
   await fill(client, [["SET", "gone", 1], ["PEXPIREAT", "gone", "-9223372036854775808"]]);
   await client.call("SET", "n", 5, "PX", 20);
   await until("it has expired", async () => (await client.call("EXISTS", "n")).text === "0");

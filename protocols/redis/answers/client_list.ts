@@ -23,7 +23,8 @@ export function describeClient(client: ClientView, { client: self, request, node
   const now = node.clock.now();
   const count = (kind: ChannelKind) => pubsub.subscriptionsOf(client, kind).size;
   const tracked = node.tracking.find(client);
-  const flags = (gate.isMonitor(client) ? "O" : "") + (pubsub.isSubscriber(client) ? "P" : "") +
+  const flags = (gate.isMonitor(client) ? "O" : client.session.isReplica ? "S" : "") +
+    (pubsub.isSubscriber(client) ? "P" : "") +
     (transaction === undefined ? "" : "x") + (client.replies.isBlocked || gate.isWaiting(client) ? "b" : "") +
     (session?.noEvict ? "e" : "") + (session?.noTouch ? "T" : "") +
     (tracked === undefined ? "" : `t${tracked.isBroken ? "R" : ""}${tracked.options.prefixes ? "B" : ""}`);
@@ -138,7 +139,8 @@ function readCondition(word: string, value: string, node: NodeView): Condition |
     case "type": {
       const type = value.toLowerCase();
       if (!types.includes(type)) return `ERR Unknown client type '${value}'`;
-      return ({ fields }) => type === (String(fields.flags).includes("P") ? "pubsub" : "normal");
+      const typeOf = (flags: string) => flags.includes("S") ? "replica" : flags.includes("P") ? "pubsub" : "normal";
+      return ({ fields }) => type.replace("slave", "replica") === typeOf(String(fields.flags));
     }
     case "user":
       if (!usersOf(node).all.some(({ label }) => label === value)) return `ERR No such user '${value}'`;

@@ -7,6 +7,7 @@ const addedFigures: Readonly<Record<string, RegExp>> = {
   Memory: /^(?!total_system|.*_(ratio|perc)$)/,
   Persistence: /^rdb_changes_since_last_save$|^aof_current_size$/,
   Stats: /^(?!.*_(usec|perc|time)$)/,
+  Replication: /^connected_slaves$/,
   CPU: /./,
   Dynomite: /^datastore_keys|^process_memory/,
   Commandstats: /./,
@@ -19,6 +20,7 @@ const isNumber = (text: string) => /^-?\d+(\.\d+)?$/.test(text);
 
 export function mergeInfoTexts(texts: readonly string[]): string {
   const sections = new Map<string, Map<string, string>>();
+  let replicas = 0;
   for (const [index, text] of texts.entries()) {
     let section = "";
     for (const line of text.split("\r\n")) {
@@ -29,7 +31,8 @@ export function mergeInfoTexts(texts: readonly string[]): string {
       const [name, value] = [line.slice(0, colon), line.slice(colon + 1)];
       const before = entries.get(name);
       const combine = combineOf(section, name);
-      if (combine !== undefined && before !== undefined) entries.set(name, combineValues(before, value, combine));
+      if (/^slave\d+$/.test(name)) entries.set(`slave${replicas++}`, value);
+      else if (combine !== undefined && before !== undefined) entries.set(name, combineValues(before, value, combine));
       else if (combine !== undefined || index === 0) entries.set(name, value);
     }
   }

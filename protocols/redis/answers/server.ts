@@ -4,7 +4,7 @@ import { decode } from "../../../core/lib/bytes.ts";
 import type { NodeView } from "../../../core/node_view.ts";
 import type { Request } from "../../../core/request.ts";
 import { clusterHandlers } from "./cluster.ts";
-import { replconf } from "../feed/mod.ts";
+import { replconf, sync } from "./sync.ts";
 import { isInteger } from "../wire/integers.ts";
 import type { Call, Handler } from "./call.ts";
 import { info, memory } from "./info.ts";
@@ -39,11 +39,6 @@ function dataMemory({ dataStore, processInfo }: NodeView): (readonly [name: stri
     ["keys.bytes-per-key", keys === 0 ? 0 : Math.round(dataBytes / keys)],
     ["dataset.bytes", dataBytes],
   ];
-}
-
-function sync(call: Call): void {
-  if (call.session.feeds === undefined) call.out.error("ERR this datastore can't have replicas");
-  else call.session.feeds.begin(call);
 }
 
 const empty: Handler = ({ out }) => out.array(0);

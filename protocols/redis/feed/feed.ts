@@ -61,6 +61,7 @@ const PING = commandOf("PING");
 export class Feed {
   state: "collecting" | "sending" | "streaming" | "ended" = "collecting";
   client: ClientView;
+  reader: ReaderState;
   readonly #parts: FeedParts;
   /** The number of the next part of each source. */
   readonly #next: number[];
@@ -73,7 +74,8 @@ export class Feed {
   #keptAt = 0;
   #wake = () => {};
 
-  constructor(client: ClientView, { isValkey, wantsOnlyKeys }: ReaderState, parts: FeedParts) {
+  constructor(client: ClientView, reader: ReaderState, parts: FeedParts) {
+    const { isValkey, wantsOnlyKeys } = this.reader = reader;
     this.client = client;
     this.#parts = parts;
     this.#next = parts.sources.map(() => 0);
@@ -82,10 +84,11 @@ export class Feed {
   }
 
   /** Continues on another connection, behind the first `offset` bytes of the changes. Returns false if it can't. */
-  resume(client: ClientView, offset: number): boolean {
+  resume(client: ClientView, reader: ReaderState, offset: number): boolean {
     if (this.state !== "streaming" || !(offset >= this.#start && offset <= this.#end)) return false;
     this.client.close();
     this.client = client;
+    this.reader = reader;
     this.#unsent = [];
     for (let i = 0, start = this.#start; i < this.#backlog.length; start += this.#backlog.at(i++)!.length) {
       const rest = this.#backlog.at(i)!.subarray(Math.max(0, offset - start));

@@ -1,17 +1,26 @@
-/** SYNC, PSYNC and REPLCONF: a node as the master of a plain Redis or Valkey server, for all keys of its cluster. */
+/** A node as the master of a plain Redis or Valkey server, for all keys of its cluster. */
 import { parse } from "valibot";
 import type { ClientView } from "../../../core/client_view.ts";
 import { decode, encode } from "../../../core/lib/bytes.ts";
+import type { NodeView } from "../../../core/node_view.ts";
 import type { RackData } from "../../../core/rack_data.ts";
 import type { Clock } from "../../../core/system/clock.ts";
 import type { Random } from "../../../core/system/random.ts";
-import type { Call } from "../answers/call.ts";
-import { type RedisSession, Replies } from "../session.ts";
+import type { CommandTable } from "../commands/command_table.ts";
+import type { RespWriter } from "../wire/encode.ts";
 import { buildQuestion } from "../spanning/questions.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
 import type { ChangeQueue } from "./change_queue.ts";
 import { Feed, type FeedSource, type ReaderState } from "./feed.ts";
 import { FEEDS_MAX, sourceQuestion, Sources, type Tap } from "./sources.ts";
+
+interface SyncCall {
+  readonly args: readonly string[];
+  readonly client: ClientView;
+  readonly node: NodeView;
+  readonly table: CommandTable;
+  readonly out: RespWriter;
+}
 
 export class Feeds {
   readonly #sources: Sources;
@@ -29,8 +38,8 @@ export class Feeds {
 
   /** The readers that are connected. */
   list(): (ReaderState & { readonly host: string; readonly isOnline: boolean })[] {
-    return [...this.#feeds.values()].filter(({ client }) => !client.isClosed).map(({ client, state }) => ({
-      ...readerOf(client),
+    return [...this.#feeds.values()].filter(({ client }) => !client.isClosed).map(({ client, reader, state }) => ({
+      ...reader,
       host: client.remote.replace(/^\[?(.*?)\]?:\d+$/, "$1"),
       isOnline: state === "streaming",
     }));
@@ -50,29 +59,20 @@ export class Feeds {
     this.#sources.close();
   }
 
-  /** SYNC, or PSYNC id offset. */
-  begin(call: Call): void {
-    const { args: [, id = "", offset], client, session, out } = call;
-    if (session.isReplica) return;
-    const former = this.#feeds.get(id);
-    if (former?.resume(client, Number(offset) - 1)) out.status("CONTINUE");
-    else {
-      former?.end("it has asked for changes that are no longer kept");
-      const refusal = this.#beginAnew(call);
-      if (refusal !== undefined) return out.error(refusal);
-    }
-    session.isReplica = true;
-    session.replies = Replies.None;
-  }
-
-  #beginAnew({ args, client, node: { rackData, clock, logger }, table, out }: Call): string | undefined {
+  /** SYNC, or PSYNC id offset. Returns the error if it is refused. */
+  begin(
+    { args, client, node: { rackData, clock, logger }, table, out }: SyncCall,
+    reader: ReaderState,
+  ): string | undefined {
+    const former = this.#feeds.get(args[1] ?? "");
+    if (former?.resume(client, reader, Number(args[2]) - 1)) return void out.status("CONTINUE");
+    former?.end("it has asked for changes that are no longer kept");
     const rack = rackData!.choose();
     // A replica tries again after this error, and falls back to SYNC after others.
     if (rack === undefined) return "NOMASTERLINK no rack of this datacenter is up with all keys";
     if (this.#feeds.size >= FEEDS_MAX) this.#feeds.values().find(({ client }) => client.isClosed)?.end();
     if (this.#feeds.size >= FEEDS_MAX) return `NOMASTERLINK this node serves ${FEEDS_MAX} replicas already`;
     const id = Array.from({ length: 40 }, () => this.#random.below(16).toString(16)).join("");
-    const reader = readerOf(client);
     const sources = rack.nodes.map(({ name, ask }, i): FeedSource => ({
       name,
       ask: async (action, part) => {
@@ -95,23 +95,4 @@ export class Feeds {
     if (args.length > 1) out.status(`FULLRESYNC ${id} 0`);
     return undefined;
   }
-}
-
-function readerOf({ session, connectedAt: heardAt }: ClientView): ReaderState {
-  return (session as RedisSession).reader ??= { port: 0, isValkey: false, wantsOnlyKeys: false, offset: 0, heardAt };
-}
-
-export function replconf({ args, client, node, out }: Call): void {
-  const reader = readerOf(client);
-  if (args.length % 2 === 0) return out.error("ERR syntax error");
-  for (let i = 1; i < args.length; i += 2) {
-    const [name, value] = [args[i]!.toLowerCase(), Number.parseInt(args[i + 1]!) || 0];
-    if (name === "ack") return void Object.assign(reader, { offset: value, heardAt: node.clock.now() });
-    if (name === "listening-port") reader.port = value;
-    else if (name === "rdb-only") reader.wantsOnlyKeys = value === 1;
-    // Only Valkey names its version.
-    else if (name === "version") reader.isValkey = true;
-    else if (name !== "capa" && name !== "ip-address") return out.error(`ERR Unrecognized REPLCONF option: ${name}`);
-  }
-  out.status("OK");
 }

@@ -9,7 +9,7 @@
 import { type ByteWriter, decode } from "../../../core/lib/bytes.ts";
 import { After } from "../../../core/protocol.ts";
 import type { NodeView } from "../../../core/node_view.ts";
-import type { Feeds } from "../feed/mod.ts";
+import type { RackData } from "../../../core/rack_data.ts";
 import { ChannelKind, type Request } from "../../../core/request.ts";
 import type { CommandTable } from "../commands/command_table.ts";
 import type { Scripts } from "../effects/scripts.ts";
@@ -23,7 +23,7 @@ export function buildQuestion({ ask }: CommandTable, topic: string, subject: Uin
 export function answerQuestion(
   question: Request,
   scripts: Scripts,
-  feeds: Feeds | undefined,
+  feeds: { answer(question: Uint8Array, rack: RackData): Uint8Array | undefined } | undefined,
   { pubsub, rackData }: NodeView,
   bytes: ByteWriter,
 ): After {

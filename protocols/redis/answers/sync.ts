@@ -1,0 +1,34 @@
+/** SYNC, PSYNC and REPLCONF: see feed/mod.ts. */
+import type { ReaderState } from "../feed/feed.ts";
+import { Replies } from "../session.ts";
+import type { Call } from "./call.ts";
+
+export function sync(call: Call): void {
+  const { session, out } = call;
+  if (session.feeds === undefined) return out.error("ERR this datastore can't have replicas");
+  if (session.isReplica) return;
+  const refusal = session.feeds.begin(call, readerOf(call));
+  if (refusal !== undefined) return out.error(refusal);
+  session.isReplica = true;
+  session.replies = Replies.None;
+}
+
+function readerOf({ session, client: { connectedAt: heardAt } }: Call): ReaderState {
+  return session.reader ??= { port: 0, isValkey: false, wantsOnlyKeys: false, offset: 0, heardAt };
+}
+
+export function replconf(call: Call): void {
+  const { args, node, out } = call;
+  const reader = readerOf(call);
+  if (args.length % 2 === 0) return out.error("ERR syntax error");
+  for (let i = 1; i < args.length; i += 2) {
+    const [name, value] = [args[i]!.toLowerCase(), Number.parseInt(args[i + 1]!) || 0];
+    if (name === "ack") return void Object.assign(reader, { offset: value, heardAt: node.clock.now() });
+    if (name === "listening-port") reader.port = value;
+    else if (name === "rdb-only") reader.wantsOnlyKeys = value === 1;
+    // Only Valkey names its version.
+    else if (name === "version") reader.isValkey = true;
+    else if (name !== "capa" && name !== "ip-address") return out.error(`ERR Unrecognized REPLCONF option: ${name}`);
+  }
+  out.status("OK");
+}
