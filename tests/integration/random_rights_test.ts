@@ -78,7 +78,10 @@ async function compare(nodePort: number, redisPort: number): Promise<void> {
     check(title, setup, (await both(admins, setup)).map((replies) => replies.map(showValue)));
     const shown = [["ACL", "GETUSER", name]];
     check(title, shown, (await both(admins, shown)).map((replies) => replies.map(rightsOf)));
-    const requests = Array.from({ length: REQUESTS_PER_USER }, () => request(choose));
+    // Unlike in Redis, SYNC and PSYNC also need the right to read all keys.
+    const requests = Array.from({ length: REQUESTS_PER_USER }, () => request(choose)).filter(([command]) =>
+      !/^p?sync$/i.test(String(command))
+    );
     const tried = requests.map((one) => ["ACL", "DRYRUN", name, ...one]);
     check(title, tried, (await both(admins, tried)).map((replies) => replies.map(showValue)));
     await both(admins, [["ACL", "SETUSER", name, "on", "nopass"]]);

@@ -9,6 +9,7 @@
  *       },
  *     });
  */
+import { until } from "./program.ts";
 import type { Conf } from "../../conf/schema.ts";
 import { Machine } from "./machine.ts";
 import { startRedis, testWith } from "./real_servers.ts";
@@ -61,6 +62,11 @@ export function testFramework<Programs extends AsyncDisposable>(
     await using _first = first!;
     await using _second = second!;
     await using _third = third!;
+    // At dc_one, an election that a busy machine delays is like a partition: two nodes can count on their own.
+    await until(
+      "all nodes are ready",
+      () => [first!, second!, third!].every(({ running }) => running.node.insight.whyNotReady() === undefined),
+    );
     await run(test, [first!.port, second!.port]);
   }, options);
   const runOnRack = async (test: Deno.TestContext, settings: Partial<Conf>) => {
