@@ -34,8 +34,13 @@ function writeDocs(row: RedisCommand, docs: CommandDocs | undefined, table: Comm
   })
     .filter(([, text]) => text !== undefined);
   const isDeprecated = deprecatedSince !== undefined;
-  out.map(texts.length + (isDeprecated ? 2 : 0) + (args.length > 0 ? 1 : 0) + (subcommands.length > 0 ? 1 : 0));
+  const isOfReplicas = row.name === "replconf";
+  out.map(
+    texts.length + (isDeprecated ? 2 : Number(isOfReplicas)) + (args.length > 0 ? 1 : 0) +
+      (subcommands.length > 0 ? 1 : 0),
+  );
   for (const [name, text] of texts) writeText(name, text!, out);
+  if (isOfReplicas) writeSet("doc_flags", ["syscmd"], out);
   if (isDeprecated) {
     writeSet("doc_flags", ["deprecated"], out);
     writeText("deprecated_since", deprecatedSince, out);
