@@ -180,9 +180,11 @@ async function runNode(flags: Flags, { conf, notices, warnings, source, readAgai
     if (conf.workers === 1) await Deno.permissions.revoke({ name: "run" });
     for (const notice of [...flags.notices, ...notices]) log.notice(notice);
     for (const warning of warnings) log.warn(warning);
-    // A node with `host` can wait for its cluster without end.
-    if (flags.stopWithStdin) void endOfInput().then(() => node === undefined ? Deno.exit(0) : node.stop());
+    const inputEnd = flags.stopWithStdin ? endOfInput() : undefined;
+    // A node with `host` can wait for its cluster without end. Others finish their start first.
+    if (conf.host !== undefined) void inputEnd?.then(() => node ?? Deno.exit(0));
     node = await start(flags, conf, log, reload);
+    void inputEnd?.then(() => node!.stop());
     log.notice("ready for clients on {address}: dynomite {version}, pid {pid}", {
       address: node.addresses.listen,
       version,
