@@ -13,7 +13,7 @@
  */
 import { REPEATED } from "./slots.ts";
 import { type BlockedRequest, Unblock } from "./blocked_request.ts";
-import { ByteWriter, NO_BYTES } from "./lib/bytes.ts";
+import { ByteWriter } from "./lib/bytes.ts";
 import { PendingOrder } from "./pending_order.ts";
 import type { Pool } from "./lib/pool.ts";
 import type { Protocol } from "./protocol.ts";
@@ -24,6 +24,9 @@ import type { Request } from "./request.ts";
 import { RingBuffer } from "./lib/ring_buffer.ts";
 import type { InboundMeasures } from "./stats/measures.ts";
 import type { RequestTrace } from "./tracer.ts";
+
+/** A reply without bytes. */
+const SUPPRESSED = new Reply();
 
 /** The number of a retry if there is no other replica to try. */
 export const NO_RETRY = -1;
@@ -225,7 +228,7 @@ export class ReplyQueue implements RetryingSink {
     if (this.closed) return false;
     const index = number & this.ring.mask;
     this.#releaseRetry(index);
-    if (this.#quietCount > 0) reply = this.#quietened(number, reply);
+    if (this.#quietCount > 0) reply = this.#applyQuiet(number, reply);
     if (number !== this.ring.head) {
       this.#keep(index, reply, reply.end);
       return true;
@@ -311,14 +314,14 @@ export class ReplyQueue implements RetryingSink {
   }
 
   /** Returns what the client gets for the reply: no bytes if it has asked for none. */
-  #quietened(number: number, reply: Reply): Reply {
+  #applyQuiet(number: number, reply: Reply): Reply {
     const quiet = this.#quiet.get(number);
     if (quiet === undefined) return reply;
     this.#quiet.delete(number);
     this.#quietCount--;
     const { protocol } = this.#parts;
     if (quiet === REPEATED) return protocol.slots!.replyToRepeated(reply);
-    return protocol.isSuppressed(quiet, reply) ? Reply.of(NO_BYTES, reply.kind) : reply;
+    return protocol.isSuppressed(quiet, reply) ? SUPPRESSED : reply;
   }
 
   /** Writes the early replies that are next, and sends what was written. */

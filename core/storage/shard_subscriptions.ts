@@ -53,7 +53,7 @@ export class ShardSubscriptions implements ShardListener {
     this.#sendMore();
   }
 
-  /** Sends in rounds, so that steady changes keep nobody waiting for long. */
+  /** Sends one batch at a time. `whenListening` doesn't wait for changes that arrive after its batch. */
   #sendMore(): void {
     if (this.#pending > 0) return;
     const names = [...this.#unsent.values().take(SUBSCRIBING_MAX)];

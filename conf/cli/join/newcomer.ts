@@ -145,18 +145,18 @@ export class Newcomer {
     const running = (await this.#greetAll()).answers.filter(({ cluster }) => cluster !== undefined);
     const rings = running.length > 0 ? running.map(({ cluster }) => cluster!.members) : [remembered.members];
     const holders = new Set(rings.flat().filter((node) => sharesToken(node, place)).map(addressOf));
-    const anew = "To join as a new node, start it without its data and the file *.cluster";
+    const advice = "To join as a new node, start it without its data and the file *.cluster";
     if (running.length > 0 && remembered.members.length === 0 && !holders.has(self.address)) {
-      throw new Error(`this node has founded a cluster, and ${running[0]!.address} belongs to another one. ${anew}`);
+      throw new Error(`this node has founded a cluster, and ${running[0]!.address} belongs to another one. ${advice}`);
     }
     // It was removed, or its cluster has stopped waiting for it to join.
     if (running.length > 0 && holders.size === 0) return await this.#ask(running[0]!);
     for (const holder of holders.difference(new Set([self.address]))) {
-      if (!remembered.addresses.includes(holder)) throw new Error(`${holder} has replaced this node. ${anew}`);
+      if (!remembered.addresses.includes(holder)) throw new Error(`${holder} has replaced this node. ${advice}`);
       const other = await call(holder, { type: "hello", ...self });
       if (other instanceof CallError || other.id === self.id) continue;
       if (other.cluster?.members.some((node) => sharesToken(node, place) && addressOf(node) === other.address)) {
-        throw new Error(`this is a copy of the data of ${holder}, which is running. ${anew}`);
+        throw new Error(`this is a copy of the data of ${holder}, which is running. ${advice}`);
       }
     }
     return { ...arrivalAt(place, rings[0]!), how: "returned" };
