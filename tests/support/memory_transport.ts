@@ -12,7 +12,8 @@
  *     const near = await network.connect(listener.address, 1000);
  *     const far = await listener.accept();
  */
-import { compareBytes, concatBytes } from "../../core/lib/bytes.ts";
+import { ByteQueue } from "../../core/lib/byte_queue.ts";
+import { ByteWriter, copyBytes, equalBytes } from "../../core/lib/bytes.ts";
 import type { Clock } from "../../core/system/clock.ts";
 import type { Random } from "../../core/system/random.ts";
 import {
@@ -219,13 +220,15 @@ const CHECKED_BYTES = 64;
 interface PendingRead {
   readonly into: Uint8Array;
   /** A copy, to detect changes. */
-  readonly before: Uint8Array;
   readonly settle: PromiseWithResolvers<number | null>;
 }
 interface PendingWrite {
   readonly bytes: Uint8Array;
-  readonly before: Uint8Array;
   readonly settle: PromiseWithResolvers<number>;
+}
+
+function beginsWith(buffer: Uint8Array, { bytes, length }: ByteWriter): boolean {
+  return equalBytes(buffer, 0, length, bytes, 0, length);
 }
 
 /** One direction of a connection. */
@@ -233,7 +236,10 @@ class Pipe {
   paused = false;
   readonly #options: MemoryNetworkOptions;
   readonly #capacity: number;
-  #bytes = new Uint8Array(0);
+  readonly #bytes = new ByteQueue();
+  /** What the buffers of the pending read and write had when they began. */
+  readonly #beforeRead = new ByteWriter();
+  readonly #beforeWrite = new ByteWriter();
   /** How many of `#bytes` can be read; the others are delayed. */
   #arrived = 0;
   #read: PendingRead | undefined;
@@ -262,7 +268,9 @@ class Pipe {
   read(into: Uint8Array): Promise<number | null> {
     if (into.length === 0) throw new Error("read() got an empty buffer");
     if (this.#read !== undefined) throw new Error("read() is already pending");
-    this.#read = { into, before: into.slice(0, CHECKED_BYTES), settle: Promise.withResolvers() };
+    this.#beforeRead.clear();
+    this.#beforeRead.copy(into, 0, Math.min(into.length, CHECKED_BYTES));
+    this.#read = { into, settle: Promise.withResolvers() };
     const { promise } = this.#read.settle;
     this.#pumpSoon();
     return promise;
@@ -271,7 +279,9 @@ class Pipe {
   write(bytes: Uint8Array): Promise<number> {
     if (bytes.length === 0) throw new Error("write() got no bytes");
     if (this.#write !== undefined) throw new Error("write() is already pending");
-    this.#write = { bytes, before: bytes.slice(), settle: Promise.withResolvers() };
+    this.#beforeWrite.reset();
+    this.#beforeWrite.copy(bytes);
+    this.#write = { bytes, settle: Promise.withResolvers() };
     const { promise } = this.#write.settle;
     this.#pumpSoon();
     return promise;
@@ -293,14 +303,14 @@ class Pipe {
   closeReader(): void {
     this.#readerProblem ||= "the connection is closed";
     this.#writerProblem ||= "broken pipe";
-    this.#bytes = new Uint8Array(0);
+    this.#bytes.removeTo(this.#bytes.end);
     this.#failRead();
     this.#failWrite();
   }
   break(problem: string): void {
     this.#readerProblem ||= problem;
     this.#writerProblem ||= problem;
-    this.#bytes = new Uint8Array(0);
+    this.#bytes.removeTo(this.#bytes.end);
     this.#failRead();
     this.#failWrite();
   }
@@ -318,7 +328,7 @@ class Pipe {
   #pumpSoon(): void {
     if (this.#pumping) return;
     this.#pumping = true;
-    queueMicrotask(() => this.pump());
+    Promise.resolve().then(() => this.pump());
   }
 
   #settleWrite(): void {
@@ -326,11 +336,11 @@ class Pipe {
     const room = this.#capacity - this.#bytes.length;
     if (write === undefined || room <= 0) return;
     this.#write = undefined;
-    if (compareBytes(write.bytes, write.before) !== 0) {
+    if (!beginsWith(write.bytes, this.#beforeWrite)) {
       return write.settle.reject(new Error("the bytes of a pending write() were changed"));
     }
     const count = this.#partialSize(Math.min(room, write.bytes.length));
-    this.#bytes = concatBytes(this.#bytes, write.bytes.subarray(0, count));
+    this.#bytes.out.copy(write.bytes, 0, count);
     this.#afterDelay(() => this.#arrived += count);
     write.settle.resolve(count);
   }
@@ -345,12 +355,14 @@ class Pipe {
       return read.settle.resolve(null);
     }
     this.#read = undefined;
-    if (compareBytes(read.into.subarray(0, CHECKED_BYTES), read.before) !== 0) {
+    if (!beginsWith(read.into, this.#beforeRead)) {
       return read.settle.reject(new Error("the buffer of a pending read() was changed"));
     }
     const count = this.#partialSize(Math.min(available, read.into.length));
-    read.into.set(this.#bytes.subarray(0, count));
-    this.#bytes = this.#bytes.subarray(count);
+    const { out, start } = this.#bytes;
+    const index = this.#bytes.indexOf(start);
+    copyBytes(out.bytes, index, index + count, read.into, 0);
+    this.#bytes.removeTo(start + count);
     this.#arrived -= count;
     read.settle.resolve(count);
   }

@@ -1,6 +1,7 @@
 /** `deno task sim`: runs the log of replica sets in simulated clusters. `--help` prints the options. */
 import { parseArgs } from "node:util";
 import { integer, main as runMembership } from "../membership/main.ts";
+import { main as runTransactions } from "../transactions_main.ts";
 import { BUG_TESTS } from "./bugs.ts";
 import { findBug } from "./find_bug.ts";
 import { describe, settingsOf } from "./settings.ts";
@@ -9,6 +10,7 @@ import { traceRun } from "./trace.ts";
 
 const HELP = `Usage: deno task sim [options]
        deno task sim membership --help
+       deno task sim transactions --help
 
   --seeds N       number of seeds to run (default 300)
   --from S        first seed (default 1)
@@ -108,7 +110,8 @@ async function findBugs(name: string, from: number, seeds: number): Promise<void
 }
 
 try {
-  await (Deno.args[0] === "membership" ? runMembership(Deno.args.slice(1)) : main());
+  const [name, ...args] = Deno.args;
+  await (name === "membership" ? runMembership(args) : name === "transactions" ? runTransactions(args) : main());
 } catch (error) {
   console.error((error as Error).message);
   Deno.exitCode = 2;

@@ -1,0 +1,38 @@
+/** `deno task sim transactions`: runs many seeds of support/spanning_history.ts. */
+import { parseArgs } from "node:util";
+import { messageOf } from "../../core/system/logger.ts";
+import { runSpanningHistory } from "../support/spanning_history.ts";
+import { integer } from "./membership/main.ts";
+
+const HELP = `Usage: deno task sim transactions [options]
+
+  --seeds N       number of seeds to run (default 100)
+  --from S        first seed (default 1)
+  --single-rack   one rack in place of three
+  --regroup       keys are kept together and released meanwhile`;
+
+export async function main(args: string[]): Promise<void> {
+  const { values } = parseArgs({
+    args,
+    options: {
+      seeds: { type: "string", default: "100" },
+      from: { type: "string", default: "1" },
+      "single-rack": { type: "boolean" },
+      regroup: { type: "boolean" },
+      help: { type: "boolean", short: "h" },
+    },
+  });
+  if (values.help) return console.log(HELP);
+  const [count, from] = [integer("seeds", values.seeds), integer("from", values.from)];
+  let [failed, transactions] = [0, 0];
+  for (let seed = from; seed < from + count; seed++) {
+    try {
+      transactions += await runSpanningHistory(seed, values["single-rack"] ? 1 : 3, values.regroup);
+    } catch (error) {
+      failed++;
+      console.log(`seed ${seed}: ${messageOf(error)}`);
+    }
+  }
+  console.log(`${count - failed} passed, ${failed} failed; ${transactions} acknowledged transactions`);
+  if (failed > 0) Deno.exitCode = 1;
+}
