@@ -266,8 +266,9 @@ export class Coordinator implements RequestSink {
     const { log, level } = plan;
     if (!isOutOfOrder(request, level)) return router.send(log, request, level, sink, target);
     const candidates = this.#localReader!.candidatesOf(plan);
-    // Another replica answers, or this one as soon as it has the latest write.
     if (candidates === undefined) {
+      if (router.readsAtPrimary(log)) return router.send(log, request, level, sink, target);
+      // Another replica answers, or this one as soon as it has the latest write.
       return void router.submit(log, commandOf(request), level, new LogReply(protocol, sink, target));
     }
     sink.setRetry(target, this.retries.add(request, LOCAL_FIRST, 0, candidates));

@@ -34,6 +34,8 @@ export interface LogRouter {
    * can answer reads at `dc_one`.
    */
   readsHere(log: number): boolean;
+  /** True if this node has no replica of the set, and `send` reaches its primary without waiting. */
+  readsAtPrimary(log: number): boolean;
   /**
    * Calls `done` when these nodes, indexes of the topology, have all writes that were acknowledged before: at a quorum
    * level to any client, at `dc_one` to those of this node. With a failure if they don't get them.

@@ -357,6 +357,9 @@ export class Replication {
   readsHere(id: number): boolean {
     return this.#runningLogs?.coordinatorOf(id)?.readsHere === true;
   }
+  readsAtPrimary(id: number): boolean {
+    return this.#runningLogs?.coordinatorOf(id)?.readsAtPrimary === true;
+  }
   leads(id: number): boolean {
     return this.#runningLogs?.coordinatorOf(id)?.replica?.isPrimary === true;
   }

@@ -89,6 +89,10 @@ export class LogCoordinator {
   get readsHere(): boolean {
     return this.replica !== undefined && !this.#node.isDatastoreDown && this.replica.reads.canRead(this.lastWrite);
   }
+  /** See `LogRouter`. */
+  get readsAtPrimary(): boolean {
+    return this.replica === undefined && this.orderedCount === 0 && this.known.live !== undefined;
+  }
   /** No request is in flight, except for those that wait for a key. */
   get isIdle(): boolean {
     return this.batched.isEmpty && this.#pending.values().every(({ isBlocked }) => isBlocked);
