@@ -189,7 +189,7 @@ export class Request {
   /**
    * Argument i is `bytes[start + offsets[2i], start + offsets[2i + 1])`. Replaced by a longer array when it must grow.
    */
-  offsets: Int32Array = new Int32Array(32);
+  offsets: Int32Array = new Int32Array(16);
   /** Index of the argument that holds the first key; 0 if there is none. */
   keyArg = 0;
   /**
@@ -264,7 +264,7 @@ export class Request {
   /** Frees the room that an unusually long request needed. */
   shrinkArgs(): void {
     this.argCount = 0;
-    this.offsets = new Int32Array(32);
+    this.offsets = new Int32Array(16);
   }
   /** Sets the offsets of argument `index`, from the start of the frame. */
   setArg(index: number, from: number, to: number): void {

@@ -113,7 +113,16 @@ export interface Step {
 
 /** A command that is about the log. The datastore doesn't get it. */
 export function emptyCommand(kind: CommandKind): ClientCommand {
-  return { kind, bytes: NO_BYTES, start: 0, end: 0, database: 0, replyFormat: 0, awaited: [], watched: undefined };
+  return plainCommand(kind, NO_BYTES, 0, 0);
+}
+/** A command that neither waits for keys nor watches any. */
+export function plainCommand(
+  kind: CommandKind,
+  bytes: Uint8Array,
+  database: number,
+  replyFormat: number,
+): ClientCommand {
+  return { kind, bytes, start: 0, end: bytes.length, database, replyFormat, awaited: [], watched: undefined };
 }
 
 /** Returns a command that owns its bytes. */

@@ -54,8 +54,9 @@ export class EffectList {
   /** Index in `#parts` behind the part that `next` reads. */
   #next = 0;
   #partEnd = 0;
-  /** Offset of the keys of the effect that `next` has found. */
+  /** Offsets of the keys and elements of the effect that `next` has found. */
   #keys = 0;
+  #elements = 0;
 
   static of(effects: readonly Effect[]): EffectList {
     const list = new EffectList();
@@ -113,6 +114,20 @@ export class EffectList {
   // ---- Writing
   add(value: Effect): void {
     effect.write(value, this.#own);
+    this.added();
+  }
+  /** Adds the effect that `next` of another list has found. */
+  addFrom(list: EffectList): void {
+    this.#own.copy(list.bytes, list.#start, list.#offset);
+    this.added();
+  }
+  /** Like `addFrom`, as `EffectKind.Exact` without elements. */
+  addExactFrom(list: EffectList): void {
+    const out = this.#own;
+    out.byte(EffectKind.Exact);
+    out.copy(list.bytes, list.#start + 1, list.#elements);
+    integer.write(0, out);
+    flag.write(list.readsOtherKeys, out);
     this.added();
   }
   /** `writeEffect` can write here. `added` must follow. */
@@ -177,6 +192,7 @@ export class EffectList {
     this.database = this.#integer();
     this.#keys = this.#offset;
     this.#skipTexts();
+    this.#elements = this.#offset;
     this.#skipTexts();
     this.readsOtherKeys = this.bytes[this.#offset++] === 1;
     return true;
@@ -203,18 +219,12 @@ export class EffectList {
     return this.bytes[this.#keys]! > 0;
   }
   get hasElements(): boolean {
-    const next = this.#offset;
-    this.#offset = this.#keys;
-    this.#skipTexts();
-    const count = this.bytes[this.#offset]!;
-    this.#offset = next;
-    return count > 0;
+    return this.bytes[this.#elements]! > 0;
   }
   /** The first element in latin-1; empty if there is none. */
   get firstElement(): string {
     const next = this.#offset;
-    this.#offset = this.#keys;
-    this.#skipTexts();
+    this.#offset = this.#elements;
     const length = this.#integer() === 0 ? 0 : this.#integer();
     const start = this.#offset;
     this.#offset = next;

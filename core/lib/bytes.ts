@@ -17,6 +17,8 @@ const LOOP_LIMIT = 64;
 const SHORT_TEXT = 32;
 /** Arguments of one call. */
 const CHARACTERS_MAX = 4096;
+/** V8 keeps an array of this size in its heap. A larger one takes many times as long to allocate. */
+const FIRST_BYTES = 64;
 const RETAINED_BYTES_MAX = 64 * 1024;
 const INT_MAX = 2 ** 31 - 1;
 const BILLION = 1e9;
@@ -26,7 +28,9 @@ const decoder = new TextDecoder();
 
 /** Returns the UTF-8 bytes of a text. Too slow for the hot path. */
 export function encode(text: string): Uint8Array<ArrayBuffer> {
-  return encoder.encode(text) as Uint8Array<ArrayBuffer>;
+  return text.length <= FIRST_BYTES && isAscii(text)
+    ? encodeLatin1(text)
+    : encoder.encode(text) as Uint8Array<ArrayBuffer>;
 }
 
 export function isAscii(text: string): boolean {
@@ -181,12 +185,12 @@ export class ByteWriter {
   /** Makes room for `count` more bytes. */
   reserve(count: number): void {
     const needed = this.length + count;
-    if (needed > this.bytes.length) this.#grow(Math.max(needed, this.bytes.length * 2, 256));
+    if (needed > this.bytes.length) this.#grow(Math.max(needed, this.bytes.length * 2, FIRST_BYTES));
   }
   #grow(size: number): void {
     const released = size > RETAINED_BYTES_MAX / 4 ? this.#released?.deref() : undefined;
     const grown = released !== undefined && released.length >= size ? released : new Uint8Array(size);
-    grown.set(this.bytes.subarray(0, this.length));
+    copyBytes(this.bytes, 0, this.length, grown, 0);
     this.bytes = grown;
   }
 

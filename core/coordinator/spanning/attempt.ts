@@ -71,7 +71,7 @@ export class Attempt {
     this.#ranges = ranges;
     this.#level = level;
     this.#watches = watches;
-    this.#transaction = Array.from({ length: 3 }, () => parts.random.below(2 ** 32).toString(36)).join(".");
+    this.#transaction = [0, 1, 2].map(() => parts.random.below(2 ** 30).toString(36)).join(".");
   }
 
   /** `met`: the `Restart.keys` of the attempt before. */
@@ -202,7 +202,11 @@ export class Attempt {
     const ranges = others.map((other) => this.#ranges.tokenOf(other));
     const step = { kind, transaction: this.#transaction, keys, ticket, ranges };
     if (keys.length > 0) this.#tickets.set(range, ticket);
-    return this.#ranges.run(range, stepCommand(step, { ...commands, ...watch }), level);
+    return this.#ranges.run(
+      range,
+      stepCommand(step, watch === undefined ? commands : { ...commands, ...watch }),
+      level,
+    );
   }
   /** Takes the outcome of a step that changes no keys if it fails. Ends the attempt unless it has succeeded. */
   #check(outcome: StepReply | Failure): StepReply {

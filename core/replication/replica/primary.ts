@@ -28,7 +28,7 @@ import { BatchedRequest, keepRequest } from "../requests/batched_request.ts";
 import { PrimaryReplies, type ReplyingReplica } from "./primary_replies.ts";
 import { RefusedRequests } from "./refused_requests.ts";
 import type { OtherRequest } from "./waiting_replies.ts";
-import { Participant, withExactRecords } from "../transactions/participant.ts";
+import { Participant } from "../transactions/participant.ts";
 
 interface PrimaryReplica extends SharedReplica {
   readonly election: { readonly isRunning: boolean; start(): void };
@@ -293,13 +293,13 @@ export class Primary {
     if (!isPrimary || this.#mustRefuse(request)) return this.#refuse(from, request);
     const { id, isRetry, level, command: { kind, watched, awaited } } = request;
     if (isRetry) counters.requestsRetried++;
-    const done = log.findRequest(id);
+    // A cancelled command that no longer waits has got something, and its reply may be lost.
+    const wasSent = isRetry || kind === CommandKind.Cancel;
+    const done = wasSent || log.wasRetried(id) ? log.findRequest(id) : undefined;
     if (done !== undefined) {
       this.#retried(id);
       return this.replies.add(level, from, request, done.position, Reply.of(done.reply), true);
     }
-    // A cancelled command that no longer waits has got something, and its reply may be lost.
-    const wasSent = isRetry || kind === CommandKind.Cancel;
     const mayBeDone = wasSent && !this.blocked.has(id) && !changesNothing.has(kind);
     if (mayBeDone && !this.#replica.remembersRequests) return this.#answer(from, request, { type: "unknown" });
     if (kind === CommandKind.Watch) return this.#watch(from, request);
@@ -349,7 +349,7 @@ export class Primary {
     if (step === undefined) return this.#log(from, request, reply, effects, isLate);
     const own = this.transactions.executed(request, reply!);
     if (step.kind === StepKind.Wake && own !== undefined) this.blocked.suspend(request.id, false);
-    this.#log(from, request, own, withExactRecords(effects), isLate);
+    this.#log(from, request, own, this.transactions.withExactRecords(effects), isLate);
   }
   /** Logs what a request has done, and replies. */
   #log(from: number, request: LogRequest, reply: Reply | undefined, effects: EffectList, isLate: boolean): void {

@@ -9,7 +9,7 @@
  */
 import { BinaryReader, byteString, integer, latin1, list, union } from "../../lib/binary_codec.ts";
 import { ByteWriter } from "../../lib/bytes.ts";
-import { type ClientCommand, CommandKind, emptyCommand } from "../../effects/effect.ts";
+import { type ClientCommand, CommandKind, plainCommand } from "../../effects/effect.ts";
 
 /** Ranges are named by a token, because their logs are replaced when the ring changes. */
 export type PartRecord =
@@ -57,5 +57,5 @@ export function readRecord(bytes: Uint8Array): PartRecord {
 }
 
 export function commandsOf({ commands, database, replyFormat }: PartRecord & { type: "prepared" }): ClientCommand {
-  return { ...emptyCommand(CommandKind.Write), bytes: commands, end: commands.length, database, replyFormat };
+  return plainCommand(CommandKind.Write, commands, database, replyFormat);
 }

@@ -9,14 +9,7 @@
  * - Time only takes locks that have no record. The transaction then can't commit, and begins again.
  */
 import { assert } from "../../lib/assert.ts";
-import {
-  type ClientCommand,
-  CommandKind,
-  EffectKind,
-  type KeyName,
-  type Step,
-  StepKind,
-} from "../../effects/effect.ts";
+import { type ClientCommand, CommandKind, type KeyName, type Step, StepKind } from "../../effects/effect.ts";
 import { EffectList } from "../../effects/effect_list.ts";
 import { LOCKS_DATABASE, recordsOf } from "../../effects/locks.ts";
 import { type Reply, ReplyKind } from "../../reply.ts";
@@ -71,6 +64,7 @@ export class Participant {
   #locks = new KeyLocks<Part, WaitingRequest>();
   /** Requests that wait may be able to run. */
   #isDue = false;
+  readonly #effects = new EffectList();
 
   constructor(replica: SharedReplica, primary: StepRunner) {
     this.#replica = replica;
@@ -340,7 +334,7 @@ export class Participant {
       type: "prepared",
       decider: ranges[0]!,
       names,
-      commands: bytes.subarray(start, end),
+      commands: end - start === bytes.length ? bytes : bytes.subarray(start, end),
       database,
       replyFormat,
     };
@@ -364,15 +358,14 @@ export class Participant {
     }
     return reply;
   }
-}
-
-/** The effects of a step, with those on records in a form that merging and other datacenters leave out. */
-export function withExactRecords(effects: EffectList): EffectList {
-  const { keys = [], records = [] } = Object.groupBy(
-    effects.decode(),
-    ({ database }) => database === LOCKS_DATABASE ? "records" : "keys",
-  );
-  return EffectList.of([...keys, ...records.map((effect) => ({ ...effect, kind: EffectKind.Exact, elements: [] }))]);
+  /** The effects of a step, with those on records in a form that merging and other datacenters leave out. Borrowed. */
+  withExactRecords(effects: EffectList): EffectList {
+    const result = this.#effects;
+    result.clear();
+    for (effects.rewind(); effects.next();) if (effects.database !== LOCKS_DATABASE) result.addFrom(effects);
+    for (effects.rewind(); effects.next();) if (effects.database === LOCKS_DATABASE) result.addExactFrom(effects);
+    return result;
+  }
 }
 
 function namesOf(keys: readonly KeyName[]): string[] {

@@ -36,5 +36,8 @@ export function stepCommand(
     : step.kind === StepKind.Lock || step.kind === StepKind.TryLock
     ? CommandKind.Lock
     : CommandKind.Step;
-  return { ...commands, kind, step: { keys: [], ticket: undefined, ranges: [], ...step } };
+  const { bytes, start, end, database, replyFormat, awaited, watched } = commands;
+  const { transaction, keys = [], ticket, ranges = [] } = step;
+  const whole = { kind: step.kind, transaction, keys, ticket, ranges };
+  return { kind, bytes, start, end, database, replyFormat, awaited, watched, step: whole };
 }

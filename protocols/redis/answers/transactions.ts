@@ -29,7 +29,7 @@ export function queue({ request, transaction, client, node, table, out }: QueueC
   const { name } = request.command;
   const isMissing = request.command === table.missingDatabase;
   const selected = name === "select" ? decode(request.arg(1)) : "";
-  const database = isInteger(selected) ? Number(selected) : undefined;
+  const database = selected !== "" && isInteger(selected) ? Number(selected) : undefined;
   const refusal = request.command.denyOom && node.memoryRefusal;
   const storedAs = isForServer(request, node) ? table.passedOn : storedConfig(request, table);
   if (transaction.isRefused) {

@@ -1,5 +1,5 @@
 /** The commands of a request, one by one, and those that the ranges get in their place. */
-import { type ClientCommand, CommandKind, emptyCommand, type KeyName } from "../../../core/effects/effect.ts";
+import { type ClientCommand, CommandKind, type KeyName, plainCommand } from "../../../core/effects/effect.ts";
 import { assert } from "../../../core/lib/assert.ts";
 import { decodeLatin1, encode } from "../../../core/lib/bytes.ts";
 import { Reply, ReplyKind } from "../../../core/reply.ts";
@@ -31,22 +31,30 @@ export function commandsOf(request: Request, table: CommandTable): Request[] {
 }
 
 export function wordsOf(command: Request, from = 0, to: number = command.argCount): Uint8Array[] {
-  return Array.from({ length: to - from }, (_, i) => command.arg(from + i));
+  const words: Uint8Array[] = [];
+  for (let arg = from; arg < to; arg++) words.push(command.arg(arg));
+  return words;
 }
 
 /** The argument indexes of the keys that a command names, and whether it uses no others. */
 export function keyArgsOf(command: Request): { readonly args: readonly number[]; readonly isComplete: boolean } {
   const keys = new KeyList();
   findKeys(command, keys);
-  return { args: Array.from(keys.args.subarray(0, keys.count)), isComplete: keys.complete };
+  const args: number[] = [];
+  for (let i = 0; i < keys.count; i++) args.push(keys.args[i]!);
+  return { args, isComplete: keys.complete };
 }
 /** The keys that it names. MOVE and COPY can have them in two databases. */
 export function keysOf(command: Request): KeyName[] {
+  const { bytes, database } = command;
   const other = otherDatabaseOf(command);
-  return keyArgsOf(command).args.flatMap((arg) => {
-    const key = decodeLatin1(command.arg(arg));
-    return [command.database, ...other === undefined ? [] : [other]].map((database) => ({ database, key }));
-  });
+  const names: KeyName[] = [];
+  for (const arg of keyArgsOf(command).args) {
+    const key = decodeLatin1(bytes, command.argStart(arg), command.argEnd(arg));
+    names.push({ database, key });
+    if (other !== undefined) names.push({ database: other, key });
+  }
+  return names;
 }
 export function textOf({ database, key }: KeyName): string {
   return `${database} ${key}`;
@@ -54,8 +62,12 @@ export function textOf({ database, key }: KeyName): string {
 
 /** A transaction in the form of transaction_codec.ts. */
 export function encodeTransaction(commands: readonly (readonly Word[])[]): Uint8Array {
-  const words = commands.flatMap((command) => [String(command.length), ...command]);
-  return encodeCommands([["MULTI", String(commands.length), ...words]]);
+  const words: Word[] = ["MULTI", String(commands.length)];
+  for (const command of commands) {
+    words.push(String(command.length));
+    for (const word of command) words.push(word);
+  }
+  return encodeCommands([words]);
 }
 
 export function replyOf(bytes: Uint8Array | string): Reply {
@@ -97,13 +109,12 @@ export class Batch {
   }
 
   get commands(): ByRange<ClientCommand> {
-    return new Map(
-      [...this.#ranges].map(([range, { commands, database, writes }]) => {
-        const bytes = encodeTransaction(commands);
-        const command = emptyCommand(writes ? CommandKind.Write : CommandKind.Read);
-        return [range, { ...command, bytes, end: bytes.length, database, replyFormat: this.#replyFormat }];
-      }),
-    );
+    const all = new Map<number, ClientCommand>();
+    for (const [range, { commands, database, writes }] of this.#ranges) {
+      const kind = writes ? CommandKind.Write : CommandKind.Read;
+      all.set(range, plainCommand(kind, encodeTransaction(commands), database, this.#replyFormat));
+    }
+    return all;
   }
   /** An error in place of a range's replies is that of each of its commands. */
   take(replies: ByRange<Uint8Array>): void {
@@ -111,7 +122,7 @@ export class Batch {
       const bytes = replies.get(range)!;
       const { length } = own.commands;
       const offsets = isError(bytes, 0) ? undefined : elementsOf({ bytes, start: 0 }).slice(-length - 1);
-      own.replies = Array.from({ length }, (_, i) => bytes.subarray(offsets?.[i], offsets?.[i + 1]));
+      own.replies = own.commands.map((_, i) => offsets === undefined ? bytes : bytes.slice(offsets[i], offsets[i + 1]));
     }
   }
 }

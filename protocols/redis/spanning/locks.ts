@@ -1,5 +1,5 @@
 /** See core/effects/locks.ts. */
-import { type ClientCommand, CommandKind, emptyCommand, type KeyName } from "../../../core/effects/effect.ts";
+import { type ClientCommand, CommandKind, plainCommand } from "../../../core/effects/effect.ts";
 import type { LockCodec } from "../../../core/effects/locks.ts";
 import { decode } from "../../../core/lib/bytes.ts";
 import type { RequestParser } from "../../../core/protocol.ts";
@@ -28,7 +28,7 @@ export function lockCodec(table: CommandTable, effects: LoggedEffects, parser: R
       const commands = command.start === command.end ? [] : parse(command);
       return commands.some(usesAnyKey) ? undefined : commands.flatMap(keysOf);
     },
-    recordsQuery: (records) => commandFor(records, CommandKind.Read, commandOf("HGETALL", records.key)),
+    recordsQuery: ({ key, database }) => plainCommand(CommandKind.Read, commandOf("HGETALL", key), database, 0),
     readRecords(reply) {
       const cursor = new ReplyCursor().beginAt(reply, 0);
       if (cursor.isError) return undefined;
@@ -36,10 +36,10 @@ export function lockCodec(table: CommandTable, effects: LoggedEffects, parser: R
     },
     withRecord(records, name, value, commands) {
       const own = value === undefined ? ["HDEL", records.key, name] : ["HSET", records.key, name, value];
-      if (commands === undefined) return commandFor(records, CommandKind.Write, commandOf(...own));
+      if (commands === undefined) return plainCommand(CommandKind.Write, commandOf(...own), records.database, 0);
       const others = parse(commands).map((command) => wordsOf(command));
       const bytes = encodeTransaction([own, ["SELECT", String(commands.database)], ...others]);
-      return { ...commandFor(records, CommandKind.Write, bytes), replyFormat: commands.replyFormat };
+      return plainCommand(CommandKind.Write, bytes, records.database, commands.replyFormat);
     },
     isTemporary: (error) => TEMPORARY.test(decode(error)),
     hasElements(reply) {
@@ -51,8 +51,4 @@ export function lockCodec(table: CommandTable, effects: LoggedEffects, parser: R
       return false;
     },
   };
-}
-
-function commandFor({ database }: KeyName, kind: CommandKind, bytes: Uint8Array): ClientCommand {
-  return { ...emptyCommand(kind), bytes, end: bytes.length, database };
 }

@@ -5,6 +5,8 @@ import { ARRAY, BULK } from "./type_bytes.ts";
 
 type Word = string | Uint8Array;
 
+const scratch = new ByteWriter();
+
 /** The part of the command table that finds the command of a request. */
 export interface CommandResolver {
   readonly unknown: Command;
@@ -63,8 +65,11 @@ export function resolvedRequest(table: CommandResolver, words: readonly Word[]):
 export function writeWords(words: readonly Word[], out: ByteWriter): void {
   for (const word of words) {
     // For short words, a loop is faster than the encoder.
-    if (typeof word === "string" && isAscii(word)) out.ascii(`$${word.length}\r\n${word}\r\n`);
-    else {
+    if (typeof word === "string" && isAscii(word)) {
+      writeLine(BULK, word.length, out);
+      out.ascii(word);
+      out.ascii("\r\n");
+    } else {
       const bytes = typeof word === "string" ? encode(word) : word;
       writeBulk(bytes, 0, bytes.length, out);
     }
@@ -73,14 +78,15 @@ export function writeWords(words: readonly Word[], out: ByteWriter): void {
 
 /** The bytes of these commands, one after the other. */
 export function encodeCommands(commands: readonly (readonly Word[])[]): Uint8Array {
-  let size = 0;
-  for (const words of commands) size = words.reduce((sum, { length }) => sum + length + 16, size + 16);
-  const out = new ByteWriter(size);
+  const out = scratch;
+  out.clear();
   for (const words of commands) {
     writeLine(ARRAY, words.length, out);
     writeWords(words, out);
   }
-  return out.take();
+  const bytes = out.take();
+  out.reset();
+  return bytes;
 }
 
 /** The bytes of a command with these arguments. */
