@@ -30,7 +30,7 @@ Deno.test("ByteQueue gives up large memory when it is empty, and takes it back f
   const { bytes } = queue.out;
   queue.removeTo(queue.end);
   queue.out.ascii("small");
-  assertEquals(queue.out.bytes.length, 256);
+  assertEquals(queue.out.bytes.length, 64);
   queue.out.copy(new Uint8Array(100_000));
   assertEquals([queue.out.bytes === bytes, queue.length, bytes[0]], [true, 100_005, "s".charCodeAt(0)]);
 });
