@@ -175,6 +175,12 @@ dyn_o_mite:
   # several nodes.
   #strict_order: false
 
+  # For racks of several nodes with replication: leaderless, datastore_database or nodes of C
+  # Dynomite, where a script sees only one node. If false, a script fails at a key that it hasn't
+  # declared, unless that has the hash tag of a declared one. If true, it gets a private copy of the
+  # key, which other commands don't find.
+  #script_private_copies: false
+
   # ---- Consistency ----
 
   # What a read returns. dc_one: the value of a single replica. dc_quorum: the latest value; a

@@ -222,6 +222,12 @@ export type Conf = {
    */
   readonly strictOrder: boolean;
   /**
+   * `script_private_copies`: For racks of several nodes with replication: leaderless, datastore_database or nodes of C
+   * Dynomite, where a script sees only one node. If false, a script fails at a key that it hasn't declared, unless that
+   * has the hash tag of a declared one. If true, it gets a private copy of the key, which other commands don't find.
+   */
+  readonly scriptPrivateCopies: boolean;
+  /**
    * `read_consistency`: What a read returns. dc_one: the value of a single replica. dc_quorum: the latest value; a
    * majority of the racks in the local datacenter has to be up. dc_safe_quorum: the same with replication: ordered; see
    * docs/concepts/leaderless.md for leaderless. dc_each_safe_quorum: also needs a majority in every other datacenter.

@@ -99,6 +99,7 @@ export const options = {
     hashTag: scalar("hash_tag", hashTag),
     hashTagPrefixes: list("hash_tag_prefixes", text),
     strictOrder: scalar("strict_order", boolean, { default: "false" }),
+    scriptPrivateCopies: scalar("script_private_copies", boolean, { default: "false" }),
   }),
   ...group("Consistency", {
     readConsistency: scalar("read_consistency", consistency, { default: "dc_one" }),

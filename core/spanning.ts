@@ -60,12 +60,20 @@ export interface KeyTags {
   tagOf(key: Uint8Array, database: number): Uint8Array | undefined;
 }
 
+/**
+ * Whether a script that sees only one node may use the keys of others. "until upgraded": it may, because the cluster
+ * will move these copies to their owners, but not beside C Dynomite.
+ */
+export type PrivateCopies = "allowed" | "until upgraded" | "refused";
+
 export interface ScriptContext {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly tags: KeyTags;
   /** False while scripts get private copies of the keys of other nodes (`ClusterView.keyspace`). */
   hasOneKeyspace(): boolean;
+  /** Without one keyspace: such scripts fail instead. */
+  refusesPrivateCopies(): boolean;
   /** Sends a write to every datastore. Calls `onSuccess` if all have run it. */
   sendToAll(request: Request, onSuccess: () => void): void;
 }

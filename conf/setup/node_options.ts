@@ -1,4 +1,5 @@
 /** The options of a node, from its configuration. */
+import type { PrivateCopies } from "../../core/spanning.ts";
 import { aclFile } from "../acl_file.ts";
 import { describeConf } from "../describe.ts";
 import { hashTagOf } from "../own_node.ts";
@@ -61,6 +62,7 @@ export function nodeOptions(
     hashTag: hashTagOf(conf),
     hashTagPrefixes: conf.hashTagPrefixes,
     strictOrder: conf.strictOrder,
+    privateCopies: privateCopiesOf(conf),
     topology,
     peers: {
       localConnections: conf.localPeerConnections,
@@ -87,6 +89,11 @@ export function nodeOptions(
     workerLayout: describeWorkers(machinesOf(machine)),
     hasLoneWorkers: areWorkersAlone(machine) && machine.dataStore === "redis",
   };
+}
+
+function privateCopiesOf({ scriptPrivateCopies, replication, datastoreDatabase }: Conf): PrivateCopies {
+  if (scriptPrivateCopies) return "allowed";
+  return replication === "leaderless" || datastoreDatabase > 0 ? "refused" : "until upgraded";
 }
 
 /** The options that CONFIG SET changes for the whole cluster, by its names for them. */

@@ -32,7 +32,7 @@ import type { ReplyQueue, RetryingSink } from "../reply_queue.ts";
 import { type Replica, SendFlags } from "../replica.ts";
 import { Access, Request, Scope, Span } from "../request.ts";
 import type { Client, RequestSink } from "../request_sink.ts";
-import type { ScriptContext } from "../spanning.ts";
+import type { PrivateCopies, ScriptContext } from "../spanning.ts";
 import type { Stats } from "../stats/stats.ts";
 import { WatchedKeys } from "../watched_keys.ts";
 import { BlockedClient, type BlockedClientParts } from "./blocked_client.ts";
@@ -77,6 +77,7 @@ export interface CoordinatorParts {
   readonly times?: RetryTimes;
   /** For replica sets with a log. */
   readonly logs?: Pick<SpanParts, "router" | "random" | "partitioner" | "limitMs" | "advice">;
+  readonly privateCopies?: PrivateCopies | undefined;
   /** A replica lacks a write that others may have. */
   onMissedWrite(replica: Replica, failure: Failure): void;
 }
@@ -131,6 +132,8 @@ export class Coordinator implements RequestSink {
       logger,
       tags: parts.logs.partitioner,
       hasOneKeyspace: () => this.cluster.keyspace !== "private",
+      refusesPrivateCopies: () =>
+        parts.privateCopies === "refused" || (parts.privateCopies !== "allowed" && parts.node.hasLegacyPeers),
       sendToAll: (request, onSuccess) => sendToAll(request, this.cluster, this.#logs!.router, onSuccess),
     };
     this.#logs = parts.logs && {

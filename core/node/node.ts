@@ -240,6 +240,7 @@ export class Node implements NodeView {
         advice: this.groupedKeys.own,
         limitMs: () => limitMs() || Infinity,
       },
+      privateCopies: options.privateCopies,
       times: { tick, clock, limitMs },
       onMissedWrite: (replica, failure) => missedWrites.add(replica, failure),
     });

@@ -1,4 +1,5 @@
 /** The constructor parameters of a node: its options, and the parts it is built from. */
+import type { PrivateCopies } from "../spanning.ts";
 import type { Capacity } from "../capacity.ts";
 import type { Clock, Tick } from "../system/clock.ts";
 import type { Levels } from "../consistency.ts";
@@ -64,6 +65,7 @@ export interface NodeOptions extends FixedOptions {
   readonly hashTagPrefixes: readonly string[];
   /** Writes of a pipeline for different owners run one after the other, and no command is split. */
   readonly strictOrder?: boolean;
+  readonly privateCopies?: PrivateCopies;
   /** The ring at the start. */
   readonly topology: Topology;
   readonly peers: PeerLinkOptions;

@@ -130,9 +130,38 @@ Deno.test("the script of a limited user keeps its rights, wherever it runs", asy
   assertEquals(await client.call("GET", b), "5");
 });
 
+for (const count of [1, 3]) {
+  Deno.test(`a script fails instead of making a private copy, in ${count} leaderless racks`, async () => {
+    await using cluster = await SimCluster.leaderless(racks(count, 2), { delayMs: 1, conf: { hashTag: "{}" } });
+    const { a, b } = keysOf(cluster);
+    const client = await cluster.connect(0);
+    const [stopped, refused] = [
+      new RegExp(`CROSSSLOT .* stopped at the key "${b}"`),
+      /^-CROSSSLOT .*script_private_copies/,
+    ];
+    assertMatch(await client.call("EVAL", INCR, 1, a, b), stopped);
+    assertMatch(await client.call("EVALSHA", await client.call("SCRIPT", "LOAD", INCR), 1, a, b), stopped);
+    assertMatch(await client.call("EVAL", "return redis.call('KEYS', '*')", 0), refused);
+    await client.call("FUNCTION", "LOAD", `#!lua name=l\nredis.register_function('up', function(_, ARGV) ${INCR} end)`);
+    assertMatch(await client.call("FCALL", "up", 1, a, b), refused);
+    if (count === 1) assertMatch(await exec(client, ["EVAL", INCR, 1, a, b]), stopped);
+    assertEquals(new Set(await cluster.engines("DBSIZE")), new Set(["0"]));
+
+    assertEquals(await client.call("EVAL", INCR, 1, a, a), "1");
+    assertEquals(await client.call("EVAL", INCR, 1, "{t}a", "{t}b"), "1");
+    assertEquals(await client.call("FCALL", "up", 1, "{t}a", "{t}b"), "2");
+    assertEquals(await client.call("EVAL", "return redis.call('KEYS', '{t}*')", 1, "{t}a"), "[{t}b]");
+  });
+}
+
 for (const [count, hasRedis] of [[1, false], [3, false], [1, true]] as const) {
   Deno.test(`private copies move to their owners when ${count} racks ${hasRedis ? "of servers " : ""}get a ring`, async () => {
-    await using cluster = await SimCluster.leaderless(racks(count, 2), { delayMs: 1, hasRedis, hasDisks: !hasRedis });
+    await using cluster = await SimCluster.leaderless(racks(count, 2), {
+      delayMs: 1,
+      hasRedis,
+      hasDisks: !hasRedis,
+      conf: { scriptPrivateCopies: true },
+    });
     const { a, b, b2 } = keysOf(cluster);
     await cluster.call(0, "EVAL", CALL, 1, a, "SET", b, 5, "EX", 1000);
     await cluster.call(0, "EVAL", CALL, 1, a, "SET", b2, "private");

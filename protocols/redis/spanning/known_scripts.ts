@@ -32,6 +32,9 @@ import { type Reach, reachOf } from "./script_reach.ts";
 const RELOAD_MS = 10_000;
 const PRIVATE_COPIES = "the script {hash} may use keys that it doesn't declare, and sees only those of one node, " +
   "because this cluster can't run transactions over several nodes; give its keys a common hash tag";
+/** Runs in place of a script that can't be checked, so that the error has its place in a transaction, too. */
+const REFUSAL = `return {err="CROSSSLOT The script may use keys of other nodes than its declared keys, and this ` +
+  `cluster can't run transactions over several nodes; give its keys a common hash tag, or see script_private_copies"}`;
 /** For one SCRIPT EXISTS. */
 const QUESTIONS_MAX = 64;
 const FIRST_KEY = 3;
@@ -121,6 +124,22 @@ export class KnownScripts {
     return command.command.name.startsWith("eval") ? "fenced" : serverCommand === undefined ? "roaming" : "plain";
   }
 
+  /** Like `#wayOf`, in a cluster where no script can roam. */
+  #wayAtOneNode(command: Request, script: Script, context: ScriptContext): "plain" | "fenced" | "refused" {
+    const { doubts } = this.#reachOf(script);
+    if (doubts?.length === 0) return "plain";
+    const hasTag = findTag(command, context.tags) !== undefined;
+    if (context.refusesPrivateCopies()) {
+      if (doubts !== undefined && command.command.name.startsWith("eval")) return "fenced";
+      if (!hasTag) return "refused";
+    }
+    if ((!hasTag || doubts === undefined) && !this.#reported.has(script)) {
+      this.#reported.add(script);
+      context.logger.warn(PRIVATE_COPIES, { hash: script.hash });
+    }
+    return "plain";
+  }
+
   /** See `SpanningCodec.forAnyOwner`. */
   forAnyOwner(request: Request, session: RedisSession, context: ScriptContext): Request {
     const { name } = request.command;
@@ -129,19 +148,19 @@ export class KnownScripts {
     if (name === "script|exists") return isQueued ? request : this.#withKnownHashes(request);
     // The client may have found that an owner lacks a script.
     if (name === "script|load") this.#loads = new WeakMap();
-    if (!name.startsWith("eval")) return request;
+    const isWhole = context.hasOneKeyspace();
+    const isFunction = name.startsWith("fcall");
+    if (isFunction ? isWhole : !name.startsWith("eval")) return request;
     const script = this.find(request);
-    const { tags, hasOneKeyspace } = context;
-    // An owner may have it, but this node can't tell which keys it uses.
-    if (script === undefined) return hasOneKeyspace() ? this.#calling(request, name, UNKNOWN_HASH) : request;
-    const way = this.#wayOf(request, script, tags);
-    if (
-      way === "roaming" && !hasOneKeyspace() && this.reachOf(script).doubts?.length !== 0 && !this.#reported.has(script)
-    ) {
-      this.#reported.add(script);
-      context.logger.warn(PRIVATE_COPIES, { hash: script.hash });
+    if (script === undefined) {
+      // An owner may have it, but this node can't tell which keys it uses.
+      const mustKnow = !isFunction && (isWhole || context.refusesPrivateCopies());
+      return mustKnow ? this.#calling(request, name, UNKNOWN_HASH) : request;
     }
-    const sent = way === "fenced" && hasOneKeyspace() ? this.#fence(script, tags) : script;
+    const way = isWhole ? this.#wayOf(request, script, context.tags) : this.#wayAtOneNode(request, script, context);
+    if (way === "refused") return this.#calling(request, name.endsWith("_ro") ? "eval_ro" : "eval", REFUSAL);
+    if (isFunction) return request;
+    const sent = way === "fenced" ? this.#fence(script, context.tags) : script;
     const isByHash = name.startsWith("evalsha");
     // The scripts of limited users are always sent as text.
     if (isByHash && session.user.isUnrestricted && this.#isLoaded(sent, context)) {

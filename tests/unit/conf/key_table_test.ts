@@ -265,6 +265,7 @@ const ours: readonly Row[] = [
     invalid: ["-1", "65535", "x"],
     with: ["redis_cluster: true"],
   },
+  { key: "script_private_copies", valid: [own("true"), own("false")], invalid: ["maybe"] },
   { key: "strict_order", valid: [own("true"), own("false")], invalid: ["maybe"] },
   { key: "sentinel_port_offset", valid: [own("0"), own("20000")], invalid: ["-1", "65535"] },
   { key: "sentinel_spread", valid: [own("true"), own("false")], invalid: ["maybe"] },
