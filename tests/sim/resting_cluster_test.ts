@@ -1,6 +1,7 @@
 /** In a large datacenter, nodes that share no log send each other few heartbeats, and still notice failures soon. */
 import { assert, assertEquals } from "@std/assert";
 import { LogLinks } from "../../core/replication/messages/log_links.ts";
+import type { Args } from "../support/resp_client.ts";
 import { racks, SimCluster } from "../support/sim_cluster.ts";
 import { nodeOf } from "../support/state_cluster.ts";
 
@@ -72,3 +73,23 @@ Deno.test("a request finds out within primary_timeout that the link to a resting
   const ms = await timeWrites(cluster, 0);
   assert(ms > 100 && ms < 1_400, `${ms} ms`);
 });
+
+const largerThanKeys: Readonly<Record<string, readonly Args[]>> = {
+  "log is": Array.from({ length: 200 }, () => ["SET", "key", "x".repeat(1000)]),
+  "functions are": [
+    ["FUNCTION", "LOAD", `#!lua name=l\nredis.register_function('f', function() end) -- ${"x".repeat(50_000)}`],
+    ["SET", "key", 1],
+  ],
+};
+for (const [name, writes] of Object.entries(largerThanKeys)) {
+  Deno.test(`a resting node doesn't rewrite its file if its ${name} larger than its keys`, async () => {
+    await using cluster = await SimCluster.start(racks(name === "log is" ? 3 : 1), { hasDisks: true });
+    await cluster.ready();
+    await (await cluster.connect(0)).pipeline(writes);
+    await cluster.clock.run(5_000);
+    const steps = new Set<string>();
+    for (const disk of cluster.disks) disk.onStep = (step) => void steps.add(step);
+    await cluster.clock.run(5_000);
+    assertEquals([...steps].filter((step) => step.startsWith("write")), []);
+  });
+}

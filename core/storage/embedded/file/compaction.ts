@@ -26,7 +26,7 @@ const PAUSE_MS_MAX = 100;
 const PAUSE_MS_MIN = 1;
 /** Part of the old segments that a round replaces. While the disk is full, it replaces one. */
 const ROUND_PART = 1 / 4;
-/** The work begins when the file is twice as large as the data in memory, and larger than this (`FileSystem.unitBytes`). */
+/** The work begins when the file is twice as large as it has to be, and larger than this (`FileSystem.unitBytes`). */
 const FILE_UNITS_MIN = 16;
 /** A last segment without any live key is ended from this size on, so that it can be deleted. */
 const DEAD_UNITS_MIN = 1 / 4;
@@ -61,6 +61,10 @@ export class Compaction {
   #isIdle = false;
   /** Most data since the work began last. */
   #dataBytesMax = 0;
+  /** What the work has written since it began. */
+  #writtenBytes = 0;
+  /** What the last complete work has written beyond the size of the keys, such as logs and functions. */
+  #otherBytes = 0;
 
   constructor(engine: Contents, file: DataFile, logs: StoredLogs) {
     this.#engine = engine;
@@ -77,8 +81,13 @@ export class Compaction {
     if (this.#copying === undefined && !this.#begin()) return;
     this.#isIdle = this.#activity === this.#lastActivity;
     do {
-      if (this.#copying!.next().done) this.#finish();
-      else this.#file.commit();
+      const { bytes } = this.#file;
+      const { done } = this.#copying!.next();
+      if (done) this.#copying = undefined;
+      this.#file.commit();
+      this.#writtenBytes += this.#file.bytes - bytes;
+      // Keys that were renamed or moved in the meantime may be left: then another round follows.
+      if (done) this.#deleteDead();
     } while (this.#copying !== undefined && clock.now() - startedAt < RUN_MS_MAX);
     this.#lastActivity = this.#activity;
   }
@@ -88,13 +97,18 @@ export class Compaction {
     return usage.hits + usage.misses + changes.count;
   }
 
+  /** About the size that the file would have after the work. */
+  get #neededBytes(): number {
+    return this.#engine.dataBytes + this.#otherBytes;
+  }
+
   /** The time until the next slice; undefined if no work is left. */
   get pauseMs(): number | undefined {
     const file = this.#file;
     if (file.firstNumber >= this.#end) return undefined;
     if (file.isFull) return PAUSE_MS_MAX;
     if (this.#isIdle) return PAUSE_MS_MIN;
-    const pauseMs = PAUSE_MS_MAX * (3 - file.bytes / Math.max(this.#engine.dataBytes, FILE_UNITS_MIN * file.unitBytes));
+    const pauseMs = PAUSE_MS_MAX * (3 - file.bytes / Math.max(this.#neededBytes, FILE_UNITS_MIN * file.unitBytes));
     return Math.max(PAUSE_MS_MIN, Math.min(pauseMs, this.#isRequested ? RUN_MS_MAX : PAUSE_MS_MAX));
   }
 
@@ -102,7 +116,9 @@ export class Compaction {
   start(isRequested: boolean): void {
     this.#isRequested = isRequested;
     this.#dataBytesMax = this.#engine.dataBytes;
+    const { bytes } = this.#file;
     this.#file.beginSegment();
+    this.#writtenBytes = this.#file.bytes - bytes;
     this.#end = this.#file.lastNumber;
     this.#roundSize = Math.ceil((this.#end - this.#file.firstNumber) * ROUND_PART);
   }
@@ -129,9 +145,10 @@ export class Compaction {
     const { dataBytes } = this.#engine;
     this.#dataBytesMax = Math.max(this.#dataBytesMax, dataBytes);
     if (file.firstNumber >= this.#end) {
+      this.#otherBytes = Math.max(0, this.#writtenBytes - this.#dataBytesMax);
       const isWorthIt = file.isFull
         ? dataBytes < this.#dataBytesMax * (1 - FREED_PART)
-        : file.bytes > Math.max(2 * dataBytes, FILE_UNITS_MIN * file.unitBytes);
+        : file.bytes > Math.max(2 * this.#neededBytes, FILE_UNITS_MIN * file.unitBytes);
       if (!isWorthIt) return false;
       this.start(false);
     }
@@ -196,12 +213,5 @@ export class Compaction {
         yield;
       } while (cursor !== 0);
     }
-  }
-
-  /** Keys that were renamed or moved in the meantime may be left: then another round follows. */
-  #finish(): void {
-    this.#copying = undefined;
-    this.#file.commit();
-    this.#deleteDead();
   }
 }

@@ -55,8 +55,9 @@ interface StoredLog {
   readonly places: Deque<number>;
 }
 
-/** Entries that `move` looks at in a step. */
+/** Entries that `move` looks at in a step, and the bytes after which a step ends. */
 const STEP_ENTRIES = 100;
+const STEP_BYTES = 2 ** 20;
 /**
  * The cluster map is stored as the state of a log with this id, so the format of the file stays the same. To 0.3.0 it is
  * a log of an unknown ring, which it deletes.
@@ -212,12 +213,19 @@ export class StoredLogs {
   }
   /** Copies the entries of the segments that `isLeft` names to the end of the file, in steps. */
   *move(isLeft: (slot: number) => boolean): Generator<void> {
+    let bytes = 0;
     for (const [replicaSet, log] of this.#logs) {
       for (let position = log.after + 1; position <= log.after + log.places.length; position++) {
         const place = log.places.at(position - log.after - 1);
         if (place === undefined) continue;
-        if (isLeft(slotOfPlace(Math.abs(place)))) this.saveEntry(replicaSet, position, this.#read(place));
-        if (position % STEP_ENTRIES === 0) yield;
+        if (isLeft(slotOfPlace(Math.abs(place)))) {
+          const entry = this.#read(place);
+          this.saveEntry(replicaSet, position, entry);
+          bytes += entry.length;
+        }
+        if (position % STEP_ENTRIES !== 0 && bytes < STEP_BYTES) continue;
+        bytes = 0;
+        yield;
       }
     }
     yield;
