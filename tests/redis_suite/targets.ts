@@ -8,6 +8,7 @@
  *     untagged  the same without hash tags, and with the tests that Redis Cluster skips
  *     direct    Redis itself: shows which tests fail against any server that the runner hasn't started
  */
+import { assertEquals } from "@std/assert";
 import { ProcessCluster } from "../support/process_cluster.ts";
 import { type RealServer, startRedis } from "../support/real_servers.ts";
 
@@ -58,6 +59,14 @@ function clusterServer(cluster: ProcessCluster, servers: readonly RealServer[]):
   };
 }
 
+/** Racks of one node with a file. Scripts get the time after which Redis can stop them. */
+async function startEmbedded(...racks: string[]): Promise<Server> {
+  const cluster = await ProcessCluster.start(racks.map((rack) => ({ rack, tokens: [0], isDurable: true })), lines);
+  using client = await cluster.connect(0);
+  assertEquals((await client.call("CONFIG", "SET", "lua-time-limit", 5000)).text, "OK");
+  return clusterServer(cluster, []);
+}
+
 /** The suite's own names for what a server may lack: here SYNC and SAVE. */
 const tags = ["--tags", "-needs:repl -needs:save"];
 
@@ -91,18 +100,13 @@ export const targets: Readonly<Record<string, Target>> = {
   embedded: {
     name: "embedded",
     setups: ["embedded"],
-    async start() {
-      return clusterServer(await ProcessCluster.start([{ rack: "r1", tokens: [0], isDurable: true }], lines), []);
-    },
+    start: () => startEmbedded("r1"),
     options: tags,
   },
   racks: {
     name: "racks",
     setups: ["embedded", "replicas"],
-    async start() {
-      const nodes = ["r1", "r2", "r3"].map((rack) => ({ rack, tokens: [0], isDurable: true }));
-      return clusterServer(await ProcessCluster.start(nodes, lines), []);
-    },
+    start: () => startEmbedded("r1", "r2", "r3"),
     options: tags,
   },
   rack: rackOfTwo("rack", ['hash_tag: "{}"'], ["--cluster-mode"]),
