@@ -42,6 +42,28 @@ for (const [name, options] of Object.entries(setups)) {
   });
 }
 
+for (const lateMs of [130, 250, 700]) {
+  Deno.test(`a move at dc_one leaves one primary if the first messages of the new one take ${lateMs} ms`, async () => {
+    const { cluster, first, load, other, third } = await start();
+    await using _ = cluster;
+    const { clock } = cluster;
+    let mostPrimaries = 0;
+    let hasMoved = false;
+    const stop = clock.every(1, () => {
+      const leading = [0, 1, 2].filter((index) => nodeOf(cluster, index).logs.report()!.replicaSetsLed > 0);
+      mostPrimaries = Math.max(mostPrimaries, leading.length);
+      if (hasMoved || !leading.includes(other)) return;
+      hasMoved = true;
+      for (const peer of [first, third]) {
+        cluster.cut(other, peer);
+        clock.after(lateMs, () => cluster.heal(other, peer));
+      }
+    });
+    await load(other).finally(stop);
+    assertEquals([hasMoved, mostPrimaries], [true, 1]);
+  });
+}
+
 Deno.test("the primary doesn't move while clients watch keys", async () => {
   const { cluster, first, load, other } = await start();
   await using _ = cluster;

@@ -22,6 +22,8 @@ interface Ballot {
 
 /** For how long elections stay longer, in units of `primaryTimeout`. */
 const PATIENT_TIMEOUTS = 10;
+/** After a wait for a silent replica, elections don't wait for this long: two candidates could outbid each other. */
+const HURRIED_TIMEOUTS = 2;
 
 export class Election {
   readonly #replica: ElectingReplica;
@@ -30,6 +32,7 @@ export class Election {
   #isStarting = false;
   /** Elections that have lacked answers make the next ones longer, by `ms`: racks can be far apart, and disks slow. */
   #patience = { ms: 0, until: 0 };
+  #awaitsUntil = -Infinity;
 
   constructor(replica: ElectingReplica) {
     this.#replica = replica;
@@ -72,9 +75,26 @@ export class Election {
     this.#ballot = ballot;
     const { fullEpoch } = summary;
     for (const peer of peers) replica.send(peer, { type: "prepare", epoch, fullEpoch, comparesAllLogs: true });
-    const waitMs = node.timings.electionTimeout + this.#extraMs;
-    node.after(waitMs, () => void (this.#ballot === ballot && this.#finish(ballot)));
+    node.after(node.timings.electionTimeout + this.#extraMs, () => this.#expire(ballot));
     this.finishEarly();
+  }
+  #expire(ballot: Ballot): void {
+    if (this.#ballot !== ballot) return;
+    const { node } = this.#replica;
+    if (this.#awaitsSilent(ballot)) node.after(node.timings.electionTimeout, () => this.#expire(ballot));
+    else this.#finish(ballot);
+  }
+  /**
+   * A replica that is up and hasn't answered may just have been elected, and serve `dc_one`. So a majority doesn't pass
+   * it over sooner than a silent primary.
+   */
+  #awaitsSilent(ballot: Ballot): boolean {
+    const { node, peers, majority, isPrimary } = this.#replica;
+    const { now, timings: { primaryTimeout } } = node;
+    if (isPrimary || ballot.promises.size < majority || ballot.refusals.size > 0) return false;
+    if (peers.every((peer) => hasAnswered(ballot, peer) || node.isDown(peer))) return false;
+    if (now > this.#awaitsUntil + HURRIED_TIMEOUTS * primaryTimeout) this.#awaitsUntil = now + primaryTimeout;
+    return now < this.#awaitsUntil;
   }
   /**
    * Called after a pause of the process: drops the votes for this replica, whether it held the election or may yet be
