@@ -17,6 +17,9 @@ export class LogPayloads extends PooledWriter {
   readonly #codec: PeerCodec;
   readonly #envelope = newEnvelope(PeerMessage.Log, true);
   readonly #head = new ByteWriter(ENVELOPE_BYTES);
+  /** Those that have ended, with their envelopes. */
+  #large: { readonly memory: Uint8Array<ArrayBuffer>; readonly length: number }[] = [];
+  #largeBytes = 0;
 
   constructor(codec: PeerCodec, pool: BufferPool) {
     super(pool);
@@ -24,8 +27,8 @@ export class LogPayloads extends PooledWriter {
     this.length = ENVELOPE_BYTES;
   }
 
-  override get byteCount(): number {
-    return super.byteCount - ENVELOPE_BYTES;
+  get byteCount(): number {
+    return this.#largeBytes + this.length - ENVELOPE_BYTES;
   }
 
   /** A payload ends behind the message that makes it large. The other node handles each payload as it arrives. */
@@ -38,13 +41,14 @@ export class LogPayloads extends PooledWriter {
     // A parser skips what is in front of an envelope.
     memory.fill(SPACE, 0, ENVELOPE_BYTES);
     memory.set(head.bytes.subarray(0, head.length), ENVELOPE_BYTES - head.length);
-    this.endChunk();
+    this.#large.push({ memory: this.detach(), length });
+    this.#largeBytes += length;
     this.length = ENVELOPE_BYTES;
   }
 
   moveTo(out: WriteBuffer): void {
     this.endMessage();
-    this.moveChunksTo(out);
+    for (const { memory, length } of this.#large) out.adopt(memory, length);
     if (this.length > ENVELOPE_BYTES) {
       this.#writeEnvelope(out);
       out.copy(this.bytes, ENVELOPE_BYTES, this.length);
@@ -57,7 +61,8 @@ export class LogPayloads extends PooledWriter {
   }
 
   override clear(): void {
-    super.clear();
     this.length = ENVELOPE_BYTES;
+    this.#largeBytes = 0;
+    if (this.#large.length > 0) this.#large = [];
   }
 }

@@ -2,11 +2,8 @@
 import { noSink, type ReplySink } from "../reply.ts";
 import type { BufferPool } from "./buffer_pool.ts";
 import { PooledWriter } from "./pooled_writer.ts";
-import type { WriteBuffer } from "./write_buffer.ts";
 
 const IDLE_COUNT_MAX = 4096;
-/** A larger batch is written in pieces, so that its buffer needn't grow. */
-const CHUNK_BYTES = 512 * 1024;
 
 export class RequestBatch {
   readonly out: PooledWriter;
@@ -29,7 +26,6 @@ export class RequestBatch {
       this.targets[this.count] = target;
       this.areWrites[this.count++] = isWrite ? 1 : 0;
     }
-    if (this.out.length >= CHUNK_BYTES) this.out.endChunk();
   }
   #grow(): void {
     const { targets, areWrites } = this;
@@ -39,13 +35,6 @@ export class RequestBatch {
     this.areWrites.set(areWrites);
   }
 
-  /** `clear` must follow. */
-  moveBytesTo(target: WriteBuffer): void {
-    const { out } = this;
-    if (out.length >= PooledWriter.LARGE_BYTES) out.endChunk();
-    out.moveChunksTo(target);
-    target.copy(out.bytes, 0, out.length);
-  }
   clear(): void {
     this.out.clear();
     // An array that is shortened has to grow again.

@@ -22,6 +22,7 @@ import { EntryKind, type InFlightQueue, writeRequest } from "./in_flight_queue.t
 import { CONGESTED_BYTES_LOW_MEMORY, LinkOutput } from "./link_output.ts";
 import { Liveness } from "./liveness.ts";
 import type { RateLimiter } from "./rate_limiter.ts";
+import { PooledWriter } from "./pooled_writer.ts";
 import { ReadBuffer } from "./read_buffer.ts";
 import type { RequestBatch } from "./request_batch.ts";
 import { TransactionReplies } from "./transaction_replies.ts";
@@ -183,7 +184,9 @@ export class UpstreamSession implements WriteOwner {
   sendBatch(batch: RequestBatch): void {
     const { now } = this.#parts.tick;
     const out = this.#out;
-    batch.moveBytesTo(out);
+    const { bytes, length } = batch.out;
+    if (length < PooledWriter.LARGE_BYTES) out.copy(bytes, 0, length);
+    else out.adopt(batch.out.detach(), length);
     this.#queue.pushBatch(batch, now, out.sentBytes + out.pendingBytes);
     if (this.#liveness.requestAt <= this.#liveness.lastByteAt) this.#liveness.requestAt = now;
     out.scheduleFlush();

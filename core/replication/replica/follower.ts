@@ -94,8 +94,7 @@ export class Follower {
   }
   /** Nothing reads the buffer any more. */
   release(buffer: ByteWriter): void {
-    if (buffer.length > BYTES_MAX) buffer.reset();
-    else buffer.clear();
+    buffer.reset();
     if (this.#buffers.length < BUFFERS_MAX) this.#buffers.push(buffer);
   }
   /** `buffer` has the entries, unless they are borrowed. */
@@ -219,7 +218,6 @@ export class Follower {
     const replica = this.#replica;
     const { log, datastore, coordinator, known, node: { counters } } = replica;
     if (this.#hasNews || !log.canVote) this.acknowledge();
-    for (const buffer of this.#buffers) buffer.reset();
     const wrong = log.isCopying ? [] : datastore.takeWrongKeys(REPLACE_AFTER);
     if (wrong.length === 0) return;
     // It gets their values when it joins.
@@ -279,8 +277,9 @@ class WaitingAppend {
   add(from: number, message: Append, isAccepted: boolean): boolean {
     const { epoch, after } = this.#first;
     const isNext = message.epoch === epoch && message.after === after + this.#count;
-    const fits = this.buffer.length + message.entries.end - message.entries.start <= BYTES_MAX;
-    if (!isNext || !fits || from !== this.from || isAccepted !== this.isAccepted) return false;
+    if (!isNext || from !== this.from || isAccepted !== this.isAccepted || this.buffer.length > BYTES_MAX) {
+      return false;
+    }
     this.#add(message);
     return true;
   }

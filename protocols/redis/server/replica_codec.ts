@@ -240,7 +240,6 @@ export class RedisReplicaCodec {
     let database = 0;
     const deletions = joinsDeletions(effects) ? this.#deletions : undefined;
     this.writesUncheckedValues = false;
-    out.reserve(effects.byteCount);
     out.copy(MULTI);
     effects.rewind();
     while (effects.next()) {

@@ -210,7 +210,7 @@ export class WriteLink implements UpstreamObserver, Flushable {
     const session = this.#session;
     if (session === undefined) return;
     // The server runs commands one by one anyway: small ones wait for its replies, and leave together.
-    this.#isDelayed = session.expectsReplySoon && this.#batch.out.byteCount < DELAYED_BYTES_MAX;
+    this.#isDelayed = session.expectsReplySoon && this.#batch.out.length < DELAYED_BYTES_MAX;
     if (this.#isDelayed) return;
     if (this.#state === State.Open) {
       const replyCount = this.#owner.writeRecord(this.#record.out);
