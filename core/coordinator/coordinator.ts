@@ -263,7 +263,7 @@ export class Coordinator implements RequestSink {
     for (let i = 0; i < count; i++) replicas[nodes[i]!]!.send(request, handler, i, flags | several.flags[i]!);
   }
 
-  /** All requests but reads at `dc_one` go to the primary. */
+  /** A read at `dc_one` uses the replica of this node, if it has one. Other requests go to the primary. */
   #sendToLog(request: Request, plan: Plan, sink: RetryingSink, target: number): void {
     const { router, protocol } = this.#logs!;
     const { log, level } = plan;
