@@ -234,6 +234,8 @@ export interface NodeView {
 
   /** Every key has a primary (coordinator/quorum/key_primary.ts), which transactions need. */
   readonly hasPrimaries: boolean;
+  /** The keys have several owners in a rack. */
+  readonly isPartitioned?: boolean;
   /** A node of C Dynomite is in the ring. It has only database 0. */
   readonly hasLegacyPeers: boolean;
   /** The error for a command that adds data, if it is known in advance. */

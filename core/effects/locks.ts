@@ -4,7 +4,7 @@
  * What a range has promised to such a transaction is a *record*: a field of a hash in a database that clients can't
  * select. So it is logged, copied and stored like any other data, and changes in one piece with the transaction's keys.
  */
-import type { ClientCommand, KeyName } from "./effect.ts";
+import type { ClientCommand, Effect, KeyName } from "./effect.ts";
 
 /** The number of that database in commands and effects. Those of clients are lower. */
 export const LOCKS_DATABASE = 1024;
@@ -17,6 +17,8 @@ export function recordsOf(log: number): KeyName {
 export interface LockCodec {
   /** The keys that a command reads or writes; undefined if it may use any. */
   keysOf(command: ClientCommand): readonly KeyName[] | undefined;
+  /** True if the effect only deletes a key. */
+  isDeletion(effect: Effect): boolean;
   /** A read of all records. */
   recordsQuery(records: KeyName): ClientCommand;
   /** The records by their names; undefined if the reply to `recordsQuery` is an error. */

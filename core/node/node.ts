@@ -504,6 +504,9 @@ export class Node implements NodeView {
     // Another node may have room.
     return this.topology.nodes.length === 1 ? this.dataStore.memoryRefusal?.() : undefined;
   }
+  get isPartitioned(): boolean {
+    return this.coordinator.cluster.partitioned;
+  }
   get hasLegacyPeers(): boolean {
     return this.peers.list().some(({ legacy }) => legacy);
   }

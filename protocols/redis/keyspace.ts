@@ -15,6 +15,7 @@ export interface DatabaseSize {
 }
 
 const LINE = /db(\d+):keys=(\d+),expires=(\d+),avg_ttl=(\d+)/g;
+const SAVING = /^(?:rdb_bgsave_in_progress|aof_rewrite_in_progress|aof_rewrite_scheduled)(?=:1)/gm;
 
 /** Reads the sizes by database from replies to INFO keyspace, or that of database 0 from a reply to DBSIZE. */
 export function readKeyspace(replies: readonly Reply[]): Map<number, DatabaseSize> {
@@ -38,11 +39,17 @@ export function readKeyspace(replies: readonly Reply[]): Map<number, DatabaseSiz
   return sizes;
 }
 
-/** Merges replies to INFO keyspace. */
+/** The figures of the section Persistence which say that a datastore still writes a file. */
+export function readSaving(replies: readonly Reply[]): string[] {
+  return replies.flatMap(({ bytes, start, end }) => decode(bytes, start, end).match(SAVING) ?? []);
+}
+
+/** Merges replies to INFO keyspace or INFO persistence. */
 export function mergeKeyspace(replies: readonly Reply[], out: ByteWriter): void {
   const lines = [...readKeyspace(replies)].sort(([a], [b]) => a - b).map(([database, { keys, expires, ttlMs }]) =>
     `db${database}:keys=${keys},expires=${expires},avg_ttl=${ttlMs}\r\n`
   );
+  for (const name of readSaving(replies)) lines.push(`${name}:1\r\n`);
   const text = `# Keyspace\r\n${lines.join("")}`;
   out.ascii(`$${text.length}\r\n${text}\r\n`);
 }

@@ -112,8 +112,8 @@ export function trackingCodec(table: CommandTable): TrackingCodec {
 const TRACK = encode("*4\r\n$6\r\nCLIENT\r\n$8\r\nTRACKING\r\n$2\r\nON\r\n$5\r\nBCAST\r\n");
 /** The start of a push message. The array of the keys follows, or null if all keys were deleted. */
 const HEAD = encode(">2\r\n$10\r\ninvalidate\r\n");
-/** How the keys of the journal begin (server/journal_codec.ts). */
-const OWN_KEYS = encode("dynomite:journal");
+/** How the keys of the journal (server/journal_codec.ts) and the records of transactions begin. */
+const OWN_KEYS = ["dynomite:journal", "dynomite:transactions:"].map(encode);
 const KEYS_MAX = 1024 * 1024 - 2;
 
 export function datastoreChanges(
@@ -150,7 +150,9 @@ export function datastoreChanges(
       // The server doesn't name the database, so the node's own keys are recognised by their names.
       const isOwn = (arg: number) => {
         const from = request.argStart(arg);
-        return equalBytes(request.bytes, from, Math.min(request.argEnd(arg), from + OWN_KEYS.length), OWN_KEYS);
+        return OWN_KEYS.some((own) =>
+          equalBytes(request.bytes, from, Math.min(request.argEnd(arg), from + own.length), own)
+        );
       };
       let first = 2;
       while (first < request.argCount && !isOwn(first)) first++;

@@ -1,5 +1,6 @@
 /** Scripts that use keys which they don't declare (docs/internals/scripts.md). */
 import { assert, assertEquals, assertLess, assertMatch } from "@std/assert";
+import { createHash } from "node:crypto";
 import { testOrdered } from "../support/ordered_cluster.ts";
 import { racks, show, SimCluster } from "../support/sim_cluster.ts";
 import { exec, keysOf } from "../support/spanning_keys.ts";
@@ -209,3 +210,17 @@ for (
     assertEquals(clients.map(({ arrived }) => arrived.length), clients.map(() => 1));
   });
 }
+
+Deno.test("a script whose constant keys are declared runs at their owner, and exists for all nodes", async () => {
+  await using cluster = await SimCluster.start(racks(1, 2), { delayMs: 1 });
+  await cluster.ready();
+  const { a, b } = keysOf(cluster);
+  const { stats } = cluster.nodes[0]!.running.node;
+  const script = `return redis.call('INCR', '${b}')`;
+  assertEquals([await cluster.call(0, "EVAL", script, 1, a), stats.spanning_requests], ["1", 1]);
+  assertEquals([await cluster.call(0, "EVAL", script, 1, b), stats.spanning_requests], ["2", 1]);
+  const hash = createHash("sha1").update(script).digest("hex");
+  for (const node of [0, 1]) assertEquals(await cluster.call(node, "SCRIPT", "EXISTS", hash, "1".repeat(40)), "[1 0]");
+  await cluster.call(1, "SCRIPT", "FLUSH");
+  assertEquals(await cluster.call(0, "SCRIPT", "EXISTS", hash), "[0]");
+});

@@ -8,7 +8,7 @@
  */
 import { BinaryReader } from "../../lib/binary_codec.ts";
 import { type ByteWriter, decodeLatin1 } from "../../lib/bytes.ts";
-import { EffectKind, type KeyName } from "../../effects/effect.ts";
+import { type Effect, EffectKind, type KeyName } from "../../effects/effect.ts";
 import { EffectList } from "../../effects/effect_list.ts";
 import {
   addEffects,
@@ -369,16 +369,16 @@ export class EntryLog {
     return entries;
   }
   /**
-   * True if one of the keys may have changed behind `after`. `wereMissing`: none of them existed there, so FLUSHALL has
-   * changed none.
+   * True if one of the keys may have changed behind `after`. `isDeletion` is given if none of them existed there: then
+   * neither FLUSHALL nor the late removal of an expired key is a change.
    */
-  hasChanged(keys: readonly KeyName[], after: number, wereMissing = false): boolean {
+  hasChanged(keys: readonly KeyName[], after: number, isDeletion?: (effect: Effect) => boolean): boolean {
     if (after < this.after) return true;
     const names = new Set(keys.map(({ database, key }) => nameOf(database, key)));
     const changes = this.changesOf(names, after);
-    if (!wereMissing) return changes.length > 0;
+    if (isDeletion === undefined) return changes.length > 0;
     return changes.some(({ effects, operations }) =>
-      [...effects, ...operations].some(({ kind, database, keys }) =>
+      [...effects, ...operations].filter((effect) => !isDeletion(effect)).some(({ kind, database, keys }) =>
         keys.length === 0 ? kind !== EffectKind.Overwrite : keys.some((key) => names.has(nameOf(database, key)))
       )
     );

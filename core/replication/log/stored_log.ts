@@ -6,7 +6,7 @@
  * this log has one.
  */
 import type { ByteRange } from "../../lib/bytes.ts";
-import type { EntryId, KeyName, WatchedKeys } from "../../effects/effect.ts";
+import type { Effect, EntryId, KeyName, WatchedKeys } from "../../effects/effect.ts";
 import type { EffectList } from "../../effects/effect_list.ts";
 import { endOfEntry, entry as entryCodec, ENTRY_HEAD_BYTES, epochOf, writeEntry } from "../../effects/entry_codec.ts";
 import type { Entry, EpochStart, LogBase, RequestId } from "../../effects/log_entry.ts";
@@ -330,8 +330,8 @@ export class StoredLog extends EntryLog implements LogPosition {
     return id.position === position && this.epochs.findLast(({ start }) => start < position)?.epoch === id.epoch;
   }
   /** See `hasChanged`. In a later epoch, all keys count as changed. */
-  hasWatchedChanged({ keys, since }: WatchedKeys, wereMissing: boolean): boolean {
-    return since.epoch !== this.epoch.epoch || this.hasChanged(keys, since.position, wereMissing);
+  hasWatchedChanged({ keys, since }: WatchedKeys, isDeletion?: (effect: Effect) => boolean): boolean {
+    return since.epoch !== this.epoch.epoch || this.hasChanged(keys, since.position, isDeletion);
   }
   /** True if the log has, or had, this entry; or if it has followed the epoch up to this position. */
   has(id: EntryId): boolean {

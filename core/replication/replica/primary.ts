@@ -291,7 +291,7 @@ export class Primary {
   #lookUp(from: number, request: LogRequest): void {
     const { log, isPrimary, node: { counters } } = this.#replica;
     if (!isPrimary || this.#mustRefuse(request)) return this.#refuse(from, request);
-    const { id, isRetry, level, command: { kind, watched, awaited } } = request;
+    const { id, isRetry, level, command: { kind, watched } } = request;
     if (isRetry) counters.requestsRetried++;
     // A cancelled command that no longer waits has got something, and its reply may be lost.
     const wasSent = isRetry || kind === CommandKind.Cancel;
@@ -307,7 +307,7 @@ export class Primary {
     if (kind === CommandKind.Cancel) return this.#cancel(from, request);
     if (kind === CommandKind.Lock || kind === CommandKind.Step) return this.transactions.step(from, request);
     if (isBlocking(kind) && this.blocked.has(id)) return this.#block(from, request);
-    const isChanged = watched !== undefined && log.hasWatchedChanged(watched, awaited.length > 0);
+    const isChanged = watched !== undefined && this.transactions.hasWatchedChanged(request.command);
     if (isChanged) return this.#log(from, request, Reply.of(watched.changedReply), noEffects, false);
     this.#rerun.add(textOf(id));
     this.#run(from, request);

@@ -279,20 +279,24 @@ export class Participant {
     reply(Answer.Done);
   }
   /** Returns undefined if the transaction has had its keys since it locked them. */
-  #confirmLocks(part: Part | undefined, { step, watched, awaited }: ClientCommand): Answer | undefined {
-    const { ticket, kind, keys } = step!;
+  #confirmLocks(part: Part | undefined, command: ClientCommand): Answer | undefined {
+    const { ticket, kind, keys } = command.step!;
     const { log, node } = this.#replica;
     if (part?.state.type !== "locked") return Answer.Absent;
     if (kind === StepKind.TryLock && !namesOf(keys).every((name) => part.names.has(name))) return Answer.Absent;
     const { epoch } = log.epoch;
     if (ticket !== undefined && (ticket.epoch !== epoch || ticket.position !== part.state.ticket)) return Answer.Absent;
-    if (watched !== undefined && log.hasWatchedChanged(watched, awaited.length > 0)) {
+    if (this.hasWatchedChanged(command)) {
       this.#remove(part);
       return Answer.Changed;
     }
     part.state = { ...part.state, ticket: part.state.ticket ?? log.end };
     part.since = node.now;
     return undefined;
+  }
+  hasWatchedChanged({ watched, awaited }: ClientCommand): boolean {
+    const isDeletion = awaited.length > 0 ? this.#replica.node.locks?.codec.isDeletion : undefined;
+    return watched !== undefined && this.#replica.log.hasWatchedChanged(watched, isDeletion);
   }
   /** The position of the reply is the ticket. */
   #replyToLock(from: number, request: LogRequest, refusal: Answer | undefined): void {

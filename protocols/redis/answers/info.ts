@@ -10,7 +10,7 @@ import type { Question, QuestionPart } from "../../../core/question.ts";
 import { type Reply, ReplyKind } from "../../../core/reply.ts";
 import { buildRequest } from "../wire/build_request.ts";
 import { RespWriter } from "../wire/encode.ts";
-import { readKeyspace } from "../keyspace.ts";
+import { readKeyspace, readSaving } from "../keyspace.ts";
 import type { Call } from "./call.ts";
 
 type Entries = readonly (readonly [name: string, value: string | number])[];
@@ -60,6 +60,7 @@ export function info(
   call: Asker & Pick<Call, "args" | "out">,
   keyspace?: Reply,
   own?: Reply,
+  saving: readonly string[] = [],
 ): void {
   const { args, node, out } = call;
   const texts: string[] = [];
@@ -68,7 +69,9 @@ export function info(
     const known = read(node, call, keyspace);
     if (known === undefined) continue;
     const entries = stored === undefined ? known : withStored(known, readSection(storedText, name), stored);
-    texts.push(`# ${name}\r\n${entries.map(([key, value]) => `${key}:${value}\r\n`).join("")}`);
+    texts.push(
+      `# ${name}\r\n${entries.map(([key, value]) => `${key}:${saving.includes(key) ? 1 : value}\r\n`).join("")}`,
+    );
   }
   out.verbatim(texts.join("\r\n"));
 }
@@ -111,13 +114,22 @@ export function askInfo(
   if (wanted.some(({ stored }) => stored !== undefined)) {
     parts.push({ request: buildRequest(table.info, "INFO"), isLocal: true });
   }
+  // BGSAVE and BGREWRITEAOF go to all nodes, and programs poll these figures until they are done.
+  if (wanted.some(({ name }) => name === "Persistence") && node.isPartitioned && !node.hasLegacyPeers) {
+    parts.push({ request: buildRequest(table.infoKeyspace, "INFO", "persistence"), isLocal: false });
+  }
   if (parts.length === 0) return undefined;
   return {
     parts,
     answer(replies, out) {
       const known = replies.map((reply) => reply.kind === ReplyKind.Error ? undefined : reply);
-      const [keyspace, own] = asksKeyspace ? known : [undefined, ...known];
-      info({ args, client, node, table, out: new RespWriter(out, replyFormat) }, keyspace, own);
+      const [keyspace, own, files] = asksKeyspace ? known : [undefined, ...known];
+      info(
+        { args, client, node, table, out: new RespWriter(out, replyFormat) },
+        keyspace,
+        own,
+        files && readSaving([files]),
+      );
     },
   };
 }

@@ -132,8 +132,8 @@ const FUNCTION = /\bregister_function\s*\(\s*["'](\w+)["']|\bfunction_name\s*=\s
 /** Each use of the library `redis`, and its functions that a script may use besides `call` and `pcall`. */
 const USE = /\bredis\b/g;
 const HARMLESS = /\bredis\s*\.\s*(?:sha1hex|error_reply|status_reply|log|setresp|register_function|LOG_[A-Z]+)\b/g;
-/** Code that isn't in the text, and other ways to the library `redis`. */
-const HIDDEN = /\bloadstring\b|\bload\b|\bgetfenv\b|\bsetfenv\b|\b_G\b/;
+/** Code that isn't in the text, other ways to the library `redis`, and an assignment to it. */
+const HIDDEN = /\bloadstring\b|\bload\b|\bgetfenv\b|\bsetfenv\b|\b_G\b|^[ \t]*redis\s*=[^=]/m;
 /** Random numbers, the time, other keys, what can take long, and options of SET that older servers lack. */
 const COMPLEX =
   /\bif(?:eq|ne|deq|dne)\b|\bmath\s*\.\s*random|\bos\b|\brawget\b|\bserver\b|\bfor\b|\bwhile\b|\brepeat\b|\bkeys\b\s*(?:\[[^\]]*\]\s*)?=[^=]/i;

@@ -26,7 +26,7 @@ import { ReplyCursor } from "../wire/reply_cursor.ts";
 import { type Word, wordsOf } from "./commands.ts";
 import { FENCE_ERROR, FENCE_START, fenced } from "./fence.ts";
 import { buildQuestion } from "./questions.ts";
-import { type Reach, reachOf } from "./script_reach.ts";
+import { type Doubt, type Reach, reachOf } from "./script_reach.ts";
 
 /** A script in use is loaded again this often, because owners restart and change. */
 const RELOAD_MS = 10_000;
@@ -35,6 +35,7 @@ const PRIVATE_COPIES = "the script {hash} may use keys that it doesn't declare, 
 /** Runs in place of a script that can't be checked, so that the error has its place in a transaction, too. */
 const REFUSAL = `return {err="CROSSSLOT The script may use keys of other nodes than its declared keys, and this ` +
   `cluster can't run transactions over several nodes; give its keys a common hash tag, or see script_private_copies"}`;
+const ECHO_INTEGERS = "local all={} for i,text in ipairs(ARGV) do all[i]=tonumber(text) end return all";
 /** For one SCRIPT EXISTS. */
 const QUESTIONS_MAX = 64;
 const FIRST_KEY = 3;
@@ -116,7 +117,7 @@ export class KnownScripts {
     const { doubts, namesDatabases, serverCommand, countsReceivers } = this.reachOf(script);
     if (countsReceivers && serverCommand === undefined) return "roaming";
     if (doubts === undefined || (namesDatabases && tags.hasDatabaseRule)) return "roaming";
-    if (doubts.length === 0) return "plain";
+    if (areDeclared(doubts, command)) return "plain";
     const tag = findTag(command, tags);
     if (tag === undefined) return "roaming";
     if (tag.length === 0) return "plain";
@@ -127,7 +128,7 @@ export class KnownScripts {
   /** Like `#wayOf`, in a cluster where no script can roam. */
   #wayAtOneNode(command: Request, script: Script, context: ScriptContext): "plain" | "fenced" | "refused" {
     const { doubts } = this.#reachOf(script);
-    if (doubts?.length === 0) return "plain";
+    if (doubts !== undefined && areDeclared(doubts, command)) return "plain";
     const hasTag = findTag(command, context.tags) !== undefined;
     if (context.refusesPrivateCopies()) {
       if (doubts !== undefined && command.command.name.startsWith("eval")) return "fenced";
@@ -191,10 +192,18 @@ export class KnownScripts {
     send(script, () => load.isDone = true);
     return false;
   }
-  /** A script over several owners runs at this node, so it doesn't exist if only the datastores have it. */
+  /**
+   * A script over several owners runs at this node, so it doesn't exist if only the datastores have it. They needn't
+   * have one that is sent as text.
+   */
   #withKnownHashes(request: Request): Request {
-    const hashes = wordsOf(request, 2).map((hash) => this.#scripts.has(decode(hash)) ? hash : UNKNOWN_HASH);
-    return this.#inPlaceOf(request, ["SCRIPT", "EXISTS", ...hashes]);
+    const scripts = wordsOf(request, 2).map((hash) => this.#scripts.get(decode(hash).toLowerCase()));
+    const isSentByHash = (script: Script) => this.#loads.has(this.#fenced.get(script) ?? script);
+    const known = scripts.filter((script) => script !== undefined);
+    const words = known.length === 0 || known.some(isSentByHash)
+      ? ["SCRIPT", "EXISTS", ...scripts.map((script) => script?.hash ?? UNKNOWN_HASH)]
+      : ["EVAL_RO", ECHO_INTEGERS, "0", ...scripts.map((script) => script === undefined ? "0" : "1")];
+    return this.#inPlaceOf(request, words);
   }
   #calling(request: Request, name: string, script: Word): Request {
     return this.#inPlaceOf(request, [name, script, ...wordsOf(request, 2)]);
@@ -218,9 +227,20 @@ export class KnownScripts {
   }
 }
 
+/** True if each doubt is a constant that the command also has among its keys. */
+function areDeclared(doubts: readonly Doubt[], command: Request): boolean {
+  return doubts.every(({ literal }) =>
+    literal !== undefined &&
+    wordsOf(command, FIRST_KEY, endOfKeys(command)).some((key) => decodeLatin1(key) === literal)
+  );
+}
+function endOfKeys(command: Request): number {
+  return Math.min(command.argCount, FIRST_KEY + numberAt(command, FIRST_KEY - 1));
+}
+
 /** The first tag among the keys that a script declares (`KeyTags.tagOf`). */
 function findTag(command: Request, tags: KeyTags): Uint8Array | undefined {
-  const end = Math.min(command.argCount, FIRST_KEY + numberAt(command, FIRST_KEY - 1));
+  const end = endOfKeys(command);
   let tag;
   for (let arg = FIRST_KEY; arg < end && tag === undefined; arg++) tag = tags.tagOf(command.arg(arg), command.database);
   return tag;

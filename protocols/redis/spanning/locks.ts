@@ -5,6 +5,7 @@ import { decode } from "../../../core/lib/bytes.ts";
 import type { RequestParser } from "../../../core/protocol.ts";
 import { type Request, Routing } from "../../../core/request.ts";
 import type { CommandTable } from "../commands/command_table.ts";
+import { isDeletion } from "../effects/deletions.ts";
 import type { LoggedEffects } from "../effects/logged_effects.ts";
 import { parseLogged } from "../effects/replica_requests.ts";
 import { commandOf } from "../wire/build_request.ts";
@@ -28,6 +29,7 @@ export function lockCodec(table: CommandTable, effects: LoggedEffects, parser: R
       const commands = command.start === command.end ? [] : parse(command);
       return commands.some(usesAnyKey) ? undefined : commands.flatMap(keysOf);
     },
+    isDeletion: ({ bytes }) => isDeletion(bytes, 0),
     recordsQuery: ({ key, database }) => plainCommand(CommandKind.Read, commandOf("HGETALL", key), database, 0),
     readRecords(reply) {
       const cursor = new ReplyCursor().beginAt(reply, 0);

@@ -13,6 +13,8 @@ export interface Doubt {
   readonly kind: "key" | "command";
   readonly start: number;
   readonly end: number;
+  /** The key in latin-1, if the text spells it out. */
+  readonly literal?: string | undefined;
 }
 
 export interface Reach {
@@ -30,6 +32,8 @@ export interface Reach {
 
 /** Stands for an unknown argument. As a number of keys, it makes keys of all that follow. */
 const UNKNOWN = "99";
+/** The parser may read these in a string in another way than Lua 5.1. */
+const ESCAPED = /[\\\r\n]/;
 
 export function reachOf(text: Uint8Array, table: CommandTable): Reach {
   const code = decodeLatin1(text);
@@ -104,5 +108,10 @@ function doubtsOf(
     metadata.key_specs?.some(({ find_keys }) => find_keys.type === "keynum")
   );
   if (doubted.some((arg) => hasCount || others.has(arg) || (arg === last && lists.length > 1))) return whole;
-  return doubted.map(({ range: [start, end] }) => ({ kind: "key", start, end }));
+  return doubted.map((arg) => ({
+    kind: "key",
+    start: arg.range[0],
+    end: arg.range[1],
+    literal: arg.type === "StringLiteral" && !code.slice(...arg.range).match(ESCAPED) ? String(arg.value) : undefined,
+  }));
 }
