@@ -84,6 +84,7 @@ export const expectedFailures: readonly ExpectedFailures[] = [
   },
   {
     reason: "the node's own subscription counts as a receiver of `PUBLISH` in a script",
+    neverRun: true,
     with: "server",
     tests: { "unit/pause": ["Test may-replicate commands are rejected in RO scripts"] },
   },
@@ -285,20 +286,7 @@ export const expectedFailures: readonly ExpectedFailures[] = [
     tests: { "unit/scripting": ["Timedout read-only scripts can be killed by SCRIPT KILL even when use pcall"] },
   },
   {
-    reason: "each owner reports its changed keys in a message of its own; the test expects one message",
-    neverRun: true,
-    with: "shards",
-    tests: {
-      "unit/tracking": [
-        "The connection gets invalidation messages about all the keys",
-        "Clients can enable the BCAST mode with prefixes",
-        "Adding prefixes to BCAST mode works",
-      ],
-    },
-  },
-  {
-    reason:
-      "a request with keys of several nodes needs memory at their owners, also with `allow-oom`, and before Redis 7.4 with `no-writes`",
+    reason: "with a log, a full Redis before 7.4 refuses requests outside database 0, which it gets as transactions",
     neverRun: true,
     with: "shards",
     tests: {
@@ -307,6 +295,59 @@ export const expectedFailures: readonly ExpectedFailures[] = [
         "FUNCTION - verify allow-omm allows running any command",
         "FUNCTION - deny oom on no-writes function",
       ],
+    },
+  },
+  {
+    reason: "a client that waits for keys of several nodes gets its element a moment after the write",
+    neverRun: true,
+    with: "shards",
+    tests: { "unit/type/list": ["Linked LMOVEs"] },
+  },
+  {
+    reason: "`INFO` shows the memory and the unsaved changes of one node, so that monitoring can add them",
+    neverRun: true,
+    with: "shards",
+    tests: {
+      "unit/lazyfree": ["UNLINK can reclaim memory in background", "FLUSHDB ASYNC can reclaim memory in background"],
+      "unit/bitops": ["SETBIT/BITFIELD only increase dirty when the value changed"],
+    },
+  },
+  {
+    reason: "with a log, `WATCH` considers all keys changed that an entry names; `SWAPDB` names those of its databases",
+    neverRun: true,
+    with: "shards",
+    tests: {
+      "unit/type/set": ["SMOVE only notify dstset when the addition is successful"],
+      "unit/multi": [
+        "SWAPDB does not touch watched stale keys",
+        "SWAPDB does not touch non-existing key replaced with stale key",
+        "SWAPDB does not touch stale key replaced with another stale key",
+      ],
+    },
+  },
+  {
+    reason:
+      "each owner reports its changed keys by itself, and the test expects one message or their order, or needs such a test before it",
+    neverRun: true,
+    with: "shards",
+    tests: {
+      "unit/tracking": [
+        "The connection gets invalidation messages about all the keys",
+        "Clients can enable the BCAST mode with prefixes",
+        "Adding prefixes to BCAST mode works",
+        "Tracking only occurs for scripts when a command calls a read-only command",
+        "RESP3 Client gets tracking-redir-broken push message after cached key changed when rediretion client is terminated",
+        "flushdb tracking invalidation message is not interleaved with transaction response",
+      ],
+    },
+  },
+  {
+    reason: "`DEBUG` shows one server, with the journal and the expiry of its log, and can't run in a script on copies",
+    neverRun: true,
+    with: "shards",
+    tests: {
+      "unit/other": ["Same dataset digest if saving/reloading as AOF?"],
+      "unit/scripting": ["Script block the time during execution", "Script delete the expired key"],
     },
   },
 ];
