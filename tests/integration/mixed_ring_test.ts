@@ -5,6 +5,7 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { c, deno, type MixedLocation, MixedRing, RECONNECT_MS } from "../support/mixed_ring.ts";
 import { agreedContents, assertNoProtocolErrors, binary, runEveryCommand, show } from "../support/mixed_ring_checks.ts";
+import { assertNoPrivateCopies } from "../support/private_copies.ts";
 import { until } from "../support/program.ts";
 import { testWithOriginal } from "../support/real_servers.ts";
 import { type Args, RespClient } from "../support/resp_client.ts";
@@ -282,4 +283,9 @@ testWithOriginal(redis, "mixed ring: SELECT of another database than 0 closes th
   await assertRejects(() => client.call("SET", "k", "v"));
   using other = await RespClient.connect(ring.nodes[1]!.port);
   assertEquals(show(await other.call("GET", "k")), "$-1");
+});
+
+testWithOriginal(redis, "mixed ring: a script fails instead of making a private copy", async () => {
+  await using ring = await MixedRing.start([c("dc1", "rack1", 0), deno("dc1", "rack1", HALF)]);
+  await assertNoPrivateCopies(ring.nodes[1]!.port);
 });

@@ -1,18 +1,21 @@
 /** A rack of two nodes in front of Redis, where the servers do things by themselves. */
 import { assertEquals, assertMatch } from "@std/assert";
 import { ProcessCluster } from "../support/process_cluster.ts";
+import { assertNoPrivateCopies } from "../support/private_copies.ts";
 import { until } from "../support/program.ts";
-import { startRedis, testWith } from "../support/real_servers.ts";
+import { type RealServer, startRedis, testWith } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";
 
 const KEYS = Array.from({ length: 16 }, (_, i) => `${i * 7919}:key`);
+const rackOf = (...servers: RealServer[]) =>
+  servers.map(({ port }, i) => ({ rack: "r1", tokens: [i * 2 ** 31], redisPort: port }));
 
 testWith(["redis-server"], "a rack of two servers", async (t) => {
   const args = ["--enable-debug-command", "yes"];
   await using first = await startRedis({ args });
   await using second = await startRedis({ args });
   await using cluster = await ProcessCluster.start(
-    [first, second].map(({ port }, i) => ({ rack: "r1", tokens: [i * 2 ** 31], redisPort: port })),
+    rackOf(first, second),
     ["enable_debug_command: true"],
   );
   using client = await cluster.connect(0);
@@ -40,4 +43,11 @@ testWith(["redis-server"], "a rack of two servers", async (t) => {
     await server.pipeline([["CONFIG", "SET", "rdb-key-save-delay", 10_000_000], ["BGSAVE"]]);
     assertEquals(await saving(), "1");
   });
+});
+
+testWith(["redis-server"], "with datastore_database, a script fails instead of making a private copy", async () => {
+  await using server = await startRedis();
+  await using other = await startRedis();
+  await using cluster = await ProcessCluster.start(rackOf(server, other), ["datastore_database: 1"]);
+  await assertNoPrivateCopies(cluster.nodes[0]!.port);
 });
