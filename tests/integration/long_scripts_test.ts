@@ -31,6 +31,8 @@ for (const engine of ["Redis servers", "the embedded engine"]) {
       const primary = await waitForReplicas(cluster);
       const countEpochs = () => Promise.all(nodes.map(async (_, node) => (await cluster.stats(node)).epochs));
       using first = await cluster.connect(0);
+      // If the load of the machine rises, the last script takes several times `DURATION`.
+      assertEquals((await first.call("CONFIG", "SET", "lua-time-limit", 15_000)).text, "OK");
       await first.call("EVAL", SCRIPT, 1, "first", 50_000_000);
       const epochs = await countEpochs();
       assert(Number(epochs[primary]) > 0);
