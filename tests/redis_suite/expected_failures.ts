@@ -301,7 +301,7 @@ export const expectedFailures: readonly ExpectedFailures[] = [
     reason: "a client that waits for keys of several nodes gets its element a moment after the write",
     neverRun: true,
     with: "shards",
-    tests: { "unit/type/list": ["Linked LMOVEs"] },
+    tests: { "unit/type/list": ["Linked LMOVEs", "Circular BRPOPLPUSH"] },
   },
   {
     reason: "`INFO` shows the memory and the unsaved changes of one node, so that monitoring can add them",
