@@ -146,7 +146,7 @@ export class KnownScripts {
     const { name } = request.command;
     const isQueued = session.transaction !== undefined;
     if (session.localOnly && !isQueued) return request;
-    if (name === "script|exists") return isQueued ? request : this.#withKnownHashes(request);
+    if (name === "script|exists") return isQueued ? request : this.#withKnownHashes(request, context);
     // The client may have found that an owner lacks a script.
     if (name === "script|load") this.#loads = new WeakMap();
     const isWhole = context.hasOneKeyspace();
@@ -196,11 +196,13 @@ export class KnownScripts {
    * A script over several owners runs at this node, so it doesn't exist if only the datastores have it. They needn't
    * have one that is sent as text.
    */
-  #withKnownHashes(request: Request): Request {
+  #withKnownHashes(request: Request, context: ScriptContext): Request {
     const scripts = wordsOf(request, 2).map((hash) => this.#scripts.get(decode(hash).toLowerCase()));
     const isSentByHash = (script: Script) => this.#loads.has(this.#fenced.get(script) ?? script);
     const known = scripts.filter((script) => script !== undefined);
-    const words = known.length === 0 || known.some(isSentByHash)
+    // Only with one keyspace do other nodes ask this one for a script. EVAL_RO needs Redis 7.
+    const canAnswer = context.hasOneKeyspace() && parseInt(this.#table.version.version, 10) >= 7;
+    const words = !canAnswer || known.length === 0 || known.some(isSentByHash)
       ? ["SCRIPT", "EXISTS", ...scripts.map((script) => script?.hash ?? UNKNOWN_HASH)]
       : ["EVAL_RO", ECHO_INTEGERS, "0", ...scripts.map((script) => script === undefined ? "0" : "1")];
     return this.#inPlaceOf(request, words);
