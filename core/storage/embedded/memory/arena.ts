@@ -39,6 +39,8 @@ const FINE_BYTES_MAX = 128;
 const RETURNED_BYTES_MIN = 64 << 20;
 /** Number in the place of a size class for the list of unused pages. */
 const UNUSED = 0;
+/** In the place of the next free block: the rest of the page, which has never been used. */
+const REST = -1;
 
 /** The sizes of blocks in units of 8 bytes, by size class. */
 const classUnits: readonly number[] = findSizes();
@@ -111,7 +113,8 @@ export class Arena {
     let page = this.#pages[sizeClass]!;
     if (page === 0) page = this.#addPage(sizeClass);
     const block = this.#firstFree[page]!;
-    const next = this.#words[block >>> TO_SEGMENT]![(block & OFFSET_MASK) << 1]!;
+    let next = this.#words[block >>> TO_SEGMENT]![(block & OFFSET_MASK) << 1]!;
+    if (next === REST) next = this.#addBlockBehind(block, classUnits[sizeClass]!);
     this.#firstFree[page] = next;
     this.#used[page]!++;
     if (next === 0) this.#unlink(page, sizeClass);
@@ -209,14 +212,16 @@ export class Arena {
     return this.bytesOf(block).slice(start, start + length);
   }
 
-  /** Frees all blocks at once, and releases their memory. */
+  /** Frees all blocks at once, and releases all segments but one. */
   clear(): void {
+    const kept = this.#bytes.find(({ length }) => length > 0);
     for (const list of [this.#bytes, this.#words, this.#unusedPages]) list.length = 1;
     for (const list of [this.#releasedSegments, this.#largeBytes, this.#largeWords, this.#freeLarge]) list.length = 0;
     this.#pages.fill(0);
     this.#unusedSegments = 0;
     this.#usedUnits = 0;
     this.#reservedUnits = 0;
+    if (kept !== undefined) this.#addSegment(kept.buffer);
   }
 
   /**
@@ -267,23 +272,25 @@ export class Arena {
     return ~index;
   }
 
-  /** Divides an unused page into free blocks. */
+  /** Gives an unused page its first free block. */
   #addPage(sizeClass: number): number {
     if (this.#pages[UNUSED] === 0) this.#addSegment();
     const page = this.#pages[UNUSED]!;
     const segment = page >>> (SEGMENT_BITS - PAGE_BITS);
     this.#unlink(page, UNUSED);
     if (this.#unusedPages[segment]!-- === PAGES_PER_SEGMENT) this.#unusedSegments--;
-    const words = this.#words[segment]!;
-    const units = classUnits[sizeClass]!;
     const first = page << TO_PAGE;
-    const last = first + (Math.floor((1 << TO_PAGE) / units) - 1) * units;
-    for (let block = first; block < last; block += units) words[(block & OFFSET_MASK) << 1] = block + units;
-    words[(last & OFFSET_MASK) << 1] = 0;
+    this.set(first, 0, REST);
     this.#firstFree[page] = first;
     this.#class[page] = sizeClass;
     this.#link(page, sizeClass);
     return page;
+  }
+  /** Returns 0 at the end of the page. */
+  #addBlockBehind(block: number, units: number): number {
+    if ((block + 2 * units - 1) >>> TO_PAGE !== block >>> TO_PAGE) return 0;
+    this.set(block + units, 0, REST);
+    return block + units;
   }
 
   #removePage(page: number, sizeClass: number): void {
@@ -296,10 +303,9 @@ export class Arena {
     if (this.#unusedSegments++ > 0) this.#releaseSegment(segment);
   }
 
-  #addSegment(): void {
+  #addSegment(buffer = new ArrayBuffer(1 << SEGMENT_BITS)): void {
     const segment = this.#releasedSegments.pop() ?? this.#bytes.length;
     if (segment === SEGMENTS_MAX) throw new Error("the memory of the embedded engine is full: it can have 16 GB");
-    const buffer = new ArrayBuffer(1 << SEGMENT_BITS);
     this.#bytes[segment] = new Uint8Array(buffer);
     this.#words[segment] = new Int32Array(buffer);
     this.#unusedPages[segment] = PAGES_PER_SEGMENT;

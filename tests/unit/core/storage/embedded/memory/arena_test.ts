@@ -81,3 +81,15 @@ Deno.test("Arena.free() refuses to free a block twice if its page is unused", ()
     assertThrows(() => arena.free(block), Error, "invariant violated");
   }
 });
+
+Deno.test("Arena.clear() keeps one segment for the next blocks", () => {
+  const arena = new Arena();
+  const blocks = Array.from({ length: 3000 }, () => arena.allocate(1000));
+  const { buffer } = arena.bytesOf(blocks[0]!);
+  for (const block of blocks) fill(arena, block, 1000, 7);
+  arena.clear();
+  assertEquals([arena.usedBytes, arena.reservedBytes], [0, MB]);
+  const next = Array.from({ length: MB / 64 }, () => arena.allocate(64));
+  assertEquals(new Set(next).size, next.length);
+  assert(next.every((block) => arena.bytesOf(block).buffer === buffer));
+});
