@@ -286,7 +286,9 @@ export class LogPeers {
   }
   /** What the nodes have said that are connected, also if requests don't reach them yet. */
   get all(): readonly Announcement[] {
-    return [...this.#announcements].flatMap(([peer, said]) => this.#parts.links.handshakeOf(peer) ? said : []);
+    const all: Announcement[] = [];
+    for (const [peer, said] of this.#announcements) if (this.#parts.links.handshakeOf(peer)) all.push(said);
+    return all;
   }
   get hasGuests(): boolean {
     return this.#guests.size > 0;

@@ -30,10 +30,18 @@ export function restore({ value, repeats }: Abridged, last: Announcement | undef
 }
 /** True if `value` says the same as `last`. */
 export function isRepetition(value: Announcement, last: Announcement): boolean {
-  return JSON.stringify(abridge(value, last)) === shortTextOf(last);
+  return isSameData(value, last);
 }
 
-const shortTextOf = memoized((value: Announcement) => JSON.stringify(abridge(value, value)));
+/** Most parts of two announcements are the same objects. */
+function isSameData(a: unknown, b: unknown): boolean {
+  if (a === b) return true;
+  if (typeof a !== "object" || typeof b !== "object" || a === null || b === null) return false;
+  const [first, second] = [a as Record<string, unknown>, b as Record<string, unknown>];
+  for (const name in first) if (!isSameData(first[name], second[name])) return false;
+  for (const name in second) if (first[name] === undefined && second[name] !== undefined) return false;
+  return true;
+}
 const textOf = memoized((mode: Mode) => {
   const { number, attempt, origin, phase, ring, next, excluded, kept, changing, groups } = mode;
   return JSON.stringify([number, attempt, origin, phase, kept, changing, ring, next, excluded, groups]);

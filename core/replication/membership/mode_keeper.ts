@@ -270,7 +270,6 @@ export class ModeKeeper {
     // A node of an earlier version changes the ring if all others seem to know the same one.
     const isPinned = isAgreed(mode) && peers.hasEarlierVersion;
     return {
-      ...data,
       hasRepaired: this.#repair === "done",
       hasOutsider: isAgreed(mode) ? peers.hasLegacyNode : peers.hasOutsider,
       ring: ringId(isPinned ? mode.ring : this.wishes.ring.nodes),
@@ -300,6 +299,7 @@ export class ModeKeeper {
         answer,
         givenUp: this.wishes.givenUp,
       },
+      ...data,
     };
   }
 
