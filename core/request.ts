@@ -242,13 +242,18 @@ export class Request {
   }
   /** Returns a request that owns its bytes. */
   copy(): Request {
-    const copy = Object.assign(new Request(this.command), this);
+    const copy = new Request(this.command);
+    copy.copyOrigin(this);
+    copy.argCount = this.argCount;
+    copy.keyArg = this.keyArg;
+    copy.cutStart = this.cutStart;
+    copy.cutEnd = this.cutEnd;
+    copy.quiet = this.quiet;
     // Memcached has a decoded key behind the frame.
     const keyEnd = this.keyArg > 0 && this.keyArg < this.argCount ? this.argEnd(this.keyArg) : 0;
     copy.bytes = this.bytes.slice(this.start, Math.max(this.end, keyEnd));
-    copy.start = 0;
     copy.end = this.end - this.start;
-    copy.offsets = this.offsets.slice();
+    for (let arg = 0; arg < this.argCount; arg++) copy.setArg(arg, this.offsets[2 * arg]!, this.offsets[2 * arg + 1]!);
     return copy;
   }
   /** Makes this a request of the same client as `other`. */

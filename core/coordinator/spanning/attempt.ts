@@ -46,11 +46,9 @@ interface StepParts {
   readonly others?: readonly number[];
 }
 
-/** Ends an attempt before its commit. */
-class Ended extends Error {
-  constructor(readonly outcome: Outcome) {
-    super("the transaction has ended before its commit");
-  }
+/** Thrown to end an attempt before its commit. That is common, so it doesn't pay for the stack of an `Error`. */
+class Ended {
+  constructor(readonly outcome: Outcome) {}
 }
 
 export class Attempt {

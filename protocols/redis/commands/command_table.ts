@@ -97,7 +97,7 @@ export class CommandTable {
       return row;
     };
     const placeholder = (name: string, fields?: Partial<RedisCommand>, metadata = noKeys) =>
-      put({ ...buildRow(rows.length, name, metadata), ...fields, isPlaceholder: true });
+      put(Object.assign(buildRow(rows.length, name, metadata), fields, { isPlaceholder: true }));
     this.unknown = placeholder("(unknown)");
     this.wrongArity = placeholder("(wrong arity)");
     this.unknownSubcommand = placeholder("(unknown subcommand)");

@@ -15,6 +15,8 @@ import { isError } from "../wire/reply_parser.ts";
 
 export type Word = string | Uint8Array;
 
+const keys = new KeyList();
+
 /** The commands of a transaction, each with the database that is selected for it; or the request itself. */
 export function commandsOf(request: Request, table: CommandTable): Request[] {
   if (request.command !== table.transaction) return [request];
@@ -38,7 +40,7 @@ export function wordsOf(command: Request, from = 0, to: number = command.argCoun
 
 /** The argument indexes of the keys that a command names, and whether it uses no others. */
 export function keyArgsOf(command: Request): { readonly args: readonly number[]; readonly isComplete: boolean } {
-  const keys = new KeyList();
+  keys.clear();
   findKeys(command, keys);
   const args: number[] = [];
   for (let i = 0; i < keys.count; i++) args.push(keys.args[i]!);
