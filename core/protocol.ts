@@ -273,6 +273,8 @@ export interface ServerCodec {
   readonly probes: readonly Uint8Array[];
   /** Sent to each new datastore. Commands that it has besides the known ones are added to `Protocol.commands`. */
   readonly queries: readonly DatastoreQuery[];
+  /** The command with which a node passes on a client's change of settings. */
+  readonly settingsCommand?: Command;
   /** Asks whether the server shares its keys with others. `read` returns why a node can't use it, or undefined. */
   readonly clusterMode?: { readonly query: Request; read(reply: Reply): string | undefined };
 }

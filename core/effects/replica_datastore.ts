@@ -183,6 +183,8 @@ export interface LogDatastore extends DatastoreStatus {
    */
   takeEvicted?(): readonly KeyName[];
   deleteCommand?(key: KeyName): ClientCommand;
+  /** Runs in place of `existsCommand` for a key of `findExpired`, if the datastore has already deleted those. */
+  readonly idleCommand?: ClientCommand;
   /** The next keys, about `count`. A scan begins without a cursor, and has none after its end. */
   scanKeys(cursor: string | undefined, count: number): KeyPage | Promise<KeyPage>;
   /** A read that replies with the integer 1 if the key exists. It also removes the key if that has expired. */

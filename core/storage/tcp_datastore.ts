@@ -40,6 +40,8 @@ export interface ServerReplicas extends LogDatastore {
   readonly isStarted: boolean;
   /** Deletes the journal, which no longer belongs to the data. Undefined if there is none. */
   readonly deleteRequest?: Request;
+  /** A client has changed settings of the server. */
+  onSettings?(): void;
   close(): Promise<void>;
 }
 export interface ReplicationOptions {
@@ -268,6 +270,10 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
     if (request.command.mayTakeLong === true && this.logDatastore?.isStarted === true) {
       this.#slowRequests++;
       this.#resend(request, new SlowReply(sink, () => this.#slowRequests--), target, flags);
+      return true;
+    }
+    if (request.command === this.#protocol.server.settingsCommand && this.logDatastore?.isStarted === true) {
+      this.#resend(request, new SlowReply(sink, () => this.logDatastore!.onSettings?.()), target, flags);
       return true;
     }
     const { expiresFrom } = request.command;

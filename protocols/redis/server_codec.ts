@@ -25,6 +25,7 @@ export function serverCodec(table: CommandTable, guard: ScriptGuard): ServerCode
       { request: query("INFO", "server"), learn: (reply) => table.version = readVersion(reply) ?? baseVersion },
       { request: query("FUNCTION", "LIST", "WITHCODE"), learn: (reply) => guard.learnLibraries(reply) },
     ],
+    settingsCommand: table.configSet,
     clusterMode: { query: query("CLUSTER", "NODES"), read: readClusterMode },
   };
 }

@@ -1,4 +1,5 @@
-/** `replication: ordered` in front of Redis servers that evict keys. */
+/** `replication: ordered` in front of Redis servers that evict keys, or are full. */
+import { assertEquals, assertMatch } from "@std/assert";
 import { ProcessCluster } from "../support/process_cluster.ts";
 import { until } from "../support/program.ts";
 import { LOOPBACK_ADDRESSES, startRedis, testWith } from "../support/real_servers.ts";
@@ -8,23 +9,27 @@ import { waitForReplicas } from "../support/redis_racks.ts";
 const KEYS = 2000;
 const VALUE = "x".repeat(2000);
 
+async function start(stack: AsyncDisposableStack, ...lines: string[]) {
+  const servers = await Promise.all([0, 1, 2].map(async () => stack.use(await startRedis())));
+  const direct = await Promise.all(servers.map(async ({ port }) => stack.use(await RespClient.connect(port))));
+  const nodes = servers.map(({ port }, i) => ({ rack: `r${i + 1}`, tokens: [0], redisPort: port }));
+  const cluster = stack.use(await ProcessCluster.start(nodes, ["replication: ordered", ...lines]));
+  await waitForReplicas(cluster);
+  return { cluster, direct, client: stack.use(await cluster.connect(0)) };
+}
+async function primaryOf(cluster: ProcessCluster): Promise<number> {
+  const stats = await Promise.all([0, 1, 2].map((node) => cluster.stats(node)));
+  return stats.findIndex(({ placements_led }) => placements_led === 1);
+}
+
 testWith([LOOPBACK_ADDRESSES, "redis-server"], "keys that one server evicts are deleted in all racks", async () => {
   await using stack = new AsyncDisposableStack();
-  const servers = await Promise.all([0, 1, 2].map(async () => stack.use(await startRedis())));
-  const clients = await Promise.all(servers.map(async ({ port }) => stack.use(await RespClient.connect(port))));
-  const nodes = servers.map(({ port }, i) => ({ rack: `r${i + 1}`, tokens: [0], redisPort: port }));
-  await using cluster = await ProcessCluster.start(nodes, ["replication: ordered"]);
-  const ledBy = async () => {
-    const stats = await Promise.all([0, 1, 2].map((node) => cluster.stats(node)));
-    return stats.findIndex(({ placements_led }) => placements_led === 1);
-  };
-  await waitForReplicas(cluster);
-  using client = await cluster.connect(0);
+  const { cluster, direct: clients, client } = await start(stack);
   await client.pipeline(Array.from({ length: KEYS }, (_, i) => ["SET", `key ${i}`, VALUE]));
   const sizes = async () =>
     await Promise.all(clients.map(async (client) => Number((await client.call("DBSIZE")).text)));
   await until("all servers have the keys", async () => (await sizes()).every((size) => size === KEYS));
-  const primary = await ledBy();
+  const primary = await primaryOf(cluster);
   for (const server of [(primary + 1) % 3, primary]) {
     const [before] = await sizes();
     const used = /used_memory:(\d+)/.exec((await clients[server]!.call("INFO", "memory")).text)![1]!;
@@ -38,3 +43,68 @@ testWith([LOOPBACK_ADDRESSES, "redis-server"], "keys that one server evicts are 
     await clients[server]!.call("CONFIG", "SET", "maxmemory", 0);
   }
 });
+
+testWith([LOOPBACK_ADDRESSES, "redis-server"], "full servers serve reads and deletions in every database", async () => {
+  await using stack = new AsyncDisposableStack();
+  const { direct, client } = await start(stack, "read_consistency: dc_quorum", "write_consistency: dc_quorum");
+  const inEach = async (client: RespClient, ...command: string[]) => {
+    const replies = await client.pipeline([0, 3, 4].flatMap((database) => [["SELECT", database], command]));
+    return replies.filter((_, i) => i % 2 === 1).map(({ text }) => text.split(" ")[0]).join();
+  };
+  const untilAllHave = (sizes: string) =>
+    until(
+      sizes,
+      async () => (await Promise.all(direct.map((one) => inEach(one, "DBSIZE")))).every((is) => is === sizes),
+    );
+  await inEach(client, "MSET", "a", "1", "b", "2", "c", "3");
+  await untilAllHave("3,3,3");
+  await client.call("CONFIG", "SET", "maxmemory", 1);
+  assertEquals(await inEach(client, "GET", "b"), "2,2,2");
+  assertEquals(await inEach(client, "LLEN", "b"), "WRONGTYPE,WRONGTYPE,WRONGTYPE");
+  assertEquals((await client.call("DEL", "a", "b")).text, "2");
+  await untilAllHave("3,3,1");
+  assertEquals(await inEach(client, "SET", "d", "4"), "OOM,OOM,OOM");
+
+  // Without SELECT, the deletion would hit database 0.
+  for (const server of direct) await server.call("ACL", "SETUSER", "default", "-select");
+  const deleting = client.call("DEL", "c");
+  await until("a SELECT is refused", async () => {
+    const logs = await Promise.all(direct.map((server) => server.call("ACL", "LOG")));
+    return logs.some(({ items }) => items!.length > 0);
+  });
+  for (const server of direct) await server.call("ACL", "SETUSER", "default", "+select");
+  await deleting;
+  for (const server of direct) assertMatch(await inEach(server, "EXISTS", "c"), /^1,1,/);
+});
+
+testWith(
+  [LOOPBACK_ADDRESSES, "redis-server"],
+  "replicas get the write that fills the server of the primary",
+  async () => {
+    await using stack = new AsyncDisposableStack();
+    const { cluster, direct, client } = await start(stack);
+    await client.call("SADD", "set", ...Array.from({ length: KEYS }, (_, i) => i + VALUE));
+    const primary = direct[await primaryOf(cluster)]!;
+    const used = /used_memory:(\d+)/.exec((await primary.call("INFO", "memory")).text)![1]!;
+    await primary.call("CONFIG", "SET", "maxmemory", Number(used) + 500_000);
+    // The order is the server's own, so the log gets the value.
+    const { type } = await client.call(
+      "SORT",
+      "set",
+      "BY",
+      "weight:*",
+      "ALPHA",
+      "GET",
+      "#",
+      "GET",
+      "#",
+      "STORE",
+      "list",
+    );
+    await primary.call("CONFIG", "SET", "maxmemory", 0);
+    await until("all servers have the same list", async () => {
+      const heads = await Promise.all(direct.map(async (server) => (await server.call("LINDEX", "list", 0)).text));
+      return new Set(heads).size === 1 && (type === "-" || heads[0]!.endsWith(VALUE));
+    });
+  },
+);

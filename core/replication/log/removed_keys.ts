@@ -12,7 +12,9 @@ export function logRemovedKeys(
   run: (key: KeyName, command: ClientCommand) => void,
 ): void {
   // No command looks them up.
-  for (const key of datastore.findExpired(EXPIRED_KEYS)) if (isPrimaryOf(key)) run(key, datastore.existsCommand(key));
+  for (const key of datastore.findExpired(EXPIRED_KEYS)) {
+    if (isPrimaryOf(key)) run(key, datastore.idleCommand ?? datastore.existsCommand(key));
+  }
   // The primary's own are logged with its next command.
   for (const key of datastore.takeEvicted?.() ?? []) if (!isPrimaryOf(key)) run(key, datastore.deleteCommand!(key));
 }

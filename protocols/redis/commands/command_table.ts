@@ -138,7 +138,7 @@ export class CommandTable {
     this.infoKeyspace = question("info", Merge.Keyspace);
     this.size = question("dbsize", Merge.Sum);
     this.configGet = question("config|get", Merge.None);
-    this.configSet = question("config|set", Merge.None);
+    this.configSet = Object.assign(question("config|set", Merge.None), { isIntercepted: true });
     this.passedOn = question("debug", Merge.None);
     this.#spareId = rows.length;
     for (let i = 0; i < SPARE_ROWS; i++) placeholder("(spare)");

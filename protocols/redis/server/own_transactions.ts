@@ -47,12 +47,12 @@ export class OwnTransactions {
 
   /** It runs between the same commands as with `WriteLink.send`, so the first one that meets a full server fails. */
   send(request: Request, onReply: (reply: Reply) => void, onFailure: () => void): void {
-    this.#link.send(this.#formOf(request), sinkOf((reply) => onReply(this.#learn(reply)), onFailure), 0);
+    this.#link.send(this.formOf(request), sinkOf((reply) => onReply(this.learn(reply)), onFailure), 0);
   }
   /** Like `WriteLink.run`, for a request that later commands may overtake. */
   async run(request: Request): Promise<Reply> {
     const kept = request.copy();
-    const attempt = async () => this.#learn(await this.#link.run(this.#formOf(kept)));
+    const attempt = async () => this.learn(await this.#link.run(this.formOf(kept)));
     const reply = await attempt();
     return reply.kind === ReplyKind.Error && wasNotQueued(reply) ? attempt() : reply;
   }
@@ -61,11 +61,13 @@ export class OwnTransactions {
     return resolvedRequest(this.#table, ["EVAL", READ, "0", this.#locksDatabase, ...wordsOf(request)]);
   }
 
-  #formOf(request: Request): Request {
+  /** The transaction, or a script that does the same once `learn` has seen a lack of memory. */
+  formOf(request: Request): Request {
     if (!this.#usesScript || request.command !== this.#table.transaction) return request;
-    return resolvedRequest(this.#table, ["EVAL", SCRIPT, "0", this.#locksDatabase, ...wordsOf(request, FIRST_COMMAND)]);
+    const words = ["EVAL", SCRIPT, "0", this.#locksDatabase, ...wordsOf(request, FIRST_COMMAND)];
+    return Object.assign(resolvedRequest(this.#table, words), { database: request.database });
   }
-  #learn(reply: Reply): Reply {
+  learn(reply: Reply): Reply {
     this.#usesScript ||= reply.kind === ReplyKind.Error && wasNotQueued(reply);
     return reply;
   }

@@ -8,7 +8,7 @@
  * Another connection gets events about keys that the server deletes by itself.
  */
 import { Kinds } from "../../../core/node_state.ts";
-import type { ClientCommand, KeyName } from "../../../core/effects/effect.ts";
+import { type ClientCommand, CommandKind, type KeyName, plainCommand } from "../../../core/effects/effect.ts";
 import type { SessionEnd, UpstreamParts } from "../../../core/net/upstream_options.ts";
 import type { Credentials } from "../../../core/protocol.ts";
 import type {
@@ -24,7 +24,7 @@ import { formatAddress } from "../../../core/system/transport.ts";
 import type { ServerHost } from "../../../core/storage/tcp_datastore.ts";
 import { DatastoreSubscription } from "../../../core/storage/datastore_subscription.ts";
 import type { RedisProtocol } from "../mod.ts";
-import { buildRequest } from "../wire/build_request.ts";
+import { buildRequest, commandOf } from "../wire/build_request.ts";
 import { Journal } from "./journal.ts";
 import { OwnTransactions } from "./own_transactions.ts";
 import { RecentOverwrites } from "./recent_overwrites.ts";
@@ -186,6 +186,9 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
     }
     return false;
   }
+  onSettings(): void {
+    this.#link.checkMemory();
+  }
   recheck(): void {
     this.#link.reset();
   }
@@ -273,7 +276,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
       "datastore {datastore} ran a write, but didn't report what it changed: {reason}. Its keys are copied again",
       { datastore: this.#address, reason },
     );
-    this.#avoidsChannel = true;
+    this.#avoidsChannel ||= !/\bOOM /.test(reason);
     this.journal.reopen();
   }
   takeEvicted(): readonly KeyName[] {
@@ -291,6 +294,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
     return { keys: page.names, cursor: next === databases ? undefined : `${next} ${page.cursor}` };
   }
   readonly existsCommand = existsCommand;
+  readonly idleCommand = plainCommand(CommandKind.Write, commandOf("PING"), 0, 0);
   async createCommand(key: KeyName): Promise<ClientCommand | undefined> {
     const { codec } = this.#options;
     return codec.readCreation(key, await this.#run(() => codec.copyRequest([key], undefined, 0)));
@@ -338,6 +342,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
     await this.journal.opened(this.#link);
   }
   onOpen(): void {
+    if (this.journal.hasMemoryLimit) this.#link.checkMemory();
     if (this.#linkProblem !== undefined) {
       this.#parts.logger.warn(
         "datastore {datastore} is up, but the connection for replicas to it was lost: {reason}; it is open again",

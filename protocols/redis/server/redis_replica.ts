@@ -47,6 +47,7 @@ import { SCAN_START } from "./replica_codec.ts";
 import { asWrite, deletionOf } from "../effects/key_commands.ts";
 import { allDatabases, databasesRefusal, flushedBy, parseLogged } from "../effects/replica_requests.ts";
 import { readOutage } from "../failures.ts";
+import { withoutDiscarded } from "../transaction_codec.ts";
 
 export interface RedisReplicaParts extends ScriptParts {
   readonly journal: Journal;
@@ -171,11 +172,11 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
     link.send(codec.toServerRequest(request), sink, 0);
   }
   #executeSpecial(write: Request, now: number, kind: CommandKind, needsState: boolean, task: ExecuteTask): void {
-    const { link, effects, protocol } = this.parts;
+    const { link, effects, protocol, transactions } = this.parts;
     const execution = new Execution(this, write.copy(), now, kind, needsState, task);
     // The server must answer at once: the primary knows the requests that wait.
     this.#send(write.command.byPrimary === "block" ? protocol.blocking!.copy(write) : write, execution);
-    if (needsState) link.send(effects.queryFor(write), execution, 0);
+    if (needsState) link.send(transactions.formOf(effects.queryFor(write)), execution, 0);
   }
   protected readNow(command: ClientCommand, task: ExecuteTask): void {
     if (!this.parts.link.isOpen) return task.failed();
@@ -240,8 +241,9 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
   executed({ write, now, kind, task }: Execution, reply: Reply, state: Reply | undefined): void {
     const { effects, protocol } = this.parts;
     if (this.refuses(reply)) return this.failed(task);
-    if (state !== undefined && isDenied(state)) {
-      if (reply.kind === ReplyKind.Error && !effects.runsScript(write)) {
+    if (state !== undefined && this.#isUnanswered(state)) {
+      // A script lacks memory only before its first write.
+      if (reply.kind === ReplyKind.Error && (!effects.runsScript(write) || this.#isOutOfMemory(reply))) {
         return this.#done(() => task.executed(reply, this.takeUnlogged()));
       }
       this.loseTrack(reasonOf(state));
@@ -257,6 +259,12 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
     effects.addEffects(write, now, value, state, changes);
     this.#noteDerived(changes);
     this.#done(() => task.executed(this.toClientReply(write, value), changes));
+  }
+  /** True if the server hasn't run the query behind a write, for example because that has filled it. */
+  #isUnanswered(state: Reply): boolean {
+    if (state.kind !== ReplyKind.Error) return false;
+    this.parts.transactions.learn(state);
+    return isDenied(state) || readOutage(withoutDiscarded(state)) !== undefined || / script: /.test(reasonOf(state));
   }
   wasRead({ transaction, isAtPrimary, task }: Reading, reply: Reply): void {
     if (this.refuses(reply)) return task.failed();
@@ -276,10 +284,12 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
   }
   refuses(reply: Reply): boolean {
     if (reply.kind !== ReplyKind.Error) return false;
+    if (readOutage(reply) === undefined) return false;
     // Without memory it still runs some writes, and all reads.
-    if (readOutage(reply) === undefined || this.#isOutOfMemory(reply)) return false;
-    this.parts.journal.reopen();
-    return true;
+    const isFull = this.#isOutOfMemory(reply);
+    if (isFull) this.parts.link.checkMemory();
+    else this.parts.journal.reopen();
+    return !isFull;
   }
   /** Like `refuses`, for a command of the node itself: no client gets the error, so a denial is logged. */
   #refusesOwn(error: Reply): boolean {
@@ -351,13 +361,14 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
     const { link, codec, journal } = this.parts;
     journal.willApply(this.#range.replicaSet, effects);
     this.#reported.sent(effects);
+    const start = link.out.length;
     const replyCount = codec.writeEffects(effects, link.out);
     const isLarge = effects.byteCount > LARGE_BYTES;
     const applying = new Applying(this, replyCount, isLarge ? new SlowApply(link, task) : task);
     applying.hasUncheckedValues = codec.writesUncheckedValues;
     effects.rewind();
     applying.isScript = replyCount === 1 && effects.next() && codec.runsScript(effects);
-    link.sent(true, applying, 0, replyCount);
+    link.sentFrom(start, true, applying, 0, replyCount);
   }
   applied(isRefused: boolean, reply: Reply, { task, hasUncheckedValues }: Applying): void {
     if (hasUncheckedValues) this.parts.codec.countRefused(reply);

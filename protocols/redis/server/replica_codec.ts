@@ -243,15 +243,15 @@ export class RedisReplicaCodec {
     out.copy(MULTI);
     effects.rewind();
     while (effects.next()) {
-      if (deletions !== undefined) {
-        if (effects.database !== database || deletions.isFull) count += deletions.write(out);
-        if (effects.database === database && deletions.add(effects.bytes, effects.start, effects.end)) continue;
-        count += deletions.write(out);
-      }
+      if (deletions !== undefined && (effects.database !== database || deletions.isFull)) count += deletions.write(out);
       if (effects.database !== database) {
         database = effects.database;
         selectCount++;
         out.copy(commandOf("SELECT", String(database === LOCKS_DATABASE ? this.locksDatabase : database)));
+      }
+      if (deletions !== undefined) {
+        if (deletions.add(effects.bytes, effects.start, effects.end)) continue;
+        count += deletions.write(out);
       }
       if (isRestore(effects.bytes, effects.start)) count += this.#writeRestore(effects, out);
       else if (this.#lacksFieldExpiry && isFieldExpiry(effects.bytes, effects.start)) out.copy(PING);
@@ -333,7 +333,8 @@ export class RedisReplicaCodec {
     effects.rewind();
     while (effects.next()) {
       const { kind, database } = effects;
-      const isJoined = joins && database === selected && isDeletion(effects.bytes, effects.start);
+      if (database !== selected) deletions = 0;
+      const isJoined = joins && isDeletion(effects.bytes, effects.start);
       const hasReply = !isJoined || deletions % KEYS_MAX === 0;
       deletions = isJoined ? deletions + 1 : 0;
       if (hasReply && !isSingle) cursor.next();

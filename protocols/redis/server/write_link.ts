@@ -11,6 +11,7 @@
  */
 import { assert } from "../../../core/lib/assert.ts";
 import type { ByteWriter } from "../../../core/lib/bytes.ts";
+import { Deque } from "../../../core/lib/deque.ts";
 import type { Flushable } from "../../../core/system/clock.ts";
 import { Throttled } from "../../../core/net/backpressure.ts";
 import { RequestBatch } from "../../../core/net/request_batch.ts";
@@ -29,12 +30,13 @@ import { TransactionReplies } from "../../../core/net/transaction_replies.ts";
 import type { UpstreamSession } from "../../../core/net/upstream_session.ts";
 import { writeRequest } from "../../../core/net/in_flight_queue.ts";
 import type { Handshake, Protocol, TransactionCodec } from "../../../core/protocol.ts";
-import { Reply, type ReplySink } from "../../../core/reply.ts";
+import { noSink, Reply, ReplyKind, type ReplySink } from "../../../core/reply.ts";
 import { Access, type Request } from "../../../core/request.ts";
 import type { HopStats } from "../../../core/stats/hop_stats.ts";
 import type { DatastoreStats } from "../../../core/stats/upstream_stats.ts";
 import { formatAddress } from "../../../core/system/transport.ts";
 import { EventReplyParser } from "./event_parser.ts";
+import { asTransaction, isOutOfMemory, queueProbe, stepsOf } from "./full_server.ts";
 import { ReplyFormat } from "../wire/encode.ts";
 import { copyReply, sinkOf } from "./datastore_calls.ts";
 
@@ -82,7 +84,13 @@ export class WriteLink implements UpstreamObserver, Flushable {
   readonly #framing: LinkFraming;
   readonly #transactions: TransactionCodec;
   readonly #stats: DatastoreStats;
-  readonly #batch: RequestBatch;
+  #batch: RequestBatch;
+  /** Batches before it, each of which ends with a SELECT (full_server.ts). */
+  readonly #steps = new Deque<RequestBatch>();
+  /** The database of the connection. */
+  #selected: "own" | "other" | "unknown" = "own";
+  /** Whether the server queues commands after MULTI. */
+  #queues: "yes" | "no" | "asked" = "yes";
   readonly #record: RequestBatch;
   #state: State = State.Down;
   #session: UpstreamSession | undefined;
@@ -151,7 +159,10 @@ export class WriteLink implements UpstreamObserver, Flushable {
 
   /** Settles after the first attempt to connect, also if it failed. Later calls do nothing. */
   async start(): Promise<void> {
-    this.#stopSweep ??= this.#parts.clock.every(SWEEP_MS, () => this.#connection.sweep(this.#parts.clock.now()));
+    this.#stopSweep ??= this.#parts.clock.every(SWEEP_MS, () => {
+      this.#connection.sweep(this.#parts.clock.now());
+      if (this.#queues === "no") this.checkMemory();
+    });
     await this.#connection.start();
   }
   async close(): Promise<void> {
@@ -166,9 +177,13 @@ export class WriteLink implements UpstreamObserver, Flushable {
 
   /** Copies the request, a transaction or a single command. `sink` gets one reply or failure. */
   send(request: Request, sink: ReplySink, target: number): void {
+    const start = this.out.length;
     const replyCount = writeRequest(this.#framing, 0, request, 0, this.out);
     const replies = replyCount === 1 ? sink : new TransactionReplies(this.#transactions, request, sink, replyCount);
-    this.sent(request.command.access === Access.Write, replies, target, replyCount);
+    const { access, byPrimary } = request.command;
+    // Outside of a transaction, a command could block.
+    if (replyCount === 1 || byPrimary !== undefined) this.sent(access === Access.Write, replies, target, replyCount);
+    else this.sentFrom(start, access === Access.Write, replies, target, replyCount);
     this.#stats.countRequest(request);
   }
   /** The buffer for commands that are written without a request. `sent` must follow. */
@@ -180,6 +195,33 @@ export class WriteLink implements UpstreamObserver, Flushable {
     assert(this.#state !== State.Down, "commands are written while there is a connection");
     this.#batch.add(isWrite, sink, target, replyCount);
     this.scheduleFlush();
+  }
+  /** Like `sent`, for what `out` has from `start` on, which may be a single command for another database. */
+  sentFrom(start: number, isWrite: boolean, sink: ReplySink, target: number, replyCount: number): void {
+    const { out } = this;
+    const steps = this.#queues === "yes" ? undefined : stepsOf(out.bytes.subarray(start, out.length), replyCount);
+    if (steps === undefined) return this.sent(isWrite, sink, target, replyCount);
+    out.length = start;
+    this.#endStep(steps[0], "other");
+    this.sent(isWrite, asTransaction(sink, target), 0);
+    this.#endStep(steps[1], "own");
+  }
+  #endStep(bytes: Uint8Array, selected: "own" | "other"): void {
+    const onReply = ({ kind }: Reply) => {
+      if (kind === ReplyKind.Error) return this.#session?.end("error", "it has refused SELECT");
+      this.#selected = selected;
+      this.scheduleFlush();
+    };
+    this.sendCommand(bytes, sinkOf(onReply, () => {}));
+    this.#steps.push(this.#batch);
+    this.#batch = new RequestBatch(this.#parts.backpressure.requests.memory);
+  }
+  /** To be called if the server may be full. */
+  checkMemory(): void {
+    if (this.#queues === "asked" || this.#state === State.Down) return;
+    this.#queues = "asked";
+    const sink = sinkOf((reply) => this.#queues = isOutOfMemory(reply) ? "no" : "yes", () => this.#queues = "no");
+    queueProbe.forEach((command, i) => this.sendCommand(command, i === 1 ? sink : noSink));
   }
   scheduleFlush(): void {
     if (this.#isScheduled) return;
@@ -208,11 +250,11 @@ export class WriteLink implements UpstreamObserver, Flushable {
   flush(): void {
     this.#isScheduled = false;
     const session = this.#session;
-    if (session === undefined) return;
+    if (session === undefined || this.#selected === "unknown") return;
     // The server runs commands one by one anyway: small ones wait for its replies, and leave together.
     this.#isDelayed = session.expectsReplySoon && this.#batch.out.length < DELAYED_BYTES_MAX;
     if (this.#isDelayed) return;
-    if (this.#state === State.Open) {
+    if (this.#state === State.Open && this.#selected === "own") {
       const replyCount = this.#owner.writeRecord(this.#record.out);
       if (replyCount > 0) {
         this.#record.add(true, this.#owner.recordSink, 0, replyCount);
@@ -220,9 +262,11 @@ export class WriteLink implements UpstreamObserver, Flushable {
         this.#record.clear();
       }
     }
-    if (this.#batch.count === 0) return;
-    session.sendBatch(this.#batch);
-    this.#batch.clear();
+    if (this.#steps.length > 0) this.#selected = "unknown";
+    const batch = this.#steps.shift() ?? this.#batch;
+    if (batch.count === 0) return;
+    session.sendBatch(batch);
+    batch.clear();
   }
 
   // ---- Events of the connection
@@ -246,8 +290,14 @@ export class WriteLink implements UpstreamObserver, Flushable {
   }
   #end(): void {
     this.#state = State.Down;
-    // What wasn't sent fails behind the rest.
-    this.#session?.sendBatch(this.#batch);
+    // What wasn't sent fails behind the rest. A session that is being closed may still write it.
+    const isSafe = this.#selected === "own" && this.#steps.length === 0;
+    for (this.#steps.push(this.#batch); this.#steps.length > 0;) {
+      const batch = this.#steps.shift()!;
+      if (!isSafe) batch.out.clear();
+      this.#session?.sendBatch(batch);
+    }
+    this.#selected = "own";
     this.#session = undefined;
     this.#batch.clear();
   }
