@@ -13,12 +13,14 @@ import { ByteWriter, decodeLatin1, encodeLatin1 } from "../lib/bytes.ts";
 import type { Clock } from "../system/clock.ts";
 import type { Replica } from "../replica.ts";
 import type { Request } from "../request.ts";
+import { JointWrites } from "./joint_writes.ts";
 
 /** What the protocol knows of keys and messages. */
 export interface TrackingCodec {
   /** Calls `onKey` with each key that the client reads with this request. */
   findReadKeys(request: Request, client: ClientView, onKey: (key: Uint8Array) => void): void;
-  findWrittenKeys(request: Request, client: ClientView, onKey: (key: Uint8Array) => void): void;
+  /** `isCertain`: the request changes the key unless it fails. */
+  findWrittenKeys(request: Request, client: ClientView, onKey: (key: Uint8Array, isCertain: boolean) => void): void;
   /** True if a setting for the next request (`CLIENT CACHING`) is used up by this one. */
   endsCaching(request: Request, client: ClientView): boolean;
   /**
@@ -89,6 +91,13 @@ interface RecentWrites {
   readonly reported: Map<number, number>;
 }
 
+interface Change {
+  readonly name: string;
+  /** See `RecentWrites.number`. */
+  readonly number: number;
+  readonly writer: ClientView | undefined;
+}
+
 export class Tracking {
   /** The readers of each key, by its name in latin-1. As in Redis, the database doesn't matter. */
   readonly #readers = new Map<string, Set<TrackedClient>>();
@@ -99,6 +108,7 @@ export class Tracking {
   /** Writes of the last moment. */
   readonly #recent = new Map<string, RecentWrites>();
   #writes = 0;
+  readonly #joint: JointWrites<Change>;
   /** Clients that aren't told about their own writes. */
   #noLoops = 0;
   #keysMax = 1_000_000;
@@ -116,6 +126,7 @@ export class Tracking {
     this.#codec = codec;
     this.#clock = clock;
     this.#findClient = findClient;
+    this.#joint = new JointWrites(clock, (changes) => this.#tellChanges(changes));
   }
 
   get isUsed(): boolean {
@@ -167,6 +178,7 @@ export class Tracking {
     if (!this.isUsed) {
       this.#readers.clear();
       this.#recent.clear();
+      this.#joint.release();
     }
     this.onUse();
   }
@@ -175,8 +187,16 @@ export class Tracking {
   see(request: Request, client: ClientView): void {
     const codec = this.#codec!;
     const written: Uint8Array[] = [];
-    codec.findWrittenKeys(request, client, (key) => written.push(key));
-    if (this.isUsed) { for (const key of written) this.#noteWrite(decodeLatin1(key), client); }
+    const areCertain: boolean[] = [];
+    codec.findWrittenKeys(request, client, (key, isCertain) => {
+      written.push(key);
+      areCertain.push(isCertain);
+    });
+    if (this.isUsed && written.length > 0) {
+      const names = written.map((key) => decodeLatin1(key));
+      for (const name of names) this.#noteWrite(name, client);
+      this.#joint.expect(names, names.filter((_, i) => areCertain[i]));
+    }
     if (this.tellsWrites && written.length > 0) this.onWrites(written);
     const tracked = this.#clients.get(client);
     if (tracked === undefined) return;
@@ -236,16 +256,21 @@ export class Tracking {
 
   /** A datastore reports changes. Clients are told in the order of the writes, as far as it is known. */
   changed(keys: Uint8Array[], datastore: number): void {
-    const numbers = new Map(keys.map((key) => [key, this.#recent.get(decodeLatin1(key))?.number ?? Infinity]));
-    keys.sort((a, b) => numbers.get(a) === numbers.get(b) ? 0 : numbers.get(a)! - numbers.get(b)!);
-    const names = keys.map((key) => decodeLatin1(key));
-    const writers = names.map((name) => this.#writerOf(name, datastore));
-    names.forEach((name, i) => this.#tellReaders(name, writers[i]));
+    this.#joint.report(keys.map((key) => {
+      const name = decodeLatin1(key);
+      return { name, number: this.#recent.get(name)?.number ?? this.#writes, writer: this.#writerOf(name, datastore) };
+    }));
+  }
+  #tellChanges(changes: Change[]): void {
+    changes.sort((a, b) => a.number - b.number);
+    for (const { name, writer } of changes) this.#tellReaders(name, writer);
     for (const tracked of this.#clients.values()) {
       const { prefixes, noLoop } = tracked.options;
       for (const prefix of prefixes ?? []) {
-        const found = keys.filter((_, i) => names[i]!.startsWith(prefix) && !(noLoop && writers[i] === tracked.client));
-        if (found.length > 0) this.#tell(tracked, found);
+        const found = changes.filter(({ name, writer }) =>
+          name.startsWith(prefix) && !(noLoop && writer === tracked.client)
+        );
+        if (found.length > 0) this.#tell(tracked, found.map(({ name }) => encodeLatin1(name)));
       }
     }
   }

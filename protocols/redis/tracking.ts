@@ -19,6 +19,7 @@ import { ARRAY } from "./wire/type_bytes.ts";
 
 const CHANNEL = "__redis__:invalidate";
 const scripts = new Set(["eval", "eval_ro", "evalsha", "evalsha_ro", "fcall", "fcall_ro"]);
+const ALWAYS_CHANGES = /^(mset|p?setex|(in|de)cr(by)?|append|hm?set|hincrby|[lr]push)$/;
 /** The calls in a script, and the commands that they name. */
 const CALL = /\.p?call\b/g;
 const NAMED_CALL = /\.p?call\s*\(\s*(["'])([\w|.-]+)\1/g;
@@ -70,7 +71,10 @@ export function trackingCodec(table: CommandTable): TrackingCodec {
     },
     findWrittenKeys(request, client, onKey) {
       eachCommand(request, client, (command) => {
-        if (command.command.access === Access.Write) eachKey(command, findWrittenKeys, onKey);
+        const { access, name } = command.command;
+        if (access !== Access.Write) return;
+        const isCertain = name === "set" ? command.argCount === 3 : ALWAYS_CHANGES.test(name);
+        eachKey(command, findWrittenKeys, (key) => onKey(key, isCertain));
       });
     },
     endsCaching({ command }, { session }) {

@@ -99,3 +99,26 @@ Deno.test("Tracking tells other nodes of writes only if they want to know", () =
   send(client, "DEL", "a");
   assertEquals(written, [2, 1]);
 });
+
+Deno.test("Tracking tells of a write to several owners in one message", async () => {
+  const { tracking, clock, connect, send, take } = setUp({ prefixes: [""] });
+  const writer = connect("writer");
+  const report = (key: string) => tracking.changed([encode(key)], key === "a" ? FIRST : SECOND);
+  send(writer, "MSET", "a", "1", "b", "1");
+  report("b");
+  report("other");
+  assertEquals(take(), ["own: other"]);
+  report("a");
+  assertEquals(take(), ["own: a,b"]);
+
+  send(writer, "DEL", "a", "b");
+  report("b");
+  assertEquals(take(), ["own: b"], "the other key needn't exist");
+
+  send(writer, "MSET", "a", "1", "b", "1");
+  report("b");
+  await clock.run(20);
+  assertEquals(take(), ["own: b"], "the other part has failed");
+  report("a");
+  assertEquals([take(), clock.timerCount], [["own: a"], 0]);
+});
