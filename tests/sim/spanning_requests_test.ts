@@ -237,3 +237,32 @@ testOrdered("the statistics count requests over several nodes, and those that wa
   assertEquals([stats.spanning_requests, stats.spanning_restarts, stats.spanning_ms > 0], [3, 0, true]);
   assertEquals(waits() - before, 4, "two transactions wait in both ranges");
 });
+
+testOrdered("blocked clients get an element before the next request of its writer", async (start) => {
+  await using cluster = await start(racks(3, 2), quorum);
+  const { a, a2, b } = keysOf(cluster);
+  const writer = await cluster.connect(0);
+  for (const node of cluster.nodes.keys()) {
+    const [first, second] = [await cluster.connect(node), await cluster.connect(5 - node)];
+    first.send([["BRPOPLPUSH", a, b, 0]]);
+    second.send([["BRPOPLPUSH", b, a2, 0]]);
+    await cluster.clock.run(500);
+    await writer.call("RPUSH", a, "job");
+    const popped = [await writer.call("LPOP", a), await writer.call("LPOP", b), await writer.call("LPOP", a2)];
+    assertEquals(popped, ["nil", "nil", "job"]);
+  }
+});
+
+testOrdered("a key is served again if the client for which it is reserved never comes", async (start) => {
+  await using cluster = await start(racks(3, 2), quorum);
+  const { a, b } = keysOf(cluster);
+  const node = replicasOf(cluster, b)[2]!;
+  (await cluster.connect(node)).send([["BLPOP", a, b, 0]]);
+  await cluster.clock.run(500);
+  cluster.nodes[node]!.host.freeze();
+  await cluster.call(0, "RPUSH", a, "job");
+  const since = cluster.clock.now();
+  assertEquals(await cluster.call(0, "LPOP", a), "job");
+  assert(cluster.clock.now() - since < 200);
+  cluster.nodes[node]!.host.thaw();
+});

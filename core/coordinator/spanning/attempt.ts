@@ -64,12 +64,12 @@ export class Attempt {
   readonly #readBytes = new Map<number, number>();
   #met: readonly KeyName[] = [];
 
-  constructor(parts: SpanParts, ranges: Ranges, level: Consistency, watches: ByRange<RangeWatch>) {
+  constructor(parts: SpanParts, ranges: Ranges, level: Consistency, watches: ByRange<RangeWatch>, name?: string) {
     this.#parts = parts;
     this.#ranges = ranges;
     this.#level = level;
     this.#watches = watches;
-    this.#transaction = [0, 1, 2].map(() => parts.random.below(2 ** 30).toString(36)).join(".");
+    this.#transaction = name ?? nameTransaction(parts);
   }
 
   /** `met`: the `Restart.keys` of the attempt before. */
@@ -221,6 +221,10 @@ export class Attempt {
     if (this.#parts.protocol.isError(reply, 0, reply.length)) throw new Ended(Reply.of(reply, ReplyKind.Error));
     return outcome;
   }
+}
+
+export function nameTransaction({ random }: SpanParts): string {
+  return [0, 1, 2].map(() => random.below(2 ** 30).toString(36)).join(".");
 }
 
 function distinct(keys: readonly KeyName[]): KeyName[] {

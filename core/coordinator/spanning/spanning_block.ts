@@ -14,6 +14,7 @@ import { Failure, Reply, ReplyKind, type ReplySink } from "../../reply.ts";
 import type { Request } from "../../request.ts";
 import { sleep } from "../../system/clock.ts";
 import { isUnready } from "../cluster_view.ts";
+import { nameTransaction } from "./attempt.ts";
 import { Ranges, type SpanParts } from "./ranges.ts";
 import { pass, runSpanning } from "./spanning_request.ts";
 import { untilReady } from "./until_ready.ts";
@@ -65,22 +66,24 @@ export class SpanningBlock implements BlockedRequest {
     const copy = await this.#withStart(received);
     if (copy instanceof Reply || copy instanceof Failure) return copy;
     const request = codec.commandOf(copy);
+    let name: string | undefined;
     do {
       const observer = await this.#withStart(codec.copy(protocol.spanning!.observerOf(request)));
       if (observer instanceof Reply || observer instanceof Failure) return observer;
-      const outcome = await this.#run(copy);
+      const outcome = await this.#run(copy, name);
       if (outcome instanceof Failure) return outcome;
       const reply = new Reply();
       if (codec.readReply(request.command, outcome, this.hasWaited, reply)) return reply;
       if (reply.kind === ReplyKind.Error) await sleep(WRONG_TYPE_PAUSE_MS, clock);
-      if (this.#reason === undefined) await this.#wait(codec.commandOf(observer));
+      name = nameTransaction(this.#parts);
+      if (this.#reason === undefined) await this.#wait(codec.commandOf(observer), name);
     } while (this.#reason === undefined);
     return undefined;
   }
-  async #run(request: Request): Promise<Reply | Failure> {
+  async #run(request: Request, name?: string): Promise<Reply | Failure> {
     const parts = this.#parts;
     const failure = isUnready(parts.cluster()) ? await untilReady(parts) : undefined;
-    return failure ?? await runSpanning(parts, request, this.#level);
+    return failure ?? await runSpanning(parts, request, this.#level, undefined, name);
   }
   /** A reader of new entries waits for those after the last one of now. Returns an error if a key isn't a stream. */
   async #withStart(copy: Request): Promise<Request | Reply | Failure> {
@@ -92,7 +95,7 @@ export class SpanningBlock implements BlockedRequest {
     return codec.setStart(copy, outcome, error) ?? error;
   }
   /** Also ends if a primary fails, or the ring changes: the next try shows what that means. */
-  async #wait(observer: Request): Promise<void> {
+  async #wait(observer: Request, transaction: string): Promise<void> {
     const { router, protocol, clock } = this.#parts;
     const ranges = new Ranges(this.#parts);
     if (ranges.refusal !== undefined) return;
@@ -100,7 +103,7 @@ export class SpanningBlock implements BlockedRequest {
     this.#wake = resolve;
     this.hasWaited = true;
     const waits = [...protocol.spanning!.wakeReads(observer, ranges)].map(([range, read]) => {
-      const command = stepCommand({ kind: StepKind.Wake, transaction: "" }, read);
+      const command = stepCommand({ kind: StepKind.Wake, transaction }, read);
       const sink = { replied: () => resolve(), failed: () => resolve() };
       return { range, id: router.submit(range, command, this.#level, sink) };
     });

@@ -10,17 +10,18 @@ import { Ranges, type SpanParts } from "./ranges.ts";
 /** The pause before the second attempt is up to 1 ms. It doubles, up to this. */
 const PAUSE_MS_MAX = 64;
 
-/** `request` owns its bytes. */
+/** `request` owns its bytes. `name`: of its first attempt, if keys are reserved for that. */
 export async function runSpanning(
   parts: SpanParts,
   request: Request,
   level: Consistency,
   watches: ByRange<RangeWatch> = new Map(),
+  name?: string,
 ): Promise<Reply | Failure> {
   const { clock, stats } = parts;
   const since = clock.now();
   parts.router.noteSpanning();
-  const outcome = await runAttempts(parts, request, level, watches);
+  const outcome = await runAttempts(parts, request, level, watches, name);
   stats.spanning_requests++;
   stats.spanning_ms += clock.now() - since;
   return outcome;
@@ -31,6 +32,7 @@ async function runAttempts(
   request: Request,
   level: Consistency,
   watches: ByRange<RangeWatch>,
+  name: string | undefined,
 ): Promise<Reply | Failure> {
   const { clock, random, protocol } = parts;
   const deadline = clock.now() + parts.limitMs();
@@ -44,11 +46,12 @@ async function runAttempts(
     const program = protocol.spanning!.programOf(request, ranges);
     const outcome: Reply | Failure | Restart = program instanceof Failure
       ? program
-      : await new Attempt(parts, ranges, level, watches).run(program, met);
+      : await new Attempt(parts, ranges, level, watches, name).run(program, met);
     if (outcome instanceof Failure) return outcome;
     if (outcome instanceof Reply) return protocol.spanning!.replyTo(request, outcome);
     if (clock.now() >= deadline) return outcome.failure;
     met = outcome.keys;
+    name = undefined;
     parts.stats.spanning_restarts++;
     await sleep(random.next() * pauseMs, clock);
   }

@@ -5,6 +5,8 @@
  *   because those of a client must run in their order.
  * - A request for locks gets all of them at once. It also waits for the keys that earlier requests wait for, so none of
  *   those starves.
+ * - The keys of a blocked client that is woken are *reserved* for its transaction: requests without locks wait as if it
+ *   had locked them, and it passes these. Reservations have no order, so they end when a request for locks has to wait.
  */
 import { assert } from "../../lib/assert.ts";
 import { ANY_KEY } from "../../effects/replica_datastore.ts";
@@ -21,6 +23,7 @@ export interface Waiter {
   readonly from: number;
   readonly names: Names;
   readonly takesLocks: boolean;
+  readonly transaction: string | undefined;
 }
 
 export class KeyLocks<Holder, W extends Waiter> {
@@ -32,6 +35,9 @@ export class KeyLocks<Holder, W extends Waiter> {
   #awaitsAll = false;
   /** The nodes whose next requests have to wait. */
   readonly #queued = new Set<number>();
+
+  /** By transaction. */
+  readonly reserved = new Map<string, { readonly names: readonly string[]; readonly since: number }>();
 
   get waiting(): readonly W[] {
     return this.#waiting;
@@ -55,8 +61,14 @@ export class KeyLocks<Holder, W extends Waiter> {
     for (const name of names) this.#holders.delete(name);
   }
 
-  mustWait({ from, names, takesLocks }: Waiter): boolean {
-    if (this.#queued.has(from) || this.findHolder(names) !== undefined) return true;
+  #isReserved(wanted: Names): boolean {
+    return this.reserved.size > 0 &&
+      this.reserved.values().some(({ names }) => wanted?.some((name) => names.includes(name)) ?? true);
+  }
+  mustWait({ from, names, takesLocks, transaction }: Waiter): boolean {
+    if (this.findHolder(names) !== undefined) return true;
+    if (takesLocks && this.reserved.has(transaction!)) return false;
+    if (this.#queued.has(from) || (transaction === undefined && this.#isReserved(names))) return true;
     return takesLocks &&
       (this.#awaitsAll || names!.some((name) => name === ALL ? this.#waiting.length > 0 : this.#awaited.has(name)));
   }

@@ -49,6 +49,8 @@ const PATIENCE_TIMEOUTS = 2;
 const STUCK_TIMEOUTS = 4;
 /** Time between two attempts to end a transaction. In the same unit. */
 const RECOVERY_TIMEOUTS = 0.25;
+/** A client that was woken may never come. Its keys are reserved for this time, in the same unit. */
+const RESERVED_TIMEOUTS = 0.05;
 const REFUSED: Outcome = { type: "refused" };
 const UNKNOWN: Outcome = { type: "unknown" };
 const LOCKED: Outcome = { type: "locked" };
@@ -139,8 +141,15 @@ export class Participant {
   }
   #changed(): void {
     this.#isDue = this.#locks.waiting.length > 0;
-    this.isActive = this.#isDue || !this.isIdle;
+    this.#updateActive();
     this.#replica.scheduleFlush();
+  }
+  #updateActive(): void {
+    const { waiting, reserved } = this.#locks;
+    this.isActive = waiting.length > 0 || reserved.size > 0 || !this.isIdle;
+  }
+  #unreserve(transactions: Iterable<string>): void {
+    for (const transaction of transactions) if (this.#locks.reserved.delete(transaction)) this.#changed();
   }
 
   // ---- Requests that wait
@@ -151,17 +160,25 @@ export class Participant {
     if (this.#phase === "serving" && step?.kind === StepKind.TryLock) this.#tryLock(from, step);
     // The other steps are those of a holder.
     if (this.#phase === "serving" && !takesLocks && step !== undefined && step.kind !== StepKind.Wake) return false;
-    return this.#holds({ from, request, takesLocks, names: this.#namesOf(request.command) });
+    return this.#holds({
+      from,
+      request,
+      takesLocks,
+      transaction: step?.transaction,
+      names: this.#namesOf(request.command),
+    });
   }
   #holds(waiter: WaitingRequest): boolean {
-    const { from, request, names, takesLocks } = waiter;
+    const { from, request, names, takesLocks, transaction } = waiter;
     if (this.#phase !== "serving" || this.#locks.mustWait(waiter)) {
       if (this.#isStuck(names)) this.#primary.failed(from, request, LOCKED);
       else this.#locks.add({ ...waiter, request: keepRequest(request) });
+      if (takesLocks) this.#unreserve(this.#locks.reserved.keys());
       return true;
     }
     if (takesLocks) {
-      this.#lock(this.#add(request.command.step!.transaction, { type: "locked", from, ticket: undefined }), names!);
+      this.#lock(this.#add(transaction!, { type: "locked", from, ticket: undefined }), names!);
+      this.#unreserve([transaction!]);
     }
     return false;
   }
@@ -187,7 +204,7 @@ export class Participant {
     const holder = this.#locks.findHolder(names);
     return holder !== undefined && this.#isOlder(holder, STUCK_TIMEOUTS);
   }
-  #isOlder({ since }: Part, timeouts: number): boolean {
+  #isOlder({ since }: Pick<Part, "since">, timeouts: number): boolean {
     const { now, timings } = this.#replica.node;
     return now - since > timeouts * timings.primaryTimeout;
   }
@@ -207,7 +224,7 @@ export class Participant {
         this.#primary.admitted(from, request);
       }
     }
-    this.isActive = this.#locks.waiting.length > 0 || !this.isIdle;
+    this.#updateActive();
   }
   /** The nodes whose requests wait for keys. */
   get waitingNodes(): readonly number[] {
@@ -233,6 +250,10 @@ export class Participant {
     if (this.#phase === "unread") this.begin();
     this.#dropLocked((part) => this.#isOlder(part, PATIENCE_TIMEOUTS));
     for (const part of [...this.#parts.values()]) if (this.#isOlder(part, PATIENCE_TIMEOUTS)) this.#recover(part);
+    const { reserved } = this.#locks;
+    for (const [transaction, keys] of reserved) {
+      if (this.#isOlder(keys, RESERVED_TIMEOUTS)) reserved.delete(transaction);
+    }
     this.#changed();
   }
   #recover(part: Part): void {
@@ -318,6 +339,10 @@ export class Participant {
   /** What the datastore runs for a step. */
   commandFor(command: ClientCommand): ClientCommand {
     const { kind, transaction } = command.step!;
+    if (command.kind === CommandKind.BlockAgain && transaction !== "") {
+      this.#locks.reserved.set(transaction, { names: namesOf(command.awaited), since: this.#replica.node.now });
+      this.isActive = true;
+    }
     if (kind === StepKind.Wake) return asRead(command);
     const { state } = this.#parts.get(transaction)!;
     const commands = kind === StepKind.Commit
@@ -347,7 +372,9 @@ export class Participant {
   /** The datastore has run a step. Returns the reply, which is undefined if the request has to wait. */
   executed({ command }: LogRequest, reply: Reply): Reply | undefined {
     const { kind, transaction } = command.step!;
-    if (kind === StepKind.Wake) return this.#host.codec.hasElements(reply.copyBytes()) ? reply : undefined;
+    if (kind === StepKind.Wake) {
+      return this.#host.codec.hasElements(reply.copyBytes()) ? reply : void this.#unreserve([transaction]);
+    }
     const part = this.#parts.get(transaction);
     // The replica has stepped down meanwhile.
     if (part === undefined) return reply;
