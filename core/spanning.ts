@@ -43,6 +43,8 @@ export interface SpanContext {
   readonly random: Random;
   /** How many times the clients of all nodes would get this message now. */
   countReceivers(message: Request): Promise<number>;
+  /** A request has locked all keys, and is about to empty a database. */
+  onFlush(): void;
 }
 
 /** A request that other nodes answer without their datastores. */

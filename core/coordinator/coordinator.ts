@@ -145,6 +145,8 @@ export class Coordinator implements RequestSink {
       databases: parts.node.options.databases,
       cluster: () => this.cluster,
       countReceivers: (message) => this.#questions!.countReceivers(message, parts.node.pubsub, this.cluster),
+      // That saves the clients of this node a message for each key that they cache.
+      onFlush: () => parts.node.tracking.emptied(),
       publish: (message) => {
         parts.node.pubsub.publish(message);
         this.#relay(message, noSink, 0);

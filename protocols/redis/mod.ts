@@ -81,6 +81,8 @@ export class RedisProtocol implements Protocol {
   readonly scan = scanCodec;
   readonly slots = slotCodec;
   readonly findWrittenKeys = findWrittenKeys;
+  /** DEBUG SET-DISABLE-DENY-SCRIPTS, for the scripts that run on copies. */
+  allowsDeniedCommands = false;
   readonly buildMessage = (channel: Uint8Array, message: Uint8Array): Request =>
     buildRequest(this.table.find("publish")!, "PUBLISH", channel, message);
   readonly #transactions = new TransactionPool(this.table);
@@ -226,6 +228,9 @@ export class RedisProtocol implements Protocol {
       if (!node.options.allowsDebug) return undefined;
       // The next command may run at any primary.
       const isSetting = request.argCount > 2 && /^set-/i.test(decode(request.arg(1)));
+      if (isSetting && request.isWord(1, "set-disable-deny-scripts")) {
+        this.allowsDeniedCommands = request.isWord(2, "1");
+      }
       const hasKey = request.argCount === 3 &&
         (name === "pfdebug" || /^(object|digest-value)$/i.test(decode(request.arg(1))));
       return {

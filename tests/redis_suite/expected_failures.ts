@@ -286,22 +286,11 @@ export const expectedFailures: readonly ExpectedFailures[] = [
     tests: { "unit/scripting": ["Timedout read-only scripts can be killed by SCRIPT KILL even when use pcall"] },
   },
   {
-    reason: "with a log, a full Redis before 7.4 refuses requests outside database 0, which it gets as transactions",
+    reason:
+      "a request can come between the moves of two blocked clients if it doesn't use the key that the second one waits for",
     neverRun: true,
     with: "shards",
-    tests: {
-      "unit/scripting": ["allow-oom shebang flag"],
-      "unit/functions": [
-        "FUNCTION - verify allow-omm allows running any command",
-        "FUNCTION - deny oom on no-writes function",
-      ],
-    },
-  },
-  {
-    reason: "a client that waits for keys of several nodes gets its element a moment after the write",
-    neverRun: true,
-    with: "shards",
-    tests: { "unit/type/list": ["Linked LMOVEs", "Circular BRPOPLPUSH"] },
+    tests: { "unit/type/list": ["Circular BRPOPLPUSH"] },
   },
   {
     reason: "`INFO` shows the memory and the unsaved changes of one node, so that monitoring can add them",
@@ -326,28 +315,11 @@ export const expectedFailures: readonly ExpectedFailures[] = [
     },
   },
   {
-    reason:
-      "each owner reports its changed keys by itself, and the test expects one message or their order, or needs such a test before it",
-    neverRun: true,
-    with: "shards",
-    tests: {
-      "unit/tracking": [
-        "The connection gets invalidation messages about all the keys",
-        "Clients can enable the BCAST mode with prefixes",
-        "Adding prefixes to BCAST mode works",
-        "Tracking only occurs for scripts when a command calls a read-only command",
-        "RESP3 Client gets tracking-redir-broken push message after cached key changed when rediretion client is terminated",
-        "flushdb tracking invalidation message is not interleaved with transaction response",
-      ],
-    },
-  },
-  {
-    reason: "`DEBUG` shows one server, with the journal and the expiry of its log, and can't run in a script on copies",
+    reason: "`DEBUG DIGEST` includes the journal of the log, which changes by itself",
     neverRun: true,
     with: "shards",
     tests: {
       "unit/other": ["Same dataset digest if saving/reloading as AOF?"],
-      "unit/scripting": ["Script block the time during execution", "Script delete the expired key"],
     },
   },
 ];

@@ -15,7 +15,7 @@ import type { ClusterView } from "../cluster_view.ts";
 import type { LogParts, LogRouter } from "../log_router.ts";
 import { differentOwners } from "../planner.ts";
 
-export interface SpanParts extends LogParts, Pick<SpanContext, "countReceivers"> {
+export interface SpanParts extends LogParts, Pick<SpanContext, "countReceivers" | "onFlush"> {
   readonly random: Random;
   readonly partitioner: Partitioner;
   readonly stats: Stats;
@@ -61,6 +61,9 @@ export class Ranges implements SpanContext {
   }
   countReceivers(message: Request): Promise<number> {
     return this.#parts.countReceivers(message);
+  }
+  onFlush(): void {
+    this.#parts.onFlush();
   }
   has(range: number): boolean {
     return this.#cluster.logs.includes(range);

@@ -12,6 +12,7 @@ import { replyOf } from "./commands.ts";
 export interface AllKeys {
   readonly databases: number;
   readonly random: Random;
+  hasFlushed: boolean;
   /** The keys that match, after the writes of the request so far. */
   list(database: number, pattern: Uint8Array): readonly string[];
   typeOf(database: number, key: string): string;
@@ -59,6 +60,7 @@ function scan(command: Request, keys: AllKeys): Reply {
 
 function flush(databases: readonly number[], keys: AllKeys): Reply {
   for (const database of databases) for (const key of keys.list(database, ANY)) keys.delete(database, key);
+  keys.hasFlushed = true;
   return replyOf("+OK\r\n");
 }
 

@@ -86,6 +86,8 @@ interface RangeCommands {
   readonly database: number;
   selected: number;
   writes: boolean;
+  /** It is a single command, which needs no transaction. */
+  isPlain: boolean;
   replies: Uint8Array[];
 }
 
@@ -98,12 +100,15 @@ export class Batch {
     this.#replyFormat = replyFormat;
   }
 
-  add(range: number, database: number, access: Access, words: readonly Word[]): LaterReply {
-    const own = this.#ranges.get(range) ?? { commands: [], database, selected: database, writes: false, replies: [] };
+  /** `isEssential`: a read whose error ends the whole request. */
+  add(range: number, database: number, access: Access, words: readonly Word[], isEssential = false): LaterReply {
+    const own = this.#ranges.get(range) ??
+      { commands: [], database, selected: database, writes: false, isPlain: false, replies: [] };
     this.#ranges.set(range, own);
     if (database !== own.selected) own.commands.push(["SELECT", String(own.selected = database)]);
     own.writes ||= access === Access.Write;
     const index = own.commands.push(words) - 1;
+    own.isPlain = isEssential && index === 0;
     return () => {
       assert(index < own.replies.length, "a batch has its replies before they are read");
       return replyOf(own.replies[index]!);
@@ -112,9 +117,10 @@ export class Batch {
 
   get commands(): ByRange<ClientCommand> {
     const all = new Map<number, ClientCommand>();
-    for (const [range, { commands, database, writes }] of this.#ranges) {
+    for (const [range, { commands, database, writes, isPlain }] of this.#ranges) {
       const kind = writes ? CommandKind.Write : CommandKind.Read;
-      all.set(range, plainCommand(kind, encodeTransaction(commands), database, this.#replyFormat));
+      const bytes = isPlain ? encodeCommands(commands) : encodeTransaction(commands);
+      all.set(range, plainCommand(kind, bytes, database, this.#replyFormat));
     }
     return all;
   }
@@ -123,7 +129,7 @@ export class Batch {
     for (const [range, own] of this.#ranges) {
       const bytes = replies.get(range)!;
       const { length } = own.commands;
-      const offsets = isError(bytes, 0) ? undefined : elementsOf({ bytes, start: 0 }).slice(-length - 1);
+      const offsets = own.isPlain || isError(bytes, 0) ? undefined : elementsOf({ bytes, start: 0 }).slice(-length - 1);
       own.replies = own.commands.map((_, i) => offsets === undefined ? bytes : bytes.slice(offsets[i], offsets[i + 1]));
     }
   }

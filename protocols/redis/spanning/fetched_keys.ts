@@ -154,7 +154,7 @@ export class FetchedKeys {
   }
   #probe(reads: Batch, names: readonly KeyName[]): () => void {
     const words = ["EVAL_RO", PROBE, String(names.length), ...names.map(({ key }) => encodeLatin1(key))];
-    const reply = reads.add(this.#context.rangeOf(names[0]!), names[0]!.database, Access.Read, words);
+    const reply = reads.add(this.#context.rangeOf(names[0]!), names[0]!.database, Access.Read, words, true);
     return () => {
       const cursor = cursorOf(reply);
       for (const name of names) {

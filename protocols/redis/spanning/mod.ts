@@ -48,7 +48,8 @@ export function spanningCodec(protocol: RedisProtocol, createProtocol: () => Red
         table,
         scripts,
         context,
-        runOnCopies: (work) => (scratch ??= new Scratch(createProtocol(), context)).run(work),
+        runOnCopies: (work) =>
+          (scratch ??= new Scratch(createProtocol(), context)).run(work, protocol.allowsDeniedCommands),
       }),
     replyTo: (request, outcome) => request.command === table.transaction ? outcome : withoutDiscarded(outcome),
     observerOf(request) {

@@ -140,6 +140,7 @@ function onCopies(
       if (fetched.missingCount > 0) return { ...round(new Batch(ReplyFormat.Resp2)), asked: fetched.countReceivers() };
       if (typeof ran === "string") return refusal(ran);
       if (called !== undefined) scripts.learnLibraries(called.command, work.libraries!);
+      if (ran.hasFlushed) context.onFlush();
       return finish(ran);
     });
   };

@@ -43,6 +43,7 @@ export interface ScratchResult {
   /** Each has one key. */
   readonly writes: readonly Effect[];
   readonly messages: readonly (readonly Uint8Array[])[];
+  readonly hasFlushed?: boolean;
 }
 
 /** A protocol of its own: an engine adds its commands to the table. */
@@ -71,10 +72,11 @@ export class Scratch {
   }
 
   /** Returns a text if the commands can't run on copies: the reason. */
-  run(work: ScratchWork): ScratchResult | string {
+  run(work: ScratchWork, allowsDenied: boolean): ScratchResult | string {
     const { engine, executor } = this.#parts;
     if (!this.#loadLibraries(work.libraries)) return "this node can't load the libraries of its server";
     this.#random = new SeededRandom(work.seed);
+    engine.settings.allowsDeniedCommands = allowsDenied;
     // Their primaries have decided that these keys exist.
     this.#now = [...work.keys.all].reduce(
       (now, { expiresAt }) => expiresAt > 0 ? Math.min(now, expiresAt - 1) : now,
@@ -119,7 +121,7 @@ export class Scratch {
         ? replyOf(out.take())
         : this.#execute(request);
     });
-    return run.refusal ?? { replies, writes: run.writes, messages };
+    return run.refusal ?? { replies, writes: run.writes, messages, hasFlushed: run.hasFlushed };
   }
   #execute(request: Request): Reply {
     const { executor, table } = this.#parts;

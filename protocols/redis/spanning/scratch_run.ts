@@ -41,6 +41,7 @@ const ENDED = replyOf("-ERR the run on copies has ended\r\n");
 export class ScratchRun implements AllKeys, WriteRecorder {
   /** Why the request can't run on copies. */
   refusal: string | undefined;
+  hasFlushed = false;
   readonly databases: number;
   readonly random: Random;
   readonly #parts: RunParts;
