@@ -8,6 +8,7 @@ const HELP = `Usage: deno task sim transactions [options]
 
   --seeds N       number of seeds to run (default 100)
   --from S        first seed (default 1)
+  --steps N       length of each history (default 40)
   --single-rack   one rack in place of three
   --regroup       keys are kept together and released meanwhile`;
 
@@ -17,6 +18,7 @@ export async function main(args: string[]): Promise<void> {
     options: {
       seeds: { type: "string", default: "100" },
       from: { type: "string", default: "1" },
+      steps: { type: "string", default: "40" },
       "single-rack": { type: "boolean" },
       regroup: { type: "boolean" },
       help: { type: "boolean", short: "h" },
@@ -24,10 +26,11 @@ export async function main(args: string[]): Promise<void> {
   });
   if (values.help) return console.log(HELP);
   const [count, from] = [integer("seeds", values.seeds), integer("from", values.from)];
+  const steps = integer("steps", values.steps);
   let [failed, transactions] = [0, 0];
   for (let seed = from; seed < from + count; seed++) {
     try {
-      transactions += await runSpanningHistory(seed, values["single-rack"] ? 1 : 3, values.regroup);
+      transactions += await runSpanningHistory(seed, values["single-rack"] ? 1 : 3, values.regroup, steps);
     } catch (error) {
       failed++;
       console.log(`seed ${seed}: ${messageOf(error)}`);

@@ -24,7 +24,6 @@ const PURSES = Array.from({ length: 5 }, (_, i) => `${i * 104729}:purse`);
 const GROUPS = ["1", "2", "3", "31", "4", 0];
 const COINS = ["c1", "c2", "c3", "c4"];
 const CLIENTS = 6;
-const STEPS = 40;
 /** Appends to the first ARGV[2] keys, and reads the others. */
 const SCRIPT = `local lengths = {}
   for i, key in ipairs(KEYS) do
@@ -43,9 +42,14 @@ interface Client {
 
 /**
  * Returns the number of acknowledged transactions on lists. A single rack keeps its keys in files or servers.
- * `regroups`: operators keep keys together and undo that, all the time.
+ * `regroups`: operators keep keys together and undo that, all the time. In each step, all idle clients send a request.
  */
-export async function runSpanningHistory(seed: number, rackCount: 1 | 3, regroups = false): Promise<number> {
+export async function runSpanningHistory(
+  seed: number,
+  rackCount: 1 | 3,
+  regroups = false,
+  steps = 40,
+): Promise<number> {
   const random = new SeededRandom(seed * 31 + 7);
   const datastore = (["memory", "file", "server"] as const)[rackCount === 1 ? 1 + seed % 2 : seed % 3]!;
   const perRack = random.below(5) === 0 ? 3 : 2;
@@ -78,8 +82,8 @@ export async function runSpanningHistory(seed: number, rackCount: 1 | 3, regroup
     return new Faults(cluster, nodes.slice(rack * perRack, (rack + 1) * perRack), random);
   };
   let faults = faultsOfRack();
-  const joinsAt = changesRing ? random.below(STEPS) : -1;
-  for (let step = 0; step < STEPS; step++) {
+  const joinsAt = changesRing ? random.below(steps) : -1;
+  for (let step = 0; step < steps; step++) {
     await history.send(faults);
     if (regroups && random.below(3) === 0) await regroup(cluster, random, faults);
     await cluster.clock.run(random.next() * 12);
