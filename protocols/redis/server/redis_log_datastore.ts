@@ -188,6 +188,8 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
   }
   onSettings(): void {
     this.#link.checkMemory();
+    // It rejects only if the connection ends, and the next one is checked when it opens.
+    this.journal.checkMemory(this.#link).catch(() => {});
   }
   recheck(): void {
     this.#link.reset();
