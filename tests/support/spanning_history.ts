@@ -4,7 +4,7 @@
  *
  * - the transactions on lists are strictly serializable, and none is half done (append_history.ts);
  * - the coins that clients have moved between lists all exist once;
- * - no key is locked, no record is left, and all racks have the same data.
+ * - no client waits, no key is locked, no record is left, and all racks have the same data.
  */
 import { assert, assertEquals } from "@std/assert";
 import { Consistency } from "../../core/consistency.ts";
@@ -103,7 +103,7 @@ export async function runSpanningHistory(
   await faults.repairAll();
   await cluster.ready();
   if (regroups) await untilGrouped(cluster);
-  await untilUnlocked(cluster);
+  await untilUnlocked(cluster, history);
   return await history.check();
 }
 
@@ -127,9 +127,10 @@ async function restartAll(cluster: SimCluster): Promise<void> {
   await Promise.all(nodes.map((node) => cluster.restart(node)));
 }
 
-async function untilUnlocked(cluster: SimCluster): Promise<void> {
+async function untilUnlocked(cluster: SimCluster, history: History): Promise<void> {
   // Requests that were on their way arrive or time out.
   await cluster.clock.run(6_000);
+  assert(history.isAnswered, "a client still waits");
   const isUnlocked = () => cluster.nodes.every(({ running: { node } }) => !node.logs.report()?.openTransactions);
   for (const end = cluster.clock.now() + 20_000; !isUnlocked(); await cluster.clock.run(100)) {
     assert(cluster.clock.now() < end, "a transaction doesn't end");
@@ -150,6 +151,9 @@ class History {
     this.#nodeCount = nodeCount;
   }
 
+  get isAnswered(): boolean {
+    return this.#clients.every(({ connection, replies }) => connection.ended || connection.arrived.length >= replies);
+  }
   /** Each client that has its reply sends its next request. */
   async send(faults: Faults): Promise<void> {
     this.#collect();

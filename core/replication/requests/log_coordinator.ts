@@ -18,6 +18,7 @@ import { KnownPrimary } from "../replica/known_primary.ts";
 import type { LogNode, LogReplicaSet } from "../log_node.ts";
 import type { LogReplica } from "../replica/log_replica.ts";
 import type { LogRequest, Message, Outcome } from "../messages/messages.ts";
+import { isOfHolder } from "../transactions/steps.ts";
 import { OwnVote } from "./own_vote.ts";
 import { LogReply, type LogRequestSink, PendingRequest, type WaitingCommand } from "./pending_request.ts";
 import { BatchedReply } from "./batched_reply.ts";
@@ -150,7 +151,7 @@ export class LogCoordinator {
     const { batched } = this;
     pending.order = batched.nextNumber - 0.5;
     batched.sendNew();
-    if (pending.isLocalRead) {
+    if (pending.isLocalRead || isOfHolder(pending.command)) {
       this.#add(pending);
       return this.#send(pending);
     }
@@ -167,7 +168,7 @@ export class LogCoordinator {
     else this.#send(pending);
   }
   #keepOrder(pending: PendingRequest): void {
-    if (pending.isOrdered) return;
+    if (pending.isOrdered || isOfHolder(pending.command)) return;
     pending.isOrdered = true;
     this.orderedCount++;
     this.#orderedTarget = undefined;

@@ -26,6 +26,11 @@ export function answerOf(reply: Uint8Array): Answer | undefined {
   return reply[0] === 0 ? reply[1] as Answer : undefined;
 }
 
+/** True for a step behind the first one in its range. Earlier requests may wait for it, so it must pass them. */
+export function isOfHolder({ step }: ClientCommand): boolean {
+  return step !== undefined && step.kind !== StepKind.Wake && (step.keys.length === 0 || step.ticket !== undefined);
+}
+
 /** `commands`: the transaction for the datastore, if the step has one. */
 export function stepCommand(
   step: Pick<Step, "kind" | "transaction"> & Partial<Step>,

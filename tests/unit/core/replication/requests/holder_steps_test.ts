@@ -1,0 +1,44 @@
+import { assertEquals } from "@std/assert";
+import { Consistency } from "../../../../../core/consistency.ts";
+import { type Step, StepKind } from "../../../../../core/effects/effect.ts";
+import type { LogNode, LogReplicaSet } from "../../../../../core/replication/log_node.ts";
+import type { LogRequest } from "../../../../../core/replication/messages/messages.ts";
+import { LogCoordinator } from "../../../../../core/replication/requests/log_coordinator.ts";
+import { stepCommand } from "../../../../../core/replication/transactions/steps.ts";
+
+const PRIMARY = 1;
+
+Deno.test("LogCoordinator sends the steps of a holder past the requests that wait for its lock", () => {
+  const sent: LogRequest[] = [];
+  let number = 0;
+  const node = {
+    self: 0,
+    origin: 2,
+    now: 0,
+    timings: { requestTimeout: 5000, outageWait: 5000 },
+    nextRequestId: () => ({ origin: 2, number: number++ }),
+    isDown: () => false,
+    isTransferring: () => false,
+    send: (_to: number, _log: LogReplicaSet, request: LogRequest) => sent.push(request),
+  };
+  const coordinator = new LogCoordinator(
+    node as unknown as LogNode,
+    { replicas: [PRIMARY] } as unknown as LogReplicaSet,
+  );
+  coordinator.known.peer = PRIMARY;
+  const submit = (transaction: string, kind: StepKind, rest: Partial<Step> = {}) =>
+    coordinator.submit(stepCommand({ transaction, kind, ...rest }), Consistency.One, { replied() {}, failed() {} });
+  const [keys, ticket] = [[{ database: 0, key: "k" }], { epoch: 1, position: 1 }];
+  submit("waits", StepKind.Lock, { keys });
+  submit("is refused", StepKind.Lock, { keys });
+  coordinator.opened(PRIMARY);
+  const { id, attempt } = sent.splice(0).at(-1)!;
+  coordinator.onReply(PRIMARY, { type: "reply", id, attempt, outcome: { type: "refused" }, primary: 0 });
+
+  submit("is new", StepKind.Lock, { keys });
+  submit("is new here", StepKind.TryLock, { keys });
+  submit("locks more", StepKind.TryLock, { keys, ticket });
+  submit("commits", StepKind.Commit, { ticket });
+  submit("aborts", StepKind.Abort);
+  assertEquals(sent.map(({ command }) => command.step!.transaction), ["locks more", "commits", "aborts"]);
+});
