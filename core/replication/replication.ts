@@ -51,7 +51,7 @@ import { MovedRequests } from "./cluster/moved_requests.ts";
 import { haveAllKeys, removeStrays } from "./cluster/stray_keys.ts";
 import { LogReports, reportMode } from "./reports/log_reports.ts";
 import { VoteReports } from "./cluster/vote_reports.ts";
-import type { LogRequestSink, WaitingCommand } from "./requests/pending_request.ts";
+import type { LogRequestSink } from "./requests/pending_request.ts";
 import { hasAllKeys, hasCaughtUp, markEntries, type OtherReplicas, otherReplicasOf } from "./replica/completeness.ts";
 import { frozen, noLog } from "./requests/request_failures.ts";
 import { sleep } from "../system/clock.ts";
@@ -119,8 +119,8 @@ export class Replication {
   #wasEmpty: boolean | undefined;
   #runningLogs: RunningLogs | undefined;
   readonly #moved: MovedRequests;
-  /** Requests that waited for a key in the former logs, and when they are moved at the latest. */
-  #waiting: { readonly requests: readonly WaitingCommand[]; readonly until: number } | undefined;
+  /** When the requests that wait without a log move, at the latest. */
+  #movesBy: number | undefined;
   readonly #command = new BorrowedCommand();
 
   constructor(options: ReplicationOptions, parts: ReplicationParts, topology: Topology) {
@@ -370,8 +370,8 @@ export class Replication {
   }
   cancel(id: number, request: RequestId): void {
     this.#links.scheduleFlush();
-    const moved = this.#moved.find(request);
-    this.#runningLogs?.cancel(moved?.log ?? id, moved?.id ?? request);
+    const place = this.#moved.cancel({ log: id, id: request });
+    if (place !== undefined) this.#runningLogs?.cancel(place.log, place.id);
   }
   readonly openInput = (): LogInput => this.#links.openInput();
 
@@ -644,7 +644,8 @@ export class Replication {
     const ids = logs.map(({ id }) => id);
     // A node that has missed the change, or has missed that it failed, may have frozen logs that continue.
     const wasThawed = transition.complete?.some(({ id }) => ids.includes(id));
-    const waiting = this.#runningLogs?.keep(new Set(ids)) ?? [];
+    this.#moved.add(this.#runningLogs?.keep(new Set(ids)) ?? []);
+    this.#movesBy = undefined;
     this.#runningLogs?.freeze([]);
     this.#restartsAtFreeze = undefined;
     if (groupsText(mode.groups) !== groupsText(transition.last.groups)) this.#parts.partitioner.useGroups(mode.groups);
@@ -660,10 +661,7 @@ export class Replication {
     if (wasThawed) this.#peers.resetAll("the logs are no longer frozen");
     reportMode(mode, transition.last, transition.before, topology, logger);
     onChange();
-    this.#waiting = {
-      requests: [...this.#waiting?.requests ?? [], ...waiting],
-      until: mode.phase === Phase.None && isAgreed(mode) ? clock.now() + MEET_MS_MAX : 0,
-    };
+    this.#movesBy = mode.phase === Phase.None && isAgreed(mode) ? clock.now() + MEET_MS_MAX : 0;
     this.#moveWaiting();
   }
   #initialKeys(transition: Transition): (replicaSet: ReplicaSet) => InitialKeys | undefined {
@@ -686,10 +684,9 @@ export class Replication {
   }
   /** A new owner that still has logs would refuse them. */
   #moveWaiting(): void {
-    const waiting = this.#waiting;
-    if (waiting === undefined || (this.#parts.clock.now() < waiting.until && !this.#modes.haveAllEntered)) return;
-    this.#waiting = undefined;
-    this.#moved.move(waiting.requests);
+    if (this.#movesBy === undefined || (this.#parts.clock.now() < this.#movesBy && !this.#modes.haveAllEntered)) return;
+    this.#movesBy = undefined;
+    this.#moved.move();
   }
   #startLogs(
     mode: Mode,

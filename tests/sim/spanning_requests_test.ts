@@ -266,3 +266,16 @@ testOrdered("a key is served again if the client for which it is reserved never 
   assert(cluster.clock.now() - since < 200);
   cluster.nodes[node]!.host.thaw();
 });
+
+Deno.test("a client that waits while its key gets several new logs keeps its timeout", async () => {
+  await using cluster = await SimCluster.start(racks(3), { conf: { enableGossip: true } });
+  await cluster.ready();
+  const clients = await Promise.all(Array.from({ length: 8 }, (_, i) => cluster.connect(i % 3)));
+  const end = cluster.clock.now() + 15_000;
+  for (const [i, client] of clients.entries()) client.send([["BLPOP", `${i * 7919}:queue`, 15]]);
+  await cluster.add({ ...racks(3)[0]!, tokens: [2 ** 31] }, [0, 1, 2]);
+  await cluster.clock.run(end - 100 - cluster.clock.now());
+  assertEquals(clients.flatMap(({ arrived }) => arrived), []);
+  await cluster.clock.run(200);
+  for (const { arrived } of clients) assertEquals(arrived.map(show), ["nil"]);
+});

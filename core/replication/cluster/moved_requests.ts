@@ -2,7 +2,7 @@
 import { NO_BYTES } from "../../lib/bytes.ts";
 import type { ClientCommand } from "../../effects/effect.ts";
 import type { RequestId } from "../../effects/log_entry.ts";
-import type { WaitingCommand } from "../requests/pending_request.ts";
+import type { LogRequestSink, WaitingCommand } from "../requests/pending_request.ts";
 import { textOf } from "../log/entry_log.ts";
 
 /** Returns the id of the request in that log. */
@@ -10,14 +10,36 @@ type Submit = (log: number, waiting: WaitingCommand) => RequestId | undefined;
 /** The log of each key, also of one that it only pushes to; undefined if there are no logs any more. */
 type LogsOf = (command: ClientCommand) => readonly (number | undefined)[];
 
-interface Moved {
+interface Place {
   readonly log: number;
   readonly id: RequestId;
 }
 
+/** The sink of a request from its first move on. */
+class Moved implements LogRequestSink {
+  /** Undefined between two logs. */
+  place: Place | undefined;
+  isCancelled = false;
+
+  constructor(readonly sink: LogRequestSink, readonly onEnd: () => void) {}
+
+  replied(...reply: Parameters<LogRequestSink["replied"]>): void {
+    this.onEnd();
+    this.sink.replied(...reply);
+  }
+  failed(...failure: Parameters<LogRequestSink["failed"]>): void {
+    this.onEnd();
+    this.sink.failed(...failure);
+  }
+  waits(): void {
+    this.sink.waits?.();
+  }
+}
+
 export class MovedRequests {
-  /** By their ids in the former logs, by which their clients cancel them. */
+  /** By their first ids, by which their clients cancel them. */
   readonly #moved = new Map<string, Moved>();
+  readonly #withoutLog: (WaitingCommand & { readonly sink: Moved })[] = [];
   readonly #logsOf: LogsOf;
   readonly #submit: Submit;
 
@@ -26,22 +48,37 @@ export class MovedRequests {
     this.#submit = submit;
   }
 
-  find(request: RequestId): Moved | undefined {
-    return this.#moved.size === 0 ? undefined : this.#moved.get(textOf(request));
-  }
-  move(waiting: readonly WaitingCommand[]): void {
-    this.#moved.clear();
+  /** Their logs have ended. */
+  add(waiting: readonly WaitingCommand[]): void {
     for (const request of waiting) {
-      const { id, command, sink } = request;
+      const name = textOf(request.id);
+      const sink = request.sink instanceof Moved
+        ? request.sink
+        : new Moved(request.sink, () => this.#moved.delete(name));
+      if (sink !== request.sink) this.#moved.set(name, sink);
+      sink.place = undefined;
+      this.#withoutLog.push({ ...request, sink });
+    }
+  }
+  /** Returns where the request has to be cancelled; undefined if it ends with the next `move`. */
+  cancel(first: Place): Place | undefined {
+    const moved = this.#moved.size === 0 ? undefined : this.#moved.get(textOf(first.id));
+    if (moved === undefined) return first;
+    moved.isCancelled = true;
+    return moved.place;
+  }
+  move(): void {
+    for (const request of this.#withoutLog.splice(0)) {
+      const { command, sink } = request;
       const logs = new Set(this.#logsOf(command));
       const [log] = logs;
-      if (logs.size !== 1 || log === undefined) {
+      if (logs.size !== 1 || log === undefined || sink.isCancelled) {
         // Its client has been told of the new ring, and decides what becomes of it (coordinator/blocked_client.ts).
         sink.replied(NO_BYTES, undefined);
         continue;
       }
-      const moved = this.#submit(log, request);
-      if (moved !== undefined) this.#moved.set(textOf(id), { log, id: moved });
+      const id = this.#submit(log, request);
+      sink.place = id && { log, id };
     }
   }
 }
