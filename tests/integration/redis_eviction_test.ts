@@ -2,15 +2,15 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { ProcessCluster } from "../support/process_cluster.ts";
 import { until } from "../support/program.ts";
-import { LOOPBACK_ADDRESSES, startRedis, testWith } from "../support/real_servers.ts";
+import { LOOPBACK_ADDRESSES, REDIS_7_0, type RedisOptions, startRedis, testWith } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";
 import { waitForReplicas } from "../support/redis_racks.ts";
 
 const KEYS = 2000;
 const VALUE = "x".repeat(2000);
 
-async function start(stack: AsyncDisposableStack, ...lines: string[]) {
-  const servers = await Promise.all([0, 1, 2].map(async () => stack.use(await startRedis())));
+async function start(stack: AsyncDisposableStack, server: RedisOptions = {}, ...lines: string[]) {
+  const servers = await Promise.all([0, 1, 2].map(async () => stack.use(await startRedis(server))));
   const direct = await Promise.all(servers.map(async ({ port }) => stack.use(await RespClient.connect(port))));
   const nodes = servers.map(({ port }, i) => ({ rack: `r${i + 1}`, tokens: [0], redisPort: port }));
   const cluster = stack.use(await ProcessCluster.start(nodes, ["replication: ordered", ...lines]));
@@ -46,7 +46,12 @@ testWith([LOOPBACK_ADDRESSES, "redis-server"], "keys that one server evicts are 
 
 testWith([LOOPBACK_ADDRESSES, "redis-server"], "full servers serve reads and deletions in every database", async () => {
   await using stack = new AsyncDisposableStack();
-  const { direct, client } = await start(stack, "read_consistency: dc_quorum", "write_consistency: dc_quorum");
+  const { direct, client } = await start(
+    stack,
+    REDIS_7_0,
+    "read_consistency: dc_quorum",
+    "write_consistency: dc_quorum",
+  );
   const inEach = async (client: RespClient, ...command: string[]) => {
     const replies = await client.pipeline([0, 3, 4].flatMap((database) => [["SELECT", database], command]));
     return replies.filter((_, i) => i % 2 === 1).map(({ text }) => text.split(" ")[0]).join();
@@ -82,7 +87,7 @@ testWith(
   "replicas get the write that fills the server of the primary",
   async () => {
     await using stack = new AsyncDisposableStack();
-    const { cluster, direct, client } = await start(stack);
+    const { cluster, direct, client } = await start(stack, REDIS_7_0);
     await client.call("SADD", "set", ...Array.from({ length: KEYS }, (_, i) => i + VALUE));
     const primary = direct[await primaryOf(cluster)]!;
     const used = /used_memory:(\d+)/.exec((await primary.call("INFO", "memory")).text)![1]!;
