@@ -6,7 +6,7 @@
  *
  * Nothing follows a SELECT until it has succeeded, so no command runs in a wrong database.
  */
-import { concatBytes, decode, encode, equalBytes, LF } from "../../../core/lib/bytes.ts";
+import { concatBytes, encode, equalBytes, LF } from "../../../core/lib/bytes.ts";
 import { Reply, ReplyKind, type ReplySink } from "../../../core/reply.ts";
 import { commandOf } from "../wire/build_request.ts";
 import { readOutage } from "../failures.ts";
@@ -23,8 +23,8 @@ const REPLY_COUNT = 5;
 /** The reply to the second command shows whether the server queues commands. */
 export const queueProbe = [MULTI, commandOf("PING"), EXEC] as const;
 
-export function isOutOfMemory({ bytes, start, end, kind }: Reply): boolean {
-  return kind === ReplyKind.Error && decode(bytes, start, end).startsWith("-OOM ");
+export function isOutOfMemory(reply: Reply): boolean {
+  return reply.kind === ReplyKind.Error && readOutage(reply)?.failure.text.startsWith("OOM") === true;
 }
 
 /** Copies of the two steps; undefined if the bytes aren't such a transaction. */

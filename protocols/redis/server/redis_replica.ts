@@ -31,6 +31,7 @@ import { noSink, Reply, ReplyKind, type ReplySink } from "../../../core/reply.ts
 import type { Request } from "../../../core/request.ts";
 import { NO_TOUCH } from "../../../core/session.ts";
 import { Applying, type CallOwner, Execution, Reading, sinkOf } from "./datastore_calls.ts";
+import { isOutOfMemory } from "./full_server.ts";
 import type { Journal } from "./journal.ts";
 import { LOCKS_DATABASE } from "../../../core/effects/locks.ts";
 import { KeyCopies } from "./key_copies.ts";
@@ -243,7 +244,7 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
     if (this.refuses(reply)) return this.failed(task);
     if (state !== undefined && this.#isUnanswered(state)) {
       // A script lacks memory only before its first write.
-      if (reply.kind === ReplyKind.Error && (!effects.runsScript(write) || this.#isOutOfMemory(reply))) {
+      if (reply.kind === ReplyKind.Error && (!effects.runsScript(write) || isOutOfMemory(reply))) {
         return this.#done(() => task.executed(reply, this.takeUnlogged()));
       }
       this.loseTrack(reasonOf(state));
@@ -286,7 +287,7 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
     if (reply.kind !== ReplyKind.Error) return false;
     if (readOutage(reply) === undefined) return false;
     // Without memory it still runs some writes, and all reads.
-    const isFull = this.#isOutOfMemory(reply);
+    const isFull = isOutOfMemory(reply);
     if (isFull) this.parts.link.checkMemory();
     else this.parts.journal.reopen();
     return !isFull;
@@ -299,12 +300,9 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
     return this.refuses(error);
   }
   rejectsEffect(error: Reply, isOfScript: boolean): boolean {
-    if (isOfScript || !isDenied(error)) return this.#isOutOfMemory(error);
+    if (isOfScript || !isDenied(error)) return isOutOfMemory(error);
     this.parts.rights.logDenied(error);
     return true;
-  }
-  #isOutOfMemory(error: Reply): boolean {
-    return readOutage(error)?.failure.text.startsWith("OOM") === true;
   }
   #parse(command: SentRequest): Request {
     return command.request ?? parseLogged(this.#parser, command, command.replyFormat);
