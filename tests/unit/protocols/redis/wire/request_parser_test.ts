@@ -196,6 +196,27 @@ Deno.test("RedisRequestParser gives the same result for any bytes, wherever they
   );
 });
 
+Deno.test("RedisRequestParser treats a request with one wrong byte alike, whole and in pieces", () => {
+  const valid = fromLatin1(resp("SET", "k", "v".repeat(10)) + resp("GET", "k"));
+  for (let offset = 0; offset < valid.length; offset++) {
+    for (const byte of fromLatin1("*$\r\n-/019:x")) {
+      const bytes = valid.with(offset, byte);
+      const [whole, cut] = [parseAll([bytes]), parseAll([...bytes].map((one) => Uint8Array.of(one)))];
+      assertEquals([whole.requests, whole.problem], [cut.requests, cut.problem], latin1(bytes));
+    }
+  }
+});
+
+Deno.test("RedisRequestParser applies a small max_request_bytes to short requests", () => {
+  const parse = (length: number) =>
+    parseAll([fromLatin1(resp("GET", "k".repeat(length)))], new RedisRequestParser(table, { maxRequestBytes: 100 }));
+  assertEquals(parse(100).requests.length, 1);
+  assertEquals(
+    parse(101).problem,
+    "Protocol error: invalid bulk length: expected at most 100 bytes (max_request_bytes)",
+  );
+});
+
 Deno.test("RedisRequestParser returns any arguments unchanged", () => {
   const word = fc.uint8Array({ maxLength: 40 }).map(latin1);
   fc.assert(
