@@ -6,7 +6,9 @@ export interface Reader {
   read(buffer: Uint8Array): Promise<number | null>;
 }
 
-const CHUNK_BYTES = 512 * 1024;
+/** Each chunk is larger than the last one, within these limits: most connections get a few short replies. */
+const CHUNK_BYTES_MIN = 8 * 1024;
+const CHUNK_BYTES_MAX = 512 * 1024;
 const LINE_BYTES_MAX = 4096;
 
 export class Input {
@@ -41,7 +43,8 @@ export class Input {
   async fill(): Promise<boolean> {
     if (this.end === this.bytes.length) {
       const { unread } = this;
-      this.bytes = new Uint8Array(Math.max(CHUNK_BYTES, 2 * unread.length));
+      const size = Math.min(CHUNK_BYTES_MAX, 8 * this.bytes.length);
+      this.bytes = new Uint8Array(Math.max(CHUNK_BYTES_MIN, size, 2 * unread.length));
       this.bytes.set(unread);
       this.#base += this.start;
       this.start = 0;
