@@ -29,6 +29,8 @@ import type { KeyList, Request } from "../request.ts";
 
 const PORTION_BYTES = 128 * 1024;
 
+type KeyVisitor = (database: number, bytes: Uint8Array, start: number, end: number) => void;
+
 /**
  * Belongs to the part that fills it. For all others it is borrowed: valid until the call returns that it was passed to.
  */
@@ -200,7 +202,11 @@ export class EffectList {
   /** Reads what `integer` has written. The bytes were checked when they arrived. */
   #integer(): number {
     const byte = this.bytes[this.#offset++]!;
-    return byte < 128 ? byte : this.#longInteger();
+    if (byte < 128) return byte;
+    const second = this.bytes[this.#offset]!;
+    if (second > 127) return this.#longInteger();
+    this.#offset++;
+    return second << 7 | byte & 127;
   }
   #longInteger(): number {
     const input = this.#input.set(this.bytes, this.#offset - 1);
@@ -231,7 +237,7 @@ export class EffectList {
     return length === 0 ? "" : decodeLatin1(this.bytes, start, start + length);
   }
   /** Calls `visit` with each key `bytes[start, end)` of the effect that `next` has found. */
-  forEachKey(visit: (database: number, bytes: Uint8Array, start: number, end: number) => void): void {
+  forEachKey(visit: KeyVisitor): void {
     const next = this.#offset;
     this.#offset = this.#keys;
     for (let count = this.#integer(); count > 0; count--) {
@@ -241,6 +247,18 @@ export class EffectList {
       visit(this.database, this.bytes, start, start + length);
     }
     this.#offset = next;
+  }
+  /** Like `forEachKey` for up to `countMax` effects that `next` will find. Returns their number. */
+  peekKeys(countMax: number, visit: KeyVisitor): number {
+    const offset = this.#offset;
+    const next = this.#next;
+    const partEnd = this.#partEnd;
+    let count = 0;
+    for (; count < countMax && this.next(); count++) this.forEachKey(visit);
+    this.#offset = offset;
+    this.#next = next;
+    this.#partEnd = partEnd;
+    return count;
   }
   /** Copies all effects to `out`. */
   copyTo(out: ByteWriter): void {

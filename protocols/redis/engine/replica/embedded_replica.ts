@@ -30,6 +30,8 @@ import { databasesRefusal, flushedBy, parseLogged } from "../../effects/replica_
 const PAUSE_MS = 6_000;
 /** A script that took less than this so often is expected to do so again, ms. */
 const QUICK_MS = 50;
+/** With more, the first records have left the processor's fastest cache when they are needed. */
+const PREFETCHED_EFFECTS = 48;
 
 /** All replicas use it, one after the other. */
 const comingKeys = new ComingKeys();
@@ -273,20 +275,22 @@ export class EmbeddedReplica extends EngineReplica {
     executor.refusesLaterWrites = false;
     try {
       if (isFull && this.#refuses(effects)) return task.applied(true);
-      this.#prefetch(effects);
       effects.rewind();
-      while (effects.next()) this.#apply(parseLogged(this.#parser, effects, 0));
+      for (let count; (count = this.#prefetch(effects)) > 0;) {
+        while (count-- > 0 && effects.next()) this.#apply(parseLogged(this.#parser, effects, 0));
+      }
     } finally {
       expiry.mode = ExpiryMode.Hide;
       executor.refusesLaterWrites = refusesLaterWrites;
     }
     task.applied(false);
   }
-  #prefetch(effects: EffectList): void {
+  /** Returns for how many of the next effects. */
+  #prefetch(effects: EffectList): number {
     const { engine } = this.#parts;
-    effects.rewind();
-    while (!comingKeys.isFull && effects.next()) effects.forEachKey(addComingKey);
+    const count = effects.peekKeys(PREFETCHED_EFFECTS, addComingKey);
     comingKeys.prefetch(engine.dataset(effects.database < engine.databases ? effects.database : 0));
+    return count;
   }
   #apply(request: Request): void {
     if (this.#flush(request)) return;

@@ -21,3 +21,14 @@ Deno.test("portions() divides many overwrites, and leaves other effects in one p
   const mixed = EffectList.of([...overwrites, effectOf("n", EffectKind.Commutative, 10)]);
   assertEquals(mixed.portions(), [mixed]);
 });
+
+Deno.test("peekKeys() visits the keys of the next effects, which next() then finds", () => {
+  const sizes = [0, 127, 128, 16_383, 16_384];
+  const list = EffectList.of(sizes.map((size, i) => effectOf(String(i), EffectKind.Other, size)));
+  const found: (string | number)[] = [];
+  list.rewind();
+  for (let count; (count = list.peekKeys(2, (_, bytes, start) => found.push(String.fromCharCode(bytes[start]!))));) {
+    while (count-- > 0 && list.next()) found.push(list.end - list.start);
+  }
+  assertEquals(found, ["0", "1", 0, 127, "2", "3", 128, 16_383, "4", 16_384]);
+});
