@@ -107,7 +107,8 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
     const { backpressure, tick } = parts;
     this.#requestBudget = role.kind === "peer" ? backpressure.peerRequests : backpressure.requests;
     this.#replyBudget = role.kind === "peer" ? backpressure.peerReplies : backpressure.replies;
-    this.#in = new ReadBuffer(READ_BYTES_IDLE, READ_BYTES, this.#requestBudget);
+    // Peers are few, and the messages of one tick would often need a second read.
+    this.#in = new ReadBuffer(role.kind === "peer" ? READ_BYTES : READ_BYTES_IDLE, READ_BYTES, this.#requestBudget);
     this.#out = new WriteBuffer(connection, tick, this.#replyBudget, this, FREE_BYTES);
     this.output = new OutputMeter(this.#out);
     this.replies = role.createReplies(this.#out, this, parts.replies);
