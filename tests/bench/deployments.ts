@@ -71,12 +71,12 @@ ${seeds.map((seed) => `  - ${seed}\n`).join("")}  data_store: 0
 }
 
 /** Three of floor_server.ts. */
-function floor(datastore: "embedded" | "Redis"): Start {
+function floor(datastore: "embedded" | "Redis", ...options: string[]): Start {
   return async (_folder, stack) => {
     const pids: number[] = [];
     const start = async (...more: string[]) => {
       const server = datastore === "Redis" ? stack.use(await startRedis()) : undefined;
-      const process = stack.use(await startFloor(...more, ...server ? [`--server=${server.port}`] : []));
+      const process = stack.use(await startFloor(...options, ...more, ...server ? [`--server=${server.port}`] : []));
       pids.push(process.pid, ...server ? [server.pid] : []);
       return process.port;
     };
@@ -102,6 +102,8 @@ export function deployments(baseline: string | undefined): Readonly<Record<strin
   return {
     "Redis, 2 replicas": replicatedRedis,
     floor: floor("embedded"),
+    "floor with log": floor("embedded", "--log"),
+    "floor with log and engine": floor("embedded", "--log", "--engine"),
     embedded: racks(ownLauncher, "embedded"),
     ...before && { "baseline, embedded": racks(before, "embedded") },
     "embedded, clients at all nodes": racks(ownLauncher, "embedded", "DC_ONE", true),
@@ -114,6 +116,7 @@ export function deployments(baseline: string | undefined): Readonly<Record<strin
     "embedded, dc_quorum": racks(ownLauncher, "embedded", "DC_QUORUM"),
     ...before && { "baseline, embedded, dc_quorum": racks(before, "embedded", "DC_QUORUM") },
     "floor with Redis": floor("Redis"),
+    "floor with log and Redis": floor("Redis", "--log"),
     "in front of Redis": racks(ownLauncher, "Redis"),
     ...before && { "baseline, in front of Redis": racks(before, "Redis") },
     ...originalLauncher && { [ORIGINAL]: racks(originalLauncher, "Redis") },

@@ -1,17 +1,26 @@
 /**
- * The least that a server on Deno's sockets does for SET and GET. It has no log, acknowledgements, retries, limits or
- * statistics, so a node can't be cheaper.
+ * The least that a server on Deno's sockets does for SET and GET. It has no acknowledgements, retries, limits or
+ * statistics, so a node can't be cheaper. The last two options add parts of a node, to show what these cost.
  *
  *     --port N        where it listens
  *     --follower N    passes the bytes of each SET on to this port
  *     --silent        a follower, which doesn't reply
  *     --server N      stores the values in the Redis server at this port, and doesn't serve GET
+ *     --log           keeps the last writes in as much memory as a node's log has
+ *     --engine        runs the commands with the parser and the embedded engine of a node
  */
 import { parseArgs } from "node:util";
-import { copyBytes, encode } from "../../core/lib/bytes.ts";
+import { ByteWriter, copyBytes, encode } from "../../core/lib/bytes.ts";
 import { Deque } from "../../core/lib/deque.ts";
 import { hashOf } from "../../core/storage/embedded/memory/hash.ts";
+import { ENTRY_HEAD_BYTES } from "../../core/effects/entry_codec.ts";
+import { Access } from "../../core/request.ts";
+import { ComingKeys } from "../../core/storage/embedded/coming_keys.ts";
+import { Engine } from "../../core/storage/embedded/mod.ts";
 import { SystemClock, Tick } from "../../core/system/clock.ts";
+import { systemRandom } from "../../core/system/random.ts";
+import { RedisExecutor } from "../../protocols/redis/engine/executor.ts";
+import { RedisProtocol } from "../../protocols/redis/mod.ts";
 
 const OK = encode("+OK\r\n");
 const NIL = encode("$-1\r\n");
@@ -20,6 +29,8 @@ const [CR, ZERO, S, G] = encode("\r0SG");
 /** Larger than any request of the benchmarks. */
 const READ_BYTES = 256 * 1024;
 const SLOTS = 1 << 18;
+const LOG_BYTES = 64 * 2 ** 20;
+const LOOK_AHEAD_BYTES = 8 * 1024;
 
 const tick = new Tick(new SystemClock());
 
@@ -84,6 +95,22 @@ class Store {
   }
 }
 
+/** A ring of entries. Their heads stay empty. */
+class Log {
+  readonly #bytes = new Uint8Array(LOG_BYTES);
+  #end = 0;
+
+  add(bytes: Uint8Array, start: number, end: number): void {
+    if (this.#end + ENTRY_HEAD_BYTES + end - start > LOG_BYTES) this.#end = 0;
+    this.#end = copyBytes(bytes, start, end, this.#bytes, this.#end + ENTRY_HEAD_BYTES);
+  }
+}
+
+function replicate(bytes: Uint8Array, start: number, end: number): void {
+  log?.add(bytes, start, end);
+  for (const link of links) link.add(bytes, start, end);
+}
+
 /** The end of the bulk string at `start`. It is beyond `end` if the string is incomplete. */
 function skipString(bytes: Uint8Array, start: number, end: number): number {
   let length = 0;
@@ -99,7 +126,7 @@ function execute(bytes: Uint8Array, length: number, output: Output): number {
     end = bytes[start + 1] === ZERO! + 2 ? value : skipString(bytes, value, length);
     if (end > length) return start;
     if (bytes[start + 8] === S) {
-      for (const link of links) link.add(bytes, start, end);
+      replicate(bytes, start, end);
       if (server === undefined) store.set(bytes, key, value, end);
       if (options.silent) continue;
       if (server === undefined) output.add(OK, 0, OK.length);
@@ -107,6 +134,29 @@ function execute(bytes: Uint8Array, length: number, output: Output): number {
     } else if (bytes[start + 8] === G && server === undefined) store.get(bytes, key, end, output);
     else output.add(UNKNOWN, 0, UNKNOWN.length);
   }
+}
+
+function withEngine(): typeof execute {
+  const protocol = new RedisProtocol();
+  const engine = new Engine({ path: ":memory:", clock: new SystemClock(), random: systemRandom() });
+  const executor = new RedisExecutor(engine, protocol);
+  const parser = protocol.createRequestParser({ maxRequestBytes: READ_BYTES });
+  const [keys, replies] = [new ComingKeys(), new ByteWriter()];
+  return (bytes, length, output) => {
+    let start = 0;
+    for (let end, seen = 0; (end = parser.parse(bytes, start, length)) > 0; start = end) {
+      if (start >= seen && end < length) {
+        executor.findComingKeys(bytes, start, seen = Math.min(length, start + LOOK_AHEAD_BYTES), keys);
+        keys.prefetch(engine.dataset(0));
+      }
+      executor.execute(parser.request, 0, replies);
+      if (parser.request.command.access === Access.Write) replicate(bytes, start, end);
+    }
+    parser.reset();
+    if (!options.silent && start > 0) output.add(replies.bytes, 0, replies.length);
+    replies.clear();
+    return start;
+  };
 }
 
 /** `take` returns how many of the bytes it has used. */
@@ -133,6 +183,8 @@ const { values: options } = parseArgs({
     follower: { type: "string", multiple: true },
     silent: { type: "boolean" },
     server: { type: "string" },
+    log: { type: "boolean" },
+    engine: { type: "boolean" },
   },
 });
 // redis-benchmark ends without reading its last replies.
@@ -142,6 +194,8 @@ addEventListener("unhandledrejection", (event) => {
 });
 
 const store = new Store();
+const log = options.log ? new Log() : undefined;
+const run = options.engine ? withEngine() : execute;
 /** The clients whose requests the Redis server hasn't answered yet. */
 const waiting = new Deque<Output>();
 const links = await Promise.all((options.follower ?? []).map(connect));
@@ -157,5 +211,5 @@ if (server !== undefined) {
 for await (const connection of Deno.listen({ hostname: "127.0.0.1", port: Number(options.port) })) {
   connection.setNoDelay(true);
   const output = new Output(connection);
-  readAll(connection, (bytes, length) => execute(bytes, length, output));
+  readAll(connection, (bytes, length) => run(bytes, length, output));
 }

@@ -75,9 +75,12 @@ testWith(programs, "bench replicas compares three racks with Redis and its repli
   const names = [
     "Redis, 2 replicas",
     "floor",
+    "floor with log",
+    "floor with log and engine",
     "embedded, clients at all nodes",
     "Redis, 2 replicas, WAIT 1",
     "floor with Redis",
+    "floor with log and Redis",
     "in front of Redis",
   ];
   assertEquals(measured, names);
