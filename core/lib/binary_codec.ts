@@ -145,9 +145,9 @@ export const byteString: Codec<Uint8Array> = {
 
 /** Like `byteString`, but the result of `read` is borrowed: a part of the bytes that are read. */
 export const byteRange: Codec<ByteRange> = {
-  write({ bytes, start, end }, out) {
-    integer.write(end - start, out);
-    out.copy(bytes, start, end);
+  write(range, out) {
+    integer.write(range.end - range.start, out);
+    out.range(range);
   },
   read(input) {
     const start = input.take(input.count());

@@ -152,6 +152,12 @@ export interface ByteRange {
   readonly bytes: Uint8Array;
   readonly start: number;
   readonly end: number;
+  /** Set if the bytes can be used after the call that they were passed to. */
+  readonly loans?: Loans;
+}
+/** Counts the users of some bytes. Their owner doesn't overwrite them while there are any. */
+export interface Loans {
+  count: number;
 }
 
 export function copyRange({ bytes, start, end }: ByteRange): ByteRange {
@@ -202,6 +208,11 @@ export class ByteWriter {
   copy(source: Uint8Array, start = 0, end: number = source.length): void {
     this.reserve(end - start);
     this.length = copyBytes(source, start, end, this.bytes, this.length);
+  }
+
+  /** Like `copy`. A subclass may take a loan instead. */
+  range({ bytes, start, end }: ByteRange): void {
+    this.copy(bytes, start, end);
   }
 
   /** Writes a text that is ASCII only. */

@@ -3,8 +3,11 @@
  * which it was written, so each one begins with room for its envelope:
  *
  *     | spaces | envelope | message | message | ...
+ *
+ * The first large payload of a tick is in one piece, so that it leaves before the replies to clients. Later ones have to
+ * wait for it anyway. They have a gap in place of their entries, which are sent from the memory of the log.
  */
-import { ByteWriter, SPACE } from "../lib/bytes.ts";
+import { type ByteRange, ByteWriter, type Loans, SPACE } from "../lib/bytes.ts";
 import { type PeerCodec, PeerMessage } from "../peer_codec.ts";
 import type { BufferPool } from "./buffer_pool.ts";
 import { newEnvelope } from "./peer_messages.ts";
@@ -13,13 +16,25 @@ import type { WriteBuffer } from "./write_buffer.ts";
 
 const ENVELOPE_BYTES = 64;
 
+interface Gap {
+  readonly offset: number;
+  readonly bytes: Uint8Array;
+  readonly loans: Loans;
+}
+interface LargePayload {
+  readonly memory: Uint8Array<ArrayBuffer>;
+  readonly length: number;
+  readonly gap: Gap | undefined;
+}
+
 export class LogPayloads extends PooledWriter {
   readonly #codec: PeerCodec;
   readonly #envelope = newEnvelope(PeerMessage.Log, true);
   readonly #head = new ByteWriter(ENVELOPE_BYTES);
   /** Those that have ended, with their envelopes. */
-  #large: { readonly memory: Uint8Array<ArrayBuffer>; readonly length: number }[] = [];
+  #large: LargePayload[] = [];
   #largeBytes = 0;
+  #gap: Gap | undefined;
 
   constructor(codec: PeerCodec, pool: BufferPool) {
     super(pool);
@@ -29,6 +44,15 @@ export class LogPayloads extends PooledWriter {
 
   get byteCount(): number {
     return this.#largeBytes + this.length - ENVELOPE_BYTES;
+  }
+
+  override range({ bytes, start, end, loans }: ByteRange): void {
+    const canWait = this.#large.length > 0 && this.#gap === undefined;
+    if (!canWait || loans === undefined || end - start < PooledWriter.LARGE_BYTES) return this.copy(bytes, start, end);
+    loans.count++;
+    this.#gap = { offset: this.length, bytes: bytes.subarray(start, end), loans };
+    this.reserve(end - start);
+    this.length += end - start;
   }
 
   /** A payload ends behind the message that makes it large. The other node handles each payload as it arrives. */
@@ -41,19 +65,27 @@ export class LogPayloads extends PooledWriter {
     // A parser skips what is in front of an envelope.
     memory.fill(SPACE, 0, ENVELOPE_BYTES);
     memory.set(head.bytes.subarray(0, head.length), ENVELOPE_BYTES - head.length);
-    this.#large.push({ memory: this.detach(), length });
+    this.#large.push({ memory: this.detach(), length, gap: this.#gap });
+    this.#gap = undefined;
     this.#largeBytes += length;
     this.length = ENVELOPE_BYTES;
   }
 
   moveTo(out: WriteBuffer): void {
     this.endMessage();
-    for (const { memory, length } of this.#large) out.adopt(memory, length);
+    for (const payload of this.#large) this.#moveLarge(payload, out);
     if (this.length > ENVELOPE_BYTES) {
       this.#writeEnvelope(out);
       out.copy(this.bytes, ENVELOPE_BYTES, this.length);
     }
     this.clear();
+  }
+  #moveLarge({ memory, length, gap }: LargePayload, out: WriteBuffer): void {
+    if (gap === undefined) return out.adopt(memory, length);
+    out.copy(memory, 0, gap.offset);
+    out.borrow(gap.bytes, gap.loans);
+    out.copy(memory, gap.offset + gap.bytes.length, length);
+    this.pool.release(memory);
   }
   #writeEnvelope(out: ByteWriter): void {
     this.#envelope.payloadBytes = this.length - ENVELOPE_BYTES;
@@ -63,6 +95,7 @@ export class LogPayloads extends PooledWriter {
   override clear(): void {
     this.length = ENVELOPE_BYTES;
     this.#largeBytes = 0;
+    this.#gap = undefined;
     if (this.#large.length > 0) this.#large = [];
   }
 }

@@ -10,27 +10,27 @@ const EXPECTED_BYTES_MAX = 2 * 1024 * 1024;
 export class PooledWriter extends ByteWriter {
   /** From this size on, a copy costs more than a write of its own. */
   static readonly LARGE_BYTES = 64 * 1024;
-  readonly #pool: BufferPool;
+  protected readonly pool: BufferPool;
   /** A large content is likely to have the size of the last one. */
   #expectedBytes = 0;
 
   constructor(pool: BufferPool) {
     super(FIRST_BYTES);
-    this.#pool = pool;
+    this.pool = pool;
   }
 
   override reserve(count: number): void {
     const { bytes, length } = this;
     if (length + count <= bytes.length) return;
     const size = Math.max(length + count + TAIL_BYTES, 2 * bytes.length);
-    this.bytes = this.#pool.acquire(size < PooledWriter.LARGE_BYTES ? size : Math.max(size, this.#expectedBytes));
+    this.bytes = this.pool.acquire(size < PooledWriter.LARGE_BYTES ? size : Math.max(size, this.#expectedBytes));
     this.bytes.set(bytes.subarray(0, length));
-    this.#pool.release(bytes);
+    this.pool.release(bytes);
   }
   /** Returns the memory, which then belongs to the caller, and begins again. */
   detach(): Uint8Array<ArrayBuffer> {
     const { bytes } = this;
-    this.bytes = this.#pool.acquire(FIRST_BYTES);
+    this.bytes = this.pool.acquire(FIRST_BYTES);
     this.#expectedBytes = Math.min(this.length, EXPECTED_BYTES_MAX);
     this.length = 0;
     return bytes;

@@ -8,7 +8,7 @@
  * pending at a time. Buffers above a few kilobytes are taken from the pool and returned when they are sent.
  */
 import { assert } from "../lib/assert.ts";
-import { ByteWriter, NO_BYTES } from "../lib/bytes.ts";
+import { ByteWriter, type Loans, NO_BYTES } from "../lib/bytes.ts";
 import type { Flushable, Tick } from "../system/clock.ts";
 import type { Connection } from "../system/transport.ts";
 import type { Budget } from "./budget.ts";
@@ -29,6 +29,13 @@ export interface WriteOwner {
   onWriteError(error: unknown): void;
 }
 
+interface Chunk {
+  readonly memory: Uint8Array<ArrayBuffer>;
+  readonly length: number;
+  /** Undefined if the memory is from the pool. */
+  readonly loans: Loans | undefined;
+}
+
 export class WriteBuffer extends ByteWriter implements Flushable {
   /** Bytes sent since the start. */
   sentBytes = 0;
@@ -40,18 +47,18 @@ export class WriteBuffer extends ByteWriter implements Flushable {
   readonly #owner: WriteOwner;
   readonly #freeBytes: number;
   readonly #idleBytes: number;
-  #chunks: { readonly memory: Uint8Array<ArrayBuffer>; readonly length: number }[] = [];
+  #chunks: Chunk[] = [];
   #chunkBytes = 0;
   /** The second small buffer, used while the first is written. */
   #spare = NO_BYTES;
   #view: Uint8Array = NO_BYTES;
   /** The buffer that `#view` is a part of. To ask the view is a call into the runtime. */
   #viewed: Uint8Array = NO_BYTES;
-  /** The pending write: its memory, the offset and length of what isn't sent yet, and whether it is a chunk. */
+  /** The pending write: its memory, the offset and length of what isn't sent yet, and its chunk if it has one. */
   #pending: Uint8Array<ArrayBuffer> = NO_BYTES;
   #pendingOffset = 0;
   #pendingLength = 0;
-  #pendingIsChunk = false;
+  #pendingChunk: Chunk | undefined;
   #isScheduled = false;
   #isDelayed = false;
   #isWriting = false;
@@ -75,7 +82,7 @@ export class WriteBuffer extends ByteWriter implements Flushable {
 
   /** Like `pendingBytes`, without the large run that is being sent. */
   get waitingBytes(): number {
-    return this.#chunkBytes + this.length + (this.#pendingIsChunk ? 0 : this.#pendingLength);
+    return this.#chunkBytes + this.length + (this.#pendingChunk === undefined ? this.#pendingLength : 0);
   }
 
   override copy(source: Uint8Array, start = 0, end: number = source.length): void {
@@ -89,7 +96,13 @@ export class WriteBuffer extends ByteWriter implements Flushable {
   adopt(memory: Uint8Array<ArrayBuffer>, length: number): void {
     if (this.#closed) return;
     this.#seal();
-    this.#addChunk(memory, length);
+    this.#addChunk({ memory, length, loans: undefined });
+  }
+  /** Sends the bytes without a copy, and then ends one of their loans. It never ends if the buffer is closed first. */
+  borrow(bytes: Uint8Array, loans: Loans): void {
+    if (this.#closed) return;
+    this.#seal();
+    this.#addChunk({ memory: bytes as Uint8Array<ArrayBuffer>, length: bytes.length, loans });
   }
 
   override reserve(count: number): void {
@@ -144,6 +157,7 @@ export class WriteBuffer extends ByteWriter implements Flushable {
     this.bytes = NO_BYTES;
     this.#spare = NO_BYTES;
     this.#pending = NO_BYTES;
+    this.#pendingChunk = undefined;
     this.#view = this.#viewed = NO_BYTES;
     this.#charge(-this.chargedBytes);
   }
@@ -154,24 +168,24 @@ export class WriteBuffer extends ByteWriter implements Flushable {
     const chunk = this.#chunks.shift();
     if (chunk !== undefined) {
       this.#chunkBytes -= chunk.length;
-      return this.#write(chunk.memory, chunk.length, true);
+      return this.#write(chunk.memory, chunk.length, chunk);
     }
     const { bytes, length } = this;
     if (length > 0) {
       this.bytes = this.#spare;
       this.#spare = NO_BYTES;
       this.length = 0;
-      return this.#write(bytes, length, false);
+      return this.#write(bytes, length, undefined);
     }
     this.#isWriting = false;
     this.#owner.onDrained();
   }
 
-  #write(memory: Uint8Array<ArrayBuffer>, length: number, isChunk: boolean): void {
+  #write(memory: Uint8Array<ArrayBuffer>, length: number, chunk: Chunk | undefined): void {
     this.#pending = memory;
     this.#pendingOffset = 0;
     this.#pendingLength = length;
-    this.#pendingIsChunk = isChunk;
+    this.#pendingChunk = chunk;
     this.#connection.write(this.#viewOf(memory, length)).then(this.#onWritten, this.#onError);
   }
 
@@ -191,9 +205,12 @@ export class WriteBuffer extends ByteWriter implements Flushable {
       this.#connection.write(rest).then(this.#onWritten, this.#onError);
       return;
     }
+    const chunk = this.#pendingChunk;
     this.#pending = NO_BYTES;
-    this.#charge(-(this.#pendingIsChunk ? memory.length : this.#chargeOf(memory)));
-    if (!this.#pendingIsChunk && memory.length <= this.#idleBytes) this.#reuse(memory);
+    this.#pendingChunk = undefined;
+    this.#charge(-(chunk === undefined ? this.#chargeOf(memory) : memory.length));
+    if (chunk === undefined && memory.length <= this.#idleBytes) this.#reuse(memory);
+    else if (chunk?.loans !== undefined) chunk.loans.count--;
     else {
       this.#view = this.#viewed = NO_BYTES;
       this.#budget.memory.release(memory);
@@ -235,13 +252,13 @@ export class WriteBuffer extends ByteWriter implements Flushable {
     this.bytes = NO_BYTES;
     this.#view = this.#viewed = NO_BYTES;
     this.length = 0;
-    this.#addChunk(bytes, length, this.#chargeOf(bytes));
+    this.#addChunk({ memory: bytes, length, loans: undefined }, this.#chargeOf(bytes));
   }
 
-  #addChunk(memory: Uint8Array<ArrayBuffer>, length: number, alreadyCharged = 0): void {
-    this.#chunks.push({ memory, length });
-    this.#chunkBytes += length;
-    this.#charge(memory.length - alreadyCharged);
+  #addChunk(chunk: Chunk, alreadyCharged = 0): void {
+    this.#chunks.push(chunk);
+    this.#chunkBytes += chunk.length;
+    this.#charge(chunk.memory.length - alreadyCharged);
   }
 
   #chargeOf(buffer: Uint8Array): number {

@@ -55,6 +55,8 @@ export class EntryLog {
   sharedWithOthers: () => number = () => Infinity;
   /** Called with each entry that another datacenter lacks and can't get any more, and its position. */
   onLost: ((entry: Entry, position: number) => void) | undefined;
+  /** False if no replica will ask which keys have changed up to this position. */
+  needsNames: (position: number) => boolean = () => true;
   /** Called before entries are dropped. */
   onDrop: (() => void) | undefined;
   readonly #dropped = new DroppedKeys();
@@ -63,6 +65,10 @@ export class EntryLog {
   readonly #operations = new EffectList();
   /** Never read: without it, V8 would leave out the reads that fill the cache. */
   #lastRead = 0;
+
+  /** The entries from this position on have the epoch `#runEpoch`, and ascending timestamps. */
+  #runStart = 0;
+  #runEpoch = NaN;
 
   newestTimestamp = 0;
   /** The entries that the log has, or had. */
@@ -143,7 +149,7 @@ export class EntryLog {
       last = after + 1;
       while (last < segment.end && segment.offsetOf(last + 1) - start < bytesMax) last++;
     }
-    return { bytes, start, end: segment.offsetOf(last + 1), count: last - after };
+    return { bytes, start, end: segment.offsetOf(last + 1), count: last - after, loans: segment.loans };
   }
 
   // ---- Changes
@@ -159,9 +165,14 @@ export class EntryLog {
   protected added(bytes: Uint8Array, offset: number): void {
     this.#entries.added(offset);
     const timestamp = timestampOf(bytes, offset);
+    const epoch = epochOf(bytes, offset);
+    if (epoch !== this.#runEpoch || timestamp <= this.newestTimestamp) {
+      this.#runStart = this.end;
+      this.#runEpoch = epoch;
+    }
     if (timestamp > this.newestTimestamp) this.newestTimestamp = timestamp;
     this.#addBytes(endOfEntry(bytes, offset) - offset);
-    this.version.addEntry(epochOf(bytes, offset), positionOf(bytes, offset));
+    this.version.addEntry(epoch, positionOf(bytes, offset));
     if (this.#requests === undefined && !hasFlag(bytes, offset, EntryFlags.Retry)) return;
     if (!hasFlag(bytes, offset, EntryFlags.Request)) return;
     const [origin, number] = [originOf(bytes, offset), numberOf(bytes, offset)];
@@ -187,6 +198,7 @@ export class EntryLog {
   protected removeBehind(end: number, base: LogBase): void {
     this.#forEach(end, this.end, (bytes, offset) => this.#remove(bytes, offset));
     this.#entries.truncate(end);
+    this.#runEpoch = NaN;
     this.version.clear();
     this.version.addAll(base.version);
     this.#forEach(this.after, end, (bytes, offset) => {
@@ -197,6 +209,7 @@ export class EntryLog {
   protected clear(after: number, { version, timestamp }: LogBase): void {
     this.#forEach(this.after, this.end, (bytes, offset) => this.#remove(bytes, offset));
     this.#entries.clear(after);
+    this.#runEpoch = NaN;
     this.newestTimestamp = timestamp;
     this.#memory.names -= this.#dropped.count;
     this.#dropped.clear(after);
@@ -210,12 +223,17 @@ export class EntryLog {
     const end = Math.min(this.end, this.after + count);
     this.#memory.names -= this.#dropped.count;
     const keepsRequests = this.end - end < FEW_ENTRIES;
-    // These entries have long left the processor's cache, so they are read once.
-    const newBase = this.baseAt(end, base, this.after, (bytes, offset, position) => {
+    const keepsNames = this.needsNames(end);
+    const needsEach = keepsNames || keepsRequests || this.#requests !== undefined || this.#retried.count > 0;
+    // These entries have long left the processor's cache, so they are read at most once. The last of a run stands for all.
+    const skipped = needsEach || this.#runStart > this.after + 1 ? this.after : Math.max(this.after, end - 1);
+    this.#addBytes(-this.#entries.lengthBetween(this.after, skipped));
+    const newBase = this.baseAt(end, base, skipped, (bytes, offset, position) => {
       this.#remove(bytes, offset);
       if (keepsRequests) this.#droppedRequests.add(bytes, offset, position);
-      this.#addNames(bytes, offset, position);
+      if (keepsNames) this.#addNames(bytes, offset, position);
     });
+    if (!keepsNames) this.#dropped.clear(end);
     if (!keepsRequests) this.#droppedRequests.clear(newBase.timestamp);
     this.#memory.names += this.#dropped.count;
     this.#drop(end, base);

@@ -10,7 +10,7 @@
  * other datacenters.
  */
 import { assert } from "../../lib/assert.ts";
-import { ByteWriter } from "../../lib/bytes.ts";
+import { ByteWriter, type Loans } from "../../lib/bytes.ts";
 import type { ArchivedBytes, LogArchive } from "../../system/log_archive.ts";
 
 /** A larger entry has a segment of its own. */
@@ -26,6 +26,8 @@ const LOADED_MAX = 4;
 export class EntrySegment {
   /** Empty if the segment is archived. */
   out: ByteWriter;
+  /** Of links that send its entries. */
+  readonly loans: Loans = { count: 0 };
   archived: ArchivedBytes | undefined;
   /** Where each entry begins: `offsets[0, count)`. */
   offsets = new Uint32Array(8);
@@ -108,7 +110,11 @@ export class EntryStore {
   }
   /** Memory of the entries behind `after`, up to `end`. */
   bytesBetween(after: number, end: number): number {
-    let bytes = (end - after) * OFFSET_BYTES;
+    return (end - after) * OFFSET_BYTES + this.lengthBetween(after, end);
+  }
+  /** Their size in their binary form. */
+  lengthBetween(after: number, end: number): number {
+    let bytes = 0;
     while (after < end) {
       const segment = this.segmentOf(after + 1);
       const next = Math.min(end, segment.end);
@@ -136,10 +142,11 @@ export class EntryStore {
     if (count === 0) return;
     for (const segment of this.#segments.splice(0, count)) {
       if (segment.archived !== undefined) this.#delete(segment.archived);
-      else this.#reuse(segment.out, segment.offsets);
+      else this.#reuse(segment, segment.offsets);
     }
   }
-  #reuse(out: ByteWriter, offsets?: Uint32Array<ArrayBuffer>): void {
+  #reuse({ out, loans }: EntrySegment, offsets?: Uint32Array<ArrayBuffer>): void {
+    if (loans.count > 0) return;
     if (this.#spare.length >= this.#segments.length * SPARE_PART || out.bytes.length !== SEGMENT_BYTES) return;
     const segment = new EntrySegment(0);
     segment.out = out;
@@ -156,8 +163,8 @@ export class EntryStore {
     const { out } = segment;
     segment.archived = archive.store(out.bytes.subarray(0, out.length));
     if (segment.archived === undefined) return false;
+    this.#reuse(segment);
     segment.out = new ByteWriter();
-    this.#reuse(out);
     return true;
   }
   /** Returns the segment with its bytes. */
@@ -189,6 +196,8 @@ export class EntryStore {
       this.#delete(last.archived);
       last.archived = undefined;
     }
+    // A link may still be sending the entries that the next ones overwrite.
+    last.out.bytes = last.out.bytes.slice();
     last.out.length = last.offsetOf(end + 1);
     last.count = end - last.after;
   }

@@ -81,6 +81,7 @@ export class LogReplica implements SharedReplica {
     this.majority = majority(replicaSet.replicas.length);
     this.isLearner = replicaSet.learners?.includes(node.self) === true;
     this.log = new StoredLog(datastore, memory);
+    this.log.needsNames = (position) => this.#mayBeLacked(position);
     this.datastore = new DatastoreLink(datastore, () => node.now);
     this.coordinator = coordinator;
     this.sources = new RequestSources(replicaSet.replicas, node.sizes.moves);
@@ -97,6 +98,20 @@ export class LogReplica implements SharedReplica {
     const { log, node: { timestamps, timings } } = this;
     const forgotten = Math.max(log.forgottenRequests, log.lostRequestsAt);
     return forgotten === 0 || timestamps.ageOf(forgotten) >= 2 * timings.requestTimeout;
+  }
+
+  /**
+   * False if all replicas have the entries up to this position, and keep them. One that lacks them after all gets all
+   * keys. A follower can only see that the others are well.
+   */
+  #mayBeLacked(position: number): boolean {
+    const { log, node, peers, datastore, coordinator: { statuses }, replicaSet: { remote, learners = [] } } = this;
+    // A server can restart with an old snapshot.
+    if (datastore.deletesExpired || remote.length > 0 || learners.length > 0) return true;
+    // Replicas that merge their keys join later.
+    if (peers.length === 0 || log.initialKeys !== undefined) return true;
+    if (this.isPrimary) return this.primary.followers.countCopies(position) < peers.length;
+    return peers.some((peer) => node.isDown(peer) || !statuses.canVote(peer));
   }
 
   send(peer: number, message: Message): void {

@@ -19,18 +19,23 @@ function setUp() {
   const connection = { write: (bytes: Uint8Array) => Promise.resolve(written.push(bytes.slice()) && bytes.length) };
   const owner = { onSent() {}, onDrained() {}, onWriteError() {} };
   const out = new WriteBuffer(connection as Connection, new Tick(new SimClock()), new Budget(1 << 26, pool), owner, 0);
+  const loans = { count: 0 };
   const payloads = new LogPayloads(codec, pool);
   /** Sends the messages of one tick. */
   const send = async (messages: readonly Uint8Array[]) => {
     for (const message of messages) {
-      payloads.copy(message);
+      // Fields stand in front of the entries, and behind them.
+      const start = Math.min(20, message.length >> 1);
+      payloads.copy(message, 0, start);
+      payloads.range({ bytes: message, start, end: message.length - start, loans });
+      payloads.copy(message, message.length - start);
       payloads.endMessage();
     }
     payloads.moveTo(out);
     out.flush();
     await settled();
   };
-  return { pool, written, send };
+  return { pool, written, send, loans, out };
 }
 
 Deno.test("LogPayloads sends messages of any size in their order, each in one payload", async () => {
@@ -63,4 +68,17 @@ Deno.test("LogPayloads sends a large message in one write, and needs no new memo
   const { created } = pool;
   for (let i = 0; i < 8; i++) await send([new Uint8Array(100_000)]);
   assertEquals([written.length, pool.created], [10, created]);
+});
+
+Deno.test("LogPayloads sends the first large message at once, and borrows the others until they are sent", async () => {
+  const { pool, written, send, loans, out } = setUp();
+  const messages = [1, 2, 3].map((byte) => new Uint8Array(100_000).fill(byte));
+  const sending = send(messages);
+  assertEquals([written.length, written[0]!.subarray(-100_000), loans.count], [1, messages[0], 2]);
+  await sending;
+  assertEquals([loans.count, out.pendingBytes, out.chargedBytes], [0, 0, 0]);
+  await send(messages);
+  const { created } = pool;
+  await send(messages);
+  assertEquals(pool.created, created);
 });

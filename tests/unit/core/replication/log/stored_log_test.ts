@@ -1,5 +1,6 @@
 import { assertEquals } from "@std/assert";
-import type { EpochStart } from "../../../../../core/effects/log_entry.ts";
+import type { Entry, EpochStart } from "../../../../../core/effects/log_entry.ts";
+import { equalBytes } from "../../../../../core/lib/bytes.ts";
 import { isDerived } from "../../../../../core/replication/log/entry_log.ts";
 import { LogMemory } from "../../../../../core/replication/log/log_memory.ts";
 import { sharedLength, StoredLog } from "../../../../../core/replication/log/stored_log.ts";
@@ -68,6 +69,52 @@ Deno.test("StoredLog has ranges of entries, which another log can append", () =>
   assertEquals(target.at(25).effects, [overwrite("k25")]);
   source.append(entryAt(49, [overwrite("new")]));
   assertEquals([source.at(49).effects[0]!.keys, source.at(48).id.position], [["new"], 48]);
+});
+
+Deno.test("StoredLog doesn't overwrite entries that a link has borrowed", () => {
+  const removals: Record<string, (log: StoredLog) => void> = {
+    dropped: (log) => log.drop(10),
+    truncated: (log) => log.truncate(2),
+    archived: (log) => Object.assign(log, { sharedWithOthers: () => 0 }).drop(10),
+  };
+  for (const [name, remove] of Object.entries(removals)) {
+    const log = logOf(0, new MemoryDatastore(), new LogMemory(1e9, 1e9, new MemoryArchive()));
+    const append = (byte: number) => {
+      for (let i = 0; i < 60; i++) log.append(entryAt(log.end + 1, [], { reply: new Uint8Array(100_000).fill(byte) }));
+    };
+    append(1);
+    // The first segment has another size, and is never used again.
+    if (name !== "truncated") log.drop(10);
+    const { bytes, start, end, loans } = log.rangeAfter(log.after, Infinity);
+    loans!.count++;
+    const before = bytes.slice(start, end);
+    remove(log);
+    append(2);
+    assertEquals(equalBytes(bytes, start, end, before), true, name);
+  }
+});
+
+Deno.test("StoredLog has the same base and size whether or not it keeps the names of dropped keys", () => {
+  const datastore = () => Object.assign(new MemoryDatastore(), { saveEntry() {} });
+  const [named, nameless] = [logOf(0, datastore()), logOf(0, datastore())];
+  nameless.needsNames = () => false;
+  // Entries that were merged: of another epoch, and older than the one before.
+  const merged: Record<number, Partial<Entry>> = { 150: { id: { epoch: 7, position: 3 } }, 300: { timestamp: 1 } };
+  for (let position = 1; position <= 52_000; position++) {
+    const entry = entryAt(position, [overwrite(`k${position % 100}`)], merged[position]);
+    for (const log of [named, nameless]) log.append(entry);
+  }
+  for (const count of [100, 100, 100, 1, 0, 1000, 10_000]) {
+    const [expected, found] = [named, nameless].map((log) => {
+      log.drop(count);
+      return [log.after, log.base, log.bytes, log.forgottenRequests];
+    });
+    assertEquals(found, expected);
+    assertEquals([nameless.nameCount, nameless.changedKeys(nameless.after - 1)], [0, undefined]);
+  }
+  nameless.needsNames = () => true;
+  nameless.drop(nameless.end);
+  assertEquals(namesOf(nameless.changedKeys(named.after)), namesOf(named.changedKeys(named.after)));
 });
 
 Deno.test("StoredLog archives dropped entries that another datacenter lacks", () => {
