@@ -44,7 +44,7 @@ export function traceRun(
 function summarize(packet: Packet): string {
   const text = JSON.stringify(packet, (name, value) => {
     if (value instanceof Uint8Array) return decode(value);
-    if (typeof value?.start === "number" && value.bytes instanceof Uint8Array) {
+    if (name !== "entries" && typeof value?.start === "number" && value.bytes instanceof Uint8Array) {
       return { ...value, bytes: decode(value.bytes, value.start, value.end), start: undefined, end: undefined };
     }
     if (name === "entries" || name === "divergent") {
@@ -56,7 +56,7 @@ function summarize(packet: Packet): string {
     if (name === "base") return undefined;
     return value;
   });
-  return text.replaceAll(/["\\]/g, "").slice(0, 500);
+  return text.replaceAll(/["\\]/g, "").replaceAll(/(.)\1{20,}/g, "$1$1$1...").slice(0, 500);
 }
 export function readEntries({ bytes, start, end }: EntryRange): readonly Entry[] {
   const input = new BinaryReader(bytes, start, end);
