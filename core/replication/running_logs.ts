@@ -542,6 +542,8 @@ export class RunningLogs implements LogNode, Flushable {
     switch (message.type) {
       case "request":
         return coordinator.onRequest(peer, message);
+      case "retry":
+        return coordinator.onRequest(peer, { ...message, type: "request" });
       case "requests":
         return coordinator.onRequests(peer, message);
       case "reply":

@@ -244,6 +244,7 @@ export class RandomMessages {
       isRelayed: this.flag(),
       command: this.command(),
     }),
+    retry: () => ({ ...this.#messages.request(), type: "retry", since: this.integer() }),
     read: () => ({
       type: "read",
       id: this.requestId(),

@@ -179,7 +179,7 @@ export class LogPeers {
       const number = this.numberOf(node);
       const level = this.levelOf(number) ?? ProtocolLevel.Current;
       const isSilent = node.datacenter === this.#datacenter
-        ? leaders.has(number) && level < ProtocolLevel.Current
+        ? leaders.has(number) && level < ProtocolLevel.Announced
         : level === ProtocolLevel.First;
       if (isSilent) {
         this.#connections.get(number)?.link.reset("logs have begun, and the other node has an earlier version");

@@ -110,6 +110,15 @@ function fromWritten(value: WrittenNodeMessage): NodeMessage {
   return { ...progress, replicaSets };
 }
 
+const attempt = {
+  id: requestId,
+  attempt: integer,
+  level: choice<Consistency>(Consistency.EachSafeQuorum),
+  isRetry: flag,
+  isRelayed: flag,
+  command: clientCommand,
+};
+
 /** Append only: a message's type on the wire is its place here. */
 const message: UnionCodec<Message> = union<Message>({
   status: {
@@ -120,14 +129,7 @@ const message: UnionCodec<Message> = union<Message>({
     ),
     isUnfit: added(flag),
   },
-  request: {
-    id: requestId,
-    attempt: integer,
-    level: choice<Consistency>(Consistency.EachSafeQuorum),
-    isRetry: flag,
-    isRelayed: flag,
-    command: clientCommand,
-  },
+  request: attempt,
   read: { id: requestId, attempt: integer, after: optional(entryId), command: clientCommand },
   reply: { id: requestId, attempt: integer, outcome, primary: optional(integer) },
   append: () => frequent.append,
@@ -206,6 +208,7 @@ const message: UnionCodec<Message> = union<Message>({
     rest: byteRange,
   },
   readOwn: { id: requestId, end: entryId, at: integer },
+  retry: { since: integer, ...attempt },
 });
 
 /** Appends a message to the payload in `out`. */

@@ -134,18 +134,9 @@ export type Message =
     /** See LogReplica. Undefined counts as false. */
     readonly isUnfit: boolean | undefined;
   }
-  | {
-    readonly type: "request";
-    readonly id: RequestId;
-    /** Echoed in the reply: only the reply to the latest attempt counts. */
-    readonly attempt: number;
-    readonly level: Consistency;
-    /** It was sent before, so it may have been done already. */
-    readonly isRetry: boolean;
-    /** Asks the receiver to forward it to the primary, which the sender can't reach. */
-    readonly isRelayed: boolean;
-    readonly command: ClientCommand;
-  }
+  | Attempt & { readonly type: "request" }
+  /** A request that may have been done since this time of its coordinator (`HybridClock.wall`). */
+  | Attempt & { readonly type: "retry"; readonly since: number }
   /** A read at `dc_one`, for any replica. It waits until it has the entry `after`. */
   | {
     readonly type: "read";
@@ -357,7 +348,19 @@ export type Message =
     readonly entries: readonly Entry[];
   };
 
-export type LogRequest = Message & { readonly type: "request" };
+interface Attempt {
+  readonly id: RequestId;
+  /** Echoed in the reply: only the reply to the latest attempt counts. */
+  readonly attempt: number;
+  readonly level: Consistency;
+  /** It was sent before, so it may have been done already. */
+  readonly isRetry: boolean;
+  /** Asks the receiver to forward it to the primary, which the sender can't reach. */
+  readonly isRelayed: boolean;
+  readonly command: ClientCommand;
+}
+/** A `request`, or a `retry`. */
+export type LogRequest = Attempt & { readonly type: "request"; readonly since?: number | undefined };
 
 /** What became of a request. */
 export type Outcome =

@@ -9,5 +9,7 @@ export const ProtocolLevel = {
   /** Snapshots between datacenters, and the commands of Redis 8.8, as in `e9b09821`. */
   Snapshots: 2,
   /** The node says its level. */
-  Current: 3,
+  Announced: 3,
+  /** It takes `retry` in place of `request`. */
+  Current: 4,
 } as const;

@@ -93,11 +93,15 @@ export class LogReplica implements SharedReplica {
   get isPrimary(): boolean {
     return this.role.kind === RoleKind.Primary;
   }
-  /** Clocks may differ by the timeout. */
   get remembersRequests(): boolean {
-    const { log, node: { timestamps, timings } } = this;
+    return this.remembersSince(Infinity);
+  }
+  /** Most requests are younger than the timeout. Clocks may differ by as much. */
+  remembersSince(wall: number): boolean {
+    const { log, node: { timestamps, timings: { requestTimeout } } } = this;
     const forgotten = Math.max(log.forgottenRequests, log.lostRequestsAt);
-    return forgotten === 0 || timestamps.ageOf(forgotten) >= 2 * timings.requestTimeout;
+    const age = Math.max(requestTimeout, timestamps.wall - wall);
+    return forgotten === 0 || timestamps.ageOf(forgotten) >= age + requestTimeout;
   }
 
   /**

@@ -33,6 +33,8 @@ import { Participant } from "../transactions/participant.ts";
 interface PrimaryReplica extends SharedReplica {
   readonly election: { readonly isRunning: boolean; start(): void };
   readonly catchUp: { cancel(): void };
+  /** Like `remembersRequests`, for one that has waited since this `HybridClock.wall`. */
+  remembersSince(wall: number): boolean;
   readonly datacenters: ReplyingReplica["datacenters"] & {
     readonly streams: { readonly haveMajorities: boolean };
     settle(names: readonly string[]): void;
@@ -301,7 +303,9 @@ export class Primary {
       return this.replies.add(level, from, request, done.position, Reply.of(done.reply), true);
     }
     const mayBeDone = wasSent && !this.blocked.has(id) && !changesNothing.has(kind);
-    if (mayBeDone && !this.#replica.remembersRequests) return this.#answer(from, request, { type: "unknown" });
+    if (mayBeDone && !this.#replica.remembersSince(request.since ?? Infinity)) {
+      return this.#answer(from, request, { type: "unknown" });
+    }
     if (kind === CommandKind.Watch) return this.#watch(from, request);
     if (kind === CommandKind.CountCopies) return this.#countCopies(from, request);
     if (kind === CommandKind.Cancel) return this.#cancel(from, request);
@@ -398,7 +402,7 @@ export class Primary {
   #noteOwn(from: number, request: LogRequest, effects: EffectList): void {
     const { node } = this.#replica;
     const isLarge = effects.byteCount >= node.sizes.value && request instanceof BatchedRequest;
-    if (isLarge && node.understands(from, ProtocolLevel.Current)) this.followers.noteOwn(from);
+    if (isLarge && node.understands(from, ProtocolLevel.Announced)) this.followers.noteOwn(from);
   }
   /** Has a follower answer its own read, if it can. A server may have keys expire that the log still has. */
   #leavesRead(from: number, { id, level, command }: LogRequest): boolean {
@@ -547,7 +551,7 @@ export class Primary {
     // An earlier version would hand over to the first replica. Waiting clients of several nodes would lose their order.
     const canLead = (peer: number) =>
       peer === node.self || (
-        node.understands(peer, ProtocolLevel.Current) && this.followers.canTakeOver(peer, true) &&
+        node.understands(peer, ProtocolLevel.Announced) && this.followers.canTakeOver(peer, true) &&
         !log.epoch.isDegraded && this.blocked.nodes.size <= 1
       );
     return sources.decide(node.now, canLead) && sources.favorite !== node.self;

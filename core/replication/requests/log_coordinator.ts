@@ -18,6 +18,7 @@ import { KnownPrimary } from "../replica/known_primary.ts";
 import type { LogNode, LogReplicaSet } from "../log_node.ts";
 import type { LogReplica } from "../replica/log_replica.ts";
 import type { LogRequest, Message, Outcome } from "../messages/messages.ts";
+import { ProtocolLevel } from "../messages/protocol_level.ts";
 import { isOfHolder } from "../transactions/steps.ts";
 import { OwnVote } from "./own_vote.ts";
 import { LogReply, type LogRequestSink, PendingRequest, type WaitingCommand } from "./pending_request.ts";
@@ -211,7 +212,7 @@ export class LogCoordinator {
     );
     pending.target = peer;
     pending.attempt = peer === undefined ? 0 : 1;
-    pending.sentAt = sentAt;
+    pending.sentAt = pending.openSince = sentAt;
     pending.deadline = sentAt + this.#node.timings.requestTimeout;
     pending.order = id.number;
     this.#keepOrder(pending);
@@ -228,6 +229,7 @@ export class LogCoordinator {
   }
 
   #send(pending: PendingRequest, silent?: number): void {
+    if (!pending.isRetry || pending.isBlocked) pending.openSince = this.#node.now;
     pending.isBlocked = false;
     pending.target = undefined;
     pending.sentAt = this.#node.now;
@@ -275,9 +277,15 @@ export class LogCoordinator {
     pending.target = target;
     if (pending.isOrdered) this.#orderedTarget = target;
     if (isRelayed) pending.relayedAt = node.now;
-    const request = { type: "request", id, attempt, level, isRetry, isRelayed, command } as const;
+    const since = isRetry ? Math.max(0, Math.floor(node.timestamps.wall - (node.now - pending.openSince))) : undefined;
+    const request = { type: "request", id, attempt, level, isRetry, isRelayed, command, since } as const;
     if (target === node.self) replica!.primary.execute(target, request);
-    else node.send(target, this.#replicaSet, request);
+    else this.sendRequest(target, request);
+  }
+  sendRequest(to: number, request: LogRequest): void {
+    const { since } = request;
+    const isDated = since !== undefined && this.#node.understands(to, ProtocolLevel.Current);
+    this.send(to, isDated ? { ...request, type: "retry", since } : request);
   }
   /** The replica that relays all requests, because this node can't reach the primary. */
   get #relay(): number | undefined {

@@ -30,6 +30,8 @@ export class PendingRequest {
   target: number | undefined;
   attempt = 0;
   sentAt: number;
+  /** When the first attempt was sent that may have been done. */
+  openSince: number;
   deadline: number;
   /** It waits at the primary (`CommandKind.Block`). */
   isBlocked = false;
@@ -55,7 +57,7 @@ export class PendingRequest {
     /** The replica that must answer a local read; undefined for any. */
     readonly reader?: number,
   ) {
-    this.sentAt = now;
+    this.sentAt = this.openSince = now;
     this.deadline = isBlocking(command.kind) ? Infinity : now + timings.requestTimeout;
   }
 

@@ -18,6 +18,7 @@ import type { OwnVote } from "./own_vote.ts";
 interface RelayOwner {
   readonly vote: Pick<OwnVote, "wait">;
   send(to: number, message: Message): void;
+  sendRequest(to: number, request: LogRequest): void;
   answer(to: number, id: RequestId, attempt: number, outcome: Outcome): void;
 }
 
@@ -54,7 +55,7 @@ export class Relay {
     const { id, command } = request;
     const kept = isBlocking(command.kind) ? direct : { ...direct, command: { ...command, bytes: NO_BYTES } };
     this.#requests.set(textOf(id), { coordinator, primary, request: kept, sentAt: this.#node.now });
-    this.#owner.send(primary, direct);
+    this.#owner.sendRequest(primary, direct);
   }
 
   onReply(from: number, { id, attempt, outcome }: Message & { type: "reply" }): void {

@@ -17,6 +17,8 @@ Deno.test("LogCoordinator sends the steps of a holder past the requests that wai
     now: 0,
     timings: { requestTimeout: 5000, outageWait: 5000 },
     nextRequestId: () => ({ origin: 2, number: number++ }),
+    timestamps: { wall: 0 },
+    understands: () => true,
     isDown: () => false,
     isTransferring: () => false,
     send: (_to: number, _log: LogReplicaSet, request: LogRequest) => sent.push(request),
