@@ -57,7 +57,7 @@ export class StoredLog extends EntryLog implements LogPosition {
   readonly #sent = new VersionVector();
   /** Set while the replica gets copies of keys. It isn't stored: after a restart, the copy begins again. */
   partial: PartialCopy | undefined;
-  /** A follower gets the entries behind this position soon, so they stay in the log. */
+  /** The entries behind this position stay in the log: a follower gets them soon, or they are divergent. */
   neededAfter = Infinity;
   /** True for an epoch of this datacenter. Undefined if there is no other one. */
   isOwn: ((epoch: number) => boolean) | undefined;

@@ -24,7 +24,7 @@ import { NO_BYTES } from "../../lib/bytes.ts";
 import { Reading } from "./local_reads.ts";
 import { datacenterOf } from "../epochs.ts";
 import type { LogSizes } from "../log_sizes.ts";
-import { STANDS_FOR_COPIES } from "../log/hybrid_clock.ts";
+import { STANDS_FOR_COPIES, TIMESTAMPS_PER_MS } from "../log/hybrid_clock.ts";
 import { ChangeIndex, changesAllKeys, namesOf } from "../log/merge.ts";
 import type { Message, PrimaryStatus } from "../messages/messages.ts";
 import { sharedLength, type StoredLog } from "../log/stored_log.ts";
@@ -41,6 +41,8 @@ type Catchup = Message & { type: "catchup" };
 
 /** Keys whose values a `catchup` has itself. */
 const KEYS_AT_ONCE = 16;
+/** How late a server can report that it has deleted an expired key. */
+const REPORT_MS = 1_000;
 
 export class CatchUp {
   readonly #replica: JoiningReplica;
@@ -117,6 +119,8 @@ export class CatchUp {
     const { log, node, replicaSet } = this.#replica;
     const number = this.#joinCount;
     const shared = this.#shared(epochs);
+    // The log will be cut here, so other logs of this node mustn't take the memory of what follows.
+    log.neededAfter = shared;
     const keys = this.#ownDivergentKeys = new Set<string>();
     // The primary must know which keys they have changed.
     let areKeysKnown = shared >= log.after && !log.isVague;
@@ -234,8 +238,8 @@ export class CatchUp {
     this.#answer(from, join, names);
   }
   #answer(from: number, join: Join, divergent: ReadonlySet<string>): void {
-    const { log, datastore, node, replicaSet } = this.#replica;
-    let plan = planCatchup(log, join, divergent, node.sizes);
+    const { log, datastore, node, replicaSet, coordinator: { statuses } } = this.#replica;
+    let plan = planCatchup(log, join, divergent, node.sizes, !statuses.canVote(from));
     if (plan.copy.scan !== undefined && [from, node.self].every((peer) => node.locks?.canLock(peer))) {
       // No scan finds the records of transactions.
       const { database, key } = recordsOf(replicaSet.id);
@@ -316,12 +320,13 @@ export class CatchUp {
   /** The data is that of the primary, so the log becomes that of the primary, too. */
   #use(
     from: number,
-    { epoch, epochs, after, base, entries, applyAfter, isLast, round, ...copy }: Catchup,
+    { number, epoch, epochs, after, base, entries, applyAfter, isLast, round, ...copy }: Catchup,
   ): void {
     const replica = this.#replica;
     const { log, node, follower } = replica;
     if (base === undefined) log.truncate(after);
     else log.replaceAfter(after, base);
+    log.neededAfter = Infinity;
     for (const entry of entries) {
       log.append(entry);
       node.timestamps.observe(entry.timestamp);
@@ -336,7 +341,8 @@ export class CatchUp {
     const isCopying = !isLast || isBehind;
     const candidateFor = canVote ? log.candidateFor : -1;
     log.update({ epochs, lateEntries: 0, isConsistent: isConsistent && !isBehind, isCopying, canVote, candidateFor });
-    if (!this.#joins(from, epoch)) return;
+    // After a new connection the primary has forgotten this join, and the next one is about to be sent.
+    if (!this.#joins(from, epoch) || number !== this.#joinCount) return;
     replica.role.becomeFollower();
     replica.round = round;
     follower.joined(applyAfter, copy.end ?? log.end);
@@ -434,12 +440,16 @@ interface CatchupPlan {
   readonly hasAllKeys: boolean;
 }
 
-/** What a replica needs whose log is equal up to `shared`, and whose data differs in the keys `divergent`. */
+/**
+ * What a replica needs whose log is equal up to `shared`, and whose data differs in the keys `divergent`. `mayHaveRestarted`:
+ * it, or its datastore.
+ */
 function planCatchup(
   log: StoredLog,
   { shared, needsAllKeys, hasMerged, deletesExpired, needsEarlier, partial }: Join,
   divergent: ReadonlySet<string>,
   sizes: LogSizes,
+  mayHaveRestarted: boolean,
 ): CatchupPlan {
   const { end } = log;
   const hasEntries = shared >= log.after;
@@ -450,7 +460,7 @@ function planCatchup(
   if (!needsAllKeys && hasEntries) {
     // Applied to data that differs, some entries give other results.
     const dependent = divergent.size === 0 ? [] : log.changedKeys(shared, isDerived)!;
-    const kept = deletesExpired ? keptKeys(log, shared) : [];
+    const kept = deletesExpired ? keptKeys(log, mayHaveRestarted ? beforeLostReports(log, shared) : shared) : [];
     const names = new Set([...divergent, ...dependent, ...kept, ...keysOfPlaceholders(log, shared)]);
     return { after, base, applyAfter: shared, copy: { scan: undefined, names, since: end }, hasAllKeys: false };
   }
@@ -482,4 +492,10 @@ function earlierStart(log: StoredLog, end: number, sizes: LogSizes): number {
  */
 function keptKeys(log: StoredLog, after: number): ReadonlySet<string> {
   return log.changedKeys(after, (effect) => effect.kind === EffectKind.Expiry || effect.readsOtherKeys)!;
+}
+/** A replica that stopped at `shared` may not have heard that its last entries came too late for their keys. */
+function beforeLostReports(log: StoredLog, shared: number): number {
+  if (shared <= log.after) return shared;
+  const position = log.positionBefore(log.headAt(shared).timestamp - REPORT_MS * TIMESTAMPS_PER_MS);
+  return Math.max(log.after, Math.min(shared, position));
 }
