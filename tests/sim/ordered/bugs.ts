@@ -88,12 +88,13 @@ const ignoresTimestamps: readonly Edit[] = [["replica/catch_up.ts", "changes.mer
 export const BUG_TESTS: readonly BugTest[] = [
   {
     name: "primary-votes-twice",
-    firstSeed: 64,
+    firstSeed: 84,
     description: "the primary counts its own vote twice",
     edits: [["replica/followers.ts", "log.canVote && log.promised <= log.epoch.epoch ? 1 : 0", "2"]],
   },
   {
     name: "replace-live-primary",
+    firstSeed: 72,
     description: "a replica promises a new epoch although it still hears its primary",
     edits: [refusesNoCandidate],
     settings: { level: Consistency.One, racks: 3, storage: "memory", faults: "one-pair", hasLargeValues: false },
@@ -144,7 +145,7 @@ export const BUG_TESTS: readonly BugTest[] = [
   },
   {
     name: "elect-longest-log",
-    firstSeed: 9,
+    firstSeed: 17,
     description: "the longest log wins an election, whatever its epochs are",
     edits: [[
       "replica/election.ts",
@@ -154,7 +155,7 @@ export const BUG_TESTS: readonly BugTest[] = [
   },
   {
     name: "join-incomplete-primary",
-    firstSeed: 12,
+    firstSeed: 36,
     description: "a replica joins a degraded primary that lacks acknowledged entries",
     edits: [["replica/catch_up.ts", "!this.#mayJoinDegraded(primary)", "false"]],
   },
@@ -325,7 +326,7 @@ export const BUG_TESTS: readonly BugTest[] = [
   },
   {
     name: "vote-without-entry",
-    firstSeed: 104,
+    firstSeed: 264,
     description: "a follower keeps its vote although its engine refused an entry that it had acknowledged",
     edits: [["replica/follower.ts", "if (isAcknowledged) {", "if (false) {"]],
     settings: datastoreFaults,
