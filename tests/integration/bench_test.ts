@@ -8,7 +8,7 @@ const main = new URL("../bench/main.ts", import.meta.url).pathname;
 /** Runs benchmarks with `--quick`. Returns the cells of every table row of the report, and the lines of progress. */
 async function bench(...args: readonly string[]): Promise<{ rows: string[][]; progress: string[] }> {
   const { code, stdout, stderr } = await new Deno.Command(Deno.execPath(), {
-    args: ["run", "-A", main, ...args, "--quick"],
+    args: ["run", "-q", "-A", main, ...args, "--quick"],
     stdin: "null",
   }).output();
   const decode = (bytes: Uint8Array) => new TextDecoder().decode(bytes);
