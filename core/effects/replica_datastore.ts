@@ -261,3 +261,6 @@ export interface ReplicaDatastore {
 export interface WrittenKey extends KeyName {
   readonly id: EntryId;
 }
+
+/** How late a server can report that it has deleted an expired key. */
+export const LATE_MS = 1_000;

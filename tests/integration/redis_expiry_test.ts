@@ -2,7 +2,7 @@
  * Redis servers delete expired keys by themselves, a follower's perhaps before it gets a write that keeps the key. Also
  * then, all replicas have the same data in the end.
  */
-import { LATE_MS } from "../../protocols/redis/server/recent_overwrites.ts";
+import { LATE_MS } from "../../core/effects/replica_datastore.ts";
 import { ProcessCluster } from "../support/process_cluster.ts";
 import { until } from "../support/program.ts";
 import { LOOPBACK_ADDRESSES, startRedis, testWith } from "../support/real_servers.ts";

@@ -9,6 +9,7 @@ import { type Effect, EffectKind, type EntryId } from "../../effects/effect.ts";
 import { EffectList } from "../../effects/effect_list.ts";
 import { recordsOf } from "../../effects/locks.ts";
 import type { Entry, LogBase } from "../../effects/log_entry.ts";
+import { LATE_MS } from "../../effects/replica_datastore.ts";
 import { Applying, Copying } from "./datastore_link.ts";
 import { isDerived, nameOf, textOf, toKeyName } from "../log/entry_log.ts";
 import { portionAfter } from "./followers.ts";
@@ -41,8 +42,6 @@ type Catchup = Message & { type: "catchup" };
 
 /** Keys whose values a `catchup` has itself. */
 const KEYS_AT_ONCE = 16;
-/** How late a server can report that it has deleted an expired key. */
-const REPORT_MS = 1_000;
 
 export class CatchUp {
   readonly #replica: JoiningReplica;
@@ -441,8 +440,8 @@ interface CatchupPlan {
 }
 
 /**
- * What a replica needs whose log is equal up to `shared`, and whose data differs in the keys `divergent`. `mayHaveRestarted`:
- * it, or its datastore.
+ * What a replica needs whose log is equal up to `shared`, and whose data differs in the keys `divergent`.
+ * `mayHaveRestarted`: its node or its datastore may have restarted since it last joined.
  */
 function planCatchup(
   log: StoredLog,
@@ -496,6 +495,6 @@ function keptKeys(log: StoredLog, after: number): ReadonlySet<string> {
 /** A replica that stopped at `shared` may not have heard that its last entries came too late for their keys. */
 function beforeLostReports(log: StoredLog, shared: number): number {
   if (shared <= log.after) return shared;
-  const position = log.positionBefore(log.headAt(shared).timestamp - REPORT_MS * TIMESTAMPS_PER_MS);
+  const position = log.positionBefore(log.headAt(shared).timestamp - LATE_MS * TIMESTAMPS_PER_MS);
   return Math.max(log.after, Math.min(shared, position));
 }

@@ -105,8 +105,8 @@ export class LogReplica implements SharedReplica {
   }
 
   /**
-   * False if all replicas have the entries up to this position, and keep them. One that lacks them after all gets all
-   * keys. A follower can only see that the others are well.
+   * False if all replicas have the entries up to this position, and keep them. A follower assumes so while the others
+   * are up and can vote. If that is wrong, a replica needs a full copy.
    */
   #mayBeLacked(position: number): boolean {
     const { log, node, peers, datastore, coordinator: { statuses }, replicaSet: { remote, learners = [] } } = this;

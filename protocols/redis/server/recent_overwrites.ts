@@ -4,9 +4,8 @@
  * takes one for another.
  */
 import type { KeyName } from "../../../core/effects/effect.ts";
+import { LATE_MS } from "../../../core/effects/replica_datastore.ts";
 
-/** How late an event can be, ms. */
-export const LATE_MS = 1_000;
 /** The clocks of the server and of this node can differ by so much, ms. */
 const SKEW_MS = 20;
 /** A power of two. */

@@ -17,7 +17,8 @@ import { EffectList } from "../../../core/effects/effect_list.ts";
 import type { Reply } from "../../../core/reply.ts";
 import { type DeletedKey, DeletedKeys, nameOf } from "./deleted_keys.ts";
 import { DerivedKeys } from "../../../core/effects/derived_keys.ts";
-import { LATE_MS, type RecentOverwrites } from "./recent_overwrites.ts";
+import { LATE_MS } from "../../../core/effects/replica_datastore.ts";
+import type { RecentOverwrites } from "./recent_overwrites.ts";
 
 export interface ReportedKeysParts {
   /**

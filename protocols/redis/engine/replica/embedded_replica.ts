@@ -285,7 +285,7 @@ export class EmbeddedReplica extends EngineReplica {
     }
     task.applied(false);
   }
-  /** Returns for how many of the next effects. */
+  /** Prefetches the keys of the next effects. Returns the number of these effects. */
   #prefetch(effects: EffectList): number {
     const { engine } = this.#parts;
     const count = effects.peekKeys(PREFETCHED_EFFECTS, addComingKey);
