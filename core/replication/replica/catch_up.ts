@@ -456,16 +456,18 @@ function planCatchup(
     ? shared
     : earlierStart(log, hasEntries && !needsAllKeys ? shared : end, sizes);
   const base = after < shared || !hasEntries || needsAllKeys ? log.baseAt(after, log.base) : undefined;
+  const keptAfter = (position: number) =>
+    deletesExpired ? keptKeys(log, mayHaveRestarted ? beforeLostReports(log, position) : position) : [];
   if (!needsAllKeys && hasEntries) {
     // Applied to data that differs, some entries give other results.
     const dependent = divergent.size === 0 ? [] : log.changedKeys(shared, isDerived)!;
-    const kept = deletesExpired ? keptKeys(log, mayHaveRestarted ? beforeLostReports(log, shared) : shared) : [];
-    const names = new Set([...divergent, ...dependent, ...kept, ...keysOfPlaceholders(log, shared)]);
+    const names = new Set([...divergent, ...dependent, ...keptAfter(shared), ...keysOfPlaceholders(log, shared)]);
     return { after, base, applyAfter: shared, copy: { scan: undefined, names, since: end }, hasAllKeys: false };
   }
-  const changed = log.changedKeys(partial?.since ?? shared);
+  const since = partial?.since ?? shared;
+  const changed = log.changedKeys(since);
   if (changed !== undefined && (partial !== undefined || !needsAllKeys)) {
-    const names = new Set([...divergent, ...changed]);
+    const names = new Set([...divergent, ...changed, ...keptAfter(since)]);
     const scan = partial?.lacksKeys ? "names" : undefined;
     return { after, base, applyAfter: end, copy: { scan, names, since: end }, hasAllKeys: false };
   }
@@ -492,9 +494,13 @@ function earlierStart(log: StoredLog, end: number, sizes: LogSizes): number {
 function keptKeys(log: StoredLog, after: number): ReadonlySet<string> {
   return log.changedKeys(after, (effect) => effect.kind === EffectKind.Expiry || effect.readsOtherKeys)!;
 }
-/** A replica that stopped at `shared` may not have heard that its last entries came too late for their keys. */
+/**
+ * A replica that stopped at `shared` may not have heard that its last entries came too late for their keys. Dropped
+ * entries have no times: as many of them count as the log has, which is more than can have been in flight.
+ */
 function beforeLostReports(log: StoredLog, shared: number): number {
-  if (shared <= log.after) return shared;
-  const position = log.positionBefore(log.headAt(shared).timestamp - LATE_MS * TIMESTAMPS_PER_MS);
-  return Math.max(log.after, Math.min(shared, position));
+  const { after, end, namesAfter } = log;
+  const position = shared > after ? log.positionBefore(log.headAt(shared).timestamp - LATE_MS * TIMESTAMPS_PER_MS) : 0;
+  if (position > after) return Math.min(shared, position);
+  return Math.max(namesAfter, shared - (end - after));
 }

@@ -64,26 +64,45 @@ Deno.test("a replica keeps its divergent entries while it joins, although its lo
   assertEquals([log.after, counters()], [log.end, [3, 3, 3]]);
 });
 
-Deno.test("a replica gets a key again that its server had expired, if it was killed before the report", () => {
-  const { cluster, network, nodes, run } = start({ hasExpiry: true, hasJournal: true, hasSlowDatastores: true });
-  const write = (command: Command) => {
-    cluster.event(PRIMARY, () => nodes.get(PRIMARY)!.submit(REPLICA_SET, command, Consistency.Quorum, () => {}));
-    run(30);
-  };
-  const data = [0, 1, 2].map((id) => cluster.datastoreOf(id).storedOf(REPLICA_SET).data);
-  const counts = () => data.map((keys) => countOf(keys.get("k")));
-  write({ name: "lease", key: "k", lease: { count: 1, expiresAt: network.now + 200 } });
-  data[2]!.delete("k");
-  write({ name: "use", key: "k" });
-  write({ name: "extend", key: "k", expiresAt: 1_000_000 });
-  // Then the journal no longer names the key.
-  for (let i = 0; i < 3; i++) write({ name: "incr", key: "counter" });
-  cluster.crash(2, false);
-  assertEquals(counts(), [2, 2, 1]);
-  cluster.start(2);
-  run(2000);
-  assertEquals(counts(), [2, 2, 2]);
-});
+for (const then of ["starts again", "misses more than the log has", "loses its link during the copy"] as const) {
+  Deno.test(`a replica gets an expired key again if it is killed before its server's report, and ${then}`, () => {
+    const { cluster, network, nodes, run } = start({ hasExpiry: true, hasJournal: true, hasSlowDatastores: true });
+    const write = (...commands: Command[]) => {
+      for (const command of commands) {
+        cluster.event(PRIMARY, () => nodes.get(PRIMARY)!.submit(REPLICA_SET, command, Consistency.Quorum, () => {}));
+      }
+      run(30);
+    };
+    const logOf = (id: number) => nodes.get(id)!.replicaOf(REPLICA_SET).log;
+    const data = [0, 1, 2].map((id) => cluster.datastoreOf(id).storedOf(REPLICA_SET).data);
+    // Too many for the first message of a catch-up.
+    const keys = Array.from({ length: 20 }, (_, i) => `k${i}`);
+    const counts = () => data.map((values) => keys.reduce((sum, key) => sum + countOf(values.get(key))!, 0));
+    write(...keys.map((key) => ({ name: "lease", key, lease: { count: 1, expiresAt: network.now + 400 } } as const)));
+    data[2]!.clear();
+    write(...keys.map((key) => ({ name: "use", key } as const)));
+    write(...keys.map((key) => ({ name: "extend", key, expiresAt: 1_000_000 } as const)));
+    // Then the journal no longer names the keys.
+    for (let i = 0; i < 3; i++) write({ name: "incr", key: "counter" });
+    cluster.crash(2, false);
+    assertEquals(counts(), [40, 40, 20]);
+    if (then === "misses more than the log has") {
+      for (let i = 0; i < 40; i++) write({ name: "incr", key: "counter" });
+      logOf(PRIMARY).drop(logOf(PRIMARY).end - 30);
+    }
+    cluster.start(2);
+    if (then === "loses its link during the copy") {
+      const { catchUp } = nodes.get(2)!.replicaOf(REPLICA_SET);
+      catchUp.onCopy = () => {};
+      run(500);
+      assert(logOf(2).isCopying);
+      Reflect.deleteProperty(catchUp, "onCopy");
+      network.reset(PRIMARY, 2);
+    }
+    run(2000);
+    assertEquals(counts(), [40, 40, 40]);
+  });
+}
 
 for (const isForgotten of [false, true]) {
   const log = isForgotten ? "has forgotten" : "has";
