@@ -3,9 +3,9 @@
  *
  *     Connection  <->  ConnectionStream  <->  TLSSocket  <->  TlsConnection
  */
+import { Buffer } from "node:buffer";
 import { Duplex } from "node:stream";
 import type { TLSSocket } from "node:tls";
-import { copyBytes } from "../lib/bytes.ts";
 import type { Connection } from "../system/transport.ts";
 
 /** Size of the read buffer of an idle connection, and of a busy one. */
@@ -35,7 +35,9 @@ export class ConnectionStream extends Duplex {
   }
   #onRead(count: number | null): void {
     if (count === null) return void this.push(null);
-    const read = this.#bytes.slice(0, count);
+    // Small ones come from a pool, and a stream would make a Buffer anyway.
+    const read = Buffer.allocUnsafe(count);
+    read.set(this.#bytes.subarray(0, count));
     const isFull = count === this.#bytes.length;
     if (isFull && count < READ_BYTES) this.#bytes = new Uint8Array(READ_BYTES);
     else if (count < READ_BYTES_IDLE && this.#bytes.length > READ_BYTES_IDLE) {
@@ -140,7 +142,8 @@ export class TlsConnection implements Connection {
     while (count < into.length && this.#chunks.length > 0) {
       const chunk = this.#chunks[0]!;
       const length = Math.min(chunk.length, into.length - count);
-      copyBytes(chunk, 0, length, into, count);
+      // A Buffer would slow down `copyBytes` for all its callers.
+      into.set(length === chunk.length ? chunk : chunk.subarray(0, length), count);
       count += length;
       if (length === chunk.length) this.#chunks.shift();
       else this.#chunks[0] = chunk.subarray(length);
