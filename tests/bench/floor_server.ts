@@ -6,6 +6,8 @@
  *     --follower N    passes the bytes of each SET on to this port
  *     --silent        a follower, which doesn't reply
  *     --server N      stores the values in the Redis server at this port, and doesn't serve GET
+ *     --half          with --server: it gets half of the keys, like a second worker. It can be another of these servers
+ *     --tls FILE      clients use TLS, by node:tls as with a node. The file has the certificate, and then its key
  *     --log           keeps the last writes in as much memory as a node's log has
  *     --engine        runs the commands with the parser and the embedded engine of a node
  */
@@ -14,6 +16,11 @@ import { ByteWriter, copyBytes, encode } from "../../core/lib/bytes.ts";
 import { Deque } from "../../core/lib/deque.ts";
 import { hashOf } from "../../core/storage/embedded/memory/hash.ts";
 import { ENTRY_HEAD_BYTES } from "../../core/effects/entry_codec.ts";
+import { DenoTransport } from "../../core/net/deno_transport.ts";
+import { Tls } from "../../core/net/tls.ts";
+import { TlsTransport } from "../../core/net/tls_transport.ts";
+import { silentLogger } from "../../core/system/logger.ts";
+import type { Address, Connection } from "../../core/system/transport.ts";
 import { Access } from "../../core/request.ts";
 import { ComingKeys } from "../../core/storage/embedded/coming_keys.ts";
 import { Engine } from "../../core/storage/embedded/mod.ts";
@@ -31,7 +38,9 @@ const READ_BYTES = 256 * 1024;
 const SLOTS = 1 << 18;
 const LOG_BYTES = 64 * 2 ** 20;
 const LOOK_AHEAD_BYTES = 8 * 1024;
+const CONNECT_MS = 5_000;
 
+const plain = new DenoTransport();
 const tick = new Tick(new SystemClock());
 
 /** Sends all that it gets in a tick with one write. */
@@ -40,8 +49,18 @@ class Output {
   #spare = new Uint8Array(1024);
   #length = 0;
   #isDue = false;
-  constructor(readonly connection: Deno.Conn) {}
+  /** Replies of the server. Nothing is sent before all have come. */
+  #expected = 0;
+  constructor(readonly connection: Connection) {}
 
+  expect(): this {
+    this.#expected++;
+    return this;
+  }
+  addExpected(): void {
+    this.#expected--;
+    this.add(OK, 0, OK.length);
+  }
   add(bytes: Uint8Array, start: number, end: number): void {
     const length = this.#length + end - start;
     if (length > this.#bytes.length) this.#bytes = new Uint8Array(this.#bytes.buffer.transfer(2 * length));
@@ -51,7 +70,7 @@ class Output {
     this.#isDue = true;
   }
   async flush(): Promise<void> {
-    while (this.#length > 0) {
+    while (this.#length > 0 && this.#expected === 0) {
       const bytes = this.#bytes;
       const length = this.#length;
       this.#bytes = this.#spare;
@@ -125,12 +144,15 @@ function execute(bytes: Uint8Array, length: number, output: Output): number {
     const value = skipString(bytes, key, length);
     end = bytes[start + 1] === ZERO! + 2 ? value : skipString(bytes, value, length);
     if (end > length) return start;
-    if (bytes[start + 8] === S) {
+    if (bytes[start + 8] === S && options.half && bytes[value - 3]! % 2 === 0) {
+      store.set(bytes, key, value, end);
+      output.add(OK, 0, OK.length);
+    } else if (bytes[start + 8] === S) {
       replicate(bytes, start, end);
       if (server === undefined) store.set(bytes, key, value, end);
       if (options.silent) continue;
       if (server === undefined) output.add(OK, 0, OK.length);
-      else waiting.push(output);
+      else waiting.push(output.expect());
     } else if (bytes[start + 8] === G && server === undefined) store.get(bytes, key, end, output);
     else output.add(UNKNOWN, 0, UNKNOWN.length);
   }
@@ -160,8 +182,8 @@ function withEngine(): typeof execute {
 }
 
 /** `take` returns how many of the bytes it has used. */
-async function readAll(connection: Deno.Conn, take: (bytes: Uint8Array, length: number) => number): Promise<void> {
-  using _ = connection;
+async function readAll(connection: Connection, take: (bytes: Uint8Array, length: number) => number): Promise<void> {
+  using _ = { [Symbol.dispose]: () => connection.close() };
   const bytes = new Uint8Array(READ_BYTES);
   for (let length = 0, read; (read = await connection.read(length === 0 ? bytes : bytes.subarray(length)));) {
     const used = take(bytes, length += read);
@@ -170,10 +192,11 @@ async function readAll(connection: Deno.Conn, take: (bytes: Uint8Array, length: 
   }
 }
 
+function addressOf(port: string): Address {
+  return { kind: "tcp", host: "127.0.0.1", port: Number(port) };
+}
 async function connect(port: string): Promise<Output> {
-  const connection = await Deno.connect({ port: Number(port) });
-  connection.setNoDelay(true);
-  return new Output(connection);
+  return new Output(await plain.connect(addressOf(port), CONNECT_MS));
 }
 
 const { values: options } = parseArgs({
@@ -183,6 +206,8 @@ const { values: options } = parseArgs({
     follower: { type: "string", multiple: true },
     silent: { type: "boolean" },
     server: { type: "string" },
+    half: { type: "boolean" },
+    tls: { type: "string" },
     log: { type: "boolean" },
     engine: { type: "boolean" },
   },
@@ -190,7 +215,9 @@ const { values: options } = parseArgs({
 // redis-benchmark ends without reading its last replies.
 addEventListener("unhandledrejection", (event) => {
   const { ConnectionReset, BrokenPipe, BadResource } = Deno.errors;
-  if ([ConnectionReset, BrokenPipe, BadResource].some((kind) => event.reason instanceof kind)) event.preventDefault();
+  if ([ConnectionReset, BrokenPipe, BadResource].some((kind) => event.reason instanceof kind)) {
+    event.preventDefault();
+  }
 });
 
 const store = new Store();
@@ -202,14 +229,18 @@ const links = await Promise.all((options.follower ?? []).map(connect));
 const server = options.server === undefined ? undefined : await connect(options.server);
 if (server !== undefined) {
   links.push(server);
-  readAll(server.connection, (bytes, length) => {
+  readAll(server.connection, (_, length) => {
     const used = length - length % OK.length;
-    if (!options.silent) { for (let i = 0; i < used; i += OK.length) waiting.shift()!.add(bytes, i, i + OK.length); }
+    if (!options.silent) { for (let i = 0; i < used; i += OK.length) waiting.shift()!.addExpected(); }
     return used;
   });
 }
-for await (const connection of Deno.listen({ hostname: "127.0.0.1", port: Number(options.port) })) {
-  connection.setNoDelay(true);
+const pem = options.tls && Deno.readTextFileSync(options.tls);
+const tls = pem ? new Tls({ certificate: pem, key: pem.slice(pem.lastIndexOf("-----BEGIN")) }) : undefined;
+const network = tls ? new TlsTransport(plain, tls, silentLogger) : plain;
+const listener = await network.listen(addressOf(options.port!));
+while (true) {
+  const connection = await listener.accept();
   const output = new Output(connection);
   readAll(connection, (bytes, length) => run(bytes, length, output));
 }
