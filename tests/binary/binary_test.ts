@@ -133,6 +133,15 @@ testInstalled(
   },
 );
 
+testInstalled("it contains Lua, regular expressions and the charts of the dashboard", async (installation) => {
+  const { port, statsPort } = await writeNode(installation);
+  await using _node = await installation.start(["-c", installation.path("node.yml")]);
+  assertEquals(await call(port, "EVAL", "return cjson.encode({6 * 7})", "0"), "[42]");
+  await call(port, "ARSET", "cities", "0", "Lisbon");
+  assertStringIncludes(await call(port, "ARGREP", "cities", "-", "+", "RE", "(Lis"), "Missing ')'");
+  assertStringIncludes(await (await fetch(`http://127.0.0.1:${statsPort}/ui/uplot.js`)).text(), "uPlot");
+});
+
 testInstalled("two nodes form a cluster, and one keeps serving without the other", async (installation) => {
   const nodes = [1, 2].map((n) => ({ rack: `rack${n}`, host: "127.0.0.1", port: freePort(), peerPort: freePort() }));
   // A host name, because resolving it needs libraries of the system.

@@ -1,5 +1,5 @@
 /** The platforms of the executables, and the compiler's command line. */
-import { startFlags } from "../process/start_task.ts";
+import { startFlags, unstableFlags } from "../process/start_task.ts";
 
 export interface Target {
   /** The compiler's name of the platform. */
@@ -38,7 +38,8 @@ export interface Compilation {
  */
 export function compileArguments({ output, triple, include, main }: Compilation): string[] {
   return [
-    ...["compile", "--quiet", "--frozen", "--no-check", "--no-code-cache", "--no-prompt"],
+    ...["compile", "--quiet", "--no-config", "--no-check", "--no-code-cache", "--no-prompt"],
+    ...unstableFlags,
     ...startFlags,
     ...(triple === undefined ? [] : ["--target", triple]),
     ...include.flatMap((path) => ["--include", path]),

@@ -13,13 +13,15 @@
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import denoJson from "../../../deno.json" with { type: "json" };
-import { commitFile, programCommit, shortCommit } from "../process/commit.ts";
+import { COMMIT_FILE, programCommit, shortCommit } from "../process/commit.ts";
 import { bomName, describeBom } from "./bom.ts";
+import { bundle } from "./bundle.ts";
+import { inTemporaryFolder, root as rootUrl } from "./checkout.ts";
 import { checksumsName, writeChecksums } from "./checksums.ts";
 import { compileArguments, fileNameFor, targets } from "./compile_command.ts";
 import { buildPackage } from "./package.ts";
 
-const root = fileURLToPath(new URL("../../../", import.meta.url));
+const root = fileURLToPath(rootUrl);
 
 /** The commit to embed; empty if unknown. */
 async function commit(): Promise<string> {
@@ -40,14 +42,22 @@ async function isModified(): Promise<boolean> {
   }
 }
 
-/** Compiles one executable. The compiler prints its errors itself. */
-async function compile(output: string, triple: string | undefined): Promise<void> {
+/** Compiles one executable from the folder `bundled`. The compiler prints its errors itself. */
+async function compile(bundled: string, output: string, triple: string | undefined): Promise<void> {
   await Deno.mkdir(dirname(output), { recursive: true });
-  const compilation = { output, triple, include: [fileURLToPath(commitFile)], main: join(root, "main.ts") };
+  const compilation = { output, triple, include: [join(bundled, COMMIT_FILE)], main: join(bundled, "main.js") };
   const args = compileArguments(compilation);
   const { success } = await new Deno.Command(Deno.execPath(), { args, stdout: "inherit", stderr: "inherit" }).output();
   if (!success) throw new Error(`failed to compile ${output}`);
   console.log(`${output}  ${Math.round((await Deno.stat(output)).size / 1e6)} MB`);
+}
+
+function withBundle(step: (bundled: string) => Promise<void>): Promise<void> {
+  return inTemporaryFolder(async (folder) => {
+    await bundle(["main.ts"], folder);
+    await Deno.writeTextFile(join(folder, COMMIT_FILE), await commit());
+    await step(folder);
+  });
 }
 
 async function compileOne(
@@ -58,19 +68,17 @@ async function compileOne(
   if (platform !== undefined && target === undefined) {
     throw new Error(`platform: expected one of ${targets.map(({ name }) => name).join(", ")}, got "${platform}"`);
   }
-  await compile(output, target?.triple);
+  await withBundle((bundled) => compile(bundled, output, target?.triple));
 }
 
 async function compileAll(folder = join(root, "dist")): Promise<void> {
   if (Deno.env.get("DENORT_BIN")) {
     throw new Error("DENORT_BIN is set, which is the runtime of one platform; unset it to compile for all");
   }
-  const names: string[] = [];
-  for (const target of targets) {
-    const name = fileNameFor(target, denoJson.version);
-    await compile(join(folder, name), target.triple);
-    names.push(name);
-  }
+  const names = targets.map((target) => fileNameFor(target, denoJson.version));
+  await withBundle(async (bundled) => {
+    for (const [i, { triple }] of targets.entries()) await compile(bundled, join(folder, names[i]!), triple);
+  });
   const bom = bomName(denoJson.version);
   await Deno.writeTextFile(join(folder, bom), await describeComponents(await commit()));
   await writeChecksums(folder, [...names, bom]);
@@ -102,15 +110,12 @@ async function main([what, ...args]: readonly string[]): Promise<number> {
     return 1;
   }
   try {
-    await Deno.writeTextFile(commitFile, await commit());
     if (isOne) await compileOne(...args);
     else await compileAll(...args);
     return 0;
   } catch (error) {
     console.error(`compile: ${error instanceof Error ? error.message : String(error)}`);
     return 1;
-  } finally {
-    await Deno.remove(commitFile).catch(() => {});
   }
 }
 

@@ -10,14 +10,14 @@
 /** Returns the text of a file, or undefined when it can't be read. */
 export type ReadText = (path: string) => string | undefined;
 
-/** Exists in the compiled program only. */
-export const commitFile = new URL("./commit.txt", import.meta.url);
+/** Exists in the compiled program only, beside its modules. */
+export const COMMIT_FILE = "commit.txt";
 
 const root = new URL("../../../", import.meta.url);
 
 /** The first 12 digits of the commit, followed by `+` if the compiled sources had changes; undefined when unknown. */
 export function programCommit(): string | undefined {
-  if (Deno.build.standalone) return readText(commitFile)?.trim();
+  if (Deno.build.standalone) return readText(new URL(COMMIT_FILE, import.meta.url))?.trim();
   return shortCommit(checkoutCommit((path) => readText(new URL(path, root))));
 }
 

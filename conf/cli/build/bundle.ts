@@ -1,0 +1,29 @@
+/**
+ * Bundles the sources and their packages into a few modules, for the executable and the npm package. They load faster,
+ * and the runtime keeps no source maps in memory.
+ */
+import { join } from "node:path";
+import denoJson from "../../../deno.json" with { type: "json" };
+import { inTemporaryFolder, root, run } from "./checkout.ts";
+
+/** The bundler doesn't know `import source`, so this takes the place of the module that uses it. */
+const LUA = new URL("protocols/redis/engine/lua/wasm.js", root).href;
+const LUA_AS_BYTES = `import bytes from "lua5.1.wasm" with { type: "bytes" };
+export default new WebAssembly.Module(bytes);
+`;
+
+/** `main.ts` becomes `main.js` in the folder `output`. What it loads only when it is used gets files of its own. */
+export function bundle(entries: readonly string[], output: string): Promise<void> {
+  return inTemporaryFolder(async (work) => {
+    const { imports, unstable, nodeModulesDir } = denoJson;
+    const config = join(work, "deno.json");
+    await Deno.writeTextFile(join(work, "lua.js"), LUA_AS_BYTES);
+    await Deno.copyFile(new URL("deno.lock", root), join(work, "deno.lock"));
+    await Deno.writeTextFile(
+      config,
+      JSON.stringify({ imports: { ...imports, [LUA]: "./lua.js" }, unstable, nodeModulesDir }),
+    );
+    const flags = ["--frozen", "--config", config, "--code-splitting", "--outdir", output];
+    await run(Deno.execPath(), "bundle", ...flags, ...entries);
+  });
+}

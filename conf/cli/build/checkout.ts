@@ -1,0 +1,20 @@
+/** Where the steps of a build run. */
+
+export const root = new URL("../../../", import.meta.url);
+
+/** Runs a program in the checkout. Returns what it wrote to stderr. */
+export async function run(program: string, ...args: string[]): Promise<string> {
+  const { success, stderr } = await new Deno.Command(program, { args, cwd: root }).output();
+  const messages = new TextDecoder().decode(stderr);
+  if (!success) throw new Error(`${program} ${args[0]} failed:\n${messages}`);
+  return messages;
+}
+
+export async function inTemporaryFolder(step: (folder: string) => Promise<void>): Promise<void> {
+  const folder = await Deno.makeTempDir({ prefix: "dynomite_build_" });
+  try {
+    await step(folder);
+  } finally {
+    await Deno.remove(folder, { recursive: true });
+  }
+}
