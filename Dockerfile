@@ -13,6 +13,7 @@ COPY gossip gossip
 COPY conf conf
 ARG TARGETARCH
 ARG DYNOMITE_COMMIT
+ARG OTEL_DENO
 RUN deno task compile /out/dynomite "linux-$(echo "$TARGETARCH" | sed s/amd64/x64/)" && mkdir /out/data
 
 FROM gcr.io/distroless/cc-debian13:nonroot

@@ -453,7 +453,8 @@ dyn_o_mite:
 
   # One in this many client requests is traced with OpenTelemetry, with a span for each node and
   # datastore involved. Lower it for more traces, at the cost of CPU time. 0: none. Set OTEL_DENO=true
-  # in the environment to export the traces. CONFIG SET changes it while the node runs.
+  # in the environment to export the traces; for an executable, when it is compiled. CONFIG SET
+  # changes it while the node runs.
   #trace_sample_every: 0
 
   # ---- Logging ----

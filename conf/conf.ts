@@ -518,7 +518,8 @@ export type Conf = {
   /**
    * `trace_sample_every`: One in this many client requests is traced with OpenTelemetry, with a span for each node and
    * datastore involved. Lower it for more traces, at the cost of CPU time. 0: none. Set OTEL_DENO=true in the
-   * environment to export the traces. CONFIG SET changes it while the node runs.
+   * environment to export the traces; for an executable, when it is compiled. CONFIG SET changes it while the node
+   * runs.
    */
   readonly traceSampleEvery: number;
   /**

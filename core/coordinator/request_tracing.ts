@@ -49,7 +49,8 @@ export class RequestTracing {
     const { tracer, logger } = this.#parts;
     if (value === 0 || tracer.records) return;
     logger.warn(
-      "trace_sample_every is {value}, but OTEL_DENO is not true in the environment: no trace is exported",
+      "trace_sample_every is {value}, but OTEL_DENO is not true in the environment: no trace is exported. " +
+        "An executable needs the variable when it is compiled",
       { value },
     );
   }
