@@ -17,7 +17,7 @@ const LOOP_LIMIT = 64;
 const SHORT_TEXT = 32;
 /** Arguments of one call. */
 const CHARACTERS_MAX = 4096;
-/** V8 keeps an array of this size in its heap. A larger one takes many times as long to allocate. */
+/** In Deno, even the smallest array is allocated outside the heap, which takes ten times as long as a view. */
 const FIRST_BYTES = 64;
 const RETAINED_BYTES_MAX = 64 * 1024;
 const INT_MAX = 2 ** 31 - 1;
@@ -28,7 +28,7 @@ const decoder = new TextDecoder();
 
 /** Returns the UTF-8 bytes of a text. Too slow for the hot path. */
 export function encode(text: string): Uint8Array<ArrayBuffer> {
-  return text.length <= FIRST_BYTES && isAscii(text)
+  return text.length <= LOOP_LIMIT && isAscii(text)
     ? encodeLatin1(text)
     : encoder.encode(text) as Uint8Array<ArrayBuffer>;
 }

@@ -5,12 +5,14 @@
  * Invariant: a key whose record is marked is saved, or was created later. All others have their values of the first
  * moment. Keys that expire or are evicted before they are saved are left out.
  */
+import { ByteWriter } from "../../../core/lib/bytes.ts";
 import { KeyList, type Request } from "../../../core/request.ts";
 import type { Dataset } from "../../../core/storage/embedded/dataset.ts";
 import type { Engine } from "../../../core/storage/embedded/engine.ts";
+import { readValue } from "../../../core/storage/embedded/values.ts";
 import { findKeys, findWrittenKeys } from "../commands/multi_key.ts";
-import { dumpFound, FIELD_EXPIRY_VERSION } from "../engine/dump/payload.ts";
-import { type Entry, entryOf } from "../engine/dump/rdb_file.ts";
+import { FIELD_EXPIRY_VERSION, writeTypeAndBody } from "../engine/dump/payload.ts";
+import type { Entry } from "../engine/dump/rdb_file.ts";
 import type { RedisExecutor, WriteObserver } from "../engine/executor.ts";
 import { EntryQueue, type Snapshot } from "./snapshot.ts";
 
@@ -44,6 +46,7 @@ export class EngineSnapshot implements Snapshot, WriteObserver {
   readonly #isFollowed: boolean;
   readonly #savedBytesMax: number;
   readonly #marks = new Marks();
+  readonly #out = new ByteWriter();
   #saved = new EntryQueue();
   /** The databases that the scan hasn't finished, and its position in the first one. */
   readonly #unscanned: Dataset[];
@@ -92,8 +95,21 @@ export class EngineSnapshot implements Snapshot, WriteObserver {
     const id = keyspace.idOf(key);
     if (id === 0 || !this.#marks.add(id) || keyspace.peek(key) === 0) return;
     const { expiresAt } = keyspace;
+    const out = this.#out;
+    out.clear();
+    out.copy(key);
+    writeTypeAndBody(readValue(dataset), out);
     // The copy has the exact size, which the limit of the queue counts.
-    this.#saved.push(entryOf(number, key.slice(), dumpFound(dataset).slice(), expiresAt));
+    const bytes = out.take();
+    out.reset();
+    const body = bytes.subarray(key.length + 1);
+    this.#saved.push({
+      database: number,
+      key: bytes.subarray(0, key.length),
+      type: bytes[key.length]!,
+      body,
+      expiresAt,
+    });
   }
 
   // ---- WriteObserver

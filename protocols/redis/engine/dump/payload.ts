@@ -105,9 +105,15 @@ export function dumpFound(dataset: Dataset): Uint8Array {
 
 /** Appends the payload of a value to `out`. Valkey has a type of its own for hashes whose fields expire. */
 export function writePayload(value: DumpedValue, out: ByteWriter, isForValkey = false): void {
+  const start = out.length;
+  const version = writeTypeAndBody(value, out, isForValkey);
+  writeFooter(start, out, version);
+}
+
+/** Appends a payload without its footer. Returns the version for that. */
+export function writeTypeAndBody(value: DumpedValue, out: ByteWriter, isForValkey = false): number {
   const { type, elements, scores, fieldExpiries, stream } = value;
   if (fieldExpiries?.some((time) => time > 0)) return writeExpiringHash(elements, fieldExpiries, isForValkey, out);
-  const start = out.length;
   switch (type) {
     case KeyType.String:
       out.byte(Type.String);
@@ -136,16 +142,16 @@ export function writePayload(value: DumpedValue, out: ByteWriter, isForValkey = 
       const isLatestForm = needsLatestForm(stream!);
       out.byte(isLatestForm ? Type.StreamOfReleased : Type.Stream);
       writeStream(stream!, out, isLatestForm);
-      return writeFooter(start, out, isLatestForm ? LATEST_VERSION : VERSION);
+      return isLatestForm ? LATEST_VERSION : VERSION;
     }
     case KeyType.Array:
       out.byte(Type.Array);
       writeArray(value, out);
-      return writeFooter(start, out, LATEST_VERSION);
+      return LATEST_VERSION;
     default:
       throw new BadPayload("a Memcached item has no payload");
   }
-  writeFooter(start, out);
+  return VERSION;
 }
 
 function writeExpiringHash(
@@ -153,8 +159,7 @@ function writeExpiringHash(
   times: readonly number[],
   isForValkey: boolean,
   out: ByteWriter,
-): void {
-  const start = out.length;
+): number {
   const first = times.reduce((min, time) => time > 0 ? Math.min(min, time) : min, Infinity);
   out.byte(isForValkey ? Type.ValkeyHash : Type.ExpiringHash);
   if (!isForValkey) writeTime(first, out);
@@ -165,7 +170,7 @@ function writeExpiringHash(
     writeString(elements[2 * i + 1]!, out);
     if (isForValkey) writeTime(time === 0 ? -1 : time, out);
   }
-  writeFooter(start, out, isForValkey ? VALKEY_VERSION : FIELD_EXPIRY_VERSION);
+  return isForValkey ? VALKEY_VERSION : FIELD_EXPIRY_VERSION;
 }
 
 /** Ends the payload that begins at `start`. */
