@@ -1,5 +1,5 @@
 /** Hash commands. */
-import { encode } from "../../../../core/lib/bytes.ts";
+import { ByteWriter } from "../../../../core/lib/bytes.ts";
 import {
   CommandError,
   fail,
@@ -129,15 +129,19 @@ function store(call: Call, value: Uint8Array): void {
   if (hashes.set(id, call.arg(2), value)) keyspace.setCount(id, keyspace.count + 1);
 }
 
+const digits = new ByteWriter();
+
 export function hincrby(call: Call): void {
   const { hashes } = call.dataset;
   const increment = call.integer(3);
-  const old = hashes.get(findKey(call, 1, KeyType.Hash), call.arg(2));
-  const value = old === undefined ? 0 : parseInteger(old);
+  const record = hashes.find(findKey(call, 1, KeyType.Hash), call.arg(2));
+  const value = record === 0 ? 0 : parseInteger(hashes.valueOf(record));
   if (value === undefined) throw new CommandError("ERR hash value is not an integer");
   const sum = BigInt(value) + increment;
   if (sum > INT64_MAX || sum < INT64_MIN) throw new CommandError(wouldOverflow);
-  store(call, encode(sum.toString()));
+  digits.clear();
+  digits.decimal(sum);
+  store(call, digits.bytes.subarray(0, digits.length));
   call.out.integer(sum);
 }
 
