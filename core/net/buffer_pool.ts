@@ -96,6 +96,6 @@ export class BufferPool {
 
 /** Four sizes for each power of two: few sizes serve all requests, and at most a fifth of a buffer is unused. */
 export function pooledSize(bytes: number): number {
-  const step = 2 ** Math.max(6, 29 - Math.clz32(bytes - 1));
+  const step = 1 << Math.max(6, 29 - Math.clz32(bytes - 1));
   return Math.ceil(bytes / step) * step;
 }
