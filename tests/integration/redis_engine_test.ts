@@ -16,6 +16,19 @@ async function connectionsTo(port: number): Promise<number> {
   return text.trim().split("\n").length - 1;
 }
 
+/** The first timeout doesn't count if the reply to a probe has arrived during it. */
+async function timeOutUntilEjected(
+  client: RespClient,
+  { timeoutMs, serverFailureLimit }: { timeoutMs: number; serverFailureLimit: number },
+): Promise<void> {
+  for (let i = 0; i <= serverFailureLimit; i++) {
+    const { text } = await client.call("GET", "k");
+    if (i === serverFailureLimit && text.includes("ejected")) return;
+    assertMatch(text, new RegExp(`^ERR Storage: Datastore did not answer within ${timeoutMs} ms`));
+  }
+  assertMatch((await client.call("GET", "k")).text, /ejected/);
+}
+
 /** Duration of `work` in ms. */
 async function timed(work: () => Promise<unknown>): Promise<number> {
   const start = performance.now();
@@ -247,9 +260,7 @@ testWith(
     using client = await RespClient.connect(node.port);
     await client.call("SET", "k", "v");
     server.kill("SIGSTOP");
-    for (let i = 0; i < 3; i++) {
-      assertMatch((await client.call("GET", "k")).text, /^ERR Storage: Datastore did not answer within 300 ms/);
-    }
+    await timeOutUntilEjected(client, settings);
     const took = await timed(async () => {
       for (let i = 0; i < 20; i++) {
         assertMatch(
@@ -266,38 +277,41 @@ testWith(
   },
 );
 
-Deno.test("an ejected server gets only probes, every server_retry_timeout; without auto_eject_hosts it gets all requests", async () => {
-  let free = () => {};
-  const held = new Promise<void>((resolve) => free = resolve);
-  let isSilent = false;
-  await using engine = startStubEngine(async (command) => {
-    if (command.startsWith("HELLO")) return "-ERR unknown command 'HELLO'\r\n";
-    if (isSilent) await held;
-    return command === "PING" ? "+PONG\r\n" : "+fine\r\n";
+for (const autoEjectHosts of [true, false]) {
+  const name = autoEjectHosts
+    ? "an ejected server gets only probes, until it replies"
+    : "without auto_eject_hosts a silent server gets all requests";
+  Deno.test(name, async () => {
+    const resumed = Promise.withResolvers<void>();
+    let isSilent = false;
+    await using engine = startStubEngine(async (command) => {
+      if (command.startsWith("HELLO")) return "-ERR unknown command 'HELLO'\r\n";
+      if (isSilent) await resumed.promise;
+      return command === "PING" ? "+PONG\r\n" : "+fine\r\n";
+    });
+    const settings = { timeoutMs: 100, serverFailureLimit: 2, serverRetryTimeoutMs: 200, autoEjectHosts };
+    await using node = await startEngineNode(engine, settings);
+    using client = await RespClient.connect(node.port);
+    const get = async () => (await client.call("GET", "k")).text;
+    await until("the node serves", async () => await get() === "fine");
+    isSilent = true;
+    if (autoEjectHosts) {
+      await timeOutUntilEjected(client, settings);
+      const sent = engine.commands.length;
+      const probe = ["GET dynomite:alive?", "SETRANGE dynomite:alive? 0 "];
+      await until("it was probed", async () => {
+        assertMatch(await get(), /ejected after 2 consecutive failures/);
+        return engine.commands.length >= sent + probe.length;
+      });
+      assertEquals(new Set(engine.commands.slice(sent)), new Set(probe));
+    } else {
+      for (let i = 0; i < 5; i++) assertMatch(await get(), /did not answer/);
+      assertEquals(node.engineStats().server_ejects, 0);
+    }
+    resumed.resolve();
+    await until("it serves again", async () => await get() === "fine");
   });
-  const settings = { timeoutMs: 100, serverFailureLimit: 2, serverRetryTimeoutMs: 200 };
-  await using ejecting = await startEngineNode(engine, settings);
-  await using patient = await startEngineNode(engine, { ...settings, autoEjectHosts: false });
-  using client = await RespClient.connect(ejecting.port);
-  using other = await RespClient.connect(patient.port);
-  assertEquals((await client.call("GET", "k")).text, "fine");
-  isSilent = true;
-  for (let i = 0; i < 2; i++) assertMatch((await client.call("GET", "k")).text, /did not answer/);
-  const sent = engine.commands.length;
-  const sinceThen = () => engine.commands.slice(sent);
-  await until("it was probed twice", async () => {
-    assertMatch((await client.call("GET", "k")).text, /ejected after 2 consecutive failures/);
-    return sinceThen().length >= 2;
-  });
-  assertEquals(new Set(sinceThen()), new Set(["GET dynomite:alive?", "SETRANGE dynomite:alive? 0 "]));
-  for (let i = 0; i < 5; i++) assertMatch((await other.call("GET", "k")).text, /did not answer/);
-  assertEquals(patient.engineStats().server_ejects, 0);
-  free();
-  await until(
-    "both serve again",
-    async () => (await client.call("GET", "k")).text === "fine" && (await other.call("GET", "k")).text === "fine",
-  );
-});
+}
 
 Deno.test("a malformed reply fails the requests on its connection, but closes no client", async () => {
   let isValid = false;

@@ -17,6 +17,8 @@ export function startStubEngine(answer: (command: string, link: number) => strin
   const commands: string[] = [];
   const open = new Set<Deno.Conn>();
   const served: Promise<void>[] = [];
+  /** A test that fails while it holds a reply back must still end, to show its error. */
+  const disposed = Promise.withResolvers<void>();
   let links = 0;
   const serve = async (connection: Deno.Conn, link: number) => {
     const buffer = new Uint8Array(65_536);
@@ -41,7 +43,7 @@ export function startStubEngine(answer: (command: string, link: number) => strin
     } catch {
       // The link broke.
     }
-    await writing;
+    await Promise.race([writing, disposed.promise]);
     if (open.delete(connection)) connection.close();
   };
   const accept = async () => {
@@ -66,6 +68,7 @@ export function startStubEngine(answer: (command: string, link: number) => strin
       await accepting;
       for (const connection of open) connection.close();
       open.clear();
+      disposed.resolve();
       await Promise.all(served);
     },
   };
