@@ -12,6 +12,7 @@
  * Tests that need a program this machine lacks are skipped, and the command that installs it is printed. Under CI=true
  * such tests fail.
  */
+import { bundle } from "../conf/cli/build/bundle.ts";
 import { condaPackages, redisPackages } from "./support/conda_packages.ts";
 import { condaCommand, installCommand, isInstalled, packages } from "./support/real_servers.ts";
 import { readFailures, readSummary, type Tally } from "./support/test_summary.ts";
@@ -46,7 +47,7 @@ const args = Deno.args.filter((arg) => arg !== "--");
 /** Options of `deno test`, such as --filter=TEXT. */
 const options = args.filter((arg) => arg.startsWith("-"));
 const paths = args.filter((arg) => !arg.startsWith("-")).map((path) => path.replace(/^\.\//, ""));
-/** In a whole run only the tests of the executable use it, so that the others test the sources. */
+/** In a whole run only the tests of the executable use it, because it may be older than the sources. */
 const binary = Deno.env.get("DYNOMITE_BIN");
 if (paths.length === 0) Deno.env.delete("DYNOMITE_BIN");
 
@@ -69,7 +70,8 @@ const onWorkers: Suite = {
     "config datastore_messages embedded_limits memcached_binary no_touch pubsub redis_docs refused_modes slow_log"
       .split(" ").map((name) => `tests/integration/${name}_test.ts`),
   args: servers.args,
-  env: { WORKERS: "2" },
+  // Workers must also start from the sources.
+  env: { WORKERS: "2", DYNOMITE_BUNDLE: "" },
 };
 /** Simulations keep every core busy, so more threads for the garbage collector only add work. */
 const lessCollection = "--v8-flags=--semi-space-growth-factor=32,--single-threaded-gc";
@@ -201,6 +203,15 @@ function describeMissing(): string[] {
   return lines;
 }
 
+/** Tests start the program over a thousand times, and its bundle starts in less than half the time of the sources. */
+async function useBundle(): Promise<void> {
+  const folder = await Deno.makeTempDir({ prefix: "dynomite_bundle_" });
+  addEventListener("unload", () => Deno.removeSync(folder, { recursive: true }));
+  await bundle(["main.ts"], folder);
+  Deno.env.set("DYNOMITE_BUNDLE", `${folder}/main.js`);
+}
+
+if (paths.length === 0) await useBundle();
 const tallies: Result[] = [];
 /** Their time is virtual, so they can run beside the other suites, at the lowest priority. */
 let simulated: Promise<Result> | undefined;

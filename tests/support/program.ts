@@ -1,13 +1,14 @@
 /**
  * Starts the program as users do: the executable that DYNOMITE_BIN names, or `deno run main.ts` with the flags of `deno
- * task start`.
+ * task start`. DYNOMITE_BUNDLE names a bundle to run in place of `main.ts`.
  */
-import { startEnvironment, startFlags } from "../../conf/cli/process/start_task.ts";
+import { startEnvironment, startFlags, unstableFlags } from "../../conf/cli/process/start_task.ts";
 
 export { until } from "./until.ts";
 
 const binary = Deno.env.get("DYNOMITE_BIN");
-const mainPath = new URL("../../main.ts", import.meta.url).pathname;
+const bundle = Deno.env.get("DYNOMITE_BUNDLE");
+const main = bundle ? ["--no-config", ...unstableFlags, bundle] : [new URL("../../main.ts", import.meta.url).pathname];
 
 export interface Ended {
   readonly code: number;
@@ -26,7 +27,7 @@ export interface Launch {
 /** The command that starts the program, without the arguments of the program itself. */
 export const ownCommand: readonly string[] = binary
   ? [binary]
-  : [Deno.execPath(), "run", "--no-prompt", ...startFlags, mainPath];
+  : [Deno.execPath(), "run", "--no-prompt", ...startFlags, ...main];
 
 /** Environment variables that `ownCommand` needs: those of `deno task start`, unless ours has them already. */
 export const ownEnvironment: Readonly<Record<string, string>> = binary ? {} : Object.fromEntries(
