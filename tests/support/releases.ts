@@ -15,6 +15,18 @@ function hasCommit(commit: string): boolean {
   return isInstalled("git") && new Deno.Command("git", { ...options, args: [...options.args] }).outputSync().success;
 }
 
+/** By commit. Tests share a folder, because Deno transpiles the sources again in each new one. */
+const releases = new Map<string, Launch>();
+
+async function checkOut(commit: string): Promise<Launch> {
+  const folder = await Deno.makeTempDir({ prefix: `dynomite_${commit}_` });
+  addEventListener("unload", () => Deno.removeSync(folder, { recursive: true }));
+  await run("git", ["archive", "--output", `${folder}/sources.tar`, commit, "--", ".", ":!tests"]);
+  await run("tar", ["xf", "sources.tar"], folder);
+  await run(Deno.execPath(), ["cache", "main.ts"], folder);
+  return { program: [Deno.execPath(), "run", "-A", "--config", `${folder}/deno.json`, `${folder}/main.ts`] };
+}
+
 /** `testWith` for a test that starts nodes of a release. `release` is how they are started. */
 export function testWithRelease(
   commit: string,
@@ -24,14 +36,7 @@ export function testWithRelease(
 ): void {
   const history = hasCommit(commit) ? [] : [`the commit ${commit}`];
   testWith([LOOPBACK_ADDRESSES, "tar", ...history, ...needs], name, async () => {
-    const folder = await Deno.makeTempDir({ prefix: `dynomite_${commit}_` });
-    try {
-      await run("git", ["archive", "--output", `${folder}/sources.tar`, commit, "--", ".", ":!tests"]);
-      await run("tar", ["xf", "sources.tar"], folder);
-      await run(Deno.execPath(), ["cache", "main.ts"], folder);
-      await fn({ program: [Deno.execPath(), "run", "-A", "--config", `${folder}/deno.json`, `${folder}/main.ts`] });
-    } finally {
-      await Deno.remove(folder, { recursive: true });
-    }
+    if (!releases.has(commit)) releases.set(commit, await checkOut(commit));
+    await fn(releases.get(commit)!);
   });
 }
