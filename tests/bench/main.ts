@@ -137,7 +137,7 @@ if (import.meta.main) {
   const list = (value: unknown) => value === undefined ? [] : String(value).split(",");
   const flags: BenchFlags = {
     quick: args.quick === true,
-    rounds: args.quick === true ? 1 : number(args.rounds, 5),
+    rounds: number(args.rounds, args.quick === true ? 1 : 5),
     scale: number(args.scale, 1),
     baseline: args.baseline === undefined ? undefined : String(args.baseline),
     contenders: list(args.contenders),

@@ -177,7 +177,7 @@ testWith(programs, "bench single reports finished rounds when it is interrupted,
   const child = new Deno.Command(Deno.execPath(), {
     args: [
       ...["run", "-A", main, "single"],
-      ...["--contenders", "node, Redis", "--commands", "PING_BULK,SET", "--scale", "0.05"],
+      ...["--contenders", "node, Redis", "--commands", "PING_BULK,SET", "--quick", "--rounds", "1000"],
     ],
     stdin: "null",
     stdout: "piped",
