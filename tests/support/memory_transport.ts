@@ -12,6 +12,7 @@
  *     const near = await network.connect(listener.address, 1000);
  *     const far = await listener.accept();
  */
+import { Buffer } from "node:buffer";
 import { ByteWriter, copyBytes, equalBytes } from "../../core/lib/bytes.ts";
 import type { Clock } from "../../core/system/clock.ts";
 import type { Random } from "../../core/system/random.ts";
@@ -226,7 +227,9 @@ interface PendingWrite {
 }
 
 function beginsWith(buffer: Uint8Array, { bytes, length }: ByteWriter): boolean {
-  return equalBytes(buffer, 0, length, bytes, 0, length);
+  if (length < 512) return equalBytes(buffer, 0, length, bytes, 0, length);
+  // A long write to a full connection is checked again for each small part.
+  return Buffer.compare(buffer.subarray(0, length), bytes.subarray(0, length)) === 0;
 }
 
 /** One direction of a connection. */

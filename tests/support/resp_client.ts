@@ -10,6 +10,7 @@ export type Arg = string | number | Uint8Array;
 export type Args = readonly Arg[];
 
 const encoder = new TextEncoder();
+const CRLF = encoder.encode("\r\n");
 
 export function argBytes(arg: Arg): Uint8Array {
   return arg instanceof Uint8Array ? arg : encoder.encode(String(arg));
@@ -20,7 +21,7 @@ export function encodeCommand(args: Args): Uint8Array[] {
   const parts: Uint8Array[] = [encoder.encode(`*${args.length}\r\n`)];
   for (const arg of args) {
     const bytes = argBytes(arg);
-    parts.push(encoder.encode(`$${bytes.length}\r\n`), bytes, encoder.encode("\r\n"));
+    parts.push(encoder.encode(`$${bytes.length}\r\n`), bytes, CRLF);
   }
   return parts;
 }

@@ -57,7 +57,11 @@ function parseValue(
 
 /** Decodes Latin-1: one character per byte. */
 export function latin1(bytes: Uint8Array): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1");
+  if (bytes.length > 32) return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1");
+  // For a few bytes, a Buffer takes much longer.
+  let text = "";
+  for (const byte of bytes) text += String.fromCharCode(byte);
+  return text;
 }
 
 /** The inverse of `latin1`. */
