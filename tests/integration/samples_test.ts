@@ -65,7 +65,10 @@ async function checkCluster(text: string, command: string): Promise<void> {
       /^(not (durable|protected): .*\n)*(sample.yml: dyn_listen: every program .*\n)?dynomite: .* 'sample.yml' syntax is valid\n$/,
     );
     const written = await writeCluster({ ...request, settings: [...request.settings!, ...ownSettings] }, folder);
-    for (const { path } of written) nodes.push(await Program.start(["-c", path], folder));
+    // All at once, because a node waits some seconds for its peers before it is ready.
+    const starts = written.map(async ({ path }) => nodes.push(await Program.start(["-c", path], folder)));
+    await Promise.allSettled(starts);
+    await Promise.all(starts);
     for (const [i, node] of written.entries()) {
       const client = await RespClient.connect(portsOf(node).clients);
       try {

@@ -145,7 +145,7 @@ export const BUG_TESTS: readonly BugTest[] = [
   },
   {
     name: "elect-longest-log",
-    firstSeed: 17,
+    firstSeed: 73,
     description: "the longest log wins an election, whatever its epochs are",
     edits: [[
       "replica/election.ts",
@@ -190,6 +190,7 @@ export const BUG_TESTS: readonly BugTest[] = [
   },
   {
     name: "reply-before-append",
+    firstSeed: 10,
     description: "at dc_one the primary replies before it sends the entry",
     edits: [[
       "replica/primary_replies.ts",
@@ -241,7 +242,7 @@ export const BUG_TESTS: readonly BugTest[] = [
   },
   {
     name: "trust-any-copy",
-    firstSeed: 25,
+    firstSeed: 29,
     description: "a replica trusts a copy from a primary that had lost its own log",
     edits: [["replica/catch_up.ts", "= copy.isConsistent", "= true"]],
     settings: { ...quorumStorm, racks: 4, storage: "datastore" },
