@@ -17,6 +17,8 @@ import type { Repair } from "./repair.ts";
 
 const PAGE_KEYS = 1024;
 const REQUEST_KEYS = 64;
+/** Large values are read in fewer keys per request: a node serves nobody while it calculates their digests. */
+const REQUEST_BYTES = 256 * 1024;
 /** Requests about the keys of one node that are on their way: another datacenter may be far away. */
 const REQUESTS_MAX = 8;
 /** A value of this size counts as two keys. */
@@ -66,9 +68,11 @@ export class Verification {
   readonly #missingNodes = new Map<number, string>();
   readonly #strays = new Map<number, StrayKeys>();
   readonly #examples: DifferentKey[] = [];
-  #suspects: Suspect[] = [];
+  readonly #suspects: Suspect[] = [];
   /** When the work so far is done at the rate of the options. */
   #paidUntil = 0;
+  /** Keys in the next request. It follows the sizes of the values that were read last. */
+  #requestKeys = 1;
   readonly #pauses = new Set<() => void>();
   readonly finished: Promise<void>;
 
@@ -182,9 +186,8 @@ export class Verification {
         const page = await this.#ask(node, () => copies.list(node, database, cursor, PAGE_KEYS));
         if (page === undefined) return;
         cursor = page.cursor;
-        for (let i = 0; i < page.keys.length; i += REQUEST_KEYS) {
-          yield page.keys.slice(i, i + REQUEST_KEYS).map((key) => ({ database, key: decodeLatin1(key) }));
-        }
+        const names = page.keys.map((key) => ({ database, key: decodeLatin1(key) }));
+        while (names.length > 0) yield names.splice(0, this.#requestKeys);
       } while (cursor !== undefined);
     }
   }
@@ -226,11 +229,23 @@ export class Verification {
   }
   /** The copies of each key. All have the same owners. */
   async #read(names: readonly KeyName[]): Promise<readonly (readonly Copy[])[]> {
-    const pay = (bytes: number) => this.#pay(bytes / KEY_BYTES);
     const { copies } = this.#parts;
+    let bytesMax = 0;
     const byNode = await Promise.all(
-      this.#parts.ownersOf(names[0]!).map((node) => this.#ask(node, () => copies.read(node, names, pay))),
+      this.#parts.ownersOf(names[0]!).map(async (node) => {
+        let bytes = 0;
+        const pay = (part: number) => {
+          bytes += part;
+          return this.#pay(part / KEY_BYTES);
+        };
+        const found = await this.#ask(node, () => copies.read(node, names, pay));
+        for (const { digest } of found ?? []) bytes += digest?.bytes ?? 0;
+        bytesMax = Math.max(bytesMax, bytes);
+        return found;
+      }),
     );
+    const fitting = Math.floor(names.length * REQUEST_BYTES / bytesMax);
+    this.#requestKeys = Math.max(1, Math.min(fitting, 2 * this.#requestKeys, REQUEST_KEYS));
     return names.map((_, i) => byNode.filter((found) => found !== undefined).map((found) => found[i]!));
   }
 
@@ -238,8 +253,7 @@ export class Verification {
   async #compareAgain(): Promise<void> {
     this.#check();
     const { clock } = this.#parts.copies;
-    const next = this.#suspects.slice(0, REQUEST_KEYS);
-    this.#suspects = this.#suspects.slice(REQUEST_KEYS);
+    const next = this.#suspects.splice(0, this.#requestKeys);
     const wait = Math.max(...next.map(({ dueAt }) => dueAt)) - clock.now();
     if (wait > 0) await this.#sleep(wait);
     await Promise.all(next.map((suspect) => this.#decide(suspect)));
