@@ -72,14 +72,15 @@ testFramework("connect-redis", {
     await close();
   },
 
-  "ends a session when its cookie expires, unless it is used": async (ports) => {
+  "ends a session when its latest cookie expires": async (ports) => {
     const { first, second, close } = await openStores(ports);
     const lasting = (ms: number) => ({ cookie: { originalMaxAge: ms, expires: new Date(Date.now() + ms) } });
     await first.set("short", lasting(1000));
-    await first.set("used", lasting(1000));
-    await second.touch("used", lasting(60_000));
-    await until("the session has ended", async () => await second.get("short") === null);
-    assertEquals((await first.get("used")).cookie.originalMaxAge, 1000);
+    await first.set("touched", lasting(600_000));
+    await first.set("long", lasting(600_000));
+    await second.touch("touched", lasting(1000));
+    for (const id of ["short", "touched"]) await until(`${id} has ended`, async () => await second.get(id) === null);
+    assertEquals((await first.get("long")).cookie.originalMaxAge, 600_000);
     await close();
   },
 });

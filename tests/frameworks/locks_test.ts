@@ -1,9 +1,10 @@
 /** redlock and redis-semaphore: a lock that was taken at one node is held at the other. */
-import { assert, assertEquals, assertRejects } from "@std/assert";
+import { assertEquals, assertRejects } from "@std/assert";
 import { Redis } from "ioredis6";
 import { Mutex, Semaphore } from "redis-semaphore";
 import Redlock from "redlock";
 import { type Ports, testFramework } from "../support/framework_nodes.ts";
+import { until } from "../support/until.ts";
 
 async function withClients(ports: Ports, body: (first: Redis, second: Redis) => Promise<void>): Promise<void> {
   const [first, second] = ports.map((port) => new Redis(port, "127.0.0.1"));
@@ -15,11 +16,11 @@ async function withClients(ports: Ports, body: (first: Redis, second: Redis) => 
 testFramework("redlock", {
   "gives a lock to one holder": (ports) =>
     withClients(ports, async (...clients) => {
-      const managers = clients.map((client) => new Redlock([client], { retryCount: 500, retryDelay: 10 }));
+      const managers = clients.map((client) => new Redlock([client], { retryCount: 6_000, retryDelay: 10 }));
       let holders = 0;
       let count = 0;
       await Promise.all(Array.from({ length: 20 }, async (_, i) => {
-        const lock = await managers[i % 2]!.lock("{redlock}order", 10_000);
+        const lock = await managers[i % 2]!.lock("{redlock}order", 60_000);
         assertEquals(++holders, 1);
         count++;
         await new Promise((resolve) => setTimeout(resolve, 5));
@@ -32,12 +33,12 @@ testFramework("redlock", {
   "extends a lock, and refuses it to others": (ports) =>
     withClients(ports, async (...clients) => {
       const [first, second] = clients.map((client) => new Redlock([client], { retryCount: 0 }));
-      const lock = await first!.lock(["{redlock}a", "{redlock}b"], 1000);
-      const extended = await lock.extend(60_000);
-      assert(await clients[1].pttl("{redlock}b") > 50_000);
-      await assertRejects(() => second!.lock("{redlock}b", 1000));
+      const lock = await first!.lock(["{redlock}a", "{redlock}b"], 60_000);
+      const extended = await lock.extend(600_000);
+      await until("the lock is extended", async () => await clients[1].pttl("{redlock}b") > 60_000);
+      await assertRejects(() => second!.lock("{redlock}b", 60_000));
       await extended.unlock();
-      await (await second!.lock("{redlock}b", 1000)).unlock();
+      await (await second!.lock("{redlock}b", 60_000)).unlock();
     }),
 }, { sanitize: false });
 

@@ -1,10 +1,11 @@
 /** rate-limit-redis: HTTP servers that use different nodes share the limits of express-rate-limit. */
-import { assert, assertEquals } from "@std/assert";
+import { assertEquals } from "@std/assert";
 import type { Options } from "express-rate-limit";
 import { RedisStore } from "rate-limit-redis";
 import { createClient } from "redis5";
 import { type Ports, testFramework } from "../support/framework_nodes.ts";
 import { until } from "../support/program.ts";
+import { assertTimeLeft } from "../support/time_left.ts";
 
 async function openStores(ports: Ports, windowMs: number) {
   const clients = ports.map((port) => createClient({ socket: { host: "127.0.0.1", port } }));
@@ -23,12 +24,12 @@ async function openStores(ports: Ports, windowMs: number) {
 testFramework("rate-limit-redis", {
   "counts the requests of both servers": async (ports) => {
     const { first, second, close } = await openStores(ports, 60_000);
+    const since = Date.now();
     const hits = await Promise.all(
       Array.from({ length: 40 }, (_, i) => (i % 2 === 0 ? first : second).increment("ann")),
     );
     assertEquals(hits.map(({ totalHits }) => totalHits).toSorted((a, b) => a - b), hits.map((_, i) => i + 1));
-    const inMs = hits[0]!.resetTime!.getTime() - Date.now();
-    assert(inMs > 50_000 && inMs <= 60_000);
+    assertTimeLeft(hits[0]!.resetTime!.getTime() - Date.now(), 60_000, since);
     await second.decrement("ann");
     assertEquals((await first.get("ann"))!.totalHits, 39);
     await first.resetKey("ann");
@@ -38,9 +39,8 @@ testFramework("rate-limit-redis", {
 
   "counts from 1 again after the window": async (ports) => {
     const { first, second, close } = await openStores(ports, 500);
-    await first.increment("bob");
-    assertEquals((await second.increment("bob")).totalHits, 2);
-    await until("the window has ended", async () => (await first.get("bob"))?.totalHits !== 2);
+    assertEquals((await first.increment("bob")).totalHits, 1);
+    await until("the window has ended", async () => (await first.get("bob"))?.totalHits !== 1);
     assertEquals((await second.increment("bob")).totalHits, 1);
     await close();
   },

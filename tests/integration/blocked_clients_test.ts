@@ -56,19 +56,23 @@ testWith(["redis-server"], "a push to the engine itself wakes a blocked client, 
   using client = await RespClient.connect(node.port);
   const push = async (port: number) => {
     using direct = await RespClient.connect(port);
-    const since = performance.now();
     await direct.call("RPUSH", "k", "1");
     assertEquals(showValue((await client.replies(1))[0]!), '*[$"k" $"1"]');
-    return performance.now() - since;
   };
-  await client.sendAll([["BLPOP", "k", "0"]]);
-  await until("the client is blocked", () => [...node.running.node.clients()].some(({ replies }) => replies.isBlocked));
-  const ms = await push(engine.port);
-  assert(ms < 1_500, `it took ${ms} ms`);
+  using observer = await RespClient.connect(engine.port);
+  const block = async () => {
+    await observer.call("CONFIG", "RESETSTAT");
+    await client.sendAll([["BLPOP", "k", "0"]]);
+    // After these two attempts, only the periodic check can find the element.
+    await until("the node has tried twice", async () => {
+      const [, calls] = /cmdstat_blpop:calls=(\d+)/.exec((await observer.call("INFO", "commandstats")).text) ?? [];
+      return Number(calls) >= 2;
+    });
+  };
+  await block();
+  await push(engine.port);
 
-  await client.sendAll([["BLPOP", "k", "0"]]);
-  await until("the client is blocked", () => [...node.running.node.clients()].some(({ replies }) => replies.isBlocked));
-  await new Promise((resolve) => setTimeout(resolve, 100));
+  await block();
   await engine.stop();
   await using restarted = await startRedis({ port: engine.port });
   await push(restarted.port);

@@ -65,6 +65,7 @@ testWith(
     const nodes = await startRacks([servers]);
     for (const node of nodes) stack.use(node);
     using client = await RespClient.connect(nodes[0]!.port);
+    const before = Math.floor(Date.now() / 1000);
     assertEquals(await textOf(client, "BGSAVE"), "Background saving started");
     for (const name of ["a", "b"]) {
       await until(
@@ -72,7 +73,9 @@ testWith(
         async () => (await Array.fromAsync(Deno.readDir(`${folder}/${name}`))).some((file) => file.name === "dump.rdb"),
       );
     }
-    assert(Math.abs(Number(await textOf(client, "LASTSAVE")) - Date.now() / 1000) < 60);
+    const lastSave = async () => Number(await textOf(client, "LASTSAVE"));
+    await until("LASTSAVE has the time of this save", async () => await lastSave() >= before);
+    assert(await lastSave() <= Date.now() / 1000);
   },
 );
 

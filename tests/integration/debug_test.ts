@@ -52,19 +52,6 @@ for (const protocol of [2, 3] as const) {
   });
 }
 
-Deno.test("DEBUG SET-ACTIVE-EXPIRE keeps expired keys, and DEBUG RELOAD keeps all data", async () => {
-  await using embedded = await startEmbeddedNode({ enableDebugCommand: true });
-  using node = await RespClient.connect(embedded.port);
-  await node.call("DEBUG", "SET-ACTIVE-EXPIRE", "0");
-  await node.call("PSETEX", "expired", "1", "value");
-  await node.call("SET", "lasting", "value");
-  await new Promise((resolve) => setTimeout(resolve, 300));
-  assertEquals((await node.call("DBSIZE")).text, "2");
-  await node.call("DEBUG", "RELOAD");
-  assertEquals((await node.call("GET", "lasting")).text, "value");
-  assertEquals((await node.call("EXISTS", "expired")).text, "0");
-});
-
 Deno.test("LATENCY shows the commands that kept the embedded engine busy for longer than its threshold", async () => {
   await using embedded = await startEmbeddedNode({ enableDebugCommand: true });
   using node = await RespClient.connect(embedded.port);

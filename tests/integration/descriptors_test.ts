@@ -4,6 +4,7 @@ import { freePort, Program, until } from "../support/program.ts";
 import { rawRequest } from "../support/raw_http.ts";
 import { startRedis, testWith } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";
+import { answerTo } from "../support/until.ts";
 
 interface LimitedNode extends AsyncDisposable {
   readonly ports: { readonly clients: number; readonly peers: number; readonly stats: number };
@@ -52,13 +53,7 @@ class IdleConnections implements Disposable {
 /** Fails if the node doesn't accept the client, or doesn't answer it. */
 async function setByNewClient(port: number): Promise<string> {
   using client = await RespClient.connect(port);
-  const { promise: late, reject } = Promise.withResolvers<never>();
-  const timer = setTimeout(() => reject(new Error("a new client got no reply")), 5_000);
-  try {
-    return (await Promise.race([client.call("SET", "a", "1"), late])).text;
-  } finally {
-    clearTimeout(timer);
-  }
+  return (await answerTo("a new client", client.call("SET", "a", "1"))).text;
 }
 
 async function pingStats(port: number): Promise<number> {

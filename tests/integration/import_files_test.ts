@@ -18,6 +18,7 @@ import {
   samples,
   statsOf,
 } from "../support/transfers.ts";
+import { assertTimeLeft } from "../support/time_left.ts";
 
 const resp = (commands: readonly Args[]) => joined(commands.flatMap(encodeCommand));
 
@@ -229,9 +230,11 @@ testWith(
       `${folder.path}/commands`,
       `HSETEX hash PXAT ${LATE} FIELDS 2 a 1 b 2\nHEXPIRE hash 100 FIELDS 1 b\n`,
     );
+    const since = Date.now();
     await folder.output("import", "commands", ...statsOf(node));
     const [first, second] = await times();
-    assertEquals([first, Math.abs(second! - Date.now() - 100_000) < 60_000], [LATE, true]);
+    assertEquals(first, LATE);
+    assertTimeLeft(second! - Date.now(), 100_000, since);
   },
 );
 

@@ -7,6 +7,7 @@ import { testWithOriginal } from "../support/real_servers.ts";
 import { redisRequest } from "../support/redis_request.ts";
 import { joined, RespClient } from "../support/resp_client.ts";
 import { fromLatin1, latin1 } from "../support/resp_value.ts";
+import { answerTo } from "../support/until.ts";
 
 const head = (id: number, length: number) => fromLatin1(`   $2014$ ${id} 3 0 1 1 *1 d *${length}\r\n`);
 const PING = fromLatin1("*1\r\n$4\r\nPING\r\n");
@@ -28,17 +29,6 @@ async function readUntil(link: Deno.Conn, text: string): Promise<string> {
   return got;
 }
 
-/** Fails after 5 s: a hanging connection is an error too. */
-async function withTimeout<T>(what: string, work: Promise<T>): Promise<T> {
-  const late = Promise.withResolvers<never>();
-  const timer = setTimeout(() => late.reject(new Error(`no answer to ${what}`)), 5000);
-  try {
-    return await Promise.race([work, late.promise]);
-  } finally {
-    clearTimeout(timer);
-  }
-}
-
 const long = "1".repeat(16_000);
 const large = "1".repeat(100_000);
 const ones = (count: number) => new Array<string>(count).fill("1");
@@ -58,7 +48,7 @@ const variants: readonly ((count: number) => string[])[] = [
 async function call(link: Deno.Conn, words: readonly string[]): Promise<string> {
   const { bytes, start, end } = redisRequest(...words);
   const what = words.map((word) => word.slice(0, 20)).join(" ");
-  const [, got] = await withTimeout(
+  const [, got] = await answerTo(
     what,
     Promise.all([
       write(link, joined([head(1, end - start), bytes.slice(start, end), head(2, PING.length), PING])),

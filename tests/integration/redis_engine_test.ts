@@ -29,13 +29,6 @@ async function timeOutUntilEjected(
   assertMatch((await client.call("GET", "k")).text, /ejected/);
 }
 
-/** Duration of `work` in ms. */
-async function timed(work: () => Promise<unknown>): Promise<number> {
-  const start = performance.now();
-  await work();
-  return performance.now() - start;
-}
-
 testWith(
   redis,
   "a node opens datastore_connections connections for each RESP version, and one for messages",
@@ -261,15 +254,14 @@ testWith(
     await client.call("SET", "k", "v");
     server.kill("SIGSTOP");
     await timeOutUntilEjected(client, settings);
-    const took = await timed(async () => {
-      for (let i = 0; i < 20; i++) {
-        assertMatch(
-          (await client.call("GET", "k")).text,
-          /^LOADING Storage: Datastore ejected after 3 consecutive failures/,
-        );
-      }
-    });
-    assert(took < 20 * 300, "requests waited for the timeout");
+    const timeouts = node.engineStats().server_timedout_requests;
+    for (let i = 0; i < 20; i++) {
+      assertMatch(
+        (await client.call("GET", "k")).text,
+        /^LOADING Storage: Datastore ejected after 3 consecutive failures/,
+      );
+    }
+    assertEquals(node.engineStats().server_timedout_requests, timeouts, "requests waited for the timeout");
     assertEquals(node.engineStats().server_ejects, 1);
     server.kill("SIGCONT");
     // Long before server_retry_timeout: the late replies end the ejection.

@@ -147,5 +147,5 @@ testWith(["ss"], "SIGUSR1 leaves no port open for a debugger", async () => {
   node.kill("SIGUSR1");
   await until("the signal is logged", async () => (await log()).includes("SIGUSR1"));
   assert((await client.call("PING")).text === "PONG");
-  await until("it listens on its own ports only", async () => await ports() === 2, 10_000);
+  await until("it listens on its own ports only", async () => await ports() === 2);
 });

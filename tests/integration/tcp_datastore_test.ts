@@ -1,4 +1,4 @@
-import { assert, assertEquals } from "@std/assert";
+import { assertEquals } from "@std/assert";
 import { SystemClock, Tick } from "../../core/system/clock.ts";
 import { silentLogger } from "../../core/system/logger.ts";
 import { DenoTransport } from "../../core/net/deno_transport.ts";
@@ -13,6 +13,7 @@ import { startRedis, testWith } from "../support/real_servers.ts";
 import { RecordingSink } from "../support/recording_sink.ts";
 import { redisRequest } from "../support/redis_request.ts";
 import { RespClient } from "../support/resp_client.ts";
+import { assertTimeLeft } from "../support/time_left.ts";
 
 /** The store in front of the Redis at `address`, as a node makes it. */
 function storeAt(address: Address): TcpDataStore {
@@ -80,7 +81,8 @@ for (const { version, args, expected } of servers) {
     await store.start();
     await until("the server has said what it knows", () => store.queues().out_queue === 0);
     const sink = new RecordingSink();
-    store.send(redisRequest("SET", "k", "v", "PXAT", String(Date.now() + 100_000), "GET"), sink, 0);
+    const since = Date.now();
+    store.send(redisRequest("SET", "k", "v", "PXAT", String(since + 100_000), "GET"), sink, 0);
     await until("a reply", () => sink.calls.length === 1);
     await store.close();
     using client = await RespClient.connect(server.port);
@@ -89,6 +91,6 @@ for (const { version, args, expected } of servers) {
       name === "SET"
     );
     assertEquals(sets.map((words) => words[3]), [expected]);
-    assert(Math.abs(Number((await client.call("PTTL", "k")).text) - 100_000) < 10_000);
+    assertTimeLeft(Number((await client.call("PTTL", "k")).text), 100_000, since);
   });
 }

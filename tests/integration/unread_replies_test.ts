@@ -1,14 +1,15 @@
 /** Clients that don't read their replies, over real sockets. */
-import { assert, assertEquals } from "@std/assert";
+import { assertEquals } from "@std/assert";
 import { defaultConf, startNode } from "../../mod.ts";
 import { encodeCommand, joined, RespClient } from "../support/resp_client.ts";
+import { answerTo } from "../support/until.ts";
 
 const anyPort = { kind: "tcp", host: "127.0.0.1", port: 0 } as const;
 const NEVER_READING = 40;
 const REQUESTS = 1000;
 const VALUE_BYTES = 20_000;
 
-Deno.test("clients that don't read their replies don't delay the others", async () => {
+Deno.test("clients that don't read their replies don't block the others", async () => {
   const node = await startNode({ ...defaultConf(), listen: anyPort, dynListen: anyPort, statsListen: anyPort });
   const port = Number(node.addresses.listen.split(":")[1]);
   using client = await RespClient.connect(port);
@@ -23,17 +24,8 @@ Deno.test("clients that don't read their replies don't delay the others", async 
     return { connection, writing };
   }));
 
-  // Ends a call that gets no reply.
-  const timer = setTimeout(() => client[Symbol.dispose](), 30_000);
-  let slowestMs = 0;
-  for (let i = 0; i < 200; i++) {
-    const before = performance.now();
-    assertEquals((await client.call("GET", "small")).text, "x");
-    slowestMs = Math.max(slowestMs, performance.now() - before);
-  }
-  clearTimeout(timer);
-  // Redis needs up to a second too, for the first replies to all of them.
-  assert(slowestMs < 5_000, `a call took ${slowestMs} ms`);
+  // tests/sim/unread_replies_test.ts checks how long they wait.
+  for (let i = 0; i < 200; i++) assertEquals((await answerTo("GET", client.call("GET", "small"))).text, "x");
 
   for (const { connection, writing } of silent) {
     connection.close();

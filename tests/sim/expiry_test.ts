@@ -87,3 +87,17 @@ Deno.test("fields that no command reads are deleted in all racks and datacenters
   await cluster.clock.run(1000);
   assertEquals(await cluster.engines("HGET", "h", "a"), all("1"));
 });
+
+Deno.test("DEBUG SET-ACTIVE-EXPIRE keeps expired keys, and DEBUG RELOAD keeps all data", async () => {
+  await using cluster = await SimCluster.start(racks(1), { conf: { enableDebugCommand: true } });
+  await cluster.call(0, "SET", "lasting", "value");
+  for (const [isActive, keys] of [["1", "1"], ["0", "2"]] as const) {
+    await cluster.call(0, "DEBUG", "SET-ACTIVE-EXPIRE", isActive);
+    await cluster.call(0, "PSETEX", "expired", "1", "value");
+    await cluster.clock.run(10_000);
+    assertEquals(await cluster.call(0, "DBSIZE"), keys);
+  }
+  assertEquals(await cluster.call(0, "DEBUG", "RELOAD"), "OK");
+  assertEquals(await cluster.call(0, "GET", "lasting"), "value");
+  assertEquals(await cluster.call(0, "EXISTS", "expired"), "0");
+});

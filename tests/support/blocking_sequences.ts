@@ -4,6 +4,7 @@
  */
 import { RespClient } from "./resp_client.ts";
 import { showValue } from "./resp_value.ts";
+import { HANG_MS } from "./until.ts";
 
 /**
  * Clients `a` to `d` take their steps one after the other:
@@ -103,7 +104,7 @@ export async function play({ port, host }: Server, protocol: 2 | 3, sequence: st
     Number(/blocked_clients:(\d+)/.exec(showValue(await observer.call("INFO", "clients")))![1]);
   const blocked = new Set<string>();
   const untilBlocked = async () => {
-    const deadline = Date.now() + 5_000;
+    const deadline = Date.now() + HANG_MS;
     for (let count = await blockedCount(); count !== blocked.size; count = await blockedCount()) {
       if (Date.now() > deadline) throw new Error(`expected ${blocked.size} blocked clients, got ${count}: ${sequence}`);
     }

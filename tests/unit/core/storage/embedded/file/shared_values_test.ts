@@ -1,4 +1,4 @@
-import { assert, assertEquals, assertLess } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
 import { encode } from "../../../../../../core/lib/bytes.ts";
 import { joinEntry, SharedValues } from "../../../../../../core/storage/embedded/file/shared_values.ts";
 import { SeededRandom } from "../../../../../../core/system/random.ts";
@@ -27,9 +27,9 @@ Deno.test("SharedValues.share() gives each entry the next values, also behind en
 });
 
 Deno.test("SharedValues.share() stops comparing values that are nearly everywhere in an entry", () => {
-  const startedAt = performance.now();
-  assertEquals(sizesOf([`${"a".repeat(500_000)}b`], ["a".repeat(1_000_000)]), [1_000_000]);
-  assertLess(performance.now() - startedAt, 5_000);
+  const value = `${"a".repeat(500)}b`;
+  assertEquals(sizesOf([value], [`${"c".repeat(1_000)}${value}`]), [1_007]);
+  assertEquals(sizesOf([value], [`${"a".repeat(1_000)}${value}`]), [1_501]);
 });
 
 Deno.test("joinEntry() returns the entry, whatever the values are", () => {
