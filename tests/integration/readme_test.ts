@@ -4,8 +4,10 @@
  */
 import { assertEquals } from "@std/assert";
 import { DemoCluster, shownNodes } from "../support/demo_cluster.ts";
+import { runOnMachines, startReadmeCluster } from "../support/documented_cluster.ts";
 import { checkExamples, numberMap, runSection } from "../support/documented_commands.ts";
 import { documents, type Example, examplesOf, linksOf, sectionsOf } from "../support/documents.ts";
+import { LocalMachines } from "../support/local_machines.ts";
 import { LOOPBACK_ADDRESSES, testWith } from "../support/real_servers.ts";
 
 /** Needs C Dynomite and is run by migration_test.ts. */
@@ -29,6 +31,13 @@ async function checkDemo([start, ...examples]: readonly Example[]): Promise<void
   const expected = linesOf(start!.output);
   assertEquals(linesOf(numbers.toShown(demo.stdout)).slice(0, expected.length), expected);
   await checkExamples(examples, numbers, ".");
+}
+
+/** A section that has no node on the machine `a` continues with the cluster of the README. */
+async function checkCluster(examples: readonly Example[]): Promise<void> {
+  const hasFirstNode = examples.some(({ command }) => command.includes("--host a.example"));
+  await using machines = hasFirstNode ? new LocalMachines() : await startReadmeCluster();
+  await runOnMachines(examples, machines);
 }
 
 Deno.test("documents: the files that they link to exist", async () => {
@@ -69,6 +78,7 @@ for (const [path, text] of Object.entries(documents)) {
     ];
     testWith(needs, `${path}, "${heading}": the commands print what is shown`, async () => {
       if (examples[0]!.command.endsWith("deno task cluster")) await checkDemo(examples);
+      else if (examples[0]!.machine !== undefined) await checkCluster(examples);
       else await runSection(blocks);
     });
   }

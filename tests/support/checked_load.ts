@@ -13,7 +13,7 @@ export class CheckedLoad implements AsyncDisposable {
   readonly #ended: Promise<void>;
   #isStopped = false;
 
-  constructor(public machines: readonly Machine[], readonly password: string) {
+  constructor(public machines: readonly Machine[], readonly password?: string) {
     this.#ended = this.#run();
   }
 

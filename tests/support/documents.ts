@@ -129,6 +129,8 @@ export interface Section {
 
 /** A `$ command` of a console block with the output shown below it. */
 export interface Example {
+  /** The name in front of the prompt, as in `a$ command`, if the block uses several machines. */
+  readonly machine?: string;
   readonly command: string;
   readonly output: string;
 }
@@ -164,9 +166,9 @@ export function blocksOf(markdown: string): readonly Block[] {
 /** The commands of the console blocks, in order. */
 export function examplesOf(blocks: readonly Block[]): readonly Example[] {
   return blocks.filter(({ language }) => language === "console").flatMap(({ text }) =>
-    text.split(/^\$ /m).slice(1).map((part) => {
-      const [command = "", ...output] = part.trimEnd().split("\n");
-      return { command, output: output.join("\n") };
+    text.split(/^(?=[a-z]?\$ )/m).map((part) => {
+      const [, machine, command, output] = /^([a-z])?\$ (.*)\n?([^]*)$/.exec(part.trimEnd())!;
+      return { machine, command: command!, output: output! };
     })
   );
 }

@@ -1,12 +1,32 @@
 /**
- * Machines as namespaces on one bridge, which reaches no other network. Each has its own address, host name, /run and
- * /var/lib/dynomite, so the program runs there with the ports and paths that users have.
+ * Machines that run nodes with `--host`. `Machines` makes them as namespaces on one bridge, which reaches no other
+ * network. Each has its own address, host name, /run and /var/lib/dynomite, so the program runs there with the ports and
+ * paths that users have. Those of local_machines.ts need no rights.
  */
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import { kill, readLines } from "../../conf/cli/process/child.ts";
 import { type Ended, ownCommand, ownEnvironment, until } from "./program.ts";
 import { RespClient } from "./resp_client.ts";
 import { runTool } from "./run_tool.ts";
+
+/** Where the programs of a machine run, and where the test reaches its node. */
+export interface Site {
+  readonly address: string;
+  readonly port: number;
+  readonly statsPort: number;
+  /** A command that runs its arguments there. */
+  readonly prefix: readonly string[];
+  /** The arguments of `dynomite` for a line that an operator types. */
+  argumentsOf(line: string): readonly string[];
+}
+
+/** Runs `test`, and adds the end of all logs to its error. */
+export async function explain<T>(machines: readonly Machine[], test: () => Promise<T>): Promise<T> {
+  return await test().catch((error) => {
+    const logs = machines.map(({ name, output }) => `---- ${name}\n${output.split("\n").slice(-25).join("\n")}`);
+    throw new Error(`${error.stack}\n${logs.join("")}`);
+  });
+}
 
 async function shell(script: string, prefix: readonly string[] = []): Promise<void> {
   const [program, ...args] = [...prefix, "sh", "-ec", script];
@@ -20,6 +40,8 @@ export class Machines implements AsyncDisposable {
   readonly #subnet = `198.18.${Deno.pid % 256}`;
   readonly #bridge = `dyn${crypto.randomUUID().slice(0, 6)}`;
   readonly #machines: Machine[] = [];
+  /** The processes that keep the namespaces alive. */
+  readonly #holders: Deno.ChildProcess[] = [];
   /** The address of the test itself. */
   readonly gateway = `${this.#subnet}.1`;
 
@@ -40,7 +62,14 @@ export class Machines implements AsyncDisposable {
     const number = this.#machines.length + 2;
     const args = ["--net", "--mount", "--uts", "sh", "-c", "echo; exec cat"];
     const holder = new Deno.Command("unshare", { args, stdin: "piped", stdout: "piped" }).spawn();
-    const machine = new Machine(name, `${this.#subnet}.${number}`, disk, holder);
+    this.#holders.push(holder);
+    const machine = new Machine(name, disk, {
+      address: `${this.#subnet}.${number}`,
+      port: 8102,
+      statsPort: 22222,
+      prefix: ["nsenter", `--target=${holder.pid}`, "--net", "--mount", "--uts", "env", `--chdir=${disk}`],
+      argumentsOf: (line) => line.split(" "),
+    });
     this.#machines.push(machine);
     for await (const _ of holder.stdout) break;
     this.name(name, machine.address);
@@ -53,18 +82,13 @@ export class Machines implements AsyncDisposable {
     return machine;
   }
 
-  /** Runs `test`, and adds the end of all logs to its error. */
-  async explain(test: () => Promise<void>): Promise<void> {
-    await test().catch((error) => {
-      const logs = this.#machines.map(({ name, output }) =>
-        `---- ${name}\n${output.split("\n").slice(-25).join("\n")}`
-      );
-      throw new Error(`${error.stack}\n${logs.join("")}`);
-    });
+  explain(test: () => Promise<void>): Promise<void> {
+    return explain(this.#machines, test);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all(this.#machines.map((machine) => machine.close()));
+    await Promise.all(this.#holders.map(({ stdin, status }) => stdin.close().then(() => status)));
     await shell(`ip link delete ${this.#bridge}`);
     await Deno.remove(this.folder, { recursive: true });
   }
@@ -76,23 +100,20 @@ export class Machine {
   env: Readonly<Record<string, string>> = {};
   /** The exit code of its node. */
   ended: Promise<number> = Promise.resolve(0);
-  readonly #holder: Deno.ChildProcess;
   readonly #children: Deno.ChildProcess[] = [];
   #node: Deno.ChildProcess | undefined;
 
-  constructor(readonly name: string, readonly address: string, readonly disk: string, holder: Deno.ChildProcess) {
-    this.#holder = holder;
-  }
+  constructor(readonly name: string, readonly disk: string, readonly site: Site) {}
 
-  get #prefix(): string[] {
-    return ["nsenter", `--target=${this.#holder.pid}`, "--net", "--mount", "--uts", "env", `--chdir=${this.disk}`];
+  get address(): string {
+    return this.site.address;
   }
   shell(script: string): Promise<void> {
-    return shell(script, this.#prefix);
+    return shell(script, this.site.prefix);
   }
   /** The process ends with the machine. */
   spawn(command: readonly string[], output: "piped" | "null" = "null"): Deno.ChildProcess {
-    const [program, ...args] = [...this.#prefix, ...command];
+    const [program, ...args] = [...this.site.prefix, ...command];
     const env = { ...ownEnvironment, ...this.env };
     this.#children.push(
       new Deno.Command(program!, { args, env, stdin: "null", stdout: output, stderr: output }).spawn(),
@@ -102,8 +123,10 @@ export class Machine {
 
   /** Runs `dynomite` with these arguments until it ends, or for two minutes. */
   async run(line: string): Promise<Ended> {
-    const { code, stdout, stderr } = await this.spawn(["timeout", "120", ...ownCommand, ...line.split(" ")], "piped")
-      .output();
+    const child = this.spawn([...ownCommand, ...this.site.argumentsOf(line)], "piped");
+    const timer = setTimeout(() => kill(child), 120_000);
+    const { code, stdout, stderr } = await child.output();
+    clearTimeout(timer);
     return { code, stdout: new TextDecoder().decode(stdout), stderr: new TextDecoder().decode(stderr) };
   }
   async succeed(line: string): Promise<string> {
@@ -113,7 +136,7 @@ export class Machine {
   }
 
   start(line: string): this {
-    const node = this.#node = this.spawn([...ownCommand, ...line.split(" ")], "piped");
+    const node = this.#node = this.spawn([...ownCommand, ...this.site.argumentsOf(line)], "piped");
     this.output = "";
     const collect = async (stream: ReadableStream<Uint8Array<ArrayBuffer>>) => {
       for await (const text of readLines(stream)) this.output += `${text}\n`;
@@ -130,7 +153,7 @@ export class Machine {
   /** Needs an open stats port. */
   async isReady(): Promise<boolean> {
     try {
-      using connection = await Deno.connect({ hostname: this.address, port: 22222 });
+      using connection = await Deno.connect({ hostname: this.address, port: this.site.statsPort });
       await connection.write(new TextEncoder().encode("GET /readyz HTTP/1.0\r\n\r\n"));
       return (await new Response(connection.readable).text()).includes(" 200 ");
     } catch {
@@ -151,9 +174,9 @@ export class Machine {
     )
       .catch(() => assertEquals(last, `${text}\n`));
   }
-  async connect(password: string): Promise<RespClient> {
-    const client = await RespClient.connect(8102, 2, this.address);
-    await client.call("AUTH", password).catch(() => {});
+  async connect(password?: string): Promise<RespClient> {
+    const client = await RespClient.connect(this.site.port, 2, this.address);
+    if (password !== undefined) await client.call("AUTH", password).catch(() => {});
     return client;
   }
   stop(signal: Deno.Signal = "SIGTERM"): Promise<number> {
@@ -163,7 +186,6 @@ export class Machine {
 
   async close(): Promise<void> {
     for (const child of this.#children) kill(child, child === this.#node ? "SIGKILL" : "SIGTERM");
-    await this.#holder.stdin.close();
-    await Promise.all([this.ended, ...[this.#holder, ...this.#children].map(({ status }) => status)]);
+    await Promise.all([this.ended, ...this.#children.map(({ status }) => status)]);
   }
 }

@@ -62,6 +62,11 @@ Deno.test("documents: commands use existing programs and flags", () => {
   }
 });
 
+Deno.test("documents: examples with --host are console blocks, which tests run", () => {
+  const blocks = Object.values(documents).flatMap(blocksOf).filter(({ text }) => /dynomite .*--host /.test(text));
+  assertEquals(new Set(blocks.map(({ language }) => language)), new Set(["console"]));
+});
+
 Deno.test("documents: the sample configurations they name exist", () => {
   const named = [...all.matchAll(/(\w+_\w+\.yml)/g)].map((match) => match[1]!);
   assert(named.length > 0);
