@@ -1,6 +1,6 @@
 /** CLIENT PAUSE, KILL and LIST, MONITOR and WAIT, with one node, a rack of two nodes, and three racks. */
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import { testFramework } from "../support/framework_nodes.ts";
+import { testOnAllLayouts } from "../support/framework_nodes.ts";
 import { until } from "../support/program.ts";
 import { REDIS_7_0, startRedis, testWith } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";
@@ -11,7 +11,7 @@ async function lineOf(client: RespClient, ...filter: string[]): Promise<string> 
   return (await client.call("CLIENT", "LIST", ...filter)).text!.trimEnd();
 }
 
-testFramework("the commands about clients", {
+testOnAllLayouts("the commands about clients", {
   "CLIENT PAUSE WRITE holds back writes until CLIENT UNPAUSE": async ([port]) => {
     using admin = await RespClient.connect(port);
     using client = await RespClient.connect(port);

@@ -2,7 +2,7 @@
 import { assertEquals } from "@std/assert";
 import { createClient as createClient5 } from "redis5";
 import { createClient as createClient6 } from "redis6";
-import { testFramework } from "../support/framework_nodes.ts";
+import { testFramework, testOnAllLayouts } from "../support/framework_nodes.ts";
 import { until } from "../support/program.ts";
 import { type Args, RespClient } from "../support/resp_client.ts";
 import { startEmbeddedCluster } from "../support/test_node.ts";
@@ -40,7 +40,7 @@ const changes: readonly Args[] = [
   ["FLUSHALL"],
 ];
 
-testFramework("client-side caching", {
+testOnAllLayouts("client-side caching", {
   "tells of each change through another node": async ([first, second]) => {
     using reader = await RespClient.connect(first, 3);
     using writer = await RespClient.connect(second);
@@ -133,7 +133,7 @@ testFramework("client-side caching", {
   },
 });
 
-testFramework("client-side caching with REDIRECT", {
+testOnAllLayouts("client-side caching with REDIRECT", {
   "sends the messages to another connection": async ([first, second]) => {
     using reader = await RespClient.connect(first);
     using listener = await RespClient.connect(first);

@@ -2,7 +2,7 @@
  * Keyspace notifications: the embedded engine sends those of Redis, and subscribers at all nodes get each of them once.
  */
 import { assertEquals } from "@std/assert";
-import { testFramework } from "../support/framework_nodes.ts";
+import { testOnAllLayouts } from "../support/framework_nodes.ts";
 import { REDIS_7_0, startRedis, testWith } from "../support/real_servers.ts";
 import { withRedisRacks } from "../support/redis_racks.ts";
 import { type Args, RespClient } from "../support/resp_client.ts";
@@ -142,7 +142,7 @@ async function checkEvents(...[first, second]: readonly (() => Promise<RespClien
   }
 }
 
-testFramework("keyspace notifications", {
+testOnAllLayouts("keyspace notifications", {
   "reach subscribers at any node once": ([first, second]) =>
     checkEvents(() => RespClient.connect(first), () => RespClient.connect(second)),
 });

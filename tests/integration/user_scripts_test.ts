@@ -1,6 +1,6 @@
 /** Scripts and functions run with the rights of the user that calls them. */
 import { assertEquals, assertMatch } from "@std/assert";
-import { testFramework } from "../support/framework_nodes.ts";
+import { testOnAllLayouts } from "../support/framework_nodes.ts";
 import { RespClient } from "../support/resp_client.ts";
 
 const noCommand = "ERR The user executing the script can't run this command or subcommand";
@@ -28,7 +28,7 @@ const escapes = [
   "return redis.call('SORT','{u}list','BY','nosort','GET','{u}s*')",
 ];
 
-testFramework("scripts of users", {
+testOnAllLayouts("scripts of users", {
   "run with the rights of their caller": async ([port]) => {
     using admin = await RespClient.connect(port);
     await admin.call("ACL", "LOG", "RESET");

@@ -1,7 +1,7 @@
 /** Users: ACL has the replies of Redis, and a node enforces the rules, whichever datastore it has. */
 import { assert, assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
 import { encode } from "../../core/lib/bytes.ts";
-import { testFramework } from "../support/framework_nodes.ts";
+import { testOnAllLayouts } from "../support/framework_nodes.ts";
 import { LOOPBACK_ADDRESSES, REDIS_7_0, startRedis, testWith } from "../support/real_servers.ts";
 import { ProcessCluster } from "../support/process_cluster.ts";
 import { until } from "../support/program.ts";
@@ -46,7 +46,7 @@ testWith(["redis-server"], "ACL and refused requests have the replies of Redis",
   assertEquals(await answers(node.port), await answers(server.port));
 });
 
-testFramework("users", {
+testOnAllLayouts("users", {
   "can do only what their rules allow": async ([port]) => {
     using admin = await RespClient.connect(port);
     await admin.call("ACL", "SETUSER", "reader", "on", ">pw", "~{u}*", "+@read", "+@connection");
@@ -80,7 +80,7 @@ testFramework("users", {
   },
 });
 
-testFramework("rights of users", {
+testOnAllLayouts("rights of users", {
   "that change end subscriptions and transactions": async ([port]) => {
     using admin = await RespClient.connect(port);
     await admin.call("ACL", "SETUSER", "sub", "on", "nopass", "+@all", "~{u}*", "resetchannels", "&a", "&b");

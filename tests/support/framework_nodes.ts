@@ -1,6 +1,6 @@
 /**
- * Registers the tests of a framework that uses Redis: with a node in front of Redis, with the embedded engine, with a
- * rack of two nodes, each in front of its own Redis, with three racks of one node and of two, and with two workers.
+ * Registers the tests of a framework that uses Redis. It runs on the README's cluster, on one layout in which its keys
+ * have one owner, and on one in which they have several. `TURN=2` takes the next of each, and `LAYOUTS=all` takes all.
  *
  *     testFramework("bull", {
  *       "retries failed jobs": async ([first, second]) => {
@@ -11,10 +11,12 @@
  */
 import { until } from "./program.ts";
 import type { Conf } from "../../conf/schema.ts";
+import { startReadmeCluster } from "./documented_cluster.ts";
 import { Machine } from "./machine.ts";
 import { startRedis, testWith } from "./real_servers.ts";
 import { RespClient } from "./resp_client.ts";
 import { startEmbeddedCluster, startEmbeddedNode, startEngineNode, startRacks } from "./test_node.ts";
+import { inTurn } from "./turn.ts";
 import { UpgradedRacks } from "./upgrade.ts";
 import { startTwoPerRack } from "./two_per_rack.ts";
 
@@ -36,60 +38,95 @@ export interface FrameworkOptions<Programs> {
   start?(ports: Ports): Promise<Programs>;
 }
 
+interface Layout {
+  readonly name: string;
+  readonly needs?: readonly string[];
+  /** Puts all that it starts on `stack`. `rack`: that of `FrameworkOptions`. */
+  start(stack: AsyncDisposableStack, rack: Partial<Conf>): Promise<Ports>;
+}
+
+const bothAt = ({ port }: { readonly port: number }): Ports => [port, port];
+
+async function startRack(stack: AsyncDisposableStack, settings: Partial<Conf>): Promise<Ports> {
+  const servers = [stack.use(await startRedis()), stack.use(await startRedis())];
+  const [first, second] = await startRacks([servers], settings);
+  return [stack.use(first!).port, stack.use(second!).port];
+}
+
+const readmeCluster: Layout = {
+  name: "the README's cluster",
+  async start(stack) {
+    const machines = stack.use(await startReadmeCluster());
+    return [machines.get("a").site.port, machines.get("b").site.port];
+  },
+};
+
+const withOneOwner: readonly Layout[] = [
+  {
+    name: "one node",
+    needs: ["redis-server"],
+    start: async (stack) => bothAt(stack.use(await startEngineNode(stack.use(await startRedis())))),
+  },
+  { name: "the embedded engine", start: async (stack) => bothAt(stack.use(await startEmbeddedNode())) },
+  {
+    name: "three racks",
+    async start(stack) {
+      const nodes = (await startEmbeddedCluster(3)).map((node) => stack.use(node));
+      // At dc_one, an election that a busy machine delays is like a partition: two nodes can count on their own.
+      await until(
+        "all nodes are ready",
+        () => nodes.every(({ running }) => running.node.insight.whyNotReady() === undefined),
+      );
+      return [nodes[0]!.port, nodes[1]!.port];
+    },
+  },
+  { name: "a rack of two nodes", needs: ["redis-server"], start: startRack },
+];
+
+const twoWorkers: Layout = {
+  name: "two workers, without hash tags",
+  async start(stack) {
+    const machine = stack.use(new Machine());
+    await machine.start({ workers: 2 });
+    return bothAt(machine);
+  },
+};
+
+const withSeveralOwners: readonly Layout[] = [
+  { name: "a rack of two nodes, without hash tags", needs: ["redis-server"], start: (stack) => startRack(stack, {}) },
+  {
+    name: "three racks of two nodes, without hash tags",
+    async start(stack) {
+      const { ports } = stack.use(await startTwoPerRack(false));
+      return [ports[0]!, ports[3]!];
+    },
+  },
+  ...Deno.build.os === "linux" ? [twoWorkers] : [],
+];
+
+type Features<Programs> = Readonly<Record<string, (ports: Ports, programs: Programs) => Promise<void>>>;
+
+/** `testFramework` for a feature of the product itself, whose code differs between the layouts. */
+export function testOnAllLayouts(name: string, features: Features<unknown>, options: FrameworkOptions<never> = {}) {
+  testFramework(name, features, options, true);
+}
+
 /** Each of `features` is a step of all tests. */
 export function testFramework<Programs extends AsyncDisposable>(
   name: string,
-  features: Readonly<Record<string, (ports: Ports, programs: Programs) => Promise<void>>>,
+  features: Features<Programs>,
   given: FrameworkOptions<Programs> = {},
+  usesAllLayouts = Deno.env.get("LAYOUTS") === "all",
 ): void {
   const { needs = [], sanitize = true, rack = { hashTag: "{}" }, duringUpgrade, start } = given;
   const options = { sanitizeOps: sanitize, sanitizeResources: sanitize };
-  const run = async (test: Deno.TestContext, ports: Ports) => {
-    await using programs = await start?.(ports);
-    for (const [feature, fn] of Object.entries(features)) await test.step(feature, () => fn(ports, programs!));
-  };
-  testWith(["redis-server", ...needs], `${name} on one node`, async (test) => {
-    await using engine = await startRedis();
-    await using node = await startEngineNode(engine);
-    await run(test, [node.port, node.port]);
-  }, options);
-  testWith(needs, `${name} on the embedded engine`, async (test) => {
-    await using node = await startEmbeddedNode();
-    await run(test, [node.port, node.port]);
-  }, options);
-  testWith(needs, `${name} on three racks`, async (test) => {
-    const [first, second, third] = await startEmbeddedCluster(3);
-    await using _first = first!;
-    await using _second = second!;
-    await using _third = third!;
-    // At dc_one, an election that a busy machine delays is like a partition: two nodes can count on their own.
-    await until(
-      "all nodes are ready",
-      () => [first!, second!, third!].every(({ running }) => running.node.insight.whyNotReady() === undefined),
-    );
-    await run(test, [first!.port, second!.port]);
-  }, options);
-  const runOnRack = async (test: Deno.TestContext, settings: Partial<Conf>) => {
-    await using firstEngine = await startRedis();
-    await using secondEngine = await startRedis();
-    const [first, second] = await startRacks([[firstEngine, secondEngine]], settings);
-    await using _first = first!;
-    await using _second = second!;
-    await run(test, [first!.port, second!.port]);
-  };
-  testWith(["redis-server", ...needs], `${name} on a rack of two nodes`, (test) => runOnRack(test, rack), options);
-  testWith(["redis-server", ...needs], `${name} on a rack of two nodes, without hash tags`, (test) => {
-    return runOnRack(test, {});
-  }, options);
-  testWith(needs, `${name} on three racks of two nodes, without hash tags`, async (test) => {
-    await using cluster = await startTwoPerRack(false);
-    await run(test, [cluster.ports[0]!, cluster.ports[3]!]);
-  }, options);
-  if (Deno.build.os === "linux") {
-    testWith(needs, `${name} on two workers, without hash tags`, async (test) => {
-      await using machine = new Machine();
-      await machine.start({ workers: 2 });
-      await run(test, [machine.port, machine.port]);
+  const others = [withOneOwner, withSeveralOwners].flatMap((group) => usesAllLayouts ? group : inTurn(name, group)!);
+  for (const layout of [readmeCluster, ...others]) {
+    testWith([...layout.needs ?? [], ...needs], `${name} on ${layout.name}`, async (test) => {
+      await using stack = new AsyncDisposableStack();
+      const ports = await layout.start(stack, rack);
+      const programs = stack.use(await start?.(ports));
+      for (const [feature, fn] of Object.entries(features)) await test.step(feature, () => fn(ports, programs!));
     }, options);
   }
   if (duringUpgrade === undefined) return;
