@@ -1,250 +1,124 @@
 /**
- * `deno task test [PATH ...]` runs every suite, or the given folders and files of tests/, and ends with one line that
- * counts the tests.
+ * Runs the tests, and ends with one line that counts them. docs/internals/testing.md has the details.
  *
- * The versions of Redis and Valkey on this machine share the files with real servers: each file uses one of them, and
- * another one with `TURN=2 deno task test`. `REDIS_SERVER=valkey-server deno task test PATH` uses that version.
+ *     deno task test                  the quick run
+ *     deno task test PATH ...         all tests in these files and folders
+ *     deno task test:all              everything; takes --shard i/n, --skip-quick and --minutes N
  *
- * Files with real servers use fixed ports. On Linux, as root, a few run at the same time, each group in a network of its
- * own; elsewhere they run one after the other. The simulations use the CPU time that those leave. Nothing is repeated: a
- * failure, a hang and the time limit fail the run.
- *
- * Tests that need a program this machine lacks are skipped, and the command that installs it is printed. Under CI=true
- * such tests fail.
+ * Each file is a process. Several with real servers run at the same time, and the simulations use the CPU time that
+ * those leave. Nothing is repeated: a failure, a hang and the time limit fail the run.
  */
+import process from "node:process";
+import { pathToFileURL } from "node:url";
 import { bundle } from "../conf/cli/build/bundle.ts";
-import { condaPackages, redisPackages } from "./support/conda_packages.ts";
-import { condaCommand, installCommand, isInstalled, packages } from "./support/real_servers.ts";
-import { readFailures, readSummary, type Tally } from "./support/test_summary.ts";
+import { inTemporaryFolder, run } from "../conf/cli/build/checkout.ts";
+import { parseArguments, type RunOptions, UsageError } from "./runner/arguments.ts";
+import { type Job, matches, planJobs } from "./runner/plan.ts";
+import { findIsolation, runTests } from "./runner/process.ts";
+import { describeProgress, describeRun, type Result, total } from "./runner/report.ts";
+import { ANY_PORTS, findTestFiles } from "./runner/suites.ts";
+import { redisPackages } from "./support/conda_packages.ts";
+import { LANES } from "./support/program.ts";
+import { isInstalled } from "./support/real_servers.ts";
+import { inTurn } from "./support/turn.ts";
 
-/** Where comments have examples. */
-const documented = ["mod.ts", "core", "conf", "gossip", "protocols"];
+/** In a run without paths, a file with real servers that takes this long hangs. */
+const FILE_LIMIT_MS = 15 * 60_000;
 
-interface Suite {
-  readonly name: string;
-  /** Folders of its tests; a run can be narrowed to some of them. */
-  readonly folders: readonly string[];
-  /** Arguments of `deno test`. */
-  readonly args: readonly string[];
-  readonly env?: Readonly<Record<string, string>>;
-}
+const cores = navigator.hardwareConcurrency;
+const redisPrograms = ["redis-server", ...Object.keys(redisPackages)].filter(isInstalled);
 
-/** Files with real servers that one program runs. */
-const GROUP_SIZE = 6;
-const AT_ONCE = 3;
-/** Another number gives each file another version. */
-const turn = Number(Deno.env.get("TURN") ?? 1);
-if (!Number.isSafeInteger(turn) || turn < 0) {
-  console.error(`TURN: expected an integer from 0, got "${Deno.env.get("TURN")}"`);
-  Deno.exit(1);
-}
-/** Under CI=true, whatever hasn't ended by then fails, so that a slow machine reports the other results in time. */
-const deadline = Deno.env.get("CI") === "true" ? Date.now() + 55 * 60_000 : Infinity;
-/** A group of files needs about 2 min. One that takes this long hangs. */
-const GROUP_LIMIT_MS = 15 * 60_000;
-
-const args = Deno.args.filter((arg) => arg !== "--");
-/** Options of `deno test`, such as --filter=TEXT. */
-const options = args.filter((arg) => arg.startsWith("-"));
-const paths = args.filter((arg) => !arg.startsWith("-")).map((path) => path.replace(/^\.\//, ""));
-/** In a whole run only the tests of the executable use it, because it may be older than the sources. */
-const binary = Deno.env.get("DYNOMITE_BIN");
-if (paths.length === 0) Deno.env.delete("DYNOMITE_BIN");
-
-const servers: Suite = {
-  name: "real servers and clients",
-  folders: ["tests/integration", "tests/frameworks"],
-  args: ["--config", "tests/deno.json", "-A"],
-};
-const upgrades: Suite = { name: "upgrades", folders: ["tests/upgrade"], args: servers.args };
-const executable: Suite = {
-  name: "the executable",
-  folders: ["tests/binary"],
-  args: servers.args,
-  env: binary === undefined ? {} : { DYNOMITE_BIN: binary },
-};
-/** These run a second time, with two workers in place of a single embedded node (support/test_workers.ts). */
-const onWorkers: Suite = {
-  name: "two workers",
-  folders:
-    "config datastore_messages embedded_limits memcached_binary no_touch pubsub redis_docs refused_modes slow_log"
-      .split(" ").map((name) => `tests/integration/${name}_test.ts`),
-  args: servers.args,
-  // Workers must also start from the sources.
-  env: { WORKERS: "2", DYNOMITE_BUNDLE: "" },
-};
-/** Simulations keep every core busy, so more threads for the garbage collector only add work. */
-const lessCollection = "--v8-flags=--semi-space-growth-factor=32,--single-threaded-gc";
-const simulations: Suite = {
-  name: "simulated clusters",
-  folders: ["tests/sim"],
-  args: ["--config", "tests/deno.json", "-A", "--parallel", lessCollection],
-};
-const suites: readonly Suite[] = [
-  {
-    name: "unit tests, without permissions",
-    folders: ["tests/unit"],
-    args: ["--config", "tests/deno.json", "--no-prompt", "--parallel"],
-  },
-  simulations,
-  { name: "examples in comments", folders: documented, args: ["--doc", "-A", "--permit-no-files"] },
-  { name: "the npm package", folders: ["tests/package"], args: ["--config", "tests/deno.json", "-A"] },
-  // Like the package, earlier builds need the registry, so they can't have a network of their own.
-  upgrades,
-  executable,
-  servers,
-];
-
-interface Result extends Tally {
-  /** What has failed, a line each. */
-  readonly failures: readonly string[];
-}
-
-/** Runs `deno test` with these arguments behind those of the suite. `prefix`: a program that starts it. */
-async function run(
-  { name, args, env }: Suite,
-  files: readonly string[],
-  prefix: readonly string[] = [],
-  limitMs = Infinity,
-): Promise<Result> {
-  const title = `${name}: deno test ${[...args, ...options, ...files].join(" ")}`;
-  limitMs = Math.min(limitMs, deadline - Date.now());
-  if (limitMs <= 0) return failure(`not started, because the time limit is over: ${title}`);
-  console.log(`\n${title}`);
-  // `deno task check` checks the types of all files at once, which is much faster.
-  const [program, ...words] = [...prefix, Deno.execPath(), "test", "--no-check", ...args, ...options, ...files];
-  const child = new Deno.Command(program!, {
-    args: words,
-    env: { NO_COLOR: "1", ...env },
-    stdin: "null",
-    stdout: "piped",
-    stderr: "inherit",
-  }).spawn();
-  // Servers that it has started may keep its output open.
-  const killed = new AbortController();
-  const timer = limitMs === Infinity ? undefined : setTimeout(() => {
-    killed.abort();
-    child.kill("SIGKILL");
-  }, limitMs);
-  const output = await printByFile(child.stdout, killed.signal);
-  const { success } = await child.status;
-  clearTimeout(timer);
-  if (killed.signal.aborted) return failure(`no end after ${Math.round(limitMs / 1000)} s: ${title}`);
-  const failures = readFailures(output);
-  return { ...readSummary(output, success), failures: success || failures.length > 0 ? failures : [title] };
-}
-function failure(line: string): Result {
-  return { passed: 0, failed: 1, skipped: 0, failures: [line] };
-}
-
-/** Prints the output of `deno test` file by file, because several run at the same time. Returns its end. */
-async function printByFile(stdout: ReadableStream<Uint8Array<ArrayBuffer>>, signal: AbortSignal): Promise<string> {
-  let output = "";
-  let file = "";
-  try {
-    for await (const text of stdout.pipeThrough(new TextDecoderStream(), { signal })) {
-      output = (output + text).slice(-16_384);
-      file += text;
-      const next = file.lastIndexOf("\nrunning ") + 1;
-      if (next > 0) console.log(file.slice(0, next - 1));
-      file = file.slice(next);
-    }
-  } catch (error) {
-    if (!signal.aborted) throw error;
-  }
-  console.log(file);
-  return output;
-}
-
-/** Runs the command behind it in a network of its own. */
-const isolated = ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"];
-
-function canIsolate(): boolean {
-  if (Deno.build.os !== "linux" || Deno.uid() !== 0 || !isInstalled("ip") || !isInstalled("unshare")) return false;
-  return new Deno.Command(isolated[0]!, { args: [...isolated.slice(1), "true"], stderr: "null" }).outputSync().success;
-}
-
-/** Runs the files of several folders in groups, each with another server of Redis or Valkey. */
-async function runInGroups(suite: Suite, folders: readonly string[]): Promise<Result[]> {
-  const chosen = Deno.env.get("REDIS_SERVER");
-  const programs = chosen === undefined
-    ? ["redis-server", ...Object.keys(redisPackages)].filter(isInstalled)
-    : [chosen];
-  const files = folders.flatMap((folder) =>
-    [...Deno.readDirSync(folder)].map((entry) => `${folder}/${entry.name}`).filter((path) => path.endsWith("_test.ts"))
-  ).sort();
-  const groupCount = Math.ceil(files.length / GROUP_SIZE);
-  const groups = Array.from({ length: groupCount }, (_, group) => ({
-    program: programs[(group + turn) % programs.length] ?? "redis-server",
-    files: files.filter((_, i) => i % groupCount === group),
-  }));
-  const prefix = canIsolate() ? isolated : [];
+/** Runs the jobs, and prints a line for each. `work` is a folder for temporary files. */
+async function runJobs(jobs: readonly Job[], options: RunOptions, work: string): Promise<Result[]> {
+  const { real = [], virtual = [] } = Object.groupBy(jobs, ({ suite }) => suite.time);
+  const isolation = findIsolation();
+  const hasPaths = options.paths.length > 0;
   const results: Result[] = [];
-  const runNext = async () => {
-    for (let group = groups.shift(); group !== undefined; group = groups.shift()) {
-      const withServer = { ...suite, name: `${suite.name}, ${group.program}`, env: { REDIS_SERVER: group.program } };
-      results.push(await run(withServer, group.files, prefix, GROUP_LIMIT_MS));
-    }
-  };
-  await Promise.all(Array.from({ length: prefix.length > 0 ? AT_ONCE : 1 }, runNext));
+  if (real.length > 0) {
+    // A network namespace can't reach the registry.
+    await run(Deno.execPath(), "install", "--config", "tests/deno.json");
+    // The bundle starts in less than half the time of the sources.
+    await bundle(["main.ts"], work);
+  }
+
+  function prefixOf({ suite }: Job): readonly string[] {
+    if (suite.time === "virtual") return real.length > 0 && isInstalled("nice") ? ["nice", "-n", "19"] : [];
+    return suite.needsHost ? [] : isolation ?? [];
+  }
+
+  function modulesOf({ suite, files }: Job): readonly string[] {
+    if (!suite.isBatched || files.length === 1) return files;
+    const path = Deno.makeTempFileSync({ dir: work, suffix: ".js" });
+    Deno.writeTextFileSync(path, files.map((file) => `import "${pathToFileURL(file)}";\n`).join(""));
+    return [path];
+  }
+
+  function environmentOf({ name, suite, files }: Job, lane: number): Record<string, string> {
+    if (suite.time === "virtual") return { ...suite.env };
+    return {
+      DYNOMITE_TEST_LANE: String(lane),
+      DYNOMITE_BUNDLE: `${work}/main.js`,
+      REDIS_SERVER: Deno.env.get("REDIS_SERVER") ?? inTurn(files[0]!, redisPrograms) ?? "redis-server",
+      // The executable may be older than the sources, so other tests use it only if they are named.
+      ...hasPaths || name.startsWith("tests/binary/") ? {} : { DYNOMITE_BIN: "" },
+      ...suite.env,
+    };
+  }
+
+  async function runJob(job: Job, lane: number): Promise<void> {
+    const startedAt = performance.now();
+    const env = environmentOf(job, lane);
+    // `deno task check` checks the types of all files at once, which is much faster.
+    const args = ["test", "--no-check", ...job.suite.args, ...options.denoArgs, ...modulesOf(job)];
+    const hangsAfterMs = job.suite.time === "real" && !hasPaths ? FILE_LIMIT_MS : Infinity;
+    const outcome = await runTests({
+      command: [...prefixOf(job), Deno.execPath(), ...args],
+      env,
+      limitMs: Math.min(hangsAfterMs, options.minutes * 60_000 - startedAt),
+      onOutput: jobs.length === 1 ? (text) => process.stdout.write(text) : undefined,
+    });
+    const name = outcome.failed > 0 && env.REDIS_SERVER ? `${job.name}, REDIS_SERVER=${env.REDIS_SERVER}` : job.name;
+    results.push({ ...outcome, name, durationMs: performance.now() - startedAt });
+    console.log(describeProgress(results.at(-1)!, results.length, jobs.length));
+    if (outcome.failed > 0 && jobs.length > 1) console.log(outcome.output);
+  }
+
+  function runInLanes(queue: readonly Job[], lanes: number): Promise<unknown> {
+    const remaining = queue.values();
+    return Promise.all(Array.from({ length: lanes }, async (_, lane) => {
+      for (const job of remaining) await runJob(job, lane);
+    }));
+  }
+
+  const alone = real.filter(({ name }) => isolation === undefined && matches(ANY_PORTS, name));
+  const together = real.filter((job) => !alone.includes(job));
+  await Promise.all([
+    runInLanes(together, Math.min(cores + 1, LANES)).then(() => runInLanes(alone, 1)),
+    runInLanes(virtual, cores),
+  ]);
   return results;
 }
 
-/** What skipped tests need, a line each. */
-function describeMissing(): string[] {
-  const lines = [];
-  const missing = Object.keys(packages).filter((program) => !isInstalled(program));
-  if (missing.length > 0) lines.push(`missing ${missing.join(", ")}; to install: ${installCommand(missing)}`);
-  for (const program of Object.keys(condaPackages)) {
-    if (!isInstalled(program)) lines.push(`missing ${program}; to install: ${condaCommand(program)}`);
-  }
-  if (binary === undefined) lines.push("tests of the executable: set DYNOMITE_BIN=/path/to/dynomite");
-  if (!Deno.env.has("DYNOMITE_C")) lines.push("tests with C Dynomite: set DYNOMITE_C=/path/to/dynomite");
-  return lines;
+async function main(options: RunOptions): Promise<number> {
+  const files = findTestFiles();
+  const planned = planJobs(files, options, Deno.build.os);
+  const jobs = planned.filter(({ suite }) => suite.time === "virtual" || Deno.build.os !== "windows");
+  const fileCount = new Set(jobs.flatMap(({ files }) => files)).intersection(new Set(files)).size;
+  const leftOut = [
+    ...options.scope === "quick" ? [`${files.length - fileCount} files and more seeds (deno task test:all)`] : [],
+    ...jobs.length < planned.length ? ["tests with real servers (they need Linux or macOS)"] : [],
+  ];
+  console.log(`Running ${fileCount} of ${files.length} test files on ${cores} cores`);
+  const results = await inTemporaryFolder((work) => runJobs(jobs, options, work));
+  console.log(`\n${describeRun(results, performance.now(), leftOut)}`);
+  const { passed, failed, skipped } = total(results);
+  return failed > 0 || passed + skipped === 0 ? 1 : 0;
 }
 
-/** Tests start the program over a thousand times, and its bundle starts in less than half the time of the sources. */
-async function useBundle(): Promise<void> {
-  const folder = await Deno.makeTempDir({ prefix: "dynomite_bundle_" });
-  addEventListener("unload", () => Deno.removeSync(folder, { recursive: true }));
-  await bundle(["main.ts"], folder);
-  Deno.env.set("DYNOMITE_BUNDLE", `${folder}/main.js`);
-}
-
-if (paths.length === 0) await useBundle();
-const tallies: Result[] = [];
-/** Their time is virtual, so they can run beside the other suites, at the lowest priority. */
-let simulated: Promise<Result> | undefined;
-for (const suite of suites) {
-  const { name, folders } = suite;
-  const selected = paths.length === 0
-    ? folders
-    : paths.filter((path) => folders.some((folder) => path === folder || path.startsWith(`${folder}/`)));
-  if (selected.length === 0) continue;
-  if ([servers, upgrades, executable].includes(suite) && Deno.build.os === "windows") {
-    console.log(`\n${name}: skipped, because they need Unix signals and sockets`);
-    continue;
-  }
-  const areFolders = selected.every((path) => !path.endsWith(".ts"));
-  if (suite === servers && areFolders) tallies.push(...await runInGroups(suite, selected));
-  else if (suite === simulations && paths.length === 0 && Deno.build.os !== "windows") {
-    simulated = run(suite, selected, ["nice", "-n", "19"]);
-  } else tallies.push(await run(suite, selected));
-}
-if (paths.length === 0 && Deno.build.os === "linux") {
-  tallies.push(await run(onWorkers, onWorkers.folders, [], GROUP_LIMIT_MS));
-}
-if (simulated !== undefined) tallies.push(await simulated);
-if (tallies.length === 0) {
-  console.error(
-    `no tests in ${paths.join(", ")}: expected paths in ${suites.flatMap(({ folders }) => folders).join(", ")}`,
-  );
+try {
+  Deno.exit(await main(parseArguments(Deno.args)));
+} catch (error) {
+  if (!(error instanceof UsageError)) throw error;
+  console.error(error.message);
   Deno.exit(1);
 }
-
-const count = (key: keyof Tally) => tallies.reduce((sum, tally) => sum + tally[key], 0);
-const [passed, failed, skipped] = [count("passed"), count("failed"), count("skipped")];
-if (skipped > 0) console.log(`\nSkipped tests need:\n  ${describeMissing().join("\n  ")}`);
-if (failed > 0) console.log(`\nFailed:\n  ${tallies.flatMap(({ failures }) => failures).join("\n  ")}`);
-console.log(`\n${passed} passed, ${failed} failed${skipped > 0 ? `, ${skipped} skipped` : ""}`);
-Deno.exit(failed > 0 || passed + skipped === 0 ? 1 : 0);

@@ -1,7 +1,7 @@
 /** One worker beside two, with plain and with cluster clients, and what follows from that for more cores. */
 import { CertificateFolder, TestAuthority } from "../support/certificates.ts";
-import { freePorts, Machine } from "../support/machine.ts";
-import { until } from "../support/program.ts";
+import { Machine } from "../support/machine.ts";
+import { freePorts, until } from "../support/program.ts";
 import { RespClient } from "../support/resp_client.ts";
 import { runTool } from "../support/run_tool.ts";
 import { median } from "./estimate.ts";

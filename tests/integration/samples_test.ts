@@ -5,7 +5,7 @@ import { demoRequest, findPort, isFree, portsOf } from "../../conf/cli/demo/port
 import { describeSample } from "../../conf/describe.ts";
 import { parseFlags } from "../../conf/cli/flags.ts";
 import { samples } from "../../conf/cli/docs/samples.ts";
-import { freePort, Program, runProgram, until } from "../support/program.ts";
+import { freePort, freePorts, Program, runProgram, until } from "../support/program.ts";
 import { startMemcached, startRedis, testWith } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";
 
@@ -51,7 +51,7 @@ async function checkNode(text: string, [requests, replies]: readonly [string, st
 /** Starts the cluster that the sample's command writes, but on this machine and with embedded engines. */
 async function checkCluster(text: string, command: string): Promise<void> {
   const { generateCluster, settings } = parseFlags(command.split(" ").slice(1));
-  const port = findPort(generateCluster!, 11_002 + 100 * Math.floor(Math.random() * 190), isFree)!;
+  const port = findPort(generateCluster!, freePorts(100) + 1, isFree)!;
   const request = demoRequest(generateCluster!, port);
   const ownSettings = settings.filter(({ key }) => key !== "servers");
   const folder = await Deno.makeTempDir({ prefix: "dynomite_sample_" });

@@ -1,8 +1,8 @@
 /** Machines with workers in a cluster. */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { SeededRandom } from "../../core/system/random.ts";
-import { freePorts, Machine, type Options } from "../support/machine.ts";
-import { until } from "../support/program.ts";
+import { Machine, type Options } from "../support/machine.ts";
+import { freePorts, until } from "../support/program.ts";
 import { seed } from "../support/seed.ts";
 
 const ignore = Deno.build.os !== "linux";

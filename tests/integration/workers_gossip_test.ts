@@ -1,8 +1,8 @@
 /** Machines with workers in a cluster with gossip, whose seeds don't list the workers. */
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import type { TopologyBody } from "../../core/admin_bodies.ts";
-import { freePorts, Machine, type Options } from "../support/machine.ts";
-import { until } from "../support/program.ts";
+import { Machine, type Options } from "../support/machine.ts";
+import { freePorts, until } from "../support/program.ts";
 
 const ignore = Deno.build.os !== "linux";
 const WAIT_MS = 20_000;

@@ -1,7 +1,7 @@
 /** The workers of a single machine have one keyspace, also when their number changes. */
 import { assertEquals, assertMatch } from "@std/assert";
-import { freePorts, Machine } from "../support/machine.ts";
-import { until } from "../support/program.ts";
+import { Machine } from "../support/machine.ts";
+import { freePorts, until } from "../support/program.ts";
 import { startRedis, testWith } from "../support/real_servers.ts";
 
 const keys = Array.from({ length: 40 }, (_, i) => `key:${i}`);

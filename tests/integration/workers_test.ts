@@ -1,8 +1,8 @@
 /** The option workers on one machine: several processes that clients and operators see as one node. */
 import { assert, assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
 import { defaultConf, startNode } from "../../mod.ts";
-import { freePorts, Machine } from "../support/machine.ts";
-import { ownCommand, Program, until } from "../support/program.ts";
+import { Machine } from "../support/machine.ts";
+import { freePorts, ownCommand, Program, until } from "../support/program.ts";
 import { parseMetrics, valueOf } from "../support/prometheus_text.ts";
 import { startRedis, testWith } from "../support/real_servers.ts";
 import { type Arg, RespClient } from "../support/resp_client.ts";

@@ -18,7 +18,7 @@ export const condaPackages: Readonly<Record<string, string>> = {
 };
 
 /** The name of a package's program in its folder `bin`. That of a Python library is the interpreter that has it. */
-export function fileOf(package_: string): string {
+function fileOf(package_: string): string {
   const name = package_.split("=")[0]!;
   return name.endsWith("-py") ? "python" : name;
 }

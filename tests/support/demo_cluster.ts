@@ -1,6 +1,6 @@
 /** `deno task cluster` as a process, started and stopped as users do. */
 import process from "node:process";
-import { until } from "./program.ts";
+import { freePorts, until } from "./program.ts";
 
 const root = new URL("../..", import.meta.url).pathname;
 const START_MS = 60_000;
@@ -35,8 +35,8 @@ export class DemoCluster {
   /** Returns when the cluster is ready. */
   static async start(...args: string[]): Promise<DemoCluster> {
     const child = new Deno.Command(Deno.execPath(), {
-      // Below the range of ephemeral ports. If some are in use the demo takes the next ones.
-      args: ["task", "cluster", ...args, "--port", String(11_002 + 100 * Math.floor(Math.random() * 190))],
+      // A node takes ten ports, beginning with the one below its client port.
+      args: ["task", "cluster", ...args, "--port", String(freePorts(100) + 1)],
       cwd: root,
       stdin: "null",
       stdout: "piped",

@@ -2,14 +2,6 @@
 import { type Ended, freePort, Program, runProgram, until } from "./program.ts";
 import { RespClient } from "./resp_client.ts";
 
-/** The first of `count` free ports in a row. */
-export function freePorts(count: number): number {
-  for (;;) {
-    const ports = Array.from({ length: count }, freePort);
-    if (ports.at(-1) === ports[0]! + count - 1) return ports[0]!;
-  }
-}
-
 export type Options = Readonly<Record<string, string | number | boolean>>;
 
 export class Machine implements AsyncDisposable {

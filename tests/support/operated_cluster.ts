@@ -2,8 +2,7 @@
 import { assertEquals } from "@std/assert";
 import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
-import { freePorts } from "./machine.ts";
-import { freePort, ownCommand, ownEnvironment, Program } from "./program.ts";
+import { freePort, freePorts, ownCommand, ownEnvironment, Program } from "./program.ts";
 import { startRedis } from "./real_servers.ts";
 
 const WORKERS_MAX = 3;

@@ -133,9 +133,14 @@ export class Program {
   }
 }
 
-/** Above the ports of the samples. Systems choose higher ones for connections and for port 0, so nothing else takes them. */
-const firstPort = 23_000;
-const portCount = 9_000;
+/**
+ * Test files that run at the same time have different lanes, and each lane has its own ports. They are above the ports
+ * of the samples, and below those that systems choose for connections and for port 0.
+ */
+export const LANES = 9;
+const lane = Deno.env.get("DYNOMITE_TEST_LANE");
+const portCount = 1_000 * (lane === undefined ? LANES : 1);
+const firstPort = 23_000 + Number(lane ?? 0) * portCount;
 let nextPort = Math.floor(Math.random() * portCount);
 
 /** A free TCP port of 127.0.0.1, another one at each call. */
@@ -149,5 +154,13 @@ export function freePort(): number {
     } catch (error) {
       if (!(error instanceof Deno.errors.AddrInUse)) throw error;
     }
+  }
+}
+
+/** The first of `count` free ports in a row. */
+export function freePorts(count: number): number {
+  for (;;) {
+    const ports = Array.from({ length: count }, freePort);
+    if (ports.at(-1) === ports[0]! + count - 1) return ports[0]!;
   }
 }

@@ -6,7 +6,6 @@
  *       ...server.port...
  *     });
  */
-import { condaPackages, fileOf } from "./conda_packages.ts";
 import { freePort, until } from "./program.ts";
 
 /** The server of tests that don't name one. `tests/run.ts` sets it. */
@@ -69,14 +68,6 @@ export function isInstalled(program: string): boolean {
 /** The command that installs `programs` on Debian. */
 export function installCommand(programs: readonly string[]): string {
   return `apt-get install ${[...new Set(programs.map((program) => packages[program]!))].join(" ")}`;
-}
-
-/** The command that installs a program of `condaPackages`. */
-export function condaCommand(program: string): string {
-  const package_ = condaPackages[program]!;
-  const path = `/opt/${program}`;
-  return `micromamba create -qy -p ${path} -c conda-forge ${package_} && ` +
-    `ln -s ${path}/bin/${fileOf(package_)} /usr/local/bin/${program}`;
 }
 
 /**

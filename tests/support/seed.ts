@@ -4,7 +4,7 @@
  * longer run. To repeat a failure, set `DYNOMITE_TEST_SEED` to the printed seed.
  */
 const variable = "DYNOMITE_TEST_SEED";
-// The runner gives unit tests no permissions.
+// Unit tests also run without any permission.
 const mayRead = Deno.permissions.querySync({ name: "env", variable }).state === "granted";
 const value = (mayRead ? Deno.env.get(variable) : undefined) ?? "1";
 

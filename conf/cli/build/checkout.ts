@@ -10,10 +10,10 @@ export async function run(program: string, ...args: string[]): Promise<string> {
   return messages;
 }
 
-export async function inTemporaryFolder(step: (folder: string) => Promise<void>): Promise<void> {
+export async function inTemporaryFolder<T>(step: (folder: string) => Promise<T>): Promise<T> {
   const folder = await Deno.makeTempDir({ prefix: "dynomite_build_" });
   try {
-    await step(folder);
+    return await step(folder);
   } finally {
     await Deno.remove(folder, { recursive: true });
   }

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { readFailures, readSummary } from "../../support/test_summary.ts";
+import { readFailures, readSkipReasons, readSummary } from "../../runner/summary.ts";
 
 Deno.test("readSummary() reads the last line and ignores similar ones before it", () => {
   const output =
@@ -20,4 +20,11 @@ Deno.test("readFailures() returns the last list, with the errors before it", () 
   }\n\nFAILED | 0 passed\n`;
   assertEquals(readFailures(output), [`${failed[0]}: wrong`, failed[1]]);
   assertEquals(readFailures("ok | 9 passed | 0 failed (1s)\n"), []);
+});
+
+Deno.test("readSkipReasons() returns each missing program, and other reasons whole", () => {
+  const output = `a (skipped: missing go, haproxy) ... ignored (0ms)
+b (skipped: says its name) ... ok (1ms)
+c (skipped: needs root, or a cgroup) ... ignored (0ms)`;
+  assertEquals(readSkipReasons(output), ["go", "haproxy", "needs root, or a cgroup"]);
 });

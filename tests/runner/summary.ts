@@ -29,3 +29,10 @@ export function readFailures(output: string): string[] {
     return `${line}: ${error!.replace(/\s+/g, " ").trim().slice(0, ERROR_LENGTH_MAX)}`;
   });
 }
+
+/** Why tests were skipped, from names that end with `(skipped: REASON)`. `missing a, b` gives one reason for each. */
+export function readSkipReasons(output: string): string[] {
+  return [...output.matchAll(/\(skipped: (.*)\) \.\.\. ignored/g)].flatMap(([, reason]) =>
+    reason!.startsWith("missing ") ? reason!.slice("missing ".length).split(", ") : reason!
+  );
+}

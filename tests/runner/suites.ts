@@ -1,0 +1,79 @@
+/** The test suites, and which of their files the quick run has. A path stands for all files that begin with it. */
+import { readdirSync } from "node:fs";
+
+/** All test files, relative to the repository. */
+export function findTestFiles(): string[] {
+  return readdirSync("tests", { recursive: true, encoding: "utf8" })
+    .filter((path) => path.endsWith("_test.ts")).map((path) => `tests/${path.replaceAll("\\", "/")}`).sort();
+}
+
+export interface Suite {
+  readonly paths: readonly string[];
+  /** Arguments of `deno test`. */
+  readonly args: readonly string[];
+  /** `real`: it starts servers and mostly waits for them. `virtual`: it only computes, so it can run at low priority. */
+  readonly time: "real" | "virtual";
+  /** True if it can't run in a network namespace, for example because it needs the npm registry. */
+  readonly needsHost?: boolean;
+  /** True if the files of a folder share one process, because loading the sources takes longer than their tests. */
+  readonly isBatched?: boolean;
+  /** Tells its runs from those of another suite with the same files. */
+  readonly variant?: string;
+  readonly env?: Readonly<Record<string, string>>;
+}
+
+const filesIn = (folder: string, names: string) =>
+  names.trim().split(/\s+/).map((name) => `tests/${folder}/${name}_test.ts`);
+
+const CONFIG = ["--config", "tests/deno.json"];
+const ALLOW_ALL = [...CONFIG, "-A"];
+const ALLOW_SEED = [...CONFIG, "--no-prompt", "--allow-env=DYNOMITE_TEST_SEED"];
+/** Simulations keep every core busy, so more threads for the garbage collector only add work. */
+const LESS_COLLECTION = "--v8-flags=--semi-space-growth-factor=32,--single-threaded-gc";
+
+export const SUITES: readonly Suite[] = [
+  { paths: ["tests/unit/"], args: [...ALLOW_SEED, LESS_COLLECTION], time: "virtual", isBatched: true },
+  { paths: ["tests/sim/"], args: [...ALLOW_ALL, LESS_COLLECTION], time: "virtual" },
+  { paths: ["tests/upgrade/", "tests/package/", "tests/binary/"], args: ALLOW_ALL, time: "real", needsHost: true },
+  { paths: ["tests/frameworks/", "tests/integration/"], args: ALLOW_ALL, time: "real" },
+];
+
+/** The examples in the comments of the sources. */
+export const EXAMPLES: Suite = {
+  paths: ["mod.ts", "core/", "conf/", "gossip/", "protocols/"],
+  args: ["--doc", "-A", "--permit-no-files"],
+  time: "real",
+};
+
+/** These run a second time, with two workers in place of a single embedded node (support/test_workers.ts). */
+export const ON_WORKERS: Suite = {
+  paths: filesIn(
+    "integration",
+    "config datastore_messages embedded_limits memcached_binary no_touch pubsub redis_docs refused_modes slow_log",
+  ),
+  args: ALLOW_ALL,
+  time: "real",
+  variant: "two workers",
+  // Workers must also start from the sources.
+  env: { WORKERS: "2", DYNOMITE_BUNDLE: "" },
+};
+
+/** The quick run has all tests of these files. */
+export const QUICK: readonly string[] = [
+  "tests/unit/",
+  ...filesIn("sim", "cluster failover ordered_nodes ordered_transactions ordered/scenarios"),
+  ...filesIn("integration", "readme_cluster process imports embedded_crash tls"),
+];
+
+/** The quick run has `QUICK_SEEDS` seeds of these files. */
+export const QUICK_RANDOM: readonly string[] = filesIn(
+  "sim",
+  "ordered/simulate membership/random spanning_history power_failure engine_file",
+);
+export const QUICK_SEEDS = 2;
+
+/** These start first, so that a run doesn't end with one of them alone. */
+export const SLOW: readonly string[] = [];
+
+/** These use ports outside their lane (support/program.ts). Without network namespaces, each runs alone. */
+export const ANY_PORTS: readonly string[] = ["tests/integration/torture_", ...filesIn("frameworks", "failover")];
