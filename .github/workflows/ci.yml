@@ -5,6 +5,11 @@ on:
     branches: [main]
   pull_request:
   workflow_call:
+    inputs:
+      new-seeds:
+        description: Run the random tests with seeds that no earlier run has used, and the frameworks on all layouts
+        type: boolean
+        default: false
 
 permissions:
   contents: read
@@ -18,13 +23,38 @@ env:
   NO_COLOR: "1"
 
 jobs:
-  test:
+  # What a new user runs, with nothing but Deno installed.
+  quick:
     strategy:
       fail-fast: false
       matrix:
         os: [ubuntu-latest, macos-latest, windows-latest]
     runs-on: ${{ matrix.os }}
-    timeout-minutes: 60
+    timeout-minutes: 30
+    steps:
+      - name: Keep line endings
+        if: runner.os == 'Windows'
+        run: git config --global core.autocrlf false
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - uses: denoland/setup-deno@667a34cdef165d8d2b2e98dde39547c9daac7282 # v2.0.4
+        with:
+          deno-version: ${{ env.DENO_VERSION }}
+      - run: deno task lint
+      # With CI=true, a test fails if a program that it needs is missing.
+      - run: deno task test
+        env:
+          CI: "false"
+
+  all:
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [ubuntu-latest, macos-latest, windows-latest]
+        shard: [1, 2, 3, 4]
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 90
     steps:
       - name: Keep line endings
         if: runner.os == 'Windows'
@@ -47,19 +77,26 @@ jobs:
             ruby-dalli php-cli php-memcached haproxy golang-go golang-gopkg-redis.v5-dev
           # For the tests of commands of a module, which are skipped without it.
           sudo apt-get install -qy --no-install-recommends redis-redisearch || true
+      - name: Allow user namespaces, for the tests with several machines
+        if: runner.os == 'Linux'
+        run: sudo sysctl --ignore kernel.apparmor_restrict_unprivileged_userns=0
       - name: Install engines and add loopback addresses
         if: runner.os == 'macOS'
         run: |
           brew install redis memcached
           for n in 2 3 4 5 6 7 8 9; do sudo ifconfig lo0 alias 127.0.0.$n up; done
-      - name: Check and test
-        if: runner.os != 'Windows'
-        run: deno task ok
-      - name: Check types and run the tests that need no engine
-        if: runner.os == 'Windows'
+      - name: Choose new seeds
+        if: inputs.new-seeds
+        shell: bash
         run: |
-          deno task check
-          deno task test tests/unit tests/sim
+          first=$((100000 + 50 * GITHUB_RUN_NUMBER))
+          tee -a "$GITHUB_ENV" <<END
+          DYNOMITE_SIM_SEEDS=$first-$((first + 49))
+          DYNOMITE_TEST_SEED=$first
+          TURN=$GITHUB_RUN_NUMBER
+          LAYOUTS=all
+          END
+      - run: deno task test:all --shard ${{ matrix.shard }}/4 --minutes 80
 
   binary:
     strategy:

@@ -2,12 +2,13 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import ciRun from "../../.ci/run" with { type: "text" };
 import ci from "../../.github/workflows/ci.yml" with { type: "text" };
+import nightly from "../../.github/workflows/nightly.yml" with { type: "text" };
 import release from "../../.github/workflows/release.yml" with { type: "text" };
 import denoJson from "../../deno.json" with { type: "json" };
 import { packages, testWith } from "../support/real_servers.ts";
 import { runTool } from "../support/run_tool.ts";
 
-const workflows = Object.entries({ "ci.yml": ci, "release.yml": release });
+const workflows = Object.entries({ "ci.yml": ci, "nightly.yml": nightly, "release.yml": release });
 
 testWith(["actionlint"], "actionlint finds no errors in the workflows", async () => {
   // Without the checks that need other programs, so that the result is the same on every machine.
@@ -34,9 +35,14 @@ Deno.test("every task that the workflows run exists", () => {
 Deno.test("the workflows use the Deno version of .ci/run, with read-only permissions", () => {
   const version = /^deno_version=(\S+)$/m.exec(ciRun)?.[1];
   for (const [name, text] of workflows) {
-    assertEquals(/^ {2}DENO_VERSION: (\S+)$/m.exec(text)?.[1], version, name);
+    if (text.includes("setup-deno")) assertEquals(/^ {2}DENO_VERSION: (\S+)$/m.exec(text)?.[1], version, name);
     assert(/^permissions:\n {2}contents: read$/m.test(text), name);
   }
+});
+
+Deno.test("ci.yml runs every shard", () => {
+  const count = Number(/--shard \$\{\{ matrix.shard \}\}\/(\d+)/.exec(ci)![1]);
+  assertEquals(JSON.parse(/ shard: (.*)/.exec(ci)![1]!), Array.from({ length: count }, (_, i) => i + 1));
 });
 
 Deno.test(".ci/run and ci.yml install all packages that tests need", () => {
