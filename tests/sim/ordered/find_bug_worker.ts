@@ -9,8 +9,8 @@ async function search({ sources, settings, from, seeds }: BugSearch): Promise<Fa
   const { simulate } = await import("./simulate.ts");
   const { settingsOf } = await import("./settings.ts");
   for (let seed = from; seed < from + seeds; seed++) {
-    const [problem] = simulate(seed, { settings: { ...settingsOf(seed), ...settings } }).problems;
-    if (problem !== undefined) return { seed, problem };
+    const [problem] = simulate(seed, { settings: { ...settingsOf(seed), ...settings } }).violations;
+    if (problem !== undefined) return { seed, problem: problem.text };
   }
   return undefined;
 }

@@ -7,6 +7,7 @@ import { findBug } from "./find_bug.ts";
 import { describe, settingsOf } from "./settings.ts";
 import { type Result, simulate } from "./simulate.ts";
 import { traceRun } from "./trace.ts";
+import { describeViolation } from "./violations.ts";
 
 const HELP = `Usage: deno task sim [options]
        deno task sim membership --help
@@ -47,14 +48,14 @@ async function main(): Promise<void> {
   else if (args["list-bugs"]) {
     for (const { name, description } of BUG_TESTS) console.log(`${name.padEnd(30)}${description}`);
   } else if (args.trace !== undefined) {
-    const { settings, problems } = traceRun(integer("trace", args.trace), {
+    const { settings, violations } = traceRun(integer("trace", args.trace), {
       after: integer("after", args.after),
       before: integer("before", args.before),
       replicaSet: args["replica-set"] === undefined ? undefined : integer("replica-set", args["replica-set"]),
       types: args.types?.split(","),
       print: console.log,
     });
-    console.log(`${describe(settings)}\n${problems.join("\n") || "no check failed"}`);
+    console.log(`${describe(settings)}\n${violations.map(describeViolation).join("\n") || "no check failed"}`);
   } else if (args.bug !== undefined) await findBugs(args.bug, from, seeds);
   else runSeeds(from, seeds, args.datacenters ? 2 : 1);
 }
@@ -66,12 +67,16 @@ function runSeeds(from: number, seeds: number, datacentersMin: number): void {
     if (settingsOf(seed).datacenters < datacentersMin) continue;
     const result = simulate(seed);
     results.push(result);
-    if (result.problems.length > 0) {
-      console.log(`seed ${seed} (${describe(result.settings)})\n  ${result.problems.slice(0, 4).join("\n  ")}`);
+    if (result.violations.length > 0) {
+      console.log(
+        `seed ${seed} (${describe(result.settings)})\n  ${
+          result.violations.slice(0, 4).map(describeViolation).join("\n  ")
+        }`,
+      );
       printLastEvents(seed, result);
     }
   }
-  const failed = results.filter(({ problems }) => problems.length > 0).length;
+  const failed = results.filter(({ violations }) => violations.length > 0).length;
   const sum = (value: (result: Result) => number) => results.reduce((total, result) => total + value(result), 0);
   const max = (value: (result: Result) => number) => Math.max(...results.map(value)).toFixed(0);
   console.log(
@@ -84,9 +89,9 @@ function runSeeds(from: number, seeds: number, datacentersMin: number): void {
 }
 
 /** What happened before the first check failed. */
-function printLastEvents(seed: number, { failedAt = Infinity, problems }: Result): void {
+function printLastEvents(seed: number, { failedAt = Infinity, violations }: Result): void {
   const lines: string[] = [];
-  const replicaSet = /^replica set (\d+)/.exec(problems[0]!)?.[1];
+  const replicaSet = /^replica set (\d+)/.exec(violations[0]!.text)?.[1];
   traceRun(seed, {
     after: failedAt - 500,
     before: failedAt,

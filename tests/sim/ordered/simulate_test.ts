@@ -14,8 +14,8 @@ for (let first = 0; first < SEEDS.length; first += PER_TEST) {
   const seeds = SEEDS.slice(first, first + PER_TEST);
   Deno.test(`seeds ${seeds[0]} to ${seeds.at(-1)} fail no check`, () => {
     for (const seed of seeds) {
-      const { problems, settings } = simulate(seed);
-      assertEquals(problems, [], `seed ${seed} (${describe(settings)})`);
+      const { violations, settings } = simulate(seed);
+      assertEquals(violations, [], `seed ${seed} (${describe(settings)})`);
     }
   });
 }
@@ -36,7 +36,7 @@ const COPIES = [669, 1629, 7917, 21069, 427629, 407901];
 /** An epoch that the log had forgotten before another datacenter had all of it. */
 const FORGOTTEN = 427489;
 for (const seed of [...FAILED_BEFORE, 130185, 136053, ...COPIES, FORGOTTEN]) {
-  Deno.test(`seed ${seed}, which has failed before, fails no check`, () => assertEquals(simulate(seed).problems, []));
+  Deno.test(`seed ${seed}, which has failed before, fails no check`, () => assertEquals(simulate(seed).violations, []));
 }
 
 Deno.test("simulate() gives the same run for the same seed", () => {

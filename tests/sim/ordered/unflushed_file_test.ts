@@ -22,7 +22,7 @@ Deno.test(`${SEEDS} seeds with crashes and power cuts of such replicas fail no c
     const hasShortLogs = usual.hasShortLogs && usual.datacenters === 1;
     const faults = seed % 3 === 0 ? "processes" : "all";
     const settings = { ...usual, ...FILE, faults, hasShortLogs, hasArchive: false } as const;
-    assertEquals(simulate(seed, { settings }).problems, [], `seed ${seed} (${describe(settings)})`);
+    assertEquals(simulate(seed, { settings }).violations, [], `seed ${seed} (${describe(settings)})`);
   }
 });
 

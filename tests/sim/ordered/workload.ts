@@ -7,10 +7,12 @@
  */
 import { Consistency } from "../../../core/consistency.ts";
 import type { EntryId } from "../../../core/effects/effect.ts";
+import { checkCount } from "./checks.ts";
 import { type Client, type Count, type Figures, SharedWork } from "./clients.ts";
 import type { Cluster } from "./cluster.ts";
 import { type Command, type Data, itemsOf, type Reply } from "./data.ts";
 import { type Faults, LONGEST_COMMAND } from "./faults.ts";
+import type { Report } from "./violations.ts";
 
 // ms since the start
 export const LAST_REQUEST = 5600;
@@ -29,7 +31,7 @@ export class Workload {
   readonly replicaSet: number;
   readonly datacenter: number;
   readonly #figures: Figures;
-  readonly #problem: (text: string) => void;
+  readonly #report: Report;
   readonly #clients: Client[] = [];
 
   // What clients know.
@@ -52,7 +54,7 @@ export class Workload {
     datacenter: number,
     shared: SharedWork,
     figures: Figures,
-    problem: (text: string) => void,
+    report: Report,
   ) {
     this.#cluster = cluster;
     this.#faults = faults;
@@ -60,7 +62,7 @@ export class Workload {
     this.datacenter = datacenter;
     this.#shared = shared;
     this.#figures = figures;
-    this.#problem = problem;
+    this.#report = report;
   }
 
   get #nodes(): readonly number[] {
@@ -110,12 +112,12 @@ export class Workload {
       const request = `${command.name} ${command.key}, sent at ${sentAt.toFixed(1)} ms,`;
       // With a short log, the outcome of a retried request can be unknown.
       const isCertain = faults === "none" || (faults === "links" && racks > 2 && !hasShortLogs);
-      if (reply === undefined && isCertain) this.#problem(`${request} got no reply`);
+      if (reply === undefined && isCertain) this.#report("unavailable", `${request} got no reply`);
       // A command that waits gets its reply when it is cancelled, or later.
       const took = network.now - sentAt - (command.name === "blpop" ? BLOCKED_MAX : 0);
       figures.slowest = Math.max(figures.slowest, took);
       const longest = LONGEST_TAKEOVER + (hasSlowCommands ? 2 * LONGEST_COMMAND : 0);
-      if (this.#faults.keepsAvailable && took > longest) this.#problem(`${request} took ${took} ms`);
+      if (this.#faults.keepsAvailable && took > longest) this.#report("unavailable", `${request} took ${took} ms`);
       then(reply, entry);
     };
     client.abort = () => finish(undefined);
@@ -248,8 +250,9 @@ export class Workload {
       const value = Number(reply ?? 0);
       const isChecked = reply !== undefined && (isQuorum || faults === "none");
       if (isChecked && (value < min || value > register.written)) {
-        this.#problem(
-          `stale read: ${register.key} at ${this.#cluster.network.now} ms is ${value}, expected ${min} or more`,
+        this.#report(
+          "stale-read",
+          `${register.key} at ${this.#cluster.network.now} ms is ${value}, expected ${min} or more`,
         );
       }
       if (reply !== undefined) register.read = Math.max(register.read, value);
@@ -262,7 +265,7 @@ export class Workload {
       if (reply !== undefined) {
         this.#ticketCount.min++;
         if (this.#faults.keepsExactlyOnce && this.#tickets.has(reply)) {
-          this.#problem(`INCR returned ${reply} twice, again at ${this.#cluster.network.now} ms`);
+          this.#report("granted-twice", `INCR returned ${reply} twice, again at ${this.#cluster.network.now} ms`);
         }
         this.#tickets.add(reply);
       }
@@ -291,7 +294,7 @@ export class Workload {
       if (reply === undefined) this.#unansweredPops++;
       else if (reply !== null) {
         if (this.#popped.has(String(reply)) && this.#faults.keepsExactlyOnce) {
-          this.#problem(`${reply} was popped twice, again at ${this.#cluster.network.now} ms`);
+          this.#report("granted-twice", `${reply} was popped twice, again at ${this.#cluster.network.now} ms`);
         }
         this.#popped.add(String(reply));
       }
@@ -311,7 +314,7 @@ export class Workload {
     this.#request(client, { name: "mget", ...pair }, (reply) => {
       const [one, other] = (reply ?? [null, null]) as readonly Reply[];
       if (one !== other && !this.#faults.copiesBetweenDatacenters) {
-        this.#problem(`keys set by one command differ: ${one} and ${other}`);
+        this.#report("torn-write", `keys set by one command differ: ${one} and ${other}`);
       }
       this.#next(client);
     });
@@ -329,7 +332,7 @@ export class Workload {
       if (reply === null) return this.#next(client);
       if (reply === undefined) return network.after(20, () => this.#whenConnected(client, release));
       if (this.#lockHolder !== undefined && this.#faults.keepsExactlyOnce) {
-        this.#problem(`the lock has two holders at ${network.now} ms: ${this.#lockHolder} and ${item}`);
+        this.#report("granted-twice", `the lock has two holders at ${network.now} ms: ${this.#lockHolder} and ${item}`);
       }
       this.#lockHolder = item;
       network.after(random.next() * 15, () =>
@@ -340,32 +343,32 @@ export class Workload {
     });
   }
 
-  #checkCount(data: Data, key: string, { min, max }: Count): void {
-    const value = Number(data.get(key) ?? 0);
-    if (value < min || value > max) this.#problem(`${key} is ${value}, expected ${min} to ${max}`);
+  #checkCount(data: Data, key: string, count: Count): void {
+    checkCount(key, Number(data.get(key) ?? 0), count, this.#report);
   }
   /** Checks the data when all replicas are equal. */
   check(data: Data): void {
     const { isQuorum, settings: { faults } } = this.#cluster;
     const isExact = this.#faults.keepsExactlyOnce;
     if (data.get("pair 1") !== data.get("pair 2") && !this.#faults.copiesBetweenDatacenters) {
-      this.#problem("keys set by one command differ in the end");
+      this.#report("torn-write", "keys set by one command differ in the end");
     }
     if (!this.#faults.keepsAcknowledged) return;
     this.#checkCount(data, this.#own("tickets"), this.#ticketCount);
     if (this.#faults.keepsAdded) {
       if (this.#faults.keepsCounts) this.#checkCount(data, "counter", this.#shared.counter);
       const members = new Set(itemsOf(data.get("members")));
-      for (const member of this.#members) if (!members.has(member)) this.#problem(`set member ${member} is lost`);
+      for (const member of this.#members) {
+        if (!members.has(member)) this.#report("lost-write", `set member ${member} is lost`);
+      }
       const notes = itemsOf(data.get("notes"));
-      for (const note of this.#notes) if (!notes.includes(note)) this.#problem(`list element ${note} is lost`);
+      for (const note of this.#notes) {
+        if (!notes.includes(note)) this.#report("lost-write", `list element ${note} is lost`);
+      }
     }
     // Of several overwrites the newest wins, also after a partition.
     for (const { key, written, acknowledged } of this.#clients.flatMap(({ registers }) => registers)) {
-      const value = Number(data.get(key) ?? 0);
-      if (value < acknowledged || value > written) {
-        this.#problem(`${key} is ${value}, expected ${acknowledged} to ${written}`);
-      }
+      this.#checkCount(data, key, { min: acknowledged, max: written });
     }
     // At `dc_one`, a primary can freeze after it has replied and before others have the write: a newer value then wins.
     const { min, max } = this.#balance;
@@ -377,10 +380,12 @@ export class Workload {
     const lost = [...this.#pushed].filter((item) => !this.#popped.has(item) && !queued.has(item) && !moved.has(item));
     // At `dc_one` a pop that was retried on the other side of a partition may remove two elements and return one.
     const isBounded = isExact && lost.length > this.#unansweredPops;
-    if (isBounded) this.#problem(`${lost.length} elements are lost, expected ${this.#unansweredPops} or less: ${lost}`);
+    if (isBounded) {
+      this.#report("lost-write", `${lost.length} elements are lost, expected ${this.#unansweredPops} or less: ${lost}`);
+    }
     for (const item of queued) {
       if (isExact && (this.#popped.has(item) || moved.has(item))) {
-        this.#problem(`${item} was popped and is still queued`);
+        this.#report("granted-twice", `${item} was popped and is still queued`);
       }
     }
   }
