@@ -35,6 +35,8 @@ interface Link {
   isCut: boolean;
   /** A message was lost on it, so nothing more arrives. */
   isBroken: boolean;
+  /** The deliveries that wait for `release`; undefined unless the link is held. */
+  held?: (() => void)[] | undefined;
 }
 
 /** Parts of a large message arrive at this interval. */
@@ -80,11 +82,13 @@ export class Network<M> {
     this.#push({ time: this.now + ms, order: this.#order++, run: step });
   }
 
-  runUntil(time: number): void {
+  /** Stops earlier, right after an event, if `isDone` returns true. */
+  runUntil(time: number, isDone?: () => boolean): void {
     while (this.#events.length > 0 && this.#events[0]!.time <= time) {
       const event = this.#pop();
       this.now = event.time;
       event.run();
+      if (isDone?.()) return;
     }
     this.now = time;
   }
@@ -145,6 +149,23 @@ export class Network<M> {
     link.isCut = false;
     if (link.isBroken) this.reset(from, to);
   }
+  /** Delays everything from `from` to `to` until `release`, also what is in flight. */
+  hold(from: number, to: number): void {
+    this.onEvent?.(`link ${from} > ${to} is held`);
+    this.#link(from, to).held ??= [];
+  }
+  release(from: number, to: number): void {
+    const link = this.#link(from, to);
+    if (link.held === undefined) return;
+    this.onEvent?.(`link ${from} > ${to} is released`);
+    for (const deliver of link.held) this.after(0, deliver, to);
+    link.held = undefined;
+  }
+  /** Delivers the oldest message of a held link. */
+  releaseOne(from: number, to: number): void {
+    const deliver = this.#link(from, to).held?.shift();
+    if (deliver !== undefined) this.after(0, deliver, to);
+  }
   /** Replaces the connection. What was in flight is lost. */
   reset(a: number, b: number): void {
     this.onEvent?.(`new connection ${a} - ${b}`);
@@ -184,11 +205,12 @@ export class Network<M> {
       }, to);
     }
     link.lastArrival = Math.max(link.lastArrival + 0.001, link.sentAt + this.#delay(this.random, from, to));
-    this.after(link.lastArrival - this.now, () => {
+    const deliver = () => {
       if (link.generation !== generation) return;
       this.trace = (Math.imul(this.trace, 31) + from * 64 + to + Math.floor(this.now * 1000)) | 0;
       this.#processes.get(to)?.receive(from, message);
-    }, to);
+    };
+    this.after(link.lastArrival - this.now, () => link.held === undefined ? deliver() : link.held.push(deliver), to);
   }
 
   #link(from: number, to: number): Link {

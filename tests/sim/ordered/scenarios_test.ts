@@ -6,69 +6,38 @@
  */
 import { assertEquals } from "@std/assert";
 import { Consistency, consistencyNames } from "../../../core/consistency.ts";
-import { Cluster } from "./cluster.ts";
 import { type Command, format } from "./data.ts";
-import { MessageText } from "./message_text.ts";
-import { type Settings, settingsOf } from "./settings.ts";
+import { ScriptedCluster } from "./scripted_cluster.ts";
+import type { Settings } from "./settings.ts";
 
-const REPLICA_SET = 0;
-
-/** Replicas are A, B and C; those of a second datacenter X, Y and Z. */
 class Scenario {
   readonly lines: string[] = [];
-  readonly cluster: Cluster;
-  readonly #ids = new Map<string, number>();
+  readonly cluster: ScriptedCluster;
 
-  constructor(own: Partial<Settings>) {
-    const quiet = Object.entries(settingsOf(1)).map(([name, value]) => [name, value === true ? false : value]);
-    const settings: Settings = { ...Object.fromEntries(quiet), datacenters: 1, racks: 3, storage: "file", ...own };
-    const cluster = this.cluster = new Cluster(1, settings);
-    for (const [datacenter, sets] of cluster.replicaSets.entries()) {
-      sets[REPLICA_SET]!.replicas.forEach((id, rack) => this.#ids.set(["ABC", "XYZ"][datacenter]![rack]!, id));
-    }
-    for (const id of cluster.ids) cluster.start(id);
-    this.run(1000);
-    const names = new Map([...this.#ids].map(([name, id]) => [String(id), name]));
-    const texts = new MessageText();
-    cluster.network.onEvent = (event, packet) => {
-      if (packet === undefined || "type" in packet || packet.replicaSet !== REPLICA_SET) return;
-      const [from, to] = event.split(" > ").map((id) => names.get(id));
-      const text = from !== undefined && to !== undefined ? texts.of(packet.message, event) : undefined;
-      if (text !== undefined) this.lines.push(`${from} > ${to}  ${text}`);
-    };
+  constructor(settings: Partial<Settings>) {
+    this.cluster = new ScriptedCluster(1, settings);
+    this.cluster.traceMessages((line) => this.lines.push(line), this.cluster.replicas);
   }
 
-  run(ms: number): void {
-    this.cluster.network.runUntil(this.cluster.network.now + ms);
-  }
   /** Does something, and lets the nodes react for `ms`. */
-  step(title: string, ms: number, act: (id: (name: string) => number) => void): void {
+  step(title: string, ms: number, act: () => void): void {
     this.lines.push("", `# ${title}`);
-    act((name) => this.#ids.get(name)!);
-    this.run(ms);
+    act();
+    this.cluster.wait(ms);
   }
   send(node: string, level: Consistency, command: Command & { readonly value?: string }, ms = 60): void {
     const words = [command.name, command.key, command.value ?? ""].join(" ").trim();
-    this.step(`a client of ${node} sends "${words}" at ${consistencyNames[level]}`, ms, (id) => {
-      const submit = () =>
-        this.cluster.nodes.get(id(node))!.submit(REPLICA_SET, command, level, (reply) => {
-          this.lines.push(`${node} replies ${reply}`);
-        });
-      this.cluster.event(id(node), submit);
+    this.step(`a client of ${node} sends "${words}" at ${consistencyNames[level]}`, ms, () => {
+      this.cluster.submit(node, level, command, (reply) => this.lines.push(`${node} replies ${reply}`));
     });
   }
   link(action: "cut" | "heal", one: string, others: string, ms: number): void {
     const what = `${one} and ${[...others].join(", ")}`;
-    this.step(action === "cut" ? `the links between ${what} are cut` : `${what} are connected again`, ms, (id) => {
-      for (const other of others) {
-        this.cluster.network[action](id(one), id(other));
-        this.cluster.network[action](id(other), id(one));
-      }
-    });
+    const title = action === "cut" ? `the links between ${what} are cut` : `${what} are connected again`;
+    this.step(title, ms, () => this.cluster[action](one, others));
   }
   get text(): string {
-    const data = [...this.#ids].filter(([, id]) => this.cluster.network.isUp(id))
-      .map(([name, id]) => `${name} has ${format(this.cluster.datastoreOf(id).storedOf(REPLICA_SET).data)}`);
+    const data = [...this.cluster.replicas].map((name) => `${name} has ${format(this.cluster.dataOf(name))}`);
     return [...this.lines.slice(1), "", "# in the end", ...data, ""].join("\n");
   }
 }
@@ -84,9 +53,9 @@ const scenarios: Readonly<Record<string, readonly [Partial<Settings>, (scenario:
   }],
   takeover: [{}, (s) => {
     s.send("B", Quorum, incr);
-    s.step("A is killed", 200, (id) => s.cluster.crash(id("A"), false));
+    s.step("A is killed", 200, () => s.cluster.kill("A"));
     s.send("C", Quorum, incr);
-    s.step("A restarts with its file", 300, (id) => s.cluster.start(id("A")));
+    s.step("A restarts with its file", 300, () => s.cluster.start("A"));
   }],
   partition: [{}, (s) => {
     s.link("cut", "A", "BC", 600);

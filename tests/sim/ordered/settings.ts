@@ -52,7 +52,31 @@ export interface Settings {
   readonly hasLongTicks: boolean;
   /** A few requests from one node move the primary there. */
   readonly hasMovingPrimaries?: boolean;
+  /** All messages on a link take the same time. */
+  readonly hasFixedDelays?: boolean;
 }
+
+/** Three racks with files, and nothing else. Fixed runs name what differs. */
+export const BASIC_SETTINGS: Settings = {
+  datacenters: 1,
+  racks: 3,
+  level: Consistency.Quorum,
+  storage: "file",
+  faults: "none",
+  hasJournal: false,
+  isFlushedLate: false,
+  isStorm: false,
+  hasSlowClients: false,
+  hasShortLogs: false,
+  hasArchive: false,
+  hasSlowDatastores: false,
+  hasLargeValues: false,
+  hasExpiry: false,
+  hasStreams: false,
+  hasResets: false,
+  hasSlowCommands: false,
+  hasLongTicks: false,
+};
 
 /** Every seed chooses its own settings. */
 export function settingsOf(seed: number): Settings {
