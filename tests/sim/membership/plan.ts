@@ -69,6 +69,12 @@ export interface Plan {
   readonly steps: readonly Step[];
 }
 
+/** A fixed plan. */
+export interface Scenario extends Plan {
+  /** The seed that the tests run it with. Default: 1. */
+  readonly seed?: number;
+}
+
 export function placesOf({ datacenters }: Layout): Place[] {
   const placeOf = ({ datacenter, rack, tokens }: NodeLocation): Place => [datacenter, rack, tokens[0]!];
   return datacenters.flatMap(([count, nodes], i) => racks(count, nodes, `dc${i + 1}`).map(placeOf));

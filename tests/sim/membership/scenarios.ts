@@ -1,5 +1,6 @@
-/** Fixed plans: ordinary days of an operator. */
-import type { Layout, Plan, Step } from "./plan.ts";
+/** Fixed plans: ordinary days of an operator, and former failures. */
+import { formerFailures } from "./former_failures.ts";
+import type { Layout, Scenario, Step } from "./plan.ts";
 
 const QUARTER = 2 ** 30;
 const HALF = 2 ** 31;
@@ -191,6 +192,7 @@ export const scenarios = {
     layout: layout(2, 1, "reload", { datacenters: [[2, 1], [1, 1]] }),
     steps: [{ do: "cut", nodes: [3] }, wait(10)],
   },
-} as const satisfies Readonly<Record<string, Plan>>;
+  ...formerFailures,
+} as const satisfies Readonly<Record<string, Scenario>>;
 
 export type ScenarioName = keyof typeof scenarios;

@@ -1,0 +1,91 @@
+/** Random plans that have shown a fault. Their seeds only decide the timing and the clients. */
+import type { Scenario } from "./plan.ts";
+
+export const formerFailures = {
+  /** A node that restarts with frozen logs must begin the next log with its keys. */
+  "all-nodes-with-redis-are-killed-at-a-decision": {
+    seed: 3652,
+    layout: { datacenters: [[3, 1]], store: "redis", discovery: "gossip", delayMs: 20 },
+    steps: [
+      { do: "join", node: 4, at: ["dc1", "rack4", 826496650] },
+      { do: "awaitFrozen", count: 2, messages: 3 },
+      { do: "cut", nodes: [4], from: [1] },
+      { do: "kill", nodes: [1, 2] },
+      { do: "start", nodes: [2, 1], gapMs: 300 },
+      { do: "wait", ms: 4538 },
+      { do: "settle" },
+      { do: "updateFiles" },
+      { do: "remove", node: 4 },
+      { do: "awaitFrozen", count: 1, messages: 3 },
+      { do: "cut", nodes: [1] },
+      { do: "kill", nodes: [1, 4, 2, 3] },
+      { do: "start", nodes: [4, 2, 1, 3], gapMs: 300 },
+      { do: "wait", ms: 8801 },
+      { do: "settle" },
+      { do: "updateFiles" },
+      { do: "kill", nodes: [2] },
+      { do: "setSeeds", node: 2, seeds: [1] },
+      { do: "start", nodes: [2] },
+      { do: "wait", ms: 552 },
+      { do: "settle" },
+    ],
+  },
+  /** The new node mustn't become leaderless, and answer quorum reads without the keys. */
+  "a-new-rack-is-cut-off-before-the-first-reports": {
+    seed: 5274,
+    layout: { datacenters: [[1, 1]], store: "redis", discovery: "gossip", delayMs: 20 },
+    steps: [
+      { do: "rotatePassword" },
+      { do: "settle" },
+      { do: "join", node: 2, at: ["dc1", "rack2", 1353206487] },
+      { do: "wait", ms: 1046 },
+      { do: "cut", nodes: [2], from: [1] },
+      { do: "wait", ms: 74504 },
+      { do: "settle" },
+      { do: "kill", nodes: [1] },
+      { do: "wipe", nodes: [1] },
+      { do: "wait", ms: 2410 },
+      { do: "settle" },
+    ],
+  },
+  /** A log mustn't be frozen while its datastore applies a snapshot. */
+  "the-ring-changes-while-datacenters-settle-keys": {
+    seed: 6729,
+    layout: { datacenters: [[2, 1]], store: "redis", discovery: "gossip", delayMs: 1, copyRate: 2048 },
+    steps: [
+      { do: "join", node: 3, at: ["dc2", "rack1", 4164163352] },
+      { do: "join", node: 4, at: ["dc2", "rack2", 2234951112] },
+      { do: "settle" },
+      { do: "stop", nodes: [1] },
+      { do: "wait", ms: 4519 },
+      { do: "remove", node: 1 },
+      { do: "settle" },
+      { do: "kill", nodes: [2] },
+      { do: "join", node: 5, at: ["dc1", "rack2", 1896402379] },
+      { do: "wait", ms: 11948 },
+      { do: "updateFiles" },
+      { do: "settle" },
+      { do: "join", node: 6, at: ["dc2", "rack1", 1641852038] },
+      { do: "settle" },
+    ],
+  },
+  /** They copy their keys to each other, and must keep the last writes of both. */
+  "two-datacenters-with-redis-lose-their-entries": {
+    seed: 7108,
+    layout: { datacenters: [[2, 1], [3, 1]], store: "redis", discovery: "gossip-one-seed", delayMs: 1, copyRate: 2048 },
+    steps: [
+      { do: "stop", nodes: [4] },
+      { do: "wait", ms: 1126 },
+      { do: "kill", nodes: [3] },
+      { do: "wait", ms: 14 },
+      { do: "kill", nodes: [5] },
+      { do: "wait", ms: 349 },
+      { do: "stop", nodes: [1] },
+      { do: "wait", ms: 602 },
+      { do: "stop", nodes: [2] },
+      { do: "wait", ms: 1144 },
+      { do: "start", nodes: [3, 4, 5, 1, 2], gapMs: 6000 },
+      { do: "settle" },
+    ],
+  },
+} as const satisfies Readonly<Record<string, Scenario>>;
