@@ -1,17 +1,11 @@
-/** Bugs to plant in the source, one for each rule of a change of members. The checks of the simulation must notice them. */
-import { type Edit, editSources, type FailedCheck, searchInWorker, type Sources } from "../../support/planted_bugs.ts";
+/** Bugs to plant in the source, one for each rule of a change of members. The checks must notice them. */
+import type { PlantedBug } from "../../support/planted_bugs.ts";
 import type { ScenarioName } from "./scenarios.ts";
+import type { ViolationKind } from "./violations.ts";
 
-export interface MembershipBug {
-  readonly description: string;
-  readonly edits: readonly Edit[];
-  /** A plan in which it shows. */
+export interface MembershipBug extends PlantedBug<ViolationKind> {
+  /** It fails the check with the bug, and no check without it. */
   readonly scenario: ScenarioName;
-}
-export interface BugSearch {
-  readonly sources: Sources;
-  readonly scenario: ScenarioName;
-  readonly seeds: number;
 }
 
 const NEXT = "membership/next_mode.ts";
@@ -30,6 +24,7 @@ export const bugs: readonly MembershipBug[] = [
       ["replica/log_end.ts", "const hasQuorum = ending.isForced", "const hasQuorum = true"],
     ],
     scenario: "a-rack-is-cut-off-with-a-new-node",
+    check: "lost-write",
   },
   {
     description: "frozen logs thaw after a timeout",
@@ -39,6 +34,7 @@ export const bugs: readonly MembershipBug[] = [
       `if (part.name === "frozen") return view.now - part.since > PAUSE_MS_MAX ? { ...state, part: SERVING } : state;`,
     ]],
     scenario: "the-old-owner-is-cut-off-at-the-decision",
+    check: "stale-read",
   },
   {
     description: "a learner gets its vote before it has all keys",
@@ -47,16 +43,19 @@ export const bugs: readonly MembershipBug[] = [
       ["replication.ts", "(promotes || !isLearner)", "!isLearner"],
     ],
     scenario: "datacenter-joins",
+    check: "missing-key",
   },
   {
     description: "a new datacenter begins without the keys",
     edits: [[NEXT, "return effectOf(survey, moving).hasNewOwners ?", "return false ?"]],
     scenario: "datacenter-joins",
+    check: "missing-key",
   },
   {
     description: "a node that is down is given up without an operator",
     edits: [[NEXT, "if (unaccepted.length > 0) {", "if (false) {"], [NEXT, "&& lacksMajority)", "&& false)"]],
     scenario: "a-node-of-a-single-rack-is-removed-while-it-is-down",
+    check: "missing-key",
   },
   {
     description: "the old owner deletes its keys while they move",
@@ -70,26 +69,24 @@ export const bugs: readonly MembershipBug[] = [
       ],
     ],
     scenario: "one-rack-grows-and-shrinks",
+    check: "early-delete",
   },
   {
     description: "a restart takes the ring from the seeds",
     edits: [[KEEPER, "const stored = map.restored?.agreement;", "const stored = undefined;"]],
     scenario: "all-restart-with-seeds-that-lack-a-member",
+    check: "missing-key",
   },
   {
     description: "empty nodes are a quorum without the one that has the keys",
     edits: [[KEEPER, "this.awaited = mode.number === 0 ?", "this.awaited = false ?"]],
     scenario: "empty-majority-starts-first",
+    check: "missing-key",
   },
   {
     description: "a node serves the data of another node",
     edits: [["membership/map_keeper.ts", "const misfit = findMisfit(stored, own);", "const misfit = undefined;"]],
     scenario: "all-restart-with-another-hash",
+    check: "wrong-data-accepted",
   },
 ];
-
-/** Runs seeds until a check fails. Returns undefined if none does. */
-export function findBug({ edits, scenario }: MembershipBug, seeds: number): Promise<FailedCheck | undefined> {
-  const search: BugSearch = { sources: editSources(edits), scenario, seeds };
-  return searchInWorker(import.meta.resolve("./bugs_worker.ts"), search);
-}

@@ -1,11 +1,14 @@
-/** The checks notice each broken rule. Without its bug, each of these scenarios passes in scenarios_test.ts. */
-import { assert } from "@std/assert";
-import { bugs, findBug } from "./bugs.ts";
+/** The expected check notices each broken rule. Without its bug, each scenario passes in scenarios_test.ts. */
+import { assertEquals } from "@std/assert";
+import { searchInWorker } from "../../support/planted_bugs.ts";
+import { bugs } from "./bugs.ts";
 
 const SEEDS = 5;
 
 for (const bug of bugs) {
-  Deno.test(`a check fails if ${bug.description}`, async () => {
-    assert(await findBug(bug, SEEDS) !== undefined, `no check failed in ${SEEDS} seeds of ${bug.scenario}`);
+  Deno.test(`${bug.check} is found if ${bug.description}`, async () => {
+    const runs = { plan: bug, from: 1, seeds: SEEDS };
+    const found = await searchInWorker(import.meta.resolve("./bugs_worker.ts"), bug, runs);
+    assertEquals(found?.kind, bug.check, found?.text ?? `not found in ${SEEDS} seeds of ${bug.scenario}`);
   });
 }

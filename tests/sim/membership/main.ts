@@ -49,7 +49,7 @@ export async function main(argv: string[]): Promise<void> {
   const tally = new Tally();
   for (let seed = from; seed < from + count; seed++) {
     for (const [name, plan] of fixed ?? [[undefined, generate(seed, allowed)] as const]) {
-      let result = await simulate(plan, seed, args.trace ? console.log : undefined);
+      let result = await simulate(plan, seed, { print: args.trace ? console.log : undefined });
       tally.add(seed, result);
       if (result.violations.length === 0) continue;
       let shown: Plan | RandomPlan = plan;

@@ -19,7 +19,7 @@ for (const seed of simSeeds(4)) {
 Deno.test("simulate() repeats a run exactly, with the logs of all nodes", async () => {
   const logs: string[][] = [[], []];
   for (const lines of logs) {
-    await simulate(generate(1, ["restart-during-change"], [2, 3, 4]), 1, (line) => lines.push(line));
+    await simulate(generate(1, ["restart-during-change"], [2, 3, 4]), 1, { print: (line) => lines.push(line) });
   }
   assert(logs[0]!.length > 10, `got ${logs[0]!.length} lines`);
   assertEquals(logs[1], logs[0]);

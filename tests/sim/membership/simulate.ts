@@ -12,7 +12,7 @@ import { settled } from "../../support/settled.ts";
 import { watch } from "./checks.ts";
 import { Operator } from "./operator.ts";
 import { describe, type Plan } from "./plan.ts";
-import type { Violation } from "./violations.ts";
+import type { Violation, ViolationKind } from "./violations.ts";
 import { Workload } from "./workload.ts";
 import { World } from "./world.ts";
 
@@ -27,8 +27,19 @@ export interface Result {
   readonly virtualMs: number;
 }
 
-/** `print` gets the steps, the logs of the nodes, and the violations. Only one run at a time is possible. */
-export async function simulate({ layout, steps }: Plan, seed: number, print?: (line: string) => void): Promise<Result> {
+export interface RunOptions {
+  /** Gets the steps, the logs of the nodes, and the violations. */
+  readonly print?: (line: string) => void;
+  /** The run ends at the first violation of this kind. */
+  readonly stopAt?: ViolationKind;
+}
+
+/** Only one run at a time is possible. */
+export async function simulate(
+  { layout, steps }: Plan,
+  seed: number,
+  { print, stopAt }: RunOptions = {},
+): Promise<Result> {
   const world = new World(layout, seed, print);
   const workload = new Workload(world);
   const operator = new Operator(world, workload);
@@ -49,7 +60,7 @@ export async function simulate({ layout, steps }: Plan, seed: number, print?: (l
   using _ = catchUncaught((error) => {
     if (!(error instanceof ProcessEnded)) world.report("crash", error instanceof Error ? error.stack! : String(error));
   });
-  await world.run(main(), RUN_MS_MAX);
+  await world.run(main(), RUN_MS_MAX, stopAt);
   await settled();
   return { violations: world.violations, answered: workload.answered, virtualMs: world.elapsedMs };
 }

@@ -54,8 +54,11 @@ export class World {
   trace(line: string): void {
     this.#print?.(`${(this.elapsedMs / 1000).toFixed(3).padStart(8)} ${line}`);
   }
+  #has(kind: ViolationKind | undefined): boolean {
+    return this.violations.some((other) => other.kind === kind);
+  }
   report(kind: ViolationKind, text: string): void {
-    if (this.violations.some((other) => other.kind === kind)) return;
+    if (this.#has(kind)) return;
     this.violations.push({ kind, atMs: this.elapsedMs, text });
     this.trace(`VIOLATION ${kind}: ${text}`);
   }
@@ -130,14 +133,17 @@ export class World {
   spawn(task: Promise<void>): void {
     task.catch(this.#failure.reject);
   }
-  /** Advances the clock until `main` has ended, and then kills all nodes. Only this method advances the clock. */
-  async run(main: Promise<void>, limitMs: number): Promise<void> {
+  /**
+   * Advances the clock until `main` has ended or `stopAt` is reported, and then kills all nodes. Only this method
+   * advances the clock.
+   */
+  async run(main: Promise<void>, limitMs: number, stopAt?: ViolationKind): Promise<void> {
     let hasEnded = false;
     const ending = Promise.race([main, this.#failure.promise]);
     ending.catch(() => {}).then(() => hasEnded = true);
     try {
-      await this.clock.until(() => hasEnded, limitMs);
-      await ending;
+      await this.clock.until(() => hasEnded || this.#has(stopAt), limitMs);
+      if (hasEnded) await ending;
     } finally {
       for (const machine of this.machines) machine.kill();
     }

@@ -3,19 +3,16 @@
  * safety rule. `deno task sim --bug NAME` runs one.
  */
 import { Consistency } from "../../../core/consistency.ts";
-import type { Edit } from "../../support/planted_bugs.ts";
+import type { Edit, PlantedBug } from "../../support/planted_bugs.ts";
+import type { ScriptName } from "./scripts/mod.ts";
 import type { Settings } from "./settings.ts";
+import type { ViolationKind } from "./violations.ts";
 
-export interface BugTest {
+export interface LogBug extends PlantedBug<ViolationKind> {
   readonly name: string;
-  readonly description: string;
-  /** More than 100 seeds are needed to find it, if it is found at all. */
-  readonly isRare?: boolean;
-  /** The test begins its search with this seed, to save time. `deno task sim --bug NAME` prints it. Default: 1. */
-  readonly firstSeed?: number;
-  /** Where two rules protect the same thing, breaking one shows nothing. Such bugs break both. */
-  readonly edits: readonly Edit[];
-  /** Settings under which the bug can show. Without them every seed chooses its own. */
+  /** It fails the check with the bug, and no check without it. */
+  readonly script: ScriptName;
+  /** For random runs: settings under which the bug can show. Without them every seed chooses its own. */
   readonly settings?: Partial<Settings>;
 }
 
@@ -67,7 +64,6 @@ const restarts: Partial<Settings> = {
   isStorm: false,
 };
 
-const refusesNoCandidate: Edit = ["replica/election.ts", "isServed = hearsPrimary", "isServed = false"];
 const keepsLeading: Edit = ["replica/election.ts", "if (!isPrimary) return;", "return;"];
 const beginsAtOnce: Edit = [
   "replica/primary.ts",
@@ -85,51 +81,65 @@ const ignoresTimestamps: readonly Edit[] = [["replica/catch_up.ts", "changes.mer
   "others",
 ]];
 
-export const BUG_TESTS: readonly BugTest[] = [
+export const bugs: readonly LogBug[] = [
   {
     name: "primary-votes-twice",
-    firstSeed: 84,
     description: "the primary counts its own vote twice",
+    script: "isolated-primary-gets-a-write",
+    check: "lost-write",
     edits: [["replica/followers.ts", "log.canVote && log.promised <= log.epoch.epoch ? 1 : 0", "2"]],
   },
   {
     name: "replace-live-primary",
-    firstSeed: 72,
     description: "a replica promises a new epoch although it still hears its primary",
-    edits: [refusesNoCandidate],
+    script: "one-follower-loses-the-primary",
+    check: "granted-twice",
+    edits: [["replica/election.ts", "isServed = hearsPrimary", "isServed = false"]],
     settings: { level: Consistency.One, racks: 3, storage: "memory", faults: "one-pair", hasLargeValues: false },
   },
   {
     name: "elect-incomplete-copy",
-    isRare: true,
     description: "a replica is elected that lacks copies of keys",
-    edits: [["replica/election.ts", "offersLog = !log.isCopying", "offersLog = true"]],
+    script: "logs-are-lost-during-a-copy",
+    check: "lost-write",
+    edits: [
+      ["replica/election.ts", "offersLog = !log.isCopying", "offersLog = true"],
+      ["replica/election.ts", "lacksKeys: log.isCopying ||", "lacksKeys:"],
+    ],
     settings: { ...journalFaults, datacenters: 1, racks: 2, level: Consistency.One, hasShortLogs: true },
   },
   {
     name: "accept-old-epoch",
-    isRare: true,
     description: "a follower accepts entries of an epoch older than the one it promised",
-    edits: [["replica/follower.ts", "epoch < log.promised && !log.epoch.isDegraded", "false"], refusesNoCandidate],
+    script: "entry-arrives-after-a-promise",
+    check: "lost-write",
+    edits: [["replica/follower.ts", "epoch < log.promised && !log.epoch.isDegraded", "false"]],
     settings: slowStorm,
   },
   {
     name: "keep-vote-after-promise",
-    isRare: true,
     description: "the primary counts its own vote after it promised a higher epoch",
-    edits: [["replica/followers.ts", " && log.promised <= log.epoch.epoch ?", " ?"], refusesNoCandidate],
+    script: "ack-arrives-after-a-handover",
+    check: "lost-write",
+    edits: [
+      ["replica/followers.ts", " && log.promised <= log.epoch.epoch ?", " ?"],
+      ["replica/election.ts", "this.#handOver();\n    this.#notBefore +=", "this.#notBefore +="],
+    ],
     settings: slowStorm,
   },
   {
     name: "ack-missing-entry",
     description: "a follower adds its vote for an entry that it doesn't have",
-    edits: [["requests/own_vote.ts", "return log.canVote &&", "return true ||"], refusesNoCandidate],
+    script: "coordinator-has-no-room-for-its-write",
+    check: "lost-write",
+    edits: [["requests/own_vote.ts", "return log.canVote &&", "return true ||"]],
     settings: quorumStorm,
   },
   {
     name: "vote-after-memory-loss",
-    firstSeed: 46,
     description: "a replica that lost its memory votes at once",
+    script: "follower-forgets-a-write",
+    check: "lost-write",
     edits: [[
       "replica/log_replica.ts",
       "node.timestamps.observe(",
@@ -138,15 +148,17 @@ export const BUG_TESTS: readonly BugTest[] = [
   },
   {
     name: "reuse-epochs",
-    isRare: true,
     description: "epoch numbers start from 1, not from the clock",
+    script: "datacenter-restarts-empty",
+    check: "replicas-differ",
     edits: [["epochs.ts", "+ 1, time)", "+ 1, 0)"]],
     settings: { level: Consistency.One, storage: "memory", faults: "all" },
   },
   {
     name: "elect-longest-log",
-    firstSeed: 73,
     description: "the longest log wins an election, whatever its epochs are",
+    script: "degraded-primary-has-the-longest-log",
+    check: "lost-write",
     edits: [[
       "replica/election.ts",
       "bestLog(promises, preferred, replica.majority)",
@@ -155,13 +167,16 @@ export const BUG_TESTS: readonly BugTest[] = [
   },
   {
     name: "join-incomplete-primary",
-    firstSeed: 36,
     description: "a replica joins a degraded primary that lacks acknowledged entries",
+    script: "degraded-primary-has-the-longest-log",
+    check: "lost-write",
     edits: [["replica/catch_up.ts", "!this.#mayJoinDegraded(primary)", "false"]],
   },
   {
     name: "run-retry-again",
     description: "the primary runs a retried request a second time",
+    script: "reply-is-late",
+    check: "repeated-write",
     edits: [["replica/primary.ts", "needsLog || request.isRetry || wasRetried", "needsLog"], [
       "replica/primary.ts",
       "log.findRequest(id)",
@@ -170,28 +185,32 @@ export const BUG_TESTS: readonly BugTest[] = [
   },
   {
     name: "accept-stale-reply",
-    isRare: true,
     description: "a coordinator accepts the reply to an earlier attempt",
+    script: "reply-crosses-the-retry",
+    check: "lost-write",
     edits: [["requests/log_coordinator.ts", "attempt !== pending.attempt", "false"]],
   },
   {
     name: "forget-noop-retry",
-    isRare: true,
     description: "a retry that changed nothing isn't logged",
+    script: "retry-overtakes-the-request",
+    check: "lost-write",
     edits: [["replica/primary.ts", "(isRetry && kind !== CommandKind.Read)", "false"]],
     settings: slowStorm,
   },
   {
     name: "read-without-quorum",
-    isRare: true,
     description: "a quorum read doesn't ask whether the primary still is the primary",
+    script: "replaced-primary-gets-a-read",
+    check: "stale-read",
     edits: [["replica/primary_replies.ts", "level === Consistency.One", "$& || !isLogged"]],
     settings: quorumStorm,
   },
   {
     name: "reply-before-append",
-    firstSeed: 10,
     description: "at dc_one the primary replies before it sends the entry",
+    script: "primary-dies-with-its-reply",
+    check: "lost-write",
     edits: [[
       "replica/primary_replies.ts",
       "return replies.add(request, reply, isLogged ? position : undefined)",
@@ -202,13 +221,16 @@ export const BUG_TESTS: readonly BugTest[] = [
   {
     name: "serve-after-pause",
     description: "a primary that was frozen serves at once",
+    script: "primary-is-frozen",
+    check: "granted-twice",
     edits: [["replica/log_replica.ts", "this.primary.confirm();", ";"]],
     settings: { ...quorumStorm, datacenters: 1, hasLargeValues: false },
   },
   {
     name: "elect-after-pause",
-    isRare: true,
     description: "a replica that was frozen becomes the primary by the votes of before",
+    script: "candidate-is-frozen",
+    check: "granted-twice",
     edits: [[
       "replica/log_replica.ts",
       "this.primary.confirm();\n    this.election.abandon();",
@@ -218,8 +240,9 @@ export const BUG_TESTS: readonly BugTest[] = [
   },
   {
     name: "serve-when-superseded",
-    isRare: true,
     description: "a primary goes on during an election, and after a promise to another replica",
+    script: "primary-hands-over",
+    check: "granted-twice",
     edits: [
       ["replica/primary.ts", "election.isRunning || (!epoch.isDegraded && promised > epoch.epoch)", "false"],
       keepsLeading,
@@ -228,28 +251,33 @@ export const BUG_TESTS: readonly BugTest[] = [
   },
   {
     name: "serve-after-handover",
-    isRare: true,
     description: "a primary goes on after it handed over",
+    script: "degraded-primary-hands-over",
+    check: "granted-twice",
     edits: [keepsLeading],
     settings: { racks: 3, level: Consistency.One, storage: "memory", faults: "processes", hasLongTicks: true },
   },
   {
     name: "accept-stale-catchup",
-    isRare: true,
     description: "a replica accepts the answer to an earlier join",
+    script: "replica-joins-twice",
+    check: "replicas-differ",
     edits: [["replica/catch_up.ts", "message.number !== this.#joinCount", "false"]],
     settings: slowStorm,
   },
   {
     name: "trust-any-copy",
-    firstSeed: 29,
     description: "a replica trusts a copy from a primary that had lost its own log",
+    script: "majority-loses-its-logs",
+    check: "replicas-differ",
     edits: [["replica/catch_up.ts", "= copy.isConsistent", "= true"]],
     settings: { ...quorumStorm, racks: 4, storage: "datastore" },
   },
   {
     name: "leave-conflicts",
     description: "no datacenter settles what two of them changed in another order",
+    script: "datacenters-push-to-one-list",
+    check: "replicas-differ",
     edits: [["datacenters/conflicted_keys.ts", "this.#replica.replicaSet.datacenter === FIRST_DATACENTER", "false"], [
       "datacenters/conflicted_keys.ts",
       "(datacenter === FIRST_DATACENTER) this.#gotValue",
@@ -259,43 +287,53 @@ export const BUG_TESTS: readonly BugTest[] = [
   },
   {
     name: "drop-divergent-entries",
-    firstSeed: 37,
     description: "divergent entries are dropped",
+    script: "both-sides-of-a-partition-write",
+    check: "lost-write",
     edits: [["replica/catch_up.ts", "!log.has(id)", "false"]],
   },
   {
     name: "keep-divergent-data",
     description: "the data that divergent entries changed isn't replaced",
+    script: "isolated-primary-gets-a-write",
+    check: "replicas-differ",
     edits: [["replica/catch_up.ts", "of join.divergent)", "of [])"]],
   },
   {
     name: "merge-unacknowledged-entries",
-    isRare: true,
     description: "divergent entries of a quorum level are merged, although no client got a reply",
+    script: "isolated-primary-moves-an-element",
+    check: "granted-twice",
     edits: [["replica/catch_up.ts", "!areFinal && !entry.isRepliedEarly", "false"]],
   },
   {
     name: "merge-twice",
     description: "an entry that the log already has is merged again",
+    script: "both-sides-of-a-partition-write",
+    check: "logged-twice",
     edits: mergesKnownEntries,
   },
   {
     name: "ignore-timestamps",
     description: "merging ignores timestamps",
+    script: "both-sides-of-a-partition-write",
+    check: "lost-write",
     edits: ignoresTimestamps,
     settings: partitions,
   },
   {
     name: "always-reply-early",
-    isRare: true,
     description: "the primary leaves the last vote to the coordinator even if there is a majority without it",
+    script: "coordinator-lags",
+    check: "unavailable",
     edits: [["replica/primary_replies.ts", "hasMajority ? undefined", "voter === this.#replica.node.self && $&"]],
     settings: { ...datastoreFaults, level: Consistency.Quorum },
   },
   {
     name: "vote-without-engine",
-    firstSeed: 30,
     description: "a replica votes, and can be elected, while its engine is down",
+    script: "primary-loses-its-datastore",
+    check: "unavailable",
     edits: [["replica/election.ts", "isPassedOver || node.isDatastoreDown", "isPassedOver"], [
       "replica/election.ts",
       " && !node.isDatastoreDown",
@@ -306,12 +344,16 @@ export const BUG_TESTS: readonly BugTest[] = [
   {
     name: "trust-restarted-engine",
     description: "a replica goes on with whatever data its restarted engine has",
+    script: "datastore-restarts-empty",
+    check: "replicas-differ",
     edits: [["replica/log_replica.ts", "this.log.recover();", ""]],
     settings: datastoreFaults,
   },
   {
     name: "trust-uncertain-keys",
     description: "a restarted replica doesn't replace the keys that its engine may have changed behind the log",
+    script: "follower-restarts-with-a-journal",
+    check: "replicas-differ",
     edits: [["replica/catch_up.ts", "hasUncertain ? log.uncertainKeys : []", "[]"], [
       "replica/primary.ts",
       "log.uncertainKeys.length > 0",
@@ -322,73 +364,88 @@ export const BUG_TESTS: readonly BugTest[] = [
   {
     name: "log-refused-entry",
     description: "a follower logs and acknowledges an entry that its engine refused",
+    script: "coordinator-has-no-room-for-its-write",
+    check: "replicas-differ",
     edits: [["replica/follower.ts", "if (isRefused) {", "if (isRefused) replica.noteFull(); if (false) {"]],
     settings: datastoreFaults,
   },
   {
     name: "vote-without-entry",
-    firstSeed: 264,
     description: "a follower keeps its vote although its engine refused an entry that it had acknowledged",
+    script: "datastore-refuses-an-acknowledged-entry",
+    check: "lost-write",
     edits: [["replica/follower.ts", "if (isAcknowledged) {", "if (false) {"]],
     settings: datastoreFaults,
   },
   {
     name: "forget-late-writes",
     description: "an old primary doesn't log what its engine ran after the handover",
+    script: "datastore-runs-a-write-late",
+    check: "replicas-differ",
     edits: [["replica/primary.ts", "if (isLogged) {", "if (isLogged && isServed) {"]],
     settings: datastoreFaults,
   },
   {
     name: "count-late-writes",
-    isRare: true,
     description: "late writes count in an election",
+    script: "election-follows-a-late-write",
+    check: "granted-twice",
     edits: [["replica/election.ts", "log.end - log.lateEntries", "log.end"]],
     settings: datastoreFaults,
   },
   {
     name: "merge-late-writes",
-    isRare: true,
     description: "late writes are merged, although no client got a reply",
+    script: "datastore-runs-a-write-late",
+    check: "granted-twice",
     edits: [["replica/catch_up.ts", "{ ...entry, isRepliedEarly: false }", "entry"]],
     settings: { ...datastoreFaults, level: Consistency.One },
   },
   {
     name: "lead-without-log",
-    isRare: true,
     description: "a replica whose engine restarted during an election becomes the primary",
+    script: "winner-loses-its-data",
+    check: "lost-write",
     edits: [["replica/election.ts", " && log.candidateFor === epoch", ""]],
     settings: { ...datastoreFaults, isStorm: true },
   },
   {
     name: "begin-without-engine",
-    isRare: true,
     description: "a replica begins its epoch although its engine is silent",
+    script: "winner-has-a-silent-datastore",
+    check: "granted-twice",
     edits: [beginsAtOnce],
     settings: { ...datastoreFaults, level: Consistency.One, racks: 2, isStorm: true },
   },
   {
     name: "lead-without-engine",
     description: "a primary whose engine is down doesn't hand over",
+    script: "primary-loses-its-datastore",
+    check: "unavailable",
     edits: [["replica/log_replica.ts", "datastoreDown(): void {", "$& if (!this.isPrimary)"]],
     settings: datastoreFaults,
   },
   {
     name: "forget-earlier-entries",
-    isRare: true,
     description: "a restarted replica gets no earlier entries, so it can't send them to other datacenters",
+    script: "restarted-replica-passes-on-a-deletion",
+    check: "replicas-differ",
     edits: [["replica/catch_up.ts", "shared === log.after", "false"]],
     settings: restarts,
   },
   {
     name: "apply-twice",
-    isRare: true,
     description: "a restarted replica gets entries from another datacenter that its data already has",
+    script: "datacenter-restarts-with-a-journal",
+    check: "repeated-write",
     edits: [["datacenters/datacenters.ts", "log.uncertainKeys.length > 0", "false"]],
     settings: restarts,
   },
   {
     name: "send-uncommitted-entries",
     description: "other datacenters get entries that an election may still discard",
+    script: "isolated-primary-reaches-another-datacenter",
+    check: "replicas-differ",
     edits: [["datacenters/log_streams.ts", "const isFinal = this.#finalEntries();", "$& end = log.end;"], [
       "datacenters/log_streams.ts",
       "const end = isDegraded",
@@ -398,50 +455,209 @@ export const BUG_TESTS: readonly BugTest[] = [
   },
   {
     name: "skip-waiting-entries",
-    isRare: true,
-    description: "an entry that has to wait doesn't hold back later ones of its epoch",
+    description: "a degraded primary sends other datacenters entries that only a full epoch can confirm",
+    script: "isolated-primary-reaches-another-datacenter",
+    check: "replicas-differ",
     edits: [["datacenters/log_streams.ts", "if (!this.#isDoubtful) return () => true;", "return () => true;"]],
     settings: { ...datacenters, level: Consistency.One },
   },
   {
     name: "accept-stale-pull",
-    isRare: true,
     description: "a primary accepts answers to an earlier pull",
+    script: "entry-crosses-a-new-pull",
+    check: "replicas-differ",
     edits: [["datacenters/datacenters.ts", "number === source.number", "true"]],
     settings: { ...datacenters, level: Consistency.Quorum, isStorm: true },
   },
   {
     name: "pull-twice",
-    firstSeed: 2,
     description: "an entry that another datacenter sends again is applied again",
+    script: "entry-arrives-on-two-routes",
+    check: "logged-twice",
     edits: mergesKnownEntries,
     settings: { ...datacenters, level: Consistency.Quorum, datacenters: 3, faults: "datacenters" },
   },
   {
     name: "undo-newer-overwrites",
     description: "an overwrite from another datacenter undoes a newer one",
+    script: "datacenters-overwrite-one-key",
+    check: "replicas-differ",
     edits: ignoresTimestamps,
     settings: { ...datacenters, level: Consistency.Quorum, faults: "datacenters" },
   },
   {
     name: "pull-without-log",
-    isRare: true,
     description: "a degraded primary that has lost its log pulls entries that its data already has",
+    script: "isolated-replica-loses-its-log",
+    check: "repeated-write",
     edits: [["datacenters/datacenters.ts", "(log.epoch.isDegraded && !log.isConsistent)", "false"]],
     settings: { ...datacenters, level: Consistency.One, storage: "datastore", faults: "processes" },
   },
   {
     name: "take-back-in-degraded-epoch",
-    isRare: true,
     description: "a degraded primary takes back entries that its datacenter has lost",
+    script: "only-another-datacenter-has-a-write",
+    check: "replicas-differ",
     edits: [["datacenters/datacenters.ts", "log.epoch.isDegraded ? [] : ", ""]],
     settings: { ...datacenters, level: Consistency.One },
   },
   {
     name: "acknowledge-uncommitted-pull",
-    isRare: true,
     description: "a datacenter acknowledges entries that only its primary has",
+    script: "remote-primary-is-isolated",
+    check: "stale-read",
     edits: [["datacenters/datacenters.ts", "followers.committed < position", "false"]],
     settings: { ...datacenters, level: Consistency.EachSafeQuorum, isStorm: true },
+  },
+  {
+    name: "lead-during-copy",
+    description: "a replica becomes the primary although it has begun a copy since its promise",
+    script: "winner-has-begun-a-copy",
+    check: "repeated-write",
+    edits: [["replica/catch_up.ts", "canVote ? log.candidateFor : -1", "log.candidateFor"]],
+  },
+  {
+    name: "pull-repeated-request",
+    description: "a datacenter applies a request twice that both sides of a partition have run",
+    script: "both-sides-of-a-partition-run-one-request",
+    check: "repeated-write",
+    edits: [["datacenters/repeated_requests.ts", "!entries.some(mayRepeat)", "true"]],
+  },
+  {
+    name: "skip-forgotten-epochs",
+    description: "other datacenters don't get the entries of epochs that the version vector has forgotten",
+    script: "cut-outlasts-many-epochs",
+    check: "replicas-differ",
+    edits: [["log/version_vector.ts", "log.version.complete.some(isForgottenHere)", "false"]],
+  },
+  {
+    name: "forget-derived-keys",
+    description: "a new primary doesn't settle keys that are derived from others",
+    script: "primary-restarts-before-it-settles-a-derived-key",
+    check: "replicas-differ",
+    edits: [["datacenters/conflicted_keys.ts", "log.end - position < DERIVED_MAX", "false"]],
+  },
+  {
+    name: "never-ask-for-snapshot",
+    description: "the second datacenter relies on the first one to remember a conflict",
+    script: "first-datacenter-forgets-a-conflict",
+    check: "replicas-differ",
+    edits: [["datacenters/conflicted_keys.ts", "this.settle(name, isNoticed", "if (!isNoticed) $&"]],
+  },
+  {
+    name: "ask-for-snapshot-once",
+    description: "a request for a snapshot isn't repeated",
+    script: "first-datacenter-forgets-a-request-for-a-snapshot",
+    check: "replicas-differ",
+    edits: [["datacenters/conflicted_keys.ts", "this.#remind();", ""]],
+  },
+  {
+    name: "ignore-overtaken-entry",
+    description: "a key isn't settled although its entries have arrived in another order",
+    script: "entry-is-overtaken",
+    check: "replicas-differ",
+    edits: [["datacenters/recent_changes.ts", "if (isRecent) this.#checkOvertaken(effect, entry);", ""]],
+  },
+  {
+    name: "forget-overtaken-entry",
+    description: "a new primary doesn't look for entries that were overtaken",
+    script: "primary-restarts-after-an-overtaken-entry",
+    check: "replicas-differ",
+    edits: [["datacenters/conflicted_keys.ts", "later.epoch < id.epoch", "false"]],
+  },
+  {
+    name: "ignore-overtaken-source",
+    description: "a derived key isn't settled although it has overtaken a change of its source",
+    script: "derived-key-overtakes-its-source",
+    check: "replicas-differ",
+    edits: [["datacenters/recent_changes.ts", " || entry.id.epoch < this.#derivedEpoch", ""]],
+  },
+  {
+    name: "empty-archive-early",
+    description: "the archive drops entries that are needed to merge older ones of another datacenter",
+    script: "old-overwrite-meets-an-archived-one",
+    check: "lost-write",
+    edits: [["datacenters/log_streams.ts", "sharedEnd(log, stream.known)", "sharedEnd(log, stream.received)"]],
+  },
+  {
+    name: "take-incomplete-snapshot",
+    description: "a datacenter takes a snapshot that lacks an entry which has left its log",
+    script: "snapshot-lacks-a-dropped-entry",
+    check: "replicas-differ",
+    edits: [["datacenters/recent_changes.ts", "!log.archiveBase.version.every((id) => version.has(id))", "false"]],
+  },
+  {
+    name: "skip-entries-behind-copy",
+    description: "entries are skipped that left the log while the end of a copy waited",
+    script: "entries-are-dropped-behind-a-copy",
+    check: "replicas-differ",
+    edits: [["datacenters/log_streams.ts", "position < log.oldest && this.#needsCopy(stream)", "false"]],
+  },
+  {
+    name: "merge-behind-gap",
+    description: "a replica hands over divergent entries although it has dropped earlier ones",
+    script: "divergent-entries-follow-a-gap",
+    check: "replicas-differ",
+    edits: [["replica/catch_up.ts", "!incomplete.includes(id.epoch)", "true"]],
+  },
+  {
+    name: "trust-changed-copy",
+    description: "a copied key isn't settled although the receiver has changed it, too",
+    script: "copy-has-increments-around-a-deletion",
+    check: "replicas-differ",
+    edits: [["datacenters/copied_keys.ts", "changes.length > 0 || ", ""]],
+  },
+  {
+    name: "ignore-dropped-changes",
+    description: "a key isn't settled although its newer changes have left the log",
+    script: "overwrite-is-older-than-a-dropped-entry",
+    check: "replicas-differ",
+    edits: [["datacenters/recent_changes.ts", "entry.timestamp < droppedAt", "false"]],
+  },
+  {
+    name: "lose-dropped-snapshot",
+    description: "a key isn't copied when its snapshot has left the log",
+    script: "snapshot-is-larger-than-the-log",
+    check: "replicas-differ",
+    edits: [["datacenters/datacenters.ts", "this.#keysSince(position, this.#droppedSnapshots) ?? []", "[]"]],
+  },
+  {
+    name: "claim-copied-values",
+    description: "a datacenter takes the values that it has copied for its own changes",
+    script: "third-datacenter-has-an-old-copy",
+    check: "lost-write",
+    edits: [[
+      "datacenters/datacenters.ts",
+      "(replica.log, changesOf)",
+      "(replica.log, ({ operations }) => operations)",
+    ]],
+  },
+  {
+    name: "never-give-way",
+    description: "two datacenters both keep a value that is too large for their logs",
+    script: "two-values-are-larger-than-the-logs",
+    check: "replicas-differ",
+    edits: [["datacenters/copied_keys.ts", "isChangedTwice && !isFirst", "false"]],
+  },
+  {
+    name: "undo-snapshot-by-copy",
+    description: "a copy from before a snapshot replaces the settled value for good",
+    script: "copy-arrives-after-a-snapshot",
+    check: "replicas-differ",
+    edits: [["datacenters/conflicted_keys.ts", "this.#settled.has(name)", "false"]],
+  },
+  {
+    name: "retry-on-unknown-data",
+    description: "a primary runs a retry although it has no log for the data of its server",
+    script: "retry-reaches-a-server-without-a-journal",
+    check: "repeated-write",
+    edits: [["replica/primary.ts", " || hasUnknownData", ""]],
+  },
+  {
+    name: "retry-lost-entry",
+    description: "a later primary runs a retry although a placeholder may stand for its first attempt",
+    script: "retry-of-a-lost-entry-reaches-a-later-primary",
+    check: "repeated-write",
+    edits: [["replica/primary.ts", "timeOfPlaceholders(log)", "0"]],
   },
 ];

@@ -1,22 +1,36 @@
-/** The checks of the simulation notice broken safety rules. */
+/** The expected check notices each broken safety rule, in a run that passes without the bug. */
 import { assert, assertEquals } from "@std/assert";
-import { editSources } from "../../support/planted_bugs.ts";
-import { BUG_TESTS } from "./bugs.ts";
-import { findBug } from "./find_bug.ts";
+import { bugs, type LogBug } from "./bugs.ts";
+import { findAtRandom, findByScript } from "./find_bug.ts";
+import { runScript } from "./script.ts";
+import { scripts } from "./scripts/mod.ts";
 
-const SEEDS = 300;
-
-Deno.test("every planted bug, also a rare one, fits the source", () => {
-  for (const { name, edits } of BUG_TESTS) assert(editSources(edits).size > 0, name);
-});
-
-Deno.test("no check fails if an edit changes nothing", async () => {
-  const edits = BUG_TESTS.flatMap(({ edits }) => edits).map(([file, code]) => [file, code, "$&"] as const);
-  assertEquals(await findBug({ name: "none", description: "", edits }, 1, 3), undefined);
-});
-
-for (const test of BUG_TESTS.filter(({ isRare }) => !isRare)) {
-  Deno.test(`a check fails if ${test.description}`, async () => {
-    assert(await findBug(test, test.firstSeed ?? 1, SEEDS) !== undefined, `no check failed in ${SEEDS} seeds`);
+for (const bug of bugs) {
+  Deno.test(`${bug.name}: ${bug.check} is found if ${bug.description}`, async () => {
+    const found = await findByScript(bug);
+    assert(found !== undefined, `not found by ${bug.script}`);
+    assertEquals(found.kind, bug.check, found.text);
+    assertEquals(runScript(scripts[bug.script], found.seed), [], `${bug.script} fails without the bug`);
   });
 }
+
+const example = bugs.find(({ name }) => name === "run-retry-again")!;
+
+Deno.test("findByScript() finds nothing if the edits change nothing", async () => {
+  const edits = bugs.flatMap(({ edits }) => edits).map(([file, code]) => [file, code, "$&"] as const);
+  assertEquals(await findByScript({ ...example, edits }), undefined);
+});
+
+Deno.test("findByScript() ignores other checks than the expected one", async () => {
+  assertEquals(await findByScript({ ...example, check: "stale-read" }), undefined);
+});
+
+Deno.test("findByScript() reports a broken edit as a crash", async () => {
+  const edits: LogBug["edits"] = example.edits.map(([file, code]) => [file, code, "undefined.broken"]);
+  assertEquals((await findByScript({ ...example, edits }))?.kind, "crash");
+});
+
+Deno.test("findAtRandom() finds a bug with the checks of random runs", async () => {
+  const found = await findAtRandom(example, 1, 50);
+  assert(found !== undefined && found.kind !== "crash", found?.text);
+});

@@ -1,18 +1,18 @@
-/** The worker of find_bug.ts. It imports the simulation only when the edited files are in place. */
-import { type FailedCheck, useSources } from "../../support/planted_bugs.ts";
-import type { BugSearch } from "./find_bug.ts";
+/** The worker of find_bug.ts. */
+import { serveSearch } from "../../support/planted_bugs.ts";
+import type { ScriptName } from "./scripts/mod.ts";
+import type { Settings } from "./settings.ts";
 
-declare const self: Pick<Worker, "onmessage" | "postMessage">;
+/** A script, or the settings that all random runs share. */
+export type BugPlan = ScriptName | Partial<Settings>;
 
-async function search({ sources, settings, from, seeds }: BugSearch): Promise<FailedCheck | undefined> {
-  useSources(sources);
+serveSearch<BugPlan>(async (plan, seed) => {
+  if (typeof plan === "string") {
+    const { runScript } = await import("./script.ts");
+    const { scripts } = await import("./scripts/mod.ts");
+    return runScript(scripts[plan], seed);
+  }
   const { simulate } = await import("./simulate.ts");
   const { settingsOf } = await import("./settings.ts");
-  for (let seed = from; seed < from + seeds; seed++) {
-    const [problem] = simulate(seed, { settings: { ...settingsOf(seed), ...settings } }).violations;
-    if (problem !== undefined) return { seed, problem: problem.text };
-  }
-  return undefined;
-}
-
-self.onmessage = async ({ data }) => self.postMessage(await search(data));
+  return simulate(seed, { settings: { ...settingsOf(seed), ...plan } }).violations;
+});

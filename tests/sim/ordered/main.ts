@@ -2,8 +2,10 @@
 import { parseArgs } from "node:util";
 import { integer, main as runMembership } from "../membership/main.ts";
 import { main as runTransactions } from "../transactions_main.ts";
-import { BUG_TESTS } from "./bugs.ts";
-import { findBug } from "./find_bug.ts";
+import { bugs } from "./bugs.ts";
+import { findAtRandom, findByScript } from "./find_bug.ts";
+import { runScript } from "./script.ts";
+import { type ScriptName, scripts } from "./scripts/mod.ts";
 import { describe, settingsOf } from "./settings.ts";
 import { type Result, simulate } from "./simulate.ts";
 import { traceRun } from "./trace.ts";
@@ -16,8 +18,9 @@ const HELP = `Usage: deno task sim [options]
   --seeds N       number of seeds to run (default 300)
   --from S        first seed (default 1)
   --datacenters   only seeds with two or three datacenters
-  --bug NAME      break one rule, and run seeds until a check fails; "all" for one rule after the other
+  --bug NAME      break one rule, and run its script, or with --seeds random runs; "all" for each rule
   --list-bugs     print the names of the bugs
+  --script NAME   print the messages of a script
   --trace SEED    print the messages and faults of one run
     --after MS, --before MS    only this part of it
     --replica-set N            only this replica set
@@ -29,9 +32,10 @@ const TRACE_LINES = 12;
 async function main(): Promise<void> {
   const { values: args } = parseArgs({
     options: {
-      seeds: { type: "string", default: "300" },
+      seeds: { type: "string" },
       from: { type: "string", default: "1" },
       datacenters: { type: "boolean" },
+      script: { type: "string" },
       bug: { type: "string" },
       "list-bugs": { type: "boolean" },
       trace: { type: "string" },
@@ -42,11 +46,11 @@ async function main(): Promise<void> {
       help: { type: "boolean", short: "h" },
     },
   });
-  const seeds = integer("seeds", args.seeds);
+  const seeds = integer("seeds", args.seeds ?? "300");
   const from = integer("from", args.from);
   if (args.help) console.log(HELP);
   else if (args["list-bugs"]) {
-    for (const { name, description } of BUG_TESTS) console.log(`${name.padEnd(30)}${description}`);
+    for (const { name, description } of bugs) console.log(`${name.padEnd(30)}${description}`);
   } else if (args.trace !== undefined) {
     const { settings, violations } = traceRun(integer("trace", args.trace), {
       after: integer("after", args.after),
@@ -56,7 +60,8 @@ async function main(): Promise<void> {
       print: console.log,
     });
     console.log(`${describe(settings)}\n${violations.map(describeViolation).join("\n") || "no check failed"}`);
-  } else if (args.bug !== undefined) await findBugs(args.bug, from, seeds);
+  } else if (args.bug !== undefined) await findBugs(args.bug, from, args.seeds === undefined ? undefined : seeds);
+  else if (args.script !== undefined) traceScript(args.script, from);
   else runSeeds(from, seeds, args.datacenters ? 2 : 1);
 }
 
@@ -102,16 +107,27 @@ function printLastEvents(seed: number, { failedAt = Infinity, violations }: Resu
   console.log(`${lines.slice(-TRACE_LINES).join("\n")}\n  more: deno task sim --trace ${seed}\n`);
 }
 
-async function findBugs(name: string, from: number, seeds: number): Promise<void> {
-  const tests = BUG_TESTS.filter((test) => name === "all" || test.name === name);
-  if (tests.length === 0) throw new Error(`--bug: unknown bug "${name}"; --list-bugs prints the names`);
-  for (const test of tests) {
-    const found = await findBug(test, from, seeds);
-    const result = found
-      ? `found by seed ${found.seed}: ${found.problem.split("\n")[0]}`
-      : `not found by ${seeds} seeds`;
-    console.log(`${test.name.padEnd(30)}${result}`);
+/** Without `seeds`, each bug runs with its script. */
+async function findBugs(name: string, from: number, seeds: number | undefined): Promise<void> {
+  const chosen = bugs.filter((bug) => name === "all" || bug.name === name);
+  if (chosen.length === 0) throw new Error(`--bug: unknown bug "${name}"; --list-bugs prints the names`);
+  for (const bug of chosen) {
+    const found = await (seeds === undefined ? findByScript(bug) : findAtRandom(bug, from, seeds));
+    const result = found === undefined
+      ? "not found"
+      : `${seeds === undefined ? bug.script : `seed ${found.seed}`}: ${found.kind}: ${found.text.split("\n")[0]}`;
+    console.log(`${bug.name.padEnd(30)}${result}`);
+    if (found === undefined || found.kind === "crash") Deno.exitCode = 1;
   }
+}
+
+function traceScript(name: string, seed: number): void {
+  if (!Object.hasOwn(scripts, name)) {
+    throw new Error(`--script: unknown script "${name}"; expected one of:\n${Object.keys(scripts).join("\n")}`);
+  }
+  const violations = runScript(scripts[name as ScriptName], seed, console.log);
+  console.log(violations.map(describeViolation).join("\n") || "no check failed");
+  if (violations.length > 0) Deno.exitCode = 1;
 }
 
 try {
