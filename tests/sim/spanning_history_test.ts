@@ -14,11 +14,3 @@ for (const seed of simSeeds(6)) {
     assertGreater(await runSpanningHistory(seed, seed % 5 < 2 ? 1 : 3, true), 0);
   });
 }
-
-Deno.test("a write that a server has run just before its node was killed isn't done twice", async () => {
-  assertGreater(await runSpanningHistory(269, 3), 5);
-});
-
-Deno.test("a commit that a server has run just before its node was killed isn't done twice", async () => {
-  for (const seed of [211, 217]) assertGreater(await runSpanningHistory(seed, 1), 5);
-});

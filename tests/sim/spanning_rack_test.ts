@@ -106,3 +106,21 @@ Deno.test("a rack that can't have logs refuses keys of two nodes", async () => {
   assertMatch(await client.call("WATCH", a, b), /^-CROSSSLOT/);
   assertMatch(await exec(client, ["SET", a, 1]), /^-CROSSSLOT Dynomite: Transaction discarded: /);
 });
+
+Deno.test("a commit that a server has run just before its node was killed isn't done twice", async () => {
+  await using cluster = await SimCluster.start(racks(1, 2), { hasRedis: true, delayMs: 5 });
+  const { a, a2, b, b2 } = keysOf(cluster);
+  const owner = cluster.ownerOf(a);
+  const client = await cluster.connect(1 - owner);
+  assertEquals(await exec(client, ["SET", a2, 1], ["SET", b2, 1]), "[OK OK]");
+  client.send([["MULTI"], ["INCR", a], ["GET", b], ["EXEC"]]);
+  const valueAtServer = async () => (await cluster.engines("GET", a))[owner];
+  for (let ms = 0; ms < 1_000 && await valueAtServer() === "nil"; ms++) await cluster.clock.run(1);
+  cluster.cut(0, 1);
+  await cluster.crash(owner);
+  cluster.heal(0, 1);
+  await cluster.restart(owner);
+  await cluster.clock.run(10_000);
+  assertEquals(await valueAtServer(), "1");
+  assertMatch(show(client.arrived.at(-1)!), /The reply was lost/);
+});
