@@ -1,11 +1,12 @@
 /** Replicas whose files aren't flushed before they acknowledge: after a crash, they may have forgotten something. */
 import { assertEquals } from "@std/assert";
 import { Consistency } from "../../../core/consistency.ts";
+import { simSeeds } from "../../support/sim_seeds.ts";
 import { Cluster } from "./cluster.ts";
 import { describe, settingsOf } from "./settings.ts";
 import { simulate } from "./simulate.ts";
 
-const SEEDS = Number(Deno.env.get("DYNOMITE_SIM_SEEDS") ?? 40);
+const SEEDS = simSeeds(40);
 const REPLICA_SET = 0;
 const FILE = {
   storage: "file",
@@ -16,8 +17,8 @@ const FILE = {
   hasSlowCommands: false,
 } as const;
 
-Deno.test(`${SEEDS} seeds with crashes and power cuts of such replicas fail no check`, () => {
-  for (let seed = 1; seed <= SEEDS; seed++) {
+Deno.test(`${SEEDS.length} seeds with crashes and power cuts of such replicas fail no check`, () => {
+  for (const seed of SEEDS) {
     const usual = settingsOf(seed);
     const hasShortLogs = usual.hasShortLogs && usual.datacenters === 1;
     const faults = seed % 3 === 0 ? "processes" : "all";
