@@ -68,7 +68,8 @@ testFramework("node-resque", {
     const ran: { name: string; at: number }[] = [];
     const task = {
       plugins: [resque.Plugins.Retry],
-      pluginOptions: { Retry: { retryLimit: 2, retryDelay: 1 } },
+      // The delay is in ms, but the plugin forgets the number of attempts after as many seconds.
+      pluginOptions: { Retry: { retryLimit: 2, retryDelay: 100 } },
       perform: (name: string) => {
         ran.push({ name, at: Date.now() });
         return name === "fails" ? Promise.reject(new Error("no")) : Promise.resolve();

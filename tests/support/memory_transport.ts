@@ -283,7 +283,7 @@ class Pipe {
     if (bytes.length === 0) throw new Error("write() got no bytes");
     if (this.#write !== undefined) throw new Error("write() is already pending");
     this.#beforeWrite.reset();
-    this.#beforeWrite.copy(bytes);
+    this.#beforeWrite.copy(bytes, 0, Math.min(bytes.length, this.#capacity));
     this.#write = { bytes, settle: Promise.withResolvers() };
     const { promise } = this.#write.settle;
     this.#pumpSoon();
@@ -349,6 +349,8 @@ class Pipe {
     const write = this.#write;
     const room = this.#capacity - this.#length;
     if (write === undefined || room <= 0) return;
+    // As in TCP, a writer waits for more room while bytes are on their way. Otherwise its parts would get ever smaller.
+    if (room < Math.min(write.bytes.length, this.#capacity / 4) && this.#arrived < this.#length) return;
     this.#write = undefined;
     if (!beginsWith(write.bytes, this.#beforeWrite)) {
       return write.settle.reject(new Error("the bytes of a pending write() were changed"));
