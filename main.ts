@@ -246,7 +246,7 @@ async function start(flags: Flags, conf: Conf, log: Log, reload: () => Promise<s
   const overrides = { logger: log, logLevel: log, reload };
   if (conf.host !== undefined) {
     const { JoinedNode } = await import("./conf/cli/join/joined_node.ts");
-    return await JoinedNode.start(flags.options, overrides);
+    return await JoinedNode.start(flags.options, { ...overrides, proxyOffset: flags.proxyOffset });
   }
   const running = await startNode(conf, overrides);
   return { ...running, keyCount: running.node.dataStore.keyCount?.() };

@@ -61,6 +61,8 @@ export interface Flags {
   readonly workerChild: boolean;
   /** Internal: stop when stdin ends, so that the node doesn't outlive the program that started it. */
   readonly stopWithStdin: boolean;
+  /** Internal: a node with `host` connects to its peers through proxies, at their ports plus this number. */
+  readonly proxyOffset?: number;
   /** One line for each flag that has no effect. */
   readonly notices: readonly string[];
 }
@@ -283,6 +285,7 @@ const rows: readonly NodeFlagRow[] = [
   { long: "daemon-child", doc: "", hidden: true },
   { long: "worker-child", doc: "", hidden: true },
   { long: "stop-with-stdin", doc: "", hidden: true },
+  { long: "proxy-offset", argument: numberArgument(integer(1, 65_534)), doc: "", hidden: true },
 ];
 
 /** `-v, --verbosity=N` and what it does, for each visible flag. */

@@ -66,6 +66,8 @@ export interface Overrides {
     replace(address: string): Promise<string | undefined>;
     /** The cluster would replace keys that the datastore has without a map. */
     readonly needsEmptyDatastore: boolean;
+    /** Returns what the node uses in place of `network` for the links to its peers. */
+    peerNetwork(network: Transport): Transport;
   };
 }
 

@@ -131,7 +131,7 @@ export async function startNode(machine: Conf, overrides: Overrides = {}): Promi
       archive: overrides.archive ?? ownArchive,
       remoteOutages,
       auditLogger: overrides.logger,
-      transport: worker?.peerNetwork(networks.peers) ?? networks.peers,
+      transport: (worker ?? joined)?.peerNetwork(networks.peers) ?? networks.peers,
       clientNetworks: { plain: transport, tls: networks.tlsClients },
       protocol,
       peerCodec: new DnodeCodec(),

@@ -30,6 +30,7 @@ import { inherit, sharedOptions } from "./inheritance.ts";
 import { Lookout } from "./lookout.ts";
 import { type Arrival, type JoinParts, Newcomer } from "./newcomer.ts";
 import { grownPlace } from "./places.ts";
+import { proxiedNetwork } from "./proxied_network.ts";
 import { Usher } from "./usher.ts";
 
 const WATCH_MS = 250;
@@ -43,9 +44,15 @@ type State =
   | { readonly name: "arriving" | "starting" | "stopped" }
   | { readonly name: "running"; readonly usher: Usher };
 
+interface JoinOverrides extends Overrides {
+  readonly logger: Logger;
+  /** See proxied_network.ts. */
+  readonly proxyOffset?: number | undefined;
+}
+
 export class JoinedNode {
   readonly #flags: Settings;
-  readonly #overrides: Overrides;
+  readonly #overrides: JoinOverrides;
   readonly #parts: JoinParts;
   readonly #loaded: ProgramConf;
   readonly #newcomer: Newcomer;
@@ -58,7 +65,7 @@ export class JoinedNode {
   finished!: Promise<void>;
 
   /** Returns when the node accepts clients. */
-  static async start(flags: Settings, overrides: Overrides & { readonly logger: Logger }): Promise<JoinedNode> {
+  static async start(flags: Settings, overrides: JoinOverrides): Promise<JoinedNode> {
     const loaded = await loadProgramConf(flags);
     const { conf, remembered } = loaded;
     if (conf.secret === undefined && remembered.place !== undefined) {
@@ -70,7 +77,7 @@ export class JoinedNode {
     const node = new JoinedNode(flags, overrides, loaded, {
       self: { id: crypto.randomUUID(), address: formatAddress(conf.host!) },
       listed: conf.join?.map(formatAddress) ?? [],
-      call: callerOf(transport, tls),
+      call: callerOf(proxiedNetwork(transport, overrides.proxyOffset), tls),
       clock: new SystemClock(),
       logger: withFields(overrides.logger, { category: "seeds" }),
     });
@@ -79,7 +86,7 @@ export class JoinedNode {
     return node;
   }
 
-  private constructor(flags: Settings, overrides: Overrides, loaded: ProgramConf, parts: JoinParts) {
+  private constructor(flags: Settings, overrides: JoinOverrides, loaded: ProgramConf, parts: JoinParts) {
     this.#flags = flags;
     this.#overrides = overrides;
     this.#parts = parts;
@@ -161,7 +168,12 @@ export class JoinedNode {
     const running = this.#running = await startNode(await this.#readConf(), {
       ...this.#overrides,
       seeds: { name: "seeds", getSeeds: () => Promise.resolve(lookout.seeds) },
-      joined: { onCall: this.#onCall, replace, needsEmptyDatastore: how === "admitted" },
+      joined: {
+        onCall: this.#onCall,
+        replace,
+        needsEmptyDatastore: how === "admitted",
+        peerNetwork: (network) => proxiedNetwork(network, this.#overrides.proxyOffset),
+      },
     });
     lookout.node = running.node;
     if (this.#state.name === "stopped") await running.stop();
