@@ -101,6 +101,7 @@ interface Datacenter {
 
 export class Histories {
   readonly #now: () => number;
+  readonly #hasAtomicMget: boolean;
   readonly #datacenters = new Map<string, Datacenter>();
   readonly #counts = { histories: 0, operations: 0, violations: 0 };
   /** They are explained at the end, because that takes long enough to disturb the run. */
@@ -108,9 +109,10 @@ export class Histories {
   #lastHistory = 0;
   #lastValue = 0;
 
-  /** `now` returns the time of one monotonic clock for all clients, in ms. */
-  constructor(now: () => number) {
+  /** `now` returns the time of one monotonic clock for all clients, in ms. `hasAtomicMget`: see `RequestContext`. */
+  constructor(now: () => number, hasAtomicMget = true) {
     this.#now = now;
+    this.#hasAtomicMget = hasAtomicMget;
   }
 
   /**
@@ -124,7 +126,7 @@ export class Histories {
     if (history === undefined) return undefined;
     const isWrite = retired === undefined && !onlyReads && random.next() < WRITE_SHARE;
     const { kind, keys, expected } = history;
-    const context = { keys, value: `v${++this.#lastValue}`, expected, random };
+    const context = { keys, value: `v${++this.#lastValue}`, expected, random, hasAtomicMget: this.#hasAtomicMget };
     history.inFlight++;
     const startMs = this.#now();
     const { outcome, ...step } = await attempt(kind, isWrite, context, send);

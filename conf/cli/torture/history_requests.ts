@@ -25,6 +25,8 @@ export interface RequestContext {
   /** What the first key probably has now. */
   readonly expected: Value;
   readonly random: Random;
+  /** False if the keys may be on several nodes without `strict_order`. Only a transaction then reads them at once. */
+  readonly hasAtomicMget: boolean;
 }
 
 export interface Attempt extends Step {
@@ -106,6 +108,12 @@ const get: Request = async (exchange, { keys }) => {
   return { reads: valuesOf(keys, reply), writes: {} };
 };
 
+const getAtomically: Request = async (exchange, context) => {
+  const { keys, hasAtomicMget } = context;
+  if (hasAtomicMget || keys.length === 1) return await get(exchange, context);
+  return { reads: valuesOf(keys, await exchange.transaction(keys.map((key) => ["GET", key]), NO_STEP)), writes: {} };
+};
+
 const set: Request = async (exchange, { keys: [key], value }) => {
   const step = { reads: {}, writes: { [key!]: value } };
   await exchange.call(["SET", key!, value], step);
@@ -126,12 +134,13 @@ const compareAndSet: Request = async (exchange, { keys: [key], value, expected }
 
 /** Writes one key if none has changed since it read them. A failover may discard it, too, so that proves nothing. */
 const watchAndSet: Request = async (exchange, context) => {
-  const { keys, value, random } = context;
+  const { keys, value, random, hasAtomicMget } = context;
   await exchange.call(["WATCH", ...keys]);
   const read = await get(exchange, context);
   const key = keys[random.below(keys.length)]!;
   const step = { reads: read.reads, writes: { [key]: value } };
-  return await exchange.transaction([["SET", key, value]], step) === null ? read : step;
+  if (await exchange.transaction([["SET", key, value]], step) !== null) return step;
+  return hasAtomicMget ? read : { reads: { [key]: read.reads[key]! }, writes: {} };
 };
 
 const acquire: Request = async (exchange, { keys: [key], value }) => {
@@ -179,7 +188,7 @@ export async function attempt(
   context: RequestContext,
   send: Send,
 ): Promise<Attempt> {
-  const requests = isWrite ? writeRequests[kind] : [get];
+  const requests = isWrite ? writeRequests[kind] : [getAtomically];
   const exchange = new Exchange(send);
   try {
     const step = await requests[context.random.below(requests.length)]!(exchange, context);
