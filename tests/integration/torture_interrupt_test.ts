@@ -1,30 +1,34 @@
 /** Ctrl-C during `dynomite torture` leaves no process and no file behind. */
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { ownCommand, ownEnvironment, runProgram, until } from "../support/program.ts";
+import { ownCommand, ownEnvironment, runProgram } from "../support/program.ts";
 
 Deno.test("dynomite torture ends all nodes when it is interrupted, also a frozen one", async () => {
   const temporary = await Deno.makeTempDir();
   const [program, ...args] = ownCommand;
   const child = new Deno.Command(program!, {
-    // Its first fault freezes a node.
-    args: [...args, "torture", "--seed", "17"],
+    // In both layouts, one of its first faults freezes a node.
+    args: [...args, "torture", "--seed", "3", "--clients", "2"],
     env: { ...ownEnvironment, TMPDIR: temporary },
     stdin: "null",
     stdout: "piped",
     stderr: "inherit",
   }).spawn();
   let output = "";
+  const frozen = Promise.withResolvers<void>();
   const read = (async () => {
-    for await (const text of child.stdout.pipeThrough(new TextDecoderStream())) output += text;
+    for await (const text of child.stdout.pipeThrough(new TextDecoderStream())) {
+      output += text;
+      if (output.includes(" froze ")) frozen.resolve();
+    }
   })();
-  try {
-    await until("a node is frozen", () => / froze /.test(output), 60_000);
-  } finally {
-    child.kill("SIGINT");
-  }
+  await Promise.race([frozen.promise, read]);
+  assertMatch(output, / froze /);
+  child.kill("SIGINT");
   assertEquals((await child.status).code, 130);
   await read;
   assertMatch(output, /\ninterrupted; all nodes are stopped\n$/);
+  // An executable with an older runtime can't start the default layout, and says so.
+  assertMatch(output, /^(seed 3: starting 3 nodes with --host|.* Deno 2\.9 .*; using --layout datacenters\nseed 3: )/);
   const firstPort = Number(/ top 127\.0\.0\.1:(\d+)/.exec(output)![1]);
   for (let node = 0; node < 6; node++) {
     await assertRejects(

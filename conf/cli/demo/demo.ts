@@ -56,7 +56,7 @@ export class Demo {
   }
 
   #startNode(plan: WrittenNode, name: string): DemoNode {
-    const process = new NodeProcess(plan.path, {
+    const process = new NodeProcess({
       onLog: (line) => {
         if (this.#log !== undefined) this.#log.add(node, line);
         else if (node.startLog.length < START_LINES_MAX) node.startLog.push(line);
@@ -68,7 +68,7 @@ export class Demo {
         this.#print(`  start it again in another terminal: npx -y deno task start -c ${plan.path}`);
       },
     });
-    process.start();
+    process.start(["-c", plan.path]);
     const node: DemoNode = { plan, name, process, startLog: [], pid: process.pid, hasEnded: false };
     return node;
   }

@@ -8,6 +8,18 @@ import { startEnvironment, startFlags, unstableFlags } from "./start_task.ts";
 /** The npm package has bundles in place of the sources. */
 const program = import.meta.url.endsWith(".ts") ? new URL("../../../main.ts", import.meta.url).href : Deno.mainModule;
 
+/** This program with other arguments. */
+export function programCommand(args: readonly string[], options: Deno.CommandOptions): Deno.Command {
+  const runtime = Deno.build.standalone ? [] : ["run", "--no-prompt", ...unstableFlags, ...startFlags, program];
+  return new Deno.Command(Deno.execPath(), {
+    args: [...runtime, ...args],
+    env: startEnvironment,
+    // A process group of its own: Ctrl-C in the terminal reaches only the parent, which then ends its children.
+    detached: true,
+    ...options,
+  });
+}
+
 /** Freezing takes signals and a shell, which Windows and small containers lack. */
 export async function canFreeze(): Promise<boolean> {
   if (Deno.build.os === "windows") return false;
@@ -30,16 +42,13 @@ export interface NodeEvents {
 }
 
 export class NodeProcess {
-  readonly #conf: string;
   readonly #events: NodeEvents;
   #child: Deno.ChildProcess | undefined;
   #terminating: Deno.ChildProcess | undefined;
   #finished = Promise.resolve();
   #guard: Deno.ChildProcess | undefined;
 
-  /** `conf` is the path of its configuration file. */
-  constructor(conf: string, events: NodeEvents) {
-    this.#conf = conf;
+  constructor(events: NodeEvents) {
     this.#events = events;
   }
 
@@ -54,13 +63,9 @@ export class NodeProcess {
     return this.#child !== undefined;
   }
 
-  start(): void {
-    const runtime = Deno.build.standalone ? [] : ["run", "--no-prompt", ...unstableFlags, ...startFlags, program];
-    const child = new Deno.Command(Deno.execPath(), {
-      args: [...runtime, "-c", this.#conf, "--stop-with-stdin"],
-      env: startEnvironment,
-      // A process group of its own: Ctrl-C in the terminal reaches only the parent, which then ends its nodes.
-      detached: true,
+  /** `args` are the flags of the node. */
+  start(args: readonly string[]): void {
+    const child = programCommand([...args, "--stop-with-stdin"], {
       stdin: "piped",
       stdout: "null",
       stderr: "piped",

@@ -70,7 +70,7 @@ export const commands = [
   },
   {
     name: "torture",
-    usage: "[--minutes=N] [--seed=N] [--clients=N] [--level=LEVEL] [--keep]",
+    usage: "[--minutes=N] [--seed=N] [--level=LEVEL] [--layout=NAME] [--keep]",
     doc: "test a cluster on this machine: kill nodes and cut links while clients write, then look for lost writes",
   },
 ] as const;

@@ -2,15 +2,21 @@
 import { Consistency } from "../../../core/consistency.ts";
 import { ClusterError } from "../../cluster/plan.ts";
 import type { LocalCommand } from "../shared/command.ts";
-import { type FlagRow, numberArgument } from "../shared/getopt.ts";
-import { consistency, integer } from "../../value_types.ts";
-import { COPIES } from "./cluster.ts";
+import { FlagError, type FlagRow, numberArgument } from "../shared/getopt.ts";
+import { consistency, integer, oneOf } from "../../value_types.ts";
+import { datacentersLayout } from "./datacenters_layout.ts";
 import { formatSeconds } from "./format_time.ts";
+import { canJoin, joinLayout } from "./join_layout.ts";
 import { describeResults, describeVerdict, hasPassed } from "./report.ts";
 import { startCommand, Torture } from "./torture.ts";
 
+const layouts = { join: joinLayout, datacenters: datacentersLayout };
+type LayoutName = keyof typeof layouts;
+
 export interface TortureFlags {
   readonly minutes: number;
+  readonly seconds: number;
+  readonly layout: LayoutName;
   readonly seed: number;
   readonly clients: number;
   readonly nodesPerRack: number;
@@ -30,6 +36,12 @@ const flags: readonly FlagRow[] = [
     doc: `how long nodes and links fail (default: ${defaults.minutes})`,
   },
   {
+    long: "seconds",
+    wholeName: true,
+    argument: numberArgument(integer(1, 3_600)),
+    doc: "the duration in seconds; overrides --minutes",
+  },
+  {
     short: "s",
     long: "seed",
     field: "seed",
@@ -41,7 +53,14 @@ const flags: readonly FlagRow[] = [
     long: "clients",
     field: "clients",
     argument: numberArgument(integer(2, 200)),
-    doc: `clients, half of them in each datacenter (default: ${defaults.clients})`,
+    doc: `the number of clients, divided among the datacenters (default: ${defaults.clients})`,
+  },
+  {
+    long: "layout",
+    wholeName: true,
+    argument: { shown: "NAME", type: oneOf(Object.keys(layouts)) },
+    doc: "join: three racks of nodes with --host and --join. datacenters: two datacenters of three racks, from " +
+      "configuration files (default: join, if the runtime supports --host)",
   },
   {
     long: "nodes-per-rack",
@@ -67,20 +86,31 @@ const flags: readonly FlagRow[] = [
   },
 ];
 
+async function chooseLayout(given: LayoutName | undefined): Promise<LayoutName> {
+  if (given === "datacenters" || await canJoin()) return given ?? "join";
+  const reason = `nodes with --host need Deno 2.9 or later, and this is Deno ${Deno.version.deno}`;
+  if (given !== undefined) throw new FlagError(`option --layout: ${reason}; expected datacenters`);
+  console.log(`${reason}; using --layout datacenters`);
+  return "datacenters";
+}
+
 export const torture: LocalCommand<TortureFlags> = {
   isLocal: true,
   flags,
   details:
-    "It starts two datacenters of three racks on this machine, kills, freezes and restarts nodes, and cuts their " +
-    "power and the network between them. It checks every acknowledged write and every copy, and that registers, locks " +
-    "and transactions are linearizable; --level dc_one shows what a violation looks like. Exits with 0 if the " +
-    "guarantees of the level have held, otherwise with 1.",
+    "It starts a cluster on this machine, kills, freezes, restarts, adds, removes and replaces nodes, and cuts their " +
+    "power and the network between them. It checks every acknowledged write and every copy, and that registers, " +
+    "locks and transactions are linearizable; --level dc_one shows what a violation looks like. Exits with 0 " +
+    "if the guarantees of the level have held, otherwise with 1.",
   async run({ keep, ...given }) {
     const { minutes, clients, nodesPerRack, level } = { ...defaults, ...given };
+    const { seconds = minutes * 60 } = given;
+    const layoutName = await chooseLayout(given.layout);
+    const layout = layouts[layoutName]({ level, nodesPerRack });
     const seed = given.seed ?? crypto.getRandomValues(new Uint32Array(1))[0]!;
     const folder = await Deno.makeTempDir({ prefix: "dynomite_torture_" });
     const run = new Torture(
-      { durationMs: minutes * 60_000, seed, clients, nodesPerRack, level, folder },
+      { durationMs: seconds * 1000, seed, clients, layout, level, folder },
       (line) => console.log(line),
     );
     let isInterrupted = false;
@@ -92,11 +122,7 @@ export const torture: LocalCommand<TortureFlags> = {
     for (const signal of signals) Deno.addSignalListener(signal, stop);
     let hasFailed = true;
     try {
-      console.log(
-        `seed ${seed}: starting ${COPIES * nodesPerRack} nodes in 2 datacenters, ${clients} clients, ${
-          consistency.format(level)
-        }`,
-      );
+      console.log(`seed ${seed}: starting ${layout.summary}, ${clients} clients, ${consistency.format(level)}`);
       const startedAt = performance.now();
       const results = await run.run();
       if (results === undefined) {
@@ -107,8 +133,8 @@ export const torture: LocalCommand<TortureFlags> = {
       hasFailed = !hasPassed(results);
       const time = formatSeconds(performance.now() - startedAt);
       console.log(["", `${describeVerdict(results)} (${time})`, "", ...describeResults(results)].join("\n"));
-      const options = `--minutes ${minutes} --seed ${seed} --clients ${clients} --level ${consistency.format(level)}` +
-        (nodesPerRack > 1 ? ` --nodes-per-rack ${nodesPerRack}` : "");
+      const options = `--layout ${layoutName} --seconds ${seconds} --seed ${seed} --clients ${clients} ` +
+        `--level ${consistency.format(level)}${nodesPerRack > 1 ? ` --nodes-per-rack ${nodesPerRack}` : ""}`;
       if (hasFailed) console.log(`\nto repeat the faults: ${startCommand} torture ${options}`);
       return hasFailed ? 1 : 0;
     } catch (error) {

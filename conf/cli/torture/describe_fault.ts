@@ -1,14 +1,18 @@
 /** Faults in plain words. */
 import { formatSeconds } from "./format_time.ts";
-import type { Fault } from "./schedule.ts";
+import { type Fault, isMemberChange, type MemberChange } from "./fault.ts";
+import type { NodeName } from "./layout.ts";
 
-/** `killed dc1 rack2; it restarts in 3 s`. `names`: those of the nodes, by index. */
-export function describeFault(fault: Fault, names: readonly string[], durationMs: number): string {
+/** `killed dc1 rack2; it restarts in 3 s`. `all`: the nodes of the layout. */
+export function describeFault(fault: Fault, all: readonly NodeName[], durationMs: number): string {
+  const names = all.map(({ name }) => name);
+  if (isMemberChange(fault)) return describeChange(fault, names);
+  const groupOf = (nodes: readonly number[]) => all[nodes[0]!]![nodes.length === 1 ? "name" : "datacenter"];
   const time = formatSeconds(durationMs);
   if (fault.kind === "kill") {
     const [who, it, its] = fault.nodes.length === 1
       ? [names[fault.nodes[0]!], "it restarts", "its"]
-      : [`all nodes of ${groupOf(fault.nodes, names)}`, "they restart", "their"];
+      : [`all nodes of ${groupOf(fault.nodes)}`, "they restart", "their"];
     return `killed ${who}${fault.deletesData ? ` and deleted ${its} data` : ""}; ${it} in ${time}`;
   }
   if (fault.kind === "power") {
@@ -19,15 +23,17 @@ export function describeFault(fault: Fault, names: readonly string[], durationMs
   }
   if (fault.kind === "restart") {
     const how = fault.deletesData ? "each without its data" : "with their data";
-    return `restarting the nodes of ${groupOf(fault.nodes, names)} one after the other, ${how}`;
+    return `restarting the nodes of ${groupOf(fault.nodes)} one after the other, ${how}`;
   }
   if (fault.kind === "blackout") return `killed all nodes; they restart in ${time}, ${names[fault.nodes[0]!]} first`;
   if (fault.kind === "ring") {
     const [leaving, killed] = fault.nodes.map((node) => names[node]);
     return `${leaving} leaves the ring and joins it again; ${killed} is killed during both changes`;
   }
-  if (fault.kind === "freeze") return `froze ${groupOf(fault.nodes, names)} for ${time}`;
-  const [from, to] = [groupOf(fault.from, names), groupOf(fault.to, names)];
+  if (fault.kind === "freeze") return `froze ${groupOf(fault.nodes)} for ${time}`;
+  const sides = [fault.from, fault.to];
+  const isolatesOne = sides.some((side) => side.length === 1);
+  const [from, to] = sides.map((side) => isolatesOne && side.length > 1 ? "all other nodes" : groupOf(side));
   switch (fault.kind) {
     case "cut":
       return fault.isOneWay
@@ -40,9 +46,14 @@ export function describeFault(fault: Fault, names: readonly string[], durationMs
   }
 }
 
-/** `dc1 rack2`, `dc1`, or `all other nodes`. */
-function groupOf(nodes: readonly number[], names: readonly string[]): string {
-  if (nodes.length === 1) return names[nodes[0]!]!;
-  const datacenters = new Set(nodes.map((node) => names[node]!.split(" ")[0]!));
-  return datacenters.size === 1 ? [...datacenters][0]! : "all other nodes";
+function describeChange(change: MemberChange, names: readonly string[]): string {
+  const [node, successor] = change.nodes.map((node) => names[node]);
+  if (change.kind === "join") return `adding ${node} with --join`;
+  if (change.kind === "spare") {
+    return `killing ${node} for good; the spare ${successor} takes over with --replace-after`;
+  }
+  const [first, it] = change.isDown ? [`killing ${node} for good, and `, "it"] : ["", node];
+  return change.kind === "remove"
+    ? `${first}removing ${it} with dynomite remove`
+    : `${first}replacing ${it} by ${successor} with dynomite replace`;
 }

@@ -7,7 +7,7 @@ import { consistency } from "../../value_types.ts";
 import { type CopyFinding, isAllowed } from "./audit.ts";
 import { formatExactTime, formatSeconds } from "./format_time.ts";
 import type { HistoryResults, Violation } from "./histories.ts";
-import type { Fault } from "./schedule.ts";
+import { type Fault, isMemberChange } from "./fault.ts";
 import { REQUEST_MS_MAX, type Waits } from "./waits.ts";
 
 export interface Results {
@@ -59,6 +59,7 @@ export function describeResults(results: Results): readonly string[] {
   };
   const rows: readonly (readonly [string, string])[] = [
     ["faults", describeFaults(results.faults)],
+    ...results.faults.some(isMemberChange) ? [["members", describeChanges(results.faults)] as const] : [],
     [
       "writes",
       `${count(results.acknowledged)} acknowledged: ${count(sum("lost"))} lost, ${
@@ -73,6 +74,7 @@ export function describeResults(results: Results): readonly string[] {
     ["copies", describeCopies(results)],
     ["longest wait", `${wait("healthy")} in a datacenter without a fault of its own`],
     ["", `${wait("degraded")} with one of three racks down, ${wait("down")} with more of them down`],
+    ["", `${wait("changing")} while nodes joined or left`],
     ["", `(clients try another node after ${formatSeconds(REQUEST_MS_MAX)})`],
   ];
   const width = Math.max(...rows.map(([name]) => name.length));
@@ -121,8 +123,15 @@ function describeFaults(faults: readonly Fault[]): string {
     amount(of("power"), "power failure"),
     amount(of("restart"), "rolling restart"),
     `${amount(of("blackout"), "restart")} of all nodes`,
-    amount(2 * of("ring"), "ring change"),
+    amount(2 * of("ring") + faults.filter(isMemberChange).length, "ring change"),
   ].join(", ");
+}
+
+function describeChanges(faults: readonly Fault[]): string {
+  const of = (kind: Fault["kind"]) => faults.filter((fault) => fault.kind === kind).length;
+  return `${of("join")} joined, ${of("remove")} removed, ${of("replace")} replaced by command, ${
+    of("spare")
+  } by a spare's timeout`;
 }
 
 /** Copies with the same finding count once. */

@@ -12,7 +12,7 @@ import { amount, count } from "../shared/format.ts";
 import { auditKey, type CopyFinding } from "./audit.ts";
 import { call, connect } from "./client.ts";
 import type { Connection } from "../../../protocols/redis/client/connection.ts";
-import { Cluster, type ClusterNode, COPIES } from "./cluster.ts";
+import { Cluster, type ClusterNode } from "./cluster.ts";
 import { describeFault } from "./describe_fault.ts";
 import { formatTime } from "./format_time.ts";
 import { Histories } from "./histories.ts";
@@ -21,22 +21,24 @@ import { canFreeze } from "../process/node_process.ts";
 import type { Results } from "./report.ts";
 import { ErrorReply } from "../../../protocols/redis/client/resp.ts";
 import type { Reply } from "./client.ts";
-import { destroysData, type Fault, isExclusive, keepingData, planFaults, type ScheduledFault } from "./schedule.ts";
+import { changesRing, destroysData, type Fault, isExclusive, keepingData, victimsOf } from "./fault.ts";
+import { injectFault } from "./inject_fault.ts";
+import type { Layout } from "./layout.ts";
+import type { Schedule, ScheduledFault } from "./schedule.ts";
 import { REQUEST_MS_MAX, Waits } from "./waits.ts";
 import { type ClientWorkload, Workload } from "./workload.ts";
 
 export interface TortureOptions {
   readonly durationMs: number;
   readonly seed: number;
-  /** The number of clients in both datacenters together. */
+  /** The number of clients in all datacenters together. */
   readonly clients: number;
   readonly level: Consistency;
-  /** 1 or 2. Default: 1. */
-  readonly nodesPerRack?: number;
+  readonly layout: Layout;
   /** Gets the configurations, data and logs of the nodes. */
   readonly folder: string;
-  /** Default: those of the seed. */
-  readonly faults?: readonly (readonly ScheduledFault[])[];
+  /** These all happen, however long they take. Default: those of the seed. */
+  readonly faults?: Schedule;
 }
 
 /** Between two requests of a client. It limits how much the nodes have to store, and a ledger to remember. */
@@ -56,6 +58,8 @@ const VERIFY_PAUSE_MS = 250;
 const COPIES_MS_MAX = 10_000;
 /** Nodes that recover slowly delay the next faults. None begins later than this after the planned end. */
 const OVERTIME_MS_MAX = 60_000;
+/** Between two faults of a sequence, even if it is late, so that each fault hits new writes. */
+const RESPITE_MS = 500;
 
 /** What users type to run a command of this program. */
 export const startCommand = Deno.build.standalone ? "dynomite" : "npx -y deno task start";
@@ -64,7 +68,7 @@ export class Torture {
   readonly #options: TortureOptions;
   readonly #print: (line: string) => void;
   readonly #workload = new Workload();
-  readonly #histories = new Histories(() => this.#now());
+  readonly #histories: Histories;
   readonly #waits = new Waits();
   readonly #counts: Record<Outcome | "reads", number> = { acknowledged: 0, unknown: 0, refused: 0, reads: 0 };
   /** The faults that have begun. */
@@ -81,6 +85,7 @@ export class Torture {
   constructor(options: TortureOptions, print: (line: string) => void) {
     this.#options = options;
     this.#print = print;
+    this.#histories = new Histories(() => this.#now(), options.layout.hasAtomicMget);
   }
 
   /**
@@ -89,18 +94,17 @@ export class Torture {
    * @throws {ClusterError} if the cluster fails to start.
    */
   async run(): Promise<Results | undefined> {
-    const { seed, durationMs, clients } = this.#options;
-    const cluster = this.#cluster = await Cluster.create(this.#options, (node, reason) => this.#onEnd(node, reason));
+    const { seed, durationMs, clients, layout, folder } = this.#options;
+    const cluster = this.#cluster = new Cluster(layout, folder, (node, reason) => this.#onEnd(node, reason));
     try {
       if (this.#isStopped) return undefined;
-      await cluster.start();
-      if (this.#isStopped) return undefined;
-      const { statsPort } = cluster.nodes[0]!;
-      this.#print(`the cluster is ready; to watch it: ${startCommand} top 127.0.0.1:${statsPort}`);
+      await cluster.form();
+      const { stats } = cluster.nodes[0]!.ports;
+      this.#print(`the cluster is ready; to watch it: ${startCommand} top 127.0.0.1:${stats}`);
       this.#startedAt = performance.now();
       const random = new SeededRandom(seed);
       const faults = this.#options.faults ??
-        planFaults(random, { durationMs, datacenters: cluster.datacenters, canFreeze: await canFreeze() });
+        layout.planFaults({ random, durationMs, canFreeze: await canFreeze() });
       const writers = Array.from(
         { length: clients },
         (_, i) => this.#runClient(i, new SeededRandom(random.below(2 ** 32))),
@@ -120,6 +124,9 @@ export class Torture {
       }
       await inFlight;
       return this.#isStopped ? undefined : await this.#audit(cluster);
+    } catch (error) {
+      if (error instanceof ClusterError && this.#isStopped) return undefined;
+      throw error;
     } finally {
       await this.stop();
     }
@@ -165,17 +172,17 @@ export class Torture {
     this.#report(`${amount(acknowledged, "write")} acknowledged, ${count(unknown)} without an answer`);
   }
   #onEnd(node: ClusterNode, reason: string): void {
-    if (this.#isStopped) return;
     this.#fail(`${node.name} ended by itself: ${reason}; see ${node.files.log}`);
   }
   #fail(text: string): void {
+    if (this.#isStopped) return;
     this.#failures.push(text);
     this.#report(text);
   }
 
   async #runFaults(sequence: readonly ScheduledFault[]): Promise<void> {
     for (const { startMs, endMs, fault } of sequence) {
-      await this.#sleepUntil(startMs);
+      await this.#sleep(Math.max(startMs - this.#now(), RESPITE_MS));
       const earlier = [...this.#active].filter(([other]) => isExclusive(fault) || isExclusive(other));
       const ended = Promise.all(earlier.map(([, ended]) => ended)).then(() => this.#runFault(fault, endMs - startMs));
       this.#active.set(fault, ended);
@@ -185,56 +192,61 @@ export class Torture {
   }
   async #runFault(planned: Fault, durationMs: number): Promise<void> {
     const cluster = this.#cluster!;
-    if (this.#now() > this.#options.durationMs + OVERTIME_MS_MAX) return;
-    const failed = "nodes" in planned ? planned.nodes : planned.from.length === 1 ? planned.from : [];
-    const fault = destroysData(planned) && !await this.#canLoseData(failed[0]!) ? keepingData(planned) : planned;
+    const { faults: given, durationMs: endMs } = this.#options;
+    // After a failure, the members may not be those that the schedule expects.
+    if (this.#failures.length > 0 || (given === undefined && this.#now() > endMs + OVERTIME_MS_MAX)) return;
+    const victims = victimsOf(planned).map((index) => cluster.nodes[index]!);
+    const hit = isExclusive(planned) ? cluster.datacenters : victims.slice(0, 1).map(({ datacenter }) => datacenter);
+    const fault = destroysData(planned) && !await this.#awaitComplete(hit[0]!, COPIES_MS_MAX)
+      ? keepingData(planned)
+      : planned;
     if (this.#isStopped) return;
     this.#faults.push(fault);
-    this.#report(describeFault(fault, cluster.nodes.map(({ name }) => name), durationMs));
-    const isDegraded = failed.length === 1 || fault.kind === "restart";
-    const hit = isExclusive(fault) ? cluster.datacenters.map(([first]) => first!) : failed.slice(0, 1);
-    const recoveries = hit.map((node) =>
-      [node, this.#waits.begin(cluster.nodes[node]!.datacenter, isDegraded ? "degraded" : "down", this.#now())] as const
+    this.#report(describeFault(fault, cluster.nodes, durationMs));
+    const isDegraded = victims.length === 1 || fault.kind === "restart";
+    const condition = changesRing(fault) ? "changing" : isDegraded ? "degraded" : "down";
+    const recoveries = hit.map((datacenter) =>
+      [datacenter, this.#waits.begin(datacenter, condition, this.#now())] as const
     );
     try {
-      const end = await cluster.begin(fault, (line) => this.#report(line));
-      if (fault.kind !== "restart" && fault.kind !== "ring") await this.#sleep(durationMs);
-      if (this.#isStopped) return;
-      await end();
+      await injectFault(fault, { cluster, hold: () => this.#sleep(durationMs), report: (line) => this.#report(line) });
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
       this.#fail(error.message);
     }
-    for (const [node, recovered] of recoveries) void this.#awaitRecovery(node, recovered);
+    for (const [datacenter, recovered] of recoveries) {
+      void this.#awaitComplete(datacenter, Infinity).then(() => recovered(this.#now()));
+    }
   }
-  /** Waits for a moment until the other racks have everything; returns false if they don't. */
-  async #canLoseData(node: number): Promise<boolean> {
-    const deadline = this.#now() + COPIES_MS_MAX;
+  /** Waits until all racks of a datacenter have everything; returns false if they don't within `limitMs`. */
+  async #awaitComplete(datacenter: string, limitMs: number): Promise<boolean> {
+    const deadline = this.#now() + limitMs;
     while (!this.#isStopped && this.#now() < deadline) {
-      if (await this.#cluster!.canLoseData(node)) return true;
+      if (await this.#cluster!.isComplete(datacenter)) return true;
       await this.#sleep(VERIFY_PAUSE_MS);
     }
     return false;
   }
-  /** A datacenter counts as healthy again when all its racks have everything. */
-  async #awaitRecovery(node: number, recovered: (endMs: number) => void): Promise<void> {
-    while (!this.#isStopped && !await this.#cluster!.canLoseData(node)) await this.#sleep(VERIFY_PAUSE_MS);
-    recovered(this.#now());
-  }
 
   async #runClient(index: number, random: SeededRandom): Promise<void> {
     const cluster = this.#cluster!;
-    const nodes = cluster.datacenters[index % cluster.datacenters.length]!.map((node) => cluster.nodes[node]!);
-    const { datacenter } = nodes[0]!;
+    const datacenter = cluster.datacenters[index % cluster.datacenters.length]!;
     const workload = this.#workload.createClient(datacenter, `${datacenter}.${index + 1}`, random);
     let next = Math.floor(index / cluster.datacenters.length);
     let client: Connection | undefined;
+    let connected: ClusterNode | undefined;
     /** When the client first tried the request that hasn't succeeded yet. */
     let waitingSince: number | undefined;
     while (this.#isWriting) {
       const startMs = waitingSince ??= this.#now();
+      // When the members change, the clients spread over them again.
+      const nodes = cluster.membersOf(datacenter);
       const node = nodes[next % nodes.length]!;
-      client ??= await connect(node.clientPort);
+      if (client === undefined || node !== connected) {
+        client?.close();
+        client = await connect(node.ports.clients);
+        connected = node;
+      }
       let outcome: Outcome | undefined;
       if (client !== undefined) {
         if (random.next() < HISTORY_SHARE) outcome = await this.#addToHistory(client, node, random, false);
@@ -259,7 +271,7 @@ export class Torture {
    */
   async #runReader(node: ClusterNode, random: SeededRandom): Promise<void> {
     while (this.#isWriting) {
-      const client = await connect(node.clientPort);
+      const client = node.process.isRunning ? await connect(node.ports.clients) : undefined;
       while (client !== undefined && this.#isWriting) {
         const outcome = await this.#addToHistory(client, node, random, true);
         if (outcome !== undefined && outcome !== "acknowledged") break;
@@ -288,7 +300,7 @@ export class Torture {
     this.#report("all faults have ended and the clients have stopped; waiting until all copies are equal");
     const { equalAfterMs, verification } = await this.#awaitEqualCopies(cluster);
     const { keys } = this.#workload;
-    this.#report(`reading ${amount(keys.length, "key")} from each of ${cluster.nodes.length} nodes`);
+    this.#report(`reading ${amount(keys.length, "key")} from each of ${cluster.members.size} nodes`);
     const findings = await this.#readAll(cluster);
     if (this.#isStopped) return undefined;
     return {
@@ -299,8 +311,8 @@ export class Torture {
       linearizability: this.#histories.finish(),
       waits: this.#waits,
       keys: keys.length,
-      copies: COPIES,
-      nodes: cluster.nodes.length,
+      copies: this.#options.layout.copies,
+      nodes: cluster.members.size,
       equalAfterMs,
       verification,
       findings,
@@ -313,7 +325,7 @@ export class Torture {
     let verification: VerifyBody | undefined;
     try {
       await cluster.startMissing();
-      await cluster.awaitReplicas(RECOVERY_MS_MAX);
+      await cluster.awaitReplicas();
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
       this.#failures.push(error.message);
@@ -341,8 +353,8 @@ export class Torture {
 
   /** Reads each key through each node, from its own copy if it is alone in its rack. */
   async #readAll(cluster: Cluster): Promise<readonly CopyFinding[]> {
-    const readers = await Promise.all(cluster.nodes.map(async (node) => {
-      const client = await connect(node.clientPort);
+    const readers = await Promise.all([...cluster.members].map(async (node) => {
+      const client = await connect(node.ports.clients);
       const reply = client && await call(client, ["DYNO_CONFIG:CONN_CONSISTENCY", "dc_one"], RECOVERY_MS_MAX);
       return { name: node.name, client: reply === "OK" ? client : undefined };
     }));

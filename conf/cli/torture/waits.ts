@@ -6,9 +6,9 @@
 /** A client waits this long for a reply, and then tries the next node. */
 export const REQUEST_MS_MAX = 2_000;
 
-/** What fails in a datacenter: nothing, a minority of its racks, or more. */
-export type Condition = "healthy" | "degraded" | "down";
-const order: readonly Condition[] = ["healthy", "degraded", "down"];
+/** What fails in a datacenter: nothing, a minority of its racks, or more. `changing`: nodes join or leave the ring. */
+export type Condition = "healthy" | "degraded" | "changing" | "down";
+const order: readonly Condition[] = ["healthy", "degraded", "changing", "down"];
 
 interface Disturbance {
   readonly datacenter: string;

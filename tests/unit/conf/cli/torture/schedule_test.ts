@@ -1,18 +1,16 @@
 import { assert, assertEquals } from "@std/assert";
 import { SeededRandom } from "../../../../../core/system/random.ts";
 import { describeFault } from "../../../../../conf/cli/torture/describe_fault.ts";
-import {
-  destroysData,
-  type Fault,
-  isExclusive,
-  keepingData,
-  planFaults,
-} from "../../../../../conf/cli/torture/schedule.ts";
+import { destroysData, type Fault, isExclusive, keepingData } from "../../../../../conf/cli/torture/fault.ts";
+import { datacentersLayout } from "../../../../../conf/cli/torture/datacenters_layout.ts";
+import { joinLayout } from "../../../../../conf/cli/torture/join_layout.ts";
+import { Consistency } from "../../../../../core/consistency.ts";
 
 const datacenters = [[0, 1, 2], [3, 4, 5]];
-const names = datacenters.flatMap((_, i) => [1, 2, 3].map((rack) => `dc${i + 1} rack${rack}`));
+const options = { level: Consistency.Quorum, nodesPerRack: 1 };
+const layout = datacentersLayout(options);
 const plan = (seed: number, durationMs = 60_000, canFreeze = true) =>
-  planFaults(new SeededRandom(seed), { durationMs, datacenters, canFreeze });
+  layout.planFaults({ random: new SeededRandom(seed), durationMs, canFreeze });
 
 Deno.test("planFaults() returns the same faults for the same seed", () => {
   assertEquals(plan(7), plan(7));
@@ -69,8 +67,25 @@ Deno.test("keepingData() replaces the faults that destroy data", () => {
   assertEquals(destructive.map(keepingData).some(destroysData), false);
 });
 
+Deno.test("describeFault() names the commands that change the members", () => {
+  const faults: readonly Fault[] = [
+    { kind: "join", nodes: [3] },
+    { kind: "remove", nodes: [0], isDown: false },
+    { kind: "replace", nodes: [1, 4], isDown: true },
+    { kind: "spare", nodes: [2, 5] },
+    { kind: "cut", from: [3, 4], to: [5], isOneWay: true },
+  ];
+  assertEquals(faults.map((fault) => describeFault(fault, joinLayout(options).nodes, 3_000)), [
+    "adding node4 with --join",
+    "removing node1 with dynomite remove",
+    "killing node2 for good, and replacing it by node5 with dynomite replace",
+    "killing node3 for good; the spare node6 takes over with --replace-after",
+    "cut the link from all other nodes to node6 in that direction only for 3.0 s",
+  ]);
+});
+
 Deno.test("describeFault() names the nodes in plain words", () => {
-  const describe = (fault: Parameters<typeof describeFault>[0]) => describeFault(fault, names, 3_000);
+  const describe = (fault: Parameters<typeof describeFault>[0]) => describeFault(fault, layout.nodes, 3_000);
   assertEquals([
     describe({ kind: "kill", nodes: [1], deletesData: false }),
     describe({ kind: "kill", nodes: [1], deletesData: true }),

@@ -1,0 +1,73 @@
+/** What can happen to a cluster. Nodes are named by their index in the layout. */
+
+/** An operator changes the members of a cluster with `--host`. With `isDown`, the node is killed first. */
+export type MemberChange =
+  /** A new node starts with `--join`. */
+  | { readonly kind: "join"; readonly nodes: readonly [joining: number] }
+  /** `dynomite remove`. */
+  | { readonly kind: "remove"; readonly nodes: readonly [leaving: number]; readonly isDown: boolean }
+  /** A new node starts with `--spare`, and `dynomite replace` gives it the place of a member. */
+  | { readonly kind: "replace"; readonly nodes: readonly [leaving: number, joining: number]; readonly isDown: boolean }
+  /** A new node starts with `--spare` and `--replace-after`, and a member is killed. */
+  | { readonly kind: "spare"; readonly nodes: readonly [leaving: number, joining: number] };
+
+export type Fault =
+  | MemberChange
+  /** Ends the processes with SIGKILL, and starts them again at the end of the fault. */
+  | { readonly kind: "kill"; readonly nodes: readonly number[]; readonly deletesData: boolean }
+  /**
+   * The machine of a node loses power. With three nodes, it happens at the worst time: `behind` has been cut off for a
+   * moment, and `killed`, the only other node with the last writes, is killed and restarts last.
+   */
+  | {
+    readonly kind: "power";
+    readonly nodes: readonly [machine: number] | readonly [machine: number, behind: number, killed: number];
+  }
+  /** A rolling restart: each node in turn gets SIGTERM and starts again, and the next one follows when it is ready. */
+  | { readonly kind: "restart"; readonly nodes: readonly number[]; readonly deletesData: boolean }
+  /** All nodes are killed. They start again in this order, each when the one before is up. */
+  | { readonly kind: "blackout"; readonly nodes: readonly number[] }
+  /** A node leaves the ring and joins it again. `delayMs` after each of the two requests, `killed` is killed. */
+  | { readonly kind: "ring"; readonly nodes: readonly [leaving: number, killed: number]; readonly delayMs: number }
+  /** Stops the process with SIGSTOP: its connections stay open, and it answers nothing. */
+  | { readonly kind: "freeze"; readonly nodes: readonly number[] }
+  /** Bytes from some nodes to others aren't delivered until the end of the fault. */
+  | {
+    readonly kind: "cut";
+    readonly from: readonly number[];
+    readonly to: readonly number[];
+    readonly isOneWay: boolean;
+  }
+  /** Connections are closed, and new ones refused. */
+  | { readonly kind: "refuse"; readonly from: readonly number[]; readonly to: readonly number[] }
+  | {
+    readonly kind: "slow";
+    readonly from: readonly number[];
+    readonly to: readonly number[];
+    readonly delayMs: number;
+  };
+
+export function isMemberChange(fault: Fault): fault is MemberChange {
+  return ["join", "remove", "replace", "spare"].includes(fault.kind);
+}
+export function changesRing(fault: Fault): boolean {
+  return fault.kind === "ring" || isMemberChange(fault);
+}
+/** No other fault may be active during this one. */
+export function isExclusive(fault: Fault): boolean {
+  return fault.kind === "blackout" || changesRing(fault);
+}
+/** The nodes that the fault hits. A fault between two datacenters hits none. */
+export function victimsOf(fault: Fault): readonly number[] {
+  return "nodes" in fault ? fault.nodes : [fault.from, fault.to].find((side) => side.length === 1) ?? [];
+}
+
+/** The fault destroys data, so the other racks must have a copy when it begins. */
+export function destroysData(fault: Fault): boolean {
+  return fault.kind === "power" || ("deletesData" in fault && fault.deletesData);
+}
+/** What happens in place of such a fault if they have none. */
+export function keepingData(fault: Fault): Fault {
+  if (fault.kind === "power") return { kind: "kill", nodes: fault.nodes, deletesData: false };
+  return "deletesData" in fault ? { ...fault, deletesData: false } : fault;
+}

@@ -1,0 +1,121 @@
+/**
+ * The cluster of the README: nodes with `--host`, `--data`, `--join` and `--secret`, and the defaults that these imply.
+ * It has one sequence of faults, in which the members change at regular intervals:
+ *
+ *     |- node2 frozen -| |- node4 joins -| |- node1 cut off -| |- power -| |- node5 replaces node3 -| ...
+ */
+import { Consistency } from "../../../core/consistency.ts";
+import { DenoTransport } from "../../../core/net/deno_transport.ts";
+import { UnsupportedRuntime } from "../../../core/net/tls.ts";
+import type { Random } from "../../../core/system/random.ts";
+import { nodeFileOf, readNodeFile } from "../../node_file.ts";
+import { tlsOfSecret } from "../../setup/secret_network.ts";
+import { consistency } from "../../value_types.ts";
+import type { Layout, LayoutOptions } from "./layout.ts";
+import { NODES_MAX, peerAddressOf } from "./ports.ts";
+import {
+  blackoutCard,
+  type Card,
+  deckOf,
+  isolate,
+  linkCards,
+  nodeCards,
+  pick,
+  planSequence,
+  type Schedule,
+  type ScheduleOptions,
+} from "./schedule.ts";
+
+const RACKS = 3;
+const PAUSE_MS = { min: 500, max: 1_500 };
+/** When the members change. All four kinds of change fit in the first minute. */
+const CHANGE_MS = { first: 4_000, interval: 13_000 };
+
+/** False if the runtime is too old for `--host`. */
+export async function canJoin(): Promise<boolean> {
+  try {
+    await tlsOfSecret(crypto.randomUUID(), new DenoTransport());
+    return true;
+  } catch (error) {
+    if (error instanceof UnsupportedRuntime) return false;
+    throw error;
+  }
+}
+
+export function joinLayout({ level, nodesPerRack }: LayoutOptions): Layout {
+  const indexes = Array.from({ length: NODES_MAX }, (_, index) => index);
+  const count = RACKS * nodesPerRack;
+  const levels = level === Consistency.Quorum
+    ? []
+    : ["read", "write"].flatMap((kind) => ["--set", `${kind}_consistency=${consistency.format(level)}`]);
+  let secret: string | undefined;
+  return {
+    summary: `${count} nodes with --host and --join`,
+    nodes: indexes.map((index) => ({ name: `node${index + 1}`, datacenter: "dc1" })),
+    startOrder: indexes.slice(0, count).map((index) => [index]),
+    copies: RACKS,
+    hasAtomicMget: false,
+    configure(node, members) {
+      const { ports, files } = node;
+      const flags = [
+        ["--host", peerAddressOf(node), "--data", files.data],
+        ["--port", ports.clients, "--stats-port", ports.stats, "--proxy-offset", ports.proxyOffset],
+      ].flat().map(String);
+      const contact = members.find(({ index }) => index !== node.index);
+      // The first node makes up the secret, and the others inherit its levels. After a lost disk it joins like them:
+      // with its first command, it would found a second cluster.
+      if (contact === undefined) return [...flags, ...levels];
+      secret ??= readNodeFile(nodeFileOf(contact.files.data))!.inherited.secret!;
+      return [...flags, "--join", peerAddressOf(contact), "--secret", secret];
+    },
+    planFaults: (options) => planFaults(indexes.slice(0, count), indexes.slice(count), options),
+  };
+}
+
+function planFaults(members: readonly number[], unused: number[], options: ScheduleOptions): Schedule {
+  const { random } = options;
+  // A new node joins the first of the racks with the fewest nodes.
+  const racks = [...Map.groupBy(members, (index) => index % RACKS).values()];
+  const drawFault = deckOf([
+    ...nodeCards(racks, racks, options),
+    ...linkCards(() => isolate(pick(racks.flat(), random), racks), 4_000, random),
+    blackoutCard(racks, random),
+  ], random);
+  const drawChange = deckOf(changeCards(racks, unused, random), random);
+  let changeAt = CHANGE_MS.first;
+  return [planSequence(options, PAUSE_MS, (startMs) => {
+    if (startMs < changeAt) return drawFault();
+    changeAt += CHANGE_MS.interval;
+    return drawChange();
+  })];
+}
+
+/** Each card updates `racks` and `unused`. The address of a node that has left is used again as late as possible. */
+function changeCards(racks: readonly number[][], unused: number[], random: Random): readonly Card[] {
+  const leave = (rack: number[], ...successor: number[]) => {
+    const [leaving] = rack.splice(random.below(rack.length), 1, ...successor);
+    unused.push(leaving!);
+    return leaving!;
+  };
+  const swap = () => {
+    const joining = unused.shift()!;
+    return [leave(pick(racks, random), joining), joining] as const;
+  };
+  // Joins and removals alternate, so that there are always three copies.
+  const resize: Card = () => {
+    const [first, second] = racks as [number[], number[]];
+    if (first.length > second.length) {
+      return [{ kind: "remove", nodes: [leave(first)], isDown: random.below(2) === 0 }, 4_000, 4_000];
+    }
+    first.push(unused.shift()!);
+    return [{ kind: "join", nodes: [first.at(-1)!] }, 3_000, 3_000];
+  };
+  return [
+    resize,
+    resize,
+    () => [{ kind: "replace", nodes: swap(), isDown: random.below(2) === 0 }, 6_000, 6_000],
+    // A node that is replaced while it is down never returns here. If it were only frozen or cut off, it wouldn't be
+    // shut out: it would fail all requests, and could crash its successor.
+    () => [{ kind: "spare", nodes: swap() }, 6_000, 6_000],
+  ];
+}

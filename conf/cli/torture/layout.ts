@@ -1,0 +1,45 @@
+/** What differs between the clusters that `torture` can run. Processes, links, faults and checks are shared. */
+import type { Consistency } from "../../../core/consistency.ts";
+import type { NodePorts } from "./ports.ts";
+import type { Schedule, ScheduleOptions } from "./schedule.ts";
+
+export interface LayoutOptions {
+  readonly level: Consistency;
+  /** 1 or 2. */
+  readonly nodesPerRack: number;
+}
+
+export interface NodeName {
+  /** `node2`, or `dc1 rack2`. */
+  readonly name: string;
+  readonly datacenter: string;
+}
+
+/** What a node has to itself. */
+export interface Machine {
+  /** Its position in `Layout.nodes`. */
+  readonly index: number;
+  readonly ports: NodePorts;
+  /** Paths. `data` is the data file. It is in the folder `disk`, which is emptied when the node loses its data. */
+  readonly files: { readonly conf: string; readonly log: string; readonly disk: string; readonly data: string };
+}
+
+export interface Layout {
+  /** `6 nodes in 2 datacenters`. */
+  readonly summary: string;
+  /** All nodes, including those that join later. At most `NODES_MAX`. */
+  readonly nodes: readonly NodeName[];
+  /** The first members. The nodes of a group start together, when those before them are ready. */
+  readonly startOrder: readonly (readonly number[])[];
+  /** The number of copies of each key. */
+  readonly copies: number;
+  /** True if `MGET` is atomic outside a transaction. */
+  readonly hasAtomicMget: boolean;
+  /**
+   * Returns the flags of a node, and writes the files that they name. It is called before each start with an empty
+   * disk; other starts repeat the flags. `members` are those that stay in the cluster, and may include this node. The
+   * node has to reach its peers through its proxies (ports.ts).
+   */
+  configure(node: Machine, members: readonly Machine[]): readonly string[];
+  planFaults(options: ScheduleOptions): Schedule;
+}

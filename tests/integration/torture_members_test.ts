@@ -1,0 +1,14 @@
+/** The members of the README's cluster change while clients write. */
+import { assertEquals } from "@std/assert";
+import { joinLayout } from "../../conf/cli/torture/join_layout.ts";
+import { assertSurvives } from "../support/torture.ts";
+
+Deno.test("Torture finds every write after --join, remove, replace and a spare have exchanged all nodes", async () => {
+  const { nodes, copies } = await assertSurvives(joinLayout, [
+    { kind: "join", nodes: [3] },
+    { kind: "remove", nodes: [0], isDown: false },
+    { kind: "replace", nodes: [1, 4], isDown: true },
+    { kind: "spare", nodes: [2, 5] },
+  ]);
+  assertEquals([nodes, copies], [3, 3]);
+});

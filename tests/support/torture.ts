@@ -1,0 +1,28 @@
+/** Runs of `dynomite torture` with chosen faults. They are much shorter than those of a seed. */
+import { assert, assertEquals } from "@std/assert";
+import type { Fault } from "../../conf/cli/torture/fault.ts";
+import type { Layout, LayoutOptions } from "../../conf/cli/torture/layout.ts";
+import { describeResults, hasPassed, type Results } from "../../conf/cli/torture/report.ts";
+import { Torture } from "../../conf/cli/torture/torture.ts";
+import { Consistency } from "../../core/consistency.ts";
+
+/** Longer than `primary_timeout`, so that a silent primary is replaced. */
+const FAULT_MS = 1_500;
+
+/** Runs the sequences at the same time, and asserts that all their faults have happened and all checks have passed. */
+export async function assertSurvives(
+  createLayout: (options: LayoutOptions) => Layout,
+  ...sequences: readonly (readonly Fault[])[]
+): Promise<Results> {
+  const level = Consistency.Quorum;
+  const layout = createLayout({ level, nodesPerRack: 1 });
+  const faults = sequences.map((sequence) => sequence.map((fault) => ({ startMs: 0, endMs: FAULT_MS, fault })));
+  const folder = await Deno.makeTempDir({ prefix: "dynomite_torture_" });
+  const options = { durationMs: 0, seed: 1, clients: 6, level, layout, folder, faults };
+  const results = (await new Torture(options, console.log).run())!;
+  assert(hasPassed(results), [...describeResults(results), `logs and data: ${folder}`].join("\n"));
+  assertEquals(results.faults.length, sequences.flat().length);
+  assert(results.acknowledged > 0 && results.linearizability.operations > 0);
+  await Deno.remove(folder, { recursive: true });
+  return results;
+}

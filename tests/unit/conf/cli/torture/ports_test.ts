@@ -1,0 +1,11 @@
+import { assert, assertEquals } from "@std/assert";
+import { dividePorts } from "../../../../../conf/cli/torture/ports.ts";
+
+Deno.test("dividePorts() gives each node and each proxy its own port of the block", () => {
+  const nodes = dividePorts(12_000);
+  const ports = nodes.flatMap((
+    { clients, peers, stats },
+  ) => [clients, peers, stats, ...nodes.map(({ proxyOffset }) => peers + proxyOffset)]);
+  assertEquals(new Set(ports).size, ports.length);
+  assert(ports.every((port) => port >= 12_000 && port < 12_399));
+});
