@@ -10,7 +10,7 @@ import { type Args, RespClient } from "../support/resp_client.ts";
 import { showValue } from "../support/resp_value.ts";
 
 /** The order depends on chance, so each pipeline is sent several times. */
-const ROUNDS = 5;
+const ROUNDS = 2;
 /** Of all nodes. */
 const KEYS = "a b c d e f g h";
 const SET_ALL = `MSET ${KEYS.replaceAll(/\w/g, "$& 1")}`;

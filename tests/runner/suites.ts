@@ -61,8 +61,13 @@ export const ON_WORKERS: Suite = {
 /** The quick run has all tests of these files. */
 export const QUICK: readonly string[] = [
   "tests/unit/",
-  ...filesIn("sim", "cluster failover ordered_nodes ordered_transactions ordered/scenarios"),
-  ...filesIn("integration", "readme_cluster process imports embedded_crash tls"),
+  ...filesIn(
+    "sim",
+    `cluster consistency expiry failover gossip memcached_cluster ordered/scenarios ordered/scripts ordered_nodes
+    ordered_transactions pubsub verify`,
+  ),
+  ...filesIn("integration", "readme_cluster data_file differential embedded_crash imports process runner tls"),
+  ...filesIn("frameworks", "bullmq"),
 ];
 
 /** The quick run has `QUICK_SEEDS` seeds of these files. */
@@ -73,7 +78,11 @@ export const QUICK_RANDOM: readonly string[] = filesIn(
 export const QUICK_SEEDS = 2;
 
 /** These start first, so that a run doesn't end with one of them alone. */
-export const SLOW: readonly string[] = [];
+export const SLOW: readonly string[] = [
+  ...filesIn("upgrade", "rolling_upgrade"),
+  ...filesIn("integration", "join join_life rollout bench readme readme_cluster ui workers"),
+  ...filesIn("sim", "ring_changes ordered/simulate spanning_history spanning_requests"),
+];
 
 /** These use ports outside their lane (support/program.ts). Without network namespaces, each runs alone. */
 export const ANY_PORTS: readonly string[] = ["tests/integration/torture_", ...filesIn("frameworks", "failover")];
