@@ -1,6 +1,6 @@
 /** `deno task sim transactions`: runs many seeds of support/spanning_history.ts. */
 import { parseArgs } from "node:util";
-import { messageOf } from "../../core/system/logger.ts";
+import { runSeeds } from "../support/sim_seeds.ts";
 import { runSpanningHistory } from "../support/spanning_history.ts";
 import { integer } from "./membership/main.ts";
 
@@ -27,15 +27,7 @@ export async function main(args: string[]): Promise<void> {
   if (values.help) return console.log(HELP);
   const [count, from] = [integer("seeds", values.seeds), integer("from", values.from)];
   const steps = integer("steps", values.steps);
-  let [failed, transactions] = [0, 0];
-  for (let seed = from; seed < from + count; seed++) {
-    try {
-      transactions += await runSpanningHistory(seed, values["single-rack"] ? 1 : 3, values.regroup, steps);
-    } catch (error) {
-      failed++;
-      console.log(`seed ${seed}: ${messageOf(error)}`);
-    }
-  }
-  console.log(`${count - failed} passed, ${failed} failed; ${transactions} acknowledged transactions`);
-  if (failed > 0) Deno.exitCode = 1;
+  await runSeeds(from, count, "acknowledged transactions", (seed) => {
+    return runSpanningHistory(seed, values["single-rack"] ? 1 : 3, values.regroup, steps);
+  });
 }

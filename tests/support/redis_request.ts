@@ -4,7 +4,7 @@ import { laterMetadata } from "../../protocols/redis/commands/command_metadata.t
 import { ReplyFormat } from "../../protocols/redis/wire/encode.ts";
 import { RedisProtocol } from "../../protocols/redis/mod.ts";
 
-const protocol = new RedisProtocol();
+export const protocol = new RedisProtocol();
 protocol.table.learn(laterMetadata);
 
 /** Creates a parsed RESP2 request: `redisRequest("SET", "key", bytes)`. */

@@ -36,13 +36,16 @@ export function joined(parts: readonly Uint8Array[]): Uint8Array<ArrayBuffer> {
   return bytes;
 }
 
+/** A real connection, or a simulated one. */
+type Stream = Pick<Deno.Conn, "read" | "write" | "close">;
+
 export class RespClient {
-  readonly #connection: Deno.Conn;
+  readonly #connection: Stream;
   #received = new Uint8Array(65_536);
   #start = 0;
   #end = 0;
 
-  private constructor(connection: Deno.Conn) {
+  constructor(connection: Stream) {
     this.#connection = connection;
   }
 

@@ -215,6 +215,11 @@ export class SimCluster {
     this.nodes[b]!.host.heal(hostOf(a));
   }
 
+  /** Breaks the connections between a node and its peers. What is on its way is lost; new connections work. */
+  resetLinks(index: number): void {
+    this.nodes[index]!.host.reset(8101);
+  }
+
   /** Waits until `/readyz` of every node says OK. */
   async ready(limitMs = 60_000): Promise<void> {
     const problems = () =>

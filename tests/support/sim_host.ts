@@ -60,6 +60,12 @@ export class SimHost implements Transport {
     for (const connection of this.#connections) connection.break(`${this.#name} is off`);
     this.#connections.clear();
   }
+  /** Breaks the connections that have this port at either end. */
+  reset(port: number): void {
+    for (const connection of this.#connections) {
+      if ([connection.local, connection.remote].some((end) => end.endsWith(`:${port}`))) connection.break();
+    }
+  }
   freeze(): void {
     this.#frozen = true;
     for (const connection of this.#connections) this.#pause(connection);

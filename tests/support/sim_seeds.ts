@@ -1,4 +1,5 @@
 /** The seeds of random tests in the simulator. `DYNOMITE_SIM_SEEDS=200` runs 200 of them, `201-400` the next 200. */
+import { messageOf } from "../../core/system/logger.ts";
 
 /** The values of the option replication, the default first. */
 const replications = ["ordered", "leaderless"] as const;
@@ -18,4 +19,19 @@ export function simRuns(count: number) {
   return replications.flatMap((replication) =>
     simSeeds(count).map((seed) => ({ seed, replication, name: `${replication}, seed ${seed}` }))
   );
+}
+
+/** For `deno task sim`: prints the seeds for which `run` throws, and the sum of its results, which count `what`. */
+export async function runSeeds(from: number, count: number, what: string, run: (seed: number) => Promise<number>) {
+  let [failed, sum] = [0, 0];
+  for (let seed = from; seed < from + count; seed++) {
+    try {
+      sum += await run(seed);
+    } catch (error) {
+      failed++;
+      console.log(`seed ${seed}: ${messageOf(error)}`);
+    }
+  }
+  console.log(`${count - failed} passed, ${failed} failed; ${sum} ${what}`);
+  if (failed > 0) Deno.exitCode = 1;
 }

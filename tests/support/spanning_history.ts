@@ -11,11 +11,11 @@ import { Consistency } from "../../core/consistency.ts";
 import { encodeLatin1 } from "../../core/lib/bytes.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import { type AppendOperation, findAnomaly } from "./append_history.ts";
-import { Faults } from "./cluster_faults.ts";
+import type { Faults } from "./cluster_faults.ts";
+import { runWithFaults, type Workload } from "./faulty_run.ts";
 import type { Args } from "./resp_client.ts";
 import type { RespValue } from "./resp_value.ts";
 import { type NodeLocation, racks, type SimClient, SimCluster } from "./sim_cluster.ts";
-import { untilGrouped } from "./spanning_keys.ts";
 import { ownsKey } from "../../core/coordinator/key_plan.ts";
 
 const LISTS = Array.from({ length: 7 }, (_, i) => `${i * 7919}:list`);
@@ -76,68 +76,12 @@ export async function runSpanningHistory(
   await cluster.ready();
   const history = new History(cluster, random, rackCount * perRack, regroups);
   assertEquals(await cluster.call(0, "RPUSH", PURSES[0]!, ...COINS), String(COINS.length));
-  const nodes = Array.from({ length: rackCount * perRack }, (_, node) => node);
-  const faultsOfRack = () => {
-    const rack = random.below(rackCount);
-    return new Faults(cluster, nodes.slice(rack * perRack, (rack + 1) * perRack), random);
-  };
-  let faults = faultsOfRack();
-  const joinsAt = changesRing ? random.below(steps) : -1;
-  for (let step = 0; step < steps; step++) {
-    await history.send(faults);
-    if (regroups && random.below(3) === 0) await regroup(cluster, random, faults);
-    await cluster.clock.run(random.next() * 12);
-    if (step === joinsAt) {
-      await faults.repairAll();
-      const joining = cluster.add({ ...locations[0]!, tokens: [random.below(2 ** 32)] }, nodes);
-      await history.sendUntil(joining, faults);
-    } else if (random.below(3) === 0) await faults.inject();
-    else if (random.below(12) === 0) {
-      await faults.repairAll();
-      if (restartsAll && random.below(2) === 0) await restartAll(cluster);
-      await cluster.ready();
-      faults = faultsOfRack();
-    }
-    await cluster.clock.run(random.below(random.below(5) === 0 ? 2_500 : 25));
-  }
-  await faults.repairAll();
-  await cluster.ready();
-  if (regroups) await untilGrouped(cluster);
-  await untilUnlocked(cluster, history);
+  const groups = regroups ? GROUPS : [];
+  await runWithFaults(cluster, history, random, { rackCount, perRack, steps, changesRing, restartsAll, groups });
   return await history.check();
 }
 
-/** Returns at some point of the change. */
-async function regroup(cluster: SimCluster, random: SeededRandom, faults: Faults): Promise<void> {
-  // A change needs all nodes.
-  if (random.below(2) === 0) {
-    await faults.repairAll();
-    await cluster.ready();
-  }
-  const [node, name] = [random.below(cluster.nodes.length), GROUPS[random.below(GROUPS.length)]!];
-  if (faults.state.has(node)) return;
-  const { groupedKeys } = cluster.nodes[node]!.running.node;
-  groupedKeys.change(name, !groupedKeys.statuses.some((group) => group.name === name));
-  await cluster.clock.run(random.below(150));
-}
-
-async function restartAll(cluster: SimCluster): Promise<void> {
-  const nodes = [...cluster.nodes.keys()];
-  await Promise.all(nodes.map((node) => cluster.crash(node)));
-  await Promise.all(nodes.map((node) => cluster.restart(node)));
-}
-
-async function untilUnlocked(cluster: SimCluster, history: History): Promise<void> {
-  // Requests that were on their way arrive or time out.
-  await cluster.clock.run(6_000);
-  assert(history.isAnswered, "a client still waits");
-  const isUnlocked = () => cluster.nodes.every(({ running: { node } }) => !node.logs.report()?.openTransactions);
-  for (const end = cluster.clock.now() + 20_000; !isUnlocked(); await cluster.clock.run(100)) {
-    assert(cluster.clock.now() < end, "a transaction doesn't end");
-  }
-}
-
-class History {
+class History implements Workload {
   readonly #cluster: SimCluster;
   readonly #random: SeededRandom;
   readonly #nodeCount: number;
@@ -171,15 +115,6 @@ class History {
       Object.assign(client, { replies: commands.length, operation });
       client.connection.send(commands);
     }
-  }
-  async sendUntil(work: Promise<void>, faults: Faults): Promise<void> {
-    let isDone = false;
-    const done = work.finally(() => isDone = true);
-    for (let round = 0; round < 60 && !isDone; round++) {
-      await this.send(faults);
-      await this.#cluster.clock.run(20);
-    }
-    await done;
   }
   #collect(): void {
     for (const client of this.#clients) {

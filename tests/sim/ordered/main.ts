@@ -1,6 +1,7 @@
 /** `deno task sim`: runs the log of replica sets in simulated clusters. `--help` prints the options. */
 import { parseArgs } from "node:util";
 import { integer, main as runMembership } from "../membership/main.ts";
+import { main as runOracle } from "../oracle_main.ts";
 import { main as runTransactions } from "../transactions_main.ts";
 import { bugs } from "./bugs.ts";
 import { findAtRandom, findByScript } from "./find_bug.ts";
@@ -14,6 +15,7 @@ import { describeViolation } from "./violations.ts";
 const HELP = `Usage: deno task sim [options]
        deno task sim membership --help
        deno task sim transactions --help
+       deno task sim oracle --help
 
   --seeds N       number of seeds to run (default 300)
   --from S        first seed (default 1)
@@ -131,8 +133,9 @@ function traceScript(name: string, seed: number): void {
 }
 
 try {
-  const [name, ...args] = Deno.args;
-  await (name === "membership" ? runMembership(args) : name === "transactions" ? runTransactions(args) : main());
+  const [name = "", ...args] = Deno.args;
+  const others = new Map([["membership", runMembership], ["transactions", runTransactions], ["oracle", runOracle]]);
+  await (others.get(name) ?? main)(args);
 } catch (error) {
   console.error((error as Error).message);
   Deno.exitCode = 2;

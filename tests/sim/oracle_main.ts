@@ -1,0 +1,26 @@
+/** `deno task sim oracle`: runs many seeds of support/oracle/simulation.ts. */
+import { parseArgs } from "node:util";
+import { simulateSessions } from "../support/oracle/simulation.ts";
+import { runSeeds } from "../support/sim_seeds.ts";
+import { integer } from "./membership/main.ts";
+
+const HELP = `Usage: deno task sim oracle [options]
+
+  --seeds N   number of seeds to run (default 100)
+  --from S    first seed (default 1)
+  --expiry    keys also expire while requests for them are running`;
+
+export async function main(args: string[]): Promise<void> {
+  const { values } = parseArgs({
+    args,
+    options: {
+      seeds: { type: "string", default: "100" },
+      from: { type: "string", default: "1" },
+      expiry: { type: "boolean" },
+      help: { type: "boolean", short: "h" },
+    },
+  });
+  if (values.help) return console.log(HELP);
+  const [count, from] = [integer("seeds", values.seeds), integer("from", values.from)];
+  await runSeeds(from, count, "answered requests", (seed) => simulateSessions(seed, values.expiry));
+}
