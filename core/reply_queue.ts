@@ -106,6 +106,7 @@ export class ReplyQueue implements RetryingSink {
   #quietCount = 0;
   /** Count at which the owner wants `onSpace`; -1 for never. */
   #wantedCount = -1;
+  #onOnlyNewest: (() => void) | undefined;
   #blocked: BlockedRequest | undefined;
   /** The number of `#blocked`. */
   #blockedNumber = 0;
@@ -127,6 +128,15 @@ export class ReplyQueue implements RetryingSink {
   /** Requests without a reply. */
   get count(): number {
     return this.ring.count;
+  }
+
+  /** True while a request before the newest one is in the queue. */
+  get hasEarlier(): boolean {
+    return this.ring.count - this.unrequested > 1;
+  }
+  /** Settles when `hasEarlier` has become false, unless the client disconnects. */
+  untilOnlyNewest(): Promise<void> {
+    return new Promise((resolve) => this.#onOnlyNewest = resolve);
   }
 
   /** True while its newest request waits for an element. */
@@ -336,6 +346,10 @@ export class ReplyQueue implements RetryingSink {
     }
     if (this.messageBytes > 0 && this.#onlyBlocked) this.#emitMessages();
     this.out.scheduleFlush();
+    if (this.#onOnlyNewest !== undefined && !this.hasEarlier) {
+      this.#onOnlyNewest();
+      this.#onOnlyNewest = undefined;
+    }
     if (this.ring.count <= this.#wantedCount) {
       this.#wantedCount = -1;
       this.#owner.onSpace();

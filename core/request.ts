@@ -213,6 +213,8 @@ export class Request {
   affinity = 0;
   /** A read has to go to the primary: a write of its client is pending, or keys may be locked there. */
   followsWrite = false;
+  /** The primary logs its reply even if it changes nothing (pending_order.ts). */
+  isRecorded = false;
   /**
    * The sender wants an error at once if its write is deferred: another node of this program. Else it waits for the
    * reply.
@@ -263,6 +265,7 @@ export class Request {
     this.linkDatabase = other.linkDatabase;
     this.affinity = other.affinity;
     this.followsWrite = other.followsWrite;
+    this.isRecorded = other.isRecorded;
     this.scope = other.scope;
     this.failsIfDeferred = other.failsIfDeferred;
   }

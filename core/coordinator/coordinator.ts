@@ -208,9 +208,8 @@ export class Coordinator implements RequestSink {
         if (request.command.isBrief === true && this.#runAtOnce(request, plan, replies)) return;
         const number = replies.push(request.quiet);
         if (request.command.byPrimary !== undefined || plan.action === Action.Span) {
-          return this.#sendToPrimary(request, client, plan, replies, number);
-        }
-        this.#send(request, plan, replies, number);
+          this.#sendToPrimary(request, client, plan, replies, number);
+        } else this.#send(request, plan, replies, number);
         // A datastore in memory has replied by now.
         if (replies.count > 0 && cluster.logs.length > 0) this.#order.sent(request, plan, replies, number);
         return;
@@ -342,14 +341,9 @@ export class Coordinator implements RequestSink {
     whole.copyOrigin(request);
     replies.order.beginWrite();
     replies.order.isExclusive = transaction.hasOwnReplies;
-    const sink = new TransactionReply(
-      transaction,
-      protocol,
-      client,
-      node,
-      replies.push(request.quiet, transaction.text),
-      this.#relay,
-    );
+    whole.isRecorded = replies.order.records(whole.command.access === Access.Write);
+    const number = replies.push(request.quiet, transaction.text);
+    const sink = new TransactionReply(transaction, protocol, client, node, number, this.#relay);
     client.queuedBytes = 0;
     // A client that sends a whole transaction at once gets all replies at once, as from Redis.
     if (replies.count === 1) replies.out.delayFlush();
@@ -358,6 +352,7 @@ export class Coordinator implements RequestSink {
     this.#planner.plan(whole, session, cluster, plan);
     if (plan.action === Action.Refuse) refuse(whole, client, plan.failure, sink, 0);
     else this.#sendToPrimary(whole, client, plan, sink, 0);
+    this.#order.sent(whole, plan, replies, number);
   }
 
   /** The replica that executes a request with `Command.byPrimary`. */
@@ -386,7 +381,7 @@ export class Coordinator implements RequestSink {
     const { watchedKeys } = client;
     const spans = plan.action === Action.Span || (plan.keys.count > 0 && watchedKeys?.reaches(primary) === false);
     const roams = plan.action === Action.Span && plan.roams;
-    if (spans && isUnready(this.cluster, roams) && request.scope === Scope.Ring) {
+    if (spans && request.scope === Scope.Ring && (client.replies.hasEarlier || isUnready(this.cluster, roams))) {
       return void this.#sendWhenReady(request.copy(), roams, client, sink, target);
     }
     if (request.command.byPrimary === "watch") {
@@ -407,9 +402,12 @@ export class Coordinator implements RequestSink {
     sink: ReplySink,
     target: number,
   ): Promise<void> {
-    const { order } = client.replies;
-    order.isExclusive = order.awaitsCluster = true;
-    const failure = await untilReady(this.#logs!, roams);
+    const { replies, replies: { order } } = client;
+    order.isExclusive = true;
+    // Its steps would overtake earlier requests that a primary has refused.
+    if (replies.hasEarlier) await replies.untilOnlyNewest();
+    order.awaitsCluster = isUnready(this.cluster, roams);
+    const failure = order.awaitsCluster ? await untilReady(this.#logs!, roams) : undefined;
     order.awaitsCluster = false;
     const plan = new Plan();
     if (failure === undefined) this.#planner.plan(request, client.session, this.cluster, plan);
@@ -513,10 +511,12 @@ export class Coordinator implements RequestSink {
     this.#shrinkScratch();
   }
 
-  #sendToEachLog(request: Request, { logs }: ClusterView, replies: ReplyQueue, { level }: Plan): void {
+  #sendToEachLog(request: Request, { logs }: ClusterView, replies: ReplyQueue, plan: Plan): void {
     const merged = this.#merged.acquire();
-    merged.beginAll(replies, replies.push(request.quiet), request, logs.length);
-    for (let i = 0; i < logs.length; i++) this.#logs!.router.send(logs[i]!, request, level, merged, i);
+    const number = replies.push(request.quiet);
+    merged.beginAll(replies, number, request, logs.length);
+    for (let i = 0; i < logs.length; i++) this.#logs!.router.send(logs[i]!, request, plan.level, merged, i);
+    this.#order.sent(request, plan, replies, number);
   }
 
   #sendToEachRack(request: Request, replies: ReplyQueue, { replicas, several, flags }: Plan): void {

@@ -16,6 +16,11 @@ export function isOutOfOrder({ command, followsWrite }: Request, level: Consiste
     command.readsAtPrimary !== true;
 }
 
+/** A script can use keys that it doesn't name, and a transaction can contain one. */
+function mayUseAnyKey({ command }: Request): boolean {
+  return command.scripts !== undefined || command.byPrimary === "transaction";
+}
+
 export class RequestOrder {
   readonly #protocol: Protocol;
   readonly #planner: Planner;
@@ -38,6 +43,8 @@ export class RequestOrder {
       if (session.localOnly) return true;
       if (command.access === Access.Write && !order.followsWritesTo(this.#ownerOf(request, cluster))) return true;
     }
+    // It isn't batched, so it would overtake requests that a primary has refused.
+    if (command.byPrimary === "block" && cluster.logs.length > 0 && !session.localOnly) return true;
     // Its locks can overtake requests that wait at a primary.
     const mayRoam = command.routing === Routing.AllNodes ? session.localOnly : command.routing !== Routing.Owner;
     if (
@@ -57,9 +64,12 @@ export class RequestOrder {
       if (command.spans === Span.Nodes) return cluster.topology.nodes.length > 1;
       if (readsRack(command, cluster)) return order.hasWrite;
     }
-    return command.access === Access.Write && order.hasRead && this.#overwritesRead(request, order);
+    if (command.access !== Access.Write || !order.hasRead || !this.#overwritesRead(request, order)) return false;
+    order.noteWait();
+    return true;
   }
   #overwritesRead(request: Request, order: PendingOrder): boolean {
+    if (mayUseAnyKey(request)) return true;
     const { bytes, command: { routing }, keyArg } = request;
     if (routing === Routing.Owner) return order.reads(hashKey(bytes, request.argStart(keyArg), request.argEnd(keyArg)));
     const keys = this.#findKeys(request);
@@ -89,18 +99,23 @@ export class RequestOrder {
 
   /** To be called before a request is added to the replies. */
   begin(request: Request, { order }: ReplyQueue, cluster: ClusterView): void {
-    if (cluster.logs.length > 0) request.followsWrite = order.hasWrite || cluster.readsAtPrimaries !== undefined;
-    if (request.command.access !== Access.Write) return;
-    order.beginWrite(this.#planner.isStrict ? this.#ownerOf(request, cluster) : undefined);
+    const isWrite = request.command.access === Access.Write;
+    if (cluster.logs.length > 0) {
+      request.followsWrite = order.hasWrite || cluster.readsAtPrimaries !== undefined;
+      request.isRecorded = order.records(isWrite);
+    }
+    if (isWrite) order.beginWrite(this.#planner.isStrict ? this.#ownerOf(request, cluster) : undefined);
   }
 
-  /** To be called after it was sent: remembers a read that later writes could overtake. */
+  /** To be called after it was sent: remembers a request that later writes could overtake. */
   sent(request: Request, { action, level, awaitsLatest }: Plan, replies: ReplyQueue, number: number): void {
     if (action === Action.Latest || (action === Action.Scan && awaitsLatest)) {
       return this.sentToRack(replies, number);
     }
-    if (action !== Action.Log || !isOutOfOrder(request, level) || !replies.isUnanswered(number)) return;
+    if (action !== Action.Log && action !== Action.EachLog) return;
+    if ((request.isRecorded && !isOutOfOrder(request, level)) || !replies.isUnanswered(number)) return;
     const { order } = replies;
+    if (mayUseAnyKey(request)) return order.addReadOfAll(number);
     const { bytes, command: { routing }, keyArg } = request;
     if (routing === Routing.Owner) {
       return order.addRead(number, hashKey(bytes, request.argStart(keyArg), request.argEnd(keyArg)));

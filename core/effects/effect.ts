@@ -61,6 +61,8 @@ export interface ClientCommand {
   readonly request?: Request | undefined;
   /** A read that any replica with the same data can answer. */
   readonly isRepeatable?: boolean;
+  /** The primary logs its reply even if it changes nothing (pending_order.ts). */
+  readonly isRecorded?: boolean;
   /** `bytes[start, end)` is one frame of the clients' protocol, as request parsers read it. So is a transaction. */
   readonly bytes: Uint8Array;
   readonly start: number;

@@ -27,8 +27,6 @@ import { type Effect, EffectKind } from "./effect.ts";
 import { effect } from "./log_codec.ts";
 import type { KeyList, Request } from "../request.ts";
 
-const PORTION_BYTES = 128 * 1024;
-
 type KeyVisitor = (database: number, bytes: Uint8Array, start: number, end: number) => void;
 
 /**
@@ -79,38 +77,6 @@ export class EffectList {
     let count = 0;
     for (let i = 0; i < this.#partsLength; i += 2) count += this.#parts[i + 1]! - this.#parts[i]!;
     return count;
-  }
-
-  /** They have more than `PORTION_BYTES`. What is between their parts counts, too. */
-  get isLarge(): boolean {
-    const length = this.#partsLength;
-    return length > 0 && this.#parts[length - 1]! - this.#parts[0]! > PORTION_BYTES;
-  }
-  /**
-   * Divides effects that give keys new values or delete them, into lists of about `PORTION_BYTES`. They may be applied
-   * one after the other, and again. The lists borrow their bytes. Returns only this list if there are other effects.
-   */
-  portions(): readonly EffectList[] {
-    const portions: EffectList[] = [];
-    let start = 0;
-    this.rewind();
-    while (this.next()) {
-      const isFirst = portions.length === 0 || this.#start < start || this.#start - start > PORTION_BYTES;
-      if (this.kind !== EffectKind.Overwrite || !this.hasKeys) return [this];
-      if (isFirst) {
-        start = this.#start;
-        const portion = new EffectList();
-        portion.borrow(this.bytes);
-        portions.push(portion);
-      }
-      portions.at(-1)!.#extend(this.#start, this.#offset);
-    }
-    return portions;
-  }
-  /** Adds the effects in these bytes, which often follow the last ones. */
-  #extend(start: number, end: number): void {
-    if (this.#partsLength > 0 && this.#parts[this.#partsLength - 1] === start) this.#parts[this.#partsLength - 1] = end;
-    else this.addPart(start, end);
   }
 
   // ---- Writing

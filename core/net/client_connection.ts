@@ -369,6 +369,7 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
       request.replyFormat = session.replyFormat;
       request.affinity = this.#affinity;
       if (!isPeer) this.#setDatabase(request);
+      replies.order.isFollowed = next < input.end;
       sink.submit(request, this);
       if (backpressure.busyLink !== undefined) this.#busyLink = backpressure.busyLink;
       if (replies.count === 0) continue;

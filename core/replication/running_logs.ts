@@ -544,6 +544,10 @@ export class RunningLogs implements LogNode, Flushable {
         return coordinator.onRequest(peer, message);
       case "retry":
         return coordinator.onRequest(peer, { ...message, type: "request" });
+      case "recorded": {
+        const command = { ...message.command, isRecorded: true };
+        return coordinator.onRequest(peer, { ...message, type: "request", command });
+      }
       case "requests":
         return coordinator.onRequests(peer, message);
       case "reply":

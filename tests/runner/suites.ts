@@ -64,7 +64,7 @@ export const QUICK: readonly string[] = [
   ...filesIn(
     "sim",
     `cluster consistency expiry failover gossip memcached_cluster ordered/scenarios ordered/scripts ordered_nodes
-    ordered_transactions pubsub verify`,
+    ordered_transactions pubsub verify whole_requests`,
   ),
   ...filesIn("integration", "readme_cluster data_file differential embedded_crash imports process runner tls"),
   ...filesIn("frameworks", "bullmq"),
@@ -73,7 +73,7 @@ export const QUICK: readonly string[] = [
 /** The quick run has `QUICK_SEEDS` seeds of these files. */
 export const QUICK_RANDOM: readonly string[] = filesIn(
   "sim",
-  "ordered/simulate membership/random spanning_history power_failure engine_file",
+  "ordered/simulate membership/random oracle spanning_history power_failure engine_file",
 );
 export const QUICK_SEEDS = 2;
 

@@ -1,9 +1,9 @@
 /** A node that has lost only its link to the primary serves its clients through a third replica. */
 import { assert, assertEquals } from "@std/assert";
 import { Consistency } from "../../core/consistency.ts";
-import { type StartOrdered, testOrdered } from "../support/ordered_cluster.ts";
+import { startRoles, testOrdered, timeOf } from "../support/ordered_cluster.ts";
 import type { Args } from "../support/resp_client.ts";
-import { racks, show, type SimCluster } from "../support/sim_cluster.ts";
+import { show } from "../support/sim_cluster.ts";
 
 /** Until the lost link is noticed, and a relay is found, ms. */
 const NOTICED = 3000;
@@ -11,37 +11,6 @@ const NOTICED = 3000;
 const SETTLED = 10_000;
 /** A round trip takes 2 ms on each link, and a quorum needs another one. */
 const RELAYED_MS = 8;
-
-interface Roles {
-  readonly cluster: SimCluster;
-  readonly primary: number;
-  /** The node whose link to the primary is cut. */
-  readonly node: number;
-  readonly followers: readonly number[];
-}
-
-/** Keys with the hash tag `{k}` have these roles. */
-async function startRoles(start: StartOrdered, level: Consistency, hasReplica: boolean): Promise<Roles> {
-  const conf = { readConsistency: level, writeConsistency: level, hashTag: "{}" };
-  const cluster = await start(racks(3, hasReplica ? 1 : 2), conf);
-  const writes = await Promise.all(cluster.nodes.map((_, node) => cluster.connect(node)));
-  await writes[0]!.call("SET", "{k}probe", 1);
-  await cluster.clock.run(500);
-  const found = await cluster.engines("EXISTS", "{k}probe");
-  const replicas = [...found.keys()].filter((node) => found[node] === "1");
-  // The primary needs no round trip for WATCH.
-  const times = [];
-  for (const node of replicas) times.push(await timeOf(cluster, () => writes[node]!.call("WATCH", "{k}probe")));
-  const primary = replicas[times.indexOf(Math.min(...times))]!;
-  const followers = replicas.filter((node) => node !== primary);
-  return { cluster, primary, followers, node: hasReplica ? followers[0]! : found.indexOf("0") };
-}
-
-async function timeOf({ clock }: SimCluster, run: () => Promise<unknown>): Promise<number> {
-  const before = clock.now();
-  await run();
-  return clock.now() - before;
-}
 
 const levels = [["dc_one", Consistency.One], ["dc_quorum", Consistency.Quorum]] as const;
 for (const [levelName, level] of levels) {

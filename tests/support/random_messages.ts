@@ -245,6 +245,11 @@ export class RandomMessages {
       command: this.command(),
     }),
     retry: () => ({ ...this.#messages.request(), type: "retry", since: this.integer() }),
+    recorded: () => ({
+      ...this.#messages.request(),
+      type: "recorded",
+      since: this.flag() ? this.integer() : undefined,
+    }),
     read: () => ({
       type: "read",
       id: this.requestId(),

@@ -6,7 +6,7 @@ import { addressOf } from "../../system/transport.ts";
 import type { RunningLogs } from "../running_logs.ts";
 import type { LogHandshake, LogLinks, PeerLink, PeerObserver } from "../messages/log_links.ts";
 import type { MapKeeper } from "../membership/map_keeper.ts";
-import { ProtocolLevel } from "../messages/protocol_level.ts";
+import { OWN_LEVEL, ProtocolLevel } from "../messages/protocol_level.ts";
 import { restore } from "../membership/abridged.ts";
 import type { Announcement } from "../membership/announcement.ts";
 import { haveSameOrigin, type Mode } from "../membership/mode.ts";
@@ -177,7 +177,7 @@ export class LogPeers {
   askForStatuses(leaders: ReadonlySet<number>): void {
     for (const node of this.#nodes) {
       const number = this.numberOf(node);
-      const level = this.levelOf(number) ?? ProtocolLevel.Current;
+      const level = this.levelOf(number) ?? OWN_LEVEL;
       const isSilent = node.datacenter === this.#datacenter
         ? leaders.has(number) && level < ProtocolLevel.Announced
         : level === ProtocolLevel.First;

@@ -13,7 +13,7 @@ import { addressOf } from "../../system/transport.ts";
 import { hash48, identityOf, isInDatacenter } from "../cluster/locations.ts";
 import { type LogPeers, SILENCE_MS_MAX } from "../cluster/log_peers.ts";
 import { nextEpoch, REPLICAS_MAX } from "../epochs.ts";
-import { ProtocolLevel } from "../messages/protocol_level.ts";
+import { OWN_LEVEL } from "../messages/protocol_level.ts";
 import { warnOfLeaderless } from "../reports/log_reports.ts";
 import { type Announcement, type Call, KeyspaceStage, type LogEnd, type Plan, Stage } from "./announcement.ts";
 import type { Agreement } from "./cluster_map.ts";
@@ -275,7 +275,7 @@ export class ModeKeeper {
       ring: ringId(isPinned ? mode.ring : this.wishes.ring.nodes),
       mode,
       ready: changeAt(Stage.Ready),
-      level: ProtocolLevel.Current,
+      level: OWN_LEVEL,
       cluster: map.cluster,
       keyspace: this.#keyspace.stage,
       canAbstain: true,

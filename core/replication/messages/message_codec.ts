@@ -209,6 +209,7 @@ const message: UnionCodec<Message> = union<Message>({
   },
   readOwn: { id: requestId, end: entryId, at: integer },
   retry: { since: integer, ...attempt },
+  recorded: { since: optional(integer), ...attempt },
 });
 
 /** Appends a message to the payload in `out`. */

@@ -137,6 +137,8 @@ export type Message =
   | Attempt & { readonly type: "request" }
   /** A request that may have been done since this time of its coordinator (`HybridClock.wall`). */
   | Attempt & { readonly type: "retry"; readonly since: number }
+  /** A `request` or `retry` whose command is recorded (`ClientCommand.isRecorded`). */
+  | Attempt & { readonly type: "recorded"; readonly since: number | undefined }
   /** A read at `dc_one`, for any replica. It waits until it has the entry `after`. */
   | {
     readonly type: "read";

@@ -11,5 +11,10 @@ export const ProtocolLevel = {
   /** The node says its level. */
   Announced: 3,
   /** It takes `retry` in place of `request`. */
-  Current: 4,
+  DatedRetries: 4,
+  /** It takes `recorded` in place of `request` and `retry`. */
+  Recorded: 5,
 } as const;
+
+/** The level of this version. */
+export const OWN_LEVEL = ProtocolLevel.Recorded;

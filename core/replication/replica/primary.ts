@@ -293,7 +293,7 @@ export class Primary {
   #lookUp(from: number, request: LogRequest): void {
     const { log, isPrimary, node: { counters } } = this.#replica;
     if (!isPrimary || this.#mustRefuse(request)) return this.#refuse(from, request);
-    const { id, isRetry, level, command: { kind, watched } } = request;
+    const { id, isRetry, level, command: { kind, watched, isRecorded } } = request;
     if (isRetry) counters.requestsRetried++;
     // A cancelled command that no longer waits has got something, and its reply may be lost.
     const wasSent = isRetry || kind === CommandKind.Cancel;
@@ -302,7 +302,7 @@ export class Primary {
       this.#retried(id);
       return this.replies.add(level, from, request, done.position, Reply.of(done.reply), true);
     }
-    const mayBeDone = wasSent && !this.blocked.has(id) && !changesNothing.has(kind);
+    const mayBeDone = wasSent && !this.blocked.has(id) && (isRecorded || !changesNothing.has(kind));
     if (mayBeDone && !this.#replica.remembersSince(request.since ?? Infinity)) {
       return this.#answer(from, request, { type: "unknown" });
     }
@@ -359,7 +359,7 @@ export class Primary {
   #log(from: number, request: LogRequest, reply: Reply | undefined, effects: EffectList, isLate: boolean): void {
     const replica = this.#replica;
     const { log, node } = replica;
-    const { id, level, command: { kind } } = request;
+    const { id, level, command: { kind, isRecorded = false } } = request;
     // The later attempt waits for this one, and must find it in the log.
     const isAwaited = this.#retrying.size > 0 && this.#retrying.has(textOf(id));
     this.#retried(id);
@@ -380,13 +380,12 @@ export class Primary {
     const isRetry = request.isRetry || isAwaited || log.wasRetried(id);
     // A retry without effects is logged, so that its first attempt has none if it arrives later. So is a write whose
     // client was told to retry, because the data has it.
-    const isLogged = !effects.isEmpty || (isRetry && kind !== CommandKind.Read);
+    const isLogged = !effects.isEmpty || isRecorded || (isRetry && kind !== CommandKind.Read);
     if (isLogged) {
       const flags = (level === Consistency.One ? EntryFlags.RepliedEarly : 0) | (isRetry ? EntryFlags.Retry : 0);
-      const last = effects.isLarge ? this.#appendPortions(effects, flags & EntryFlags.RepliedEarly) : effects;
       const timestamp = node.timestamps.next();
-      if (kind === CommandKind.Read) log.appendWrite(flags, timestamp, undefined, last, undefined);
-      else log.appendWrite(flags, timestamp, id, last, reply);
+      if (kind === CommandKind.Read && !isRecorded) log.appendWrite(flags, timestamp, undefined, effects, undefined);
+      else log.appendWrite(flags, timestamp, id, effects, reply);
       if (effects.isCommand && from !== node.self) this.#noteOwn(from, request, effects);
       if (this.blocked.count > 0) this.#noteChanges(effects.decode(), id);
       replica.scheduleFlush();
@@ -436,20 +435,6 @@ export class Primary {
   get #hasSuccessor(): boolean {
     const { peers, node, coordinator: { statuses } } = this.#replica;
     return peers.some((peer) => !node.isDown(peer) && statuses.canVote(peer) && statuses.isFit(peer));
-  }
-  /**
-   * A script can delete a million keys. The followers get them in several entries, so that other requests don't wait
-   * for all. Only the last one has the request: until then, it is run again after a takeover, and deletes the rest.
-   * Returns the effects of that one.
-   */
-  #appendPortions(effects: EffectList, flags: number): EffectList {
-    const { log, node: { timestamps }, isPrimary } = this.#replica;
-    const portions = effects.portions();
-    for (let i = 0; i < portions.length - 1; i++) {
-      log.appendWrite(flags, timestamps.next(), undefined, portions[i]!, undefined);
-      if (!isPrimary) log.update({ lateEntries: log.lateEntries + 1 });
-    }
-    return portions.at(-1)!;
   }
   /** A retry is no longer running. */
   #retried(id: RequestId): void {

@@ -3,7 +3,7 @@
  * no objects. Those of a tick travel in one message (`requests`), and a reader uses one object for all of them:
  *
  *     request      flags | database, reply format (if not 0) | length | frame
- *     flags        level (2 bits) | is a write | has database and reply format | its node can repeat it
+ *     flags        level (2 bits) | is a write | has database and reply format | its node can repeat it | is recorded
  */
 import { type BinaryReader, integer } from "../../lib/binary_codec.ts";
 import { type ByteWriter, NO_BYTES } from "../../lib/bytes.ts";
@@ -16,18 +16,20 @@ const LEVEL = 3;
 const WRITE = 4;
 const SETTINGS = 8;
 const REPEATABLE = 16;
+/** Earlier versions ignore it. */
+const RECORDED = 32;
 const NO_KEYS: readonly KeyName[] = [];
 
 /** `isRepeatable`: a read that the replica of the sender can answer, too. */
 export function writeBatchedRequest(
-  { kind, bytes, start, end, database, replyFormat }: ClientCommand,
+  { kind, bytes, start, end, database, replyFormat, isRecorded }: ClientCommand,
   level: Consistency,
   isRepeatable: boolean,
   out: ByteWriter,
 ): void {
   const hasSettings = database !== 0 || replyFormat !== 0;
   const use = kind === CommandKind.Write ? WRITE : isRepeatable ? REPEATABLE : 0;
-  out.byte(level | use | (hasSettings ? SETTINGS : 0));
+  out.byte(level | use | (hasSettings ? SETTINGS : 0) | (isRecorded ? RECORDED : 0));
   if (hasSettings) {
     integer.write(database, out);
     integer.write(replyFormat, out);
@@ -40,6 +42,7 @@ export class BorrowedCommand implements ClientCommand {
   kind: CommandKind = CommandKind.Read;
   request: Request | undefined = undefined;
   isRepeatable = false;
+  isRecorded = false;
   bytes: Uint8Array = NO_BYTES;
   start = 0;
   end = 0;
@@ -54,7 +57,8 @@ export class BorrowedCommand implements ClientCommand {
     this.request = request;
     const { scripts, byPrimary, cursorArg } = request.command;
     this.isRepeatable = this.kind === CommandKind.Read && scripts === undefined && byPrimary === undefined &&
-      cursorArg === undefined;
+      cursorArg === undefined && !request.isRecorded;
+    this.isRecorded = request.isRecorded;
     this.bytes = request.bytes;
     this.start = request.start;
     this.end = request.end;
@@ -89,6 +93,7 @@ export class BatchedRequest implements LogRequest {
     command.kind = source.kind;
     command.request = source.request;
     command.isRepeatable = false;
+    command.isRecorded = source.isRecorded === true;
     command.bytes = source.bytes;
     command.start = source.start;
     command.end = source.end;
@@ -106,6 +111,7 @@ export class BatchedRequest implements LogRequest {
     command.kind = (flags & WRITE) === 0 ? CommandKind.Read : CommandKind.Write;
     command.request = undefined;
     command.isRepeatable = (flags & REPEATABLE) !== 0;
+    command.isRecorded = (flags & RECORDED) !== 0;
     const hasSettings = (flags & SETTINGS) !== 0;
     command.database = hasSettings ? integer.read(input) : 0;
     command.replyFormat = hasSettings ? integer.read(input) : 0;
@@ -121,6 +127,7 @@ export class BatchedRequest implements LogRequest {
     this.level = level;
     this.command.kind = command.kind;
     this.command.isRepeatable = false;
+    this.command.isRecorded = command.isRecorded;
     return this;
   }
   /** Returns a copy that stays valid. */
@@ -131,6 +138,7 @@ export class BatchedRequest implements LogRequest {
     kept.level = this.level;
     Object.assign(kept.id, this.id);
     Object.assign(kept.command, copyCommand(this.command));
+    kept.command.isRecorded = this.command.isRecorded;
     return kept;
   }
 }

@@ -284,7 +284,10 @@ export class LogCoordinator {
   }
   sendRequest(to: number, request: LogRequest): void {
     const { since } = request;
-    const isDated = since !== undefined && this.#node.understands(to, ProtocolLevel.Current);
+    if (request.command.isRecorded && this.#node.understands(to, ProtocolLevel.Recorded)) {
+      return this.send(to, { ...request, type: "recorded", since });
+    }
+    const isDated = since !== undefined && this.#node.understands(to, ProtocolLevel.DatedRetries);
     this.send(to, isDated ? { ...request, type: "retry", since } : request);
   }
   /** The replica that relays all requests, because this node can't reach the primary. */

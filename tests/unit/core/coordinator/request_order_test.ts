@@ -4,6 +4,7 @@ import { Consistency } from "../../../../core/consistency.ts";
 import { createClusterView } from "../../../../core/coordinator/cluster_view.ts";
 import { Action, Plan, Planner } from "../../../../core/coordinator/planner.ts";
 import { RequestOrder } from "../../../../core/coordinator/request_order.ts";
+import { Reply } from "../../../../core/reply.ts";
 import { ReplyQueue } from "../../../../core/reply_queue.ts";
 import { Span } from "../../../../core/request.ts";
 import { hashByName } from "../../../../core/ring/hash/mod.ts";
@@ -22,10 +23,15 @@ interface Options {
   /** Nodes in each of two racks. */
   readonly nodes?: number;
   readonly hasLogs?: boolean;
+  /** False if each request arrives alone. */
+  readonly isPipeline?: boolean;
 }
 
 /** Sends all requests but the last one, which get no replies. Returns whether the last one has to wait. */
-function waits(text: string, { level = Consistency.One, nodes = 1, hasLogs = true }: Options = {}): boolean {
+function waits(
+  text: string,
+  { level = Consistency.One, nodes = 1, hasLogs = true, isPipeline = true }: Options = {},
+): boolean {
   const locations = Array.from({ length: 2 * nodes }, (_, i) => {
     const [rack, token] = [`rack${i % 2}`, Math.floor(i / 2) * 2 ** 30];
     return { name: `node${i}`, host: `node${i}`, port: 8101, rack, datacenter: "dc1", tokens: [token] };
@@ -40,13 +46,20 @@ function waits(text: string, { level = Consistency.One, nodes = 1, hasLogs = tru
   const session = protocol.createSession(true);
   const requests = text.split(" | ").map((line) => redisRequest(...line.split(" ")));
   const last = requests.pop()!;
+  const pending: number[] = [];
   for (const request of requests) {
+    replies.order.isFollowed = isPipeline;
+    // The replies have come before a request that has to wait is sent.
+    if (replies.count > 0 && order.mustWait(request, { replies, session }, cluster)) {
+      for (const number of pending.splice(0)) replies.onReply(number, new Reply());
+    }
     replies.order.isExclusive = request.command.spans === Span.Nodes;
     order.begin(request, replies, cluster);
     const plan = new Plan();
     planner.plan(request, session, cluster, plan);
     if (plan.action === Action.Split) planner.planPart(request, plan.replicaSets[0]!, session, cluster, plan);
-    order.sent(request, plan, replies, replies.push());
+    pending.push(replies.push());
+    order.sent(request, plan, replies, pending.at(-1)!);
   }
   return order.mustWait(last, { replies, session }, cluster);
 }
@@ -66,10 +79,8 @@ const examples: readonly (readonly [requests: string, isWaiting: boolean, option
   ["SET k 1 | EVAL redis.call('publish','c','m') 1 j", false],
   // A replica answers a read at dc_one, and may have the next write by then.
   ["GET k | SET k 1", true],
-  ["GET k | SET k 1", false, { level: Consistency.Quorum }],
   ["GET k | SET k 1", false, { hasLogs: false }],
   ["GET k | SET other 1", false],
-  ["SET j 1 | GET k | SET k 1", false],
   ["GET k | MSET j 1 k 1", true],
   ["GET k | MSET j 1 l 1", false],
   ["MGET j k | DEL k", true, { nodes: 2 }],
@@ -78,6 +89,18 @@ const examples: readonly (readonly [requests: string, isWaiting: boolean, option
   ["GET k | EVAL x 1 k", true],
   ["GET k | EVAL x 0", true],
   ["GET k | FLUSHALL", true],
+  // After a failover, a request runs again unless it is recorded.
+  ["GET k | SET k 1", true, { level: Consistency.Quorum }],
+  ["SET j 1 | GET k | SET k 1", true],
+  ["GET k | EVAL x 1 j", true, { level: Consistency.Quorum }],
+  ["GET user:1:preferences:mail | DEL user:2:preferences:mail", false, { level: Consistency.Quorum }],
+  ["GET a | DEL a | GET b | DEL b", true, { level: Consistency.Quorum }],
+  ["GET a | DEL a | GET b | DEL b | GET c | DEL c", false, { level: Consistency.Quorum }],
+  ["DEL k | RPUSH k v", false],
+  ["DEL k | RPUSH k v", true, { isPipeline: false }],
+  ["DEL k | RPUSH j v", false, { isPipeline: false }],
+  ["DEL k | DEL k | RPUSH k v", false, { isPipeline: false }],
+  ["RPUSH k v | BLPOP k 0", true],
   // With one log, it has these reads too.
   ["SET k 1 | DBSIZE", false],
   ["DBSIZE | SET k 1", true],
@@ -108,7 +131,7 @@ Deno.test("RequestOrder.mustWait() is true for a request that depends on a pendi
 
 Deno.test("RequestOrder.mustWait() lets a write wait for many reads, whatever their keys are", () => {
   const reads = (count: number) => Array.from({ length: count }, (_, i) => `GET key${i}`).join(" | ");
-  assertEquals(waits(`${reads(64)} | SET other 1`), false);
-  assertEquals(waits(`${reads(64)} | SET key63 1`), true);
-  assertEquals(waits(`${reads(65)} | SET other 1`), true);
+  assertEquals(waits(`${reads(1024)} | SET other 1`), false);
+  for (const key of [0, 3, 4, 1023]) assertEquals(waits(`SET a 1 | ${reads(1024)} | SET key${key} 1`), true);
+  assertEquals(waits(`${reads(1025)} | SET other 1`), true);
 });

@@ -11,17 +11,6 @@ const effectOf = (key: string, kind: EffectKind, size: number): Effect => ({
   readsOtherKeys: false,
 });
 
-Deno.test("portions() divides many overwrites, and leaves other effects in one piece", () => {
-  const overwrites = Array.from({ length: 500 }, (_, i) => effectOf(`${i}`, EffectKind.Overwrite, 1000));
-  const list = EffectList.of(overwrites);
-  assertEquals([list.isLarge, EffectList.of(overwrites.slice(0, 100)).isLarge], [true, false]);
-  const portions = list.portions();
-  assertEquals(portions.length, 4);
-  assertEquals(portions.flatMap((portion) => portion.decode()), overwrites);
-  const mixed = EffectList.of([...overwrites, effectOf("n", EffectKind.Commutative, 10)]);
-  assertEquals(mixed.portions(), [mixed]);
-});
-
 Deno.test("peekKeys() visits the keys of the next effects, which next() then finds", () => {
   const sizes = [0, 127, 128, 16_383, 16_384];
   const list = EffectList.of(sizes.map((size, i) => effectOf(String(i), EffectKind.Other, size)));

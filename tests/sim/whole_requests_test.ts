@@ -1,0 +1,80 @@
+/** The requests of a pipeline take effect in order, and each as a whole, at whichever moment a fault hits them. */
+import { assertEquals } from "@std/assert";
+import { Consistency } from "../../core/consistency.ts";
+import { startRoles, testOrdered } from "../support/ordered_cluster.ts";
+import type { Args } from "../support/resp_client.ts";
+import { racks, show, SimCluster } from "../support/sim_cluster.ts";
+import { exec, keysOf } from "../support/spanning_keys.ts";
+
+const QUORUM = { readConsistency: Consistency.Quorum, writeConsistency: Consistency.Quorum };
+
+/** Commands for a new key `K`, their replies, and whether the key exists afterwards. */
+const sequences = [
+  ["DEL K | RPUSH K v", "0 1", "1"],
+  ["LPOP K | RPUSH K v", "nil 1", "1"],
+  ["SET K v | SET K w NX | DEL K", "OK nil 1", "0"],
+  ["MULTI | SREM K v | EXEC | SADD K v", "OK QUEUED [0] 1", "1"],
+  ["SET K v | GET K | DEL K", "OK v 1", "0"],
+  ["GET K | INCR K | GET K | INCR K | GET K | INCR K | GET K | INCR K", "nil 1 1 2 2 3 3 4", "1"],
+] as const;
+
+for (const fault of ["its links are reset", "the primary is killed", "its link to a relay is reset"] as const) {
+  testOrdered(`a command that changes nothing keeps its place in a pipeline if ${fault}`, async (start) => {
+    const { cluster, primary, node } = await startRoles(start, Consistency.Quorum, false);
+    await using _ = cluster;
+    const isRelayed = fault === "its link to a relay is reset";
+    if (isRelayed) cluster.cut(primary, node);
+    for (const afterMs of isRelayed ? [4.5, 5.5, 17.5] : [3.5, 11.5]) {
+      await cluster.clock.run(3_000);
+      const sent = await Promise.all(sequences.map(async ([text], i) => {
+        const [client, key] = [await cluster.connect(node), `{k}${afterMs}:${i}`];
+        const commands = text.split(" | ").map((line) => line.replace("K", key).split(" "));
+        client.send(commands);
+        return { client, key, count: commands.length };
+      }));
+      await cluster.clock.run(afterMs);
+      if (fault === "the primary is killed") await cluster.crash(primary);
+      else cluster.resetLinks(node);
+      for (const [i, { client, key, count }] of sent.entries()) {
+        const [text, ...expected] = sequences[i]!;
+        await cluster.clock.until(() => client.arrived.length === count);
+        assertEquals([client.arrived.map(show).join(" "), await cluster.call(node, "EXISTS", key)], expected, text);
+      }
+      if (fault === "the primary is killed") await cluster.restart(primary);
+    }
+  });
+}
+
+Deno.test("a large transaction is whole if its primary is killed as soon as a follower has its first key", async () => {
+  await using cluster = await SimCluster.start(racks(3), { delayMs: 1, conf: QUORUM });
+  await cluster.ready();
+  const keys = Array.from({ length: 100 }, (_, i) => `chunk:${i}`);
+  const holders = () => [0, 1, 2].filter((node) => cluster.nodes[node]!.running.node.dataStore.keyCount!()! > 0);
+  (await cluster.connect(0)).send([["SET", keys[0]!, 0]]);
+  await cluster.clock.until(() => holders().length > 0);
+  const primary = holders()[0]!;
+  await cluster.call(primary, "DEL", keys[0]!);
+  await cluster.clock.until(() => holders().length === 0);
+
+  const sets = keys.map((key): Args => ["SET", key, new Uint8Array(40_000)]);
+  (await cluster.connect(primary)).send([["MULTI"], ...sets, ["EXEC"]]);
+  await cluster.clock.until(() => holders().length > 1);
+  await cluster.crash(primary);
+  assertEquals(await cluster.call((primary + 1) % 3, "EXISTS", ...keys), "100");
+});
+
+testOrdered("a request for two ranges isn't sent while an earlier write could still be refused", async (start) => {
+  await using cluster = await start(racks(3, 2), QUORUM);
+  const { a, b } = keysOf(cluster);
+  const client = await cluster.connect(0);
+  await exec(client, ["SET", a, 0], ["SET", b, 0]);
+  const isLocked = () => cluster.nodes.some(({ running }) => running.node.logs.report()!.openTransactions > 0);
+  await cluster.clock.until(() => !isLocked());
+  client.send([["INCR", a], ["MULTI"], ["INCR", a], ["INCR", b], ["EXEC"]]);
+  await cluster.clock.until(isLocked);
+  // The time from the node to its client.
+  await cluster.clock.run(1);
+  assertEquals(client.arrived.map(show).join(" "), "1 OK QUEUED QUEUED");
+  await cluster.clock.until(() => client.arrived.length === 5);
+  assertEquals(show(client.arrived[4]!), "[2 1]");
+});
