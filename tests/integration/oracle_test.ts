@@ -1,0 +1,43 @@
+/** The sessions of support/oracle/ against real processes. */
+import { assert, assertGreater } from "@std/assert";
+import { SystemClock } from "../../core/system/clock.ts";
+import { SeededRandom } from "../../core/system/random.ts";
+import { startReadmeCluster } from "../support/documented_cluster.ts";
+import { Choose } from "../support/generators/choose.ts";
+import { Oracle } from "../support/oracle/oracle.ts";
+import { outcomeOf, Session } from "../support/oracle/session.ts";
+import { seed } from "../support/seed.ts";
+
+const SESSIONS_PER_KILL = 60;
+const mix = { hasScripts: true, isStrict: false, bytesMax: 2 ** 21, hasExpiry: false };
+
+Deno.test(`the README's cluster replies like one engine while each node is killed in turn: seed ${seed}`, async () => {
+  await using machines = await startReadmeCluster();
+  const choose = new Choose(new SeededRandom(seed));
+  const clock = new SystemClock();
+  const sessions: Session[] = [];
+  await machines.explain(async () => {
+    for (const victim of machines.all) {
+      const added = Array.from(
+        { length: SESSIONS_PER_KILL },
+        (_, i) => new Session(victim.name + i, choose, mix, clock),
+      );
+      sessions.push(...added);
+      const clients = await Promise.all(added.map(() => choose.of(machines.all).connect()));
+      const running = added.map((session, i) => session.run(clients[i]!).finally(() => clients[i]!.close()));
+      await Promise.race(running);
+      await Promise.all([victim.stop("SIGKILL"), ...running]);
+      await victim.start("--data node.db").ready();
+      await victim.reports("healthy: dc1 has 3 nodes and 3 copies of each key");
+    }
+    const answered = sessions.flatMap(({ exchanges }) => exchanges).filter((one) => outcomeOf(one) === "done");
+    assertGreater(answered.length, sessions.length);
+    using client = await machines.get("a").connect();
+    using oracle = new Oracle();
+    for (const session of sessions) {
+      await session.readKeys(client);
+      const violation = oracle.findViolation(session);
+      assert(violation === undefined, `no engine has this history:\n${violation}`);
+    }
+  });
+});
