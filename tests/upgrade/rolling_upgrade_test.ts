@@ -59,7 +59,9 @@ class Writer implements AsyncDisposable {
       try {
         client ??= await connect();
         this.attempts++;
-        const { type, text } = await client.call(...commandOf(`${name}.${n}`, n));
+        // The writes of a pipeline are sent to peers in another form.
+        const commands = [commandOf(`${name}.${n}`, n), ...n % 2 === 0 ? [] : [["DEL", "missing"]]];
+        const { type, text } = (await client.pipeline(commands))[0]!;
         if (type === "-") this.lastError = text;
         else this.acknowledged.push(`${name}.${n}`);
       } catch {
@@ -140,8 +142,10 @@ const cases: readonly [name: string, racks: readonly string[], order: readonly n
   ["two datacenters, the second one first", twoDatacenters, [3, 2, 1, 0], "a file"],
 ];
 
-for (const commit of ["cffb1bb", "e9b09821"]) {
-  for (const [name, racks, order, datastore] of cases) {
+const casesByRelease = { "cffb1bb": cases, "e9b09821": cases, "56150d35": cases.slice(0, 2) };
+
+for (const [commit, ownCases] of Object.entries(casesByRelease)) {
+  for (const [name, racks, order, datastore] of ownCases) {
     const needs = datastore === "Redis" ? ["redis-server"] : [];
     testWithRelease(
       commit,
