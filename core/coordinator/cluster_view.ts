@@ -58,6 +58,8 @@ export interface ClusterMode {
   readonly readsAtPrimaries?: "here" | "everywhere" | undefined;
   readonly isAgreed?: boolean;
   readonly isNewcomer?: boolean;
+  /** Scans use the cursors of earlier versions, which don't depend on the keys that are kept together. */
+  readonly cursorsOmitGroups?: boolean;
   readonly awaited?: string | undefined;
 }
 
@@ -85,7 +87,7 @@ export function createClusterView(
       .map((rack) => racks.push({ ...rack, nodes: rack.nodes.filter(({ tokens }) => tokens.length > 0) }) - 1);
   const local = add(topology.localRacks);
   const remote = topology.remoteRacks.map(add).filter(({ length }) => length > 0);
-  const scannedRacks = scannedRacksOf(racks);
+  const scannedRacks = scannedRacksOf(racks, mode.cursorsOmitGroups ? undefined : topology.groups);
   return {
     topology,
     replicas,

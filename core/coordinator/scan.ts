@@ -4,11 +4,13 @@
  *
  *     datastore's cursor * 8192 + place       0 begins a scan, and ends it: no place is 0
  *
- * All nodes number the places alike, so a scan can continue at any of them. The numbers depend on the ring: after it has
- * changed, a cursor names no place, and the scan starts again. If the node of a cursor fails, another rack repeats its
- * part. A datastore's cursor is below 2^40, so that of the client is exact as a double.
+ * All nodes number the places alike, so a scan can continue at any of them. The numbers depend on the ring and on the
+ * keys that are kept together: after keys have moved, a cursor names no place, and the scan starts again. If the node of
+ * a cursor fails, another rack repeats its part. A datastore's cursor is below 2^40, so that of the client is exact as a
+ * double.
  */
 import { withCursor, withReplacedCursor } from "../cursors.ts";
+import { groupsText, type KeyGroups, settled } from "../key_groups.ts";
 import { encode } from "../lib/bytes.ts";
 import { Kinds } from "../node_state.ts";
 import type { ScanCodec } from "../protocol.ts";
@@ -53,14 +55,14 @@ export interface ScanStep {
 }
 
 /** Numbers the nodes of the racks. The result doesn't depend on the order of either. */
-export function scannedRacksOf(racks: readonly Rack[]): ScannedRack[] {
+export function scannedRacksOf(racks: readonly Rack[], groups: KeyGroups | undefined): ScannedRack[] {
   const described = racks.map(({ datacenter, name, nodes }) => {
     const sorted = nodes.toSorted((a, b) => Math.min(...a.tokens) - Math.min(...b.tokens));
     const layout = nodes.length === 1 ? "" : sorted.map(({ tokens }) => tokens.toSorted((a, b) => a - b)).join(" ");
     return { name: JSON.stringify([datacenter, name]), nodes: sorted.map(({ index }) => index), layout, firstPlace: 0 };
   });
   const byName = described.toSorted((a, b) => a.name < b.name ? -1 : 1);
-  const ring = encode(byName.map(({ name, layout }) => name + layout).join());
+  const ring = encode(byName.map(({ name, layout }) => name + layout).join() + groupsText(settled(groups, false)));
   let place = hashByName.murmur(ring, 0, ring.length) >>> 0;
   for (const rack of byName) {
     rack.firstPlace = place % PLACES;

@@ -85,6 +85,9 @@ export class Replication {
   /** See ClusterView. */
   readsAtPrimaries: "here" | "everywhere" | undefined;
   keyspace: ModeKeeper["keyspace"] = "private";
+  /** A scan that alternates between two kinds of cursors never ends. So the old kind stays until a group moves. */
+  cursorsOmitGroups = false;
+  #hasMovedGroup = false;
   readonly copyPace: CopyPace;
   readonly #options: ReplicationOptions;
   readonly #parts: ReplicationParts;
@@ -524,10 +527,13 @@ export class Replication {
     this.#runningLogs?.usePeers(this.#homePeers);
     modes.updateRings();
     const readsAtPrimaries = this.#findReadsAtPrimaries();
+    const cursorsOmitGroups = modes.mode.groups !== undefined && !this.#hasMovedGroup &&
+      this.#peers.all.some(({ hasGroupCursors }) => !hasGroupCursors);
     if (
       modes.topology !== this.topology || modes.awaited !== this.awaited || modes.isNewcomer !== this.isNewcomer ||
-      readsAtPrimaries !== this.readsAtPrimaries
+      readsAtPrimaries !== this.readsAtPrimaries || cursorsOmitGroups !== this.cursorsOmitGroups
     ) {
+      this.cursorsOmitGroups = cursorsOmitGroups;
       this.readsAtPrimaries = readsAtPrimaries;
       this.topology = modes.topology;
       this.awaited = modes.awaited;
@@ -649,6 +655,7 @@ export class Replication {
     this.#runningLogs?.freeze([]);
     this.#restartsAtFreeze = undefined;
     if (groupsText(mode.groups) !== groupsText(transition.last.groups)) this.#parts.partitioner.useGroups(mode.groups);
+    if (mode.groups?.moving !== undefined) [this.#hasMovedGroup, this.cursorsOmitGroups] = [true, false];
     this.topology = topology;
     this.awaited = undefined;
     this.isNewcomer = false;

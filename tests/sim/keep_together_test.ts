@@ -1,7 +1,7 @@
 /** `dynomite keep-together` on whole nodes. spanning_history_test.ts has it among random faults. */
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import type { GroupName } from "../../core/key_groups.ts";
-import { racks, SimCluster, type SimClusterOptions } from "../support/sim_cluster.ts";
+import { racks, show, SimCluster, type SimClusterOptions } from "../support/sim_cluster.ts";
 import { exec, untilGrouped } from "../support/spanning_keys.ts";
 
 const JOBS = Array.from({ length: 200 }, (_, i) => `q:mail:${i * 7919}`);
@@ -184,4 +184,23 @@ Deno.test("all nodes name the prefix of frequent transactions, until it is kept 
   assertEquals(names(), ["q:mail:"]);
   await change(cluster, "q:", true);
   assertEquals(names(), []);
+});
+
+Deno.test("a scan starts again and a snapshot fails if keys have moved meanwhile", async () => {
+  await using cluster = await start(racks(1, 3));
+  const client = await cluster.connect(0);
+  for (const isTogether of [true, false]) {
+    const found = new Set<string>();
+    const scan = async (cursor: string) => {
+      const [next, keys] = (await client.pipeline([["SCAN", cursor, "COUNT", 1000]]))[0]!.items!;
+      for (const key of keys!.items!) found.add(show(key));
+      return show(next!);
+    };
+    const snapshot = show((await client.pipeline([["DYNO_SNAPSHOT", 0, 1]]))[0]!.items![0]!);
+    let cursor = await scan(await scan("0"));
+    await change(cluster, "q:", isTogether);
+    while (cursor !== "0") cursor = await scan(cursor);
+    assertEquals(found.size, JOBS.length + OTHERS.length);
+    assertMatch(await client.call("DYNO_SNAPSHOT", snapshot, 1), /start again/);
+  }
 });

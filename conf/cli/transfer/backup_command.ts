@@ -1,5 +1,5 @@
 /** `dynomite backup`. */
-import { type TopologyBody, topologyBody } from "../../../core/admin_bodies.ts";
+import { groupsBody, type TopologyBody, topologyBody } from "../../../core/admin_bodies.ts";
 import { type AdminClient, AdminError } from "../shared/admin_client.ts";
 import type { Command } from "../shared/command.ts";
 import { amount, nodeName } from "../shared/format.ts";
@@ -43,7 +43,7 @@ export const backupCommand: Command<SessionFlags & { scan: true; keep: number; f
         retries.run(async () => {
           const ring = await completeRing(admin);
           const result = await read();
-          if (await completeRing(admin) !== ring) throw new Unavailable("the ring has changed");
+          if (await completeRing(admin) !== ring) throw new Unavailable("keys have moved to other nodes");
           return result;
         }),
     });
@@ -58,7 +58,7 @@ function findScanReason(topology: TopologyBody): string | undefined {
   return topology.placements === null && racks.size > 1 ? "the racks have no common log" : undefined;
 }
 
-/** Describes the ring. Throws `Unavailable` while a node that serves lacks keys, which the backup would miss. */
+/** Says where keys are. Throws `Unavailable` while a node that serves lacks keys, which the backup would miss. */
 async function completeRing(admin: AdminClient): Promise<string> {
   const topology = await admin.getObject("/topology", topologyBody).catch((error) => {
     throw error instanceof AdminError ? new Unavailable(error.message) : error;
@@ -68,5 +68,8 @@ async function completeRing(admin: AdminClient): Promise<string> {
     state === "NORMAL" && replicas !== null && (replicas.keys_copied !== null || replicas.lag_ms > LAG_MS_MAX)
   );
   if (behind !== undefined) throw new Unavailable(`${nodeName(behind)} is catching up`);
-  return nodes.map(({ rack, tokens }) => `${rack} ${tokens}`).sort().join();
+  // Earlier versions lack this path.
+  const { groups } = await admin.getObject("/keep_together", groupsBody).catch(() => ({ groups: [] }));
+  const together = groups.filter(({ state }) => state !== "gathering").map(({ name }) => name);
+  return JSON.stringify([nodes.map(({ rack, tokens }) => `${rack} ${tokens}`).sort(), together]);
 }

@@ -147,6 +147,8 @@ export interface Announcement {
   readonly canAbstain?: boolean | undefined;
   /** What operators have asked it for. Undefined if it doesn't know `Mode.groups`. */
   readonly groupWishes?: readonly GroupWish[] | undefined;
+  /** The cursors of its scans can depend on `Mode.groups`. */
+  readonly hasGroupCursors?: boolean | undefined;
 }
 
 export function modesOf({ mode, membership }: Announcement): Mode[] {
@@ -245,6 +247,7 @@ const written = struct<WrittenAnnouncement>({
   changing: added(list(optional(text))),
   groups: added(list(optional(struct<KeyGroups>({ together: list(group), moving: optional(group) })))),
   groupWishes: added(list(struct<GroupWish>({ group, isTogether: flag }))),
+  hasGroupCursors: added(flag),
 });
 
 export const announcement: Codec<Announcement> = converted<Announcement, WrittenAnnouncement>(
@@ -254,11 +257,12 @@ export const announcement: Codec<Announcement> = converted<Announcement, Written
     const groups = value.groupWishes && modesOf(value).map(({ groups }) => groups);
     return { ...value, next: value.mode.next, later: value.mode, hasMore: true, changing, groups };
   },
-  ({ next, hasMore, level, mode, later, changing, groups, groupWishes, ...value }) =>
+  ({ next, hasMore, level, mode, later, changing, groups, groupWishes, hasGroupCursors, ...value }) =>
     withModes({
       ...value,
       ...changing && { canAbstain: true },
       ...groupWishes && { groupWishes },
+      ...hasGroupCursors && { hasGroupCursors },
       mode: { attempt: 0, origin: 0, excluded: undefined, kept: undefined, ...mode, ...later, next },
       // The two versions that don't say their level differ in the length of their announcements.
       level: level ?? (hasMore ? ProtocolLevel.Snapshots : ProtocolLevel.First),

@@ -280,6 +280,7 @@ export class ModeKeeper {
       keyspace: this.#keyspace.stage,
       canAbstain: true,
       groupWishes: this.wishes.groups,
+      hasGroupCursors: true,
       status: {
         isLeaving: isLeaving(),
         hasOwnKeys: this.ownKeys.exist,
