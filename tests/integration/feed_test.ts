@@ -11,7 +11,7 @@ import { until } from "../support/program.ts";
 import { LOOPBACK_ADDRESSES, REDIS_7_0, startRedis, testWith } from "../support/real_servers.ts";
 import { type Args, RespClient } from "../support/resp_client.ts";
 import { seed } from "../support/seed.ts";
-import { startEmbeddedNode } from "../support/test_node.ts";
+import { startEmbeddedNode, startEngineNode } from "../support/test_node.ts";
 import { assertData, dataOf, fill, Folder, LATE, LIBRARY, samples, statsOf } from "../support/transfers.ts";
 import { startTwoPerRack } from "../support/two_per_rack.ts";
 
@@ -135,6 +135,31 @@ testWith(
     }
   },
 );
+
+for (const program of ["redis-server-8.8", "valkey-server"] as const) {
+  testWith([program, "redis-server-7.4"], `Redis 7 follows a node in front of ${program}`, async () => {
+    await using server = await startRedis({ program, args: ["--repl-diskless-sync-delay", "0"] });
+    await using node = await startEngineNode(server);
+    using client = await RespClient.connect(node.port);
+    await using first = await startReplica(node.port, "redis-server-7.4");
+    const assertFollows = async (replica: typeof first, ...writes: Args[]) => {
+      await replica.catchUp(client);
+      await fill(client, [["MULTI"], ["INCR", "n"], ...writes, ["HINCRBYFLOAT", "h", "f", "0.1"], ["EXEC"]]);
+      await replica.catchUp(client);
+      for (const read of [["GET", "n"], ["HMGET", "h", "f", "pxat"], ["HPEXPIRETIME", "h", "FIELDS", 2, "f", "pxat"]]) {
+        assertEquals((await replica.client.call(...read)).raw, (await client.call(...read)).raw, read.join(" "));
+      }
+    };
+    await assertFollows(first, ["HINCRBYFLOAT", "h", "pxat", 1]);
+    await assertFollows(first, ["HPEXPIREAT", "h", LATE, "FIELDS", 1, "f"]);
+    await assertFollows(first, ["HSETEX", "h", "FXX", "EX", 5000, "FIELDS", 2, "f", 1, "pxat", 2]);
+    await assertFollows(first, ["HSETEX", "h", "FNX", "FIELDS", 1, "f", 7], ["HSETEX", "h", "FIELDS", 1, "pxat", 3]);
+    if (program === "valkey-server") return;
+    // Only its snapshot shows that fields expire.
+    await using second = await startReplica(node.port, "redis-server-7.4");
+    await assertFollows(second);
+  });
+}
 
 testWith(["redis-server", "redis-cli"], "redis-cli --rdb saves all keys, for a user who may read them", async () => {
   await using folder = new Folder();

@@ -11,6 +11,7 @@ import type { Credentials } from "../../../core/protocol.ts";
 import { messageOf } from "../../../core/system/logger.ts";
 import type { Connection as Stream } from "../../../core/system/transport.ts";
 import { Connection } from "../client/connection.ts";
+import { hasExpiringFields } from "../engine/dump/conversion.ts";
 import { Truncated } from "../engine/dump/encoding.ts";
 import { VERSION } from "../engine/dump/payload.ts";
 import { type Entry, HEADER_BYTES, NEWEST_VALKEY, RdbParser, versionOfFile } from "../engine/dump/rdb_file.ts";
@@ -28,6 +29,8 @@ export class ServerSnapshot implements Snapshot {
   problem: string | undefined;
   /** Complete when all keys have arrived. */
   readonly libraries: Uint8Array[] = [];
+  /** True once a hash has arrived whose fields can expire. */
+  hasExpiringFields = false;
   readonly #follow: Follow | undefined;
   readonly #queue = new EntryQueue();
   #connection: Connection | undefined;
@@ -85,6 +88,7 @@ export class ServerSnapshot implements Snapshot {
     const parser = new RdbParser(this.version = version);
     for await (const entries of parser.readAll(input)) {
       for (const entry of entries) {
+        this.hasExpiringFields ||= hasExpiringFields(entry.type);
         const database = entry.database - (credentials.database ?? 0);
         if (database >= 0 && database < databases) this.#queue.push({ ...entry, database });
       }
