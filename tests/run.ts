@@ -80,7 +80,7 @@ async function runJobs(jobs: readonly Job[], options: RunOptions, work: string):
     const name = outcome.failed > 0 && env.REDIS_SERVER ? `${job.name}, REDIS_SERVER=${env.REDIS_SERVER}` : job.name;
     results.push({ ...outcome, name, durationMs: performance.now() - startedAt });
     console.log(describeProgress(results.at(-1)!, results.length, jobs.length));
-    if (outcome.failed > 0 && jobs.length > 1) console.log(outcome.output);
+    if (outcome.failed > 0 && jobs.length > 1) console.log(outcome.output.replaceAll(/^.* \.\.\. ok \(.*\n/gm, ""));
   }
 
   function runInLanes(queue: readonly Job[], lanes: number): Promise<unknown> {
