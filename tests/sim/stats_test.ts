@@ -164,3 +164,10 @@ Deno.test("/info of a Memcached node counts reads and writes, but no Redis comma
   assertEquals([redis.length, redis.every(([, count]) => count === 0)], [16, true]);
   client.connection.close();
 });
+
+Deno.test("a new primary's search for open transactions isn't counted as a keyspace miss", async () => {
+  await using cluster = await SimCluster.start(racks(3, 2));
+  await cluster.ready();
+  await cluster.clock.run(3_000);
+  for (const info of await cluster.engines("INFO", "stats")) assertEquals(/keyspace_misses:(\d+)/.exec(info)![1], "0");
+});

@@ -12,6 +12,7 @@
  *
  * `find` stores its result in fields instead of returning an object, because nearly every command begins with it.
  */
+import { LOCKS_DATABASE } from "../../effects/locks.ts";
 import { assert } from "../../lib/assert.ts";
 import type { Random } from "../../system/random.ts";
 import { CommandError, wrongType } from "./command_error.ts";
@@ -134,7 +135,7 @@ export class Keyspace {
   #lookUp(bytes: Uint8Array, start: number, end: number): number {
     const id = this.tables.find(this.table, hashOf(bytes, start, end), bytes, start, end);
     const { usage } = this.#parts;
-    if (usage.isReading) {
+    if (usage.isReading && this.#database !== LOCKS_DATABASE) {
       if (id === 0) usage.misses++;
       else usage.hits++;
     }
