@@ -184,6 +184,7 @@ export class Primary {
   /** `from` is the node that sent it. A batched request is borrowed. */
   execute(from: number, request: LogRequest): void {
     this.#replica.sources.count(from);
+    if (!this.#refused.isEmpty) this.#refused.noteArrival(request.id, request.level, this.#replica.node.now);
     if (!this.#flow.holds(from, request)) this.#admit(from, request);
   }
   #admit(from: number, request: LogRequest): void {
@@ -250,7 +251,7 @@ export class Primary {
   #mustRefuse({ id, level }: LogRequest): boolean {
     if (!this.#serves(level)) return true;
     const { node } = this.#replica;
-    return !this.#refused.isEmpty && this.#refused.mustWait(id, level, node.now - node.timings.requestTimeout / 5);
+    return !this.#refused.isEmpty && this.#refused.mustWait(id, level, node.timings.requestTimeout / 5);
   }
   /** Called every heartbeat interval. */
   tick(): void {

@@ -23,15 +23,20 @@ export class RefusedRequests {
     }
     group.add(number, now);
   }
+  /** To be called when a request arrives. It may then wait for any time, for example for a lock. */
+  noteArrival({ origin }: RequestId, level: Consistency, now: number): void {
+    const group = this.#groups[level]!.get(origin);
+    if (group !== undefined) group.arrivedAt = now;
+  }
   /**
-   * True if an earlier request is still to come. Otherwise this one is no longer refused. One that was refused before
-   * `since` is forgotten: its node may have sent it to another primary.
+   * True if an earlier request is still to come. Otherwise this one is no longer refused. One is forgotten if others
+   * still arrive `patienceMs` after its refusal: its node may have sent it to another primary.
    */
-  mustWait({ origin, number }: RequestId, level: Consistency, since: number): boolean {
+  mustWait({ origin, number }: RequestId, level: Consistency, patienceMs: number): boolean {
     const groups = this.#groups[level]!;
     const group = groups.get(origin);
     if (group === undefined) return false;
-    if (number > group.first && group.refusedAt >= since) return true;
+    if (number > group.first && group.arrivedAt - group.refusedAt <= patienceMs) return true;
     if (number >= group.first) group.removeTo(number);
     if (group.isEmpty && groups.delete(origin)) this.#groupCount--;
     return false;
@@ -48,6 +53,8 @@ class Group {
   #head = 0;
   /** When the first one was refused last. */
   refusedAt = 0;
+  /** When a request of their node arrived last. */
+  arrivedAt = 0;
 
   get isEmpty(): boolean {
     return this.#head === this.#numbers.length;

@@ -31,6 +31,16 @@ Deno.test("a refused request that doesn't come back is forgotten", () => {
   const refused = new RefusedRequests();
   refused.add(request(5), quorum, 100);
   refused.add(request(6), quorum, 190);
+  refused.noteArrival(request(8), quorum, 200);
   assertEquals(refused.mustWait(request(8), quorum, 100), true);
-  assertEquals(refused.mustWait(request(8), quorum, 101), false);
+  refused.noteArrival(request(8), quorum, 201);
+  assertEquals(refused.mustWait(request(8), quorum, 100), false);
+});
+
+Deno.test("the time that a request waits at the primary doesn't let it pass a refused one", () => {
+  const refused = new RefusedRequests();
+  refused.add(request(5), quorum, 100);
+  refused.noteArrival(request(6), quorum, 100);
+  refused.noteArrival(request(6, 2), quorum, 5_000);
+  assertEquals(refused.mustWait(request(6), quorum, 100), true);
 });
