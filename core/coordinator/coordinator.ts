@@ -381,14 +381,18 @@ export class Coordinator implements RequestSink {
     const { watchedKeys } = client;
     const spans = plan.action === Action.Span || (plan.keys.count > 0 && watchedKeys?.reaches(primary) === false);
     const roams = plan.action === Action.Span && plan.roams;
-    if (spans && request.scope === Scope.Ring && (client.replies.hasEarlier || isUnready(this.cluster, roams))) {
-      return void this.#sendWhenReady(request.copy(), roams, client, sink, target);
+    // The watched keys can be in other ranges than those of the transaction.
+    const maySpan = plan.action === Action.Span ||
+      (watchedKeys !== undefined && request.command.byPrimary === "transaction" && this.cluster.logs.length > 0);
+    const mustWait = ((spans || maySpan) && client.replies.hasEarlier) || (spans && isUnready(this.cluster, roams));
+    if (mustWait && request.scope === Scope.Ring) {
+      return void this.#sendWhenReady(request.copy(), { spans, roams }, client, sink, target);
     }
     if (request.command.byPrimary === "watch") {
       return (client.watchedKeys ??= new WatchedKeys()).add(request, primary, sink, target);
     }
     // The primaries don't know that later requests follow this one.
-    if (plan.action === Action.Span) client.replies.order.isExclusive = true;
+    if (maySpan) client.replies.order.isExclusive = true;
     if (request.command.byPrimary === undefined) return primary.send(request, sink, target);
     if (watchedKeys === undefined) return primary.send(request, sink, target, plan.flags);
     client.watchedKeys = undefined;
@@ -397,7 +401,7 @@ export class Coordinator implements RequestSink {
   }
   async #sendWhenReady(
     request: Request,
-    roams: boolean,
+    { spans, roams }: { readonly spans: boolean; readonly roams: boolean },
     client: Client,
     sink: ReplySink,
     target: number,
@@ -406,7 +410,7 @@ export class Coordinator implements RequestSink {
     order.isExclusive = true;
     // Its steps would overtake earlier requests that a primary has refused.
     if (replies.hasEarlier) await replies.untilOnlyNewest();
-    order.awaitsCluster = isUnready(this.cluster, roams);
+    order.awaitsCluster = spans && isUnready(this.cluster, roams);
     const failure = order.awaitsCluster ? await untilReady(this.#logs!, roams) : undefined;
     order.awaitsCluster = false;
     const plan = new Plan();

@@ -4,7 +4,7 @@
  */
 import { ByteWriter, decode, NO_BYTES } from "../lib/bytes.ts";
 import { Consistency } from "../consistency.ts";
-import { CommandKind, emptyCommand, type EntryId } from "../effects/effect.ts";
+import { clientOf, CommandKind, emptyCommand, type EntryId } from "../effects/effect.ts";
 import { Reply } from "../reply.ts";
 import type { ReplyQueue } from "../reply_queue.ts";
 import type { Request } from "../request.ts";
@@ -17,6 +17,7 @@ const PAUSE_MS = 5;
 interface Wanted {
   readonly copies: number;
   readonly timeoutMs: number;
+  readonly client: number;
 }
 
 /** Returns false if the request doesn't wait: there are no copies, or it is invalid or part of a transaction. */
@@ -29,7 +30,7 @@ export function waitForCopies(
   if (parts === undefined || logs.length === 0 || session.localOnly) return false;
   const wanted = parts.protocol.copiesWait?.read(request);
   if (wanted === undefined) return false;
-  new CopiesWait(parts, logs, wanted, replies, replies.push(request.quiet)).ask();
+  new CopiesWait(parts, logs, { ...wanted, client: clientOf(request) }, replies, replies.push(request.quiet)).ask();
   return true;
 }
 
@@ -61,7 +62,7 @@ class CopiesWait {
     for (const log of this.#logs) {
       const since = this.#ends.get(log);
       const watched = since && { keys: [], since, changedReply: NO_BYTES };
-      const command = { ...emptyCommand(CommandKind.CountCopies), watched };
+      const command = { ...emptyCommand(CommandKind.CountCopies), watched, client: this.#wanted.client };
       this.#parts.router.submit(log, command, Consistency.One, {
         replied: (reply, end) => {
           if (end !== undefined) this.#ends.set(log, end);

@@ -63,6 +63,15 @@ export interface ClientCommand {
   readonly isRepeatable?: boolean;
   /** The primary logs its reply even if it changes nothing (pending_order.ts). */
   readonly isRecorded?: boolean;
+  /**
+   * Stands for its connection, whose commands must run in their order (`clientOf`). Commands that lack it keep their
+   * order among all those of their node.
+   */
+  readonly client?: number | undefined;
+  /** A transaction that can't run before this Unix time in ms, by the datastore's clock, replies with null instead. */
+  readonly deadline?: number | undefined;
+  /** The write runs even if the datastore has reached its memory limit. It isn't sent to other nodes. */
+  readonly exceedsLimit?: boolean | undefined;
   /** `bytes[start, end)` is one frame of the clients' protocol, as request parsers read it. So is a transaction. */
   readonly bytes: Uint8Array;
   readonly start: number;
@@ -78,6 +87,15 @@ export interface ClientCommand {
   /** A transaction isn't run if one of these keys has changed. */
   readonly watched: WatchedKeys | undefined;
   readonly step?: Step | undefined;
+}
+
+/** The `client` of a command that has no order among others. */
+export const NO_CLIENT = 0;
+/** Connections share their numbers beyond this count, so that a number takes at most two bytes. */
+const CLIENTS_MAX = 2 ** 14 - 1;
+
+export function clientOf({ affinity }: Request): number {
+  return 1 + affinity % CLIENTS_MAX;
 }
 
 /** The steps of a transaction over several key ranges (docs/internals/transactions.md). */
@@ -129,8 +147,20 @@ export function plainCommand(
 
 /** Returns a command that owns its bytes. */
 export function copyCommand(command: ClientCommand): ClientCommand {
-  const { kind, bytes, start, end, database, replyFormat, awaited, watched } = command;
-  return { kind, bytes: bytes.slice(start, end), start: 0, end: end - start, database, replyFormat, awaited, watched };
+  const { kind, bytes, start, end, database, replyFormat, awaited, watched, client, deadline, exceedsLimit } = command;
+  return {
+    kind,
+    bytes: bytes.slice(start, end),
+    start: 0,
+    end: end - start,
+    database,
+    replyFormat,
+    awaited,
+    watched,
+    client,
+    deadline,
+    exceedsLimit,
+  };
 }
 
 export interface WatchedKeys {

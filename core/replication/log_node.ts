@@ -103,8 +103,12 @@ export function createCounters(): LogCounters {
 /** What transactions over several ranges need of a node. */
 export interface LockHost {
   readonly codec: LockCodec;
+  /** There are several ranges. */
+  areUsed(): boolean;
   /** There are several ranges, and the datastore of the peer, which may be this node, can store their records. */
   canLock(peer: number): boolean;
+  /** A name for the peer, which may be this node, that is the same at all nodes. */
+  nameOf(peer: number): string | undefined;
   /** The id of the log of a token. */
   logOf(token: number): number;
   submit(

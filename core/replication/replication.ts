@@ -6,7 +6,7 @@
 import { encodeLatin1 } from "../lib/bytes.ts";
 import type { Consistency } from "../consistency.ts";
 import { type DatacenterBacklog, sumOfBacklogs } from "../datacenter_status.ts";
-import type { ClientCommand, KeyName } from "../effects/effect.ts";
+import { type ClientCommand, type KeyName, NO_CLIENT } from "../effects/effect.ts";
 import type { RequestId } from "../effects/log_entry.ts";
 import type { NodeState } from "../node_state.ts";
 import type { LogReport } from "../node_view.ts";
@@ -324,7 +324,8 @@ export class Replication {
   }
   submit(id: number, command: ClientCommand, level: Consistency, sink: LogRequestSink): RequestId | undefined {
     const logs = this.#logsFor(id);
-    return logs instanceof Failure ? void sink.failed(logs) : logs.submit(id, command, level, sink);
+    if (logs instanceof Failure) return void sink.failed(logs);
+    return logs.submit(id, command.client === undefined ? { ...command, client: NO_CLIENT } : command, level, sink);
   }
   send(id: number, request: Request, level: Consistency, sink: ReplySink, target: number): void {
     const logs = this.#logsFor(id);
@@ -737,8 +738,13 @@ export class Replication {
       shareOf: (id) => this.#ranges.shares.get(id),
       logOf: (key, database) => this.ids[this.#replicaSetOf(key, database).id]!,
       locks: {
+        areUsed: () => this.ids.length > 1,
         canLock: (peer) =>
           this.ids.length > 1 && (peer === this.#self ? this.#canLock : this.#peers.canLock(peer) === true),
+        nameOf: (peer) => {
+          const node = this.topology.nodes.find((node) => this.#peers.numberOf(node) === peer);
+          return node && `${encodeURI(node.rack)} ${node.tokens[0]}`;
+        },
         logOf: (token) => this.ids[this.topology.replicaSetOf(token).id]!,
         submit: (log, command, level, sink) => void this.submit(log, command, level, sink),
       },

@@ -548,6 +548,11 @@ export class RunningLogs implements LogNode, Flushable {
         const command = { ...message.command, isRecorded: true };
         return coordinator.onRequest(peer, { ...message, type: "request", command });
       }
+      case "detailed": {
+        const { isRecorded, client, deadline } = message;
+        const command = { ...message.command, isRecorded, client, deadline };
+        return coordinator.onRequest(peer, { ...message, type: "request", command });
+      }
       case "requests":
         return coordinator.onRequests(peer, message);
       case "reply":

@@ -250,6 +250,13 @@ export class RandomMessages {
       type: "recorded",
       since: this.flag() ? this.integer() : undefined,
     }),
+    detailed: () => ({
+      ...this.#messages.recorded(),
+      type: "detailed",
+      isRecorded: this.flag(),
+      client: this.integer(),
+      deadline: this.optional(() => this.integer()),
+    }),
     read: () => ({
       type: "read",
       id: this.requestId(),
@@ -270,6 +277,7 @@ export class RandomMessages {
       first: this.integer(),
       requests: this.range(),
       oldest: this.integer(),
+      clients: this.optional(() => [this.integer(), this.integer()]),
     }),
     replies: () => ({
       type: "replies",

@@ -1,5 +1,5 @@
 /** The codecs of the messages that nodes send in every tick. They are written out: a `struct` takes five times as long. */
-import { byteRange, type Codec, flag, integer, optional } from "../../lib/binary_codec.ts";
+import { byteRange, type Codec, flag, integer, list, optional } from "../../lib/binary_codec.ts";
 import { entryRange } from "../../effects/entry_codec.ts";
 import { entryId } from "../../effects/log_codec.ts";
 import type { Message } from "./messages.ts";
@@ -7,6 +7,7 @@ import type { Message } from "./messages.ts";
 type CodecOf<Type> = Codec<Extract<Message, { type: Type }>>;
 
 const optionalId = optional(entryId);
+const integers = list(integer);
 
 export const append: CodecOf<"append"> = {
   write({ epoch, after, entries, round, isAwaited }, out) {
@@ -45,11 +46,12 @@ export const ack: CodecOf<"ack"> = {
 };
 
 export const requests: CodecOf<"requests"> = {
-  write({ origin, first, requests, oldest }, out) {
+  write({ origin, first, requests, oldest, clients }, out) {
     integer.write(origin, out);
     integer.write(first, out);
     byteRange.write(requests, out);
     integer.write(oldest, out);
+    if (clients !== undefined) integers.write(clients, out);
   },
   read: (input) => ({
     type: "requests",
@@ -57,6 +59,7 @@ export const requests: CodecOf<"requests"> = {
     first: integer.read(input),
     requests: byteRange.read(input),
     oldest: input.offset < input.end ? integer.read(input) : Infinity,
+    clients: input.offset < input.end ? integers.read(input) : undefined,
   }),
 };
 

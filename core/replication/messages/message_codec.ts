@@ -60,6 +60,7 @@ const outcome = union<Outcome>({
   unavailable: { unable: list(integer) },
   refused: {},
   locked: {},
+  queued: {},
 });
 
 /** The rates of all followers are behind the fields of earlier versions. */
@@ -210,6 +211,7 @@ const message: UnionCodec<Message> = union<Message>({
   readOwn: { id: requestId, end: entryId, at: integer },
   retry: { since: integer, ...attempt },
   recorded: { since: optional(integer), ...attempt },
+  detailed: { since: optional(integer), isRecorded: flag, client: integer, deadline: optional(integer), ...attempt },
 });
 
 /** Appends a message to the payload in `out`. */

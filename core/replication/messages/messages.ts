@@ -139,6 +139,14 @@ export type Message =
   | Attempt & { readonly type: "retry"; readonly since: number }
   /** A `request` or `retry` whose command is recorded (`ClientCommand.isRecorded`). */
   | Attempt & { readonly type: "recorded"; readonly since: number | undefined }
+  /** Any of these three, with the fields of its command that they lack. */
+  | Attempt & {
+    readonly type: "detailed";
+    readonly since: number | undefined;
+    readonly isRecorded: boolean;
+    readonly client: number;
+    readonly deadline: number | undefined;
+  }
   /** A read at `dc_one`, for any replica. It waits until it has the entry `after`. */
   | {
     readonly type: "read";
@@ -163,6 +171,8 @@ export type Message =
     readonly requests: ByteRange;
     /** The number of the oldest one without an outcome (requests/returned_requests.ts). Earlier versions don't say it. */
     readonly oldest: number;
+    /** The `ClientCommand.client` of each. Undefined from earlier versions, and if no key can be locked. */
+    readonly clients: readonly number[] | undefined;
   }
   /** Replies to batched requests (replica/waiting_replies.ts). */
   | {
@@ -392,4 +402,6 @@ export type Outcome =
   /** It wasn't run, and won't be. The coordinator sends it again. */
   | { readonly type: "refused" }
   /** It wasn't run: a transaction over several ranges has locked one of its keys for too long. */
-  | { readonly type: "locked" };
+  | { readonly type: "locked" }
+  /** A `detailed` request waits for a locked key, so those of other clients needn't wait for its final outcome. */
+  | { readonly type: "queued" };

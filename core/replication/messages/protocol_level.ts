@@ -14,7 +14,9 @@ export const ProtocolLevel = {
   DatedRetries: 4,
   /** It takes `recorded` in place of `request` and `retry`. */
   Recorded: 5,
+  /** It takes `detailed` requests, records of transactions with expiry times or a flush, and named snapshots. */
+  Detailed: 6,
 } as const;
 
 /** The level of this version. */
-export const OWN_LEVEL = ProtocolLevel.Recorded;
+export const OWN_LEVEL = ProtocolLevel.Detailed;

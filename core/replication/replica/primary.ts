@@ -7,7 +7,7 @@
 import { encode, NO_BYTES } from "../../lib/bytes.ts";
 import { Consistency } from "../../consistency.ts";
 import { Deque } from "../../lib/deque.ts";
-import { CommandKind, type Effect, EffectKind, isBlocking, StepKind } from "../../effects/effect.ts";
+import { CommandKind, type Effect, EffectKind, isBlocking, NO_CLIENT, StepKind } from "../../effects/effect.ts";
 import { EffectList } from "../../effects/effect_list.ts";
 import { EntryFlags } from "../../effects/entry_codec.ts";
 import type { Entry, RequestId } from "../../effects/log_entry.ts";
@@ -98,6 +98,7 @@ export class Primary {
         this.replies.add(request.level, from, request, position, Reply.of(reply), true);
       },
       failed: this.failed.bind(this),
+      queued: (from, request) => this.#answer(from, request, { type: "queued" }),
       released: (names) => this.blocked.resume(names),
     });
   }
@@ -184,7 +185,9 @@ export class Primary {
   /** `from` is the node that sent it. A batched request is borrowed. */
   execute(from: number, request: LogRequest): void {
     this.#replica.sources.count(from);
-    if (!this.#refused.isEmpty) this.#refused.noteArrival(request.id, request.level, this.#replica.node.now);
+    if (!this.#refused.isEmpty) {
+      this.#refused.noteArrival(this.#placeOf(request), request.level, this.#replica.node.now);
+    }
     if (!this.#flow.holds(from, request)) this.#admit(from, request);
   }
   #admit(from: number, request: LogRequest): void {
@@ -241,17 +244,26 @@ export class Primary {
   refuseLater(from: number, request: LogRequest): void {
     const { node, isPrimary, coordinator } = this.#replica;
     const kept = keepRequest(request);
-    if (isPrimary) this.#refused.add(request.id, request.level, node.now);
+    if (isPrimary && request.command.client !== NO_CLIENT) {
+      this.#refused.add(this.#placeOf(request), request.level, node.now);
+    }
     coordinator.returned.add(from, request.id);
     const at = Math.max(this.#refusalsEndAt, node.now + (this.#canMeet(request.level) ? 2 : 20));
     this.#refusalsEndAt = at;
     this.#refusals.push([from, kept]);
     node.after(at - node.now, () => this.failed(...this.#refusals.shift()!, REFUSED));
   }
-  #mustRefuse({ id, level }: LogRequest): boolean {
+  /** Where a request can wait for a lock, each client counts as an origin of its own. Origins are random numbers. */
+  #placeOf({ id, command: { client } }: LogRequest): RequestId {
+    const isByClient = client === NO_CLIENT || (client !== undefined && this.#replica.node.locks?.areUsed());
+    return isByClient ? { origin: id.origin + 2 * (client + 1), number: id.number } : id;
+  }
+  #mustRefuse(request: LogRequest): boolean {
+    const { level } = request;
     if (!this.#serves(level)) return true;
     const { node } = this.#replica;
-    return !this.#refused.isEmpty && this.#refused.mustWait(id, level, node.timings.requestTimeout / 5);
+    return !this.#refused.isEmpty &&
+      this.#refused.mustWait(this.#placeOf(request), level, node.timings.requestTimeout / 5);
   }
   /** Called every heartbeat interval. */
   tick(): void {

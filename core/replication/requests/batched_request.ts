@@ -8,7 +8,7 @@
 import { type BinaryReader, integer } from "../../lib/binary_codec.ts";
 import { type ByteWriter, NO_BYTES } from "../../lib/bytes.ts";
 import type { Consistency } from "../../consistency.ts";
-import { type ClientCommand, CommandKind, copyCommand, type KeyName } from "../../effects/effect.ts";
+import { type ClientCommand, clientOf, CommandKind, copyCommand, type KeyName } from "../../effects/effect.ts";
 import { Access, type Request } from "../../request.ts";
 import type { LogRequest } from "../messages/messages.ts";
 
@@ -43,6 +43,7 @@ export class BorrowedCommand implements ClientCommand {
   request: Request | undefined = undefined;
   isRepeatable = false;
   isRecorded = false;
+  client: number | undefined = undefined;
   bytes: Uint8Array = NO_BYTES;
   start = 0;
   end = 0;
@@ -51,6 +52,8 @@ export class BorrowedCommand implements ClientCommand {
   readonly awaited = NO_KEYS;
   readonly watched = undefined;
   readonly step = undefined;
+  readonly deadline = undefined;
+  readonly exceedsLimit = undefined;
 
   borrow(request: Request): this {
     this.kind = request.command.access === Access.Write ? CommandKind.Write : CommandKind.Read;
@@ -59,6 +62,7 @@ export class BorrowedCommand implements ClientCommand {
     this.isRepeatable = this.kind === CommandKind.Read && scripts === undefined && byPrimary === undefined &&
       cursorArg === undefined && !request.isRecorded;
     this.isRecorded = request.isRecorded;
+    this.client = clientOf(request);
     this.bytes = request.bytes;
     this.start = request.start;
     this.end = request.end;
@@ -94,6 +98,7 @@ export class BatchedRequest implements LogRequest {
     command.request = source.request;
     command.isRepeatable = false;
     command.isRecorded = source.isRecorded === true;
+    command.client = source.client;
     command.bytes = source.bytes;
     command.start = source.start;
     command.end = source.end;
@@ -102,7 +107,7 @@ export class BatchedRequest implements LogRequest {
     return this;
   }
   /** Reads what `writeBatchedRequest` wrote. */
-  read(origin: number, number: number, input: BinaryReader): this {
+  read(origin: number, number: number, input: BinaryReader, client?: number): this {
     const { command } = this;
     this.id.origin = origin;
     this.id.number = number;
@@ -112,6 +117,7 @@ export class BatchedRequest implements LogRequest {
     command.request = undefined;
     command.isRepeatable = (flags & REPEATABLE) !== 0;
     command.isRecorded = (flags & RECORDED) !== 0;
+    command.client = client;
     const hasSettings = (flags & SETTINGS) !== 0;
     command.database = hasSettings ? integer.read(input) : 0;
     command.replyFormat = hasSettings ? integer.read(input) : 0;
@@ -128,6 +134,7 @@ export class BatchedRequest implements LogRequest {
     this.command.kind = command.kind;
     this.command.isRepeatable = false;
     this.command.isRecorded = command.isRecorded;
+    this.command.client = command.client;
     return this;
   }
   /** Returns a copy that stays valid. */

@@ -51,6 +51,7 @@ interface BatchOwner {
   readonly returned: Pick<ReturnedRequests, "isUnknownTo">;
   send(to: number, message: Message): void;
   sendAlone(request: TakenRequest): void;
+  passQueued(): void;
   onRequest(from: number, request: LogRequest): void;
   onRequests(from: number, message: Requests): void;
   onLateReply(from: number, number: number, reply: Uint8Array, message: Replies): void;
@@ -73,6 +74,8 @@ export class BatchedRequests implements Flushable {
   #sentTo = UNSENT;
   #sinks = new Array<ReplySink>(this.#ring.capacity).fill(noSink);
   #targets = new Int32Array(this.#ring.capacity);
+  /** Their `ClientCommand.client`; 0 if they lack it. */
+  #clients = new Int32Array(this.#ring.capacity);
   /** The nodes that have them. */
   #peers = new Int32Array(this.#ring.capacity);
   #sentAt = new Float64Array(this.#ring.capacity);
@@ -91,6 +94,7 @@ export class BatchedRequests implements Flushable {
     const ring = this.#ring;
     this.#sinks = ring.moved(this.#sinks, new Array<ReplySink>(capacity).fill(noSink));
     this.#targets = ring.moved(this.#targets, new Int32Array(capacity));
+    this.#clients = ring.moved(this.#clients, new Int32Array(capacity));
     this.#peers = ring.moved(this.#peers, new Int32Array(capacity));
     this.#sentAt = ring.moved(this.#sentAt, new Float64Array(capacity));
     this.#ends = ring.moved(this.#ends, new Float64Array(capacity));
@@ -117,6 +121,7 @@ export class BatchedRequests implements Flushable {
     const index = ring.append() & ring.mask;
     this.#sinks[index] = sink;
     this.#targets[index] = target;
+    this.#clients[index] = command.client ?? 0;
     this.#sentAt[index] = node.now;
     this.#ends[index] = end;
     const { replica, returned } = this.#coordinator;
@@ -159,12 +164,15 @@ export class BatchedRequests implements Flushable {
     const { self, batchedOrigin, sizes } = this.#node;
     const coordinator = this.#coordinator;
     const target = coordinator.batchedTarget;
-    if (target === undefined) {
-      if (coordinator.awaitsElection) return coordinator.replica!.election.start();
-      if (this.#mayFollow(UNSENT)) { for (const request of this.takeUnsent()) coordinator.sendAlone(request); }
+    if (target === undefined && coordinator.awaitsElection) return coordinator.replica!.election.start();
+    if (!this.#mayFollow(target ?? UNSENT)) {
+      if (this.#sentCount === 0) coordinator.passQueued();
       return;
     }
-    if (!this.#mayFollow(target)) return;
+    if (target === undefined) {
+      for (const request of this.takeUnsent()) coordinator.sendAlone(request);
+      return;
+    }
     this.#unsentCount = 0;
     const first = this.#first + ring.count - count;
     for (let i = ring.count - count; i < ring.count; i++) this.#peers[ring.indexAt(i)] = target;
@@ -173,10 +181,20 @@ export class BatchedRequests implements Flushable {
     let requests: ByteRange = { bytes: out.bytes, start: this.#bytes.indexOf(this.#unsentStart), end: out.length };
     // One that is refused at once leaves the queue, which can move its bytes.
     if (target === self) requests = copyRange(requests);
-    const message = { type: "requests", origin: batchedOrigin, first, requests, oldest: this.#first } as const;
+    const clients = this.#clientsOf(first, first + count);
+    const message = { type: "requests", origin: batchedOrigin, first, requests, oldest: this.#first, clients } as const;
     if (target === self) coordinator.onRequests(self, message);
     else if (requests.end - requests.start <= sizes.portion) coordinator.send(target, message);
     else this.#sendPortions(target, message);
+  }
+  /** Only locks make the requests of one client wait while others run. */
+  #clientsOf(first: number, end: number): number[] | undefined {
+    if (this.#node.locks?.areUsed() !== true) return undefined;
+    const clients: number[] = [];
+    for (let number = first; number < end; number++) {
+      clients.push(this.#clients[this.#ring.indexAt(number - this.#first)]!);
+    }
+    return clients;
   }
   /** The primary can begin with the first ones while the others are on their way. */
   #sendPortions(target: number, { origin, first, oldest, requests: { bytes, start, end } }: Requests): void {
@@ -186,7 +204,14 @@ export class BatchedRequests implements Flushable {
       let next = first + 1;
       while (endOf(next - 1) < end && endOf(next) - start <= portion) next++;
       const requests = { bytes, start, end: endOf(next - 1) };
-      this.#coordinator.send(target, { type: "requests", origin, first, requests, oldest });
+      this.#coordinator.send(target, {
+        type: "requests",
+        origin,
+        first,
+        requests,
+        oldest,
+        clients: this.#clientsOf(first, next),
+      });
       [first, start] = [next, requests.end];
     }
   }
@@ -228,7 +253,12 @@ export class BatchedRequests implements Flushable {
     const start = offset === 0 ? this.#bytes.start : this.#ends[this.#ring.indexAt(offset - 1)]!;
     const { out } = this.#bytes;
     const input = new BinaryReader(out.bytes, this.#bytes.indexOf(start), out.length);
-    return this.#request.read(this.#node.batchedOrigin, number, input);
+    return this.#request.read(
+      this.#node.batchedOrigin,
+      number,
+      input,
+      this.#clients[this.#ring.indexAt(offset)] || undefined,
+    );
   }
   #reply(number: number, bytes: Uint8Array, start: number, end: number): void {
     const index = this.#ring.indexAt(number - this.#first);

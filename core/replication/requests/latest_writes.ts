@@ -3,13 +3,13 @@
  * ends, and the replica that will answer says when it has everything up to there.
  */
 import { Consistency } from "../../consistency.ts";
-import { CommandKind, emptyCommand } from "../../effects/effect.ts";
+import { CommandKind, emptyCommand, NO_CLIENT } from "../../effects/effect.ts";
 import type { Failure } from "../../reply.ts";
 import type { Topology, TopologyNode } from "../../ring/topology.ts";
 import type { RunningLogs } from "../running_logs.ts";
 import type { LogCoordinator } from "./log_coordinator.ts";
 
-const readEnd = emptyCommand(CommandKind.Watch);
+const readEnd = { ...emptyCommand(CommandKind.Watch), client: NO_CLIENT };
 const checkEnd = emptyCommand(CommandKind.Read);
 
 /** A failure is undefined if there is none. */

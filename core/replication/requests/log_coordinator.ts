@@ -3,12 +3,20 @@
  * replica relays it if this node can't reach the primary (relay.ts).
  *
  * The commands that a client sends without waiting must run in their order. On one link they do. So a request is
- * deferred while an earlier one is on another route, or has been refused.
+ * deferred while an earlier one is on another route, or has been refused. If that one then waits for a lock, it defers
+ * only the requests of its own client.
  */
 import { BinaryReader } from "../../lib/binary_codec.ts";
 import { copyRange, NO_BYTES } from "../../lib/bytes.ts";
 import { Consistency } from "../../consistency.ts";
-import { type ClientCommand, CommandKind, emptyCommand, type EntryId, isBlocking } from "../../effects/effect.ts";
+import {
+  type ClientCommand,
+  CommandKind,
+  emptyCommand,
+  type EntryId,
+  isBlocking,
+  NO_CLIENT,
+} from "../../effects/effect.ts";
 import { noEntries } from "../../effects/entry_codec.ts";
 import type { RequestId } from "../../effects/log_entry.ts";
 import { textOf } from "../log/entry_log.ts";
@@ -19,7 +27,6 @@ import type { LogNode, LogReplicaSet } from "../log_node.ts";
 import type { LogReplica } from "../replica/log_replica.ts";
 import type { LogRequest, Message, Outcome } from "../messages/messages.ts";
 import { ProtocolLevel } from "../messages/protocol_level.ts";
-import { isOfHolder } from "../transactions/steps.ts";
 import { OwnVote } from "./own_vote.ts";
 import { LogReply, type LogRequestSink, PendingRequest, type WaitingCommand } from "./pending_request.ts";
 import { BatchedReply } from "./batched_reply.ts";
@@ -55,6 +62,8 @@ export class LogCoordinator {
   orderedCount = 0;
   /** How many of them are deferred. */
   #deferredCount = 0;
+  /** Those of them that wait for a lock at the primary. */
+  readonly #queued = new Set<PendingRequest>();
   /** One timer sends them. With more, each attempt that is refused at once would multiply the timers. */
   #isDeferredScheduled = false;
   /** The node that the last of them was sent to. */
@@ -152,7 +161,7 @@ export class LogCoordinator {
     const { batched } = this;
     pending.order = batched.nextNumber - 0.5;
     batched.sendNew();
-    if (pending.isLocalRead || isOfHolder(pending.command)) {
+    if (pending.isLocalRead || pending.command.client === NO_CLIENT) {
       this.#add(pending);
       return this.#send(pending);
     }
@@ -167,20 +176,29 @@ export class LogCoordinator {
     if (mustWait || target === undefined) this.#keepOrder(pending);
     if (mustWait) this.#defer(pending);
     else this.#send(pending);
+    this.passQueued();
+  }
+  /** Has new requests sent with the deferred ones, if they would otherwise wait for the lock of another client. */
+  passQueued(): void {
+    if (this.#queued.size === 0) return;
+    for (const request of this.batched.takeUnsent()) this.#defer(this.#adopt(request));
+    this.#sendDeferred();
   }
   #keepOrder(pending: PendingRequest): void {
-    if (pending.isOrdered || isOfHolder(pending.command)) return;
+    if (pending.isOrdered || pending.command.client === NO_CLIENT) return;
     pending.isOrdered = true;
     this.orderedCount++;
     this.#orderedTarget = undefined;
   }
   #defer(pending: PendingRequest): void {
+    this.#queued.delete(pending);
     if (!pending.isDeferred) this.#deferredCount++;
     pending.isDeferred = true;
   }
   /** Later requests needn't wait for this one any more. */
   #release(pending: PendingRequest): void {
     if (!pending.isOrdered) return;
+    this.#queued.delete(pending);
     if (pending.isDeferred) this.#deferredCount--;
     pending.isOrdered = pending.isDeferred = false;
     if (--this.orderedCount === 0) this.batched.resume();
@@ -231,6 +249,7 @@ export class LogCoordinator {
   #send(pending: PendingRequest, silent?: number): void {
     if (!pending.isRetry || pending.isBlocked) pending.openSince = this.#node.now;
     pending.isBlocked = false;
+    this.#queued.delete(pending);
     pending.target = undefined;
     pending.sentAt = this.#node.now;
     pending.attempt++;
@@ -283,8 +302,11 @@ export class LogCoordinator {
     else this.sendRequest(target, request);
   }
   sendRequest(to: number, request: LogRequest): void {
-    const { since } = request;
-    if (request.command.isRecorded && this.#node.understands(to, ProtocolLevel.Recorded)) {
+    const { since, command: { client, deadline, isRecorded = false } } = request;
+    if (client !== undefined && this.#node.understands(to, ProtocolLevel.Detailed)) {
+      return this.send(to, { ...request, type: "detailed", since, isRecorded, client, deadline });
+    }
+    if (isRecorded && this.#node.understands(to, ProtocolLevel.Recorded)) {
       return this.send(to, { ...request, type: "recorded", since });
     }
     const isDated = since !== undefined && this.#node.understands(to, ProtocolLevel.DatedRetries);
@@ -364,10 +386,15 @@ export class LogCoordinator {
     if (requests.length === 0) return;
     requests.sort((a, b) => a.order - b.order);
     const due = new Set(requests);
-    let firstOther = Infinity;
+    // By client: the place of its first request that isn't sent now.
+    const firstOther = new Map<number | undefined, number>();
     for (const other of this.#pending.values()) {
-      if (other.isOrdered && !due.has(other)) firstOther = Math.min(firstOther, other.order);
+      if (!other.isOrdered || due.has(other)) continue;
+      const client = this.#queued.size === 0 ? undefined : other.command.client;
+      firstOther.set(client, Math.min(firstOther.get(client) ?? Infinity, other.order));
     }
+    const isNext = ({ order, command: { client } }: PendingRequest) =>
+      order < (firstOther.get(undefined) ?? firstOther.get(client) ?? Infinity);
     const first = requests.find(({ isOrdered }) => isOrdered);
     const silent = first && this.#silentTarget(first);
     // To send one can end an election, which sends all of them.
@@ -376,7 +403,7 @@ export class LogCoordinator {
       const isDue = pending.attempt === attempts[i] && !pending.isDeferred;
       if (!isDue || !this.#pending.has(this.#keyOf(pending.id))) continue;
       if (!pending.isOrdered) this.#send(pending, this.#silentTarget(pending));
-      else if (pending.order < firstOther) this.#send(pending, silent);
+      else if (isNext(pending)) this.#send(pending, silent);
       else {
         pending.target = undefined;
         this.#defer(pending);
@@ -430,11 +457,11 @@ export class LogCoordinator {
   send(to: number, message: Message): void {
     this.#node.send(to, this.#replicaSet, message);
   }
-  onRequests(from: number, { origin, first, oldest, requests }: Message & { type: "requests" }): void {
+  onRequests(from: number, { origin, first, oldest, requests, clients }: Message & { type: "requests" }): void {
     const input = new BinaryReader(requests.bytes, requests.start, requests.end);
     const wouldOvertake = this.returned.isUnknownTo(from, origin, oldest) && this.replica?.isPrimary === true;
     for (let number = first; input.offset < input.end; number++) {
-      const request = this.#request.read(origin, number, input);
+      const request = this.#request.read(origin, number, input, clients?.[number - first]);
       if (wouldOvertake) this.replica!.primary.refuseLater(from, request);
       else this.onRequest(from, request);
     }
@@ -552,6 +579,10 @@ export class LogCoordinator {
       this.#release(pending);
       pending.command = { ...pending.command, kind: CommandKind.BlockAgain };
       pending.sink.waits?.();
+    } else if (outcome.type === "queued") {
+      if (pending.isOrdered) this.#queued.add(pending);
+      this.batched.resume();
+      this.#sendDeferred();
     } else if (outcome.type === "unknown" || outcome.type === "locked") {
       this.#remove(key, pending);
       pending.sink.failed(outcome.type === "unknown" ? forgotten : locked(pending.isRetry));
@@ -600,17 +631,24 @@ export class LogCoordinator {
       if (pending.target === undefined && !pending.isDeferred && this.#pending.has(key)) this.#send(pending);
     });
   }
-  /** Sends the deferred requests when all others have replies, so that they keep their order. */
+  /** Requests are deferred, and all other ordered ones have their replies or wait for a lock. */
+  get #isDeferredDue(): boolean {
+    return this.#deferredCount > 0 && this.#deferredCount + this.#queued.size === this.orderedCount;
+  }
+  /** Sends the deferred requests when that keeps their order. */
   #sendDeferred(): void {
-    if (this.#isDeferredScheduled || this.#deferredCount === 0 || this.#deferredCount < this.orderedCount) return;
+    if (this.#isDeferredScheduled || !this.#isDeferredDue) return;
     this.#isDeferredScheduled = true;
     this.#node.after(RETRY_DELAY, () => {
       this.#isDeferredScheduled = false;
-      if (this.#deferredCount === 0 || this.#deferredCount < this.orderedCount) return;
-      const deferred = [...this.#pending.values()].filter(({ isDeferred }) => isDeferred);
-      this.#deferredCount = 0;
-      for (const pending of deferred) pending.isDeferred = false;
-      this.#sendInOrder(deferred);
+      if (!this.#isDeferredDue) return;
+      const waiting = new Set(this.#queued.values().map(({ command }) => command.client));
+      const due = [...this.#pending.values()].filter(({ isDeferred, command }) =>
+        isDeferred && !waiting.has(command.client)
+      );
+      this.#deferredCount -= due.length;
+      for (const pending of due) pending.isDeferred = false;
+      this.#sendInOrder(due);
     });
   }
 }

@@ -62,7 +62,7 @@ export class Relay {
     const name = textOf(id);
     const relayed = this.#requests.get(name);
     if (relayed?.primary !== from || relayed.request.attempt !== attempt) return;
-    if (outcome.type !== "waiting") this.#requests.delete(name);
+    if (outcome.type !== "waiting" && outcome.type !== "queued") this.#requests.delete(name);
     const answer = (outcome: Outcome) => this.#owner.answer(relayed.coordinator, id, attempt, outcome);
     if (outcome.type !== "done") return answer(outcome);
     // The primary counts on the vote of the replica that it replies to.

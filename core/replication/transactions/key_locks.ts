@@ -1,14 +1,15 @@
 /**
  * The locked keys of one range at its primary, and the requests that wait for them.
  *
- * - A request that takes no lock waits while one of its keys is locked. Later requests of its node wait behind it,
- *   because those of a client must run in their order.
+ * - A request that takes no lock waits while one of its keys is locked. Later requests of its client wait behind it,
+ *   because they must run in their order.
  * - A request for locks gets all of them at once. It also waits for the keys that earlier requests wait for, so none of
  *   those starves.
  * - The keys of a blocked client that is woken are *reserved* for its transaction: requests without locks wait as if it
  *   had locked them, and it passes these. Reservations have no order, so they end when a request for locks has to wait.
  */
 import { assert } from "../../lib/assert.ts";
+import { NO_CLIENT } from "../../effects/effect.ts";
 import { ANY_KEY } from "../../effects/replica_datastore.ts";
 import { nameOf } from "../log/entry_log.ts";
 
@@ -21,6 +22,8 @@ export type Names = readonly string[] | undefined;
 export interface Waiter {
   /** The node that sent the request. */
   readonly from: number;
+  /** The `ClientCommand.client` of the request. */
+  readonly client: number | undefined;
   readonly names: Names;
   readonly takesLocks: boolean;
   readonly transaction: string | undefined;
@@ -33,8 +36,8 @@ export class KeyLocks<Holder, W extends Waiter> {
   /** The keys that these need. */
   readonly #awaited = new Set<string>();
   #awaitsAll = false;
-  /** The nodes whose next requests have to wait. */
-  readonly #queued = new Set<number>();
+  /** The clients whose next requests have to wait, each with its node. */
+  readonly #queued = new Set<string>();
 
   /** By transaction. */
   readonly reserved = new Map<string, { readonly names: readonly string[]; readonly since: number }>();
@@ -65,16 +68,17 @@ export class KeyLocks<Holder, W extends Waiter> {
     return this.reserved.size > 0 &&
       this.reserved.values().some(({ names }) => wanted?.some((name) => names.includes(name)) ?? true);
   }
-  mustWait({ from, names, takesLocks, transaction }: Waiter): boolean {
+  mustWait({ from, client, names, takesLocks, transaction }: Waiter): boolean {
     if (this.findHolder(names) !== undefined) return true;
     if (takesLocks && this.reserved.has(transaction!)) return false;
-    if (this.#queued.has(from) || (transaction === undefined && this.#isReserved(names))) return true;
+    if (this.#queued.size > 0 && this.#queued.has(`${from} ${client}`)) return true;
+    if (transaction === undefined && this.#isReserved(names)) return true;
     return takesLocks &&
       (this.#awaitsAll || names!.some((name) => name === ALL ? this.#waiting.length > 0 : this.#awaited.has(name)));
   }
   add(waiter: W): void {
     this.#waiting.push(waiter);
-    if (!waiter.takesLocks) this.#queued.add(waiter.from);
+    if (!waiter.takesLocks && waiter.client !== NO_CLIENT) this.#queued.add(`${waiter.from} ${waiter.client}`);
     if (waiter.names === undefined || waiter.names.includes(ALL)) this.#awaitsAll = true;
     else for (const name of waiter.names) this.#awaited.add(name);
   }

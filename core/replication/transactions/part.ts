@@ -7,7 +7,7 @@
  *
  * Only the primary knows of a part that is `locked`. The other states are records in the datastore (effects/locks.ts).
  */
-import { BinaryReader, byteString, integer, latin1, list, union } from "../../lib/binary_codec.ts";
+import { added, BinaryReader, byteString, integer, latin1, list, union } from "../../lib/binary_codec.ts";
 import { ByteWriter } from "../../lib/bytes.ts";
 import { type ClientCommand, CommandKind, plainCommand } from "../../effects/effect.ts";
 
@@ -21,6 +21,8 @@ export type PartRecord =
     readonly commands: Uint8Array;
     readonly database: number;
     readonly replyFormat: number;
+    /** The name of the node that has sent it. Earlier versions don't store that. */
+    readonly coordinator: string | undefined;
   }
   /** It has run its own commands, and the other ranges may not have run theirs yet. */
   | { readonly type: "committed"; readonly others: readonly number[] };
@@ -43,7 +45,14 @@ export interface Part {
 
 /** Append only: the datastores have it. */
 const record = union<PartRecord>({
-  prepared: { decider: integer, names: list(latin1), commands: byteString, database: integer, replyFormat: integer },
+  prepared: {
+    decider: integer,
+    names: list(latin1),
+    commands: byteString,
+    database: integer,
+    replyFormat: integer,
+    coordinator: added(latin1),
+  },
   committed: { others: list(integer) },
 });
 

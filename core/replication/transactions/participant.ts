@@ -9,7 +9,7 @@
  * - Time only takes locks that have no record. The transaction then can't commit, and begins again.
  */
 import { assert } from "../../lib/assert.ts";
-import { type ClientCommand, CommandKind, type KeyName, type Step, StepKind } from "../../effects/effect.ts";
+import { type ClientCommand, CommandKind, type KeyName, NO_CLIENT, type Step, StepKind } from "../../effects/effect.ts";
 import { EffectList } from "../../effects/effect_list.ts";
 import { LOCKS_DATABASE, recordsOf } from "../../effects/locks.ts";
 import { type Reply, ReplyKind } from "../../reply.ts";
@@ -18,7 +18,7 @@ import type { LockHost } from "../log_node.ts";
 import type { LogRequest, Outcome } from "../messages/messages.ts";
 import { Reading } from "../replica/local_reads.ts";
 import type { SharedReplica } from "../replica/shared.ts";
-import { keepRequest } from "../requests/batched_request.ts";
+import { BatchedRequest, keepRequest } from "../requests/batched_request.ts";
 import { ALL, KeyLocks, type Names, type Waiter } from "./key_locks.ts";
 import { commandsOf, type Part, type PartRecord, type PartState, readRecord, writeRecord } from "./part.ts";
 import { recover, type RunStep } from "./recovery.ts";
@@ -35,16 +35,22 @@ export interface StepRunner {
   /** Replies with a position of the log, and logs nothing. */
   replyAt(from: number, request: LogRequest, position: number, reply: Uint8Array): void;
   failed(from: number, request: LogRequest, outcome?: Outcome): void;
+  /** Tells the node that the request waits for a lock. */
+  queued(from: number, request: LogRequest): void;
   /** These keys are no longer locked; undefined for all. */
   released(names: ReadonlySet<string> | undefined): void;
 }
 
 interface WaitingRequest extends Waiter {
   readonly request: LogRequest;
+  /** Its node knows that it waits. */
+  isReported?: boolean;
 }
 
 /** A coordinator may take this long for its next step, in units of `primaryTimeout`. */
 const PATIENCE_TIMEOUTS = 2;
+/** The same while it counts as down. It may still be running, if only its datastore has failed. */
+const DOWN_TIMEOUTS = 0.1;
 /** Requests for a key that is locked for longer fail, so that those behind them can run. In the same unit. */
 const STUCK_TIMEOUTS = 4;
 /** Time between two attempts to end a transaction. In the same unit. */
@@ -162,6 +168,7 @@ export class Participant {
     if (this.#phase === "serving" && !takesLocks && step !== undefined && step.kind !== StepKind.Wake) return false;
     return this.#holds({
       from,
+      client: request.command.client,
       request,
       takesLocks,
       transaction: step?.transaction,
@@ -249,12 +256,29 @@ export class Participant {
     if (!this.isActive) return;
     if (this.#phase === "unread") this.begin();
     this.#dropLocked((part) => this.#isOlder(part, PATIENCE_TIMEOUTS));
-    for (const part of [...this.#parts.values()]) if (this.#isOlder(part, PATIENCE_TIMEOUTS)) this.#recover(part);
+    for (const part of [...this.#parts.values()]) if (this.#isAbandoned(part)) this.#recover(part);
+    if (this.#phase === "serving") this.#reportWaiting();
     const { reserved } = this.#locks;
     for (const [transaction, keys] of reserved) {
       if (this.#isOlder(keys, RESERVED_TIMEOUTS)) reserved.delete(transaction);
     }
     this.#changed();
+  }
+  /** A node sends nothing behind a request that it had to send again, until it hears of that one. */
+  #reportWaiting(): void {
+    for (const waiter of this.#locks.waiting) {
+      const { from, request, client = NO_CLIENT, isReported } = waiter;
+      if (isReported || client === NO_CLIENT || request instanceof BatchedRequest) continue;
+      waiter.isReported = true;
+      this.#primary.queued(from, request);
+    }
+  }
+  #isAbandoned(part: Part): boolean {
+    const { node } = this.#replica;
+    const { state } = part;
+    const isCoordinatorDown = state.type === "prepared" && state.coordinator !== undefined &&
+      node.peers.some((peer) => node.isDown(peer) && this.#host.nameOf(peer) === state.coordinator);
+    return this.#isOlder(part, isCoordinatorDown ? DOWN_TIMEOUTS : PATIENCE_TIMEOUTS);
   }
   #recover(part: Part): void {
     const { node, replicaSet } = this.#replica;
@@ -358,11 +382,12 @@ export class Participant {
     const { kind, transaction, ranges } = step!;
     if (kind === StepKind.Commit && ranges.length > 0) return { type: "committed", others: ranges };
     if (kind !== StepKind.Prepare) return undefined;
-    const names = [...this.#parts.get(transaction)!.names];
+    const { names, state } = this.#parts.get(transaction)!;
     return {
       type: "prepared",
       decider: ranges[0]!,
-      names,
+      coordinator: state.type === "locked" ? this.#host.nameOf(state.from) : undefined,
+      names: [...names],
       commands: end - start === bytes.length ? bytes : bytes.subarray(start, end),
       database,
       replyFormat,

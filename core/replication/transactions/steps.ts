@@ -1,5 +1,5 @@
 /** The commands and replies of the steps of a transaction over several key ranges (`StepKind`). */
-import { type ClientCommand, CommandKind, emptyCommand, type Step, StepKind } from "../../effects/effect.ts";
+import { type ClientCommand, CommandKind, emptyCommand, NO_CLIENT, type Step, StepKind } from "../../effects/effect.ts";
 
 /** A reply of the primary itself. No reply of a datastore begins with its first byte. */
 export const Answer = {
@@ -26,11 +26,6 @@ export function answerOf(reply: Uint8Array): Answer | undefined {
   return reply[0] === 0 ? reply[1] as Answer : undefined;
 }
 
-/** True for a step behind the first one in its range. Earlier requests may wait for it, so it must pass them. */
-export function isOfHolder({ step }: ClientCommand): boolean {
-  return step !== undefined && step.kind !== StepKind.Wake && (step.keys.length === 0 || step.ticket !== undefined);
-}
-
 /** `commands`: the transaction for the datastore, if the step has one. */
 export function stepCommand(
   step: Pick<Step, "kind" | "transaction"> & Partial<Step>,
@@ -41,8 +36,9 @@ export function stepCommand(
     : step.kind === StepKind.Lock || step.kind === StepKind.TryLock
     ? CommandKind.Lock
     : CommandKind.Step;
-  const { bytes, start, end, database, replyFormat, awaited, watched } = commands;
+  const { bytes, start, end, database, replyFormat, awaited, watched, deadline } = commands;
   const { transaction, keys = [], ticket, ranges = [] } = step;
   const whole = { kind: step.kind, transaction, keys, ticket, ranges };
-  return { kind, bytes, start, end, database, replyFormat, awaited, watched, step: whole };
+  // Its connection has no other request in flight.
+  return { kind, bytes, start, end, database, replyFormat, awaited, watched, deadline, client: NO_CLIENT, step: whole };
 }
