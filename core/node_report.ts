@@ -54,8 +54,17 @@ export interface NodeReport {
   /** See stats/group_advice.ts; undefined for none. */
   readonly advice?: readonly { readonly name: string | number; readonly rate: number }[] | undefined;
   readonly capacity?: Capacity | undefined;
+  readonly oldLocks?: OldLocks | undefined;
   /** Where its clients connect. Without a host, that of its port for nodes. */
   readonly clients?: ReportedClientPorts | undefined;
+}
+
+/** The transactions over several ranges that have locked keys at a primary for longer than a failover takes. */
+export interface OldLocks {
+  readonly count: number;
+  /** How long the oldest one has been waiting, and its first keys; none if it has locked all. */
+  readonly ms: number;
+  readonly keys: readonly string[];
 }
 
 /** The ports without and with TLS; null for none. */
@@ -131,6 +140,7 @@ const report = object({
   users: orUndefined(string()),
   settings: orUndefined(array(settingSchema)),
   capacity: orUndefined(capacity),
+  oldLocks: orUndefined(object({ count: number(), ms: number(), keys: array(string()) })),
   clients: orUndefined(clientPorts),
 });
 

@@ -30,6 +30,8 @@ export interface Decision {
   /** They use only locked keys. Those of `CommandKind.Write` run everywhere or nowhere. */
   readonly commands: ByRange<ClientCommand>;
   reply(replies: ByRange<Uint8Array>): Reply;
+  /** `reply` can do without the reply of a range that has run its commands by itself. */
+  readonly needsNoReplies?: boolean;
   /** To be published when the commands have run. */
   readonly messages: readonly Request[];
 }
@@ -93,6 +95,14 @@ export interface SpanningCodec {
   roams(request: Request, tags: KeyTags): boolean;
   /** `request` is a command or a transaction, and stays valid. */
   programOf(request: Request, context: SpanContext): Program | Failure;
+  /** For a valid request that empties databases: its reply. Otherwise undefined. */
+  flushReplyOf(request: Request): Reply | undefined;
+  /** True for a scan that has each node of a rack begin a snapshot. It can be repeated. */
+  beginsSnapshot(request: Request): boolean;
+  /** Takes a node's reply to that. False while its snapshot could still get later writes. */
+  hasSnapshot(reply: Reply): boolean;
+  /** The reply to the client, with the first cursor of each node. */
+  snapshotsReply(cursors: readonly bigint[]): Reply;
   /** The outcome of a program as the reply to its request: owners get transactions, also for a single command. */
   replyTo(request: Request, outcome: Reply): Reply;
   /** A request that waits for the same elements as this blocking one, and takes none from a stream. */

@@ -1,4 +1,5 @@
 /** The ring as operators, Dyno clients and new nodes read it. */
+import { amount, duration } from "../lib/amounts.ts";
 import type { NodeReplicas, Notice, TopologyBody } from "../admin_bodies.ts";
 import type { ClientAddress } from "../client_view.ts";
 import type { DatacenterStatus } from "../datacenter_status.ts";
@@ -150,6 +151,7 @@ export function describeTopology(view: RingView, hash: string, hashTag: string |
     })),
     notices: [
       ...findNotices(view),
+      ...topology.nodes.flatMap((node) => noticeOfLocks(node, view) ?? []),
       ...view.change === undefined ? [] : [describeChange(view.change)],
       ...view.advice?.map(noticeOfAdvice) ?? [],
     ],
@@ -270,6 +272,15 @@ export function findNotices({ topology, datacenters = [], stateOf, problemOf }: 
 
 function describeChange({ text, isStuck }: RingNotice): Notice {
   return { about: "ring", name: null, state: isStuck ? "waiting" : "moving", problem: isStuck, text };
+}
+
+function noticeOfLocks(node: RingNode, { reportOf, stateOf }: RingView): Notice | undefined {
+  const locks = reportOf?.(node)?.oldLocks;
+  if (locks === undefined || stateOf(node) === "DOWN") return undefined;
+  const keys = locks.keys.map((key) => JSON.stringify(key)).join(", ") || "all keys";
+  const text = `${placeOf(node)} has ${amount(locks.count, "unfinished transaction")}; the oldest has locked ${keys} ` +
+    `for ${duration(locks.ms)}. It ends when its other owners have a majority, and its datastores take writes`;
+  return { about: "locks", name: addressOf(node), state: "stuck", problem: true, text };
 }
 
 function noticeOfAdvice(advice: Advice): Notice {

@@ -56,7 +56,9 @@ import { ScanCall, type SendStep } from "./scan.ts";
 import { sendToAll } from "./send_to_all.ts";
 import type { SpanParts } from "./spanning/ranges.ts";
 import { SpanningPrimary } from "./spanning/spanning_primary.ts";
+import { pass } from "./spanning/spanning_request.ts";
 import { untilReady } from "./spanning/until_ready.ts";
+import { beginSnapshots, isAtomicFlush, runFlush } from "./spanning/whole_keyspace.ts";
 import type { Relay } from "./subscriber_answers.ts";
 import { TransactionReply } from "./transaction_reply.ts";
 
@@ -193,12 +195,14 @@ export class Coordinator implements RequestSink {
       case Action.Split:
         return this.#split(request, client, cluster, plan);
       case Action.EachLog:
-        return this.#sendToEachLog(request, cluster, replies, plan);
+        return this.#writeAll(request, cluster, replies, plan);
       case Action.EachRack:
         return this.#sendToEachRack(request, replies, plan);
       case Action.Scan: {
         const number = replies.push(request.quiet);
-        this.#scan(request, plan, replies, number);
+        if (this.#logs?.protocol.spanning?.beginsSnapshot(request)) {
+          void this.#beginSnapshots(request.copy(), plan.level, replies, number);
+        } else this.#scan(request, plan, replies, number);
         return this.#order.sent(request, plan, replies, number);
       }
       case Action.Refuse:
@@ -515,12 +519,42 @@ export class Coordinator implements RequestSink {
     this.#shrinkScratch();
   }
 
-  #sendToEachLog(request: Request, { logs }: ClusterView, replies: ReplyQueue, plan: Plan): void {
-    const merged = this.#merged.acquire();
+  #writeAll(request: Request, cluster: ClusterView, replies: ReplyQueue, plan: Plan): void {
     const number = replies.push(request.quiet);
-    merged.beginAll(replies, number, request, logs.length);
-    for (let i = 0; i < logs.length; i++) this.#logs!.router.send(logs[i]!, request, plan.level, merged, i);
+    if (isAtomicFlush(this.#logs!, request, plan.level)) {
+      return void this.#flush(request.copy(), plan.level, replies, number);
+    }
+    this.#sendToEachLog(request, plan.level, cluster, replies, number);
     this.#order.sent(request, plan, replies, number);
+  }
+  #sendToEachLog(
+    request: Request,
+    level: Consistency,
+    { logs }: ClusterView,
+    replies: ReplyQueue,
+    number: number,
+  ): void {
+    const merged = this.#merged.acquire();
+    merged.beginAll(replies, number, request, logs.length);
+    for (let i = 0; i < logs.length; i++) this.#logs!.router.send(logs[i]!, request, level, merged, i);
+  }
+  async #flush(request: Request, level: Consistency, replies: ReplyQueue, number: number): Promise<void> {
+    replies.order.isExclusive = true;
+    if (replies.hasEarlier) await replies.untilOnlyNewest();
+    const outcome = await runFlush(this.#logs!, request, level);
+    // It is the way out of a full datastore, which takes no new transaction either.
+    if (outcome === undefined) this.#sendToEachLog(request, level, this.cluster, replies, number);
+    else pass(outcome, replies, number);
+  }
+  async #beginSnapshots(request: Request, level: Consistency, replies: ReplyQueue, number: number): Promise<void> {
+    const { order } = replies;
+    order.isExclusive = true;
+    if (replies.hasEarlier) await replies.untilOnlyNewest();
+    // A single rack first starts its logs.
+    order.awaitsCluster = this.cluster.logs.length === 0;
+    const outcome = await beginSnapshots(this.#logs!, request, level);
+    order.awaitsCluster = false;
+    pass(outcome, replies, number);
   }
 
   #sendToEachRack(request: Request, replies: ReplyQueue, { replicas, several, flags }: Plan): void {

@@ -47,6 +47,8 @@ export interface LogRouter {
   cancel(log: number, id: RequestId): void;
   /** A node of this datacenter that can't take part in transactions over several ranges. */
   findNodeWithoutLocks(): TopologyNode | undefined;
+  /** False if a node of this datacenter has said that it lacks this `ProtocolLevel`. */
+  allUnderstand(level: number): boolean;
   /** A request has keys of several ranges. See spanning/until_ready.ts; a single rack needs `canHandOver`. */
   noteSpanning(): void;
   readonly canHandOver: boolean;

@@ -22,6 +22,8 @@ interface WatchedRange {
   readonly since: EntryId;
   /** No key existed at its WATCH. */
   areMissing: boolean;
+  /** When the first key expires, wall ms. The log has its deletion only some time later. */
+  expiresAt: number;
 }
 
 export class LogWatches implements DedicatedLink {
@@ -29,8 +31,6 @@ export class LogWatches implements DedicatedLink {
   readonly #parts: SpanParts;
   readonly #level: Consistency;
   readonly #ranges = new Map<number, WatchedRange>();
-  /** When the first key expires, wall ms. The log has its deletion only some time later. */
-  #expiresAt = Infinity;
 
   constructor(parts: SpanParts, level: Consistency) {
     this.#parts = parts;
@@ -56,11 +56,11 @@ export class LogWatches implements DedicatedLink {
     for (const [range, awaited] of byRange) {
       const replied = (found: Uint8Array, since: EntryId | undefined) => {
         const { areMissing, expiresAt } = readWatched(found);
-        const watched = this.#ranges.get(range) ?? { keys: [], since: since!, areMissing };
+        const watched = this.#ranges.get(range) ?? { keys: [], since: since!, areMissing, expiresAt };
         watched.keys = watched.keys.concat(awaited);
         watched.areMissing &&= areMissing;
         this.#ranges.set(range, watched);
-        this.#expiresAt = Math.min(this.#expiresAt, expiresAt);
+        watched.expiresAt = Math.min(watched.expiresAt, expiresAt);
         answered();
       };
       const failed = (failure: Failure) => {
@@ -78,12 +78,11 @@ export class LogWatches implements DedicatedLink {
     const changedReply = protocol.transactions!.changedReply(request.replyFormat);
     const ranges = new Ranges(this.#parts);
     const watches = new Map<number, RangeWatch>();
-    for (const [range, { keys, since, areMissing }] of this.#ranges) {
-      watches.set(range, { watched: { keys, since, changedReply }, awaited: areMissing ? keys : [] });
-    }
-    // The next log of a range doesn't know what has changed since the WATCH.
-    if (clock.wall() > this.#expiresAt || !watches.keys().every((range) => ranges.has(range))) {
-      return void sink.onReply(target, Reply.of(changedReply));
+    for (const [range, { keys, since, areMissing, expiresAt }] of this.#ranges) {
+      // The next log of a range doesn't know what has changed since the WATCH. Earlier versions ignore the deadline.
+      if (!ranges.has(range) || clock.wall() > expiresAt) return void sink.onReply(target, Reply.of(changedReply));
+      const deadline = expiresAt === Infinity ? undefined : expiresAt;
+      watches.set(range, { watched: { keys, since, changedReply }, awaited: areMissing ? keys : [], deadline });
     }
     const [range] = watches.keys();
     const roams = ranges.hasOneKeyspace && ranges.ranges.length > 1 &&

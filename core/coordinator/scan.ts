@@ -111,6 +111,11 @@ export function nextCursor({ rack, nodeInRack }: ScanStep, cursor: bigint): bigi
   return (cursor << PLACE_BITS) | BigInt((rack.firstPlace + nodeInRack) % PLACES + 1);
 }
 
+/** The client's cursor with which a scan begins at each node of the rack. */
+export function firstCursors({ firstPlace, nodes }: ScannedRack): bigint[] {
+  return nodes.map((_, i) => BigInt((firstPlace + i) % PLACES + 1));
+}
+
 /** Sends a request to a node, whose index is `node`. */
 export type SendStep = (request: Request, node: number, sink: ReplySink) => void;
 

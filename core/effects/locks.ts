@@ -4,14 +4,36 @@
  * What a range has promised to such a transaction is a *record*: a field of a hash in a database that clients can't
  * select. So it is logged, copied and stored like any other data, and changes in one piece with the transaction's keys.
  */
+import type { ByteRange } from "../lib/bytes.ts";
 import type { ClientCommand, Effect, KeyName } from "./effect.ts";
 
 /** The number of that database in commands and effects. Those of clients are lower. */
 export const LOCKS_DATABASE = 1024;
 
+/** Limit for what a transaction reads from one range before it decides, and for what it writes there. */
+export const STEP_BYTES_MAX = 32 * 2 ** 20;
+
 /** The hash with the records of a log. */
 export function recordsOf(log: number): KeyName {
   return { database: LOCKS_DATABASE, key: `dynomite:transactions:${log}` };
+}
+
+export interface ExpiringKey extends KeyName {
+  /** Unix time in ms. */
+  readonly expiresAt: number;
+}
+
+/** What changes in one piece with a record. */
+export interface RecordChange {
+  /** The hash, and the field in it. */
+  readonly records: KeyName;
+  readonly name: string;
+  /** Undefined deletes the record. */
+  readonly value: Uint8Array | undefined;
+  /** These keys get these expiry times; Infinity removes one. */
+  readonly times: readonly ExpiringKey[];
+  /** A transaction, or a flush, that runs after that. Its replies are the last elements of the reply. */
+  readonly commands: ClientCommand | undefined;
 }
 
 export interface LockCodec {
@@ -23,11 +45,15 @@ export interface LockCodec {
   recordsQuery(records: KeyName): ClientCommand;
   /** The records by their names; undefined if the reply to `recordsQuery` is an error. */
   readRecords(reply: Uint8Array): ReadonlyMap<string, Uint8Array> | undefined;
-  /**
-   * A write that stores a record, or deletes it if there is no `value`. `commands` are a transaction that runs in one
-   * piece with that. Their replies are the last elements of its reply.
-   */
-  withRecord(records: KeyName, name: string, value: Uint8Array | undefined, commands?: ClientCommand): ClientCommand;
+  withRecord(change: RecordChange): ClientCommand;
+  /** The keys that a command names, each once. `skipsReplaced`: without those that it first replaces or deletes. */
+  namedKeysOf(command: ClientCommand, skipsReplaced: boolean): readonly KeyName[];
+  /** A transaction that reads when the keys expire. */
+  expiryQuery(keys: readonly KeyName[]): ClientCommand;
+  /** The times in the reply to `expiryQuery`, with Infinity for never. None if it is an error. */
+  readExpiryTimes(reply: Uint8Array): readonly number[];
+  /** True for the reply to a transaction that has missed its `ClientCommand.deadline`. */
+  isLate(reply: ByteRange): boolean;
   /** True for an error after which the same write can succeed, such as a lack of memory. */
   isTemporary(error: Uint8Array): boolean;
   /** True if the reply to a read of `StepKind.Wake` shows something to pop or to read. */

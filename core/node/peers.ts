@@ -28,7 +28,15 @@ export interface PeersNode extends Pick<NodeView, "clock" | "logger" | "measures
   readonly groupedKeys: Pick<GroupedKeys, "own">;
   readonly logs: Pick<
     Replication,
-    "hasLogs" | "canStartLogs" | "handsOver" | "isAgreed" | "topology" | "awaited" | "isNewcomer" | "update"
+    | "hasLogs"
+    | "canStartLogs"
+    | "handsOver"
+    | "isAgreed"
+    | "topology"
+    | "awaited"
+    | "isNewcomer"
+    | "oldLocks"
+    | "update"
   >;
   readonly map: MapKeeper;
   readonly serving: boolean;
@@ -97,6 +105,7 @@ export function createOwnReport(node: PeersNode, isFirst = false): NodeReport {
     users: sharedUsers.digest,
     ...(settings.length === 0 ? {} : { settings }),
     capacity: node.serving ? node.parts.readCapacity?.() : undefined,
+    oldLocks: node.logs.oldLocks,
     clients: clientAddresses.reported,
   };
 }

@@ -55,6 +55,8 @@ import type { LogRequestSink } from "./requests/pending_request.ts";
 import { hasAllKeys, hasCaughtUp, markEntries, type OtherReplicas, otherReplicasOf } from "./replica/completeness.ts";
 import { frozen, noLog } from "./requests/request_failures.ts";
 import { sleep } from "../system/clock.ts";
+import type { OldLocks } from "../node_report.ts";
+import { describeOldLocks } from "./transactions/part.ts";
 
 /** Interval of updates while the node starts. */
 const UPDATE_MS = 50;
@@ -348,6 +350,9 @@ export class Replication {
         : this.#peers.canLock(this.#peers.numberOf(node)) ?? this.#modes.mode.origin !== 0;
     return topology.nodes.find((node) => topology.homeOf(node.datacenter) === home && !canLock(node));
   }
+  allUnderstand(level: number): boolean {
+    return this.#homePeers.every((peer) => (this.#peers.levelOf(peer) ?? level) >= level);
+  }
   noteSpanning(): void {
     if (!this.#isSpanning) this.#updateSoon();
     this.#spannedAt = this.#parts.clock.now();
@@ -459,6 +464,10 @@ export class Replication {
   report(): LogReport | undefined {
     if (this.#runningLogs === undefined) return undefined;
     return this.#reports.report(this.#runningLogs, this.ids, this.topology, this.#peers.numberOf);
+  }
+  get oldLocks(): OldLocks | undefined {
+    const parts = this.#runningLogs?.replicas.flatMap(({ primary }) => primary.transactions.oldParts);
+    return parts && describeOldLocks(parts, this.#parts.clock.now());
   }
   /** When the node was last heard over its link for logs, or the end of its rest; monotonic ms, -Infinity for never. */
   heardAt(node: TopologyNode): number {

@@ -46,7 +46,11 @@ export function createRedis(): NodeProtocol {
       return {
         replication: { scripts, open: (host) => new RedisLogDatastore({ ...host, ...options }, parts) },
         cursors: new ServerCursors(parts.random),
-        snapshots: new Snapshots(snapshotCommand, () => new ServerSnapshot(connect, credentials, databases), parts),
+        snapshots: new Snapshots(
+          snapshotCommand,
+          (atOnce) => new ServerSnapshot(connect, credentials, databases, { atOnce }),
+          parts,
+        ),
       };
     },
   };

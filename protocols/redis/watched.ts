@@ -7,27 +7,28 @@ import type { CommandTable } from "./commands/command_table.ts";
 import { transactionOf } from "./transaction.ts";
 import { resolvedRequest } from "./wire/build_request.ts";
 
-/** Of more keys it is only asked whether they exist. Their expiry then counts from when it is logged. */
-const TIMED_KEYS_MAX = 1000;
 /** The reply to PEXPIRETIME if there is no such key. */
 const MISSING = -2;
 
 export function findWatched(table: CommandTable, watch: Request, names: readonly KeyName[]): Request {
-  const keys = names.map(({ key }) => encodeLatin1(key));
-  if (keys.length <= TIMED_KEYS_MAX) {
-    return transactionOf(table, watch, keys.map((key) => resolvedRequest(table, ["PEXPIRETIME", key])));
-  }
-  const exists = resolvedRequest(table, ["EXISTS", ...keys]);
-  exists.copyOrigin(watch);
-  return exists;
+  return transactionOf(
+    table,
+    watch,
+    names.map(({ key }) => resolvedRequest(table, ["PEXPIRETIME", encodeLatin1(key)])),
+  );
+}
+
+/** Takes a reply to PEXPIRETIME. Returns Infinity if the key is missing, or expires in 285,000 years or never. */
+export function expiryTimeOf(reply: number): number {
+  return reply > 0 && reply < Number.MAX_SAFE_INTEGER ? reply : Infinity;
 }
 
 export function readWatched(reply: Uint8Array): WatchedState {
   const [first, ...lines] = decode(reply).trimEnd().split("\r\n");
-  if (!first!.startsWith("*")) return { areMissing: first === ":0", expiresAt: Infinity };
+  if (!first!.startsWith("*")) return { areMissing: false, expiresAt: Infinity };
   const times = lines.map((line) => Number(line.slice(1)));
   return {
     areMissing: times.every((time) => time === MISSING),
-    expiresAt: Math.min(...times.filter((time) => time > 0)),
+    expiresAt: times.reduce((first, time) => Math.min(first, expiryTimeOf(time)), Infinity),
   };
 }

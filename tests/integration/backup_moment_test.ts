@@ -1,4 +1,4 @@
-/** `dynomite backup` while clients write: the keys of each node are those of one moment. */
+/** `dynomite backup` while clients write: all keys are those of one moment. */
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { decode } from "../../core/lib/bytes.ts";
 import { RdbFile } from "../../protocols/redis/transfer/files/rdb_reader.ts";
@@ -30,13 +30,13 @@ async function stringsOf(path: string): Promise<Map<string, string>> {
   return strings;
 }
 
-/** Each bank has one owner. Transactions move money between its accounts, and rename its ticket. */
+/** Transactions move money between the accounts of a bank, which have different owners, and rename its ticket. */
 async function assertOneMoment(node: Pick<TestNode, "port" | "statsUrl">): Promise<void> {
   await using folder = new Folder();
   using client = await RespClient.connect(node.port);
   for (const bank of BANKS) {
-    await fill(client, Array.from({ length: ACCOUNTS }, (_, i) => ["SET", `{${bank}}account${i}`, 100]));
-    await fill(client, [["SET", `{${bank}}ticket0`, 0]]);
+    await fill(client, Array.from({ length: ACCOUNTS }, (_, i) => ["SET", `${bank}:account${i}`, 100]));
+    await fill(client, [["SET", `${bank}:ticket0`, 0]]);
   }
   let isRunning = true;
   const writing = (async () => {
@@ -45,9 +45,9 @@ async function assertOneMoment(node: Pick<TestNode, "port" | "statsUrl">): Promi
         client,
         BANKS.flatMap((bank) => [
           ["MULTI"],
-          ["DECRBY", `{${bank}}account${n * 7 % ACCOUNTS}`, n],
-          ["INCRBY", `{${bank}}account${n * 13 % ACCOUNTS}`, n],
-          ["RENAME", `{${bank}}ticket${n - 1}`, `{${bank}}ticket${n}`],
+          ["DECRBY", `${bank}:account${n * 7 % ACCOUNTS}`, n],
+          ["INCRBY", `${bank}:account${n * 13 % ACCOUNTS}`, n],
+          ["RENAME", `${bank}:ticket${n - 1}`, `${bank}:ticket${n}`],
           ["EXEC"],
         ]),
       );
@@ -56,18 +56,18 @@ async function assertOneMoment(node: Pick<TestNode, "port" | "statsUrl">): Promi
   const { code, stderr } = await folder.run("backup", "dump.rdb", ...statsOf(node), "--max-rate=2000");
   isRunning = false;
   await writing;
-  assertEquals([code, stderr.includes("one by one")], [0, false], stderr);
+  assertEquals([code, stderr.includes("moment")], [0, false], stderr);
   const strings = [...await stringsOf(`${folder.path}/dump.rdb`)];
   assertEquals(strings.length, BANKS.length * (ACCOUNTS + 1));
   for (const bank of BANKS) {
-    const values = strings.filter(([name]) => name.startsWith(`0 {${bank}}`)).map(([, value]) => Number(value));
+    const values = strings.filter(([name]) => name.startsWith(`0 ${bank}:`)).map(([, value]) => Number(value));
     assertEquals(values.reduce((sum, value) => sum + value), 100 * ACCOUNTS, `the accounts of ${bank}`);
     assert(values.some((value) => value < 0 || value > 100), "clients have written before the snapshot");
   }
 }
 
 async function startServers(stack: AsyncDisposableStack, count: number, program?: string): Promise<RealServer[]> {
-  const options = { args: AT_ONCE, ...program && { program } };
+  const options = { ...program && { program } };
   return (await Promise.all(Array.from({ length: count }, () => startRedis(options)))).map((one) => stack.use(one));
 }
 
@@ -83,7 +83,7 @@ async function startThreeRacks(stack: AsyncDisposableStack): Promise<TestNode[]>
   return nodes.map((node) => stack.use(node));
 }
 
-Deno.test("a backup of three racks with the embedded engine has one moment for each node", async () => {
+Deno.test("a backup of three racks with the embedded engine has one moment", async () => {
   await using stack = new AsyncDisposableStack();
   await assertOneMoment((await startThreeRacks(stack))[0]!);
 });
@@ -104,7 +104,7 @@ Deno.test("a backup begins again in another rack if a node of its own stops", as
 });
 
 if (Deno.build.os === "linux") {
-  Deno.test("a backup of a machine with two workers has one moment for each worker", async () => {
+  Deno.test("a backup of a machine with two workers has one moment", async () => {
     await using machine = new Machine();
     await machine.start({ workers: 2, hash_tag: '"{}"' });
     await assertOneMoment({ port: machine.port, statsUrl: `127.0.0.1:${machine.statsPort}` });
@@ -112,14 +112,45 @@ if (Deno.build.os === "linux") {
 }
 
 for (const program of ["redis-server", ...Object.keys(redisPackages)]) {
-  testWith([program], `a backup of racks with ${program} has one moment for each node, and no journal`, async () => {
+  testWith([program], `a backup of racks with ${program} has one moment, and no journal`, async () => {
     await using stack = new AsyncDisposableStack();
     const servers = await startServers(stack, 3, program);
     const nodes = await startRacks([servers.slice(0, 2), servers.slice(2)], settings);
     for (const node of nodes) stack.use(node);
     await assertOneMoment(nodes[0]!);
+    using direct = await RespClient.connect(servers[0]!.port);
+    assertEquals((await direct.call("CONFIG", "GET", "repl-diskless-sync-delay")).items![1]!.text, "5");
   });
 }
+
+testWith(["redis-server"], "a backup says that it has several moments if a server refuses CONFIG", async () => {
+  await using stack = new AsyncDisposableStack();
+  const folder = stack.use(new Folder());
+  const start = async () => stack.use(await startRedis({ args: [...AT_ONCE, "--rename-command", "CONFIG", "hidden"] }));
+  const nodes = (await startRacks([[await start(), await start()]])).map((node) => stack.use(node));
+  using client = await RespClient.connect(nodes[0]!.port);
+  await fill(client, Array.from({ length: 20 }, (_, i) => ["SET", `key${i}`, i]));
+  const { code, stderr } = await folder.run("backup", "dump.rdb", ...statsOf(nodes[0]!));
+  assertEquals([code, (await stringsOf(`${folder.path}/dump.rdb`)).size], [0, 20], stderr);
+  assertMatch(stderr, /each node was saved at another moment.*refused CONFIG/);
+});
+
+Deno.test("a backup fails if its snapshots break off, and leaves no file", async () => {
+  await using node = await startEmbeddedNode();
+  await using folder = new Folder();
+  using client = await RespClient.connect(node.port);
+  await fill(client, Array.from({ length: 2000 }, (_, i) => ["SET", `key${i}`, i]));
+  await fill(client, [["SELECT", 1]]);
+  await using backup = folder.start("backup", "dump.rdb", ...statsOf(node), "--max-rate=100");
+  const size = () => folder.names.length === 0 ? 0 : Deno.statSync(`${folder.path}/dump.rdb.partial`).size;
+  await backup.until("it has written keys", () => size() > 1000);
+  await fill(client, [["FLUSHDB"]]);
+  await backup.until("it has begun again", () => size() < 1000);
+  await backup.until("it has written keys again", () => size() > 1000);
+  await fill(client, [["FLUSHDB"]]);
+  assertEquals([await backup.ended, folder.names], [1, []], backup.output);
+  assertMatch(backup.output, /a database was emptied.*--scan/);
+});
 
 testWith(["redis-server"], "a backup leaves out keys that a server has for another node", async () => {
   await using stack = new AsyncDisposableStack();

@@ -6,6 +6,7 @@
 import { ByteWriter, decode, encode, equalsIgnoreCase, LF } from "../../core/lib/bytes.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import { Engine } from "../../core/storage/embedded/mod.ts";
+import type { Watch } from "../../core/storage/embedded/watches.ts";
 import { RedisExecutor } from "../../protocols/redis/engine/executor.ts";
 import type { Request } from "../../core/request.ts";
 import type { Address, Connection, Listener } from "../../core/system/transport.ts";
@@ -134,7 +135,10 @@ export class SimRedis {
     } else if (name === "exec") {
       const queued = served.queued!;
       served.queued = undefined;
+      const hasChanged = this.#engine.watches.hasChanged(served.watch);
+      this.#engine.watches.clear(served.watch);
       if (served.isAborted) return out.ascii("-EXECABORT Transaction discarded because of previous errors.\r\n");
+      if (hasChanged) return new RespWriter(out, served.replyFormat).nilArray();
       out.ascii(`*${queued.length}\r\n`);
       for (const command of queued) this.#execute(command, served);
     } else if (served.queued !== undefined) {
@@ -153,12 +157,17 @@ export class SimRedis {
     } else if (name === "config|get") out.ascii("*2\r\n$22\r\nnotify-keyspace-events\r\n$2\r\nAE\r\n");
     else this.#run(request, served);
   }
-  #run(request: Request, { replyFormat, out }: ServedConnection): void {
+  #run(request: Request, { replyFormat, out, watch }: ServedConnection): void {
     // An event comes before the reply.
     const reply = new ByteWriter();
     // No connection waits: only transactions have such commands.
     const waits = request.command.byPrimary === "block";
-    this.#executor.execute(waits ? this.#protocol.blocking.copy(request) : request, replyFormat, reply);
+    this.#executor.execute(
+      waits ? this.#protocol.blocking.copy(request) : request,
+      replyFormat,
+      reply,
+      waits ? undefined : watch,
+    );
     this.#engine.commit();
     out.copy(reply.bytes, waits ? reply.bytes.indexOf(LF) + 1 : 0, reply.length);
   }
@@ -171,6 +180,7 @@ class ServedConnection {
   /** The commands since MULTI. */
   queued: Request[] | undefined;
   isAborted = false;
+  readonly watch: Watch = new Map();
   readonly out = new ByteWriter();
 
   constructor(readonly connection: Connection) {}

@@ -25,7 +25,7 @@ export const backupCommand: Command<SessionFlags & { scan: true; keep: number; f
     { long: "for-valkey", doc: "write a file that Valkey can load, also if fields of hashes expire" },
     ...sessionFlags,
   ],
-  details: "Clients can use the cluster meanwhile. The keys of each node are saved as they were at one moment. FILE " +
+  details: "Clients can use the cluster meanwhile. All keys are saved as they were at one moment. FILE " +
     "is replaced only by a complete backup, and stays under another name if it has over twice as many keys.",
   async run(given, admin) {
     const path = given.operands![0]!;
@@ -33,12 +33,15 @@ export const backupCommand: Command<SessionFlags & { scan: true; keep: number; f
     if (existing?.isFile === false) throw new TransferError(`${path} exists and isn't a regular file`);
     using session = await openSession(given, admin);
     const { client, progress, retries } = session;
+    const topology = await admin.getObject("/topology", topologyBody);
+    const nodes = localNodesOf(topology);
     const keys = await writeBackup(path, {
       client,
       progress,
       keep: given.keep ?? 1,
       isForValkey: given.forValkey === true,
-      scanReason: given.scan ? "--scan" : findScanReason(await admin.getObject("/topology", topologyBody)),
+      scanReason: given.scan ? "--scan" : findScanReason(topology),
+      isPartitioned: new Set(nodes.map(({ rack }) => rack)).size < nodes.length,
       whileComplete: (read) =>
         retries.run(async () => {
           const ring = await completeRing(admin);

@@ -18,8 +18,9 @@ import {
   type KeyName,
   StepKind,
 } from "../../effects/effect.ts";
+import { STEP_BYTES_MAX } from "../../effects/locks.ts";
 import { ANY_KEY } from "../../effects/replica_datastore.ts";
-import { Answer, answerOf, STEP_BYTES_MAX, stepCommand } from "../../replication/transactions/steps.ts";
+import { Answer, answerOf, stepCommand } from "../../replication/transactions/steps.ts";
 import { Failure, FailureKind, Reply, ReplyKind } from "../../reply.ts";
 import type { ByRange, Decision, Program } from "../../spanning.ts";
 import type { Ranges, SpanParts, StepReply } from "./ranges.ts";
@@ -29,7 +30,9 @@ const KEYS_MAX = 100_000;
 const ROUNDS_MAX = 500;
 
 /** What a client watches in one range. */
-export type RangeWatch = Pick<ClientCommand, "awaited"> & { readonly watched: NonNullable<ClientCommand["watched"]> };
+export type RangeWatch = Pick<ClientCommand, "awaited" | "deadline"> & {
+  readonly watched: NonNullable<ClientCommand["watched"]>;
+};
 
 /** The attempt has changed nothing, and another one may succeed. `failure` is for the client if time is up. */
 export class Restart {
@@ -86,7 +89,7 @@ export class Attempt {
       }
       if (next instanceof Failure) throw new Ended(next);
       // A script that declares no key has no owner to run at.
-      if (keys.length > 0) this.#parts.advice.add([...keys, ...watched, ...this.#met]);
+      if (keys.length > 0 && keys[0] !== ANY_KEY) this.#parts.advice.add([...keys, ...watched, ...this.#met]);
       return await this.#decide(next);
     } catch (error) {
       for (const range of this.#tickets.keys()) void this.#run(range, StepKind.Abort, this.#safeLevel);
@@ -134,7 +137,7 @@ export class Attempt {
   }
 
   // ---- The decision
-  async #decide({ commands, reply, messages }: Decision): Promise<Outcome> {
+  async #decide({ commands, reply, messages, needsNoReplies }: Decision): Promise<Outcome> {
     if (commands.values().some(({ start, end }) => end - start > STEP_BYTES_MAX)) throw new Ended(tooLarge);
     const writers = [...commands].filter(([, { kind }]) => kind === CommandKind.Write).map(([range]) => range);
     const [decider, ...prepared] = writers.sort((a, b) => a - b);
@@ -159,6 +162,7 @@ export class Attempt {
       ? undefined
       : await this.#commit(decider, prepared, commands.get(decider)!, replies);
     if (failure !== undefined) return failure;
+    if (!needsNoReplies && !prepared.every((range) => replies.has(range))) return unanswered;
     for (const message of messages) this.#parts.publish(message);
     return reply(replies);
   }
@@ -177,12 +181,15 @@ export class Attempt {
     this.#tickets.clear();
     const areDone = await Promise.all(prepared.map((range) => this.#finish(range, replies)));
     if (areDone.includes(false)) return unanswered;
-    if (prepared.length > 0) void this.#run(decider, StepKind.Abort, Consistency.Quorum);
+    const haveReplied = prepared.every((range) => replies.has(range));
+    if (prepared.length > 0 && haveReplied) void this.#run(decider, StepKind.Abort, Consistency.Quorum);
     return undefined;
   }
   async #finish(range: number, replies: Map<number, Uint8Array>): Promise<boolean> {
     const outcome = await this.#run(range, StepKind.Finish, this.#safeLevel);
-    if (outcome instanceof Failure || answerOf(outcome.reply) !== undefined) return false;
+    if (outcome instanceof Failure) return false;
+    // The range has found out by itself that the transaction is committed.
+    if (answerOf(outcome.reply) !== undefined) return true;
     const { protocol } = this.#parts;
     const { reply } = outcome;
     replies.set(range, reply);

@@ -1,6 +1,7 @@
 /** The key ranges of one view of the cluster, and their primaries. */
 import type { Consistency } from "../../consistency.ts";
 import type { ClientCommand, EntryId, KeyName } from "../../effects/effect.ts";
+import { MOVING } from "../../key_groups.ts";
 import { encodeLatin1 } from "../../lib/bytes.ts";
 import { Failure, FailureKind } from "../../reply.ts";
 import type { Request } from "../../request.ts";
@@ -75,9 +76,13 @@ export class Ranges implements SpanContext {
     this.#tokens.set(range, token);
     return range;
   };
-  /** A token of a range that `rangeOf` has returned. */
+  /** Any token of the range. */
   tokenOf(range: number): number {
-    return this.#tokens.get(range)!;
+    const { logs, topology: { replicaSets } } = this.#cluster;
+    return this.#tokens.get(range) ??
+      [...replicaSets.ends].flatMap((end) => [end, end + MOVING]).find((end) =>
+        logs[replicaSets.at(end).id] === range
+      )!;
   }
 
   run(range: number, command: ClientCommand, level: Consistency): Promise<StepReply | Failure> {

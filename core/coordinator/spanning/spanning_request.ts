@@ -2,7 +2,7 @@
 import type { Consistency } from "../../consistency.ts";
 import { Failure, Reply, type ReplySink } from "../../reply.ts";
 import type { Request } from "../../request.ts";
-import type { ByRange } from "../../spanning.ts";
+import type { ByRange, Program } from "../../spanning.ts";
 import { sleep } from "../../system/clock.ts";
 import { Attempt, type RangeWatch, Restart } from "./attempt.ts";
 import { Ranges, type SpanParts } from "./ranges.ts";
@@ -19,22 +19,24 @@ export async function runSpanning(
   name?: string,
 ): Promise<Reply | Failure> {
   const { clock, stats } = parts;
+  const codec = parts.protocol.spanning!;
   const since = clock.now();
   parts.router.noteSpanning();
-  const outcome = await runAttempts(parts, request, level, watches, name);
+  const outcome = await runAttempts(parts, (ranges) => codec.programOf(request, ranges), level, watches, name);
   stats.spanning_requests++;
   stats.spanning_ms += clock.now() - since;
-  return outcome;
+  return outcome instanceof Reply ? codec.replyTo(request, outcome) : outcome;
 }
 
-async function runAttempts(
+/** Calls `programOf` for each attempt. */
+export async function runAttempts(
   parts: SpanParts,
-  request: Request,
+  programOf: (ranges: Ranges) => Program | Failure,
   level: Consistency,
-  watches: ByRange<RangeWatch>,
-  name: string | undefined,
+  watches: ByRange<RangeWatch> = new Map(),
+  name?: string,
 ): Promise<Reply | Failure> {
-  const { clock, random, protocol } = parts;
+  const { clock, random } = parts;
   const deadline = clock.now() + parts.limitMs();
   let met: Restart["keys"] = [];
   for (let pauseMs = 1;; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
@@ -43,12 +45,11 @@ async function runAttempts(
     if (refusal !== undefined) return refusal;
     // The next log of a range doesn't know what has changed since the WATCH.
     for (const [range, { watched }] of watches) if (!ranges.has(range)) return Reply.of(watched.changedReply);
-    const program = protocol.spanning!.programOf(request, ranges);
+    const program = programOf(ranges);
     const outcome: Reply | Failure | Restart = program instanceof Failure
       ? program
       : await new Attempt(parts, ranges, level, watches, name).run(program, met);
-    if (outcome instanceof Failure) return outcome;
-    if (outcome instanceof Reply) return protocol.spanning!.replyTo(request, outcome);
+    if (!(outcome instanceof Restart)) return outcome;
     if (clock.now() >= deadline) return outcome.failure;
     met = outcome.keys;
     name = undefined;

@@ -364,9 +364,21 @@ export class Primary {
   executed(from: number, request: LogRequest, reply: Reply | undefined, effects: EffectList, isLate: boolean): void {
     const { step } = request.command;
     if (step === undefined) return this.#log(from, request, reply, effects, isLate);
+    if (this.transactions.mustRepeat(request, reply!)) {
+      this.#logDeletions(effects);
+      return void (isLate || this.failed(from, request, REFUSED));
+    }
     const own = this.transactions.executed(request, reply!);
     if (step.kind === StepKind.Wake && own !== undefined) this.blocked.suspend(request.id, false);
     this.#log(from, request, own, this.transactions.withExactRecords(effects), isLate);
+  }
+  /** Logs what the datastore has done by itself, before a command that it hasn't run. */
+  #logDeletions(effects: EffectList): void {
+    if (effects.isEmpty) return;
+    const { log, node, isPrimary } = this.#replica;
+    log.appendWrite(0, node.timestamps.next(), undefined, effects, undefined);
+    this.#replica.scheduleFlush();
+    if (!isPrimary) log.update({ lateEntries: 1 + log.lateEntries });
   }
   /** Logs what a request has done, and replies. */
   #log(from: number, request: LogRequest, reply: Reply | undefined, effects: EffectList, isLate: boolean): void {

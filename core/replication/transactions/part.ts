@@ -7,9 +7,13 @@
  *
  * Only the primary knows of a part that is `locked`. The other states are records in the datastore (effects/locks.ts).
  */
-import { added, BinaryReader, byteString, integer, latin1, list, union } from "../../lib/binary_codec.ts";
-import { ByteWriter } from "../../lib/bytes.ts";
+import { added, BinaryReader, byteString, integer, latin1, list, struct, union } from "../../lib/binary_codec.ts";
+import { ByteWriter, decode, encodeLatin1 } from "../../lib/bytes.ts";
 import { type ClientCommand, CommandKind, plainCommand } from "../../effects/effect.ts";
+import type { ExpiringKey } from "../../effects/locks.ts";
+import type { OldLocks } from "../../node_report.ts";
+import { ExpiryTimes } from "./expiry_times.ts";
+import { ALL } from "./key_locks.ts";
 
 /** Ranges are named by a token, because their logs are replaced when the ring changes. */
 export type PartRecord =
@@ -23,6 +27,8 @@ export type PartRecord =
     readonly replyFormat: number;
     /** The name of the node that has sent it. Earlier versions don't store that. */
     readonly coordinator: string | undefined;
+    /** The expiry times that its keys lack meanwhile (expiry_times.ts). Earlier versions leave them with the keys. */
+    readonly times: readonly ExpiringKey[] | undefined;
   }
   /** It has run its own commands, and the other ranges may not have run theirs yet. */
   | { readonly type: "committed"; readonly others: readonly number[] };
@@ -32,15 +38,37 @@ export type PartState =
   /** `ticket`: the end of the log when it got its locks; undefined until the datastore has answered earlier commands. */
   | { readonly type: "locked"; readonly from: number; readonly ticket: number | undefined };
 
-export interface Part {
-  readonly transaction: string;
-  state: PartState;
+export class Part {
   /** Its locked keys. */
-  readonly names: Set<string>;
-  /** When it got its state, or this replica became the primary; monotonic ms. */
-  since: number;
+  readonly names = new Set<string>();
   /** When the other ranges were last asked about it; Infinity while they haven't answered. */
-  askedAt: number;
+  askedAt = -Infinity;
+  readonly times: ExpiryTimes = new ExpiryTimes();
+  /** Why the datastore couldn't say some of those. The transaction can still read, but not write. */
+  timesError: Uint8Array | undefined;
+  /** Its client watches a key that expires, and has seen that key before the transaction. */
+  isWatching = false;
+  /** The record that the step in the datastore leaves. */
+  next: PartRecord | undefined;
+  /** The argument and the result of `planRestore`. */
+  marginMs = 1;
+  extendedMs = 0;
+  /** The datastore had no room for its last step. */
+  lacksRoom = false;
+
+  /** `since`: when it got its state, or this replica became the primary; monotonic ms. */
+  constructor(readonly transaction: string, public state: PartState, public since: number) {}
+}
+
+const SHOWN_KEYS = 3;
+const SHOWN_BYTES = 60;
+
+export function describeOldLocks(parts: readonly Part[], now: number): OldLocks | undefined {
+  if (parts.length === 0) return undefined;
+  const { since, names } = parts.reduce((oldest, part) => part.since < oldest.since ? part : oldest);
+  const keyOf = (name: string) => decode(encodeLatin1(name.slice(name.indexOf(":") + 1).slice(0, SHOWN_BYTES)));
+  const keys = names.has(ALL) ? [] : [...names.values().take(SHOWN_KEYS).map(keyOf)];
+  return { count: parts.length, ms: Math.round(now - since), keys };
 }
 
 /** Append only: the datastores have it. */
@@ -52,6 +80,7 @@ const record = union<PartRecord>({
     database: integer,
     replyFormat: integer,
     coordinator: added(latin1),
+    times: added(list(struct<ExpiringKey>({ database: integer, key: latin1, expiresAt: integer }))),
   },
   committed: { others: list(integer) },
 });
@@ -67,4 +96,14 @@ export function readRecord(bytes: Uint8Array): PartRecord {
 
 export function commandsOf({ commands, database, replyFormat }: PartRecord & { type: "prepared" }): ClientCommand {
   return plainCommand(CommandKind.Write, commands, database, replyFormat);
+}
+/** The record for a `Prepare` step. */
+export function prepare(
+  { step, bytes, start, end, database, replyFormat }: ClientCommand,
+  names: readonly string[],
+  coordinator: string | undefined,
+  times: readonly ExpiringKey[],
+): PartRecord {
+  const commands = end - start === bytes.length ? bytes : bytes.subarray(start, end);
+  return { type: "prepared", decider: step!.ranges[0]!, names, commands, database, replyFormat, coordinator, times };
 }

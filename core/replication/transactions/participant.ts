@@ -6,23 +6,27 @@
  *
  * - A part's state changes only while the datastore has answered all earlier commands, or with its answer.
  * - A key is locked from before the transaction reads it until its commands have run, also under another primary.
+ * - A key that the transaction has read doesn't expire before its commands have run (expiry_times.ts).
  * - Time only takes locks that have no record. The transaction then can't commit, and begins again.
  */
 import { assert } from "../../lib/assert.ts";
 import { type ClientCommand, CommandKind, type KeyName, NO_CLIENT, type Step, StepKind } from "../../effects/effect.ts";
 import { EffectList } from "../../effects/effect_list.ts";
-import { LOCKS_DATABASE, recordsOf } from "../../effects/locks.ts";
-import { type Reply, ReplyKind } from "../../reply.ts";
+import { type ExpiringKey, LOCKS_DATABASE, recordsOf, STEP_BYTES_MAX } from "../../effects/locks.ts";
+import { Reply, ReplyKind } from "../../reply.ts";
 import { nameOf } from "../log/entry_log.ts";
+import { TIMESTAMPS_PER_MS, wallTimeOf } from "../log/hybrid_clock.ts";
 import type { LockHost } from "../log_node.ts";
+import { ProtocolLevel } from "../messages/protocol_level.ts";
 import type { LogRequest, Outcome } from "../messages/messages.ts";
 import { Reading } from "../replica/local_reads.ts";
 import type { SharedReplica } from "../replica/shared.ts";
 import { BatchedRequest, keepRequest } from "../requests/batched_request.ts";
+import { firstExpiry, planRestore } from "./expiry_times.ts";
 import { ALL, KeyLocks, type Names, type Waiter } from "./key_locks.ts";
-import { commandsOf, type Part, type PartRecord, type PartState, readRecord, writeRecord } from "./part.ts";
+import { commandsOf, Part, type PartState, prepare, readRecord, writeRecord } from "./part.ts";
 import { recover, type RunStep } from "./recovery.ts";
-import { Answer, replyOf, STEP_BYTES_MAX } from "./steps.ts";
+import { Answer, replyOf } from "./steps.ts";
 
 /** What a participant needs of its `Primary`. */
 export interface StepRunner {
@@ -88,6 +92,10 @@ export class Participant {
   get count(): number {
     return this.#parts.size;
   }
+  /** Those that still hold locks although they should have ended. */
+  get oldParts(): Part[] {
+    return [...this.#parts.values()].filter((part) => part.names.size > 0 && this.#isOlder(part, PATIENCE_TIMEOUTS));
+  }
   /** No transaction needs this log any more. */
   get isIdle(): boolean {
     return this.#phase === "serving" && this.#parts.size === 0;
@@ -126,7 +134,7 @@ export class Participant {
 
   // ---- Parts
   #add(transaction: string, state: PartState): Part {
-    const part: Part = { transaction, state, names: new Set(), since: this.#replica.node.now, askedAt: -Infinity };
+    const part = new Part(transaction, state, this.#replica.node.now);
     this.#parts.set(transaction, part);
     this.isActive = true;
     return part;
@@ -316,12 +324,36 @@ export class Participant {
       return this.#primary.failed(from, request, UNKNOWN);
     }
     const refusal = this.#confirmLocks(part, request.command);
+    if (refusal === undefined && this.#readsTimes(part!, from, request)) return;
     if (request.command.kind === CommandKind.Lock) return this.#replyToLock(from, request, refusal);
     if (refusal !== undefined) return reply(refusal);
-    if (request.command.end > request.command.start) return this.#primary.run(from, request);
-    // The transaction only had to know that these keys stayed as they were.
+    const hasCommands = request.command.end > request.command.start;
+    if (hasCommands && part!.timesError === undefined) return this.#primary.run(from, request);
     this.#remove(part!);
-    reply(Answer.Done);
+    // Without commands, the transaction only had to know that these keys stayed as they were.
+    this.#primary.reply(from, request, hasCommands ? part!.timesError! : replyOf(Answer.Done), false);
+  }
+  /** Returns true if the step needs the expiry times of more keys. It begins again when the part has them. */
+  #readsTimes(part: Part, from: number, request: LogRequest): boolean {
+    const { command, command: { step, watched, deadline } } = request;
+    const { codec } = this.#host;
+    part.isWatching ||= deadline !== undefined;
+    const named = step!.kind === StepKind.Commit ? [] : codec.namedKeysOf(command, !part.isWatching);
+    const keys = part.times.findUnread(deadline === undefined ? named : named.concat(watched!.keys));
+    if (keys.length === 0) return false;
+    const failed = () => this.#primary.failed(from, request, REFUSED);
+    const replied = (reply: Uint8Array) => {
+      if (this.#parts.get(part.transaction) !== part) return failed();
+      // The coordinator then takes the locks away.
+      if (codec.isLate(Reply.of(reply))) {
+        return this.#primary.replyAt(from, request, this.#replica.log.end, replyOf(Answer.Changed));
+      }
+      if (codec.isTemporary(reply)) part.timesError = reply;
+      part.times.add(keys, codec.readExpiryTimes(reply));
+      this.#primary.admitted(from, request);
+    };
+    this.#replica.datastore.read({ ...codec.expiryQuery(keys), deadline }, new Reading({ replied, failed }));
+    return true;
   }
   /** Returns undefined if the transaction has had its keys since it locked them. */
   #confirmLocks(part: Part | undefined, command: ClientCommand): Answer | undefined {
@@ -362,57 +394,86 @@ export class Participant {
 
   /** What the datastore runs for a step. */
   commandFor(command: ClientCommand): ClientCommand {
-    const { kind, transaction } = command.step!;
+    const { kind, transaction, ranges } = command.step!;
     if (command.kind === CommandKind.BlockAgain && transaction !== "") {
       this.#locks.reserved.set(transaction, { names: namesOf(command.awaited), since: this.#replica.node.now });
       this.isActive = true;
     }
     if (kind === StepKind.Wake) return asRead(command);
-    const { state } = this.#parts.get(transaction)!;
-    const commands = kind === StepKind.Commit
-      ? { ...command, kind: CommandKind.Write, step: undefined }
-      : kind === StepKind.Finish && state.type === "prepared"
-      ? commandsOf(state)
-      : undefined;
-    const record = this.#recordAfter(command);
-    if (kind === StepKind.Commit && record === undefined) return commands!;
-    return this.#host.codec.withRecord(this.#records, transaction, record && writeRecord(record), commands);
+    const part = this.#parts.get(transaction)!;
+    const { codec } = this.#host;
+    const withRecord = (times: readonly ExpiringKey[], commands?: ClientCommand) =>
+      codec.withRecord({
+        records: this.#records,
+        name: transaction,
+        value: part.next && writeRecord(part.next),
+        times,
+        commands,
+      });
+    const { state } = part;
+    part.next = undefined;
+    if (state.type === "committed") return withRecord([]);
+    if (state.type === "prepared") {
+      const now = wallTimeOf(this.#replica.node.timestamps.wall * TIMESTAMPS_PER_MS);
+      const { restored, deadline, extendedMs } = planRestore(state.times ?? [], now, part.marginMs);
+      part.extendedMs = extendedMs;
+      const commands = kind === StepKind.Finish ? commandsOf(state) : undefined;
+      return { ...withRecord(restored, commands), deadline, exceedsLimit: part.lacksRoom };
+    }
+    const expiring = part.times.hasExpiring
+      ? part.times.findExpiring(codec.namedKeysOf(command, !part.isWatching))
+      : [];
+    const deadline = firstExpiry(expiring);
+    if (kind === StepKind.Prepare) {
+      const times = this.#canMoveTimes ? expiring : [];
+      part.next = prepare(command, [...part.names], this.#host.nameOf(state.from), times);
+      return { ...withRecord(times.map((name) => ({ ...name, expiresAt: Infinity }))), deadline };
+    }
+    const commands = { ...command, kind: CommandKind.Write, step: undefined, deadline };
+    if (ranges.length === 0) return commands;
+    part.next = { type: "committed", others: ranges };
+    return { ...withRecord([], commands), deadline };
   }
-  #recordAfter({ step, bytes, start, end, database, replyFormat }: ClientCommand): PartRecord | undefined {
-    const { kind, transaction, ranges } = step!;
-    if (kind === StepKind.Commit && ranges.length > 0) return { type: "committed", others: ranges };
-    if (kind !== StepKind.Prepare) return undefined;
-    const { names, state } = this.#parts.get(transaction)!;
-    return {
-      type: "prepared",
-      decider: ranges[0]!,
-      coordinator: state.type === "locked" ? this.#host.nameOf(state.from) : undefined,
-      names: [...names],
-      commands: end - start === bytes.length ? bytes : bytes.subarray(start, end),
-      database,
-      replyFormat,
-    };
+  /** An earlier version that becomes the primary wouldn't give them back. */
+  get #canMoveTimes(): boolean {
+    const { peers, node } = this.#replica;
+    return peers.every((peer) => node.understands(peer, ProtocolLevel.Detailed));
   }
 
+  /** True if the datastore hasn't run the last step of a prepared part, but will when that is sent again. */
+  mustRepeat({ command }: LogRequest, reply: Reply): boolean {
+    const { kind, transaction } = command.step!;
+    if (kind !== StepKind.Finish && kind !== StepKind.Abort) return false;
+    const part = this.#parts.get(transaction);
+    if (this.#host.codec.isLate(reply)) {
+      if (part !== undefined) part.marginMs *= 4;
+      return true;
+    }
+    if (part?.lacksRoom !== false || reply.kind !== ReplyKind.Error) return false;
+    return part.lacksRoom = this.#host.codec.isTemporary(reply.copyBytes());
+  }
   /** The datastore has run a step. Returns the reply, which is undefined if the request has to wait. */
   executed({ command }: LogRequest, reply: Reply): Reply | undefined {
     const { kind, transaction } = command.step!;
+    const { codec } = this.#host;
     if (kind === StepKind.Wake) {
-      return this.#host.codec.hasElements(reply.copyBytes()) ? reply : void this.#unreserve([transaction]);
+      return codec.hasElements(reply.copyBytes()) ? reply : void this.#unreserve([transaction]);
     }
+    const isLate = codec.isLate(reply);
+    // It is missing if the replica has stepped down meanwhile.
     const part = this.#parts.get(transaction);
-    // The replica has stepped down meanwhile.
-    if (part === undefined) return reply;
-    const record = this.#recordAfter(command);
-    if (reply.kind === ReplyKind.Error) {
-      if (part.state.type === "locked") this.#remove(part);
-    } else if (record === undefined) this.#remove(part);
-    else {
-      part.state = record;
-      part.since = this.#replica.node.now;
-      if (record.type === "committed") this.#unlock(part);
-    }
-    return reply;
+    if (part !== undefined && !isLate && reply.kind !== ReplyKind.Error) this.#advance(part);
+    else if (part?.state.type === "locked") this.#remove(part);
+    return isLate ? Reply.of(replyOf(Answer.Absent)) : reply;
+  }
+  #advance(part: Part): void {
+    const { node } = this.#replica;
+    if (part.next === undefined && part.extendedMs === 0) return this.#remove(part);
+    part.state = part.next ?? { type: "locked", from: node.self, ticket: undefined };
+    part.since = node.now;
+    if (part.state.type === "committed") this.#unlock(part);
+    // No other request may find a key that should have expired.
+    else if (part.state.type === "locked") node.after(part.extendedMs, () => this.#dropLocked((one) => one === part));
   }
   /** The effects of a step, with those on records in a form that merging and other datacenters leave out. Borrowed. */
   withExactRecords(effects: EffectList): EffectList {
@@ -428,5 +489,5 @@ function namesOf(keys: readonly KeyName[]): string[] {
   return keys.map(({ database, key }) => nameOf(database, key));
 }
 function asRead(command: ClientCommand): ClientCommand {
-  return { ...command, kind: CommandKind.Read, step: undefined };
+  return { ...command, kind: CommandKind.Read, step: undefined, deadline: undefined };
 }

@@ -15,9 +15,6 @@ export const Answer = {
 } as const;
 export type Answer = typeof Answer[keyof typeof Answer];
 
-/** Limit for what a transaction reads from one range before it decides, and for what it writes there. */
-export const STEP_BYTES_MAX = 32 * 2 ** 20;
-
 export function replyOf(answer: Answer): Uint8Array {
   return Uint8Array.of(0, answer);
 }

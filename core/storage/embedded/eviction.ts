@@ -57,6 +57,8 @@ export interface EvictionParts {
 export class Eviction {
   /** More memory is used than allowed, and nothing can be evicted. */
   isFull = false;
+  /** The running command may exceed the limit. */
+  isExempt = false;
   /** Number of evicted keys. */
   evicted = 0;
   /** If set, only these keys may be evicted: those of the replica set whose primary this node is. */
@@ -102,7 +104,7 @@ export class Eviction {
       if (this.#parts.changes.out.length > WRITTEN_AT_ONCE_MAX) return;
       if (removesKeys ? this.#evictOne() : this.#makeOneCold()) continue;
       // A follower applies what its primary has accepted.
-      this.isFull = expiry.mode !== ExpiryMode.Ignore;
+      this.isFull = expiry.mode !== ExpiryMode.Ignore && !this.isExempt;
       return;
     }
   }

@@ -71,7 +71,7 @@ const ofOperator = (arity: number, ...flags: string[]): CommandMetadata => ({
   flags: ["admin", "noscript", ...flags],
   categories: ["admin", "slow", "dangerous"],
 });
-const snapshot = ofOperator(3, "no_multi");
+const snapshot = ofOperator(-3, "no_multi");
 /** The command as a sentinel has it (answers/sentinel.ts). */
 const sentinel: CommandMetadata = {
   ...ofConnection(-2),

@@ -1,9 +1,11 @@
 /** What the replicas of the embedded engine and of a server both do with the requests that they get. */
 import type { KeyRange } from "../../../core/effects/replica_datastore.ts";
 import type { ByteRange } from "../../../core/lib/bytes.ts";
-import type { Request } from "../../../core/request.ts";
-import type { RequestParser } from "../../../core/protocol.ts";
+import { LOCKS_DATABASE } from "../../../core/effects/locks.ts";
+import { Request } from "../../../core/request.ts";
+import type { RequestParser, TransactionCodec } from "../../../core/protocol.ts";
 import { syntaxError } from "../../../core/storage/embedded/command_error.ts";
+import { numberAt, standalone } from "../transaction_codec.ts";
 
 /**
  * The databases that FLUSHDB or FLUSHALL empties, of `count`; undefined for other commands. A replica deletes only the
@@ -11,6 +13,18 @@ import { syntaxError } from "../../../core/storage/embedded/command_error.ts";
  */
 export function flushedBy({ command: { name }, database }: Request, count: number): readonly number[] | undefined {
   return name === "flushdb" ? [database] : name === "flushall" ? allDatabases(count) : undefined;
+}
+/** The two writes of a step that empties databases for a transaction over all ranges (`LockCodec.withRecord`). */
+export function findRecordedFlush(request: Request, { countCommands, firstCommand, readCommand }: TransactionCodec) {
+  const isStep = request.database === LOCKS_DATABASE && request.command.byPrimary === "transaction";
+  if (!isStep || countCommands(request) !== 3) return undefined;
+  const [record, select, flush] = [0, 1, 2].map(() => new Request(request.command)) as [Request, Request, Request];
+  readCommand(request, readCommand(request, readCommand(request, firstCommand, record), select), flush);
+  if (flushedBy(flush, 0) === undefined) return undefined;
+  return {
+    record: Object.assign(standalone(record, 0), { database: LOCKS_DATABASE, keyArg: 1 }),
+    flush: Object.assign(standalone(flush, 0), { database: numberAt(select, 1) }),
+  };
 }
 export function allDatabases(count: number): readonly number[] {
   return Array.from({ length: count }, (_, database) => database);

@@ -54,7 +54,7 @@ export function tapServer(server: Server, table: CommandTable, clock: Clock, que
       }
     }
   };
-  const snapshot = new ServerSnapshot(connect, credentials, databases, follow);
+  const snapshot = new ServerSnapshot(connect, credentials, databases, { follow });
   return { snapshot, libraries: snapshot.libraries, close: () => snapshot.close() };
 }
 

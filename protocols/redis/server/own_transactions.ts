@@ -60,6 +60,12 @@ export class OwnTransactions {
   readOfLocks(request: Request): Request {
     return resolvedRequest(this.#table, ["EVAL", READ, "0", this.#locksDatabase, ...wordsOf(request)]);
   }
+  /** Runs a write of a record even if the server is full: a script may add data after any other write. */
+  writeRecord(write: Request): Promise<Reply> {
+    const first = ["2", "SELECT", String(LOCKS_DATABASE), "3", "HDEL", write.arg(1), ""];
+    const words = ["EVAL", SCRIPT, "0", this.#locksDatabase, ...first, String(write.argCount), ...wordsOf(write)];
+    return this.#link.run(resolvedRequest(this.#table, words));
+  }
 
   /** The transaction, or a script that does the same once `learn` has seen a lack of memory. */
   formOf(request: Request): Request {

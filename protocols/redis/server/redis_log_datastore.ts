@@ -239,6 +239,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
       transactions: this.#transactions,
       overwrites: this.#overwrites,
       keyCount: () => this.#keyCount,
+      canLock: () => this.canLock,
       rights: this.#rights,
       cursors: this.#cursors,
       onUnlogged: () => this.#onUnlogged(),

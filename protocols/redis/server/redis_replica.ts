@@ -9,6 +9,7 @@ import { decode, encode, encodeLatin1 } from "../../../core/lib/bytes.ts";
 import {
   type ClientCommand,
   CommandKind,
+  copyCommand,
   type Effect,
   isBlocking,
   type KeyName,
@@ -31,9 +32,12 @@ import { noSink, Reply, ReplyKind, type ReplySink } from "../../../core/reply.ts
 import type { Request } from "../../../core/request.ts";
 import { NO_TOUCH } from "../../../core/session.ts";
 import { Applying, type CallOwner, Execution, Reading, sinkOf } from "./datastore_calls.ts";
+import type { Memory } from "../../../core/capacity.ts";
+import { sendBefore } from "./deadlines.ts";
+import { isNearLimit, sendPastLimit } from "./memory_limit.ts";
 import { isOutOfMemory } from "./full_server.ts";
 import type { Journal } from "./journal.ts";
-import { LOCKS_DATABASE } from "../../../core/effects/locks.ts";
+import { LOCKS_DATABASE, STEP_BYTES_MAX } from "../../../core/effects/locks.ts";
 import { KeyCopies } from "./key_copies.ts";
 import { wasNotQueued } from "./own_transactions.ts";
 import { BatchedCalls, BatchedKind } from "./batched_calls.ts";
@@ -46,7 +50,13 @@ import { SlowApply } from "./slow_apply.ts";
 import type { DeletedKey } from "./deleted_keys.ts";
 import { SCAN_START } from "./replica_codec.ts";
 import { asWrite, deletionOf } from "../effects/key_commands.ts";
-import { allDatabases, databasesRefusal, flushedBy, parseLogged } from "../effects/replica_requests.ts";
+import {
+  allDatabases,
+  databasesRefusal,
+  findRecordedFlush,
+  flushedBy,
+  parseLogged,
+} from "../effects/replica_requests.ts";
 import { readOutage } from "../failures.ts";
 import { withoutDiscarded } from "../transaction_codec.ts";
 
@@ -56,6 +66,8 @@ export interface RedisReplicaParts extends ScriptParts {
   readonly overwrites: RecentOverwrites;
   /** Number of keys in the server, as it was a moment ago. */
   keyCount(): number;
+  /** The server has the database of the journal, and the link is in database 0. */
+  canLock(): boolean;
   /** There is something to log, and perhaps no command with which it will be logged. */
   onUnlogged(): void;
   /** A write has changed data that the log won't have. The journal names its keys, or says that all may differ. */
@@ -66,6 +78,8 @@ export interface RedisReplicaParts extends ScriptParts {
 const DELETED_KEYS_MAX = 1000;
 /** Effects that a server needs some 100 ms for. */
 const LARGE_BYTES = 1024 * 1024;
+const NO_RECORD = { flush: undefined, record: undefined };
+const ONE = Reply.of(encode(":1\r\n"));
 const SUCCESS = Reply.of(encode("+OK\r\n"));
 
 export class RedisReplica extends SequentialReplica implements ReplicaDatastore, CallOwner, ScriptReplica, ReplySink {
@@ -80,6 +94,8 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
   readonly #batched = new BatchedCalls();
   readonly #known = new EffectList();
   #keepsEntries = false;
+  /** The last effects didn't fit within the server's memory limit. */
+  #isAtLimit = false;
 
   constructor(parts: RedisReplicaParts, range: KeyRange) {
     super();
@@ -99,7 +115,7 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
       expiryOf: (effect) => codec.expiryOf(effect),
       keysOf: (effect) => parts.protocol.lateEffects!.keysOf(effect),
       runsScript: (effect) => codec.runsScript(effect),
-      findMissed: (effects, reply) => codec.findMissed(effects, reply),
+      findMissed: (effects, reply) => codec.findMissed(effects, reply, clock.wall()),
       onChanges: () => parts.onUnlogged(),
       onWrong: () => parts.journal.logChanged(range.replicaSet),
       now: () => clock.now(),
@@ -124,8 +140,13 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
     const { link, journal, codec, effects, clock, rights } = this.parts;
     if (!link.isOpen) return task.failed();
     this.#reported.lead();
+    if (command.exceedsLimit === true) return this.#executePastLimit(copyCommand(command), task);
     const request = this.#parse(command);
-    if (command.kind === CommandKind.Read) return this.#read(request, task, true);
+    const { deadline } = command;
+    if (deadline !== undefined && !this.parts.canLock() && clock.wall() >= deadline) {
+      return this.#answerInTurn(Reply.of(codec.transactions.changedReply(command.replyFormat)), task);
+    }
+    if (command.kind === CommandKind.Read) return this.#read(request, task, true, deadline);
     if (effects.isOwnEffect(request)) {
       journal.willChange(this.#range.replicaSet, request);
       this.#batched.pushOwn(request, effects, task);
@@ -133,9 +154,10 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
     }
     const refusal = databasesRefusal(request, this.#range);
     if (refusal !== undefined) return this.refuse(refusal, task);
-    const databases = flushedBy(request, this.parts.databases);
-    if (databases !== undefined) return this.#executeFlush(request.copy(), databases, task);
-    if (effects.runsScript(request) && runScript(this, request, task)) return;
+    const { flush = request, record } = findRecordedFlush(request, codec.transactions) ?? NO_RECORD;
+    const databases = flushedBy(flush, this.parts.databases);
+    if (databases !== undefined) return this.#executeFlush(flush.copy(), databases, record, task);
+    if (effects.runsScript(request) && runScript(this, request, task, deadline)) return;
     const now = Math.floor(clock.wall());
     const write = codec.toServer(effects.withAbsoluteTimes(request, now));
     const needs = effects.needsOf(write);
@@ -154,16 +176,36 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
     }
     journal.willChange(this.#range.replicaSet, write);
     if (needsState || write.command.byPrimary !== undefined) {
-      return this.#executeSpecial(write, now, command.kind, needsState, task);
+      return this.#executeSpecial(write, now, command, needsState, task);
     }
     this.#batched.push(BatchedKind.Write, write, now, task);
     this.#send(write, this);
   }
+  #executePastLimit(command: ClientCommand, task: ExecuteTask): void {
+    const execute = () => this.executeNow({ ...command, exceedsLimit: false }, task);
+    this.#withMemory((memory) => sendPastLimit(this.parts.link, memory, command.bytes.length, execute), task);
+  }
+  /** Later calls wait until the server has said how much memory it uses; undefined if it refuses that. */
+  #withMemory(run: (memory: Memory | undefined) => void, task: { failed(): void }): void {
+    const { link, protocol: { copies } } = this.parts;
+    this.deferCalls();
+    const replied = (reply: Reply) =>
+      this.resumeCalls(() => link.isOpen ? run(copies!.readMemory(reply)) : task.failed());
+    link.send(copies!.askMemory(), sinkOf(replied, () => this.resumeCalls(() => task.failed())), 0);
+  }
+  sendBefore<T>(deadline: number | undefined, send: () => T): T {
+    const { link, codec, canLock } = this.parts;
+    return deadline === undefined || !canLock() ? send() : sendBefore(deadline, link, codec.locksDatabase, send);
+  }
   refuse(error: string, task: ExecuteTask): void {
-    const { link, codec, protocol } = this.parts;
-    // The calls before it are answered first.
-    const answer = () => task.executed(codec.statusReply(error), this.takeUnlogged());
-    link.sendCommand(protocol.peers.probe, sinkOf(answer, () => task.failed()));
+    this.#answerInTurn(this.parts.codec.statusReply(error), task);
+  }
+  #answerInTurn(reply: Reply, task: ExecuteTask): void {
+    const { link, protocol } = this.parts;
+    link.sendCommand(
+      protocol.peers.probe,
+      sinkOf(() => task.executed(reply, this.takeUnlogged()), () => task.failed()),
+    );
   }
   loseTrack(reason: string): void {
     this.parts.onUntracked(reason);
@@ -172,18 +214,26 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
     const { link, codec } = this.parts;
     link.send(codec.toServerRequest(request), sink, 0);
   }
-  #executeSpecial(write: Request, now: number, kind: CommandKind, needsState: boolean, task: ExecuteTask): void {
+  #executeSpecial(
+    write: Request,
+    now: number,
+    { kind, deadline }: ClientCommand,
+    needsState: boolean,
+    task: ExecuteTask,
+  ): void {
     const { link, effects, protocol, transactions } = this.parts;
     const execution = new Execution(this, write.copy(), now, kind, needsState, task);
     // The server must answer at once: the primary knows the requests that wait.
-    this.#send(write.command.byPrimary === "block" ? protocol.blocking!.copy(write) : write, execution);
+    const sent = write.command.byPrimary === "block" ? protocol.blocking!.copy(write) : write;
+    this.sendBefore(deadline, () => this.#send(sent, execution));
     if (needsState) link.send(transactions.formOf(effects.queryFor(write)), execution, 0);
   }
   protected readNow(command: ClientCommand, task: ExecuteTask): void {
     if (!this.parts.link.isOpen) return task.failed();
-    this.#read(this.#parse(command), task, false);
+    this.#read(this.#parse(command), task, false, command.deadline);
   }
-  #read(request: Request, task: ExecuteTask, isAtPrimary: boolean): void {
+  #read(request: Request, task: ExecuteTask, isAtPrimary: boolean, deadline?: number): void {
+    if (deadline !== undefined) return this.sendBefore(deadline, this.#read.bind(this, request, task, isAtPrimary));
     const { link, codec: { noTouch } } = this.parts;
     if ((request.replyFormat & NO_TOUCH) === 0) return this.#sendRead(request, task, isAtPrimary);
     link.sendCommand(noTouch[0]!, noSink);
@@ -353,7 +403,16 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
     if (!this.parts.link.isOpen) return task.failed();
     effects.rewind();
     while (effects.next()) if (!effects.hasKeys) return this.#applyInSteps(effects.decode(), task);
-    this.#apply(effects, task);
+    if (!this.#isAtLimit) return this.#apply(effects, task);
+    const kept = effects.decode();
+    this.#withMemory((memory) => this.#applyPastLimit(kept, memory, task), task);
+  }
+  /** If equally full followers refused the write that has filled their primary, no later request would get a majority. */
+  #applyPastLimit(all: readonly Effect[], memory: Memory | undefined, task: ApplyTask): void {
+    const effects = EffectList.of(all);
+    const extraBytes = all.some(({ database }) => database === LOCKS_DATABASE) ? 2 * STEP_BYTES_MAX : 0;
+    const allowed = memory !== undefined && isNearLimit(memory, extraBytes) ? memory : undefined;
+    this.#isAtLimit = sendPastLimit(this.parts.link, allowed, effects.byteCount, () => this.#apply(effects, task));
   }
   #apply(effects: EffectList, task: ApplyTask): void {
     const { link, codec, journal } = this.parts;
@@ -370,6 +429,7 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
   }
   applied(isRefused: boolean, reply: Reply, { task, hasUncheckedValues }: Applying): void {
     if (hasUncheckedValues) this.parts.codec.countRefused(reply);
+    this.#isAtLimit ||= isRefused;
     if (isRefused) this.#reported.refused();
     else this.#reported.applied(reply);
     this.#done(() => task.applied(isRefused));
@@ -415,18 +475,24 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
     run().then(() => end(answer), () => end(() => task.failed()));
   }
 
-  #executeFlush(request: Request, databases: readonly number[], task: ExecuteTask): void {
-    const { codec, effects, clock } = this.parts;
+  /** `record`: the write that belongs to it, if it is a step of a transaction. */
+  #executeFlush(request: Request, databases: readonly number[], record: Request | undefined, task: ExecuteTask): void {
+    const { codec, effects, clock, transactions } = this.parts;
     let denial: Reply | undefined;
     this.inSteps(
       async () => {
         if (this.#range.isWhole) denial = await this.#flush(databases);
         else await this.#removeKeys(databases);
+        if (record === undefined || denial !== undefined) return;
+        const reply = await transactions.writeRecord(record);
+        if (reply.kind === ReplyKind.Error) this.loseTrack(reasonOf(reply));
+        this.#check(reply);
       },
       () => {
         const reply = codec.statusReply(denial && refusalOf("FLUSHDB", reasonOf(denial)));
         const changes = this.takeUnlogged();
         effects.addEffects(request, clock.wall(), reply, undefined, changes);
+        if (record !== undefined && denial === undefined) effects.addEffects(record, 0, ONE, undefined, changes);
         task.executed(reply, changes);
       },
       task,
@@ -449,9 +515,11 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
     this.inSteps(run, () => task.applied(isRefused), task);
   }
   /** Returns whether they were refused. */
-  #applyPart(effects: readonly Effect[]): Promise<boolean> {
+  async #applyPart(effects: readonly Effect[]): Promise<boolean> {
+    const { link, protocol: { copies } } = this.parts;
+    const memory = this.#isAtLimit ? copies!.readMemory(await link.run(copies!.askMemory())) : undefined;
     return new Promise((applied, reject) => {
-      this.#apply(EffectList.of(effects), { applied, failed: () => reject(new Error("the server is unavailable")) });
+      this.#applyPastLimit(effects, memory, { applied, failed: () => reject(new Error("the server is unavailable")) });
     });
   }
 

@@ -319,9 +319,10 @@ export class RedisReplicaCodec {
   /**
    * The keys that these effects should have changed, but haven't: an expiry time found no key, or a script failed, as it
    * does if the server lacks its function. `reply` is the last one to what `writeEffects` has written. Keys that a
-   * later effect replaces are left out.
+   * later effect replaces are left out. An expiry time before `nowMs` counts, too: it has deleted its key without an event,
+   * although later effects may need that.
    */
-  findMissed(effects: EffectList, reply: Reply): readonly KeyName[] {
+  findMissed(effects: EffectList, reply: Reply, nowMs = 0): readonly KeyName[] {
     const found = new Map<string, KeyName>();
     const cursor = this.#cursor.begin(reply);
     // A single script can reply with an array, too.
@@ -343,7 +344,7 @@ export class RedisReplicaCodec {
       selected = database;
       const isMissing = cursor.isError
         ? this.runsScript(effects)
-        : kind === EffectKind.Expiry && cursor.bytes[cursor.start] === ZERO;
+        : kind === EffectKind.Expiry && (cursor.bytes[cursor.start] === ZERO || timeOfExpiry(effects) <= nowMs);
       const mayReplace = found.size > 0 && (kind === EffectKind.Overwrite || kind === EffectKind.Exact);
       if (isMissing || mayReplace) {
         effects.forEachKey((_, bytes, start, end) => {
@@ -465,6 +466,11 @@ export class RedisReplicaCodec {
   }
 }
 
+/** The time of `PEXPIREAT key time`; Infinity for `PERSIST key`. */
+function timeOfExpiry({ bytes, start }: ByteRange): number {
+  const cursor = new ReplyCursor().beginAt(bytes, start);
+  return cursor.count < 3 ? Infinity : Number(cursor.next().next().next().text);
+}
 function isRestoreCommand({ command }: Request): boolean {
   return command.name === "restore";
 }

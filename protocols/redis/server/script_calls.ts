@@ -38,6 +38,8 @@ export interface ScriptReplica {
   owns(key: KeyName): boolean;
   /** Keys that the script doesn't declare can change, too. */
   willChangeAll(): void;
+  /** `send` sends a transaction, which the server discards after the `ClientCommand.deadline`. */
+  sendBefore<T>(deadline: number | undefined, send: () => T): T;
   refuses(reply: Reply): boolean;
   /** Answers a write with an error, in its turn, instead of running it. */
   refuse(error: string, task: ExecuteTask): void;
@@ -57,7 +59,7 @@ const KEYS_MAX = 1000;
 const NO_SCRIPT = "NOSCRIPT No matching script. Please use EVAL.";
 
 /** Returns false for a script that runs like any other write. */
-export function runScript(replica: ScriptReplica, request: Request, task: ExecuteTask): boolean {
+export function runScript(replica: ScriptReplica, request: Request, task: ExecuteTask, deadline?: number): boolean {
   const { scripts, effects, clock, link, protocol, rights } = replica.parts;
   const run = scripts.runOf(request);
   if (run === ScriptRun.Plain) return false;
@@ -68,11 +70,12 @@ export function runScript(replica: ScriptReplica, request: Request, task: Execut
   }
   const now = Math.floor(clock.wall());
   const write = effects.withAbsoluteTimes(request, now).copy();
-  if (run === ScriptRun.Watched) runWatched(replica, write, task);
+  if (run === ScriptRun.Watched) runWatched(replica, write, task, deadline);
   else {
     replica.willChangeAll();
     const call = new RecordedCall(replica, write, now, task);
-    link.send(scripts.recordedForm(write, now, (command) => link.ask(command)), call, 0);
+    const recorded = scripts.recordedForm(write, now, (command) => link.ask(command));
+    replica.sendBefore(deadline, () => link.send(recorded, call, 0));
     link.sendCommand(protocol.peers.probe, call);
   }
   return true;
@@ -133,7 +136,7 @@ class RecordedCall implements ReplySink {
   }
 }
 
-function runWatched(replica: ScriptReplica, write: Request, task: ExecuteTask): void {
+function runWatched(replica: ScriptReplica, write: Request, task: ExecuteTask, deadline: number | undefined): void {
   const { link, transactions, scripts, codec, databases } = replica.parts;
   let reply: Reply | undefined;
   const copies: Reply[] = [];
@@ -153,7 +156,11 @@ function runWatched(replica: ScriptReplica, write: Request, task: ExecuteTask): 
       refusal = scripts.isUnknownHash(write) ? NO_SCRIPT : refusalOf("CLIENT TRACKING", reasonOf(watching));
       return;
     }
-    [, reply] = await Promise.all([link.ask(unloggedMarks[0]), link.run(write), link.ask(unloggedMarks[1])]);
+    [, reply] = await Promise.all([
+      link.ask(unloggedMarks[0]),
+      replica.sendBefore(deadline, () => link.run(write)),
+      link.ask(unloggedMarks[1]),
+    ]);
     // The server names the keys before this reply.
     check(await link.ask(scripts.unwatchCommand));
     if (replica.refuses(reply)) throw new Error("the server is unavailable");

@@ -175,6 +175,11 @@ export class WriteLink implements UpstreamObserver, Flushable {
     this.#connection.reset();
   }
 
+  /** Like `reset`, for a fault of the server, which is logged. */
+  abort(reason: string): void {
+    this.#session?.end("error", reason);
+  }
+
   /** Copies the request, a transaction or a single command. `sink` gets one reply or failure. */
   send(request: Request, sink: ReplySink, target: number): void {
     const start = this.out.length;
@@ -208,7 +213,7 @@ export class WriteLink implements UpstreamObserver, Flushable {
   }
   #endStep(bytes: Uint8Array, selected: "own" | "other"): void {
     const onReply = ({ kind }: Reply) => {
-      if (kind === ReplyKind.Error) return this.#session?.end("error", "it has refused SELECT");
+      if (kind === ReplyKind.Error) return this.abort("it has refused SELECT");
       this.#selected = selected;
       this.scheduleFlush();
     };

@@ -11,6 +11,7 @@ import type { Credentials } from "../../../core/protocol.ts";
 import { messageOf } from "../../../core/system/logger.ts";
 import type { Connection as Stream } from "../../../core/system/transport.ts";
 import { Connection } from "../client/connection.ts";
+import { elementsOf, textOf } from "../client/resp.ts";
 import { hasExpiringFields } from "../engine/dump/conversion.ts";
 import { Truncated } from "../engine/dump/encoding.ts";
 import { VERSION } from "../engine/dump/payload.ts";
@@ -22,7 +23,27 @@ const QUEUED_BYTES_MAX = 2 * 1024 * 1024;
 
 const CHECKSUM_BYTES = 8;
 
-type Follow = (connection: Connection) => Promise<void>;
+/** With these settings, a server forks as soon as it gets SYNC, and sends its first line right after that. */
+const AT_ONCE = [["repl-diskless-sync", "yes"], ["repl-diskless-sync-delay", "0"]] as const;
+
+interface SnapshotOptions {
+  /** The server also sends its changes, which this reads. */
+  readonly follow?: (connection: Connection) => Promise<void>;
+  /** The server mustn't wait for other replicas before it forks. */
+  readonly atOnce?: boolean;
+}
+
+/** Changes the settings of the server while `sync` runs. */
+async function withoutDelay(control: Connection, sync: () => Promise<string>): Promise<string> {
+  const before: string[] = [];
+  for (const [name, wanted] of AT_ONCE) {
+    const value = textOf(elementsOf(await control.expect(["CONFIG", "GET", name]))[1]);
+    if (value !== wanted) before.push(name, value);
+  }
+  if (before.length === 0) return sync();
+  await control.expect(["CONFIG", "SET", ...AT_ONCE.flat()]);
+  return sync().finally(() => control.expect(["CONFIG", "SET", ...before]));
+}
 
 export class ServerSnapshot implements Snapshot {
   version: number = VERSION;
@@ -31,19 +52,22 @@ export class ServerSnapshot implements Snapshot {
   readonly libraries: Uint8Array[] = [];
   /** True once a hash has arrived whose fields can expire. */
   hasExpiringFields = false;
-  readonly #follow: Follow | undefined;
+  isFixed = false;
+  readonly #options: SnapshotOptions;
   readonly #queue = new EntryQueue();
   #connection: Connection | undefined;
   #hasEnded = false;
   #isClosed = false;
   #onRoom: (() => void) | undefined;
 
-  /**
-   * The keys are those of `databases` databases of the server, from `credentials.database` on. With `follow`,
-   * the server also sends its changes, which that reads.
-   */
-  constructor(connect: () => Promise<Stream>, credentials: Credentials, databases: number, follow?: Follow) {
-    this.#follow = follow;
+  /** The keys are those of `databases` databases of the server, from `credentials.database` on. */
+  constructor(
+    connect: () => Promise<Stream>,
+    credentials: Credentials,
+    databases: number,
+    options: SnapshotOptions = {},
+  ) {
+    this.#options = options;
     this.#receive(connect, credentials, databases)
       .catch((error) => {
         const reason = error instanceof Truncated ? "it has closed the connection" : messageOf(error);
@@ -74,14 +98,23 @@ export class ServerSnapshot implements Snapshot {
     const connection = this.#connection = new Connection("it", await connect());
     if (this.#isClosed) return;
     const { input } = connection;
+    const { follow, atOnce } = this.#options;
     await connection.logIn(credentials.username, credentials.password);
     await connection.call([NEWEST_VALKEY]);
     // A server accepts SYNC only when it has sent all replies.
-    await connection.expect(["REPLCONF", "capa", "eof", "rdb-only", this.#follow ? "0" : "1"]);
-    connection.send([["SYNC"]]);
-    const line = await connection.receiveLine();
+    await connection.expect(["REPLCONF", "capa", "eof", "rdb-only", follow ? "0" : "1"]);
+    const sync = () => {
+      connection.send([["SYNC"]]);
+      return connection.receiveLine();
+    };
+    const syncAtOnce = async () => {
+      using control = new Connection("it", await connect());
+      await control.logIn(credentials.username, credentials.password);
+      return await withoutDelay(control, sync);
+    };
+    const line = await (atOnce ? syncAtOnce() : sync());
     if (line.startsWith("-")) throw new Error(`it refused SYNC: ${line.slice(1)}`);
-    connection.expectsEnd = true;
+    this.isFixed = connection.expectsEnd = true;
     if (!await input.need(HEADER_BYTES)) throw new Truncated();
     const version = versionOfFile(input.take(HEADER_BYTES));
     if (version === undefined) throw new Error("expected an RDB file");
@@ -97,11 +130,11 @@ export class ServerSnapshot implements Snapshot {
     }
     this.libraries.push(...parser.libraries);
     this.#hasEnded = true;
-    if (this.#follow === undefined) return;
+    if (follow === undefined) return;
     connection.expectsEnd = false;
     const endBytes = CHECKSUM_BYTES + (/^\$EOF:(.*)/.exec(line)?.[1]?.length ?? 0);
     await input.need(endBytes);
     input.take(endBytes);
-    await this.#follow(connection);
+    await follow(connection);
   }
 }

@@ -6,6 +6,8 @@ import { type Entry, headerOf, writeDatabase, writeEntry } from "../engine/dump/
 export interface Snapshot {
   /** The version of RDB that has the types of its values. */
   readonly version: number;
+  /** False while writes can still get into it. Undefined if its moment is that of its creation. */
+  readonly isFixed?: boolean;
   /** All keys were read. */
   readonly isDone: boolean;
   /** Why it can't be completed. */

@@ -1,9 +1,14 @@
 /**
- * `DYNO_SNAPSHOT cursor count`: the keys of a node as they were at one moment, for `dynomite backup`. Like SCAN, it
+ * `DYNO_SNAPSHOT cursor count [name]`: the keys of a node as they were at one moment, for `dynomite backup`. Like SCAN, it
  * visits the nodes of a rack one after the other (core/coordinator/scan.ts).
  *
  *     cursor 0     the node begins a snapshot, and ends its previous one
  *     the reply    the next cursor, and up to `count` keys as an RDB file without its end
+ *
+ * With a name, the snapshots of all nodes have the same moment (core/coordinator/spanning/whole_keyspace.ts):
+ *
+ *     count 0      each node begins that snapshot, unless it has it
+ *     the reply    the first cursor of each node. A node's own reply is empty until its moment is fixed
  *
  * No request waits: while a server prepares its snapshot, the replies have no keys. The last request can be repeated.
  */
@@ -30,16 +35,27 @@ interface Part {
   readonly bytes: Uint8Array;
 }
 
+type Arguments = Pick<Request, "arg" | "argCount">;
+
+export function onlyBegins(request: Arguments): boolean {
+  return request.argCount === 4 && decode(request.arg(2)) === "0";
+}
+
 export class Snapshots implements SnapshotService {
   owns: (key: Uint8Array, database: number) => boolean = () => true;
   readonly command: Command;
-  readonly #open: () => Snapshot;
+  readonly #open: (atOnce: boolean) => Snapshot;
   readonly #parts: { readonly clock: Clock; readonly random: Random };
   #snapshot: Snapshot | undefined;
+  #name: string | undefined;
   #last: Part | undefined;
   #cancelEnd: (() => void) | undefined;
 
-  constructor(command: Command, open: () => Snapshot, parts: { readonly clock: Clock; readonly random: Random }) {
+  constructor(
+    command: Command,
+    open: (atOnce: boolean) => Snapshot,
+    parts: { readonly clock: Clock; readonly random: Random },
+  ) {
     this.command = command;
     this.#open = open;
     this.#parts = parts;
@@ -51,43 +67,52 @@ export class Snapshots implements SnapshotService {
     return new Reply().set(out.bytes, 0, out.length, isError ? ReplyKind.Error : ReplyKind.Value);
   }
   /** Writes the reply. Returns false if it is an error. */
-  write(request: Pick<Request, "arg">, out: ValueWriter): boolean {
+  write(request: Arguments, out: ValueWriter): boolean {
     const [cursor, count] = [1, 2].map((index) => decode(request.arg(index))) as [string, string];
-    const isValid = /^\d{1,15}$/.test(cursor) && /^[1-9]\d{0,8}$/.test(count);
-    const part = isValid ? this.#partAt(Number(cursor), Number(count)) : "expected a cursor and a positive count";
-    if (typeof part === "string") {
-      out.error(`ERR ${part}`);
-      return false;
+    const name = request.argCount > 3 ? decode(request.arg(3)) : undefined;
+    const isValid = /^\d{1,15}$/.test(cursor) && /^[1-9]\d{0,8}$/.test(count) && request.argCount <= 4;
+    if (onlyBegins(request)) {
+      const { problem, isFixed = true } = this.#begin(name);
+      return writeReply(problem ?? (isFixed ? [encode("0")] : []), out);
     }
-    out.array(2);
-    out.bulk(encode(String(part.next)));
-    out.bulk(part.bytes);
-    return true;
+    const part = isValid ? this.#partAt(Number(cursor), Number(count), name) : "expected a cursor and a positive count";
+    return writeReply(typeof part === "string" ? part : [encode(String(part.next)), part.bytes], out);
   }
   close(): void {
     this.#cancelEnd?.();
     this.#snapshot?.close();
-    this.#snapshot = this.#last = undefined;
+    this.#snapshot = this.#last = this.#name = undefined;
   }
 
-  /** Returns the reason if the snapshot can't continue. */
-  #partAt(cursor: number, count: number): Part | string {
-    const { clock, random } = this.#parts;
-    if (cursor === 0) {
+  #begin(name: string | undefined): Snapshot {
+    if (name === undefined || name !== this.#name) {
       this.close();
-      const snapshot = this.#snapshot = this.#open();
-      this.#last = { cursor, next: 1 + random.below(FIRST_CURSOR_MAX), bytes: headerOf(snapshot.version) };
-    } else if (cursor === this.#last?.next) {
+      const { version } = this.#snapshot = this.#open(name !== undefined);
+      this.#name = name;
+      this.#last = { cursor: 0, next: 1 + this.#parts.random.below(FIRST_CURSOR_MAX), bytes: headerOf(version) };
+      this.#endWhenIdle();
+    }
+    return this.#snapshot!;
+  }
+  /** Returns the reason if the snapshot can't continue. */
+  #partAt(cursor: number, count: number, name: string | undefined): Part | string {
+    if (cursor === 0 && name === undefined) this.#begin(name);
+    else if (name !== this.#name || (cursor !== this.#last?.cursor && cursor !== (this.#last?.next || NaN))) {
+      return "the snapshot has ended: another one began, or it wasn't read";
+    } else if (cursor !== this.#last!.cursor) {
       const { problem } = this.#snapshot!;
       if (problem !== undefined) {
         this.close();
         return problem;
       }
       this.#last = this.#read(this.#snapshot!, cursor, count);
-    } else if (cursor !== this.#last?.cursor) return "the snapshot has ended: another one began, or it wasn't read";
-    this.#cancelEnd?.();
-    this.#cancelEnd = clock.after(IDLE_MS, () => this.close());
+    }
+    this.#endWhenIdle();
     return this.#last!;
+  }
+  #endWhenIdle(): void {
+    this.#cancelEnd?.();
+    this.#cancelEnd = this.#parts.clock.after(IDLE_MS, () => this.close());
   }
   #read(snapshot: Snapshot, cursor: number, count: number): Part {
     const out = new ByteWriter();
@@ -95,4 +120,14 @@ export class Snapshots implements SnapshotService {
     if (snapshot.isDone) snapshot.close();
     return { cursor, next: snapshot.isDone ? 0 : cursor + 1, bytes: out.bytes.subarray(0, out.length) };
   }
+}
+
+/** A string is the text of an error. Returns false for that. */
+function writeReply(reply: string | readonly Uint8Array[], out: ValueWriter): boolean {
+  if (typeof reply === "string") out.error(`ERR ${reply}`);
+  else {
+    out.array(reply.length);
+    for (const element of reply) out.bulk(element);
+  }
+  return typeof reply !== "string";
 }

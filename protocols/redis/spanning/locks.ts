@@ -1,20 +1,35 @@
 /** See core/effects/locks.ts. */
-import { type ClientCommand, CommandKind, plainCommand } from "../../../core/effects/effect.ts";
-import type { LockCodec } from "../../../core/effects/locks.ts";
-import { decode } from "../../../core/lib/bytes.ts";
+import { type ClientCommand, CommandKind, type KeyName, plainCommand } from "../../../core/effects/effect.ts";
+import type { ExpiringKey, LockCodec } from "../../../core/effects/locks.ts";
+import { decode, encodeLatin1 } from "../../../core/lib/bytes.ts";
 import type { RequestParser } from "../../../core/protocol.ts";
 import { type Request, Routing } from "../../../core/request.ts";
 import type { CommandTable } from "../commands/command_table.ts";
 import { isDeletion } from "../effects/deletions.ts";
 import type { LoggedEffects } from "../effects/logged_effects.ts";
 import { parseLogged } from "../effects/replica_requests.ts";
+import { expiryTimeOf } from "../watched.ts";
 import { commandOf } from "../wire/build_request.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
 import { INTEGER } from "../wire/type_bytes.ts";
-import { commandsOf, encodeTransaction, keyArgsOf, keysOf, wordsOf } from "./commands.ts";
+import { commandsOf, encodeTransaction, keyArgsOf, keysOf, textOf, type Word, wordsOf } from "./commands.ts";
 
 /** Memory or disk is full, or the server is no master. A transaction has the cause behind `EXECABORT`. */
 const TEMPORARY = /^-(?:EXECABORT [^:]*: )?(?:OOM|MISCONF|READONLY|NOREPLICAS|LOADING|BUSY|MASTERDOWN) /;
+
+function replacesKeys({ command: { name }, argCount }: Request): boolean {
+  return name === "del" || name === "unlink" || name === "mset" || (name === "set" && argCount === 3);
+}
+function setExpiry(key: Uint8Array, { expiresAt }: ExpiringKey): Word[] {
+  return expiresAt === Infinity ? ["PERSIST", key] : ["PEXPIREAT", key, String(expiresAt)];
+}
+/** A command for each key, after a SELECT if the key is in another database than the one before. */
+function forKeys<K extends KeyName>(keys: readonly K[], database: number, build: (key: Uint8Array, name: K) => Word[]) {
+  return keys.flatMap((name) => [
+    ...name.database === database ? [] : [["SELECT", String(database = name.database)]],
+    build(encodeLatin1(name.key), name),
+  ]);
+}
 
 /** `parser` reads the requests of other nodes. */
 export function lockCodec(table: CommandTable, effects: LoggedEffects, parser: RequestParser): LockCodec {
@@ -36,13 +51,38 @@ export function lockCodec(table: CommandTable, effects: LoggedEffects, parser: R
       if (cursor.isError) return undefined;
       return new Map(Array.from({ length: cursor.count / 2 }, () => [cursor.next().latin1, cursor.next().value]));
     },
-    withRecord(records, name, value, commands) {
+    withRecord({ records, name, value, times, commands }) {
       const own = value === undefined ? ["HDEL", records.key, name] : ["HSET", records.key, name, value];
-      if (commands === undefined) return plainCommand(CommandKind.Write, commandOf(...own), records.database, 0);
-      const others = parse(commands).map((command) => wordsOf(command));
-      const bytes = encodeTransaction([own, ["SELECT", String(commands.database)], ...others]);
-      return plainCommand(CommandKind.Write, bytes, records.database, commands.replyFormat);
+      const all = [own, ...forKeys(times, records.database, setExpiry)].concat(
+        commands === undefined
+          ? []
+          : [["SELECT", String(commands.database)], ...parse(commands).map((one) => wordsOf(one))],
+      );
+      const bytes = all.length === 1 ? commandOf(...own) : encodeTransaction(all);
+      return plainCommand(CommandKind.Write, bytes, records.database, commands?.replyFormat ?? 0);
     },
+    namedKeysOf(command, skipsReplaced) {
+      const seen = new Set<string>();
+      return (command.start === command.end ? [] : parse(command)).flatMap((one) => {
+        const first = keysOf(one).filter((key) => !seen.has(textOf(key)) && seen.add(textOf(key)));
+        return skipsReplaced && replacesKeys(one) ? [] : first;
+      });
+    },
+    expiryQuery: (keys) =>
+      plainCommand(CommandKind.Read, encodeTransaction(forKeys(keys, 0, (key) => ["PEXPIRETIME", key])), 0, 0),
+    readExpiryTimes(reply) {
+      const cursor = new ReplyCursor().beginAt(reply, 0);
+      const times: number[] = [];
+      // MOVE and COPY can name a database that doesn't exist.
+      for (let left = cursor.count, isSelected = true; left > 0; left--) {
+        const isTime = reply[cursor.offset] === INTEGER;
+        const { isError } = cursor.next();
+        if (isTime) times.push(isSelected ? expiryTimeOf(cursor.integer) : Infinity);
+        else isSelected = !isError;
+      }
+      return times;
+    },
+    isLate: ({ bytes, start }) => new ReplyCursor().beginAt(bytes, start).isNull,
     isTemporary: (error) => TEMPORARY.test(decode(error)),
     hasElements(reply) {
       const cursor = new ReplyCursor().beginAt(reply, 0);

@@ -3,13 +3,16 @@ import { decodeLatin1 } from "../../../core/lib/bytes.ts";
 import { Access, KeyList, Request, Routing } from "../../../core/request.ts";
 import type { SpanningCodec } from "../../../core/spanning.ts";
 import { hasKeyPattern } from "../commands/multi_key.ts";
+import { SNAPSHOT } from "../commands/rows.ts";
+import { databasesRefusal, flushedBy } from "../effects/replica_requests.ts";
+import { onlyBegins } from "../snapshots/snapshots.ts";
 import type { RedisProtocol } from "../mod.ts";
 import type { RedisSession } from "../session.ts";
 import { hasCommand, withoutDiscarded } from "../transaction_codec.ts";
-import { resolvedRequest } from "../wire/build_request.ts";
+import { commandOf, resolvedRequest } from "../wire/build_request.ts";
 import { ReplyFormat } from "../wire/encode.ts";
-import { integerOf } from "../wire/reply_cursor.ts";
-import { Batch } from "./commands.ts";
+import { integerOf, ReplyCursor } from "../wire/reply_cursor.ts";
+import { Batch, replyOf } from "./commands.ts";
 import { KnownScripts } from "./known_scripts.ts";
 import { lockCodec } from "./locks.ts";
 import { programOf } from "./program.ts";
@@ -51,6 +54,11 @@ export function spanningCodec(protocol: RedisProtocol, createProtocol: () => Red
         runOnCopies: (work) =>
           (scratch ??= new Scratch(createProtocol(), context)).run(work, protocol.allowsDeniedCommands),
       }),
+    flushReplyOf: (request) =>
+      flushedBy(request, 0) && !databasesRefusal(request, { isWhole: true }) ? replyOf("+OK\r\n") : undefined,
+    beginsSnapshot: (request) => request.command.name === SNAPSHOT && onlyBegins(request),
+    hasSnapshot: (reply) => new ReplyCursor().begin(reply).count > 0,
+    snapshotsReply: (cursors) => replyOf(commandOf(...cursors.map(String))),
     replyTo: (request, outcome) => request.command === table.transaction ? outcome : withoutDiscarded(outcome),
     observerOf(request) {
       if (request.command.name !== "xreadgroup") return request;

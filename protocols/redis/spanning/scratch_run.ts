@@ -51,6 +51,9 @@ export class ScratchRun implements AllKeys, WriteRecorder {
   /** The keys whose state the engine has, by `textOf`. */
   readonly #loaded = new Set<string>();
   readonly #partial = new Map<string, PartialCopy>();
+  /** The expiry times that these keys have at their owners. */
+  readonly #loadedTimes = new Map<string, number>();
+  readonly #timed = new Map<string, KeyName>();
   /** Keys that are known to exist. */
   readonly #listed = new Set<string>();
   #idle = { missingCount: 0, commands: 0 };
@@ -73,6 +76,7 @@ export class ScratchRun implements AllKeys, WriteRecorder {
     if (routing === Routing.AllNodes) return this.#answerForAll(command);
     const keys = keysOf(command).filter(({ database }) => database < this.databases);
     for (const key of keys) this.#load(key, name === "del" || name === "unlink");
+    if (command.command.access === Access.Write) this.#noteTimed(keys);
     if (name === "sort" || name === "sort_ro") this.#loadSorted(command, keys[0]!);
     const partial = keys.filter((key) => this.#isPartial(key));
     return partial.length === 0 ? undefined : this.#answerPartly(command, partial, replyFormat);
@@ -104,6 +108,7 @@ export class ScratchRun implements AllKeys, WriteRecorder {
     const here = (command: string, args: readonly Word[]) => this.#here(name.database, [command, key, ...args]);
     if (isDeleted && this.#listed.has(id)) return void here("SET", [""]);
     const { value, expiresAt = 0 } = this.#fetched.get(name) ?? {};
+    if (expiresAt > 0) this.#loadedTimes.set(id, expiresAt);
     if (value instanceof Uint8Array) {
       const { kind } = here("RESTORE", [String(expiresAt), value, "ABSTTL"]);
       if (kind === ReplyKind.Error) this.#refuse(`only its server knows the type of ${JSON.stringify(name.key)}`);
@@ -208,18 +213,38 @@ export class ScratchRun implements AllKeys, WriteRecorder {
     const valueOf = ({ database, key }: KeyName) => copyOf(engine.dataset(database), encodeLatin1(key));
     for (const effect of isDerived ? names.map(valueOf) : found) this.#writes.push(effect);
   }
-  /** A key can expire before the writes reach it. They mustn't leave one that stays for ever. */
+  /** Notes the keys that a write is about to change while they have an expiry time that this run has set. */
+  #noteTimed(names: readonly KeyName[]): void {
+    for (const name of names) {
+      const expiresAt = this.#expiryOf(name);
+      if (expiresAt > 0 && expiresAt !== this.#loadedTimes.get(textOf(name))) this.#timed.set(textOf(name), name);
+    }
+  }
+  #expiryOf({ database, key }: KeyName): number {
+    const { keyspace } = this.#parts.engine.dataset(database);
+    return keyspace.peek(encodeLatin1(key)) === 0 ? 0 : keyspace.expiresAt;
+  }
+  /**
+   * A time that the run has set can pass before the writes reach their owner, and would then delete its key in the middle
+   * of them. So such a key gets its time last, or its whole value if the run has replaced that anyway.
+   */
   get writes(): readonly Effect[] {
-    const changed = new Set(
-      this.#writes.filter(({ kind }) => kind !== EffectKind.Overwrite).map(({ database, keys }) =>
-        textOf({ database, key: keys[0]! })
-      ),
+    const idOf = ({ database, keys }: Effect) => textOf({ database, key: keys[0]! });
+    const replaced = new Set(this.#writes.filter(({ kind }) => kind === EffectKind.Overwrite).map(idOf));
+    const kept = this.#writes.filter((write) =>
+      !this.#timed.has(idOf(write)) || (!replaced.has(idOf(write)) && write.kind !== EffectKind.Expiry)
     );
-    const expiring = [...this.#fetched.all].filter((name) => name.expiresAt > 0 && changed.has(textOf(name)));
-    return this.#writes.concat(expiring.flatMap((name) => {
-      const { keyspace } = this.#parts.engine.dataset(name.database);
-      const expiresAt = keyspace.peek(encodeLatin1(name.key)) === 0 ? 0 : keyspace.expiresAt;
-      return expiresAt === 0 ? [] : overwrite(name, "PEXPIREAT", String(expiresAt));
+    // An owner of an earlier version lets locked keys expire. The writes mustn't leave one that stays for ever.
+    const changed = new Set(kept.filter(({ kind }) => kind !== EffectKind.Overwrite).map(idOf));
+    const expiring = [...this.#fetched.all].filter((name) =>
+      name.expiresAt > 0 && changed.has(textOf(name)) && !this.#timed.has(textOf(name)) && this.#expiryOf(name) > 0
+    );
+    return kept.concat([...this.#timed.values(), ...expiring].map((name) => {
+      if (this.#timed.has(textOf(name)) && replaced.has(textOf(name))) {
+        return copyOf(this.#parts.engine.dataset(name.database), encodeLatin1(name.key));
+      }
+      const expiresAt = this.#expiryOf(name);
+      return expiresAt === 0 ? overwrite(name, "PERSIST") : overwrite(name, "PEXPIREAT", String(expiresAt));
     }));
   }
 }

@@ -15,6 +15,8 @@ import { retireBackup } from "./former_backups.ts";
 export interface BackupParts extends SourceParts {
   /** Why the keys are read one by one; undefined to take snapshots. */
   readonly scanReason: string | undefined;
+  /** A rack has several nodes or workers, each with a part of the keys. */
+  readonly isPartitioned: boolean;
   /** Number of backups to keep, with this one. */
   readonly keep: number;
   /** Valkey has to be able to load the file. */
@@ -56,14 +58,35 @@ async function writeKeys(file: Deno.FsFile, folder: string, parts: BackupParts):
     for await (const entries of source) await progress.pace(entries.length, writer.write(entries));
     return writer;
   };
-  let { scanReason } = parts;
-  for (let attempt = 1; scanReason === undefined; attempt++) {
-    try {
-      return await whileComplete(() => write(readSnapshots(parts)));
-    } catch (error) {
-      if (!(error instanceof NoSnapshot)) throw error;
-      if (attempt === SNAPSHOT_ATTEMPTS) scanReason = error.message;
+  const writeSnapshots = async (isOneMoment: boolean): Promise<RdbWriter | NoSnapshot> => {
+    for (let attempt = 1;; attempt++) {
+      try {
+        return await whileComplete(() => write(readSnapshots(parts, isOneMoment)));
+      } catch (error) {
+        if (!(error instanceof NoSnapshot)) throw error;
+        if (attempt === SNAPSHOT_ATTEMPTS) return error;
+      }
     }
+  };
+  let { scanReason } = parts;
+  if (scanReason === undefined) {
+    const together = await writeSnapshots(true);
+    if (together instanceof RdbWriter) return together;
+    if (together.hadBegun) {
+      throw new TransferError(
+        `${together.message}; --scan saves the keys without a snapshot, but not as of one moment`,
+      );
+    }
+    const apart = await writeSnapshots(false);
+    if (apart instanceof RdbWriter) {
+      if (parts.isPartitioned) {
+        progress.notice(
+          `each node was saved at another moment, so the backup can have parts of transactions: ${together.message}`,
+        );
+      }
+      return apart;
+    }
+    scanReason = apart.message;
   }
   progress.notice(`reading the keys one by one, so they aren't of one moment: ${scanReason}`);
   return write(readOneByOne(folder, parts));

@@ -30,32 +30,48 @@ export interface SourceParts {
 }
 
 /** A node can't give a snapshot. The message says why. */
-export class NoSnapshot extends TransferError {}
+export class NoSnapshot extends TransferError {
+  /** `hadBegun`: it has given some keys, so its datastore does offer snapshots. */
+  constructor(message: string, readonly hadBegun: boolean) {
+    super(message);
+  }
+}
 
 /**
- * Yields a snapshot of each node of one rack (protocols/redis/snapshots/snapshots.ts). Throws `Unavailable` if a node
- * fails meanwhile.
+ * Yields a snapshot of each node of one rack (protocols/redis/snapshots/snapshots.ts). `isOneMoment`: all begin together,
+ * and are read in turns, so that none has to keep old values for long. Throws `Unavailable` if a node fails meanwhile.
  */
-export async function* readSnapshots({ client, progress }: SourceParts): AsyncGenerator<Entry[]> {
+export async function* readSnapshots({ client, progress }: SourceParts, isOneMoment: boolean): AsyncGenerator<Entry[]> {
   progress.begin("reading", sum((await countKeys(client)).values()));
   const { keys, bytes } = progress.batchLimit;
+  const name = isOneMoment ? [crypto.randomUUID()] : [];
+  const begun = new Set<string>();
+  const ask = async (first: string, cursor: string, count: number) => {
+    const [reply] = await client.trySend(0, [["DYNO_SNAPSHOT", cursor, String(count), ...name]]);
+    if (reply instanceof ErrorReply) {
+      throw new NoSnapshot(reply.text.replace(/^(ERR|CROSSSLOT) /, ""), begun.has(first));
+    }
+    return elementsOf(reply) as Uint8Array[];
+  };
+  const firsts = isOneMoment ? (await ask("0", "0", 0)).map(textOf) : [];
+  const turns = (firsts.length > 0 ? firsts : ["0"]).map((first) => [first, first] as const);
   // With a byte limit, the number of keys per request adapts to their size.
   let count = Math.min(keys, bytes === Infinity ? PART_KEYS : 1);
-  let [cursor, heardAt] = ["0", performance.now()];
-  do {
-    const [reply] = await client.trySend(0, [["DYNO_SNAPSHOT", cursor, String(count)]]);
-    if (reply instanceof ErrorReply) throw new NoSnapshot(reply.text.replace(/^ERR /, ""));
-    const [next, part] = elementsOf(reply) as [Uint8Array, Uint8Array];
+  for (let heardAt = performance.now(); turns.length > 0;) {
+    const [first, cursor] = turns.shift()!;
+    const [next, part] = await ask(first, cursor, count) as [Uint8Array, Uint8Array];
     const entries = [...new RdbParser(versionOfFile(part)!).readWhole(new PayloadReader(part.subarray(HEADER_BYTES)))];
-    cursor = textOf(next);
+    // The last cursor of a node is the first one of the next.
+    if (!["0", ...firsts].includes(textOf(next))) turns.push([first, textOf(next)]);
     const silenceMs = performance.now() - heardAt;
     if (entries.length > 0) {
+      begun.add(first);
       count = Math.ceil(Math.min(PART_KEYS, keys, bytes * entries.length / part.length));
       yield entries;
       heardAt = performance.now();
     } else if (silenceMs < SILENCE_MS_MAX) await sleep(Math.min(silenceMs / 10, PAUSE_MS_MAX));
-    else throw new NoSnapshot(`a datastore has sent no key for ${duration(SILENCE_MS_MAX)}`);
-  } while (cursor !== "0");
+    else throw new NoSnapshot(`a datastore has sent no key for ${duration(SILENCE_MS_MAX)}`, false);
+  }
 }
 
 /**

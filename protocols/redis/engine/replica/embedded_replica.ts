@@ -24,7 +24,7 @@ import { copyOf } from "./key_copies.ts";
 import { EngineReplica } from "../../../../core/storage/embedded/replica/engine_replica.ts";
 import { ReplyFormat, RespWriter } from "../../wire/encode.ts";
 import { asWrite, deletionOf, overwrite } from "../../effects/key_commands.ts";
-import { databasesRefusal, flushedBy, parseLogged } from "../../effects/replica_requests.ts";
+import { databasesRefusal, findRecordedFlush, flushedBy, parseLogged } from "../../effects/replica_requests.ts";
 
 /** Scripts are stopped after 5 s. */
 const PAUSE_MS = 6_000;
@@ -103,6 +103,7 @@ export class EmbeddedReplica extends EngineReplica {
       expiry.stopAt(undefined);
       expiry.onRemoved = expiry.onFieldsRemoved = undefined;
       eviction.owns = undefined;
+      eviction.isExempt = false;
       this.#parts.executor.recorder = this.#running = undefined;
     }
     if (this.#isPostponed) {
@@ -169,11 +170,9 @@ export class EmbeddedReplica extends EngineReplica {
     const request = this.#parseCommand(command);
     const refusal = this.#refusalOf(request);
     if (refusal !== undefined) return this.#answer(refusal);
+    if (command.deadline !== undefined && this.#isLate(command)) return;
     if (command.kind === CommandKind.Read) return this.#run(request);
-    if (this.#flush(request)) {
-      this.#answer(undefined);
-      return effects.addEffects(request, engine.clock.wall(), this.#reply, undefined, this.#effects);
-    }
+    if (this.#executeFlush(request)) return;
     if (effects.isOwnEffect(request)) {
       this.#run(request);
       if (this.#reply.kind === ReplyKind.Error) return;
@@ -182,8 +181,15 @@ export class EmbeddedReplica extends EngineReplica {
       return this.#effects.added();
     }
     // What expires is logged before the effects of the command. So nothing may expire after the command has changed it.
-    const now = engine.clock.wall();
+    const now = engine.expiry.wall();
     engine.expiry.stopAt(now);
+    const recorded = findRecordedFlush(request, this.#parts.protocol.transactions!);
+    engine.eviction.isExempt = command.exceedsLimit === true || recorded !== undefined;
+    if (recorded !== undefined) {
+      this.#executeFlush(recorded.flush);
+      this.#run(recorded.record);
+      return effects.addEffects(recorded.record, now, this.#reply, undefined, this.#effects);
+    }
     if (effects.runsScript(request)) {
       this.#isPostponed = !this.#isAnnounced && effects.mayTakeLong(request);
       if (this.#isPostponed) return;
@@ -207,6 +213,22 @@ export class EmbeddedReplica extends EngineReplica {
     }
     const state = needs === Needs.State ? this.#query(effects.queryFor(write)) : undefined;
     effects.addEffects(write, now, this.#reply, state, this.#effects);
+  }
+  /** Stops the clock for a command with a deadline. If that has passed, sets the reply and returns true. */
+  #isLate({ deadline, replyFormat }: ClientCommand): boolean {
+    const { engine: { expiry }, protocol } = this.#parts;
+    expiry.stopAt(expiry.wall());
+    if (!expiry.hasPassed(deadline!)) return false;
+    const reply = protocol.transactions!.changedReply(replyFormat);
+    this.#reply.set(reply, 0, reply.length, ReplyKind.Value);
+    return true;
+  }
+  /** Returns false for other commands than FLUSHDB and FLUSHALL. */
+  #executeFlush(request: Request): boolean {
+    if (!this.#flush(request)) return false;
+    this.#answer(undefined);
+    this.#parts.effects.addEffects(request, this.#parts.engine.clock.wall(), this.#reply, undefined, this.#effects);
+    return true;
   }
   #parseCommand(command: ClientCommand): Request {
     return command.request ?? parseLogged(this.#parser, command, command.replyFormat);
@@ -251,19 +273,18 @@ export class EmbeddedReplica extends EngineReplica {
   protected readNow(command: ClientCommand, task: ExecuteTask): void {
     this.#effects.clear();
     try {
-      this.#run(this.#parseCommand(command));
+      if (command.deadline === undefined || !this.#isLate(command)) this.#run(this.#parseCommand(command));
     } catch (error) {
       this.#recover(command, error);
     }
+    this.#parts.engine.expiry.stopAt(undefined);
     task.executed(this.#reply, this.#effects);
   }
 
   readAt(command: ClientCommand, wallMs: number): Reply | undefined {
     if (!this.isIdle) return undefined;
-    const { expiry } = this.#parts.engine;
-    expiry.stopAt(wallMs);
+    this.#parts.engine.expiry.stopAt(wallMs);
     this.readNow(command, noTask);
-    expiry.stopAt(undefined);
     return this.#reply;
   }
 
