@@ -111,6 +111,7 @@ declare module "luaparse" {
       Record<"arguments" | "variables" | "init" | "parameters" | "body" | "iterators" | "fields", readonly Node[]>
     > {
     readonly value: Node | string | number;
+    readonly isLocal?: boolean;
     readonly range: readonly [start: number, end: number];
   }
   const luaparse: {

@@ -1,6 +1,7 @@
 /** Scripts on a Redis server whose data is replicated: see protocols/redis/server/script_recorder.ts. */
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
-import type { Effect } from "../../core/effects/effect.ts";
+import { type Effect, EffectKind } from "../../core/effects/effect.ts";
+import { commandOf } from "../../protocols/redis/wire/build_request.ts";
 import { EffectPair, RedisRunner } from "../support/effects.ts";
 import { parse } from "../support/examples/mod.ts";
 import { scripts } from "../support/examples/scripts.ts";
@@ -65,7 +66,6 @@ const without = (...commands: readonly string[]): RedisOptions => ({
 });
 /** On the second server, scripts can't publish their changes, and return them. */
 const servers = { "a usual server": {}, "a server without CONFIG and CLIENT": without("CONFIG", "CLIENT") };
-/** It makes a script count as not simple. */
 const CALL = "local call = redis.call";
 
 const wrapperCases: readonly Args[] = [
@@ -156,6 +156,9 @@ testWith(["redis-server"], "a script is logged as what each of its commands did"
     const [error, before] = await run("EVAL", "redis.call('INCR', 'n')\nlocal f = redis.call f('LPUSH', 'n', 1)", 0);
     assert(error!.endsWith(" on @user_script:2.\r\n"), error);
     assertEquals(before, ["INCR n"]);
+    // The address of a table differs between servers.
+    await run("EVAL", "return redis.call('SET', KEYS[1], tostring({}))", 1, "address");
+    assertEquals(await differenceIn(0), undefined);
   });
 });
 
@@ -177,6 +180,7 @@ for (const [server, options] of Object.entries(servers)) {
           ["GETDEL", "b"],
         ));
         assertEquals(reply!.match(/WRONGTYPE|-ERR/g)?.length, 2);
+        assertMatch(reply!, /@user_script:1\.\r\n\$1\r\n2\r\n$/);
         assertEquals(effects, ["SET b 1", "APPEND a 1", "SET b 2", "APPEND a 2", "DEL b"]);
         for (const database of [0, 1]) assertEquals(await differenceIn(database), undefined);
       }, options);
@@ -206,6 +210,9 @@ testWith(["redis-server"], "the effects of scripts are found that Redis can't re
     assertEquals(await differenceIn(0), undefined);
     await run(...transaction(["SELECT", 2], ["FCALL", "take", 1, "none"], ["SET", "x", 1]));
     for (const database of [0, 2]) assertEquals(await differenceIn(database), undefined);
+    await run("FUNCTION", "LOAD", "#!lua name=m\nredis.register_function('one', function() return 1 end)");
+    const mixed = transaction(["FCALL", "one", 0], ["EVAL", "return redis.call('INCR', 'n')", 0]);
+    assertEquals((await run(...mixed))[0], "*2\r\n:1\r\n:1\r\n");
     await run("FCALL", "clear", 0);
     assertEquals(await differenceIn(0), undefined);
     assertEquals((await client.call("KEYS", "*")).items!.map(({ text }) => text), ["new"]);
@@ -311,10 +318,13 @@ testWith(["redis-server"], "a follower doesn't skip an effect that its server de
     await other.call("ACL", "SETUSER", "default", "-incr");
     assertEquals(await follower.apply((await primary.execute(["INCR", "n"])).effects), true);
     assertMatch(follower.logger.lines.join("\n"), /refuses a command that replication needs: NOPERM/);
-    const { effects } = await primary.execute(["EVAL", "return redis.call('INCR', KEYS[1])", 1, "k"]);
-    assertEquals(await follower.apply(effects), false);
+    // Earlier versions log some scripts as they are.
     const own = "redis.call('SET', KEYS[1], 1) return redis.error_reply('NOPERM of the script itself')";
-    assertEquals(await follower.apply((await primary.execute(["EVAL", own, 1, "k"])).effects), false);
+    const effect = { kind: EffectKind.Other, database: 0, keys: ["k"], elements: [], readsOtherKeys: false };
+    for (const script of ["return redis.call('INCR', KEYS[1])", own]) {
+      assertEquals(await follower.apply([{ ...effect, bytes: commandOf("EVAL", script, "1", "k") }]), false);
+    }
+    assertEquals((await other.call("GET", "k")).text, "1");
     assertEquals(follower.replica.takeWrongKeys!(0), [{ database: 0, key: "k" }]);
   });
 });
@@ -327,4 +337,47 @@ testWith(["redis-server"], "without INFO, a node still finds out whether its ser
   assertEquals(await inspect(), { hasKeys: false, hasLog: false });
   await client.pipeline([["SELECT", 3], ["SET", "k", 1]]);
   assertEquals(await inspect(), { hasKeys: true, hasLog: false });
+});
+
+const SIMPLE = `#!lua name=simple
+local STEP = 2
+local function score(keys) return redis.call('ZSCORE', keys[1], 'm') end
+redis.register_function('copy', function(keys, args) return redis.call('HSET', keys[2], args[1], score(keys)) end)
+redis.register_function{function_name='add', flags={'allow-oom'}, callback=function(keys)
+  local sum = redis.call('INCRBY', keys[1], STEP)
+  return sum + nil
+end}`;
+const COUNTING = `#!lua name=counting
+local calls = 0
+redis.register_function('count', function(keys) calls = calls + 1 return redis.call('SET', keys[1], calls) end)`;
+
+testWith(["redis-server"], "a function is logged as what it did, and replies as in Redis", async () => {
+  await using direct = await startRedis();
+  using expected = await RespClient.connect(direct.port);
+  await withReplicas(async ({ run, client, differenceIn }) => {
+    const effectsOf = async (...args: Args) => {
+      const [reply, effects] = await run(...args);
+      assertEquals(reply, latin1((await expected.call(...args)).raw));
+      return effects;
+    };
+    for (const library of [SIMPLE, COUNTING]) await effectsOf("FUNCTION", "LOAD", library);
+    await effectsOf("ZADD", "z", 0.5, "m");
+    assertEquals(await effectsOf("FCALL", "copy", 2, "z", "h", "f"), ["HSET h f 0.5"]);
+    assertEquals(await effectsOf("FCALL", "add", 1, "n"), ["INCRBY n 2"]);
+    assertEquals(await effectsOf("FCALL", "add", 1, "h"), []);
+    for (let i = 0; i < 2; i++) assertMatch((await effectsOf("FCALL", "count", 1, "c"))[0]!, /^RESTORE c/);
+    assertEquals((await client.call("GET", "c")).text, "2");
+    // The server keeps the former code.
+    await effectsOf("FUNCTION", "LOAD", "REPLACE", SIMPLE.replace("STEP = 2", "STEP = 5").replace("allow-oom", "none"));
+    await effectsOf("FCALL", "add", 1, "n");
+    assertEquals((await client.call("GET", "n")).text, "4");
+    assertEquals(await differenceIn(0), undefined);
+  });
+});
+
+testWith(["redis-server"], "a script without loops needs only the queries of its own commands", async () => {
+  await withReplicas(async ({ run }) => {
+    assertEquals(await run("EVAL", "return redis.call('INCR', KEYS[1])", 1, "n"), [":1\r\n", ["INCR n"]]);
+    assertMatch((await run("EVAL", "return redis.call('EXPIRE', KEYS[1], 9)", 1, "n"))[0]!, /refuses PEXPIRETIME/);
+  }, without("DUMP", "PEXPIRETIME"));
 });

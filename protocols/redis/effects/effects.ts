@@ -24,8 +24,7 @@
  *
  * The same effects, applied in the same order, lead to equal data. Applying one twice may not: INCR counts twice.
  *
- * An error reply means that nothing has changed, except for a script, which may have failed in the middle. A
- * transaction has the effects of all its commands.
+ * An error reply means that nothing has changed. A transaction or a script has the effects of all its commands.
  *
  * Effects use options of later versions of Redis: KEEPTTL (6.0), PXAT (6.2) and PEXPIRETIME (7.0).
  */
@@ -48,7 +47,6 @@ import { hasUndefinedOrder, State, writeQuery, writeState, writtenKeys } from ".
 import { trimsApproximately, writeCappedXadd } from "./streams.ts";
 import { needsOfSet, writers } from "./writers.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
-import { errorName } from "../wire/reply_parser.ts";
 import { FIRST_COMMAND, hasCommand, numberAt, readCommand } from "../transaction_codec.ts";
 
 /** After this many quick runs, a script isn't expected to take long. */
@@ -212,10 +210,6 @@ export class RedisEffects {
         return State.Values;
       case "values":
         return writtenKeys(write).count === 0 ? State.None : State.Values;
-      case "script": {
-        const script = this.scriptOf(write);
-        return script?.writes === true && script.setsExpiry ? State.Expiry : State.None;
-      }
       case "transaction": {
         let state: State = State.None;
         for (let arg = FIRST_COMMAND; arg < write.argCount;) {
@@ -333,7 +327,7 @@ export class RedisEffects {
     if (write.command === this.#table.transaction) {
       return this.#writeAll(write, nowMs, state !== undefined, isRemote, out) ? out.finish(write) : undefined;
     }
-    if (hasNotRun(write, cursor)) return undefined;
+    if (cursor.isError) return undefined;
     const fixed = this.#effectTimes.withAbsoluteTimes(write, nowMs);
     if (state === undefined) {
       const outcome = this.#writeOne(fixed, cursor, nowMs, isRemote, out);
@@ -386,7 +380,7 @@ export class RedisEffects {
         selectCount++;
         out.copy(part);
       } else if (state !== State.Values || part.command.routing === Routing.AllNodes) {
-        if (hasNotRun(part, cursor.next())) continue;
+        if (cursor.next().isError) continue;
         const fixed = this.#effectTimes.withAbsoluteTimes(part, nowMs);
         if (this.#writeOne(fixed, cursor, nowMs, isRemote, out) === Outcome.AsIs) out.copy(fixed);
       }
@@ -431,8 +425,8 @@ export class RedisEffects {
   /** Writes the effect of one command, without what depends on the state. */
   #writeOne(write: Request, reply: ReplyCursor, nowMs: number, isRemote: boolean, out: CommandWriter): Outcome {
     const { effect, row } = write.command as RedisCommand;
-    if (effect === undefined) return Outcome.Unchanged;
-    if (effect === "script") return this.#writeScript(write, out);
+    // The datastore reports the commands of a script that can write, one by one.
+    if (effect === undefined || effect === "script") return Outcome.Unchanged;
     if (isRemote && row.remote !== undefined) return remoteWriters[row.remote](write, reply, nowMs, out);
     switch (effect) {
       case "as is":
@@ -447,18 +441,6 @@ export class RedisEffects {
         return writers[effect as WrittenRule](write, reply, nowMs, out);
     }
   }
-
-  /** Writes the effect of a simple script (effects/scripts.ts). */
-  #writeScript(write: Request, out: CommandWriter): Outcome {
-    const script = this.scriptOf(write);
-    if (script?.isSimple === true && !script.writes) return Outcome.Unchanged;
-    if (write.command.name !== "evalsha" || script === undefined) return Outcome.AsIs;
-    // A replica may not have the script.
-    out.begin("EVAL");
-    out.bytes(script.text);
-    out.copyArgs(write, 2);
-    return Outcome.Written;
-  }
 }
 
 export function isScript({ command }: Request): boolean {
@@ -472,9 +454,4 @@ function isFieldIncrement({ command }: Request): boolean {
 function databaseAfter(select: Request, before: number): number {
   const selected = numberAt(select, 1);
   return selected < 0 ? before : selected;
-}
-
-/** True if the reply is an error that says so. A script may have changed data before it failed. */
-function hasNotRun({ command }: Request, { bytes, start, end, isError }: ReplyCursor): boolean {
-  return isError && ((command as RedisCommand).effect !== "script" || errorName(bytes, start - 1, end) === "NOSCRIPT");
 }

@@ -13,7 +13,7 @@ export type Needs = typeof Needs[keyof typeof Needs];
 
 /** How a server runs a script, so that its effects can be found. */
 export const ScriptRun = {
-  /** Like any other write: there is no script, or it is its own effect. */
+  /** Like any other write: there is no script, or it only reads. */
   Plain: 0,
   /** The server tells the changes one by one. */
   Recorded: 1,

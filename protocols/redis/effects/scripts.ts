@@ -1,9 +1,7 @@
 /**
- * What a node knows about Lua scripts. Three forms of them are logged in different ways:
- * - A simple script is its own effect. Each replica runs it: it names its commands, all of them have the same reply on
- *   equal copies, and it only uses its declared keys.
- * - Of others, the primary's server records what they change (recorded_script.ts).
- * - Of functions, and of scripts whose code isn't known or that load code, it tells which keys they have changed.
+ * What a node knows about Lua scripts. In front of a server, their effects are found in two ways:
+ * - The server records the commands of a script (recorded_script.ts), or of a simple function that runs as a script.
+ * - Of other functions, and of scripts whose code isn't known or that load code, it tells which keys they have changed.
  */
 import { isReadOnlyScript, readOnlyFunctionsOf } from "./script_flags.ts";
 import { createHash } from "node:crypto";
@@ -15,7 +13,7 @@ export interface Script {
   readonly text: Uint8Array;
   /** Its SHA-1. Empty for a library of functions. */
   readonly hash: string;
-  /** It has the same effect on every equal copy, except for expiry times, and changes only its declared keys. */
+  /** It has no loops, names all its commands, and uses only its declared keys. */
   readonly isSimple: boolean;
   /** It can't get around the functions that record its commands. */
   readonly isRecordable: boolean;
@@ -23,9 +21,8 @@ export interface Script {
   readonly selects: boolean;
   /** Its text mentions PUBLISH or SPUBLISH. */
   readonly publishes: boolean;
-  readonly setsExpiry: boolean;
-  /** Its result can depend on whether fields of hashes have expired. */
-  readonly usesHashes: boolean;
+  /** The commands with which a server finds the effects of those that it names. */
+  readonly queries: readonly string[];
   /** False if all commands that it names are reads. */
   readonly writes: boolean;
   readonly readOnlyFunctions?: readonly string[];
@@ -134,9 +131,9 @@ const USE = /\bredis\b/g;
 const HARMLESS = /\bredis\s*\.\s*(?:sha1hex|error_reply|status_reply|log|setresp|register_function|LOG_[A-Z]+)\b/g;
 /** Code that isn't in the text, other ways to the library `redis`, and an assignment to it. */
 const HIDDEN = /\bloadstring\b|\bload\b|\bgetfenv\b|\bsetfenv\b|\b_G\b|^[ \t]*redis\s*=[^=]/m;
-/** Random numbers, the time, other keys, what can take long, and options of SET that older servers lack. */
+/** Other keys, what can take long, and options of SET that older servers lack. */
 const COMPLEX =
-  /\bif(?:eq|ne|deq|dne)\b|\bmath\s*\.\s*random|\bos\b|\brawget\b|\bserver\b|\bfor\b|\bwhile\b|\brepeat\b|\bkeys\b\s*(?:\[[^\]]*\]\s*)?=[^=]/i;
+  /\bif(?:eq|ne|deq|dne)\b|\brawget\b|\bserver\b|\bfor\b|\bwhile\b|\brepeat\b|\bkeys\b\s*(?:\[[^\]]*\]\s*)?=[^=]/i;
 
 /** A use of the table KEYS by which it can get other elements. */
 const WHOLE_KEYS = /(?<!#)\bKEYS\b(?!\s*\[)/;
@@ -155,24 +152,22 @@ export function analyze(text: string, table: CommandTable): Omit<Script, "text" 
     calls.every(({ name, usesKey, isLast }) => {
       const row = table.find(name);
       const hasOneKey = row?.routing === Routing.Owner || (row?.routing === Routing.Split && isLast);
-      return usesKey && hasOneKey && isRepeatable(row);
+      return usesKey && hasOneKey && row.subcommands === undefined && !row.isLearned && !row.namesDatabases;
     });
   return {
     isSimple,
     isRecordable,
     selects: /\bselect\b|\bmove\b|\bcopy\b/i.test(text),
     publishes: /publish/i.test(text),
-    setsExpiry: calls.some(({ name }) => table.find(name)?.expiresFrom !== undefined),
-    usesHashes: calls.some(({ name }) => name.startsWith("h")),
+    queries: calls.flatMap(({ name }) => queriesOf(table.find(name), table)),
     writes: calls.some(({ name }) => table.find(name)?.access !== Access.Read),
   };
 }
 
-/** Redis gives no tip for these: the result depends on the time. */
-const unrepeatable: ReadonlySet<string> = new Set(["xreadgroup"]);
-
-function isRepeatable({ name, subcommands, metadata, isLearned }: RedisCommand): boolean {
-  // A replica can have an older server.
-  if (subcommands !== undefined || unrepeatable.has(name) || isLearned) return false;
-  return metadata.tips?.some((tip) => tip.startsWith("nondeterministic_output")) !== true;
+function queriesOf(command: RedisCommand | undefined, table: CommandTable): string[] {
+  const { name = "", expiresFrom, effect } = command ?? {};
+  if (effect === "values") return ["DUMP", "PEXPIRETIME"];
+  if (expiresFrom !== undefined) return ["PEXPIRETIME"];
+  if (name === "xadd" || name === "xtrim") return ["XLEN"];
+  return name.startsWith("hincr") && table.find("hpexpiretime") !== undefined ? ["HMGET"] : [];
 }

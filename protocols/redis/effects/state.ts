@@ -4,7 +4,6 @@
  *
  *     state     query                 effect, after that of the reply
  *     Length    XLEN s                XTRIM s MAXLEN 1050
- *     Expiry    PEXPIRETIME k         PEXPIREAT k 1766000010000
  *     Fields    see fields.ts
  *     Values    DUMP k, PEXPIRETIME k RESTORE k 1766000010000 data REPLACE ABSTTL, or DEL k
  */
@@ -16,7 +15,7 @@ import { integerAt, type ReplyCursor } from "../wire/reply_cursor.ts";
 import { writeFieldsQuery } from "./fields.ts";
 
 /** Ordered: that of a transaction is the highest of its commands. */
-export const State = { None: 0, Length: 1, Expiry: 2, Fields: 3, Values: 4 } as const;
+export const State = { None: 0, Length: 1, Fields: 2, Values: 3 } as const;
 export type State = typeof State[keyof typeof State];
 
 /** The reply to PEXPIRETIME if there is no such key. */
@@ -73,12 +72,9 @@ export function writeState(
       out.text("REPLACE");
       out.text("ABSTTL");
     } else if (!cursor.isError) {
-      const value = integerAt(bytes, start);
-      // Without an expiry time, or without the key.
-      if (value < 0) continue;
-      out.beginWith(state === State.Length ? "XTRIM" : "PEXPIREAT", write, key);
-      if (state === State.Length) out.text("MAXLEN");
-      out.number(value);
+      out.beginWith("XTRIM", write, key);
+      out.text("MAXLEN");
+      out.number(integerAt(bytes, start));
     }
   }
 }

@@ -8,6 +8,8 @@ import { noSink } from "../../../core/reply.ts";
 import { commandOf } from "../wire/build_request.ts";
 import type { WriteLink } from "./write_link.ts";
 
+export const memoryQuery = commandOf("INFO", "memory");
+
 /** For the buffers of other connections, which count, too. */
 const SPARE_BYTES = 1024 * 1024;
 /** A transaction of short commands takes this many times its size while it is queued. */

@@ -34,7 +34,8 @@ import { NO_TOUCH } from "../../../core/session.ts";
 import { Applying, type CallOwner, Execution, Reading, sinkOf } from "./datastore_calls.ts";
 import type { Memory } from "../../../core/capacity.ts";
 import { sendBefore } from "./deadlines.ts";
-import { isNearLimit, sendPastLimit } from "./memory_limit.ts";
+import { librariesQuery } from "./function_scripts.ts";
+import { isNearLimit, memoryQuery, sendPastLimit } from "./memory_limit.ts";
 import { isOutOfMemory } from "./full_server.ts";
 import type { Journal } from "./journal.ts";
 import { LOCKS_DATABASE, STEP_BYTES_MAX } from "../../../core/effects/locks.ts";
@@ -157,7 +158,7 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
     const { flush = request, record } = findRecordedFlush(request, codec.transactions) ?? NO_RECORD;
     const databases = flushedBy(flush, this.parts.databases);
     if (databases !== undefined) return this.#executeFlush(flush.copy(), databases, record, task);
-    if (effects.runsScript(request) && runScript(this, request, task, deadline)) return;
+    if (effects.runsScript(request) && this.#executeScript(command, request, task)) return;
     const now = Math.floor(clock.wall());
     const write = codec.toServer(effects.withAbsoluteTimes(request, now));
     const needs = effects.needsOf(write);
@@ -185,13 +186,29 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
     const execute = () => this.executeNow({ ...command, exceedsLimit: false }, task);
     this.#withMemory((memory) => sendPastLimit(this.parts.link, memory, command.bytes.length, execute), task);
   }
-  /** Later calls wait until the server has said how much memory it uses; undefined if it refuses that. */
+  /** The memory is undefined if the server doesn't report it. */
   #withMemory(run: (memory: Memory | undefined) => void, task: { failed(): void }): void {
-    const { link, protocol: { copies } } = this.parts;
+    this.#askFirst(memoryQuery, (reply) => run(this.parts.protocol.copies!.readMemory(reply)), task);
+  }
+  /** Later calls wait until `run` has got the reply to the query. */
+  #askFirst(query: Uint8Array, run: (reply: Reply) => void, task: { failed(): void }): void {
+    const { link } = this.parts;
     this.deferCalls();
     const replied = (reply: Reply) =>
-      this.resumeCalls(() => link.isOpen ? run(copies!.readMemory(reply)) : task.failed());
-    link.send(copies!.askMemory(), sinkOf(replied, () => this.resumeCalls(() => task.failed())), 0);
+      this.resumeCalls(() => link.isOpen && !this.refuses(reply) ? run(reply) : task.failed());
+    link.sendCommand(query, sinkOf(replied, () => this.resumeCalls(() => task.failed())));
+  }
+  /** Returns false if it runs like any other write. */
+  #executeScript(command: ClientCommand, request: Request, task: ExecuteTask): boolean {
+    const { scripts } = this.parts;
+    const library = scripts.findUnchecked(request);
+    if (library === undefined) return runScript(this, request, task, command.deadline);
+    const kept = copyCommand(command);
+    this.#askFirst(librariesQuery, (reply) => {
+      scripts.checkLibrary(library, reply);
+      this.executeNow(kept, task);
+    }, task);
+    return true;
   }
   sendBefore<T>(deadline: number | undefined, send: () => T): T {
     const { link, codec, canLock } = this.parts;
@@ -453,6 +470,9 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
   }
 
   // ---- Scripts
+  willChange(write: Request): void {
+    this.parts.journal.willChange(this.#range.replicaSet, write);
+  }
   willChangeAll(): void {
     this.parts.journal.willChangeAll(this.#range.replicaSet);
   }
@@ -517,7 +537,7 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
   /** Returns whether they were refused. */
   async #applyPart(effects: readonly Effect[]): Promise<boolean> {
     const { link, protocol: { copies } } = this.parts;
-    const memory = this.#isAtLimit ? copies!.readMemory(await link.run(copies!.askMemory())) : undefined;
+    const memory = this.#isAtLimit ? copies!.readMemory(await link.ask(memoryQuery)) : undefined;
     return new Promise((applied, reject) => {
       this.#applyPastLimit(effects, memory, { applied, failed: () => reject(new Error("the server is unavailable")) });
     });

@@ -36,6 +36,7 @@ export interface ScriptParts {
 export interface ScriptReplica {
   readonly parts: ScriptParts;
   owns(key: KeyName): boolean;
+  willChange(write: Request): void;
   /** Keys that the script doesn't declare can change, too. */
   willChangeAll(): void;
   /** `send` sends a transaction, which the server discards after the `ClientCommand.deadline`. */
@@ -58,24 +59,27 @@ export interface ScriptReplica {
 const KEYS_MAX = 1000;
 const NO_SCRIPT = "NOSCRIPT No matching script. Please use EVAL.";
 
-/** Returns false for a script that runs like any other write. */
+/** Returns false for a script that can't change anything. It runs like any other write. */
 export function runScript(replica: ScriptReplica, request: Request, task: ExecuteTask, deadline?: number): boolean {
-  const { scripts, effects, clock, link, protocol, rights } = replica.parts;
+  const { scripts, effects, clock, link, protocol, rights, codec } = replica.parts;
   const run = scripts.runOf(request);
   if (run === ScriptRun.Plain) return false;
-  const refusal = rights.scriptRefusal;
+  const refusal = rights.allowsAll
+    ? undefined
+    : rights.scriptRefusal(run === ScriptRun.Watched ? undefined : scripts.queriesOf(request));
   if (refusal !== undefined) {
     replica.refuse(refusal, task);
     return true;
   }
   const now = Math.floor(clock.wall());
-  const write = effects.withAbsoluteTimes(request, now).copy();
+  const write = codec.toServer(effects.withAbsoluteTimes(request, now)).copy();
   if (run === ScriptRun.Watched) runWatched(replica, write, task, deadline);
   else {
-    replica.willChangeAll();
+    if (scripts.mayUseAnyKey(write)) replica.willChangeAll();
+    else replica.willChange(write);
     const call = new RecordedCall(replica, write, now, task);
     const recorded = scripts.recordedForm(write, now, (command) => link.ask(command));
-    replica.sendBefore(deadline, () => link.send(recorded, call, 0));
+    replica.sendBefore(deadline, () => link.send(codec.toServerRequest(recorded), call, 0));
     link.sendCommand(protocol.peers.probe, call);
   }
   return true;
@@ -158,7 +162,7 @@ function runWatched(replica: ScriptReplica, write: Request, task: ExecuteTask, d
     }
     [, reply] = await Promise.all([
       link.ask(unloggedMarks[0]),
-      replica.sendBefore(deadline, () => link.run(write)),
+      replica.sendBefore(deadline, () => link.run(codec.toServerRequest(write))),
       link.ask(unloggedMarks[1]),
     ]);
     // The server names the keys before this reply.

@@ -12,7 +12,7 @@ import { Needs, ScriptRun } from "../effects/needs.ts";
 import { Deque } from "../../../core/lib/deque.ts";
 import { EffectList } from "../../../core/effects/effect_list.ts";
 import { Reply, ReplyKind } from "../../../core/reply.ts";
-import { Request } from "../../../core/request.ts";
+import { Access, Request } from "../../../core/request.ts";
 import { commandOf } from "../wire/build_request.ts";
 import type { CommandTable } from "../commands/command_table.ts";
 import { CommandWriter } from "../wire/command_writer.ts";
@@ -22,6 +22,7 @@ import { Packed, PackedReader } from "../effects/message_pack.ts";
 import { type RecordedScript, ScriptWriter, UNRECORDED } from "../effects/recorded_script.ts";
 import type { Script } from "../effects/scripts.ts";
 import type { LoggedEffects } from "../effects/logged_effects.ts";
+import { asFunctionError, scriptsOf } from "./function_scripts.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
 import { isError } from "../wire/reply_parser.ts";
 import { FIRST_COMMAND, hasCommand, numberAt, readCommand } from "../transaction_codec.ts";
@@ -69,6 +70,10 @@ export class RedisScriptRecorder {
   readonly #effects: LoggedEffects;
   #writer: ScriptWriter;
   #recorded = new WeakMap<Script, RecordedScript>();
+  /** By library. */
+  #functions = new WeakMap<Script, ReadonlyMap<string, Script>>();
+  /** The hashes of the scripts that the server has got in their original form, too. */
+  readonly #originals = new Set<string>();
   #canPublish = true;
   /** Recorded forms that were sent as text. */
   readonly #sent = new WeakSet<RecordedScript>();
@@ -117,6 +122,8 @@ export class RedisScriptRecorder {
     this.#canPublish = canPublish;
     this.#writer = new ScriptWriter(this.#table, canPublish ? this.#channel : undefined);
     this.#recorded = new WeakMap();
+    this.#functions = new WeakMap();
+    this.#originals.clear();
     this.#loaded = new Map();
     while (this.#running.length > 0) this.#running.pop();
     this.#clear();
@@ -126,7 +133,11 @@ export class RedisScriptRecorder {
   /** Takes note of the code that a request loads (SCRIPT LOAD), or removes. */
   learn(request: Request): void {
     this.#effects.learn(request);
-    if (request.command.name === "script|flush") this.#loaded = new Map();
+    const { name, access } = request.command;
+    if (name.startsWith("function|") && access === Access.Write) this.#functions = new WeakMap();
+    if (name !== "script|flush") return;
+    this.#loaded = new Map();
+    this.#originals.clear();
   }
   #clear(): void {
     this.#found.clear();
@@ -179,12 +190,45 @@ export class RedisScriptRecorder {
   }
   #runOfCommand(write: Request): ScriptRun {
     if (!isScript(write) || !hasValidKeys(write)) return ScriptRun.Plain;
-    const script = this.#effects.scriptOf(write);
-    const isSimple = script?.isSimple === true && !(script.usesHashes && this.#effects.expiresFields);
-    if (isSimple) return ScriptRun.Plain;
-    const canRecord = script?.isRecordable === true && write.command.name !== "fcall";
-    return canRecord ? ScriptRun.Recorded : ScriptRun.Watched;
+    const script = this.#scriptOf(write);
+    if (script?.isSimple && !script.writes) return ScriptRun.Plain;
+    return script?.isRecordable ? ScriptRun.Recorded : ScriptRun.Watched;
   }
+  /** For FCALL, the script that can take its place. */
+  #scriptOf(write: Request): Script | undefined {
+    const script = this.#effects.scriptOf(write);
+    if (write.command.name !== "fcall") return script;
+    return script && this.#functions.get(script)?.get(decodeLatin1(write.arg(1)));
+  }
+  /** A simple library that the write calls, and that `checkLibrary` hasn't seen. */
+  findUnchecked(write: Request): Script | undefined {
+    let library: Script | undefined;
+    const isUnchecked = (command: Request) => {
+      library = command.command.name === "fcall" ? this.#effects.scriptOf(command) : undefined;
+      return library?.isSimple === true && !this.#functions.has(library);
+    };
+    return hasCommand(this.#table, write, this.#part, isUnchecked) ? library : undefined;
+  }
+  /** Takes the reply to `librariesQuery`. */
+  checkLibrary(library: Script, reply: Reply): void {
+    this.#functions.set(library, scriptsOf(library, reply));
+  }
+  /** The `Script.queries` of the scripts in a write; undefined if they may need any. */
+  queriesOf(write: Request): readonly string[] | undefined {
+    if (this.mayUseAnyKey(write)) return undefined;
+    const queries: string[] = [];
+    hasCommand(this.#table, write, this.#part, (command) => {
+      if (isScript(command)) queries.push(...this.#effects.scriptOf(command)!.queries);
+      return false;
+    });
+    return queries;
+  }
+  /** True if a script in the write may change keys that it doesn't declare. */
+  mayUseAnyKey(write: Request): boolean {
+    return hasCommand(this.#table, write, this.#part, this.#mayUseAnyKey);
+  }
+  readonly #mayUseAnyKey = (command: Request) =>
+    isScript(command) && this.#effects.scriptOf(command)?.isSimple !== true;
 
   // ---- Recorded scripts
   /**
@@ -195,6 +239,7 @@ export class RedisScriptRecorder {
     const isTransaction = write.command === this.#table.transaction;
     // A transaction has the texts: without one of its scripts, the server would still run the rest.
     const isByHash = !isTransaction && this.#isLoaded(this.#recordedOf(write), ask);
+    if (write.command.name === "eval") this.#loadOriginal(this.#scriptOf(write)!, ask);
     this.#running.push({ write, now, isByHash });
     if (this.#running.length === 1) this.#database = write.database;
     const out = this.#out.clear();
@@ -230,6 +275,12 @@ export class RedisScriptRecorder {
     this.#sent.add(recorded);
     return false;
   }
+  /** After EVAL, clients expect SCRIPT EXISTS and EVALSHA_RO to find the script. */
+  #loadOriginal({ hash, text }: Script, ask: Ask): void {
+    if (this.#originals.has(hash) || this.#originals.size >= LOADED_MAX) return;
+    this.#originals.add(hash);
+    ask(commandOf("SCRIPT", "LOAD", text)).catch(() => this.#originals.delete(hash));
+  }
   #writeRecorded(write: Request, run: number, isByHash: boolean, out: CommandWriter): void {
     const { text, hash } = this.#recordedOf(write);
     out.begin(isByHash ? "EVALSHA" : "EVAL");
@@ -239,7 +290,7 @@ export class RedisScriptRecorder {
     out.number(run);
   }
   #recordedOf(write: Request): RecordedScript {
-    const script = this.#effects.scriptOf(write)!;
+    const script = this.#scriptOf(write)!;
     let recorded = this.#recorded.get(script);
     if (recorded === undefined || !this.#writer.isCurrent(recorded)) {
       this.#recorded.set(script, recorded = this.#writer.write(script));
@@ -277,7 +328,7 @@ export class RedisScriptRecorder {
     if (isForgotten) this.#loaded = new Map();
     let own: Reply | undefined = reply;
     if (write.command === this.#table.transaction) {
-      if (kind !== ReplyKind.Error) this.#addParts(running, reply, out);
+      if (kind !== ReplyKind.Error) own = this.#addParts(running, reply, out);
     } else if (isForgotten) own = undefined;
     else {
       this.#found.copyTo(out.out);
@@ -317,11 +368,13 @@ export class RedisScriptRecorder {
     }
     return new Reply().set(out.bytes, 0, out.length, isError(out.bytes, 0) ? ReplyKind.Error : ReplyKind.Value);
   }
-  /** Adds the effects of a transaction's commands. */
-  #addParts({ write: transaction, now }: Running, reply: Reply, out: EffectList): void {
+  /** Adds the effects of a transaction's commands, and returns its reply as the client gets it. */
+  #addParts({ write: transaction, now }: Running, reply: Reply, out: EffectList): Reply {
     const replies = new ReplyCursor().begin(reply);
     // A watched key has changed.
-    if (replies.count < 0) return;
+    if (replies.count < 0) return reply;
+    const explained: Uint8Array[] = [];
+    let copied = reply.start;
     const part = new Request(this.#table.unknown);
     let { database } = transaction;
     let run = 0;
@@ -338,13 +391,23 @@ export class RedisScriptRecorder {
         this.#effects.addEffects(part, now, own, undefined, out);
       } else {
         this.#database = database;
+        this.#line = 0;
         for (const message of this.#index) {
           if (message.run !== run) continue;
           const packed = this.#packed.begin(this.#messages.bytes, message.start, message.end);
           this.#readMessage(packed, { write: part, now }, out);
         }
+        if (!isError) continue;
+        const error = this.#explain(part, Reply.of(reply.bytes.subarray(start, replies.offset)), this.#line);
+        explained.push(reply.bytes.subarray(copied, start), error.copyBytes());
+        copied = replies.offset;
       }
     }
+    if (explained.length === 0) return reply;
+    const whole = new ByteWriter();
+    for (const bytes of explained) whole.copy(bytes);
+    whole.copy(reply.bytes, copied, reply.end);
+    return Reply.of(whole);
   }
 
   /** Adds the effects of a command that a script has called. */
@@ -380,11 +443,15 @@ export class RedisScriptRecorder {
   }
   /** An error names the script and the line. */
   #explain(write: Request, reply: Reply, line: number): Reply {
+    const script = this.#scriptOf(write);
+    // SCRIPT FLUSH was sent behind it.
+    if (script === undefined) return reply;
     const { lastLine } = this.#recordedOf(write);
-    const script = this.#effects.scriptOf(write)!;
     const text = decodeLatin1(reply.bytes, reply.start, reply.end).replace(HASH, script.hash)
       .replace(LINE, (whole, before, at) => Number(at) > lastLine ? `${before}${line || lineOfCall(script)}` : whole);
-    const bytes = encodeLatin1(text);
+    const bytes = encodeLatin1(
+      write.command.name === "fcall" ? asFunctionError(text, decodeLatin1(write.arg(1))) : text,
+    );
     return new Reply().set(bytes, 0, bytes.length, ReplyKind.Error);
   }
 

@@ -129,9 +129,9 @@ export class ServerRights {
     const reason = this.#refused.get(command);
     return reason === undefined ? undefined : refusalOf(command, reason);
   }
-  /** Like `#refusal`, for a script whose changes have to be found. */
-  get scriptRefusal(): string | undefined {
-    return this.allowsAll ? undefined : SCRIPT_QUERIES.map((name) => this.#refusal(name)).find(Boolean);
+  /** Like `#refusal`, for a script whose changes have to be found with these commands. */
+  scriptRefusal(queries: readonly string[] = SCRIPT_QUERIES): string | undefined {
+    return queries.map((name) => this.#refusal(name)).find(Boolean);
   }
   /** Like `#refusal`, for a command or a transaction of the node itself. */
   queryRefusal(query: Request): string | undefined {

@@ -212,7 +212,6 @@ Deno.test("needsOf() says what the effect depends on", () => {
     ["ZINTERSTORE k 2 new new2 WEIGHTS 1 2 AGGREGATE MAX", Needs.Nothing],
     [`EVAL "return redis.call('GET', KEYS[1])" 1 k`, Needs.Reply],
     [`EVAL "return redis.call('INCR', KEYS[1])" 1 k`, Needs.Reply],
-    [`EVAL "return redis.call('EXPIRE', KEYS[1], 5)" 1 k`, Needs.State, "PEXPIRETIME k"],
   ];
   for (const [line, needs, query] of cases) {
     assertEquals(effects.needsOf(request(line)), needs, line);
@@ -371,43 +370,22 @@ Deno.test("learnKeyspace() notices hashes whose fields expire", () => {
   }
 });
 
-Deno.test("effectOf() replaces EVALSHA by the script, once it was loaded", () => {
-  const effects = new RedisEffects(table);
-  effects.needsOf(request(`SCRIPT LOAD "return redis.call('INCR', KEYS[1])"`));
-  const write = request("EVALSHA 61636018F4E6B5817B89791BBED242F93FA089E3 1 k");
-  assertEquals(effects.needsOf(write), Needs.Reply);
-  assertEquals(show(effects.effectOf(write, NOW, reply(":1"))), "EVAL return redis.call('INCR', KEYS[1]) 1 k");
-  assertEquals(show(effects.effectOf(write, NOW, reply("-NOSCRIPT"))), NONE);
-  // It may have changed data before it failed.
-  assertEquals(show(effects.effectOf(write, NOW, reply("-ERR"))), "EVAL return redis.call('INCR', KEYS[1]) 1 k");
-});
-
-Deno.test("runOf() finds the scripts that each replica can run itself", () => {
+Deno.test("runOf() records each script whose code is known", () => {
   const codec = new LoggedEffects(table);
   const recorder = new RedisScriptRecorder(table, codec, "channel");
   const library = "#!lua name=l\nredis.register_function('f', function(keys) return redis.call('INCR', keys[1]) end)";
   codec.learn(requestOf("FUNCTION", "LOAD", library).copy());
   codec.learn(requestOf("SCRIPT", "LOAD", "return redis.call('INCR', KEYS[1])").copy());
   const cases: readonly (readonly [script: string, run: ScriptRun])[] = [
-    [`"return redis.call('INCR', KEYS[1])" 1 k`, ScriptRun.Plain],
-    [`"if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('DEL', KEYS[1]) end" 1 k x`, ScriptRun.Plain],
-    // Other keys than those that it declares.
-    [`"return redis.call('INCR', 'n')" 0`, ScriptRun.Recorded],
-    [`"return redis.call('DEL', KEYS[1], 'n')" 1 k`, ScriptRun.Recorded],
-    [`"return redis.call(ARGV[1], KEYS[1])" 1 k INCR`, ScriptRun.Recorded],
-    [`"local c = redis.call c('INCR', KEYS[1])" 1 k`, ScriptRun.Recorded],
-    [`"return redis.call('SET', KEYS[1], redis.call('TIME')[1])" 1 k`, ScriptRun.Recorded],
-    [`"return redis.call('SET', KEYS[1], math.random())" 1 k`, ScriptRun.Recorded],
-    [`"return redis.call('SET', KEYS[1], 'a', 'IFEQ', 'b')" 1 k`, ScriptRun.Recorded],
-    [`"for i = 1, 1e9 do redis.call('INCR', KEYS[1]) end" 1 k`, ScriptRun.Recorded],
+    [`"return redis.call('INCR', KEYS[1])" 1 k`, ScriptRun.Recorded],
     [`"return loadstring(ARGV[1])()" 1 k x`, ScriptRun.Watched],
     // Redis refuses the number of keys.
     [`"return redis.call('INCR', 'n')" 1`, ScriptRun.Plain],
   ];
   for (const [line, run] of cases) assertEquals(recorder.runOf(request(`EVAL ${line}`)), run, line);
-  assertEquals(recorder.runOf(request("EVALSHA 61636018F4E6B5817B89791BBED242F93FA089E3 1 k")), ScriptRun.Plain);
+  assertEquals(recorder.runOf(request("EVALSHA 61636018F4E6B5817B89791BBED242F93FA089E3 1 k")), ScriptRun.Recorded);
   assertEquals(recorder.runOf(request("EVALSHA 0123456789012345678901234567890123456789 1 k")), ScriptRun.Watched);
-  assertEquals(recorder.runOf(request("FCALL f 1 k")), ScriptRun.Plain);
+  assertEquals(recorder.runOf(request("FCALL f 1 k")), ScriptRun.Watched, "until the server has confirmed its code");
   assertEquals(recorder.runOf(request("FCALL g 1 k")), ScriptRun.Watched);
 });
 
