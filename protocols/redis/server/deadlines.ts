@@ -30,6 +30,6 @@ export function sendBefore<T>(deadline: number, link: WriteLink, journalDatabase
   // A key still exists in the millisecond of its expiry time.
   besideJournal(set("PXAT", String(deadline - 1)), commandOf("WATCH", KEY), set("NX"));
   const result = send();
-  besideJournal(commandOf("DEL", KEY));
+  besideJournal(commandOf("UNWATCH"), commandOf("DEL", KEY));
   return result;
 }
