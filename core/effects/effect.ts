@@ -89,7 +89,7 @@ export interface ClientCommand {
   readonly step?: Step | undefined;
 }
 
-/** The `client` of a command that has no order among others. */
+/** The `client` of a command that has no order among others. It goes to the primary even if it only reads. */
 export const NO_CLIENT = 0;
 /** Connections share their numbers beyond this count, so that a number takes at most two bytes. */
 const CLIENTS_MAX = 2 ** 14 - 1;

@@ -814,7 +814,7 @@ export class Replication {
     const logOf = this.#logOfName;
     logRemovedKeys(
       this.#parts.datastore!,
-      (key) => runningLogs.primaryOf(logOf(key)) === runningLogs.self,
+      (key) => runningLogs.coordinatorOf(logOf(key))?.replica,
       (key, command) => void this.submit(logOf(key), command, 0, { replied() {}, failed() {} }),
     );
   }

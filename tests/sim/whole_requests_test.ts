@@ -78,3 +78,22 @@ testOrdered("a request for two ranges isn't sent while an earlier write could st
   await cluster.clock.until(() => client.arrived.length === 5);
   assertEquals(show(client.arrived[4]!), "[2 1]");
 });
+
+for (const datacenters of [1, 2]) {
+  Deno.test(`a replica that is cut off deletes no key that the others have renewed (${datacenters} dc)`, async () => {
+    const other = racks(1).map((location) => ({ ...location, datacenter: "other" })).slice(0, datacenters - 1);
+    await using cluster = await SimCluster.start([...racks(3), ...other], { delayMs: 1, conf: QUORUM });
+    await cluster.ready();
+    for (const cut of [0, 1, 2]) {
+      const others = [(cut + 1) % 3, (cut + 2) % 3] as const;
+      await cluster.call(cut, "SET", "lease", "me", "PX", 4000);
+      await cluster.clock.run(100);
+      for (const node of others) cluster.cut(cut, node);
+      assertEquals(await cluster.call(others[0], "PERSIST", "lease"), "1");
+      await cluster.clock.run(5000);
+      for (const node of others) cluster.heal(cut, node);
+      await cluster.clock.run(8000);
+      assertEquals(new Set(await cluster.engines("GET", "lease")), new Set(["me"]));
+    }
+  });
+}

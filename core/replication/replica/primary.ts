@@ -407,7 +407,9 @@ export class Primary {
     // client was told to retry, because the data has it.
     const isLogged = !effects.isEmpty || isRecorded || (isRetry && kind !== CommandKind.Read);
     if (isLogged) {
-      const flags = (level === Consistency.One ? EntryFlags.RepliedEarly : 0) | (isRetry ? EntryFlags.Retry : 0);
+      // The effects of a read delete expired keys. They mustn't be merged: another primary may have renewed those.
+      const isMerged = level === Consistency.One && kind !== CommandKind.Read;
+      const flags = (isMerged ? EntryFlags.RepliedEarly : 0) | (isRetry ? EntryFlags.Retry : 0);
       const timestamp = node.timestamps.next();
       if (kind === CommandKind.Read && !isRecorded) log.appendWrite(flags, timestamp, undefined, effects, undefined);
       else log.appendWrite(flags, timestamp, id, effects, reply);

@@ -114,7 +114,7 @@ export class LogCoordinator {
 
   /** Runs a client's command. Returns its id, for `cancel`. `reader`: the replica that answers a read at `dc_one`. */
   submit(command: ClientCommand, level: Consistency, sink: LogRequestSink, reader?: number): RequestId {
-    const isLocalRead = command.kind === CommandKind.Read && level === Consistency.One;
+    const isLocalRead = command.kind === CommandKind.Read && level === Consistency.One && command.client !== NO_CLIENT;
     const id = this.#node.nextRequestId();
     const pending = new PendingRequest(id, command, level, sink, isLocalRead, this.#node, reader);
     const { replica } = this;
