@@ -25,9 +25,9 @@ export class RecentOverwrites {
     this.#wall = wall;
   }
 
-  /** To be called before `add`, once for many keys. */
-  begin(): void {
-    this.#time = this.#wall() + LATE_MS;
+  /** To be called before `add`, once for many keys. Returns the time until which these are remembered. */
+  begin(): number {
+    return this.#time = this.#wall() + LATE_MS;
   }
   /** The key `bytes[start, end)` expires at this time, or never (Infinity). */
   add(database: number, bytes: Uint8Array, start: number, end: number, expiresAt: number): void {

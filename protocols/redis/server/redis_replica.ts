@@ -120,6 +120,7 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
       onChanges: () => parts.onUnlogged(),
       onWrong: () => parts.journal.logChanged(range.replicaSet),
       now: () => clock.now(),
+      wall: () => clock.wall(),
       overwrites,
     });
   }

@@ -14,6 +14,7 @@
 import { type ByteRange, decodeLatin1 } from "../../../core/lib/bytes.ts";
 import { type Effect, EffectKind, type KeyName } from "../../../core/effects/effect.ts";
 import { EffectList } from "../../../core/effects/effect_list.ts";
+import type { ExpiringKey } from "../../../core/effects/locks.ts";
 import type { Reply } from "../../../core/reply.ts";
 import { type DeletedKey, DeletedKeys, nameOf } from "./deleted_keys.ts";
 import { DerivedKeys } from "../../../core/effects/derived_keys.ts";
@@ -42,6 +43,7 @@ export interface ReportedKeysParts {
   /** `wrongKeys` has changed. */
   onWrong(): void;
   now(): number;
+  wall(): number;
   readonly overwrites: RecentOverwrites;
 }
 
@@ -74,6 +76,8 @@ export class ReportedKeys {
   readonly #sent = new EffectList();
   /** When the keys expire that the current effect replaces. */
   #expiresAt = 0;
+  /** The keys that the last effects replace with values that are about to expire, or have. */
+  readonly #expiring: ExpiringKey[] = [];
 
   constructor(parts: ReportedKeysParts) {
     this.#parts = parts;
@@ -238,7 +242,8 @@ export class ReportedKeys {
     const { overwrites } = this.#parts;
     let mayMiss = false;
     let derivesKeys = false;
-    overwrites.begin();
+    const soon = overwrites.begin();
+    this.#expiring.length = 0;
     effects.rewind();
     while (effects.next()) {
       if (effects.kind === EffectKind.Other && this.#parts.runsScript?.(effects)) mayMiss = true;
@@ -246,6 +251,7 @@ export class ReportedKeys {
       else if (effects.kind === EffectKind.Overwrite || effects.kind === EffectKind.Exact) {
         this.#expiresAt = this.#parts.expiryOf(effects);
         effects.forEachKey(this.#addOverwrite);
+        if (this.#expiresAt > 0 && this.#expiresAt < soon) effects.forEachKey(this.#addExpiring);
       } else if (effects.kind === EffectKind.Expiry) {
         mayMiss = true;
         // It may expire soon.
@@ -261,6 +267,8 @@ export class ReportedKeys {
   }
   readonly #addOverwrite = (database: number, bytes: Uint8Array, start: number, end: number): void =>
     this.#parts.overwrites.add(database, bytes, start, end, this.#expiresAt);
+  readonly #addExpiring = (database: number, bytes: Uint8Array, start: number, end: number): void =>
+    void this.#expiring.push({ database, key: decodeLatin1(bytes, start, end), expiresAt: this.#expiresAt });
   #noteChanges(effects: EffectList): void {
     effects.rewind();
     while (effects.next()) effects.forEachKey(this.#noteChange);
@@ -278,6 +286,10 @@ export class ReportedKeys {
   }
   /** The server has applied them, with this reply. */
   applied(reply: Reply): void {
+    // A server drops a value whose time has passed without a report.
+    for (const { database, key, expiresAt } of this.#expiring) {
+      if (expiresAt <= this.#parts.wall()) this.add({ database, key, isEvicted: false });
+    }
     if (this.#sent.isEmpty) return;
     for (const key of this.#parts.findMissed(this.#sent, reply)) this.#deleted.addWrong(key);
     this.#sent.clear();

@@ -36,6 +36,7 @@ class Test {
     onChanges: () => {},
     onWrong: () => {},
     now: () => this.now,
+    wall: () => this.now,
     overwrites: new RecentOverwrites(() => this.now),
   });
 
@@ -203,4 +204,15 @@ Deno.test("ReportedKeys.lead() has the new primary log what its server lacks", (
   keys.lead();
   test.answer();
   assertEquals(test.logged(), ["-a"]);
+});
+
+Deno.test("ReportedKeys finds a key wrong that was changed after it had got a value whose time had passed", () => {
+  const test = new Test();
+  for (const [key, lifeMs] of [["late", -1], ["in time", 100]] as const) {
+    test.expiresAt = test.now + lifeMs;
+    test.existing.add(key);
+    test.apply(overwrite(key), increment(key));
+    test.answer();
+  }
+  assertEquals(test.wrong(0), ["late"]);
 });
