@@ -71,6 +71,8 @@ export interface Executor {
   changedAll?(): void;
   /** The error reply to such a request. `problem` is the error of the disk; undefined if it is full. */
   refusalText(problem: string | undefined): string;
+  /** The reply that tells the effect of the write that has just run, if that of its client doesn't. */
+  resultOf?(write: Request, reply: Reply): Reply;
 }
 
 export interface EmbeddedParts {

@@ -20,6 +20,8 @@ export class Call {
   argCount = 0;
   /** A handler sets the keyspace events of its keys, such as `h hset`, if they aren't those of `Row.event`. */
   events: readonly string[] | undefined;
+  /** The last XADD has found its message in the stream already. */
+  isDuplicate = false;
   onEvent: ((kind: string, event: string, database: number, key: Uint8Array) => void) | undefined;
   #request!: Request;
 

@@ -1,7 +1,7 @@
 import { MODULE_ADVICE, OF_MODULES } from "../commands/modules.ts";
 import { LOCKS_DATABASE } from "../../../core/effects/locks.ts";
 import { assert } from "../../../core/lib/assert.ts";
-import { ByteWriter } from "../../../core/lib/bytes.ts";
+import { ByteWriter, encode } from "../../../core/lib/bytes.ts";
 import { Reply, ReplyKind } from "../../../core/reply.ts";
 import type { TransactionCodec } from "../../../core/protocol.ts";
 import { Access, type Command, KeyList, Request } from "../../../core/request.ts";
@@ -248,8 +248,13 @@ export class RedisExecutor implements Executor {
       const start = out.length;
       this.#execute(call, write ?? part);
       database = call.dataset.number;
-      if (write !== undefined) recorder!.ran(write, this.#replyAt(out, start), this.#query);
+      if (write !== undefined) recorder!.ran(write, this.resultOf(write, this.#replyAt(out, start), call), this.#query);
     }
+  }
+  /** The reply that tells the effect of the write that has just run: null if XADD has added nothing. */
+  resultOf(write: Request, reply: Reply, call: Call = this.#call): Reply {
+    const isDuplicate = call.isDuplicate && write.command.name === "xadd" && reply.kind !== ReplyKind.Error;
+    return isDuplicate ? Reply.of(encode("$-1\r\n")) : reply;
   }
   #replyAt({ bytes, length }: ByteWriter, start: number): Reply {
     const kind = this.#protocol.isError(bytes, start, length) ? ReplyKind.Error : ReplyKind.Value;
@@ -285,7 +290,7 @@ export class RedisExecutor implements Executor {
     }
     const recorded = call.out = this.#recordedReply.begin(out);
     this.#execute(call, write);
-    this.recorder!.ran(write, this.#replyAt(recorded.out, 0), this.#query);
+    this.recorder!.ran(write, this.resultOf(write, this.#replyAt(recorded.out, 0), call), this.#query);
   }
 
   #executeForFeeds(call: Call, request: Request, feeds: WriteRecorder): void {

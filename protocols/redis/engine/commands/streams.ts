@@ -158,6 +158,7 @@ function completeId({ id, isPartial }: NewId, lastId: StreamId): StreamId {
 }
 
 export function xadd(call: Call): void {
+  call.isDuplicate = false;
   const { dataset: { streams, keyspace, clock }, out } = call;
   const { trimming, createsStream, id: idArg, isAutomatic, idempotent } = readOptions(call, true);
   const newId = isAutomatic || idArg === call.argCount ? undefined : readNewId(call.arg(idArg));
@@ -176,6 +177,7 @@ export function xadd(call: Call): void {
   const earlier = tagged && findDuplicate(call, stream, tagged);
   // Redis has logged an entry with its ID, so it was no duplicate there.
   if (earlier !== undefined && newId === undefined) {
+    call.isDuplicate = true;
     call.events = [];
     return writeId(out, earlier);
   }

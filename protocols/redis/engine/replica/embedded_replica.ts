@@ -212,7 +212,8 @@ export class EmbeddedReplica extends EngineReplica {
       return;
     }
     const state = needs === Needs.State ? this.#query(effects.queryFor(write)) : undefined;
-    effects.addEffects(write, now, this.#reply, state, this.#effects);
+    const result = (state && this.#parts.executor.resultOf?.(write, this.#reply)) ?? this.#reply;
+    effects.addEffects(write, now, result, state, this.#effects);
   }
   /** Stops the clock for a command with a deadline. If that has passed, sets the reply and returns true. */
   #isLate({ deadline, replyFormat }: ClientCommand): boolean {
