@@ -19,7 +19,11 @@ import { spanningCodec } from "./spanning/mod.ts";
 
 export function createRedis(): NodeProtocol {
   const protocol = new RedisProtocol();
-  protocol.spanning = spanningCodec(protocol, () => new RedisProtocol());
+  protocol.spanning = spanningCodec(protocol, () => {
+    const scratch = new RedisProtocol();
+    scratch.effects.logged = protocol.effects;
+    return scratch;
+  });
   const { table, effects } = protocol;
   const snapshotCommand = table.find(SNAPSHOT)!;
   return {

@@ -3,9 +3,12 @@
  * those of the other replicas. A node doesn't know them all.
  */
 import { assertEquals } from "@std/assert";
+import { effectsForOthers } from "../../core/replication/log/merge.ts";
+import { commandsFor, forms, inScript, STREAM, streamWrites, valuesOf } from "../support/examples/later_streams.ts";
 import { parse } from "../support/examples/mod.ts";
+import { ProcessCluster } from "../support/process_cluster.ts";
 import { until } from "../support/program.ts";
-import { startRedis, testWith } from "../support/real_servers.ts";
+import { LOOPBACK_ADDRESSES, startRedis, testWith } from "../support/real_servers.ts";
 import { TestRedisReplica } from "../support/redis_replica.ts";
 import { type Args, RespClient } from "../support/resp_client.ts";
 import { type RespValue, showValue } from "../support/resp_value.ts";
@@ -217,3 +220,77 @@ testWith(
       assertEquals(values.map(({ text }) => text), ["2.5", "2", "v"]);
     }, "redis-server"),
 );
+
+for (const second of ["redis-server-8.8", "redis-server"]) {
+  testWith(
+    ["redis-server-8.8", second],
+    `later writes to streams keep the entries of a datacenter with ${second}`,
+    async () => {
+      await using server = await startRedis({ program: "redis-server-8.8" });
+      await using remoteServer = await startRedis({ program: second });
+      await using primary = await TestRedisReplica.open(server);
+      await using remote = await TestRedisReplica.open(remoteServer);
+      using client = await RespClient.connect(remoteServer.port);
+      primary.effects.logsAbsent = true;
+      const run = async (command: Args) => {
+        const { reply, effects } = await primary.execute(command);
+        assertEquals(/^-|\n-[A-Z]/.test(reply!), false, reply);
+        const sent = effectsForOthers(effects);
+        assertEquals(sent.filter(({ bytes }) => new TextDecoder().decode(bytes).includes("RESTORE")), []);
+        if (sent.length > 0) assertEquals(await remote.apply(sent), false);
+        return sent.length;
+      };
+      const inTransaction = (command: string[]) => ["MULTI", 2, command.length, ...command, 2, "GET", "k"];
+      for (const [i, form] of [(command: string[]) => command, inScript, inTransaction].entries()) {
+        for (const [line, left, pending] of streamWrites) {
+          const key = `${i} ${line}`;
+          for (const command of commandsFor(key, STREAM)) await run(command);
+          await client.call("XADD", key, "9-1", "n", "x");
+          const commands = commandsFor(key, line);
+          let count = 0;
+          for (const command of commands) count = await run(form(command));
+          assertEquals(count === 0, commands.length > 1, "only a duplicate has no effect");
+          const [entries, owned] = await client.pipeline(commandsFor(key, "XRANGE % - +; XPENDING % g - + 9 c"));
+          const isOlder = second === "redis-server";
+          if (!isOlder || !line.endsWith("ACKED")) assertEquals(valuesOf(entries!), `${left} x`, key);
+          if (!isOlder) assertEquals(owned!.items!.length, pending, key);
+        }
+      }
+    },
+  );
+}
+
+testWith(["redis-server-8.8", LOOPBACK_ADDRESSES], "nodes send another datacenter the changes of streams", async () => {
+  await using stack = new AsyncDisposableStack();
+  const ports = await Array.fromAsync(
+    [0, 1, 2],
+    async () => stack.use(await startRedis({ program: "redis-server-8.8" })).port,
+  );
+  await using cluster = await ProcessCluster.start([
+    { rack: "r1", tokens: [0], redisPort: ports[0]! },
+    { rack: "r1", tokens: [2 ** 31], redisPort: ports[1]! },
+    { datacenter: "dc2", rack: "r1", tokens: [0], redisPort: ports[2]! },
+  ], ["write_consistency: dc_each_safe_quorum"]);
+  for (const node of [0, 1, 2]) {
+    await until("it is ready", async () => (await cluster.fetch(node, "/readyz")).status === 200);
+  }
+  using client = await cluster.connect(0);
+  using remote = await RespClient.connect(ports[2]!);
+  for (const [name, form] of Object.entries(forms)) {
+    for (const [line, left, pending] of streamWrites) {
+      const key = `${line} ${name}`;
+      await client.pipeline(commandsFor(key, STREAM));
+      await remote.call("XADD", key, "9-1", "n", "x");
+      const replies = await client.pipeline(form(commandsFor(key, line)));
+      assertEquals(
+        replies.flatMap((reply) => reply.items ?? reply).filter(({ type }) => type === "-").map(showValue),
+        [],
+        key,
+      );
+      await until(`the other datacenter has ${key}`, async () => {
+        const [entries, owned] = await remote.pipeline(commandsFor(key, "XRANGE % - +; XPENDING % g - + 9 c"));
+        return valuesOf(entries!) === `${left} x` && owned!.items!.length === pending;
+      });
+    }
+  }
+});

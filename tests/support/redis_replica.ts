@@ -30,11 +30,12 @@ export const DATABASES = 3;
 export class TestRedisReplica implements AsyncDisposable {
   readonly engine: RedisLogDatastore;
   readonly replica: ReplicaDatastore;
+  readonly effects: RedisProtocol["effects"];
   readonly logger = new RecordingLogger();
 
   private constructor({ host, port }: RealServer, protocol: RedisProtocol, owns?: (key: Uint8Array) => boolean) {
     const clock = new SystemClock();
-    const effects = protocol.effects;
+    const effects = this.effects = protocol.effects;
     this.engine = new RedisLogDatastore({
       address: { kind: "tcp", host, port },
       retryMsMax: 100,

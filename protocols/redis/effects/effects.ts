@@ -354,6 +354,7 @@ export class RedisEffects {
       writeCappedXadd(write, cursor, this.#state.integer, out);
       return out.finish(write);
     }
+    if (needed === State.Length && cursor.integer === 0) return undefined;
     if (needed !== State.Values && this.#writeOne(fixed, cursor, nowMs, isRemote, out) === Outcome.AsIs) {
       out.copy(fixed);
     }

@@ -7,6 +7,7 @@ import { type Effect, EffectKind, type KeyName } from "../../../core/effects/eff
 import { encodeCommands } from "../wire/build_request.ts";
 import type { CommandTable } from "../commands/command_table.ts";
 import { RedisRequestParser } from "../wire/request_parser.ts";
+import { SCRIPT_ARGS_MAX } from "./later_streams.ts";
 import { idArgOf } from "./streams.ts";
 import { asFloatIncrement, FLOAT_SUM } from "./sums.ts";
 
@@ -21,9 +22,6 @@ for i=1,#facts,2 do
   if facts[i]=='last-generated-id' then ARGV[place]=string.match(facts[i+1],'%d+')..'-*' end
 end
 return redis.call('XADD',key,unpack(ARGV))`;
-
-/** Lua's `unpack` returns at most 8,000 values. */
-const ARGS_MAX = 7_900;
 
 export class LateEffects {
   readonly #parser: RedisRequestParser;
@@ -44,7 +42,7 @@ export class LateEffects {
     const name = bytes.indexOf(0x0a, bytes.indexOf(0x0a) + 1) + 1;
     if (!equalsIgnoreCase(bytes, name, name + 4, "xadd") || bytes[name + 4] !== 0x0d) return effect;
     const request = this.#parse(effect);
-    if (request === undefined || request.argCount > ARGS_MAX) return effect;
+    if (request === undefined || request.argCount > SCRIPT_ARGS_MAX) return effect;
     const args = Array.from({ length: request.argCount - 2 }, (_, i) => request.arg(i + 2));
     const place = String(idArgOf(request) - 1);
     return { ...effect, bytes: encodeCommands([["EVAL", ADD, "1", request.arg(1), place, ...args]]) };

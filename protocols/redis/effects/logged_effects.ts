@@ -10,6 +10,7 @@ import { flag, integer } from "../../../core/lib/binary_codec.ts";
 import { type ByteWriter, decodeLatin1, digitsOf, encode } from "../../../core/lib/bytes.ts";
 import { EffectKind } from "../../../core/effects/effect.ts";
 import { type EffectList, writeEffect } from "../../../core/effects/effect_list.ts";
+import { inScripts, isLaterStreamWrite, isLocalCopy, writeLocalCopy, writeStreamChange } from "./later_streams.ts";
 import { Needs } from "./needs.ts";
 import { Access, KeyList, Request, Routing } from "../../../core/request.ts";
 import type { Reply } from "../../../core/reply.ts";
@@ -20,7 +21,7 @@ import { RedisEffects } from "./effects.ts";
 import { findKeys, findWrittenKeys } from "../commands/multi_key.ts";
 import { FLOAT_SUM, increments, isInexact, sums } from "./sums.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
-import { FIRST_COMMAND, numberAt, readCommand } from "../transaction_codec.ts";
+import { FIRST_COMMAND, hasCommand, numberAt, readCommand } from "../transaction_codec.ts";
 import { ARRAY } from "../wire/type_bytes.ts";
 
 /** `SET k v KEEPTTL`; with another expiry time it has 5 arguments. */
@@ -53,8 +54,11 @@ const firstArg = new KeyList();
 firstArg.add(1);
 
 export class LoggedEffects extends RedisEffects {
+  /** The effects of the node's logs. A script that runs on copies of its keys has others. */
+  logged: Pick<RedisEffects, "logsAbsent"> = this;
   readonly #table: CommandTable;
   readonly #out: CommandWriter;
+  readonly #streams: CommandWriter;
   readonly #part: Request;
   readonly #keys = new KeyList();
   readonly #elements = new KeyList();
@@ -74,6 +78,7 @@ export class LoggedEffects extends RedisEffects {
     this.#ownIfShared = table.rows.map((row) => increments.has(row.name) ? undefined : ownEffectOf(row));
     this.#hincrbyId = table.find(HINCRBY)!.id;
     this.#out = new CommandWriter(table);
+    this.#streams = new CommandWriter(table);
     this.#part = new Request(table.unknown);
   }
 
@@ -81,6 +86,17 @@ export class LoggedEffects extends RedisEffects {
     const needs = super.needsOf(write);
     this.#checkFields();
     return needs === Needs.Nothing && this.logsAbsent && increments.has(write.command.name) ? Needs.Reply : needs;
+  }
+  override queryFor(write: Request): Request {
+    if (!this.logged.logsAbsent || !isLaterStreamWrite(write)) return super.queryFor(write);
+    const out = this.#streams.clear();
+    for (const name of ["DUMP", "PEXPIRETIME", "XLEN"]) out.beginWith(name, write, 1);
+    return out.finish(write);
+  }
+  /** Returns the form in which a server has to run the write, if that differs: see later_streams.ts. */
+  scriptedForm(write: Request): Request | undefined {
+    if (!this.logsAbsent || !hasCommand(this.#table, write, this.#part, isLaterStreamWrite)) return undefined;
+    return inScripts(write, this.#table, this.#part, this.#streams.clear()).copy();
   }
   override learnKeyspace(reply: Reply): void {
     super.learnKeyspace(reply);
@@ -110,6 +126,9 @@ export class LoggedEffects extends RedisEffects {
   /** Adds the effects of a write to `out`: none if it changed nothing. See `RedisEffects.effectOf`. */
   addEffects(write: Request, nowMs: number, reply: Reply, state: Reply | undefined, out: EffectList): void {
     if (write.command.publishesTo !== undefined) return addMessage(write, out);
+    if (state !== undefined && this.logged.logsAbsent && isLaterStreamWrite(write)) {
+      return this.#addStreamChange(write, nowMs, reply, state, out);
+    }
     // They are logged as other datacenters need them: a pop removes the elements that it returned, a float is added.
     const command = write.command as RedisCommand;
     const isRemote = command.row.remote !== undefined || command.name === HINCRBY ||
@@ -138,6 +157,16 @@ export class LoggedEffects extends RedisEffects {
       ? this.fieldsOf(write, state)
       : undefined;
     if (exact !== undefined) this.#addExact(exact, out);
+  }
+
+  #addStreamChange(write: Request, nowMs: number, reply: Reply, state: Reply, out: EffectList): void {
+    const change = this.#streams.clear();
+    const length = this.#replies.begin(state).next().next().next().integer;
+    writeStreamChange(write, this.#reply.begin(reply), length, change);
+    if (change.count === 0) return;
+    this.#addParts(change.finish(write, true), out);
+    writeLocalCopy(this.effectOf(write, nowMs, reply, state)!, change.clear());
+    this.#addExact(change.finish(write), out);
   }
 
   /** Adds TOUCH for each inexact increment. It changes nothing, but shows other datacenters that the order matters. */
@@ -243,6 +272,7 @@ export class LoggedEffects extends RedisEffects {
     elements.clear();
     findElements(effect, elements);
     let kind = exact ?? (effect.command as RedisCommand).row.kind ?? EffectKind.Other;
+    if (name === "restore" && isLocalCopy(effect)) kind = EffectKind.Exact;
     const hasOptions = kind === EffectKind.Add && elements.count === 0;
     const keepsTime = kind === EffectKind.Overwrite && name === "set" && effect.argCount === KEEPTTL_ARGS;
     const sum = kind === EffectKind.Commutative && this.logsAbsent ? sums.get(name) : undefined;

@@ -8,6 +8,7 @@
  * Where the effect depends on more than the reply, further commands follow: `PEXPIREAT` with the time at which a key
  * expires, `XTRIM` with the length of a stream, and `RESTORE` with the value of a key that an unknown command or option
  * may have changed. Behind `HINCRBY` and others follow the values and the expiry times of its fields (fields.ts).
+ * Behind `XNACK` and others follow the value, the expiry time and the length of the stream (later_streams.ts).
  *
  * The messages go to a shard channel, because clients can't match those with a pattern. Where the node can't subscribe
  * to one, the script returns them instead: `[[message, ...], its own reply or error]`.
@@ -19,6 +20,7 @@ import { concatBytes, encode, LF } from "../../../core/lib/bytes.ts";
 import { Access } from "../../../core/request.ts";
 import type { CommandTable } from "../commands/command_table.ts";
 import { rows } from "../commands/rows.ts";
+import { laterStreamWrites } from "./later_streams.ts";
 import type { Script } from "./scripts.ts";
 
 export interface RecordedScript {
@@ -128,6 +130,11 @@ local function copy(key)
   if value and time~=-2 then publish({ok='OK'},'RESTORE',key,time<0 and 0 or time,value,'REPLACE','ABSTTL')
   else publish(1,'DEL',key) end
 end
+local function addedTo(key)
+  local facts=call('XINFO','STREAM',key)
+  if facts.map then return facts.map['entries-added'] end
+  for i=1,#facts,2 do if facts[i]=='entries-added' then return facts[i+1] end end
+end
 local function wrap(raises)
   return function(...)
     local name=...
@@ -147,6 +154,7 @@ local function wrap(raises)
         if text then args[i]=text converted=true end
       end
     end
+    local added=kind==4 and upper(name)=='XADD' and select(2,pcall(hasUnknown,args,known[name]))==true and addedTo(args[2])
     local denial=kind==6 and call('COMMAND','GETKEYS','GET','k').err
     if denial then value={err='ERR Dynomite: '..name..' needs COMMAND GETKEYS to be replicated: '..denial}
     elseif converted then value=call(unpack(args)) else value=call(...) end
@@ -175,6 +183,11 @@ local function wrap(raises)
         if isList then reply[i]=value[i] or false end
       end
       publish(reply,args,{values,times})
+    elseif kind==6 and find(' ${
+  [...laterStreamWrites.keys()].join(" ").toUpperCase()
+} ',' '..upper(name)..' ',1,true) then
+      local isDuplicate=added and added==addedTo(key)
+      publish(not isDuplicate and value or false,args,{must('DUMP',key) or false,must('PEXPIRETIME',key),must('XLEN',key)})
     elseif kind==6 then
       if kinds[name]~=6 then must('COMMAND','GETKEYS','GET','k') end
       local keys=call('COMMAND','GETKEYS',unpack(args))
@@ -185,7 +198,13 @@ local function wrap(raises)
         local time=must('PEXPIRETIME',key)
         if time>0 then publish(1,'PEXPIREAT',key,time) end
       elseif kind==4 and value then
-        for i=3,6 do if args[i]=='~' then publish(1,'XTRIM',key,'MAXLEN',must('XLEN',key)) break end end
+        for i=3,6 do
+          if args[i]=='~' then
+            local limit=upper(args[i-1])=='MAXLEN' and tonumber(args[i+1]) or 0
+            publish(1,'XTRIM',key,'MAXLEN',math.max(must('XLEN',key),math.min(limit,2^31)))
+            break
+          end
+        end
       end
     end
     return value

@@ -7,7 +7,7 @@
  *     XREADGROUP GROUP g c STREAMS s >      the same, and XCLAIM s g c 0 1-0 2-0 TIME 1766000000000 JUSTID
  *     XCLAIM s g c 60000 1-0 2-0            XCLAIM s g c 0 1-0 TIME 1766000000000, if only 1-0 was idle for 60 s
  *
- * With options that options.ts lacks, the log has the whole stream.
+ * With options that options.ts lacks, the log has the whole stream (later_streams.ts).
  */
 import { equalBytes, NINE, ZERO } from "../../../core/lib/bytes.ts";
 import type { Request } from "../../../core/request.ts";
@@ -57,11 +57,21 @@ export const xadd: EffectWriter = (write, reply, _nowMs, out) => {
   return Outcome.Written;
 };
 
+/**
+ * The exact MAXLEN for a write whose argument `tildeArg` is `~`, and that has left `length` entries. A stream below its
+ * limit keeps that limit: in another datacenter it can have more entries.
+ */
+export function exactLimit(write: Request, tildeArg: number, length: number): number {
+  return write.isWord(tildeArg - 1, "maxlen")
+    ? Math.max(length, Math.min(integerArg(write, tildeArg + 1), 2 ** 31))
+    : length;
+}
+
 /** XADD with the length that the stream has afterwards. */
 export function writeCappedXadd(write: Request, id: ReplyCursor, length: number, out: CommandWriter): void {
   out.beginWith("XADD", write, 1);
   out.text("MAXLEN");
-  out.number(length);
+  out.number(exactLimit(write, findWord(write, "~", 3), length));
   out.range(id);
   out.copyArgs(write, idArgOf(write) + 1);
 }
