@@ -53,6 +53,8 @@ export interface NodeReport {
   readonly settings?: readonly Setting[] | undefined;
   /** See stats/group_advice.ts; undefined for none. */
   readonly advice?: readonly { readonly name: string | number; readonly rate: number }[] | undefined;
+  /** See `RackData.isCutOff`. */
+  readonly isCutOff?: boolean | undefined;
   readonly capacity?: Capacity | undefined;
   readonly oldLocks?: OldLocks | undefined;
   /** Where its clients connect. Without a host, that of its port for nodes. */
@@ -139,6 +141,7 @@ const report = object({
   links: fallback(pipe(array(orUndefined(link)), transform((links) => links.filter((one) => one !== undefined))), []),
   users: orUndefined(string()),
   settings: orUndefined(array(settingSchema)),
+  isCutOff: orUndefined(boolean()),
   capacity: orUndefined(capacity),
   oldLocks: orUndefined(object({ count: number(), ms: number(), keys: array(string()) })),
   clients: orUndefined(clientPorts),

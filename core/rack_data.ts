@@ -21,12 +21,17 @@ export interface ChosenRack {
 }
 
 export interface RackData {
-  /** A rack of this datacenter whose nodes are up and have all their keys; this node's own if possible. */
-  choose(): ChosenRack | undefined;
+  /**
+   * A rack of this datacenter whose nodes are up and have all their keys; this node's own if possible. With
+   * `needsChanges`, none of them is cut off.
+   */
+  choose(needsChanges: boolean): ChosenRack | undefined;
   /** Says how the keys are divided in this node's rack. */
   readonly layout: string;
   /** This node has all the keys that it owns. */
   readonly isComplete: boolean;
+  /** This node may miss writes: for some of its keys, it has lost contact with the primary or with the majority. */
+  readonly isCutOff: boolean;
   /** This node's rack has all keys and follows their logs, and all nodes of the datacenter are ready. */
   readonly isCurrent: boolean;
   readonly owns: (key: Uint8Array, database: number) => boolean;

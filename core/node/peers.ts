@@ -41,7 +41,7 @@ export interface PeersNode extends Pick<NodeView, "clock" | "logger" | "measures
   readonly map: MapKeeper;
   readonly serving: boolean;
   readonly keyChanges: { update(): void };
-  readonly reachability: { heard(): void };
+  readonly reachability: { readonly isCutOff: boolean; heard(): void };
   readonly sharedUsers: SharedUsers;
   readonly sharedSettings: SharedSettings;
   readonly datacenters: DatacenterWatches<TopologyNode>;
@@ -104,6 +104,7 @@ export function createOwnReport(node: PeersNode, isFirst = false): NodeReport {
     links: [...datacenters.links],
     users: sharedUsers.digest,
     ...(settings.length === 0 ? {} : { settings }),
+    isCutOff: node.reachability.isCutOff || undefined,
     capacity: node.serving ? node.parts.readCapacity?.() : undefined,
     oldLocks: node.logs.oldLocks,
     clients: clientAddresses.reported,

@@ -23,6 +23,7 @@ interface RackNode {
   readonly logs: Pick<Replication, "hasAllKeysAt" | "hasCaughtUp" | "hasLogs">;
   readonly groupedKeys: Pick<GroupedKeys, "statuses">;
   readonly clientAddresses: Pick<ClientAddresses, "isReady">;
+  readonly reachability: { readonly isCutOff: boolean };
   stateOf(address: string): string;
 }
 
@@ -39,6 +40,9 @@ export function rackDataOf(node: RackNode): RackData {
   const isUsable = (owner: TopologyNode) =>
     node.stateOf(addressOf(owner)) === "NORMAL" && node.logs.hasAllKeysAt(owner) !== false &&
     (owner.index === 0 ? node.logs.hasCaughtUp : !node.peers.find(addressOf(owner))!.legacy);
+  const isCutOff = (owner: TopologyNode) =>
+    (node.reachability.isCutOff && (owner.index === 0 || !node.clientAddresses.isReady(owner))) ||
+    node.peers.find(addressOf(owner))?.report?.isCutOff === true;
   const askAt = (address: string) => (request: Request) =>
     new Promise<Reply>((resolve, reject) => {
       const peer = node.peers.find(address);
@@ -47,9 +51,9 @@ export function rackDataOf(node: RackNode): RackData {
       peer.send(request, { onReply, onFailure: (_, { text }) => reject(new Error(text)) }, 0, SendFlags.Subscribers);
     });
   return {
-    choose() {
+    choose(needsChanges) {
       const racks = node.topology.localRacks.map(({ nodes }) => nodes.filter(({ tokens }) => tokens.length > 0))
-        .filter((owners) => owners.length > 0 && owners.every(isUsable));
+        .filter((owners) => owners.length > 0 && owners.every(isUsable) && !(needsChanges && owners.some(isCutOff)));
       // A full node isn't ready, but can be read.
       const owners = racks.find((owners) => owners.every((owner) => node.clientAddresses.isReady(owner))) ?? racks[0];
       const nodes = owners?.map((one) => ({
@@ -63,6 +67,9 @@ export function rackDataOf(node: RackNode): RackData {
     },
     get isComplete() {
       return node.logs.hasAllKeysAt(node.topology.local) ?? node.logs.hasCaughtUp;
+    },
+    get isCutOff() {
+      return node.reachability.isCutOff;
     },
     get isCurrent() {
       const { topology: { localRacks }, logs, clientAddresses } = node;

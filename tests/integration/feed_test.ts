@@ -188,6 +188,12 @@ testWith(["redis-server"], "a replica is listed, and drops the keys that expire"
   assertMatch((await client.call("CLIENT", "LIST", "TYPE", "replica")).text, /^id=.* flags=S .*\n$/);
   const { text } = await client.call("INFO", "replication");
   assertMatch(mergeInfoTexts([text, text]), /connected_slaves:2[^]*slave0:[^]*slave1:/);
+  const ofWorker = (end: number) => `# Replication\r\nslave0:offset=${end - 1}\r\nmaster_repl_offset:${end}\r\n`;
+  assertMatch(mergeInfoTexts([ofWorker(5), ofWorker(9)]), /slave0:offset=8\s+master_repl_offset:9\s+slave1:offset=8/);
+  await until("both have the same offset", async () => {
+    const [own, other] = [await client.call("ROLE"), await replica.client.call("ROLE")];
+    return own.items![1]!.text !== "0" && own.items![1]!.text === other.items![4]!.text;
+  });
   await fill(client, [["SET", "gone", 1], ["PEXPIREAT", "gone", "-9223372036854775808"]]);
   await client.call("SET", "n", 5, "PX", 20);
   await until("it has expired", async () => (await client.call("EXISTS", "n")).text === "0");

@@ -20,6 +20,13 @@ class Reader {
   readonly #received = new ByteWriter();
   #isConnected = false;
 
+  get isConnected(): boolean {
+    return this.#isConnected;
+  }
+  get text(): string {
+    return latin1(this.#received.take());
+  }
+
   async keepConnected({ network }: SimCluster, address: Address): Promise<void> {
     if (this.#isConnected) return;
     this.#isConnected = true;
@@ -99,3 +106,54 @@ for (const seed of simSeeds(4)) {
     assertEquals(await replica.call(0, "DBSIZE"), await cluster.call(0, "DBSIZE"));
   });
 }
+
+async function follow(cluster: SimCluster, node: number, reader: Reader, seconds: number): Promise<void> {
+  for (let i = 0; i < seconds; i++) {
+    await reader.keepConnected(cluster, cluster.nodes[node]!.conf.listen!);
+    await cluster.clock.run(1_000);
+  }
+}
+
+for (const [node, role] of ["primary", "follower"].entries()) {
+  Deno.test(`a plain replica has no link while its source, a ${role}, is cut off`, async () => {
+    await using cluster = await SimCluster.start(racks(3), { delayMs: 1 });
+    await cluster.ready();
+    const [reader, bystander] = [new Reader(), new Reader()];
+    await follow(cluster, node, reader, 1);
+    await follow(cluster, 2, bystander, 1);
+    for (const other of [1 - node, 2]) cluster.cut(node, other);
+    await cluster.clock.run(5_000);
+    assertEquals([reader.isConnected, bystander.isConnected], [false, true]);
+    await cluster.call(2, "SET", "k", "missed");
+    await follow(cluster, node, reader, 20);
+    assert(reader.text.startsWith("-"), reader.text);
+    for (const other of [1 - node, 2]) cluster.heal(node, other);
+    await follow(cluster, node, reader, 10);
+    assert(reader.isConnected && reader.text.includes("missed"), "it has loaded the keys again");
+  });
+}
+
+Deno.test("a plain replica gets another rack if a node of its source rack is cut off", async () => {
+  await using cluster = await SimCluster.start(racks(3, 2), { delayMs: 1 });
+  await cluster.ready();
+  const reader = new Reader();
+  await follow(cluster, 0, reader, 1);
+  for (const other of [2, 3, 4, 5]) cluster.cut(1, other);
+  await follow(cluster, 0, reader, 6);
+  for (const key of KEYS) assertEquals(await cluster.call(4, "SET", key, 1), "OK");
+  await cluster.clock.run(1_000);
+  assertEquals(KEYS.filter((key) => !reader.text.includes(`\n${key}`)), []);
+});
+
+Deno.test("master_repl_offset and ROLE count the bytes that a plain replica gets", async () => {
+  await using cluster = await SimCluster.start(racks(3), { delayMs: 1 });
+  await cluster.ready();
+  const reader = new Reader();
+  await follow(cluster, 0, reader, 1);
+  await cluster.call(1, "SET", "k", "v");
+  await cluster.clock.run(100);
+  const [head, length] = /^\n*\$(\d+)\r\n/.exec(reader.text)!;
+  const offset = reader.text.length - head.length - Number(length);
+  assertEquals(/master_repl_offset:(\d+)/.exec(await cluster.call(0, "INFO", "replication"))![1], String(offset));
+  assert((await cluster.call(0, "ROLE")).startsWith(`[master ${offset} `));
+});

@@ -14,13 +14,14 @@ const addedFigures: Readonly<Record<string, RegExp>> = {
   Errorstats: /./,
 };
 /** Of these, the highest value counts. */
-const highestFigures = /^latency_|^client_recent_max/;
+const highestFigures = /^latency_|^client_recent_max|^master_repl_offset$/;
 
 const isNumber = (text: string) => /^-?\d+(\.\d+)?$/.test(text);
 
 export function mergeInfoTexts(texts: readonly string[]): string {
   const sections = new Map<string, Map<string, string>>();
   let replicas = 0;
+  const offsets = texts.map((text) => Number(/^master_repl_offset:(\d+)/m.exec(text)?.[1] ?? 0));
   for (const [index, text] of texts.entries()) {
     let section = "";
     for (const line of text.split("\r\n")) {
@@ -31,9 +32,13 @@ export function mergeInfoTexts(texts: readonly string[]): string {
       const [name, value] = [line.slice(0, colon), line.slice(colon + 1)];
       const before = entries.get(name);
       const combine = combineOf(section, name);
-      if (/^slave\d+$/.test(name)) entries.set(`slave${replicas++}`, value);
-      else if (combine !== undefined && before !== undefined) entries.set(name, combineValues(before, value, combine));
-      else if (combine !== undefined || index === 0) entries.set(name, value);
+      if (/^slave\d+$/.test(name)) {
+        // A replica keeps its distance from the offset of the master.
+        const shift = Math.max(...offsets) - offsets[index]!;
+        entries.set(`slave${replicas++}`, value.replace(/(?<=offset=)[1-9]\d*/, (own) => String(Number(own) + shift)));
+      } else if (combine !== undefined && before !== undefined) {
+        entries.set(name, combineValues(before, value, combine));
+      } else if (combine !== undefined || index === 0) entries.set(name, value);
     }
   }
   return [...sections].map(([section, entries]) =>

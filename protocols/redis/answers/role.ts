@@ -10,6 +10,7 @@ import { masterOf } from "./cluster.ts";
 type Asker = Pick<Call, "client" | "node">;
 
 const readersOf = ({ client }: Asker) => (client.session as RedisSession).feeds?.list() ?? [];
+const offsetOf = ({ client }: Asker) => (client.session as RedisSession).feeds?.offset ?? 0;
 
 export function modeOf({ client, node }: Asker): "standalone" | "cluster" | "sentinel" {
   if (node.options.sentinelPortOffset && node.clientAddresses.otherSentinels?.(client.local)) return "sentinel";
@@ -36,7 +37,7 @@ export function role(call: Call): void {
   const readers = readersOf(call).filter(({ isOnline }) => isOnline);
   out.array(3);
   out.bulkText("master");
-  out.integer(0);
+  out.integer(offsetOf(call));
   out.array(readers.length);
   for (const { host, port, offset } of readers) {
     out.array(3);
@@ -61,6 +62,6 @@ export function replicationInfo(asker: Asker): [name: string, value: string | nu
     ...Object.fromEntries(readers),
     master_failover_state: "no-failover",
     master_replid: processInfo.runId,
-    master_repl_offset: 0,
+    master_repl_offset: offsetOf(asker),
   });
 }

@@ -42,6 +42,8 @@ interface FeedParts {
   readonly sources: readonly FeedSource[];
   readonly clock: Clock;
   readonly logger: Logger;
+  /** The replication offset at which the changes begin. */
+  readonly offset: number;
   openSpool(): Spool;
   onEnd(): void;
 }
@@ -67,8 +69,8 @@ export class Feed {
   readonly #next: number[];
   readonly #backlog = new Deque<Uint8Array>();
   /** The positions of the backlog in the stream of changes. */
-  #start = 0;
-  #end = 0;
+  #start: number;
+  #end: number;
   /** The part of the backlog that the current connection hasn't got. */
   #unsent: Uint8Array[] = [];
   #keptAt = 0;
@@ -78,12 +80,18 @@ export class Feed {
     const { isValkey, wantsOnlyKeys } = this.reader = reader;
     this.client = client;
     this.#parts = parts;
+    this.#start = this.#end = parts.offset;
     this.#next = parts.sources.map(() => 0);
     this.#sendKeys(isValkey).then(() => wantsOnlyKeys ? undefined : this.#stream())
       .then(() => this.end(), (error) => this.end(messageOf(error)));
   }
 
-  /** Continues on another connection, behind the first `offset` bytes of the changes. Returns false if it can't. */
+  /** The replication offset of the changes that it has collected. */
+  get offset(): number {
+    return this.#end;
+  }
+
+  /** Continues on another connection, after this replication offset. Returns false if it can't. */
   resume(client: ClientView, reader: ReaderState, offset: number): boolean {
     if (this.state !== "streaming" || !(offset >= this.#start && offset <= this.#end)) return false;
     this.client.close();

@@ -27,6 +27,8 @@ export class Feeds {
   readonly #random: Random;
   /** By their replication ids. */
   readonly #feeds = new Map<string, Feed>();
+  /** The highest offset of the feeds that have ended. */
+  #endedOffset = 0;
 
   constructor(
     open: (queue: ChangeQueue) => Tap,
@@ -36,10 +38,23 @@ export class Feeds {
     this.#random = random;
   }
 
-  /** The readers that are connected. */
+  get #connected(): Feed[] {
+    return [...this.#feeds.values()].filter(({ client }) => !client.isClosed);
+  }
+  /** The replication offset of this node: the highest of its feeds. A new feed begins there. */
+  get offset(): number {
+    const connected = this.#connected.map(({ offset }) => offset);
+    if (connected.length > 0) return Math.max(...connected);
+    return Math.max(this.#endedOffset, ...this.#feeds.values().map(({ offset }) => offset));
+  }
+  /**
+   * The readers that are connected. Their feeds differ in length, so the `offset` of each is that of this node, less what
+   * the reader hasn't acknowledged.
+   */
   list(): (ReaderState & { readonly host: string; readonly isOnline: boolean })[] {
-    return [...this.#feeds.values()].filter(({ client }) => !client.isClosed).map(({ client, reader, state }) => ({
+    return this.#connected.map(({ client, reader, state, offset }) => ({
       ...reader,
+      offset: reader.offset === 0 ? 0 : this.offset - (offset - reader.offset),
       host: client.remote.replace(/^\[?(.*?)\]?:\d+$/, "$1"),
       isOnline: state === "streaming",
     }));
@@ -67,9 +82,9 @@ export class Feeds {
     const former = this.#feeds.get(args[1] ?? "");
     if (former?.resume(client, reader, Number(args[2]) - 1)) return void out.status("CONTINUE");
     former?.end("it has asked for changes that are no longer kept");
-    const rack = rackData!.choose();
+    const rack = rackData!.choose(!reader.wantsOnlyKeys);
     // A replica tries again after this error, and falls back to SYNC after others.
-    if (rack === undefined) return "NOMASTERLINK no rack of this datacenter is up with all keys";
+    if (rack === undefined) return "NOMASTERLINK no rack of this datacenter is up with all keys and their changes";
     if (this.#feeds.size >= FEEDS_MAX) this.#feeds.values().find(({ client }) => client.isClosed)?.end();
     if (this.#feeds.size >= FEEDS_MAX) return `NOMASTERLINK this node serves ${FEEDS_MAX} replicas already`;
     const id = Array.from({ length: 40 }, () => this.#random.below(16).toString(16)).join("");
@@ -85,14 +100,21 @@ export class Feeds {
         return answer.value;
       },
     }));
-    const onEnd = () => this.#feeds.delete(id);
-    this.#feeds.set(id, new Feed(client, reader, { sources, clock, logger, openSpool: rackData!.openSpool, onEnd }));
+    const { offset } = this;
+    const onEnd = () => {
+      this.#endedOffset = Math.max(this.#endedOffset, this.#feeds.get(id)!.offset);
+      this.#feeds.delete(id);
+    };
+    this.#feeds.set(
+      id,
+      new Feed(client, reader, { sources, clock, logger, offset, openSpool: rackData!.openSpool, onEnd }),
+    );
     logger.notice("replica {client} gets all keys from {rack}", {
       category: "clients",
       client: client.remote,
       rack: rack.name,
     });
-    if (args.length > 1) out.status(`FULLRESYNC ${id} 0`);
+    if (args.length > 1) out.status(`FULLRESYNC ${id} ${offset}`);
     return undefined;
   }
 }

@@ -84,6 +84,7 @@ export class Sources {
     if (part !== (last?.part ?? -1) + 1) return `expected a question for the next part, got one for part ${part}`;
     const out = new ByteWriter();
     const hasKeys = last === undefined || last.answer[0] === Part.Keys;
+    if (!hasKeys && rack.isCutOff) return "it is cut off from the other racks, and may miss writes";
     out.byte(hasKeys ? Part.Keys : Part.Changes);
     if (hasKeys) writePart(snapshot, PART_KEYS, rack.owns, out);
     else out.copy(queue.take() ?? NO_BYTES);
