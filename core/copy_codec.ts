@@ -47,6 +47,10 @@ export interface CopyCodec {
   readDigests(reply: Reply): readonly (CopyDigest | undefined)[];
   addDigests(a: bigint, b: bigint): bigint;
 
+  type(key: Uint8Array): Request;
+  /** Takes the reply to `type`. False for a type that some versions of the datastore can't store. */
+  isCommonType(reply: Reply): boolean;
+
   /** The value in a form that `restore` takes. */
   dump(key: Uint8Array): Request;
   /** The remaining time of the key. */

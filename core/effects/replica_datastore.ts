@@ -160,6 +160,8 @@ export interface LogDatastore extends DatastoreStatus {
   recheck?(): void;
   /** Set by the node. Called when `findExpired` has new keys whose deletion should be logged soon. */
   onExpired?: (() => void) | undefined;
+  /** Set by the node. Called when keys that the datastore can't name may differ from those of other replicas. */
+  onMayDiffer?: ((reason: string) => void) | undefined;
   openReplica(range: KeyRange): ReplicaDatastore;
   /**
    * Ends the tick: writes its changes to the disk. Returns false while that fails and they wait to be written. Then

@@ -80,6 +80,7 @@ export function createRunningLogs(
     describe: peers.describe,
     levelOf: peers.levelOf,
     onDiscarded: (ids) => reportDiscarded(ids, parts.logger),
+    onMayDiffer: parts.onMayDiffer,
     onClockChange: (peer, ms, isFar) => reportClock(peers.describe(peer).name, ms, isFar, parts.logger),
     isError: (bytes, start, end) => protocol.isError(bytes, start, end),
     lateForm: (effect) => protocol.lateEffects?.lateForm(effect) ?? effect,

@@ -137,6 +137,8 @@ export interface LogNode {
   readonly locks?: LockHost | undefined;
   /** These entries of a former primary don't get into the log. */
   onDiscarded(ids: readonly EntryId[]): void;
+  /** Replicas may differ in keys that the logs can't name, so all have to be compared. */
+  onMayDiffer(reason: string): void;
   /** Monotonic ms at the beginning of the current event. */
   readonly now: number;
   /** Returns the time that `task` has kept the node busy, in ms. */

@@ -195,6 +195,7 @@ export class Replication {
     if (datastore === undefined) return;
     datastore.onAnswers = () => this.#runningLogs?.wake();
     datastore.onExpired = () => void (this.#runningLogs && this.#logRemovedKeys(this.#runningLogs));
+    datastore.onMayDiffer = parts.onMayDiffer;
     datastore.onPause = (ms, run) => this.#runningLogs === undefined ? run() : this.#runningLogs.pause(ms, run);
   }
 
@@ -258,6 +259,10 @@ export class Replication {
   }
 
   // ---- Complete copies
+  /** The replicas of this node that have a log. */
+  get replicas(): RunningLogs["replicas"] {
+    return this.#runningLogs?.replicas ?? [];
+  }
   /** Its replicas are complete. Without logs nothing is copied, so this is false only while it may have to join some. */
   get hasAllKeys(): boolean {
     return this.#runningLogs?.replicas.every(hasAllKeys) ?? !this.#mayMissLogs;

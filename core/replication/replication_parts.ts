@@ -38,6 +38,8 @@ export interface ReplicationParts extends
     "isUp" | "isReady" | "isForeign" | "reportsMoves" | "willAnnounce" | "onAskedToLeave" | "connect" | "onHandshake"
   >,
   Pick<ModeParts, "repair" | "isContacted" | "markWrites" | "movePrivateCopies"> {
+  /** See LogNode. */
+  onMayDiffer?(reason: string): void;
   readonly clock: Clock;
   readonly tick: Tick;
   readonly random: Random;

@@ -68,6 +68,8 @@ export interface RunningLogsOptions {
   /** The `ProtocolLevel` that a peer has said. Default: all peers have this version. */
   levelOf?(peer: number): number | undefined;
   onDiscarded?(ids: readonly EntryId[]): void;
+  /** See LogNode. */
+  onMayDiffer?(reason: string): void;
   /** See ClockOffsets. */
   onClockChange?(peer: number, offsetMs: number, isFar: boolean): void;
 }
@@ -458,6 +460,9 @@ export class RunningLogs implements LogNode, Flushable {
   }
   onDiscarded(ids: readonly EntryId[]): void {
     this.#options.onDiscarded?.(ids);
+  }
+  onMayDiffer(reason: string): void {
+    this.#options.onMayDiffer?.(reason);
   }
   nextRequestId(): RequestId {
     return { origin: this.origin, number: this.#requestCount++ };

@@ -96,6 +96,9 @@ export function copyCodec(table: CommandTable, toPortable: (payload: Uint8Array)
     },
     addDigests,
 
+    type: (key) => build("TYPE", key),
+    isCommonType: (reply) => /^(none|string|list|set|zset|hash|stream)$/.test(new ReplyCursor().begin(reply).text),
+
     dump: (key) => build("DUMP %", key),
     timeToLive: (key) => build("PTTL %", key),
     restore(key, dump, timeToLive, nowMs) {

@@ -67,6 +67,8 @@ export class LogReplica implements SharedReplica {
   /** Peers that don't know the current status. */
   #statusIsDueTo: readonly number[] = [];
   #flushIsDue = false;
+  /** The previous process may have missed the last expiries of its server. Catching up with a primary repairs that. */
+  #mayLackEvents: boolean;
 
   constructor(
     node: LogNode,
@@ -87,6 +89,7 @@ export class LogReplica implements SharedReplica {
     this.sources = new RequestSources(replicaSet.replicas, node.sizes.moves);
     this.known = coordinator.known;
     this.datacenters = new Datacenters(this);
+    this.#mayLackEvents = this.datastore.deletesExpired && this.log.end + this.log.uncertainKeys.length > 0;
     node.timestamps.observe(this.log.baseAtEnd.timestamp);
   }
 
@@ -193,6 +196,10 @@ export class LogReplica implements SharedReplica {
     if (this.node.isDatastoreDown) return;
     this.log.releaseShared();
     this.datacenters.watch();
+    if (this.#mayLackEvents && (this.isPrimary || this.role.kind === RoleKind.Follower)) {
+      this.#mayLackEvents = false;
+      if (this.isPrimary) this.node.onMayDiffer("this node has restarted, and no other one was the primary");
+    }
     if (this.isPrimary) {
       assert(this.known.peer === this.node.self, "a primary knows of no other one");
       this.primary.tick();

@@ -36,6 +36,8 @@ export interface JournalParts {
   readonly datastore: string;
   /** See `MapStore.admits`. */
   admits(map: Uint8Array): Promise<boolean>;
+  /** See LogDatastore. */
+  onMayDiffer?(reason: string): void;
 }
 
 /** The field that names the server and the connection of this node. */
@@ -122,6 +124,9 @@ export class Journal implements DatastoreStatus, ReplySink {
       reply = await link.ask(commandOf("CLIENT", "KILL", "ID", previous));
       if (reply.kind === ReplyKind.Error && !this.#checkClosing(reply)) return reply;
     }
+    if (this.#hasWarnedOfLink && fields.has(LINK) && server === identity) {
+      this.#parts.onMayDiffer?.("the previous connection to the datastore may still have been open");
+    }
     const written = await this.#write(link, own);
     if (written.kind === ReplyKind.Error) return written;
     reply = await link.ask(codec.readCommand);
@@ -139,8 +144,8 @@ export class Journal implements DatastoreStatus, ReplySink {
     this.#hasWarnedOfLink = true;
     this.#parts.logger.warn(
       "datastore {datastore} doesn't let this node close its previous connection: {reason}. If a connection breaks, " +
-        "and its last writes reach the datastore only after the next one is open, replicas can differ: " +
-        "`dynomite verify --repair` makes them equal",
+        "and its last writes reach the datastore only after the next one is open, replicas can differ. " +
+        "So they are compared and repaired after each new connection",
       { datastore: this.#parts.datastore, reason: reasonOf(error) },
     );
     return true;

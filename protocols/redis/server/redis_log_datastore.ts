@@ -68,6 +68,7 @@ export interface RedisLogDatastoreOptions
 
 export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
   onAnswers: (() => void) | undefined;
+  onMayDiffer: ((reason: string) => void) | undefined;
   onExpired: (() => void) | undefined;
   /** The number of writes when the server had no keys. */
   #writesWhenEmpty = -1;
@@ -129,7 +130,11 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
     }, parts);
     const stored = { ...parts, codec: options.journalCodec, datastore: this.#address };
     this.mapStore = new ServerMapStore({ ...stored, ask: options.ask });
-    this.journal = new Journal({ ...stored, admits: (map) => this.mapStore.admits(map) });
+    this.journal = new Journal({
+      ...stored,
+      admits: (map) => this.mapStore.admits(map),
+      onMayDiffer: (reason) => this.onMayDiffer?.(reason),
+    });
   }
 
   /** Settles after the first attempt to connect, also if it failed. */
@@ -402,9 +407,10 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
     if (this.#eventsLostAt === undefined) return;
     logger.warn(
       "datastore {datastore} sent no notifications of expired or evicted keys for {ms} ms. If such keys were " +
-        "written again at that time, the replicas can differ: `dynomite verify --repair` makes them equal",
+        "written again at that time, the replicas can differ until the nodes have repaired them",
       { datastore: this.#address, ms: Math.ceil(clock.now() - this.#eventsLostAt) },
     );
+    this.onMayDiffer?.("notifications of the datastore were lost");
     this.#eventsLostAt = undefined;
   }
   #logDroppedReports(): void {
@@ -412,9 +418,10 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
     if (dropped > this.#droppedReports) {
       this.#parts.logger.warn(
         "datastore {datastore} deleted expired keys faster than this node could log that: {count} are left out. If " +
-          "they were written again at that time, the replicas can differ: `dynomite verify --repair` makes them equal",
+          "they were written again at that time, the replicas can differ until the nodes have repaired them",
         { datastore: this.#address, count: dropped - this.#droppedReports },
       );
+      this.onMayDiffer?.("notifications of the datastore were dropped");
     }
     this.#droppedReports = dropped;
   }
@@ -423,9 +430,10 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
     if (count === 0) return;
     this.#parts.logger.error(
       "datastore {datastore} can't store {count} keys: it lacks their types, which a newer version or a module has. " +
-        "Install that, and run `dynomite verify --repair`: it copies them",
+        "Install that, and the nodes copy them",
       { datastore: this.#address, count },
     );
+    this.onMayDiffer?.("the datastore can't store some keys");
   }
   #report(key: DeletedKey): void {
     if (key.database < 0 || key.database >= this.#options.databases) return;
