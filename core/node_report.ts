@@ -53,6 +53,8 @@ export interface NodeReport {
   readonly settings?: readonly Setting[] | undefined;
   /** See stats/group_advice.ts; undefined for none. */
   readonly advice?: readonly { readonly name: string | number; readonly rate: number }[] | undefined;
+  /** A new number asks the other replicas for a repair (verify/auto_repair.ts). 0: none. Undefined: it makes none. */
+  readonly repair?: number | undefined;
   /** See `RackData.isCutOff`. */
   readonly isCutOff?: boolean | undefined;
   readonly capacity?: Capacity | undefined;
@@ -141,6 +143,7 @@ const report = object({
   links: fallback(pipe(array(orUndefined(link)), transform((links) => links.filter((one) => one !== undefined))), []),
   users: orUndefined(string()),
   settings: orUndefined(array(settingSchema)),
+  repair: orUndefined(number()),
   isCutOff: orUndefined(boolean()),
   capacity: orUndefined(capacity),
   oldLocks: orUndefined(object({ count: number(), ms: number(), keys: array(string()) })),

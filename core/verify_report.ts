@@ -45,3 +45,12 @@ export interface VerifyOptions {
   /** A limit for the load. A large value counts as several keys. */
   readonly keysPerSecond: number;
 }
+
+/** The repairs that a node makes by itself (verify/auto_repair.ts). */
+export interface RepairStatus {
+  /** Its replicas may differ from others, and no pass has found them equal since. */
+  readonly isPending: boolean;
+  /** Passes that have begun, and the keys that those which have ended made equal. */
+  readonly runs: number;
+  readonly repairedKeys: number;
+}

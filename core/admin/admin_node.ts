@@ -21,7 +21,7 @@ import type { KeyGroups } from "../key_groups.ts";
 import type { Advice } from "../stats/group_advice.ts";
 import type { Stats } from "../stats/stats.ts";
 import type { QueueGauges, UpstreamStats } from "../stats/upstream_stats.ts";
-import type { VerifyOptions, VerifyReport } from "../verify_report.ts";
+import type { RepairStatus, VerifyOptions, VerifyReport } from "../verify_report.ts";
 
 export interface RingNode {
   /** Its index in `Topology.nodes`; 0 is this node. */
@@ -152,6 +152,7 @@ export interface AdminNode extends NodeView {
     /** By `host:port`: the memory of the datastores that answer. */
     findMemory(isWanted?: (node: string) => boolean, limitMs?: number): Promise<ReadonlyMap<string, Memory>>;
   };
+  readonly autoRepair: RepairStatus;
   readonly map: { readonly cluster: string | undefined; readonly dataId: string | undefined };
   readonly eventLog: { readonly events: readonly ClusterEvent[] };
   readonly ringChanges: {

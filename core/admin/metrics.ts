@@ -40,6 +40,7 @@ export function renderMetrics(node: AdminNode, showsClients = false): string {
   writeRequests(node, out);
   writeLatencies(from, out);
   writeCluster(node, out);
+  writeRepairs(node, out);
   if (showsClients) writeClients(node, out);
   return out.toString();
 }
@@ -174,6 +175,15 @@ function writeLatencies({ measures }: StatsSnapshot, out: MetricsText): void {
     .addHistogram(clients.writeBytes, SIZE_BYTES, 1);
   out.family("dynomite_event_loop_lag_seconds", "histogram", "Delay of timers because the event loop was busy.")
     .addHistogram(loopLagUs, LAG_SECONDS, MICROS);
+}
+
+function writeRepairs({ autoRepair: { isPending, runs, repairedKeys } }: AdminNode, out: MetricsText): void {
+  out.family("dynomite_repair_pending", "gauge", "1 while replicas may differ and await their repair, else 0.")
+    .add(isPending ? 1 : 0);
+  out.family("dynomite_repair_runs_total", "counter", "Passes of the automatic repair that have begun.").add(runs);
+  out.family("dynomite_repair_keys_total", "counter", "Keys that this primary has repaired by itself.").add(
+    repairedKeys,
+  );
 }
 
 function writeCluster(node: AdminNode, out: MetricsText): void {

@@ -69,6 +69,7 @@ import { BlockingStore } from "../storage/blocking_store.ts";
 import { DeferringDataStore } from "../storage/deferring_datastore.ts";
 import type { UserDirectory } from "../users.ts";
 import { Workers } from "./workers.ts";
+import { AutoRepair } from "../verify/auto_repair.ts";
 import { Verifier } from "../verify/verifier.ts";
 import { type Address, addressError, addressOf, formatAddress, type Listener } from "../system/transport.ts";
 
@@ -147,6 +148,7 @@ export class Node implements NodeView {
   /** The latest ring. With logs, requests may still use the one before. */
   latestTopology: Topology;
   readonly verifier: Verifier;
+  readonly autoRepair: AutoRepair;
   /** The datastore as the node's state allows it to be used. */
   readonly localStore: DeferringDataStore;
   readonly #blockingStore: BlockingStore;
@@ -244,7 +246,7 @@ export class Node implements NodeView {
       times: { tick, clock, limitMs },
       onMissedWrite: (replica, failure) => missedWrites.add(replica, failure),
     });
-    this.verifier = new Verifier({
+    const verifierParts = {
       protocol,
       clock,
       logger,
@@ -252,6 +254,14 @@ export class Node implements NodeView {
       databases: options.databases,
       logs: this.logs,
       cluster: () => this.coordinator.cluster,
+    };
+    this.verifier = new Verifier(verifierParts);
+    this.autoRepair = new AutoRepair({
+      ...verifierParts,
+      logger: withFields(logger, { category: "log" }),
+      random,
+      reportOf: this.insight.reportOf,
+      tellPeers: () => sendReports(this),
     });
     this.clusterClients = options.redisCluster && new ClusterClients(this, protocol.slots!);
     this.keyChanges = new KeyChanges(this);
@@ -331,6 +341,7 @@ export class Node implements NodeView {
     this.clientAddresses.reportChange();
     this.storedMap.close();
     this.verifier.stop();
+    this.autoRepair.stop();
     this.parts.protocol.close?.();
     this.parts.gossip?.stop();
     this.localStore.stop();
@@ -479,6 +490,7 @@ export class Node implements NodeView {
     this.peers.sweep(now);
     this.groupedKeys.update(now);
     this.datacenters.update();
+    this.autoRepair.update();
     for (const peer of this.inboundPeers()) sweepPeer(peer, now);
     for (const client of this.clients()) sweepClient(client, this, now);
     this.parts.backpressure.sweep(now, this.options.patienceMs);

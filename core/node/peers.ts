@@ -42,6 +42,7 @@ export interface PeersNode extends Pick<NodeView, "clock" | "logger" | "measures
   readonly serving: boolean;
   readonly keyChanges: { update(): void };
   readonly reachability: { readonly isCutOff: boolean; heard(): void };
+  readonly autoRepair: { readonly requestId: number; hear(address: string, requestId: number | undefined): void };
   readonly sharedUsers: SharedUsers;
   readonly sharedSettings: SharedSettings;
   readonly datacenters: DatacenterWatches<TopologyNode>;
@@ -104,6 +105,7 @@ export function createOwnReport(node: PeersNode, isFirst = false): NodeReport {
     links: [...datacenters.links],
     users: sharedUsers.digest,
     ...(settings.length === 0 ? {} : { settings }),
+    repair: node.autoRepair.requestId,
     isCutOff: node.reachability.isCutOff || undefined,
     capacity: node.serving ? node.parts.readCapacity?.() : undefined,
     oldLocks: node.logs.oldLocks,
@@ -164,6 +166,7 @@ function useReport(node: PeersNode, peer: Peer | undefined, report: NodeReport |
   peer.pool.reconnectNow();
   node.sharedSettings.merge(report!.settings ?? []);
   node.sharedUsers.compare(peer);
+  node.autoRepair.hear(peer.name, report!.repair);
   const problem = report!.isFirst ? hashingProblem(node, peer) : undefined;
   if (problem !== undefined) node.logger.error("clients can't find keys: {problem}", { category: "peers", problem });
   const keys = node.dataStore.keyCount?.() ?? 0;

@@ -48,6 +48,7 @@ export interface ReplicationOwner {
   readonly stats: Pick<Stats, "missed_writes">;
   /** Makes the copies of all keys equal. Returns false if that has failed. */
   repairCopies(): Promise<boolean>;
+  readonly autoRepair: { request(reason: string): void };
   readonly verifier: Pick<Verifier, "movePrivateCopies">;
   clients(): readonly { readonly replies: Pick<ReplyQueue, "order" | "isBlocked"> }[];
 }
@@ -104,6 +105,7 @@ export function createReplication(options: NodeOptions, parts: NodeParts, owner:
     isIdle: () => owner.isIdle,
     missedWrites: () => owner.stats.missed_writes,
     repair: () => owner.repairCopies(),
+    onMayDiffer: (reason) => owner.autoRepair.request(reason),
     movePrivateCopies: () => owner.verifier.movePrivateCopies(),
     markWrites() {
       const marks = new Map(owner.clients().map((client) => [client, client.replies.order.markWrites()]));

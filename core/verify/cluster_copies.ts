@@ -22,6 +22,8 @@ export interface Copy {
   readonly node: number;
   /** Undefined if the node doesn't have the key. */
   readonly digest: Omit<CopyDigest, "cursor"> | undefined;
+  /** The size of all parts of the value. */
+  readonly bytes?: number;
 }
 
 /** Nodes note expiry times with their own clocks, unless an ordered log does it. */
@@ -97,13 +99,15 @@ export class ClusterCopies {
     const digests = await this.#digest(node, database, this.codec.digest(names.map(bytesOf), undefined));
     return await Promise.all(digests.map(async (first, i) => {
       let digest = first;
+      let bytes = first?.bytes ?? 0;
       while (digest?.cursor !== undefined) {
         await pay(digest.bytes);
         const next = this.codec.digest([bytesOf(names[i]!)], digest.cursor);
         const [part] = await this.#digest(node, database, next);
+        bytes += part?.bytes ?? 0;
         digest = part && { ...part, value: this.codec.addDigests(digest.value, part.value) };
       }
-      return { node, digest };
+      return { node, digest, bytes };
     }));
   }
   async #digest(node: number, database: number, request: Request): Promise<readonly (CopyDigest | undefined)[]> {

@@ -48,12 +48,14 @@ interface Suspect {
 export interface VerificationParts {
   readonly copies: ClusterCopies;
   readonly databases: number;
+  /** The nodes whose keys are listed. Default: all that have tokens. */
+  readonly nodes?: readonly number[];
   topology(): Topology;
   /** The nodes that have a key, always in the same order. */
   ownersOf(name: KeyName): readonly number[];
   /** The nodes to which a key is moving. */
   learnersOf(name: KeyName): readonly number[];
-  readonly repair: Repair;
+  readonly repair: Pick<Repair, "isSafe" | "run">;
 }
 
 class Stopped extends Error {}
@@ -104,7 +106,8 @@ export class Verification {
 
   async #run(): Promise<void> {
     try {
-      const nodes = this.#topology.nodes.filter(({ tokens }) => tokens.length > 0).map(({ index }) => index);
+      const nodes = this.#parts.nodes ??
+        this.#topology.nodes.filter(({ tokens }) => tokens.length > 0).map(({ index }) => index);
       await Promise.all(nodes.map((node) => this.#count(node)));
       await Promise.all(nodes.map((node) => this.#scan(node)));
       while (this.#suspects.length > 0) await this.#compareAgain();
@@ -216,7 +219,7 @@ export class Verification {
     names.forEach((name, i) => {
       if (!isAlike(found[i]!)) this.#suspects.push({ name, copies: found[i]!, dueAt, comparisons: 1, repairs: 0 });
     });
-    const sizes = found.map((copies) => Math.max(0, ...copies.map(({ digest }) => digest?.bytes ?? 0)));
+    const sizes = found.map(lastPartBytes);
     return names.length + sizes.reduce((sum, bytes) => sum + bytes, 0) / KEY_BYTES;
   }
   #addStrays(node: number, names: readonly KeyName[]): void {
@@ -256,8 +259,9 @@ export class Verification {
     const next = this.#suspects.splice(0, this.#requestKeys);
     const wait = Math.max(...next.map(({ dueAt }) => dueAt)) - clock.now();
     if (wait > 0) await this.#sleep(wait);
+    const bytes = next.reduce((sum, { copies }) => sum + lastPartBytes(copies), 0);
     await Promise.all(next.map((suspect) => this.#decide(suspect)));
-    await this.#pay(next.length);
+    await this.#pay(next.length + bytes / KEY_BYTES);
   }
   async #decide(suspect: Suspect): Promise<void> {
     const { name, copies: before } = suspect;
@@ -299,6 +303,11 @@ export class Verification {
     if (index >= 0) this.#examples[index] = example;
     else if (this.#examples.length < EXAMPLES_MAX) this.#examples.push(example);
   }
+}
+
+/** Earlier parts of a large value count for the rate when they are read. */
+function lastPartBytes(copies: readonly Copy[]): number {
+  return Math.max(0, ...copies.map(({ digest }) => digest?.bytes ?? 0));
 }
 
 function isAlike(copies: readonly Copy[]): boolean {

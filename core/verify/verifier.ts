@@ -55,15 +55,15 @@ export class Verifier {
     const repair = new Repair(
       copies,
       requests,
-      (name) => cluster().logs[this.#replicaSetOf(name).id],
+      (name) => cluster().logs[replicaSetOf(name, this.#parts).id],
       options.keepsKeys,
     );
     this.#current = new Verification(options, {
       copies,
       databases,
       topology: () => cluster().topology,
-      ownersOf: (name) => [...this.#replicaSetOf(name).nearest].sort((a, b) => a - b),
-      learnersOf: (name) => this.#replicaSetOf(name).learners ?? [],
+      ownersOf: (name) => [...replicaSetOf(name, this.#parts).nearest].sort((a, b) => a - b),
+      learnersOf: (name) => replicaSetOf(name, this.#parts).learners ?? [],
       repair,
     });
     return undefined;
@@ -86,7 +86,7 @@ export class Verifier {
         ...this.#parts,
         router,
         copies,
-        replicaSetOf: (name) => this.#replicaSetOf(name),
+        replicaSetOf: (name) => replicaSetOf(name, this.#parts),
       });
     } catch (error) {
       if (error instanceof CopyError) return error.message;
@@ -144,9 +144,12 @@ export class Verifier {
       );
     }
   }
-  #replicaSetOf({ key, database }: KeyName): ReplicaSet {
-    const bytes = encodeLatin1(key);
-    const { topology } = this.#parts.cluster();
-    return topology.replicaSets.at(this.#parts.partitioner.tokenOf(bytes, 0, bytes.length, database));
-  }
+}
+
+export function replicaSetOf(
+  { key, database }: KeyName,
+  { cluster, partitioner }: Pick<VerifierParts, "cluster" | "partitioner">,
+): ReplicaSet {
+  const bytes = encodeLatin1(key);
+  return cluster().topology.replicaSets.at(partitioner.tokenOf(bytes, 0, bytes.length, database));
 }

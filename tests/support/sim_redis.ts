@@ -89,6 +89,11 @@ export class SimRedis {
     this.#connections.clear();
   }
 
+  /** Closes the connections that get keyspace events. */
+  dropSubscribers(): void {
+    for (const { connection, getsEvents } of this.#connections) if (getsEvents) connection.close();
+  }
+
   async #serve(connection: Connection): Promise<void> {
     const served = new ServedConnection(connection);
     this.#connections.add(served);

@@ -11,7 +11,7 @@
  *     dc2    RPUSH k b    RPUSH k a                            k is a b
  */
 import { NO_BYTES } from "../../lib/bytes.ts";
-import { type Effect, EffectKind, type EntryId } from "../../effects/effect.ts";
+import { type Effect, EffectKind, type EntryId, type KeyName } from "../../effects/effect.ts";
 import { EffectList } from "../../effects/effect_list.ts";
 import { Applying, Copying } from "../replica/datastore_link.ts";
 import { isClientKey, nameOf, toKeyName } from "../log/entry_log.ts";
@@ -37,8 +37,9 @@ const PAUSE = 500;
 const REMINDER = 3000;
 /** Rate at which the values of a key are sent again and again, bytes/ms. */
 const RATE = 1000;
-/** Further ones stay different, until they change again. */
+/** More keys are left to a comparison of all copies (verify/auto_repair.ts). */
 const KEYS_MAX = 100_000;
+const TOO_MANY = `over ${KEYS_MAX} keys have conflicts between datacenters`;
 const KEYS_AT_ONCE = 16;
 /** Entries that a new primary searches in each heartbeat interval for keys that aren't settled. */
 const SEARCHED_AT_ONCE = 5_000;
@@ -74,6 +75,8 @@ export class ConflictedKeys {
   /** When the next snapshot of a large value may follow. */
   readonly #notBefore = new Map<string, number>();
   #isCopying = false;
+  /** There are requests for which no other datacenter has been asked to stand in. */
+  #hasNewRequests = false;
   /** The last snapshots from the first datacenter that may still be taken. */
   readonly #received = new Map<string, Snapshot>();
   /** The last keys that have had a snapshot, oldest first. */
@@ -159,18 +162,49 @@ export class ConflictedKeys {
   }
   /** Logs a snapshot of the key after `ms`, or asks for one. */
   settle(name: string, ms = PAUSE): void {
-    if (this.#due.has(name) || this.#due.size === KEYS_MAX || !isClientKey(name)) return;
+    if (this.#due.has(name) || !isClientKey(name)) return;
+    if (this.#due.size === KEYS_MAX) return this.#replica.node.onMayDiffer(TOO_MANY);
     this.#due.set(name, Math.max(this.#replica.node.now + ms, this.#notBefore.get(name) ?? 0));
   }
   /** Settles the keys that this datacenter has. */
   async settleAll(): Promise<void> {
     const { node, replicaSet } = this.#replica;
+    node.onMayDiffer("two datacenters have swapped or flushed databases at the same time");
     let cursor: string | undefined;
     do {
       const page = await node.keys.scan(replicaSet.id, cursor, SEARCHED_AT_ONCE);
       for (const { database, key } of page.keys) this.settle(nameOf(database, key));
       cursor = page.cursor;
     } while (cursor !== undefined && this.#due.size < KEYS_MAX);
+  }
+  /** The log doesn't name the keys that a copy leaves to settle, so the next primary wouldn't find them. */
+  copyEnded(): void {
+    if (this.#due.size > 0) this.#replica.node.onMayDiffer("keys have changed on both sides of a long outage");
+  }
+
+  /** True if the values of this datacenter win in a repair. `mayStandIn`: also while all earlier ones are down. */
+  decides(mayStandIn: boolean): boolean {
+    const { replicaSet: { remote, datacenter: own }, node } = this.#replica;
+    return this.#settles ||
+      (mayStandIn && remote.every(({ datacenter, peer }) => datacenter > own || node.isDown(peer)));
+  }
+  /**
+   * Logs the value of a key whose copies differ. Followers get it in the order of the log, and other datacenters as a
+   * snapshot, so no write is lost. Returns false if this replica can't do that now.
+   */
+  repair(key: KeyName, to: { readonly followers: boolean; readonly datacenters: boolean }): boolean {
+    const { datastore, log, node, coordinator, datacenters: { streams } } = this.#replica;
+    const { epoch, isDegraded } = log.epoch;
+    const canLog = () =>
+      this.#replica.isPrimary && log.epoch.epoch === epoch && !coordinator.isFrozen && !node.isChangingRing;
+    if (isDegraded || !canLog()) return false;
+    const copied = (values: readonly Effect[]) => {
+      if (!canLog()) return;
+      if (to.followers) this.#log([], values);
+      if (to.datacenters && streams.takeSnapshots) { for (const value of values) this.#logSnapshot(value); }
+    };
+    node.after(0, () => datastore.inOrder(() => void (canLog() && datastore.copyKeys([key], new Copying(copied)))));
+    return true;
   }
 
   get #settles(): boolean {
@@ -180,8 +214,10 @@ export class ConflictedKeys {
   received(value: Effect, datacenter: number): void {
     if (value.elements[0] === SNAPSHOT_REQUEST) return void (this.#settles && this.add(namesOf(value)[0]!));
     if (datacenter === this.#replica.replicaSet.datacenter) return;
+    // Another datacenter has stood in for this one. Its snapshot may have crossed one of this datacenter.
+    if (this.#settles) return this.settle(namesOf(value)[0]!);
     const snapshot = { value: { ...value, elements: [] }, version: versionOf(value) };
-    if (this.#received.size === KEYS_MAX) return;
+    if (this.#received.size === KEYS_MAX) return this.#replica.node.onMayDiffer(TOO_MANY);
     const name = namesOf(value)[0]!;
     this.#gotValue(name);
     this.#received.set(name, snapshot);
@@ -213,6 +249,15 @@ export class ConflictedKeys {
     if (this.#received.size > 0) this.#replica.datastore.whenAnswered(() => this.#takeValues());
     this.#remind();
     this.#settle();
+    if (this.#hasNewRequests && this.#requested.size > 0) this.#findStandIn();
+  }
+  /** While the first datacenter is down, a repair makes the others equal. */
+  #findStandIn(): void {
+    const { replicaSet: { remote }, node } = this.#replica;
+    const up = remote.filter(({ peer }) => !node.isDown(peer));
+    if (up.length === 0 || up.some(({ datacenter }) => datacenter === FIRST_DATACENTER)) return;
+    this.#hasNewRequests = false;
+    node.onMayDiffer("keys have conflicts while the first datacenter is down");
   }
   /** Settles keys without the usual pauses. Returns true, and does nothing, if none is left. */
   hurry(): boolean {
@@ -259,6 +304,8 @@ export class ConflictedKeys {
     const { bytes, start, end } = node.keys.existsCommand({ database, key });
     this.#requested.delete(name);
     if (this.#requested.size < KEYS_MAX) this.#requested.set(name, { id: log.nextId(), time: node.now });
+    else node.onMayDiffer(TOO_MANY);
+    this.#hasNewRequests = true;
     const request = {
       bytes: bytes.slice(start, end),
       database,
@@ -269,7 +316,7 @@ export class ConflictedKeys {
     this.#log([{ ...request, kind: EffectKind.Exact }], []);
   }
   #settle(): void {
-    const { datastore, log, datacenters: { copied }, node: { now } } = this.#replica;
+    const { datastore, log, node: { now } } = this.#replica;
     for (const [name, time] of this.#notBefore) if (time <= now) this.#notBefore.delete(name);
     // Values may include entries that only a full epoch can confirm.
     if (this.#due.size === 0 || this.#isCopying || log.epoch.isDegraded) return;
@@ -290,14 +337,18 @@ export class ConflictedKeys {
         if (!this.#replica.isPrimary || log.epoch.epoch !== epoch) return;
         this.#isCopying = false;
         for (const value of values) {
-          const name = namesOf(value)[0]!;
-          const elements = new VersionVector([...log.version.ids, ...copied.includedIn(name)]).ids.map(textOf);
-          this.#noteSettled(name);
-          this.#notBefore.set(name, now + PAUSE + value.bytes.length / RATE);
-          this.#log([{ ...value, kind: EffectKind.Exact, elements }], []);
+          this.#notBefore.set(namesOf(value)[0]!, now + PAUSE + value.bytes.length / RATE);
+          this.#logSnapshot(value);
         }
       }),
     );
+  }
+  #logSnapshot(value: Effect): void {
+    const { log, datacenters: { copied } } = this.#replica;
+    const name = namesOf(value)[0]!;
+    const elements = new VersionVector([...log.version.ids, ...copied.includedIn(name)]).ids.map(textOf);
+    this.#noteSettled(name);
+    this.#log([{ ...value, kind: EffectKind.Exact, elements }], []);
   }
   #log(effects: readonly Effect[], operations: readonly Effect[]): void {
     const { log, primary, node: { timestamps } } = this.#replica;

@@ -38,7 +38,11 @@ interface ReceivingReplica extends SharedReplica {
   readonly primary: Pick<Primary, "append">;
   readonly datacenters: {
     readonly dropped: DroppedChanges;
-    readonly conflicts: { settle(name: string): void; copied(name: string, datacenter: number): void };
+    readonly conflicts: {
+      copyEnded(): void;
+      settle(name: string): void;
+      copied(name: string, datacenter: number): void;
+    };
   };
 }
 
@@ -181,6 +185,7 @@ export class CopiedKeys {
   #finish({ version, hasAllKeys }: Copied, datacenter: number): void {
     for (const id of version) if (hasAllKeys || datacenterOf(id.epoch) === datacenter) this.include(id);
     this.#missing.delete(datacenter);
+    this.#replica.datacenters.conflicts.copyEnded();
   }
 
   /** True if entries that another datacenter lacks have left this log. */

@@ -1,0 +1,238 @@
+/**
+ * Repairs replicas with a log after an event that may have left them different, without an operator.
+ *
+ *     event -> pending -> a pass compares the keys of this node's replica sets -> all equal: done
+ *                 ^--------------------- a pause <--------------------------------- otherwise
+ *
+ * The node that notices the event asks the other replicas in its report. Each of them makes its own passes, and repairs
+ * the keys of which it is the primary. So the repair survives a failover and the loss of that node.
+ *
+ * Unlike repair.ts, it never logs a value as a new write, which would replace the writes that another datacenter has
+ * made meanwhile: see `ConflictedKeys.repair`.
+ */
+import type { KeyName } from "../effects/effect.ts";
+import { encodeLatin1 } from "../lib/bytes.ts";
+import type { NodeReport } from "../node_report.ts";
+import type { LogReplica } from "../replication/replica/log_replica.ts";
+import { hasAllKeys } from "../replication/replica/completeness.ts";
+import type { ReplicaSet } from "../ring/replica_set.ts";
+import type { Random } from "../system/random.ts";
+import { addressOf } from "../system/transport.ts";
+import type { RepairStatus, VerifyReport } from "../verify_report.ts";
+import { areEqual, ClusterCopies, type Copy, CopyError } from "./cluster_copies.ts";
+import { Verification } from "./verification.ts";
+import { replicaSetOf, type VerifierParts } from "./verifier.ts";
+
+interface AutoRepairParts extends Omit<VerifierParts, "logs"> {
+  readonly random: Random;
+  readonly logs: {
+    readonly hasLogs: boolean;
+    readonly canStartLogs: boolean;
+    readonly replicas: readonly LogReplica[];
+  };
+  reportOf(address: string): NodeReport | undefined;
+  tellPeers(): void;
+}
+
+const KEYS_PER_SECOND = 1_000;
+/** The time before a pass. It doubles after each pass that fails. */
+const PAUSE_MS = 10_000;
+const PAUSE_MS_MAX = 600_000;
+/** A larger value would block its primary for too long, or can't be copied at all. */
+const VALUE_MB_MAX = 64;
+const NOT_PRIMARY = "its primary hasn't repaired it yet";
+
+export class AutoRepair implements RepairStatus {
+  runs = 0;
+  repairedKeys = 0;
+  /** See `NodeReport.repair`. */
+  requestId = 0;
+  readonly #parts: AutoRepairParts;
+  /** When the next pass begins; undefined if none is needed. */
+  #dueAt: number | undefined;
+  #pass: Verification | undefined;
+  #failures = 0;
+  /** The last pass lacked only these nodes, which were down. The next one waits for one of them. */
+  #awaited: readonly string[] = [];
+  /** An event of this node has happened since the last pass began. */
+  #hasEvent = false;
+  /** The last request of each other node. */
+  #heard = new Map<string, number>();
+  #isStopped = false;
+
+  constructor(parts: AutoRepairParts) {
+    this.#parts = parts;
+  }
+
+  get isPending(): boolean {
+    return this.#dueAt !== undefined || this.#pass !== undefined;
+  }
+  /** The replicas of this node may differ from others. */
+  request(reason: string): void {
+    if (this.#hasEvent || !this.#schedule(reason)) return;
+    this.#hasEvent = true;
+    this.#askOthers();
+  }
+  /** Takes `NodeReport.repair` of the node at `address`. */
+  hear(address: string, requestId = 0): void {
+    if (requestId === 0) return void this.#heard.delete(address);
+    if (this.#heard.get(address) === requestId) return;
+    if (!this.#owners.some((node) => this.#addressOf(node) === address)) return;
+    this.#heard.set(address, requestId);
+    this.#schedule(`${address} has reported that`);
+  }
+  stop(): void {
+    this.#isStopped = true;
+    this.#pass?.stop();
+  }
+  /** To be called a few times per second. */
+  update(): void {
+    const { clock, logs, cluster } = this.#parts;
+    if (this.#dueAt === undefined || this.#pass !== undefined || this.#isStopped) return;
+    const { topology: { nodes }, replicas } = cluster();
+    const isDown = (address: string) => nodes.some((one) => addressOf(one) === address && !replicas[one.index]!.up);
+    if (this.#awaited.length > 0 && this.#awaited.every(isDown)) this.#dueAt = clock.now() + PAUSE_MS;
+    if (clock.now() < this.#dueAt || (!logs.hasLogs && logs.canStartLogs)) return;
+    this.#dueAt = undefined;
+    this.#hasEvent = false;
+    this.#awaited = [];
+    if (logs.hasLogs) this.#begin();
+    else this.requestId = 0;
+  }
+
+  /** Returns false if there is nothing to compare. */
+  #schedule(reason: string): boolean {
+    const { protocol, clock, logger, cluster } = this.#parts;
+    if (protocol.copies === undefined || cluster().topology.nodes.length === 1) return false;
+    if (!this.isPending) logger.notice("replicas may differ: {reason}; a repair is scheduled", { reason });
+    this.#dueAt ??= clock.now() + PAUSE_MS;
+    this.#awaited = [];
+    return true;
+  }
+  #askOthers(): void {
+    this.requestId = 1 + this.#parts.random.below(2 ** 31);
+    this.#parts.tellPeers();
+  }
+  /** The nodes that have keys of this node, with this one. */
+  get #owners(): readonly number[] {
+    return [...new Set(this.#parts.cluster().topology.replicaSets.replicaSets.flatMap(ownersIfOwn))];
+  }
+  #addressOf(node: number): string {
+    return addressOf(this.#parts.cluster().topology.nodes[node]!);
+  }
+
+  #begin(): void {
+    const { protocol, clock, databases, cluster, logs } = this.#parts;
+    const view = cluster();
+    const copies = new ClusterCopies(protocol.copies!, protocol, clock, () => view);
+    const epochs = () => logs.replicas.map(({ log }) => log.epoch.epoch).join();
+    const before = epochs();
+    const pass = this.#pass = new Verification({ repairs: true, keysPerSecond: KEYS_PER_SECOND }, {
+      copies,
+      databases,
+      nodes: this.#owners,
+      topology: () => cluster().topology,
+      ownersOf: (name) => ownersIfOwn(replicaSetOf(name, this.#parts)),
+      learnersOf: () => [],
+      repair: { isSafe: () => true, run: (name, found) => this.#repair(name, found, copies) },
+    });
+    this.runs++;
+    pass.finished.then(() => {
+      const { report } = pass;
+      // Keys that change constantly are repaired without a check, which needs a primary that stays.
+      const isUnsure = report.changingKeys > 0 &&
+        (epochs() !== before || logs.replicas.some(({ log }) => log.epoch.isDegraded));
+      const problem = view.topology !== cluster().topology
+        ? "the ring has changed"
+        : problemOf(report) ?? (isUnsure ? "some keys had no stable primary" : undefined);
+      this.#pass = undefined;
+      if (!this.#isStopped) this.#finish(report, problem);
+    });
+  }
+  #finish({ comparedKeys, repairedKeys, missingNodes }: VerifyReport, problem: string | undefined): void {
+    const { clock, logger, cluster } = this.#parts;
+    this.repairedKeys += repairedKeys;
+    if (problem === undefined && missingNodes.size === 0) {
+      this.#failures = 0;
+      if (this.#dueAt === undefined) this.requestId = 0;
+      return logger.notice("repair finished: {comparedKeys} keys compared, {repairedKeys} repaired by this node", {
+        comparedKeys,
+        repairedKeys,
+      });
+    }
+    const missing = problem === undefined ? [...missingNodes.keys()] : [];
+    const addresses = missing.map((node) => this.#addressOf(node));
+    const awaits = missing.length > 0 && missing.every((node) => !cluster().replicas[node]!.up);
+    if (awaits && this.#dueAt === undefined) this.#awaited = addresses;
+    const ms = awaits ? PAUSE_MS : Math.min(PAUSE_MS * 2 ** this.#failures++, PAUSE_MS_MAX);
+    this.#dueAt = clock.now() + ms;
+    // The primary may be a node that has finished, has restarted, or is new.
+    if (problem !== undefined) this.#askOthers();
+    logger[this.#failures > 1 ? "warn" : "notice"]("repair incomplete: {problem}; retrying {when}", {
+      problem: problem ?? `can't read the keys of ${addresses.join(", ")}`,
+      when: awaits ? "when a node is back" : `in ${ms / 1000} s`,
+    });
+  }
+
+  /** Returns why this node doesn't repair the key, or undefined. */
+  async #repair(name: KeyName, found: readonly Copy[], copies: ClusterCopies): Promise<string | undefined> {
+    const { cluster, logs, reportOf } = this.#parts;
+    const { id, local, remote } = replicaSetOf(name, this.#parts);
+    const replica = logs.replicas.find(({ replicaSet }) => replicaSet.id === cluster().logs[id]);
+    const own = found.find(({ node }) => node === 0);
+    if (own === undefined || !replica?.isPrimary) return NOT_PRIMARY;
+    const { conflicts } = replica.datacenters;
+    const others = found.filter((copy) => !areEqual(copy, own));
+    // Earlier versions expect snapshots only from the first datacenter.
+    const mayStandIn = remote.flat().every((node) => reportOf(this.#addressOf(node))?.repair !== undefined);
+    const targets = {
+      followers: others.some(({ node }) => local.includes(node)),
+      datacenters: others.some(({ node }) => !local.includes(node)) && conflicts.decides(mayStandIn),
+    };
+    if (!targets.followers && !targets.datacenters) return NOT_PRIMARY;
+    try {
+      const doubt = await findDoubt(name, own, found, local, copies);
+      if (doubt !== undefined) return doubt;
+    } catch (error) {
+      if (error instanceof CopyError) return error.message;
+      throw error;
+    }
+    return hasAllKeys(replica) && conflicts.repair(name, targets) ? undefined : NOT_PRIMARY;
+  }
+}
+
+function ownersIfOwn({ nearest }: ReplicaSet): readonly number[] {
+  return nearest.includes(0) ? [...nearest].sort((a, b) => a - b) : [];
+}
+
+function problemOf({ problem, differentKeys, repairedKeys, examples }: VerifyReport): string | undefined {
+  if (problem !== undefined || repairedKeys >= differentKeys) return problem;
+  const reason = examples.find((key) => key.problem !== undefined)?.problem;
+  return `${differentKeys - repairedKeys} keys still differ${reason === undefined ? "" : ` (one because ${reason})`}`;
+}
+
+/** Clients see the value of the primary, so it wins. Returns the reason if its datastore may have lost data instead. */
+async function findDoubt(
+  { database, key }: KeyName,
+  own: Copy,
+  found: readonly Copy[],
+  local: readonly number[],
+  copies: ClusterCopies,
+): Promise<string | undefined> {
+  const { codec } = copies;
+  const holders = found.filter(({ digest }) => digest !== undefined);
+  if (holders.some(({ bytes = 0 }) => bytes > VALUE_MB_MAX * 2 ** 20)) return `it has over ${VALUE_MB_MAX} MB`;
+  const others = holders.filter((copy) => !areEqual(copy, own));
+  if (2 * others.length >= holders.length) {
+    const types = await Promise.all(
+      others.map(({ node }) => copies.run(node, database, codec.type(encodeLatin1(key)))),
+    );
+    if (!types.every(codec.isCommonType)) return "the datastore of its primary may have lacked its type";
+  }
+  const isLost = own.digest === undefined &&
+    2 * others.filter(({ node }) => local.includes(node)).length >= local.length;
+  if (!isLost) return undefined;
+  const memory = codec.readMemory(await copies.run(0, 0, codec.askMemory()));
+  const evicts = memory !== undefined && memory.limitBytes > 0 && memory.makesRoom;
+  return evicts ? undefined : "its primary lacks it, unlike the other racks";
+}
