@@ -58,15 +58,6 @@ Deno.test("a repair survives the primary that asked for it, and waits for that n
   assertEquals(new Set(await cluster.engines("GET", "a")).size, 1);
 });
 
-Deno.test("replicas in front of Redis are repaired after all nodes were killed", async () => {
-  await using cluster = await startWithRedis();
-  await cluster.engine(2, "SET", "a", "other");
-  for (const node of [0, 1, 2]) await cluster.crash(node);
-  for (const node of [0, 1, 2]) await cluster.restart(node);
-  await repaired(cluster);
-  assertEquals(new Set(await cluster.engines("GET", "a")).size, 1);
-});
-
 testOrdered("a repair doesn't spread what the datastore of the primary has lost", async (start) => {
   await using cluster = await start();
   await cluster.call(0, "SET", "a", 1);

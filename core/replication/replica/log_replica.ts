@@ -67,7 +67,7 @@ export class LogReplica implements SharedReplica {
   /** Peers that don't know the current status. */
   #statusIsDueTo: readonly number[] = [];
   #flushIsDue = false;
-  /** The previous process may have missed the last expiries of its server. Catching up with a primary repairs that. */
+  /** A restart can lose the last events of expired keys. Catching up with a primary repairs that. */
   #mayLackEvents: boolean;
 
   constructor(
@@ -89,10 +89,13 @@ export class LogReplica implements SharedReplica {
     this.sources = new RequestSources(replicaSet.replicas, node.sizes.moves);
     this.known = coordinator.known;
     this.datacenters = new Datacenters(this);
-    this.#mayLackEvents = this.datastore.deletesExpired && this.log.end + this.log.uncertainKeys.length > 0;
+    this.#mayLackEvents = this.#hasServerData;
     node.timestamps.observe(this.log.baseAtEnd.timestamp);
   }
 
+  get #hasServerData(): boolean {
+    return this.datastore.deletesExpired && this.log.end + this.log.uncertainKeys.length > 0;
+  }
   get isPrimary(): boolean {
     return this.role.kind === RoleKind.Primary;
   }
@@ -198,7 +201,7 @@ export class LogReplica implements SharedReplica {
     this.datacenters.watch();
     if (this.#mayLackEvents && (this.isPrimary || this.role.kind === RoleKind.Follower)) {
       this.#mayLackEvents = false;
-      if (this.isPrimary) this.node.onMayDiffer("this node has restarted, and no other one was the primary");
+      if (this.isPrimary) this.node.onMayDiffer("this node or its datastore has restarted without another primary");
     }
     if (this.isPrimary) {
       assert(this.known.peer === this.node.self, "a primary knows of no other one");
@@ -249,6 +252,7 @@ export class LogReplica implements SharedReplica {
   /** Which writes a restarted datastore has is unknown. */
   datastoreRestarted(): void {
     this.log.recover();
+    this.#mayLackEvents = this.#hasServerData;
     this.catchUp.datastoreRestarted();
     this.votesChanged();
   }
