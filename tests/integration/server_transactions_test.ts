@@ -56,7 +56,7 @@ for (const program of ["redis-server", "redis-server-8.8"]) {
       const reply = exec(["DECRBY", "balance", 10]);
       await sleep(510);
       for (const server of direct) await server.call("CLIENT", "UNPAUSE");
-      assertEquals((await reply).items?.[0]!.text, expected);
+      assertEquals((await reply).items?.[0]?.text, expected);
     }
   });
 }

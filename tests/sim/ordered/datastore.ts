@@ -257,6 +257,7 @@ export class SimDatastore implements ReplicaDatastore, Flushable {
       onChanges,
       onWrong: () => this.#onLogChanged(),
       now,
+      wall: () => this.#process.clock!(),
       overwrites: new RecentOverwrites(() => this.#process.clock!()),
     });
   }
