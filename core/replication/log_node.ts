@@ -107,6 +107,8 @@ export interface LockHost {
   areUsed(): boolean;
   /** There are several ranges, and the datastore of the peer, which may be this node, can store their records. */
   canLock(peer: number): boolean;
+  /** False if a node of this datacenter has said that it lacks this `ProtocolLevel`. */
+  allUnderstand(level: number): boolean;
   /** A name for the peer, which may be this node, that is the same at all nodes. */
   nameOf(peer: number): string | undefined;
   /** The id of the log of a token. */

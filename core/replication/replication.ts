@@ -755,6 +755,7 @@ export class Replication {
         areUsed: () => this.ids.length > 1,
         canLock: (peer) =>
           this.ids.length > 1 && (peer === this.#self ? this.#canLock : this.#peers.canLock(peer) === true),
+        allUnderstand: (level) => this.allUnderstand(level),
         nameOf: (peer) => {
           const node = this.topology.nodes.find((node) => this.#peers.numberOf(node) === peer);
           return node && `${encodeURI(node.rack)} ${node.tokens[0]}`;

@@ -9,7 +9,6 @@
  */
 import { added, BinaryReader, byteString, integer, latin1, list, struct, union } from "../../lib/binary_codec.ts";
 import { ByteWriter, decode, encodeLatin1 } from "../../lib/bytes.ts";
-import { type ClientCommand, CommandKind, plainCommand } from "../../effects/effect.ts";
 import type { ExpiringKey } from "../../effects/locks.ts";
 import type { OldLocks } from "../../node_report.ts";
 import { ExpiryTimes } from "./expiry_times.ts";
@@ -92,18 +91,4 @@ export function writeRecord(value: PartRecord): Uint8Array {
 }
 export function readRecord(bytes: Uint8Array): PartRecord {
   return record.read(new BinaryReader(bytes));
-}
-
-export function commandsOf({ commands, database, replyFormat }: PartRecord & { type: "prepared" }): ClientCommand {
-  return plainCommand(CommandKind.Write, commands, database, replyFormat);
-}
-/** The record for a `Prepare` step. */
-export function prepare(
-  { step, bytes, start, end, database, replyFormat }: ClientCommand,
-  names: readonly string[],
-  coordinator: string | undefined,
-  times: readonly ExpiringKey[],
-): PartRecord {
-  const commands = end - start === bytes.length ? bytes : bytes.subarray(start, end);
-  return { type: "prepared", decider: step!.ranges[0]!, names, commands, database, replyFormat, coordinator, times };
 }

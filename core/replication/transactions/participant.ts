@@ -12,20 +12,19 @@
 import { assert } from "../../lib/assert.ts";
 import { type ClientCommand, CommandKind, type KeyName, NO_CLIENT, type Step, StepKind } from "../../effects/effect.ts";
 import { EffectList } from "../../effects/effect_list.ts";
-import { type ExpiringKey, LOCKS_DATABASE, recordsOf, STEP_BYTES_MAX } from "../../effects/locks.ts";
+import { LOCKS_DATABASE, recordsOf, STEP_BYTES_MAX } from "../../effects/locks.ts";
 import { Reply, ReplyKind } from "../../reply.ts";
 import { nameOf } from "../log/entry_log.ts";
 import { TIMESTAMPS_PER_MS, wallTimeOf } from "../log/hybrid_clock.ts";
 import type { LockHost } from "../log_node.ts";
-import { ProtocolLevel } from "../messages/protocol_level.ts";
 import type { LogRequest, Outcome } from "../messages/messages.ts";
 import { Reading } from "../replica/local_reads.ts";
 import type { SharedReplica } from "../replica/shared.ts";
 import { BatchedRequest, keepRequest } from "../requests/batched_request.ts";
-import { firstExpiry, planRestore } from "./expiry_times.ts";
 import { ALL, KeyLocks, type Names, type Waiter } from "./key_locks.ts";
-import { commandsOf, Part, type PartState, prepare, readRecord, writeRecord } from "./part.ts";
+import { Part, type PartState, readRecord } from "./part.ts";
 import { recover, type RunStep } from "./recovery.ts";
+import { writeOfStep } from "./step_writes.ts";
 import { Answer, replyOf } from "./steps.ts";
 
 /** What a participant needs of its `Primary`. */
@@ -394,50 +393,14 @@ export class Participant {
 
   /** What the datastore runs for a step. */
   commandFor(command: ClientCommand): ClientCommand {
-    const { kind, transaction, ranges } = command.step!;
+    const { kind, transaction } = command.step!;
     if (command.kind === CommandKind.BlockAgain && transaction !== "") {
       this.#locks.reserved.set(transaction, { names: namesOf(command.awaited), since: this.#replica.node.now });
       this.isActive = true;
     }
     if (kind === StepKind.Wake) return asRead(command);
-    const part = this.#parts.get(transaction)!;
-    const { codec } = this.#host;
-    const withRecord = (times: readonly ExpiringKey[], commands?: ClientCommand) =>
-      codec.withRecord({
-        records: this.#records,
-        name: transaction,
-        value: part.next && writeRecord(part.next),
-        times,
-        commands,
-      });
-    const { state } = part;
-    part.next = undefined;
-    if (state.type === "committed") return withRecord([]);
-    if (state.type === "prepared") {
-      const now = wallTimeOf(this.#replica.node.timestamps.wall * TIMESTAMPS_PER_MS);
-      const { restored, deadline, extendedMs } = planRestore(state.times ?? [], now, part.marginMs);
-      part.extendedMs = extendedMs;
-      const commands = kind === StepKind.Finish ? commandsOf(state) : undefined;
-      return { ...withRecord(restored, commands), deadline, exceedsLimit: part.lacksRoom };
-    }
-    const expiring = part.times.hasExpiring
-      ? part.times.findExpiring(codec.namedKeysOf(command, !part.isWatching))
-      : [];
-    const deadline = firstExpiry(expiring);
-    if (kind === StepKind.Prepare) {
-      const times = this.#canMoveTimes ? expiring : [];
-      part.next = prepare(command, [...part.names], this.#host.nameOf(state.from), times);
-      return { ...withRecord(times.map((name) => ({ ...name, expiresAt: Infinity }))), deadline };
-    }
-    const commands = { ...command, kind: CommandKind.Write, step: undefined, deadline };
-    if (ranges.length === 0) return commands;
-    part.next = { type: "committed", others: ranges };
-    return { ...withRecord([], commands), deadline };
-  }
-  /** An earlier version that becomes the primary wouldn't give them back. */
-  get #canMoveTimes(): boolean {
-    const { peers, node } = this.#replica;
-    return peers.every((peer) => node.understands(peer, ProtocolLevel.Detailed));
+    const now = wallTimeOf(this.#replica.node.timestamps.wall * TIMESTAMPS_PER_MS);
+    return writeOfStep(command, this.#parts.get(transaction)!, this.#records, this.#host, now);
   }
 
   /** True if the datastore hasn't run the last step of a prepared part, but will when that is sent again. */

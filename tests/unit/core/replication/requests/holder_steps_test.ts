@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { Consistency } from "../../../../../core/consistency.ts";
-import { type Step, StepKind } from "../../../../../core/effects/effect.ts";
+import { CommandKind, emptyCommand, type Step, StepKind } from "../../../../../core/effects/effect.ts";
 import type { LogNode, LogReplicaSet } from "../../../../../core/replication/log_node.ts";
 import type { LogRequest } from "../../../../../core/replication/messages/messages.ts";
 import { LogCoordinator } from "../../../../../core/replication/requests/log_coordinator.ts";
@@ -8,7 +8,7 @@ import { stepCommand } from "../../../../../core/replication/transactions/steps.
 
 const PRIMARY = 1;
 
-Deno.test("LogCoordinator sends the steps of a holder past the requests that wait for its lock", () => {
+Deno.test("LogCoordinator sends the steps of transactions past the requests that may wait for their locks", () => {
   const sent: LogRequest[] = [];
   let number = 0;
   const node = {
@@ -31,16 +31,21 @@ Deno.test("LogCoordinator sends the steps of a holder past the requests that wai
   const submit = (transaction: string, kind: StepKind, rest: Partial<Step> = {}) =>
     coordinator.submit(stepCommand({ transaction, kind, ...rest }), Consistency.One, { replied() {}, failed() {} });
   const [keys, ticket] = [[{ database: 0, key: "k" }], { epoch: 1, position: 1 }];
-  submit("waits", StepKind.Lock, { keys });
-  submit("is refused", StepKind.Lock, { keys });
+  const write = () =>
+    coordinator.submit({ ...emptyCommand(CommandKind.Write), client: 1 }, Consistency.One, {
+      replied() {},
+      failed() {},
+    });
+  write();
+  write();
   coordinator.opened(PRIMARY);
   const { id, attempt } = sent.splice(0).at(-1)!;
   coordinator.onReply(PRIMARY, { type: "reply", id, attempt, outcome: { type: "refused" }, primary: 0 });
 
   submit("is new", StepKind.Lock, { keys });
-  submit("is new here", StepKind.TryLock, { keys });
+  write();
   submit("locks more", StepKind.TryLock, { keys, ticket });
   submit("commits", StepKind.Commit, { ticket });
   submit("aborts", StepKind.Abort);
-  assertEquals(sent.map(({ command }) => command.step!.transaction), ["locks more", "commits", "aborts"]);
+  assertEquals(sent.map(({ command }) => command.step?.transaction), ["is new", "locks more", "commits", "aborts"]);
 });

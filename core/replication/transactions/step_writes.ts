@@ -1,0 +1,62 @@
+/** What the datastore runs for `Prepare`, `Commit`, `Finish` and `Abort`. */
+import { type ClientCommand, CommandKind, type KeyName, plainCommand, StepKind } from "../../effects/effect.ts";
+import type { ExpiringKey } from "../../effects/locks.ts";
+import type { LockHost } from "../log_node.ts";
+import { ProtocolLevel } from "../messages/protocol_level.ts";
+import { firstExpiry, planRestore } from "./expiry_times.ts";
+import { type Part, type PartRecord, writeRecord } from "./part.ts";
+
+/** Notes in `part` what becomes of it if the write succeeds. `now` is Unix time in ms. */
+export function writeOfStep(
+  command: ClientCommand,
+  part: Part,
+  records: KeyName,
+  host: LockHost,
+  now: number,
+): ClientCommand {
+  const { kind, transaction, ranges } = command.step!;
+  const { codec } = host;
+  const withRecord = (times: readonly ExpiringKey[], commands?: ClientCommand) =>
+    codec.withRecord({
+      records,
+      name: transaction,
+      value: part.next && writeRecord(part.next),
+      times,
+      commands,
+    });
+  const { state } = part;
+  part.next = undefined;
+  if (state.type === "committed") return withRecord([]);
+  if (state.type === "prepared") {
+    const { restored, deadline, extendedMs } = planRestore(state.times ?? [], now, part.marginMs);
+    part.extendedMs = extendedMs;
+    const commands = kind === StepKind.Finish ? commandsOf(state) : undefined;
+    return { ...withRecord(restored, commands), deadline, exceedsLimit: part.lacksRoom };
+  }
+  const expiring = part.times.hasExpiring ? part.times.findExpiring(codec.namedKeysOf(command, !part.isWatching)) : [];
+  const deadline = firstExpiry(expiring);
+  if (kind === StepKind.Prepare) {
+    // An earlier version that becomes the primary wouldn't give them back.
+    const times = expiring.length > 0 && host.allUnderstand(ProtocolLevel.Detailed) ? expiring : [];
+    part.next = prepare(command, [...part.names], host.nameOf(state.from), times);
+    return { ...withRecord(times.map((name) => ({ ...name, expiresAt: Infinity }))), deadline };
+  }
+  const commands = { ...command, kind: CommandKind.Write, step: undefined, deadline };
+  if (ranges.length === 0) return commands;
+  part.next = { type: "committed", others: ranges };
+  return { ...withRecord([], commands), deadline };
+}
+
+function commandsOf({ commands, database, replyFormat }: PartRecord & { type: "prepared" }): ClientCommand {
+  return plainCommand(CommandKind.Write, commands, database, replyFormat);
+}
+/** The record for a `Prepare` step. */
+function prepare(
+  { step, bytes, start, end, database, replyFormat }: ClientCommand,
+  names: readonly string[],
+  coordinator: string | undefined,
+  times: readonly ExpiringKey[],
+): PartRecord {
+  const commands = end - start === bytes.length ? bytes : bytes.subarray(start, end);
+  return { type: "prepared", decider: step!.ranges[0]!, names, commands, database, replyFormat, coordinator, times };
+}
