@@ -381,3 +381,14 @@ testWith(["redis-server"], "a script without loops needs only the queries of its
     assertMatch((await run("EVAL", "return redis.call('EXPIRE', KEYS[1], 9)", 1, "n"))[0]!, /refuses PEXPIRETIME/);
   }, without("DUMP", "PEXPIRETIME"));
 });
+
+testWith(["redis-server-8.8"], "a transaction's only increment is applied once where fields can expire", async () => {
+  await withReplicas(async ({ run, other }) => {
+    await run("HSET", "h", "n", 1, "timed", 1);
+    await run("HEXPIRE", "h", 100, "FIELDS", 1, "timed");
+    await run(...transaction(["HINCRBY", "h", "n", 2]));
+    await run(...transaction(["HINCRBYFLOAT", "h", "timed", 0.5]));
+    assertEquals((await other.call("HVALS", "h")).items!.map(({ text }) => text).sort(), ["1.5", "3"]);
+    assert(Number((await other.call("HTTL", "h", "FIELDS", 1, "timed")).items![0]!.text) > 0);
+  }, { program: "redis-server-8.8" });
+});

@@ -143,7 +143,10 @@ export class LoggedEffects extends RedisEffects {
     if (effect.command !== this.#table.transaction) {
       if (floats.has(name) || (name === HINCRBY && state !== undefined)) {
         this.#describe(effect, effect.database, out);
-        this.#addExact(this.effectOf(write, nowMs, reply, state)!, out);
+        // The effect of a transaction has the increment of a field, not its result.
+        const isPart = command === this.#table.transaction && state !== undefined && name !== "incrbyfloat";
+        const exact = (isPart ? this.fieldsOf(write, state) : undefined) ?? this.effectOf(write, nowMs, reply, state)!;
+        if (exact.command.name !== HINCRBY) this.#addExact(exact, out);
       } else if (!severalEffects.has(name)) this.#describe(effect, effect.database, out);
       // The reply to a transaction is also that to its other commands.
       else if (moves.has(name) && command !== this.#table.transaction) this.#addMove(effect, reply, out);
