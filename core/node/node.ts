@@ -348,6 +348,7 @@ export class Node implements NodeView {
     await this.#clients?.close(patienceMs);
     await flushWrites(this, patienceMs);
     for (const cancel of this.#timers) cancel();
+    this.ringChanges.stop();
     await this.logs.close();
     await this.#inboundPeers?.close(patienceMs);
     await this.peers.close();

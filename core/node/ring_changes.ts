@@ -24,10 +24,15 @@ interface ChangingNode {
   setState(state: NodeState): string | undefined;
 }
 
+/** The pause between two attempts to copy libraries grows. A datastore that is too old for functions fails them all. */
+const RETRY_MS = { min: 5, aloneMax: 200, max: 60_000 };
+
 export class RingChanges {
   readonly #node: ChangingNode;
   /** What this node was at the last update. Undefined as long as it has only owned keys without logs. */
   #role: "owner" | "learner" | "none" | undefined;
+  #cancelRetry: (() => void) | undefined;
+  #isStopped = false;
 
   constructor(node: ChangingNode) {
     this.#node = node;
@@ -88,13 +93,26 @@ export class RingChanges {
    * them when it begins to copy keys, and again when it owns some: it has missed those that were loaded meanwhile.
    */
   update(): void {
-    const { topology, logs, verifier } = this.#node;
+    const { topology, logs } = this.#node;
     const isOwner = topology.local.tokens.length > 0;
     const isLearner = topology.replicaSets.replicaSets.some(({ learners }) => learners?.includes(0));
     const role = isOwner ? "owner" : isLearner ? "learner" : "none";
     if (role === this.#role || !logs.handsOver || (this.#role === undefined && isOwner && !logs.hasLogs)) return;
     // An owner that has just started may have an empty disk.
-    if (this.#role !== "owner") void verifier.copyLibraries(this.#role !== undefined);
+    if (this.#role !== "owner") void this.#copyLibraries(this.#role !== undefined, RETRY_MS.min);
     this.#role = role;
+  }
+  async #copyLibraries(replaces: boolean, retryMs: number): Promise<void> {
+    const { verifier, peers, clock } = this.#node;
+    const isAlone = peers.list().length > 0 && !peers.list().some(({ up }) => up);
+    if ((!isAlone && await verifier.copyLibraries(replaces)) || this.#isStopped) return;
+    const nextMs = isAlone ? Math.min(1.05 * retryMs, RETRY_MS.aloneMax) : Math.min(2 * retryMs, RETRY_MS.max);
+    this.#cancelRetry?.();
+    this.#cancelRetry = clock.after(retryMs, () => void this.#copyLibraries(replaces, nextMs));
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#cancelRetry?.();
   }
 }

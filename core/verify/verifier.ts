@@ -121,28 +121,31 @@ export class Verifier {
   }
   /**
    * Gives this node's datastore the libraries of functions that the nearest other owner of keys has. Without `replaces`,
-   * only if it has none.
+   * only if it has none. Returns false if it found none, but a node that may have some didn't answer.
    */
-  async copyLibraries(replaces: boolean): Promise<void> {
+  async copyLibraries(replaces: boolean): Promise<boolean> {
     const { protocol, clock, logger, cluster } = this.#parts;
-    if (protocol.copies === undefined) return;
+    if (protocol.copies === undefined) return true;
     const view = cluster();
     const copies = new ClusterCopies(protocol.copies, protocol, clock, () => view);
     const { codec } = copies;
-    // A datastore may be too old for functions.
-    const read = (node: number) => copies.run(node, 0, codec.dumpLibraries()).then(codec.restoreLibraries, () => {});
-    if (!replaces && await read(0)) return;
-    for (
-      const node of view.rackNodes.flat().filter((node) => node !== 0 && view.replicas[node]!.up).slice(0, ASKED_MAX)
-    ) {
+    const others = view.rackNodes.flat().filter((node) => node !== 0);
+    const asked = others.filter((node) => view.replicas[node]!.up).slice(0, ASKED_MAX);
+    let isSure = asked.length === Math.min(others.length, ASKED_MAX);
+    const read = (node: number) =>
+      copies.run(node, 0, codec.dumpLibraries()).then(codec.restoreLibraries, () => void (isSure = false));
+    if (!replaces && await read(0)) return true;
+    for (const node of asked) {
       const restore = await read(node);
       if (!restore) continue;
-      return void await copies.run(0, 0, restore).catch((error) =>
+      await copies.run(0, 0, restore).catch((error) =>
         logger.warn("failed to copy the function libraries to this node: {reason}; load them again", {
           reason: messageOf(error),
         })
       );
+      return true;
     }
+    return isSure;
   }
 }
 
