@@ -6,7 +6,6 @@
 import { assert, assertEquals, fail } from "@std/assert";
 import { SeededRandom } from "../../core/system/random.ts";
 import { type CommandMetadata, commandMetadata } from "../../protocols/redis/commands/command_metadata.ts";
-import { showCommand } from "../support/differential.ts";
 import {
   EffectPair,
   effects,
@@ -19,10 +18,10 @@ import {
 import { EmbeddedRedis } from "../support/embedded_redis.ts";
 import { effectExamples } from "../support/examples/effects.ts";
 import { examples, parse } from "../support/examples/mod.ts";
-import { Choose, withMistake } from "../support/generators/choose.ts";
-import { type Generator, generators } from "../support/generators/mod.ts";
+import { Choose, withMistake } from "../../conf/cli/torture/oracle/generators/choose.ts";
+import { type Generator, generators } from "../../conf/cli/torture/oracle/generators/mod.ts";
 import { startRedis, testWith } from "../support/real_servers.ts";
-import { type Args, RespClient } from "../support/resp_client.ts";
+import { type Args, RespClient, showCommand } from "../support/resp_client.ts";
 import type { RespValue } from "../support/resp_value.ts";
 import { table } from "../support/redis_requests.ts";
 import { seed } from "../support/seed.ts";

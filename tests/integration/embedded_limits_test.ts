@@ -1,8 +1,7 @@
 /** Commands that the embedded engine doesn't support, and replies that differ from those of Redis. */
 import { assert, assertEquals } from "@std/assert";
-import { showCommand } from "../support/differential.ts";
 import { parse } from "../support/examples/mod.ts";
-import { RespClient } from "../support/resp_client.ts";
+import { RespClient, showCommand } from "../support/resp_client.ts";
 import { startEmbeddedNode } from "../support/test_node.ts";
 
 const unsupported = parse(`

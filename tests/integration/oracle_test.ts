@@ -1,15 +1,18 @@
-/** The sessions of support/oracle/ against real processes. */
-import { assert, assertGreater } from "@std/assert";
+/** The sessions of conf/cli/torture/oracle/ against real processes. */
+import { assert, assertEquals, assertGreater } from "@std/assert";
 import { SystemClock } from "../../core/system/clock.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import { startReadmeCluster } from "../support/documented_cluster.ts";
-import { Choose } from "../support/generators/choose.ts";
-import { Oracle } from "../support/oracle/oracle.ts";
-import { outcomeOf, Session } from "../support/oracle/session.ts";
+import { Choose } from "../../conf/cli/torture/oracle/generators/choose.ts";
+import { Commands, LOAD_SCRIPTS } from "../../conf/cli/torture/oracle/commands.ts";
+import { EngineReference } from "../../conf/cli/torture/oracle/reference.ts";
+import { findViolation } from "../../conf/cli/torture/oracle/oracle.ts";
+import { outcomeOf, Session } from "../../conf/cli/torture/oracle/session.ts";
+import { HAS_EXPIRY } from "../../conf/cli/torture/oracle/requests.ts";
 import { seed } from "../support/seed.ts";
 
 const SESSIONS_PER_KILL = 60;
-const mix = { hasScripts: true, isStrict: false, bytesMax: 2 ** 21, hasExpiry: false };
+const mix = { commands: new Commands(), hasScripts: true, isStrict: false, bytesMax: 2 ** 21, hasExpiry: HAS_EXPIRY };
 
 Deno.test(`the README's cluster replies like one engine while each node is killed in turn: seed ${seed}`, async () => {
   await using machines = await startReadmeCluster();
@@ -17,6 +20,8 @@ Deno.test(`the README's cluster replies like one engine while each node is kille
   const clock = new SystemClock();
   const sessions: Session[] = [];
   await machines.explain(async () => {
+    using loader = await machines.get("a").connect();
+    await loader.pipeline(LOAD_SCRIPTS);
     for (const victim of machines.all) {
       const added = Array.from(
         { length: SESSIONS_PER_KILL },
@@ -33,10 +38,10 @@ Deno.test(`the README's cluster replies like one engine while each node is kille
     const answered = sessions.flatMap(({ exchanges }) => exchanges).filter((one) => outcomeOf(one) === "done");
     assertGreater(answered.length, sessions.length);
     using client = await machines.get("a").connect();
-    using oracle = new Oracle();
+    using reference = new EngineReference(mix.commands);
     for (const session of sessions) {
-      await session.readKeys(client);
-      const violation = oracle.findViolation(session);
+      assertEquals(await session.readKeys(client), undefined);
+      const violation = await findViolation(session, reference);
       assert(violation === undefined, `no engine has this history:\n${violation}`);
     }
   });

@@ -2,16 +2,15 @@
 import { assert, assertEquals, assertMatch, fail } from "@std/assert";
 import { CommandKind, type Effect, EffectKind } from "../../core/effects/effect.ts";
 import { SeededRandom } from "../../core/system/random.ts";
-import { showCommand } from "../support/differential.ts";
 import { EffectPair, RedisRunner } from "../support/effects.ts";
-import { Choose, withMistake } from "../support/generators/choose.ts";
-import { generators } from "../support/generators/mod.ts";
-import { streams } from "../support/generators/streams.ts";
+import { Choose, withMistake } from "../../conf/cli/torture/oracle/generators/choose.ts";
+import { generators } from "../../conf/cli/torture/oracle/generators/mod.ts";
+import { streams } from "../../conf/cli/torture/oracle/generators/streams.ts";
 import { until } from "../support/program.ts";
 import { redisPackages } from "../support/conda_packages.ts";
 import { type RealServer, REDIS_7_0, startRedis, testWith } from "../support/real_servers.ts";
 import { TestRedisReplica } from "../support/redis_replica.ts";
-import { type Args, RespClient } from "../support/resp_client.ts";
+import { type Args, RespClient, showCommand } from "../support/resp_client.ts";
 import { fromLatin1 } from "../support/resp_value.ts";
 import { seed } from "../support/seed.ts";
 

@@ -5,14 +5,13 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { SeededRandom } from "../../core/system/random.ts";
 import { ELEMENTS_MAX } from "../../protocols/redis/spanning/fetched_keys.ts";
-import { agree, commandName, comparisonOf } from "../support/comparisons.ts";
-import { showCommand } from "../support/differential.ts";
-import { allKeys, Choose, withMistake } from "../support/generators/choose.ts";
-import { generators } from "../support/generators/mod.ts";
+import { agree, commandName, comparisonOf } from "../../conf/cli/torture/oracle/comparisons.ts";
+import { allKeys, Choose, withMistake } from "../../conf/cli/torture/oracle/generators/choose.ts";
+import { generators } from "../../conf/cli/torture/oracle/generators/mod.ts";
 import { until } from "../support/program.ts";
 import { isComparable } from "../support/random_replies.ts";
 import { REDIS_7_0, startRedis, testWith } from "../support/real_servers.ts";
-import { type Args, RespClient } from "../support/resp_client.ts";
+import { type Args, RespClient, showCommand } from "../support/resp_client.ts";
 import { type RespReply, showValue } from "../support/resp_value.ts";
 import { seed } from "../support/seed.ts";
 import { startTwoPerRack } from "../support/two_per_rack.ts";

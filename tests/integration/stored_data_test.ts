@@ -2,9 +2,9 @@
 import { assertEquals, assertGreater } from "@std/assert";
 import { SeededRandom } from "../../core/system/random.ts";
 import { EmbeddedRedis } from "../support/embedded_redis.ts";
-import { Choose } from "../support/generators/choose.ts";
-import { expiringFields, laterGenerators } from "../support/generators/later.ts";
-import { generators } from "../support/generators/mod.ts";
+import { Choose } from "../../conf/cli/torture/oracle/generators/choose.ts";
+import { expiringFields, laterGenerators } from "../../conf/cli/torture/oracle/generators/later.ts";
+import { generators } from "../../conf/cli/torture/oracle/generators/mod.ts";
 import { isComparable } from "../support/random_replies.ts";
 import { seed } from "../support/seed.ts";
 import { contentsOf } from "../support/stored_contents.ts";

@@ -8,7 +8,8 @@ const HELP = `Usage: deno task sim oracle [options]
 
   --seeds N   number of seeds to run (default 100)
   --from S    first seed (default 1)
-  --expiry    keys also expire while requests for them are running`;
+  --expiry    keys also expire while requests for them are running
+  --full      datastores also reach their memory limit`;
 
 export async function main(args: string[]): Promise<void> {
   const { values } = parseArgs({
@@ -17,10 +18,11 @@ export async function main(args: string[]): Promise<void> {
       seeds: { type: "string", default: "100" },
       from: { type: "string", default: "1" },
       expiry: { type: "boolean" },
+      full: { type: "boolean" },
       help: { type: "boolean", short: "h" },
     },
   });
   if (values.help) return console.log(HELP);
   const [count, from] = [integer("seeds", values.seeds), integer("from", values.from)];
-  await runSeeds(from, count, "answered requests", (seed) => simulateSessions(seed, values.expiry));
+  await runSeeds(from, count, "answered requests", (seed) => simulateSessions(seed, values));
 }

@@ -26,10 +26,7 @@ export class Faults {
     else {
       switch (this.#random.below(4)) {
         case 0:
-          // A restarted machine has no partitions.
-          this.#healAll((cut) => cut.includes(node));
-          this.state.set(node, "crashed");
-          await cluster.crash(node);
+          await this.end(node, "kill");
           break;
         case 1:
           this.state.set(node, "frozen");
@@ -46,6 +43,16 @@ export class Faults {
           this.#healAll(() => true);
       }
     }
+  }
+
+  /** Ends the process of a node, unless it has failed: with SIGKILL, with SIGTERM, or by a power failure. */
+  async end(node: number, how: "kill" | "stop" | "power"): Promise<void> {
+    if (this.state.has(node)) return;
+    // A restarted machine has no partitions.
+    this.#healAll((cut) => cut.includes(node));
+    this.state.set(node, "crashed");
+    if (how === "power") this.#cluster.disks[node]?.losePower();
+    await (how === "stop" ? this.#cluster.stop(node) : this.#cluster.crash(node));
   }
 
   /** Repairs all faults. */

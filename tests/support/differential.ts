@@ -2,10 +2,10 @@
  * Runs the same commands on a node and on a Redis server, and compares the replies (comparisons.ts). A sequence that
  * leads to different replies is reduced to the few commands that are needed for them.
  */
-import { agree, comparisonOf } from "./comparisons.ts";
+import { agree, comparisonOf } from "../../conf/cli/torture/oracle/comparisons.ts";
 import { type Outcome, runRandom, runScan, type Servers } from "./random_replies.ts";
-import { argBytes, type Args } from "./resp_client.ts";
-import { latin1, quote, showValue } from "./resp_value.ts";
+import { type Args, showCommand } from "./resp_client.ts";
+import { showValue } from "./resp_value.ts";
 
 export type { Servers } from "./random_replies.ts";
 
@@ -77,14 +77,6 @@ async function shrink(
     }
   }
   return shortest;
-}
-
-/** The command as it is typed in redis-cli. */
-export function showCommand(args: Args): string {
-  return args.map((arg) => {
-    const text = latin1(argBytes(arg));
-    return /^[\w.:*()[\]{}+-]+$/.test(text) && text.length < 100 ? text : quote(text);
-  }).join(" ");
 }
 
 /** Describes the difference: the reduced sequence, and both replies to its last command. */

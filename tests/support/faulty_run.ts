@@ -59,7 +59,10 @@ export async function runWithFaults(
   await faults.repairAll();
   await cluster.ready();
   if (groups.length > 0) await untilGrouped(cluster);
-  await untilUnlocked(cluster, workload);
+  // Requests that were on their way arrive or time out.
+  await cluster.clock.run(6_000);
+  assert(workload.isAnswered, "a client still waits");
+  await untilUnlocked(cluster);
 }
 
 async function sendUntil(work: Promise<void>, cluster: SimCluster, workload: Workload, faults: Faults): Promise<void> {
@@ -91,16 +94,13 @@ async function regroup(
   await cluster.clock.run(random.below(150));
 }
 
-async function restartAll(cluster: SimCluster): Promise<void> {
+export async function restartAll(cluster: SimCluster): Promise<void> {
   const nodes = [...cluster.nodes.keys()];
   await Promise.all(nodes.map((node) => cluster.crash(node)));
   await Promise.all(nodes.map((node) => cluster.restart(node)));
 }
 
-async function untilUnlocked(cluster: SimCluster, workload: Workload): Promise<void> {
-  // Requests that were on their way arrive or time out.
-  await cluster.clock.run(6_000);
-  assert(workload.isAnswered, "a client still waits");
+export async function untilUnlocked(cluster: SimCluster): Promise<void> {
   const isUnlocked = () => cluster.nodes.every(({ running: { node } }) => !node.logs.report()?.openTransactions);
   for (const end = cluster.clock.now() + 20_000; !isUnlocked(); await cluster.clock.run(100)) {
     assert(cluster.clock.now() < end, "a transaction doesn't end");

@@ -54,6 +54,11 @@ export class SimHost implements Transport {
     return connection;
   }
 
+  /** Bytes that the machine has sent from or to this port, and that haven't been read. */
+  bytesInFlight(port: number): number {
+    return this.#connectionsAt(port).reduce((sum, { unreadBytes }) => sum + unreadBytes, 0);
+  }
+
   crash(): void {
     this.#crashed = true;
     for (const listener of this.#listeners) listener.close();
@@ -62,9 +67,12 @@ export class SimHost implements Transport {
   }
   /** Breaks the connections that have this port at either end. */
   reset(port: number): void {
-    for (const connection of this.#connections) {
-      if ([connection.local, connection.remote].some((end) => end.endsWith(`:${port}`))) connection.break();
-    }
+    for (const connection of this.#connectionsAt(port)) connection.break();
+  }
+  #connectionsAt(port: number): MemoryConnection[] {
+    return [...this.#connections].filter(({ local, remote }) =>
+      [local, remote].some((end) => end.endsWith(`:${port}`))
+    );
   }
   freeze(): void {
     this.#frozen = true;

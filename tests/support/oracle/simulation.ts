@@ -1,30 +1,48 @@
-/** Sessions against whole simulated nodes at `dc_quorum`, under the faults of faulty_run.ts. */
-import { assert } from "@std/assert";
+/** The sessions of conf/cli/torture/oracle/ against whole simulated nodes at `dc_quorum`. */
+import { assert, assertEquals } from "@std/assert";
+import { Commands, LOAD_SCRIPTS } from "../../../conf/cli/torture/oracle/commands.ts";
+import { Choose } from "../../../conf/cli/torture/oracle/generators/choose.ts";
+import { findViolation } from "../../../conf/cli/torture/oracle/oracle.ts";
+import { EngineReference } from "../../../conf/cli/torture/oracle/reference.ts";
+import { HAS_EXPIRY } from "../../../conf/cli/torture/oracle/requests.ts";
+import { isOutOfMemory, outcomeOf } from "../../../conf/cli/torture/oracle/session.ts";
 import { Consistency } from "../../../core/consistency.ts";
 import { SeededRandom } from "../../../core/system/random.ts";
-import type { Faults } from "../cluster_faults.ts";
-import { runWithFaults, type Workload } from "../faulty_run.ts";
-import { Choose } from "../generators/choose.ts";
-import { RespClient } from "../resp_client.ts";
 import { racks, SimCluster } from "../sim_cluster.ts";
-import { Oracle } from "./oracle.ts";
-import type { Mix } from "./requests.ts";
-import { outcomeOf, Session } from "./session.ts";
+import { Clients } from "./clients.ts";
+import { Episodes } from "./episodes.ts";
 
-const STEPS = 30;
-const NEW_PER_STEP = 5;
-const RUNNING_MAX = 20;
+export interface Switches {
+  /** Keys expire while requests for them are running. */
+  readonly expiry?: boolean;
+  /** Datastores reach their memory limit. */
+  readonly full?: boolean;
+}
 
-/** Throws if a history isn't that of one engine. Returns the number of requests that were answered under faults. */
-export async function simulateSessions(seed: number, hasExpiry = false): Promise<number> {
-  const random = new SeededRandom(seed * 37 + 11);
-  const choose = new Choose(random);
-  const datastore = choose.of(["file", "file", "memory", "server"] as const);
-  const [perRack, changesRing, isStrict] = [choose.of([1, 2, 2]), choose.onceIn(3), choose.onceIn(4)];
-  await using cluster = await SimCluster.start(racks(3, perRack), {
+type Episode = Exclude<keyof Episodes, "members" | "cluster" | "clients" | "choose">;
+
+/** The smallest cluster with two ranges of keys. */
+const FOUR_NODES = [...racks(1, 2), ...racks(3).slice(1)];
+const commands = { embedded: new Commands(), server: new Commands(() => false) };
+
+/**
+ * Throws if a history isn't that of one engine, or if the replicas differ in the end. Returns the number of requests
+ * that were answered under faults.
+ */
+export async function simulateSessions(
+  seed: number,
+  { expiry = HAS_EXPIRY, full = false }: Switches = {},
+): Promise<number> {
+  const choose = new Choose(new SeededRandom(seed * 37 + 11));
+  const datastore = choose.of(["file", "file", "memory", "memory", "server"] as const);
+  const locations = choose.of([racks(3), racks(3), FOUR_NODES, FOUR_NODES, FOUR_NODES, racks(3, 2)]);
+  const [isEmbedded, isStrict] = [datastore !== "server", choose.onceIn(4)];
+  // With a file, the engine moves values out of its memory in place of refusing writes.
+  const plan = planEpisodes(choose, locations.length > 3, datastore !== "memory", full && datastore === "memory");
+  await using cluster = await SimCluster.start(locations, {
     seed,
     hasDisks: datastore === "file",
-    hasRedis: datastore === "server",
+    hasRedis: !isEmbedded,
     delayMs: 1,
     jitterMs: choose.below(4),
     conf: {
@@ -32,73 +50,62 @@ export async function simulateSessions(seed: number, hasExpiry = false): Promise
       writeConsistency: Consistency.Quorum,
       hashTag: "{}",
       strictOrder: isStrict,
-      ...changesRing && { enableGossip: true, gossipIntervalMs: 500 },
+      ...(plan.includes("join") || plan.includes("remove")) && { enableGossip: true, gossipIntervalMs: 200 },
     },
   });
   await cluster.ready();
-  const isEmbedded = datastore !== "server";
-  const bytesMax = isEmbedded ? 2 ** 21 : 2 ** 18;
-  const clients = new Clients(cluster, choose, { hasScripts: isEmbedded, isStrict, bytesMax, hasExpiry });
-  const groups = perRack > 1 && choose.onceIn(4) ? ["1", "2", "3", "31"] : [];
-  const restartsAll = datastore !== "memory";
-  await runWithFaults(cluster, clients, random, {
-    rackCount: 3,
-    perRack,
-    steps: STEPS,
-    changesRing,
-    restartsAll,
-    groups,
+  for (const command of isEmbedded ? LOAD_SCRIPTS : []) await cluster.call(0, ...command);
+  const clients = new Clients(cluster, choose, {
+    commands: commands[isEmbedded ? "embedded" : "server"],
+    hasScripts: isEmbedded,
+    isStrict,
+    bytesMax: !plan.includes("killSender") ? 20_000 : isEmbedded ? 2 ** 21 : 2 ** 18,
+    hasExpiry: expiry,
   });
-  const answered = clients.sessions.flatMap(({ exchanges }) => exchanges).filter((one) => outcomeOf(one) === "done");
-  await clients.readKeys();
-  using oracle = new Oracle();
-  for (const session of clients.sessions) {
-    const violation = oracle.findViolation(session);
-    assert(violation === undefined, `no engine has this history (${3 * perRack} nodes, ${datastore}):\n${violation}`);
+  try {
+    return await runAndCheck(new Episodes(cluster, clients, choose), plan);
+  } catch (error) {
+    if (error instanceof Error) {
+      error.message = `${locations.length} nodes, ${datastore}, ${plan.join(" ")}: ${error.message}`;
+    }
+    throw error;
   }
-  return answered.length;
 }
 
-class Clients implements Workload {
-  readonly sessions: Session[] = [];
-  #running = 0;
+function planEpisodes(choose: Choose, hasRanges: boolean, keepsData: boolean, fills: boolean): Episode[] {
+  const plan: Episode[] = ["failRack", "failRack", "failRack"];
+  const insert = (episode: Episode) => plan.splice(1 + choose.below(plan.length), 0, episode);
+  if (choose.onceIn(6)) insert("killSender");
+  if (keepsData && choose.onceIn(4)) insert("restartAll");
+  if (choose.onceIn(6)) insert("join");
+  if (hasRanges && choose.onceIn(8)) choose.some(1, 2, () => insert("regroup"));
+  if (fills) insert("fill");
+  if ((hasRanges || plan.includes("join")) && choose.onceIn(6)) plan.push("remove");
+  return plan;
+}
 
-  constructor(readonly cluster: SimCluster, readonly choose: Choose, readonly mix: Mix) {}
-
-  get isAnswered(): boolean {
-    return this.#running === 0;
+async function runAndCheck(episodes: Episodes, plan: readonly Episode[]): Promise<number> {
+  const { cluster, clients } = episodes;
+  for (const episode of plan) await episodes[episode]();
+  await episodes.settle();
+  const exchanges = clients.sessions.flatMap(({ exchanges }) => exchanges);
+  assert(plan.includes("fill") || !exchanges.some(({ replies }) => replies.some(isOutOfMemory)), "OOM without a limit");
+  await clients.readKeys(episodes.members);
+  using reference = new EngineReference(commands.embedded);
+  for (const session of clients.sessions) {
+    const violation = await findViolation(session, reference);
+    assert(violation === undefined, `no engine has this history:\n${violation}`);
   }
+  await assertEqualReplicas(cluster, episodes.members[0]!);
+  return exchanges.filter((exchange) => outcomeOf(exchange) === "done").length;
+}
 
-  async send(faults: Faults): Promise<void> {
-    const { cluster, choose, mix, sessions } = this;
-    for (let i = 0; i < NEW_PER_STEP && this.#running < RUNNING_MAX; i++) {
-      const node = choose.below(cluster.nodes.length);
-      if (faults.state.has(node)) continue;
-      const client = await this.#connect(node);
-      const session = new Session(String(sessions.length), choose, mix, cluster.clock);
-      sessions.push(session);
-      this.#running++;
-      void session.run(client).finally(() => {
-        client.close();
-        this.#running--;
-      });
-    }
-    if (choose.onceIn(3)) {
-      const node = choose.below(cluster.nodes.length);
-      cluster.clock.after(2 + choose.below(8), () => cluster.resetLinks(node));
-    }
-  }
-
-  async readKeys(): Promise<void> {
-    let isDone = false;
-    const reading = Promise.all(this.sessions.map(async (session, i) => {
-      using client = await this.#connect(i % this.cluster.nodes.length);
-      await session.readKeys(client);
-    })).finally(() => isDone = true);
-    await Promise.all([reading, this.cluster.clock.until(() => isDone)]);
-  }
-
-  async #connect(node: number): Promise<RespClient> {
-    return new RespClient(await this.cluster.network.connect(this.cluster.nodes[node]!.conf.listen!, 1000));
-  }
+async function assertEqualReplicas({ nodes, clock }: SimCluster, node: number): Promise<void> {
+  const { verifier } = nodes[node]!.running.node;
+  assertEquals(verifier.start({ repairs: false, keysPerSecond: 1_000_000 }), undefined);
+  await clock.until(() => verifier.report!.state !== "running");
+  const { state, problem, comparedKeys, differentKeys, changingKeys, missingNodes, examples } = verifier.report!;
+  const isComplete = state === "finished" && comparedKeys > 0 && changingKeys + missingNodes.size === 0;
+  assert(isComplete, `failed to compare the replicas: ${problem ?? [...missingNodes.values()].join("; ")}`);
+  assert(differentKeys === 0, `the replicas differ: ${JSON.stringify(examples)}`);
 }

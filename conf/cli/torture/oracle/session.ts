@@ -1,8 +1,8 @@
 /** What one client has sent on one connection, and what it got. The connection can be real or simulated. */
-import type { Clock } from "../../../core/system/clock.ts";
-import type { Choose } from "../generators/choose.ts";
-import type { Args, RespClient } from "../resp_client.ts";
-import { fromLatin1, type RespReply } from "../resp_value.ts";
+import type { Clock } from "../../../../core/system/clock.ts";
+import type { Choose } from "./generators/choose.ts";
+import type { Args, RespClient } from "./resp_client.ts";
+import { fromLatin1, type RespReply, type RespValue } from "./resp_value.ts";
 import { type Mix, Requests, type Unit } from "./requests.ts";
 
 const PIPELINES_MAX = 3;
@@ -27,11 +27,17 @@ export function outcomeOf({ unit, replies }: Exchange): "done" | "not done" | "u
   if (replies.length < unit.length) return "unknown";
   const { type, text } = replies.at(-1)!;
   if ((type === "-" && text.startsWith("LOADING ")) || (type === "*-1" && unit[0]![0] === "WATCH")) return "not done";
+  // Redis also loses its scripts in a restart.
+  if (type === "-" && (text.startsWith("NOSCRIPT ") || replies.some(isOutOfMemory))) return "not done";
   return isFailure(replies.at(-1)!) ? "unknown" : "done";
 }
 
+export function isOutOfMemory({ type, text }: RespReply): boolean {
+  return type === "-" && /^(EXECABORT [^:]*: )?OOM /.test(text);
+}
+
 /** True for an error of the cluster, which one server wouldn't give. */
-export function isFailure({ type, text }: RespReply): boolean {
+export function isFailure({ type, text }: RespValue): boolean {
   return type === "-" && /^(LOADING |\w+ (Dynomite|Peer|Storage): )/.test(text);
 }
 
@@ -42,7 +48,11 @@ const readOfType: Readonly<Record<string, (key: Uint8Array) => Args>> = {
   set: (key) => ["SMEMBERS", key],
   zset: (key) => ["ZRANGE", key, 0, -1, "WITHSCORES"],
   stream: (key) => ["XRANGE", key, "-", "+"],
+  array: (key) => ["ARSCAN", key, 0, "18446744073709551614"],
 };
+
+/** `appends` and `bulk` are one pipeline of the method of `Requests` with that name. */
+export type SessionKind = "mixed" | "appends" | "bulk";
 
 export class Session implements History {
   readonly exchanges: Exchange[] = [];
@@ -52,39 +62,49 @@ export class Session implements History {
   readonly #pipelines: readonly Unit[][];
 
   /** `name` must be unique. */
-  constructor(name: string, choose: Choose, mix: Mix, clock: Pick<Clock, "wall">) {
+  constructor(name: string, choose: Choose, mix: Mix, clock: Pick<Clock, "wall">, kind: SessionKind = "mixed") {
     this.#clock = clock;
     const requests = this.#requests = new Requests(name, choose, mix);
-    this.expiresAt = mix.hasExpiry && choose.onceIn(4) ? clock.wall() + 10 + choose.below(60) : undefined;
-    this.#pipelines = this.expiresAt === undefined
-      ? choose.some(1, PIPELINES_MAX, () => requests.pipeline())
-      : [requests.expiring(this.expiresAt)];
+    if (kind !== "mixed") this.#pipelines = [requests[kind]()];
+    else if (mix.hasExpiry && choose.onceIn(4)) {
+      this.expiresAt = clock.wall() + 10 + choose.below(60);
+      this.#pipelines = [requests.expiring(this.expiresAt)];
+    } else this.#pipelines = choose.some(1, PIPELINES_MAX, () => requests.pipeline());
+  }
+
+  get keys(): Uint8Array[] {
+    return [...this.#requests.keys].map(fromLatin1);
   }
 
   /** Ends early after a pipeline with an unknown outcome, because each one doubles the work of the check. */
   async run(client: RespClient): Promise<void> {
     for (const units of this.#pipelines) {
-      if ((await this.#send(client, units)).some((exchange) => outcomeOf(exchange) === "unknown")) return;
+      const exchanges = await this.#send(client, units);
+      this.exchanges.push(...exchanges);
+      if (exchanges.some((exchange) => outcomeOf(exchange) === "unknown")) return;
     }
   }
 
-  /** Adds reads of all its keys to the history. They must succeed. */
-  async readKeys(client: RespClient): Promise<void> {
+  /** Reads all its keys, and adds the reads that succeed to the history. Returns the first error, if any. */
+  async readKeys(client: RespClient): Promise<string | undefined> {
+    let error: string | undefined;
     const read = async (commands: readonly Args[]) => {
       const exchanges = await this.#send(client, commands.map((command) => [command]));
-      const failed = exchanges.find((exchange) => outcomeOf(exchange) !== "done");
-      if (failed !== undefined) throw new Error(`failed to read a key: ${failed.replies[0]?.text ?? "no reply"}`);
-      return exchanges.map(({ replies }) => replies[0]!.text);
+      for (const exchange of exchanges) {
+        if (outcomeOf(exchange) === "done") this.exchanges.push(exchange);
+        else error ??= exchange.replies[0]?.text ?? "no reply";
+      }
+      return exchanges.map(({ replies }) => replies[0]?.text ?? "none");
     };
-    const keys = [...this.#requests.keys].map(fromLatin1);
-    const types = await read(keys.map((key) => ["TYPE", key]));
-    await read(keys.flatMap((key, i) => types[i] === "none" ? [] : [readOfType[types[i]!]!(key), ["EXPIRETIME", key]]));
+    const { keys } = this;
+    const readers = (await read(keys.map((key) => ["TYPE", key]))).map((type) => readOfType[type]);
+    await read(keys.flatMap((key, i) => readers[i] === undefined ? [] : [readers[i](key), ["EXPIRETIME", key]]));
+    return error;
   }
 
   async #send(client: RespClient, units: readonly Unit[]): Promise<Exchange[]> {
     const sentAt = this.#clock.wall();
     const exchanges = units.map((unit): Exchange => ({ unit, replies: [], sentAt, answeredAt: Infinity }));
-    this.exchanges.push(...exchanges);
     const receive = async () => {
       for (const exchange of exchanges) {
         exchange.replies.push(...await client.replies(exchange.unit.length));

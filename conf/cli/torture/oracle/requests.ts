@@ -1,16 +1,17 @@
 /** Random pipelines for one client, on keys that no other client uses. */
-import { KeyList, Routing } from "../../../core/request.ts";
-import { commandName, comparisonOf } from "../comparisons.ts";
-import type { Choose } from "../generators/choose.ts";
-import { type Generator, generators } from "../generators/mod.ts";
-import { protocol, redisRequest } from "../redis_request.ts";
-import { type Arg, argBytes, type Args } from "../resp_client.ts";
-import { fromLatin1, latin1 } from "../resp_value.ts";
+import { Access, Routing } from "../../../../core/request.ts";
+import type { Commands, DrawnCommand } from "./commands.ts";
+import { comparisonOf } from "./comparisons.ts";
+import type { Choose } from "./generators/choose.ts";
+import type { Generator } from "./generators/mod.ts";
+import { type Arg, argBytes, type Args } from "./resp_client.ts";
+import { fromLatin1, latin1 } from "./resp_value.ts";
 
 /** What takes effect as a whole or not at all: one command, or all commands of a transaction. */
 export type Unit = readonly Args[];
 
 export interface Mix {
+  readonly commands: Commands;
   /** A simulated Redis server can't run scripts. */
   readonly hasScripts: boolean;
   /** With `strict_order`, commands such as MSET are atomic even if their keys have several owners. */
@@ -21,15 +22,15 @@ export interface Mix {
   readonly hasExpiry: boolean;
 }
 
+/** The default of `Mix.hasExpiry`, in `torture` and in the simulator. */
+export const HAS_EXPIRY = false;
+
 const UNITS_MAX = 7;
 /** Sizes of values at which a node takes another path. */
 const THRESHOLDS = [24, 128, 4 * 1024, 16 * 1024, 64 * 1024, 128 * 1024];
-const PREDICTABLE = new Set(["exact", "elements", "pairs", "scores"]);
-const ANY_COMMAND = "return redis.pcall(unpack(ARGV))";
 const DEBIT = `if tonumber(redis.call('GET', KEYS[1]) or 0) < 10 then return -1 end
   redis.call('INCR', KEYS[2]) return redis.call('DECRBY', KEYS[1], 10)`;
 
-const { databases: _, ...inOneDatabase } = generators;
 const transaction = (...commands: Args[]): Unit => [["MULTI"], ...commands, ["EXEC"]];
 
 export class Requests {
@@ -46,11 +47,28 @@ export class Requests {
     this.#choose = choose;
     this.#prefix = choose.onceIn(2) ? `{${name}}` : `${name}:`;
     this.#mix = mix;
-    this.#generator = choose.of(Object.values(inOneDatabase));
+    this.#generator = choose.of(mix.commands.generators);
   }
 
   pipeline(): Unit[] {
-    return this.#choose.some(1, UNITS_MAX, () => this.#unit());
+    return this.#choose.onceIn(6) ? this.appends() : this.#choose.some(1, UNITS_MAX, () => this.#unit());
+  }
+
+  /** Units that take different paths through a node, and append to one list, which shows their order. */
+  appends(): Unit[] {
+    const choose = this.#choose;
+    const list = this.#key("order");
+    return choose.some(2, 4, () => {
+      const push = ["RPUSH", list, choose.below(1000)];
+      if (choose.onceIn(2)) return transaction(push, ["INCR", this.#key(`${choose.below(100)}count`)]);
+      return [this.#mix.hasScripts && choose.onceIn(3) ? this.#inScript(push, [list], false) : push];
+    });
+  }
+
+  /** A transaction with as many bytes as the mix allows. */
+  bulk(): Unit[] {
+    const size = this.#choose.of(THRESHOLDS.slice(-3));
+    return [this.#setAll(Math.floor(this.#mix.bytesMax / size), this.#value(size))];
   }
 
   /** A balance that expires at `wallMs`, and units that read and change it. */
@@ -66,44 +84,39 @@ export class Requests {
     const choose = this.#choose;
     if (choose.onceIn(40)) return this.#large();
     if (choose.onceIn(5)) return transaction(...choose.some(1, 4, () => this.#command().args));
-    if (choose.onceIn(30)) return [["BLPOP", this.#key("l"), "0.01"]];
     if (choose.onceIn(30)) return [["WATCH", this.#key(choose.anyKey())], ...transaction(this.#command().args)];
-    const { args, keys, isSplit } = this.#command();
+    const { args, keyIndexes, command } = this.#command();
     // A script with tagged keys is stopped at SORT (docs/clients/scripts.md).
-    const fitsScript = comparisonOf(args) === "exact" && !commandName(args).startsWith("sort");
+    const fitsScript = comparisonOf(args) === "exact" && !command.name.startsWith("sort");
     if (this.#mix.hasScripts && fitsScript && choose.onceIn(6)) {
-      return [["EVAL", ANY_COMMAND, keys.length, ...keys, ...args]];
+      return [this.#inScript(args, keyIndexes.map((i) => args[i]!), command.access === Access.Read)];
     }
+    const isSplit = command.routing === Routing.Split && keyIndexes.length > 1;
     return isSplit && !this.#mix.isStrict && !this.#prefix.startsWith("{") ? transaction(args) : [args];
+  }
+  #inScript(args: Args, keys: Args, isRead: boolean): Args {
+    return [...this.#choose.of(this.#mix.commands.scriptCalls(isRead)), keys.length, ...keys, ...args];
   }
 
   #large(): Unit {
-    const choose = this.#choose;
-    const size = choose.of(THRESHOLDS) + choose.of([-24, -1, 0, 1]);
-    const value = new Uint8Array(size).fill(97 + choose.below(26));
+    const [choose, { bytesMax }] = [this.#choose, this.#mix];
+    const size = choose.of(THRESHOLDS.filter((size) => size < bytesMax)) + choose.of([-24, -1, 0, 1]);
+    const value = this.#value(size);
     if (choose.onceIn(2)) return [[choose.of(["SET", "APPEND", "GETSET"]), this.#key("s"), value]];
-    const length = Math.min(12, Math.floor(this.#mix.bytesMax / size));
-    return transaction(...Array.from({ length }, (_, i) => ["SET", this.#key(`s${i}`), value]));
+    return this.#setAll(Math.min(2 + choose.below(11), Math.floor(bytesMax / size)), value);
+  }
+  #value(size: number): Uint8Array {
+    return new Uint8Array(size).fill(97 + this.#choose.below(26));
+  }
+  /** GET shows if the transaction has run before, even in part. */
+  #setAll(length: number, value: Uint8Array): Unit {
+    return transaction(...Array.from({ length }, (_, i) => ["SET", this.#key(`large${i}`), value, "GET"]));
   }
 
-  /** A command that uses only the keys it names, and whose reply depends on neither time nor chance. */
-  #command(): { args: Args; keys: Arg[]; isSplit: boolean } {
-    const choose = this.#choose;
-    for (const found = new KeyList();; found.clear()) {
-      const args = (choose.onceIn(5) ? choose.of(Object.values(inOneDatabase)) : this.#generator)(choose);
-      const request = redisRequest(...args.map(argBytes));
-      const { routing, scripts, byPrimary } = request.command;
-      if (routing < Routing.Owner || routing > Routing.Split || scripts !== undefined || byPrimary === "block") {
-        continue;
-      }
-      if (!PREDICTABLE.has(comparisonOf(args)) || args.includes("*")) continue;
-      if (commandName(args).startsWith("sort") && args.some((arg) => /^(by|get)$/i.test(String(arg)))) continue;
-      protocol.findKeys(request, found);
-      if (found.count === 0 || !found.complete) continue;
-      const indexes = [...found.args.subarray(0, found.count)];
-      const own = args.map((arg, i) => indexes.includes(i) ? this.#key(arg) : arg);
-      return { args: own, keys: indexes.map((i) => own[i]!), isSplit: routing === Routing.Split && found.count > 1 };
-    }
+  #command(): DrawnCommand {
+    const [choose, { commands }] = [this.#choose, this.#mix];
+    const drawn = commands.draw(choose.onceIn(5) ? choose.of(commands.generators) : this.#generator, choose);
+    return { ...drawn, args: drawn.args.map((arg, i) => drawn.keyIndexes.includes(i) ? this.#key(arg) : arg) };
   }
 
   #key(name: Arg): Arg {

@@ -4,7 +4,7 @@
  */
 import type { Args } from "./resp_client.ts";
 import { argBytes } from "./resp_client.ts";
-import { fromLatin1, latin1, type RespReply, type RespValue } from "./resp_value.ts";
+import { fromLatin1, latin1, type RespValue } from "./resp_value.ts";
 
 /** Replies that are identical always agree. */
 export type Comparison =
@@ -29,7 +29,7 @@ export type Comparison =
   | "encoding"
   /** The same elements are returned by all calls until the cursor is 0. */
   | "scan"
-  /** Depends on chance: see random_replies.ts. */
+  /** Depends on chance. */
   | "random";
 
 const comparisons: Readonly<Record<string, Comparison>> = {
@@ -93,7 +93,12 @@ export function comparisonOf(args: Args): Comparison {
 }
 
 /** Compares the replies to a single call. Not for "scan" and "random". */
-export function agree(comparison: Comparison, actual: RespReply, expected: RespReply): boolean {
+export function agree(
+  comparison: Comparison,
+  actual: RespValue,
+  expected: RespValue,
+  closeSeconds = CLOSE_SECONDS,
+): boolean {
   if (sameValue(actual, expected)) return true;
   if (actual.type !== expected.type) return false;
   // The node replaces invalid UTF-8 in an error by U+FFFD.
@@ -106,9 +111,9 @@ export function agree(comparison: Comparison, actual: RespReply, expected: RespR
     case "scores":
       return sameValue(withoutNegativeZero(actual), withoutNegativeZero(expected));
     case "seconds":
-      return isClose(actual, expected, 1);
+      return isClose(actual, expected, 1, closeSeconds);
     case "milliseconds":
-      return isClose(actual, expected, 1000);
+      return isClose(actual, expected, 1000, closeSeconds);
     case "idle":
       return sameValue(withoutNow(actual), withoutNow(expected));
     case "positive":
@@ -169,12 +174,14 @@ const CLOSE_SECONDS = 60;
 const FAR_SECONDS = 9e12;
 
 /** `unit`: 1 for seconds, 1000 for milliseconds. */
-function isClose(actual: RespValue, expected: RespValue, unit: number): boolean {
+function isClose(actual: RespValue, expected: RespValue, unit: number, closeSeconds: number): boolean {
   if (actual.items !== undefined) {
     return actual.text === expected.text &&
-      actual.items.every((item, i) => sameValue(item, expected.items![i]!) || isClose(item, expected.items![i]!, unit));
+      actual.items.every((item, i) =>
+        sameValue(item, expected.items![i]!) || isClose(item, expected.items![i]!, unit, closeSeconds)
+      );
   }
   const [a, b] = [Number(actual.text) / unit, Number(expected.text) / unit];
   if (a >= FAR_SECONDS && b >= FAR_SECONDS) return true;
-  return a > 0 && b > 0 && Math.abs(a - b) <= CLOSE_SECONDS;
+  return a > 0 && b > 0 && Math.abs(a - b) <= closeSeconds;
 }

@@ -1,5 +1,5 @@
 /** Random arguments for the command generators: keys, values, numbers, times and options. */
-import type { Random } from "../../../core/system/random.ts";
+import type { Random } from "../../../../../core/system/random.ts";
 import type { Arg, Args } from "../resp_client.ts";
 
 export type KeyKind = "string" | "hash" | "list" | "set" | "zset";

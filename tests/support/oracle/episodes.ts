@@ -1,0 +1,166 @@
+/**
+ * What happens to a simulated cluster while the oracle's sessions run. Idle nodes cost CPU time, too, so
+ * each fault is aimed at requests in flight, and lasts little longer than the cluster needs to react. An episode begins
+ * and ends with all members ready.
+ */
+import { assert, assertEquals } from "@std/assert";
+import type { Choose } from "../../../conf/cli/torture/oracle/generators/choose.ts";
+import type { SessionKind } from "../../../conf/cli/torture/oracle/session.ts";
+import { Faults } from "../cluster_faults.ts";
+import { restartAll, untilUnlocked } from "../faulty_run.ts";
+import type { SimCluster } from "../sim_cluster.ts";
+import type { Clients } from "./clients.ts";
+
+const PEER_PORT = 8101;
+/** Longer than `primary_timeout`, and than `timeout`. */
+const FAILOVER_MS = 1_300;
+const TIMEOUT_MS = 5_500;
+const RECOVERY_MS_MAX = 120_000;
+/** The most sessions that begin during one change of the ring. */
+const CHANGE_SESSIONS_MAX = 60;
+
+export class Episodes {
+  /** The nodes that haven't left. */
+  members: readonly number[];
+  #faults: Faults;
+
+  constructor(readonly cluster: SimCluster, readonly clients: Clients, readonly choose: Choose) {
+    this.members = [...cluster.nodes.keys()];
+    this.#faults = new Faults(cluster, [], choose.random);
+  }
+
+  /** The nodes of one rack are killed, stopped, frozen or cut off, or lose power. The links of any node break. */
+  async failRack(): Promise<void> {
+    const { cluster, choose } = this;
+    const rack = this.#rackOf(choose.of(this.members));
+    const faults = this.#faults = new Faults(cluster, rack, choose.random);
+    for (let step = 0; step < 3; step++) {
+      await this.#send(4);
+      const kind = choose.below(4);
+      if (kind === 0) cluster.resetLinks(choose.of(this.members));
+      else if (kind === 1) await faults.end(choose.of(rack), choose.of(["kill", "stop", "stop", "power"]));
+      else await faults.inject();
+      await cluster.clock.run(choose.below(25));
+    }
+    if (choose.onceIn(2)) await this.#untilAnswered(choose.onceIn(8) ? TIMEOUT_MS : FAILOVER_MS);
+    await this.#send(3);
+    await this.#recover();
+  }
+
+  async restartAll(): Promise<void> {
+    await this.#send(6);
+    await restartAll(this.cluster);
+    await this.#recover();
+  }
+
+  /** Kills a node while it sends a large transaction to its peers. */
+  async killSender(): Promise<void> {
+    const { cluster: { nodes, clock }, choose } = this;
+    await this.#send(1, "bulk");
+    // One link holds less than this, so the node is sending to several.
+    const findSender = () => this.members.find((node) => nodes[node]!.host.bytesInFlight(PEER_PORT) > 80_000);
+    while (findSender() === undefined && !this.clients.isAnswered) await clock.run(1);
+    const sender = findSender() ?? choose.of(this.members);
+    await clock.run(choose.below(40));
+    await this.#faults.end(sender, "kill");
+    await this.#untilAnswered(FAILOVER_MS);
+    await clock.run(100);
+    await this.#recover();
+  }
+
+  async join(): Promise<void> {
+    const { cluster, choose, members } = this;
+    const { datacenter, rack } = cluster.nodes[choose.of(members)]!.conf;
+    await cluster.add({ datacenter, rack, tokens: [choose.below(2 ** 32)] }, members);
+    await this.#changeRing([...members, cluster.nodes.length - 1]);
+  }
+
+  /** Removes a node from a rack that has several, and stops it. */
+  async remove(): Promise<void> {
+    const leaving = this.choose.of(this.members.filter((node) => this.#rackOf(node).length > 1));
+    assertEquals(this.#node(leaving).setState("LEAVING"), undefined);
+    await this.#changeRing(this.members.filter((node) => node !== leaving));
+    await this.cluster.stop(leaving);
+  }
+
+  /** Keeps the keys of some sessions together, or undoes that. */
+  async regroup(): Promise<void> {
+    const { groupedKeys } = this.#node(this.choose.of(this.members));
+    const [group] = groupedKeys.statuses;
+    groupedKeys.change(group?.name ?? String(this.clients.sessions.length + 10)[0]!, group === undefined);
+    await this.#send(4);
+    await this.#changeRing(this.members);
+  }
+
+  /** The datastores reach `maxmemory`. No key may stay locked while they are full. */
+  async fill(): Promise<void> {
+    const { cluster, choose } = this;
+    const node = choose.of(this.members);
+    const used = Number(/used_memory:(\d+)/.exec(await cluster.engine(node, "INFO", "memory"))![1]);
+    assertEquals(await cluster.call(node, "CONFIG", "SET", "maxmemory", used + choose.below(4_000)), "OK");
+    for (let step = 0; step < 6; step++) {
+      await this.#send(4);
+      if (choose.onceIn(4)) cluster.resetLinks(choose.of(this.members));
+    }
+    await this.settle();
+    assertEquals(await cluster.call(node, "CONFIG", "SET", "maxmemory", 0), "OK");
+    await this.#recover();
+  }
+
+  /** Returns when no client waits, and no key is locked. */
+  async settle(): Promise<void> {
+    await this.#untilAnswered(TIMEOUT_MS);
+    assert(this.clients.isAnswered, "a client still waits");
+    await this.cluster.clock.run(200);
+    await untilUnlocked(this.cluster);
+  }
+
+  /** Sessions begin all the time, and most of them around the moments at which logs end and begin. */
+  async #changeRing(members: readonly number[]): Promise<void> {
+    const { cluster, cluster: { clock }, choose, clients: { sessions } } = this;
+    const findChange = () =>
+      members.map((node) => this.#node(node)).map(({ topology, ringChanges }) =>
+        ringChanges.notice?.text ?? (topology.owners.length === members.length ? undefined : "the ring hasn't changed")
+      ).find(Boolean);
+    const [end, sessionsMax] = [clock.now() + RECOVERY_MS_MAX, sessions.length + CHANGE_SESSIONS_MAX];
+    const hasFaults = choose.onceIn(3);
+    for (let pausedAt = -Infinity; findChange() !== undefined || clock.now() < pausedAt + 40; await clock.run(4)) {
+      assert(clock.now() < end, findChange());
+      if (members.some((node) => this.#node(node).logs.hasPausedClients)) pausedAt = clock.now();
+      if (sessions.length >= sessionsMax || !choose.onceIn(clock.now() < pausedAt + 40 ? 1 : 40)) continue;
+      await this.clients.begin(1, this.members, choose.of(["mixed", "appends", "appends"]));
+      if (!hasFaults || !choose.onceIn(15)) continue;
+      const victim = choose.of(members);
+      if (cluster.disks.length === 0 || choose.onceIn(2)) cluster.resetLinks(victim);
+      else await this.#faults.end(victim, choose.of(["kill", "stop"]));
+      await this.#faults.repairAll();
+    }
+    this.members = members;
+    await this.#recover();
+  }
+
+  /** Returns while the requests are on their way. */
+  async #send(count: number, kind?: SessionKind): Promise<void> {
+    await this.clients.begin(count, this.members.filter((node) => !this.#faults.state.has(node)), kind);
+    await this.cluster.clock.run(this.choose.random.next() * 12);
+  }
+  async #untilAnswered(limitMs: number): Promise<void> {
+    const { clock } = this.cluster;
+    for (const end = clock.now() + limitMs; !this.clients.isAnswered && clock.now() < end;) await clock.run(20);
+  }
+  async #recover(): Promise<void> {
+    const { clock } = this.cluster;
+    await this.#faults.repairAll();
+    const findProblem = () => this.members.map((node) => this.#node(node).insight.whyNotReady()).find(Boolean);
+    for (const end = clock.now() + RECOVERY_MS_MAX; findProblem() !== undefined; await clock.run(20)) {
+      assert(clock.now() < end, `not ready: ${findProblem()}`);
+    }
+  }
+  #node(index: number) {
+    return this.cluster.nodes[index]!.running.node;
+  }
+  #rackOf(node: number): number[] {
+    const { nodes } = this.cluster;
+    return this.members.filter((other) => nodes[other]!.conf.rack === nodes[node]!.conf.rack);
+  }
+}
