@@ -11,4 +11,5 @@ Deno.test("dynomite torture finds every acknowledged write in every copy of the 
   assertMatch(stdout, /\npassed: no acknowledged write was lost, and all copies are equal \(\d+ s\)\n/);
   assertMatch(stdout, /writes +[1-9][\d,]* acknowledged: 0 lost, 0 counted twice/);
   assertMatch(stdout, /histories +\d+ of .* with [1-9][\d,]* operations: 0 not linearizable/);
+  assertMatch(stdout, /pipelines +[\d,]+ connections with [1-9][\d,]* random requests: 0 unlike one server/);
 });

@@ -9,6 +9,7 @@ import { findLag, findRingChange } from "./health.ts";
 import type { Layout, Machine, NodeName } from "./layout.ts";
 import { Links } from "./links.ts";
 import { type PortBlock, reservePorts } from "./ports.ts";
+import { RedisServer } from "./redis_server.ts";
 
 /** How long one step may take: a start, a stop, a command or a recovery. */
 const STEP_MS = 120_000;
@@ -20,6 +21,8 @@ const VERIFY_RATE = 100_000;
 export interface ClusterNode extends Machine, NodeName {
   readonly process: NodeProcess;
   readonly admin: AdminClient;
+  /** It outlives the process of the node, but not its disk. */
+  readonly server: RedisServer | undefined;
 }
 
 /** A method that waits throws a `ClusterError` if that takes too long, if a node ends, or after `stop`. */
@@ -30,6 +33,8 @@ export class Cluster {
   readonly links: Links;
   /** The nodes that clients use, up or down, the oldest first. */
   readonly members = new Set<ClusterNode>();
+  /** If the nodes have servers: one more, which no node uses. */
+  readonly oracle: RedisServer | undefined;
   readonly #layout: Layout;
   readonly #ports: PortBlock;
   /** The flags of each node that has data. */
@@ -44,6 +49,10 @@ export class Cluster {
   constructor(layout: Layout, folder: string, onEnd: (node: ClusterNode, reason: string) => void) {
     this.#layout = layout;
     this.#ports = reservePorts();
+    const { redisServer } = layout;
+    const serverAt = (port: number, name: string) =>
+      redisServer === undefined ? undefined : new RedisServer(redisServer, port, folder, `${folder}/${name}.redis.log`);
+    this.oracle = serverAt(this.#ports.oracle, "oracle");
     this.nodes = layout.nodes.map((named, index) => {
       const ports = this.#ports.nodes[index]!;
       const disk = `${folder}/node${index + 1}`;
@@ -53,6 +62,7 @@ export class Cluster {
         ports,
         files: { conf: `${disk}.yml`, log: `${disk}.log`, disk, data: `${disk}/node.db` },
         process: new NodeProcess({ onLog: (line) => log(node, line), onEnd: (reason) => onEnd(node, reason) }),
+        server: serverAt(ports.server, `node${index + 1}`),
         admin: new AdminClient({ kind: "tcp", host: "127.0.0.1", port: ports.stats }, { timeoutMs: TIMEOUT_MS }),
       };
       return node;
@@ -77,6 +87,7 @@ export class Cluster {
 
   /** Returns when the first members serve clients and are connected to each other. */
   async form(): Promise<void> {
+    await this.oracle?.start();
     for (const group of this.#layout.startOrder) {
       for (const index of group) this.members.add(this.nodes[index]!);
       await this.startMissing();
@@ -102,6 +113,8 @@ export class Cluster {
   }
   /** Starts a node, and returns when the others can connect to it. */
   async launch(node: ClusterNode): Promise<void> {
+    this.#throwIfStopped();
+    await node.server?.start();
     this.#throwIfStopped();
     if (!this.#flags.has(node)) this.configure(node, [...this.members]);
     const flags = this.#flags.get(node)!;
@@ -131,6 +144,7 @@ export class Cluster {
   }
   /** Deletes all data of a node that doesn't run. */
   async wipe(node: ClusterNode): Promise<void> {
+    await node.server?.kill();
     if (this.#flags.delete(node)) await Deno.remove(node.files.disk, { recursive: true });
   }
 
@@ -203,6 +217,7 @@ export class Cluster {
     this.#stopped.abort();
     this.links.close();
     await this.kill(this.nodes);
+    await Promise.all([this.oracle?.kill(), ...this.nodes.map(({ server }) => server?.kill())]);
   }
   #throwIfStopped(): void {
     if (this.#stopped.signal.aborted) throw new ClusterError("the cluster is stopped");

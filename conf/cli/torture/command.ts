@@ -3,7 +3,7 @@ import { Consistency } from "../../../core/consistency.ts";
 import { ClusterError } from "../../cluster/plan.ts";
 import type { LocalCommand } from "../shared/command.ts";
 import { FlagError, type FlagRow, numberArgument } from "../shared/getopt.ts";
-import { consistency, integer, oneOf } from "../../value_types.ts";
+import { consistency, integer, oneOf, text } from "../../value_types.ts";
 import { datacentersLayout } from "./datacenters_layout.ts";
 import { formatSeconds } from "./format_time.ts";
 import { canJoin, joinLayout } from "./join_layout.ts";
@@ -20,6 +20,7 @@ export interface TortureFlags {
   readonly seed: number;
   readonly clients: number;
   readonly nodesPerRack: number;
+  readonly redisServer: string;
   readonly level: Consistency;
   readonly keep: true;
 }
@@ -70,6 +71,13 @@ const flags: readonly FlagRow[] = [
       `with 2, transactions use keys of several nodes, and ring changes move keys (default: ${defaults.nodesPerRack})`,
   },
   {
+    long: "redis-server",
+    field: "redisServer",
+    argument: { shown: "PROGRAM", type: text },
+    doc: "run each node of the layout join in front of its own server, such as redis-server or valkey-server " +
+      "(default: the embedded engine)",
+  },
+  {
     short: "l",
     long: "level",
     field: "level",
@@ -100,13 +108,17 @@ export const torture: LocalCommand<TortureFlags> = {
   details:
     "It starts a cluster on this machine, kills, freezes, restarts, adds, removes and replaces nodes, and cuts their " +
     "power and the network between them. It checks every acknowledged write and every copy, and that registers, " +
-    "locks and transactions are linearizable; --level dc_one shows what a violation looks like. Exits with 0 " +
+    "locks and transactions are linearizable; --level dc_one shows what a violation looks like. At the quorum levels, " +
+    "random pipelines must get the replies of one server. Exits with 0 " +
     "if the guarantees of the level have held, otherwise with 1.",
-  async run({ keep, ...given }) {
+  async run({ keep, redisServer, ...given }) {
     const { minutes, clients, nodesPerRack, level } = { ...defaults, ...given };
     const { seconds = minutes * 60 } = given;
     const layoutName = await chooseLayout(given.layout);
-    const layout = layouts[layoutName]({ level, nodesPerRack });
+    if (redisServer !== undefined && layoutName !== "join") {
+      throw new FlagError(`option --redis-server: needs --layout join, got ${layoutName}`);
+    }
+    const layout = layouts[layoutName]({ level, nodesPerRack, redisServer });
     const seed = given.seed ?? crypto.getRandomValues(new Uint32Array(1))[0]!;
     const folder = await Deno.makeTempDir({ prefix: "dynomite_torture_" });
     const run = new Torture(
@@ -134,7 +146,8 @@ export const torture: LocalCommand<TortureFlags> = {
       const time = formatSeconds(performance.now() - startedAt);
       console.log(["", `${describeVerdict(results)} (${time})`, "", ...describeResults(results)].join("\n"));
       const options = `--layout ${layoutName} --seconds ${seconds} --seed ${seed} --clients ${clients} ` +
-        `--level ${consistency.format(level)}${nodesPerRack > 1 ? ` --nodes-per-rack ${nodesPerRack}` : ""}`;
+        `--level ${consistency.format(level)}${nodesPerRack > 1 ? ` --nodes-per-rack ${nodesPerRack}` : ""}` +
+        (redisServer === undefined ? "" : ` --redis-server ${redisServer}`);
       if (hasFailed) console.log(`\nto repeat the faults: ${startCommand} torture ${options}`);
       return hasFailed ? 1 : 0;
     } catch (error) {

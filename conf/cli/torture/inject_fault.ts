@@ -80,9 +80,14 @@ async function cutPower(nodes: readonly ClusterNode[], { cluster, hold, report }
   const reconnect = behind &&
     cluster.links.add({ from: [behind.index], to: down.map(({ index }) => index), effect: "refuse" });
   if (behind !== undefined) await sleep(BEHIND_MS);
-  const lost = await failPower(machine.files.data, () => cluster.kill(down));
+  if (machine.server === undefined) {
+    const lost = await failPower(machine.files.data, () => cluster.kill(down));
+    report(`${machine.name} lost ${bytes(lost)} of its file that had not been flushed`);
+  } else {
+    await Promise.all([cluster.kill(down), machine.server.kill()]);
+    report(`${machine.name} lost the data of its server`);
+  }
   reconnect?.();
-  report(`${machine.name} lost ${bytes(lost)} of its file that had not been flushed`);
   await hold();
   await cluster.launch(machine);
   if (killed !== undefined) {

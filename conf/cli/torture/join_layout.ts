@@ -42,7 +42,7 @@ export async function canJoin(): Promise<boolean> {
   }
 }
 
-export function joinLayout({ level, nodesPerRack }: LayoutOptions): Layout {
+export function joinLayout({ level, nodesPerRack, redisServer }: LayoutOptions): Layout {
   const indexes = Array.from({ length: NODES_MAX }, (_, index) => index);
   const count = RACKS * nodesPerRack;
   const levels = level === Consistency.Quorum
@@ -50,7 +50,8 @@ export function joinLayout({ level, nodesPerRack }: LayoutOptions): Layout {
     : ["read", "write"].flatMap((kind) => ["--set", `${kind}_consistency=${consistency.format(level)}`]);
   let secret: string | undefined;
   return {
-    summary: `${count} nodes with --host and --join`,
+    summary: `${count} nodes with --host and --join${redisServer === undefined ? "" : ` in front of ${redisServer}`}`,
+    redisServer,
     nodes: indexes.map((index) => ({ name: `node${index + 1}`, datacenter: "dc1" })),
     startOrder: indexes.slice(0, count).map((index) => [index]),
     copies: RACKS,
@@ -60,6 +61,7 @@ export function joinLayout({ level, nodesPerRack }: LayoutOptions): Layout {
       const flags = [
         ["--host", peerAddressOf(node), "--data", files.data],
         ["--port", ports.clients, "--stats-port", ports.stats, "--proxy-offset", ports.proxyOffset],
+        redisServer === undefined ? [] : ["--servers", `127.0.0.1:${ports.server}`],
       ].flat().map(String);
       const contact = members.find(({ index }) => index !== node.index);
       // The first node makes up the secret, and the others inherit its levels. After a lost disk it joins like them:

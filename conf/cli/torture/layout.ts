@@ -7,6 +7,8 @@ export interface LayoutOptions {
   readonly level: Consistency;
   /** 1 or 2. */
   readonly nodesPerRack: number;
+  /** The program of the Redis server behind each node. Default: the embedded engine. */
+  readonly redisServer?: string | undefined;
 }
 
 export interface NodeName {
@@ -24,7 +26,7 @@ export interface Machine {
   readonly files: { readonly conf: string; readonly log: string; readonly disk: string; readonly data: string };
 }
 
-export interface Layout {
+export interface Layout extends Pick<LayoutOptions, "redisServer"> {
   /** `6 nodes in 2 datacenters`. */
   readonly summary: string;
   /** All nodes, including those that join later. At most `NODES_MAX`. */

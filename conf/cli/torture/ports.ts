@@ -1,8 +1,9 @@
 /**
  * The ports of a run: one block on 127.0.0.1, because macOS and Windows have no 127.0.0.2.
  *
- *     0 to 119     ten for each node: clients, peers, statistics
+ *     0 to 119     ten for each node: clients, peers, statistics, Redis server
  *     120 to 359   the proxies: a node reaches a peer at the peer's port plus its own `proxyOffset`
+ *     398          the Redis server that is the oracle
  *     399          held during the run, so that no other run takes the block while the nodes are down
  */
 import { ClusterError } from "../../cluster/plan.ts";
@@ -21,12 +22,14 @@ export interface NodePorts {
   readonly clients: number;
   readonly peers: number;
   readonly stats: number;
+  readonly server: number;
   readonly proxyOffset: number;
 }
 
 export interface PortBlock {
   /** `NODES_MAX` entries. */
   readonly nodes: readonly NodePorts[];
+  readonly oracle: number;
   release(): void;
 }
 
@@ -35,7 +38,7 @@ export function dividePorts(first: number): readonly NodePorts[] {
   return Array.from({ length: NODES_MAX }, (_, index) => {
     const clients = first + NODE_PORTS * index;
     const proxyOffset = NODES_MAX * NODE_PORTS * (1 + Math.floor(index / NODE_PORTS)) + index % NODE_PORTS;
-    return { clients, peers: clients + 1, stats: clients + 2, proxyOffset };
+    return { clients, peers: clients + 1, stats: clients + 2, server: clients + 3, proxyOffset };
   });
 }
 
@@ -52,7 +55,7 @@ export function reservePorts(): PortBlock {
       ...Array.from({ length: BLOCK_PORTS - 1 }, (_, port) => first + port),
       ...nodes.map(({ clients }) => clients + REDIS_CLUSTER_OFFSET),
     ];
-    if (needed.every(isFree)) return { nodes, release: () => lock.close() };
+    if (needed.every(isFree)) return { nodes, oracle: first + BLOCK_PORTS - 2, release: () => lock.close() };
     lock.close();
   }
   throw new ClusterError(`no ${BLOCK_PORTS} free ports in a row found from ${RANGE.first} to ${RANGE.end}`);

@@ -8,6 +8,7 @@ import { type CopyFinding, isAllowed } from "./audit.ts";
 import { formatExactTime, formatSeconds } from "./format_time.ts";
 import type { HistoryResults, Violation } from "./histories.ts";
 import { type Fault, isMemberChange } from "./fault.ts";
+import type { PipelineResults } from "./pipelines.ts";
 import { REQUEST_MS_MAX, type Waits } from "./waits.ts";
 
 export interface Results {
@@ -19,6 +20,8 @@ export interface Results {
   readonly reads: number;
   readonly jobsTaken: number;
   readonly linearizability: HistoryResults;
+  /** Undefined at `dc_one`. */
+  readonly pipelines?: PipelineResults | undefined;
   readonly waits: Pick<Waits, "longest">;
   readonly keys: number;
   readonly copies: number;
@@ -34,7 +37,8 @@ export interface Results {
 
 const EXAMPLES_MAX = 20;
 
-export function hasPassed({ level, findings, failures, equalAfterMs, linearizability }: Results): boolean {
+export function hasPassed({ level, findings, failures, equalAfterMs, linearizability, pipelines }: Results): boolean {
+  if (pipelines !== undefined && pipelines.violations > 0) return false;
   if (linearizability.violations > 0 && level !== Consistency.One) return false;
   return equalAfterMs !== undefined && failures.length === 0 && findings.every((finding) => isAllowed(finding, level));
 }
@@ -49,7 +53,7 @@ export function describeVerdict(results: Results): string {
 
 /** Without the verdict, a line for each thing that was checked, and what is wrong. */
 export function describeResults(results: Results): readonly string[] {
-  const { level, waits, findings, failures, verification, equalAfterMs, linearizability } = results;
+  const { level, waits, findings, failures, verification, equalAfterMs, linearizability, pipelines } = results;
   const isJob = ({ key }: CopyFinding) => key.startsWith("jobs:");
   const sum = (kind: CopyFinding["kind"], ofJobs = false) =>
     sumOf(findings.filter((finding) => finding.kind === kind && (kind !== "repeated" || isJob(finding) === ofJobs)));
@@ -71,6 +75,7 @@ export function describeResults(results: Results): readonly string[] {
     ["reads", `${count(results.reads)}: ${count(sum("stale"))} returned an old value`],
     ["jobs", `${count(results.jobsTaken)} taken from queues: ${count(sum("repeated", true))} given twice`],
     ["histories", describeHistories(linearizability)],
+    ...pipelines === undefined ? [] : [["pipelines", describePipelines(pipelines)] as const],
     ["copies", describeCopies(results)],
     ["longest wait", `${wait("healthy")} in a datacenter without a fault of its own`],
     ["", `${wait("degraded")} with one of three racks down, ${wait("down")} with more of them down`],
@@ -95,7 +100,16 @@ export function describeResults(results: Results): readonly string[] {
     }
     if (wrong.length > EXAMPLES_MAX) lines.push(`  and ${count(wrong.length - EXAMPLES_MAX)} more`);
   }
+  for (const history of pipelines?.examples ?? []) {
+    lines.push("", "one server can't give these replies to one connection:", ...history.split("\n"));
+  }
   return [...lines, ...linearizability.examples.flatMap(describeViolation)];
+}
+
+function describePipelines({ sessions, requests, violations }: PipelineResults): string {
+  return `${amount(sessions, "connection")} with ${amount(requests, "random request")}: ${
+    count(violations)
+  } unlike one server`;
 }
 
 function describeHistories({ histories, operations, violations }: HistoryResults): string {

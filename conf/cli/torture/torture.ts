@@ -4,7 +4,7 @@
  *     start the cluster -> clients write while nodes and links fail -> everything works again -> audit
  */
 import type { VerifyBody } from "../../../core/admin_bodies.ts";
-import type { Consistency } from "../../../core/consistency.ts";
+import { Consistency } from "../../../core/consistency.ts";
 import { SeededRandom } from "../../../core/system/random.ts";
 import { ClusterError } from "../../cluster/plan.ts";
 import { AdminError } from "../shared/admin_client.ts";
@@ -18,6 +18,7 @@ import { formatTime } from "./format_time.ts";
 import { Histories } from "./histories.ts";
 import { type Outcome, outcomeOf } from "./ledger.ts";
 import { canFreeze } from "../process/node_process.ts";
+import { Pipelines } from "./pipelines.ts";
 import type { Results } from "./report.ts";
 import { ErrorReply } from "../../../protocols/redis/client/resp.ts";
 import type { Reply } from "./client.ts";
@@ -48,6 +49,9 @@ const RETRY_MS = 50;
 const HISTORY_SHARE = 1 / 3;
 /** A node's reader waits this long for a reply: less than `primary_timeout`, so it asks again during a failover. */
 const READER_MS_MAX = 300;
+/** For this many clients there is one more, which sends the oracle's pipelines, and pauses after each session. */
+const CLIENTS_PER_SESSION = 4;
+const SESSION_PAUSE_MS = 100;
 const PROGRESS_MS = 10_000;
 /** How long the cluster may make no progress after the last fault. */
 const RECOVERY_MS_MAX = 60_000;
@@ -94,11 +98,15 @@ export class Torture {
    * @throws {ClusterError} if the cluster fails to start.
    */
   async run(): Promise<Results | undefined> {
-    const { seed, durationMs, clients, layout, folder } = this.#options;
+    const { seed, durationMs, clients, level, layout, folder } = this.#options;
     const cluster = this.#cluster = new Cluster(layout, folder, (node, reason) => this.#onEnd(node, reason));
     try {
       if (this.#isStopped) return undefined;
       await cluster.form();
+      // dc_one doesn't promise the replies of one server.
+      using pipelines = level === Consistency.One
+        ? undefined
+        : await Pipelines.start(cluster, layout.hasAtomicMget, new SeededRandom(seed));
       const { stats } = cluster.nodes[0]!.ports;
       this.#print(`the cluster is ready; to watch it: ${startCommand} top 127.0.0.1:${stats}`);
       this.#startedAt = performance.now();
@@ -111,7 +119,7 @@ export class Torture {
       );
       const readers = cluster.nodes.map((node) => this.#runReader(node, new SeededRandom(random.below(2 ** 32))));
       const progress = setInterval(() => this.#printProgress(), PROGRESS_MS);
-      const inFlight = Promise.all([...writers, ...readers]);
+      const inFlight = Promise.all([...writers, ...readers, pipelines && this.#runPipelines(pipelines)]);
       try {
         await Promise.race([
           Promise.all([...faults.map((sequence) => this.#runFaults(sequence)), this.#sleepUntil(durationMs)]),
@@ -123,9 +131,10 @@ export class Torture {
         this.#isWriting = false;
       }
       await inFlight;
-      return this.#isStopped ? undefined : await this.#audit(cluster);
+      return this.#isStopped ? undefined : await this.#audit(cluster, pipelines);
     } catch (error) {
-      if (error instanceof ClusterError && this.#isStopped) return undefined;
+      // Connections to the nodes and servers break when they are stopped.
+      if (this.#isStopped) return undefined;
       throw error;
     } finally {
       await this.stop();
@@ -281,6 +290,16 @@ export class Torture {
       await this.#sleep(RETRY_MS);
     }
   }
+  async #runPipelines(pipelines: Pipelines): Promise<void> {
+    const repeat = async (step: () => Promise<unknown>) => {
+      for (; this.#isWriting; await this.#sleep(SESSION_PAUSE_MS)) await step();
+    };
+    const length = Math.ceil(this.#options.clients / CLIENTS_PER_SESSION);
+    await Promise.all([
+      ...Array.from({ length }, () => repeat(() => pipelines.runSession())),
+      repeat(() => pipelines.check("due")),
+    ]);
+  }
   #addToHistory(client: Connection, node: ClusterNode, random: SeededRandom, onlyReads: boolean) {
     const send = (command: readonly string[]) => call(client, command, onlyReads ? READER_MS_MAX : REQUEST_MS_MAX);
     return this.#histories.run({ datacenter: node.datacenter, node: node.name, onlyReads, random, send });
@@ -295,13 +314,15 @@ export class Torture {
     return outcome;
   }
 
-  async #audit(cluster: Cluster): Promise<Results | undefined> {
+  async #audit(cluster: Cluster, pipelines: Pipelines | undefined): Promise<Results | undefined> {
     this.#printProgress();
     this.#report("all faults have ended and the clients have stopped; waiting until all copies are equal");
     const { equalAfterMs, verification } = await this.#awaitEqualCopies(cluster);
     const { keys } = this.#workload;
     this.#report(`reading ${amount(keys.length, "key")} from each of ${cluster.members.size} nodes`);
     const findings = await this.#readAll(cluster);
+    const error = await pipelines?.check("all");
+    if (error !== undefined) this.#fail(`failed to read the keys of a pipeline: ${error}`);
     if (this.#isStopped) return undefined;
     return {
       level: this.#options.level,
@@ -309,6 +330,7 @@ export class Torture {
       ...this.#counts,
       jobsTaken: this.#workload.jobsTaken,
       linearizability: this.#histories.finish(),
+      pipelines: pipelines?.results,
       waits: this.#waits,
       keys: keys.length,
       copies: this.#options.layout.copies,

@@ -4,8 +4,8 @@ import { dividePorts } from "../../../../../conf/cli/torture/ports.ts";
 Deno.test("dividePorts() gives each node and each proxy its own port of the block", () => {
   const nodes = dividePorts(12_000);
   const ports = nodes.flatMap((
-    { clients, peers, stats },
-  ) => [clients, peers, stats, ...nodes.map(({ proxyOffset }) => peers + proxyOffset)]);
+    { clients, peers, stats, server },
+  ) => [clients, peers, stats, server, ...nodes.map(({ proxyOffset }) => peers + proxyOffset)]);
   assertEquals(new Set(ports).size, ports.length);
-  assert(ports.every((port) => port >= 12_000 && port < 12_399));
+  assert(ports.every((port) => port >= 12_000 && port < 12_398));
 });

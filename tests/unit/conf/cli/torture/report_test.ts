@@ -82,3 +82,9 @@ Deno.test("Waits separates the time of healthy datacenters", () => {
   waits.add("dc1", 2_900, 5_500);
   assertEquals(["healthy", "degraded", "down"].map((it) => waits.longest(it as "healthy")), [100, 1_600, 2_600]);
 });
+
+Deno.test("a run fails, and shows the history, if a pipeline got replies that one server can't give", () => {
+  const pipelines = { sessions: 9, requests: 80, violations: 1, examples: ["INCR k -> :2\n^ expected :1"] };
+  assertEquals(hasPassed(results({ pipelines })), false);
+  assertEquals(describeResults(results({ pipelines })).slice(-2), ["INCR k -> :2", "^ expected :1"]);
+});
