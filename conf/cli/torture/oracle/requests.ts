@@ -42,10 +42,10 @@ export class Requests {
   /** Most commands are for one data type, so that they often depend on each other. */
   readonly #generator: Generator;
 
-  /** `name` must be unique. For some clients it becomes a hash tag. */
-  constructor(name: string, choose: Choose, mix: Mix) {
+  /** `name` must be unique. With `isTagged` it becomes a hash tag, so that all keys have one owner. */
+  constructor(name: string, choose: Choose, mix: Mix, isTagged: boolean) {
     this.#choose = choose;
-    this.#prefix = choose.onceIn(2) ? `{${name}}` : `${name}:`;
+    this.#prefix = isTagged ? `{${name}}` : `${name}:`;
     this.#mix = mix;
     this.#generator = choose.of(mix.commands.generators);
   }
@@ -58,9 +58,10 @@ export class Requests {
   appends(): Unit[] {
     const choose = this.#choose;
     const list = this.#key("order");
-    return choose.some(2, 4, () => {
+    return Array.from({ length: 2 + choose.below(3) }, (_, i) => {
       const push = ["RPUSH", list, choose.below(1000)];
-      if (choose.onceIn(2)) return transaction(push, ["INCR", this.#key(`${choose.below(100)}count`)]);
+      const count = () => ["INCR", this.#key(`${choose.below(100)}count`)];
+      if (i % 2 === 1) return transaction(push, count(), count());
       return [this.#mix.hasScripts && choose.onceIn(3) ? this.#inScript(push, [list], false) : push];
     });
   }

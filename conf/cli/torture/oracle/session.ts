@@ -64,7 +64,7 @@ export class Session implements History {
   /** `name` must be unique. */
   constructor(name: string, choose: Choose, mix: Mix, clock: Pick<Clock, "wall">, kind: SessionKind = "mixed") {
     this.#clock = clock;
-    const requests = this.#requests = new Requests(name, choose, mix);
+    const requests = this.#requests = new Requests(name, choose, mix, kind !== "appends" && choose.onceIn(2));
     if (kind !== "mixed") this.#pipelines = [requests[kind]()];
     else if (mix.hasExpiry && choose.onceIn(4)) {
       this.expiresAt = clock.wall() + 10 + choose.below(60);

@@ -54,7 +54,7 @@ Deno.test("Requests draws each command of the table that names keys, unless it i
     commands.protocol.table.byName.values().filter(namesKeys).map(({ name }) => name.replace(/\..*/, ".*")),
   );
   for (let i = 0; i < 5_000; i++) {
-    for (const args of new Requests("a", choose, mix).pipeline().flat()) {
+    for (const args of new Requests("a", choose, mix, false).pipeline().flat()) {
       missing.delete(commands.parse(args).command.name);
     }
   }
