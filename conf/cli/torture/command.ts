@@ -139,7 +139,7 @@ export const torture: LocalCommand<TortureFlags> = {
       const results = await run.run();
       if (results === undefined) {
         console.log("interrupted; all nodes are stopped");
-        hasFailed = false;
+        hasFailed = run.hasFailures;
         return 130;
       }
       hasFailed = !hasPassed(results);

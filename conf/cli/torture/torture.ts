@@ -147,6 +147,10 @@ export class Torture {
     this.#isWriting = false;
     await this.#cluster?.stop();
   }
+  /** True once a node has crashed or a step of the run has failed. */
+  get hasFailures(): boolean {
+    return this.#failures.length > 0;
+  }
   get #isStopped(): boolean {
     return this.#stopped.signal.aborted;
   }

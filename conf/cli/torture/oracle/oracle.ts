@@ -48,10 +48,17 @@ async function replay(
   const steps = exchanges.flatMap((exchange, i) =>
     resultsOf(exchange).map(([command, actual]) => ({ exchange, command, actual, wallMs: times[i]! }))
   );
+  const onCopies = [...await reference.onCopies?.replay(steps) ?? []];
+  const explained = new Set(
+    steps.filter(({ command, actual }, i) => actual && onCopies[i] && matches(command, actual, onCopies[i], reference)),
+  );
+  // What the engine has refused mustn't change the server.
+  const executed = steps.filter((step) => !explained.has(step) || step.actual!.type !== "-");
   let index = 0;
-  for (const expected of await reference.replay(steps)) {
-    const { exchange, command, actual } = steps[index++]!;
-    if (outcomeOf(exchange) !== "done") continue;
+  for (const expected of await reference.replay(executed)) {
+    const step = executed[index++]!;
+    const { exchange, command, actual } = step;
+    if (outcomeOf(exchange) !== "done" || explained.has(step)) continue;
     if (actual !== undefined && exchange.unit[0]![0] === "WATCH" && isFailure(actual)) continue;
     if (actual === undefined || !matches(command, actual, expected, reference)) return { exchange, expected };
   }

@@ -19,6 +19,11 @@ export interface Reference {
   replay(steps: readonly Step[]): Iterable<RespValue> | Promise<Iterable<RespValue>>;
   /** How far its clock may be from the time at which the cluster ran a step. */
   readonly closeSeconds: number;
+  /**
+   * For a server: the embedded engine, whose replies are accepted, too. A node runs some requests on copies of their
+   * keys in that engine (docs/internals/transactions.md), and versions differ in details.
+   */
+  readonly onCopies?: Reference;
 }
 
 /** The embedded engine, with a clock that shows the time of each step. */
@@ -68,8 +73,9 @@ export class EngineReference implements Reference, Disposable {
 }
 
 /** A server that has run `LOAD_SCRIPTS`. It uses its own clock, so no key may expire during the steps. */
-export function serverReference(client: RespClient): Reference {
+export function serverReference(client: RespClient, onCopies: Reference): Reference {
   return {
+    onCopies,
     // Less than half the distance between two results of `Choose.secondsFromNow`.
     closeSeconds: 290,
     async replay(steps) {
