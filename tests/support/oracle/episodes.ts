@@ -35,7 +35,7 @@ export class Episodes {
     const rack = this.#rackOf(choose.of(this.members));
     const faults = this.#faults = new Faults(cluster, rack, choose.random);
     for (let step = 0; step < 3; step++) {
-      await this.#send(4);
+      await this.#send(4, choose.onceIn(4) ? "appends" : "mixed");
       const kind = choose.below(4);
       if (kind === 0) cluster.resetLinks(choose.of(this.members));
       else if (kind === 1) await faults.end(choose.of(rack), choose.of(["kill", "stop", "stop", "power"]));
@@ -44,6 +44,25 @@ export class Episodes {
     }
     if (choose.onceIn(2)) await this.#untilAnswered(choose.onceIn(8) ? TIMEOUT_MS : FAILOVER_MS);
     await this.#send(3);
+    await this.#recover();
+  }
+
+  /**
+   * All processes stand still, as on an overloaded host. Primaries then refuse requests until their followers have
+   * confirmed them. One node sends plain writes, and then transactions, which arrive while it retries the writes.
+   */
+  async pause(): Promise<void> {
+    const { cluster: { clock }, choose } = this;
+    const node = choose.of(this.members);
+    await this.#untilAnswered(FAILOVER_MS);
+    clock.spend(FAILOVER_MS);
+    for (const [kind, count] of [["write", 1 + choose.below(8)], ["appends", 12]] as const) {
+      for (let i = 0; i < count; i++) {
+        await this.clients.begin(kind === "write" ? 2 : 1, [node], kind);
+        await clock.run(kind === "write" ? 1 : 0.25);
+      }
+    }
+    await this.#untilAnswered(FAILOVER_MS);
     await this.#recover();
   }
 
@@ -123,12 +142,16 @@ export class Episodes {
         ringChanges.notice?.text ?? (topology.owners.length === members.length ? undefined : "the ring hasn't changed")
       ).find(Boolean);
     const [end, sessionsMax] = [clock.now() + RECOVERY_MS_MAX, sessions.length + CHANGE_SESSIONS_MAX];
+    // Requests can only overtake those of the same node.
+    const loaded = choose.of(this.members);
     const hasFaults = choose.onceIn(3);
     for (let pausedAt = -Infinity; findChange() !== undefined || clock.now() < pausedAt + 40; await clock.run(4)) {
       assert(clock.now() < end, findChange());
       if (members.some((node) => this.#node(node).logs.hasPausedClients)) pausedAt = clock.now();
-      if (sessions.length >= sessionsMax || !choose.onceIn(clock.now() < pausedAt + 40 ? 1 : 40)) continue;
-      await this.clients.begin(1, this.members, choose.of(["mixed", "appends", "appends"]));
+      if (pausedAt === clock.now() && choose.onceIn(5)) this.#stall(choose.of(members));
+      const odds = pausedAt === clock.now() ? 8 : clock.now() < pausedAt + 40 ? 1 : 40;
+      if (sessions.length >= sessionsMax || !choose.onceIn(odds)) continue;
+      await this.clients.begin(1, [loaded], choose.of(["mixed", "appends", "appends"]));
       if (!hasFaults || !choose.onceIn(15)) continue;
       const victim = choose.of(members);
       if (cluster.disks.length === 0 || choose.onceIn(2)) cluster.resetLinks(victim);
@@ -139,6 +162,12 @@ export class Episodes {
     await this.#recover();
   }
 
+  /** A busy machine: the node takes the next step of a change later than the others. */
+  #stall(node: number): void {
+    const { host } = this.cluster.nodes[node]!;
+    host.freeze();
+    this.cluster.clock.after(5 + this.choose.below(50), () => host.thaw());
+  }
   /** Returns while the requests are on their way. */
   async #send(count: number, kind?: SessionKind): Promise<void> {
     await this.clients.begin(count, this.members.filter((node) => !this.#faults.state.has(node)), kind);

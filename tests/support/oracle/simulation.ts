@@ -76,6 +76,7 @@ function planEpisodes(choose: Choose, hasRanges: boolean, keepsData: boolean, fi
   const plan: Episode[] = ["failRack", "failRack", "failRack"];
   const insert = (episode: Episode) => plan.splice(1 + choose.below(plan.length), 0, episode);
   if (choose.onceIn(6)) insert("killSender");
+  if (choose.onceIn(3)) insert("pause");
   if (keepsData && choose.onceIn(4)) insert("restartAll");
   if (choose.onceIn(6)) insert("join");
   if (hasRanges && choose.onceIn(8)) choose.some(1, 2, () => insert("regroup"));

@@ -54,6 +54,11 @@ export class Requests {
     return this.#choose.onceIn(6) ? this.appends() : this.#choose.some(1, UNITS_MAX, () => this.#unit());
   }
 
+  /** One plain write. */
+  write(): Unit[] {
+    return [[["INCR", this.#key("count")]]];
+  }
+
   /** Units that take different paths through a node, and append to one list, which shows their order. */
   appends(): Unit[] {
     const choose = this.#choose;

@@ -51,8 +51,8 @@ const readOfType: Readonly<Record<string, (key: Uint8Array) => Args>> = {
   array: (key) => ["ARSCAN", key, 0, "18446744073709551614"],
 };
 
-/** `appends` and `bulk` are one pipeline of the method of `Requests` with that name. */
-export type SessionKind = "mixed" | "appends" | "bulk";
+/** All but `mixed` are one pipeline of the method of `Requests` with that name. */
+export type SessionKind = "mixed" | "write" | "appends" | "bulk";
 
 export class Session implements History {
   readonly exchanges: Exchange[] = [];
