@@ -114,9 +114,9 @@ export class SimRedis {
         }
         buffer.copyWithin(0, start, end);
         end -= start;
-        const replies = served.out.take();
-        served.out.clear();
-        for (let sent = 0; sent < replies.length;) sent += await connection.write(replies.subarray(sent));
+        // A subscriber gets its events without asking.
+        for (const other of this.#connections) if (other !== served && other.getsEvents) other.flush().catch(() => {});
+        await served.flush();
       }
     } catch {
       // The connection broke.
@@ -187,8 +187,20 @@ class ServedConnection {
   isAborted = false;
   readonly watch: Watch = new Map();
   readonly out = new ByteWriter();
+  #isFlushing = false;
 
   constructor(readonly connection: Connection) {}
+
+  async flush(): Promise<void> {
+    if (this.#isFlushing) return;
+    this.#isFlushing = true;
+    while (this.out.length > 0) {
+      const bytes = this.out.take();
+      this.out.clear();
+      for (let sent = 0; sent < bytes.length;) sent += await this.connection.write(bytes.subarray(sent));
+    }
+    this.#isFlushing = false;
+  }
 
   writeExpired(database: number, key: Uint8Array): void {
     const writer = new RespWriter(this.out, ReplyFormat.Resp3);

@@ -97,6 +97,8 @@ async function runAndCheck(episodes: Episodes, plan: readonly Episode[]): Promis
     const violation = await findViolation(session, reference);
     assert(violation === undefined, `no engine has this history:\n${violation}`);
   }
+  // A follower waits a second before it asks for a key that its server has expired too early.
+  if (clients.mix.hasExpiry && cluster.servers.length > 0) await cluster.clock.run(1_500);
   await assertEqualReplicas(cluster, episodes.members[0]!);
   return exchanges.filter((exchange) => outcomeOf(exchange) === "done").length;
 }
