@@ -2,7 +2,7 @@
  * Time stands still for the keys of a transaction, although a lock doesn't keep a datastore from deleting them:
  *
  *     Lock              reads when the keys expire, before it reads their values
- *     Prepare, Commit   run only if no key that the commands need has expired since; otherwise the attempt begins again
+ *     Prepare, Commit   run only if none of these keys has expired since; otherwise the attempt begins again
  *     Prepare           moves these expiry times from the keys into the record
  *     Finish, Abort     give them back. A key whose time has passed lives just long enough for the commands
  */
@@ -14,20 +14,20 @@ import { nameOf } from "../log/entry_log.ts";
 export class ExpiryTimes {
   /** By `nameOf`; Infinity for a key that is missing or doesn't expire. */
   readonly #times = new Map<string, number>();
-  #hasExpiring = false;
+  /** The earliest of them. */
+  first = Infinity;
 
-  get hasExpiring(): boolean {
-    return this.#hasExpiring;
-  }
+  /** Returns each of these keys once. */
   findUnread(keys: readonly KeyName[]): KeyName[] {
-    return keys.filter(({ database, key }) => !this.#times.has(nameOf(database, key)));
+    const byName = new Map(keys.map((name) => [nameOf(name.database, name.key), name]));
+    return [...byName].filter(([name]) => !this.#times.has(name)).map(([, key]) => key);
   }
   /** `times` may be shorter than `keys`. The first time that was read for a key stays. */
   add(keys: readonly KeyName[], times: readonly number[]): void {
     for (const [i, { database, key }] of keys.entries()) {
       const [name, time] = [nameOf(database, key), times[i] ?? Infinity];
       if (!this.#times.has(name)) this.#times.set(name, time);
-      this.#hasExpiring ||= time < Infinity;
+      this.first = Math.min(this.first, time);
     }
   }
   findExpiring(keys: readonly KeyName[]): ExpiringKey[] {

@@ -37,6 +37,8 @@ export type PartState =
   /** `ticket`: the end of the log when it got its locks; undefined until the datastore has answered earlier commands. */
   | { readonly type: "locked"; readonly from: number; readonly ticket: number | undefined };
 
+const SMALL_KEYS_MAX = 100;
+
 export class Part {
   /** Its locked keys. */
   readonly names = new Set<string>();
@@ -57,6 +59,18 @@ export class Part {
 
   /** `since`: when it got its state, or this replica became the primary; monotonic ms. */
   constructor(readonly transaction: string, public state: PartState, public since: number) {}
+
+  /**
+   * It begins again if any of its keys expires before all ranges are locked, so that they all see one moment. Among many
+   * keys, one might always do that.
+   */
+  get isSmall(): boolean {
+    return this.names.size <= SMALL_KEYS_MAX && !this.names.has(ALL);
+  }
+  /** Otherwise keys may expire if its commands replace or delete them. */
+  get needsAllKeys(): boolean {
+    return this.isSmall || this.isWatching;
+  }
 }
 
 const SHOWN_KEYS = 3;

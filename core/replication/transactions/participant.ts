@@ -88,6 +88,9 @@ export class Participant {
   get #records(): KeyName {
     return recordsOf(this.#replica.replicaSet.id);
   }
+  get #wall(): number {
+    return wallTimeOf(this.#replica.node.timestamps.wall * TIMESTAMPS_PER_MS);
+  }
   get count(): number {
     return this.#parts.size;
   }
@@ -329,16 +332,18 @@ export class Participant {
     const hasCommands = request.command.end > request.command.start;
     if (hasCommands && part!.timesError === undefined) return this.#primary.run(from, request);
     this.#remove(part!);
-    // Without commands, the transaction only had to know that these keys stayed as they were.
-    this.#primary.reply(from, request, hasCommands ? part!.timesError! : replyOf(Answer.Done), false);
+    if (hasCommands) return this.#primary.reply(from, request, part!.timesError!, false);
+    // The transaction only had to know that these keys stayed as they were.
+    reply(part!.isSmall && part!.times.first <= this.#wall ? Answer.Absent : Answer.Done);
   }
   /** Returns true if the step needs the expiry times of more keys. It begins again when the part has them. */
   #readsTimes(part: Part, from: number, request: LogRequest): boolean {
     const { command, command: { step, watched, deadline } } = request;
     const { codec } = this.#host;
     part.isWatching ||= deadline !== undefined;
-    const named = step!.kind === StepKind.Commit ? [] : codec.namedKeysOf(command, !part.isWatching);
-    const keys = part.times.findUnread(deadline === undefined ? named : named.concat(watched!.keys));
+    const named = step!.kind === StepKind.Commit ? [] : codec.namedKeysOf(command, !part.needsAllKeys);
+    const locked = step!.kind !== StepKind.Commit && part.isSmall ? step!.keys : [];
+    const keys = part.times.findUnread(named.concat(locked, deadline === undefined ? [] : watched!.keys));
     if (keys.length === 0) return false;
     const failed = () => this.#primary.failed(from, request, REFUSED);
     const replied = (reply: Uint8Array) => {
@@ -399,8 +404,7 @@ export class Participant {
       this.isActive = true;
     }
     if (kind === StepKind.Wake) return asRead(command);
-    const now = wallTimeOf(this.#replica.node.timestamps.wall * TIMESTAMPS_PER_MS);
-    return writeOfStep(command, this.#parts.get(transaction)!, this.#records, this.#host, now);
+    return writeOfStep(command, this.#parts.get(transaction)!, this.#records, this.#host, this.#wall);
   }
 
   /** True if the datastore hasn't run the last step of a prepared part, but will when that is sent again. */

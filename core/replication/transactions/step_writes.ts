@@ -33,8 +33,9 @@ export function writeOfStep(
     const commands = kind === StepKind.Finish ? commandsOf(state) : undefined;
     return { ...withRecord(restored, commands), deadline, exceedsLimit: part.lacksRoom };
   }
-  const expiring = part.times.hasExpiring ? part.times.findExpiring(codec.namedKeysOf(command, !part.isWatching)) : [];
-  const deadline = firstExpiry(expiring);
+  const hasExpiring = part.times.first < Infinity;
+  const expiring = hasExpiring ? part.times.findExpiring(codec.namedKeysOf(command, !part.needsAllKeys)) : [];
+  const deadline = hasExpiring && part.isSmall ? part.times.first : firstExpiry(expiring);
   if (kind === StepKind.Prepare) {
     // An earlier version that becomes the primary wouldn't give them back.
     const times = expiring.length > 0 && host.allUnderstand(ProtocolLevel.Detailed) ? expiring : [];
