@@ -8,11 +8,10 @@ import { Commands, LOAD_SCRIPTS } from "../../conf/cli/torture/oracle/commands.t
 import { EngineReference } from "../../conf/cli/torture/oracle/reference.ts";
 import { findViolation } from "../../conf/cli/torture/oracle/oracle.ts";
 import { outcomeOf, Session } from "../../conf/cli/torture/oracle/session.ts";
-import { HAS_EXPIRY } from "../../conf/cli/torture/oracle/requests.ts";
 import { seed } from "../support/seed.ts";
 
 const SESSIONS_PER_KILL = 60;
-const mix = { commands: new Commands(), hasScripts: true, isStrict: false, bytesMax: 2 ** 21, hasExpiry: HAS_EXPIRY };
+const mix = { commands: new Commands(), hasScripts: true, isStrict: false, bytesMax: 2 ** 21 };
 
 Deno.test(`the README's cluster replies like one engine while each node is killed in turn: seed ${seed}`, async () => {
   await using machines = await startReadmeCluster();

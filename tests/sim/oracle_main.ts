@@ -7,9 +7,7 @@ import { integer } from "./membership/main.ts";
 const HELP = `Usage: deno task sim oracle [options]
 
   --seeds N   number of seeds to run (default 100)
-  --from S    first seed (default 1)
-  --expiry    keys also expire while requests for them are running
-  --full      datastores also reach their memory limit`;
+  --from S    first seed (default 1)`;
 
 export async function main(args: string[]): Promise<void> {
   const { values } = parseArgs({
@@ -17,12 +15,10 @@ export async function main(args: string[]): Promise<void> {
     options: {
       seeds: { type: "string", default: "100" },
       from: { type: "string", default: "1" },
-      expiry: { type: "boolean" },
-      full: { type: "boolean" },
       help: { type: "boolean", short: "h" },
     },
   });
   if (values.help) return console.log(HELP);
   const [count, from] = [integer("seeds", values.seeds), integer("from", values.from)];
-  await runSeeds(from, count, "answered requests", (seed) => simulateSessions(seed, values));
+  await runSeeds(from, count, "answered requests", simulateSessions);
 }

@@ -12,7 +12,6 @@ import { Commands, LOAD_SCRIPTS } from "./oracle/commands.ts";
 import { Choose } from "./oracle/generators/choose.ts";
 import { findViolation } from "./oracle/oracle.ts";
 import { EngineReference, serverReference } from "./oracle/reference.ts";
-import { HAS_EXPIRY } from "./oracle/requests.ts";
 import { RespClient } from "./oracle/resp_client.ts";
 import { outcomeOf, Session } from "./oracle/session.ts";
 
@@ -104,7 +103,6 @@ export class Pipelines implements Disposable {
       hasScripts: true,
       isStrict: this.#isStrict,
       bytesMax,
-      hasExpiry: HAS_EXPIRY,
     };
     await this.#withClient(datacenter, async (client) => {
       const session = new Session(`session${++this.#lastSession}`, choose, mix, this.#clock, kind);

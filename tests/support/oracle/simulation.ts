@@ -4,20 +4,12 @@ import { Commands, LOAD_SCRIPTS } from "../../../conf/cli/torture/oracle/command
 import { Choose } from "../../../conf/cli/torture/oracle/generators/choose.ts";
 import { findViolation } from "../../../conf/cli/torture/oracle/oracle.ts";
 import { EngineReference } from "../../../conf/cli/torture/oracle/reference.ts";
-import { HAS_EXPIRY } from "../../../conf/cli/torture/oracle/requests.ts";
 import { isOutOfMemory, outcomeOf } from "../../../conf/cli/torture/oracle/session.ts";
 import { Consistency } from "../../../core/consistency.ts";
 import { SeededRandom } from "../../../core/system/random.ts";
 import { racks, SimCluster } from "../sim_cluster.ts";
 import { Clients } from "./clients.ts";
 import { Episodes } from "./episodes.ts";
-
-export interface Switches {
-  /** Keys expire while requests for them are running. */
-  readonly expiry?: boolean;
-  /** Datastores reach their memory limit. */
-  readonly full?: boolean;
-}
 
 type Episode = Exclude<keyof Episodes, "members" | "cluster" | "clients" | "choose">;
 
@@ -31,14 +23,13 @@ const commands = { embedded: new Commands(), server: new Commands(() => false) }
  */
 export async function simulateSessions(
   seed: number,
-  { expiry = HAS_EXPIRY, full = false }: Switches = {},
 ): Promise<number> {
   const choose = new Choose(new SeededRandom(seed * 37 + 11));
   const datastore = choose.of(["file", "file", "memory", "memory", "server"] as const);
   const locations = choose.of([racks(3), racks(3), FOUR_NODES, FOUR_NODES, FOUR_NODES, racks(3, 2)]);
   const [isEmbedded, isStrict] = [datastore !== "server", choose.onceIn(4)];
   // With a file, the engine moves values out of its memory in place of refusing writes.
-  const plan = planEpisodes(choose, locations.length > 3, datastore !== "memory", full && datastore === "memory");
+  const plan = planEpisodes(choose, locations.length > 3, datastore !== "memory", datastore === "memory");
   await using cluster = await SimCluster.start(locations, {
     seed,
     hasDisks: datastore === "file",
@@ -60,7 +51,6 @@ export async function simulateSessions(
     hasScripts: isEmbedded,
     isStrict,
     bytesMax: !plan.includes("killSender") ? 20_000 : isEmbedded ? 2 ** 21 : 2 ** 18,
-    hasExpiry: expiry,
   });
   try {
     return await runAndCheck(new Episodes(cluster, clients, choose), plan);
@@ -98,7 +88,7 @@ async function runAndCheck(episodes: Episodes, plan: readonly Episode[]): Promis
     assert(violation === undefined, `no engine has this history:\n${violation}`);
   }
   // A follower waits a second before it asks for a key that its server has expired too early.
-  if (clients.mix.hasExpiry && cluster.servers.length > 0) await cluster.clock.run(1_500);
+  if (cluster.servers.length > 0) await cluster.clock.run(1_500);
   await assertEqualReplicas(cluster, episodes.members[0]!);
   return exchanges.filter((exchange) => outcomeOf(exchange) === "done").length;
 }

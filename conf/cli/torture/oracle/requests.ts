@@ -18,12 +18,7 @@ export interface Mix {
   readonly isStrict: boolean;
   /** Limit for the values of one unit together. */
   readonly bytesMax: number;
-  /** Some keys expire while requests for them are running. */
-  readonly hasExpiry: boolean;
 }
-
-/** The default of `Mix.hasExpiry`, in `torture` and in the simulator. */
-export const HAS_EXPIRY = false;
 
 const UNITS_MAX = 7;
 /** Sizes of values at which a node takes another path. */

@@ -66,7 +66,7 @@ export class Session implements History {
     this.#clock = clock;
     const requests = this.#requests = new Requests(name, choose, mix, kind !== "appends" && choose.onceIn(2));
     if (kind !== "mixed") this.#pipelines = [requests[kind]()];
-    else if (mix.hasExpiry && choose.onceIn(4)) {
+    else if (choose.onceIn(4)) {
       this.expiresAt = clock.wall() + 10 + choose.below(60);
       this.#pipelines = [requests.expiring(this.expiresAt)];
     } else this.#pipelines = choose.some(1, PIPELINES_MAX, () => requests.pipeline());
