@@ -51,6 +51,9 @@ export abstract class SequentialReplica {
   protected get isIdle(): boolean {
     return this.#state === "idle";
   }
+  protected get isBlocked(): boolean {
+    return this.#state === "blocked";
+  }
   protected deferCalls(): void {
     assert(this.#state !== "blocked", "a call ran while a slow one had no answer");
     this.#state = "blocked";

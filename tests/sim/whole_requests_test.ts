@@ -97,3 +97,22 @@ for (const datacenters of [1, 2]) {
     }
   });
 }
+
+testOrdered("a write in the last moment of its key survives a failover as it ran", async (start) => {
+  const { cluster, primary, node } = await startRoles(start, Consistency.Quorum, true);
+  await using _ = cluster;
+  const client = await cluster.connect(primary);
+  // One key of each kind expires while the entries are on their way to the followers.
+  const now = Math.floor(cluster.clock.wall());
+  const keys = Array.from({ length: 10 }, (_, i) => [`count:${i}`, `lease:${i}`, now + 1000 + i] as const);
+  await client.pipeline(keys.flatMap(([count, lease, at]) => [count, lease].map((key) => ["SET", key, 5, "PXAT", at])));
+  await cluster.clock.run(now + 1000 - cluster.clock.wall());
+  const replies = await client.pipeline(keys.flatMap(([count, lease]) => [["INCR", count], ["PERSIST", lease]]));
+  await cluster.crash(primary);
+  await cluster.clock.run(3000);
+  const outcomes = new Set<string>();
+  for (const [i, [count, lease]] of keys.entries()) {
+    outcomes.add(`${replies.slice(2 * i, 2 * i + 2).map(show)} ${await cluster.call(node, "MGET", count, lease)}`);
+  }
+  assertEquals([...outcomes], ["1,0 [1 nil]", "6,1 [nil 5]"]);
+});

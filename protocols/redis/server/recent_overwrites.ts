@@ -31,8 +31,7 @@ export class RecentOverwrites {
   }
   /** The key `bytes[start, end)` expires at this time, or never (Infinity). */
   add(database: number, bytes: Uint8Array, start: number, end: number, expiresAt: number): void {
-    let hash = database + end - start;
-    for (let i = Math.max(start, end - HASHED_BYTES); i < end; i++) hash = mix(hash, bytes[i]!);
+    const hash = hashOfKey(database, bytes, start, end);
     const slot = slotOf(hash);
     this.#hashes[slot] = hash;
     this.#until[slot] = Math.min(this.#time, expiresAt - SKEW_MS);
@@ -46,6 +45,11 @@ export class RecentOverwrites {
   }
 }
 
+export function hashOfKey(database: number, bytes: Uint8Array, start: number, end: number): number {
+  let hash = database + end - start;
+  for (let i = Math.max(start, end - HASHED_BYTES); i < end; i++) hash = mix(hash, bytes[i]!);
+  return hash;
+}
 /** FNV-1a. */
 function mix(hash: number, byte: number): number {
   return Math.imul(hash ^ byte, 0x01000193);

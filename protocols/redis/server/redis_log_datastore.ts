@@ -25,6 +25,7 @@ import type { ServerHost } from "../../../core/storage/tcp_datastore.ts";
 import { DatastoreSubscription } from "../../../core/storage/datastore_subscription.ts";
 import type { RedisProtocol } from "../mod.ts";
 import { buildRequest, commandOf } from "../wire/build_request.ts";
+import { ExpiringKeys } from "./expiring_keys.ts";
 import { Journal } from "./journal.ts";
 import { OwnTransactions } from "./own_transactions.ts";
 import { RecentOverwrites } from "./recent_overwrites.ts";
@@ -89,6 +90,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
   readonly #replicas = new Map<number, RedisReplica>();
   readonly #events: DatastoreSubscription<DeletedKey>;
   readonly #overwrites: RecentOverwrites;
+  readonly #expiring: ExpiringKeys;
   /** Why the connection for commands has ended, if that for events had not. */
   #linkProblem: string | undefined;
   /** When only the connection for events was lost, clock ms. */
@@ -118,6 +120,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
     this.#rights = new ServerRights(options.protocol.table, parts.logger, this.#address);
     this.#cursors = new ServerCursors(parts.random);
     this.#overwrites = new RecentOverwrites(() => parts.clock.wall());
+    this.#expiring = new ExpiringKeys(options.protocol, () => parts.clock.wall());
     this.#events = new DatastoreSubscription({
       ...options,
       messages: codec.events,
@@ -243,6 +246,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
       link: this.#link,
       transactions: this.#transactions,
       overwrites: this.#overwrites,
+      expiring: this.#expiring,
       keyCount: () => this.#keyCount,
       canLock: () => this.canLock,
       rights: this.#rights,

@@ -11,6 +11,7 @@ import {
   CommandKind,
   copyCommand,
   type Effect,
+  EffectKind,
   isBlocking,
   type KeyName,
 } from "../../../core/effects/effect.ts";
@@ -34,6 +35,7 @@ import { NO_TOUCH } from "../../../core/session.ts";
 import { Applying, type CallOwner, Execution, Reading, sinkOf } from "./datastore_calls.ts";
 import type { Memory } from "../../../core/capacity.ts";
 import { sendBefore } from "./deadlines.ts";
+import { type ExpiringKeys, LoggedWithValues } from "./expiring_keys.ts";
 import { librariesQuery } from "./function_scripts.ts";
 import { isNearLimit, memoryQuery, sendPastLimit } from "./memory_limit.ts";
 import { isOutOfMemory } from "./full_server.ts";
@@ -49,7 +51,7 @@ import type { ServerCursors } from "./server_cursors.ts";
 import { isDenied, reasonOf, refusalOf } from "./server_rights.ts";
 import { SlowApply } from "./slow_apply.ts";
 import type { DeletedKey } from "./deleted_keys.ts";
-import { SCAN_START } from "./replica_codec.ts";
+import { SCAN_START, timeOfExpiry } from "./replica_codec.ts";
 import { asWrite, deletionOf } from "../effects/key_commands.ts";
 import {
   allDatabases,
@@ -65,6 +67,7 @@ export interface RedisReplicaParts extends ScriptParts {
   readonly journal: Journal;
   readonly cursors: ServerCursors;
   readonly overwrites: RecentOverwrites;
+  readonly expiring: ExpiringKeys;
   /** Number of keys in the server, as it was a moment ago. */
   keyCount(): number;
   /** The server has the database of the journal, and the link is in database 0. */
@@ -121,6 +124,7 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
       onWrong: () => parts.journal.logChanged(range.replicaSet),
       now: () => clock.now(),
       wall: () => clock.wall(),
+      onTime: (effects, expiresAt) => parts.expiring.add(effects, expiresAt ?? timeOfExpiry(effects)),
       overwrites,
     });
   }
@@ -139,7 +143,7 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
 
   // ---- Commands
   protected executeNow(command: ClientCommand, task: ExecuteTask): void {
-    const { link, journal, codec, effects, clock, rights } = this.parts;
+    const { link, codec, clock, expiring } = this.parts;
     if (!link.isOpen) return task.failed();
     this.#reported.lead();
     if (command.exceedsLimit === true) return this.#executePastLimit(copyCommand(command), task);
@@ -149,6 +153,21 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
       return this.#answerInTurn(Reply.of(codec.transactions.changedReply(command.replyFormat)), task);
     }
     if (command.kind === CommandKind.Read) return this.#read(request, task, true, deadline);
+    const keys = expiring.findKeys(request, deadline);
+    if (keys === undefined) this.#write(command, request, task);
+    else this.#writeWithValues(command, request.copy(), new LoggedWithValues(keys, task));
+  }
+  #writeWithValues(command: ClientCommand, request: Request, task: LoggedWithValues): void {
+    const { link, journal, effects } = this.parts;
+    this.#write(command, request, task);
+    // It takes several steps, which log the values themselves, or begin again.
+    if (this.isBlocked) return;
+    journal.willChange(this.#range.replicaSet, request);
+    const finish = (answer?: Reply) => this.#done(() => task.finish(answer, effects.logsAbsent));
+    link.sendCommand(task.ask(), sinkOf(finish, () => finish()));
+  }
+  #write(command: ClientCommand, request: Request, task: ExecuteTask): void {
+    const { link, journal, codec, effects, clock, rights } = this.parts;
     if (effects.isOwnEffect(request)) {
       journal.willChange(this.#range.replicaSet, request);
       this.#batched.pushOwn(request, effects, task);
@@ -168,7 +187,7 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
     if (needs === Needs.Nothing && write.command.byPrimary === undefined) {
       const changes = this.#noEffects();
       effects.addEffects(write, now, SUCCESS, undefined, changes);
-      this.#noteDerived(changes);
+      this.#noteEffects(changes);
       journal.willApply(this.#range.replicaSet, changes);
       this.#batched.pushKnown(write, changes, task);
       return link.send(write, this, 0);
@@ -282,7 +301,7 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
       let changes = kind === BatchedKind.Read ? this.#noEffects() : this.takeUnlogged();
       if (kind === BatchedKind.Write) {
         effects.addEffects(this.#parse(batched), batched.now, reply, undefined, changes);
-        this.#noteDerived(changes);
+        this.#noteEffects(changes);
       } else if (kind >= BatchedKind.KnownWrite && reply.kind !== ReplyKind.Error) changes = this.#withKnown(changes);
       task.executed(codec.toClientReply(command!, argCount, replyFormat, reply), changes);
     }
@@ -328,7 +347,7 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
     }
     const changes = this.takeUnlogged();
     effects.addEffects(write, now, value, state, changes);
-    this.#noteDerived(changes);
+    this.#noteEffects(changes);
     this.#done(() => task.executed(this.toClientReply(write, value), changes));
   }
   /** True if the server hasn't run the query behind a write, for example because that has filled it. */
@@ -413,9 +432,16 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
     if (this.#reported.hasUnlogged) this.#reported.takeUnlogged(effects);
     return effects;
   }
-  #noteDerived(effects: EffectList): void {
-    effects.rewind();
-    while (effects.next()) if (effects.readsOtherKeys) return this.#reported.noteDerived(effects.decode());
+  /** Takes note of the expiry times that a command sets, and of the keys that it derives from others. */
+  #noteEffects(effects: EffectList): void {
+    const { expiring, codec } = this.parts;
+    let derivesKeys = false;
+    for (effects.rewind(); effects.next();) {
+      if (effects.readsOtherKeys) derivesKeys = true;
+      else if (effects.kind === EffectKind.Expiry) expiring.add(effects, timeOfExpiry(effects));
+      else if (effects.kind === EffectKind.Overwrite) expiring.add(effects, codec.expiryOf(effects));
+    }
+    if (derivesKeys) this.#reported.noteDerived(effects.decode());
   }
 
   // ---- Effects
@@ -480,7 +506,7 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
     this.parts.journal.willChangeAll(this.#range.replicaSet);
   }
   scriptRan(write: Request, reply: Reply, changes: EffectList, task: ExecuteTask): void {
-    this.#noteDerived(changes);
+    this.#noteEffects(changes);
     this.#done(() => task.executed(this.toClientReply(write, reply), changes));
   }
 

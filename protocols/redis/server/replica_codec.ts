@@ -467,7 +467,7 @@ export class RedisReplicaCodec {
 }
 
 /** The time of `PEXPIREAT key time`; Infinity for `PERSIST key`. */
-function timeOfExpiry({ bytes, start }: ByteRange): number {
+export function timeOfExpiry({ bytes, start }: ByteRange): number {
   const cursor = new ReplyCursor().beginAt(bytes, start);
   return cursor.count < 3 ? Infinity : Number(cursor.next().next().next().text);
 }

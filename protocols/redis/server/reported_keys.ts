@@ -44,6 +44,8 @@ export interface ReportedKeysParts {
   onWrong(): void;
   now(): number;
   wall(): number;
+  /** Gets each sent effect that sets an expiry time. It is the current one of the list. */
+  onTime?(effects: EffectList, expiresAt?: number): void;
   readonly overwrites: RecentOverwrites;
 }
 
@@ -251,9 +253,11 @@ export class ReportedKeys {
       else if (effects.kind === EffectKind.Overwrite || effects.kind === EffectKind.Exact) {
         this.#expiresAt = this.#parts.expiryOf(effects);
         effects.forEachKey(this.#addOverwrite);
+        if (this.#expiresAt < Infinity) this.#parts.onTime?.(effects, this.#expiresAt);
         if (this.#expiresAt > 0 && this.#expiresAt < soon) effects.forEachKey(this.#addExpiring);
       } else if (effects.kind === EffectKind.Expiry) {
         mayMiss = true;
+        this.#parts.onTime?.(effects);
         // It may expire soon.
         this.#expiresAt = 0;
         effects.forEachKey(this.#addOverwrite);

@@ -1,0 +1,144 @@
+/**
+ * Writes to keys that are about to expire. A follower's server can get such a write after it has deleted the key: INCR
+ * then leaves a counter that never expires, and EXPIRE renews nothing. The follower notices that (deleted_keys.ts), but
+ * can't repair it if the primary fails first. So the entry of such a write also has the values that it leaves.
+ *
+ * To ask the server before each write would double its commands. Instead, each replica notes the times in the effects
+ * that it sees, by a hash of their keys. It misses those from before its start, and those whose slot was used again.
+ */
+import { type Effect, EffectKind, type KeyName } from "../../../core/effects/effect.ts";
+import { EffectList } from "../../../core/effects/effect_list.ts";
+import { LOCKS_DATABASE } from "../../../core/effects/locks.ts";
+import type { ExecuteTask } from "../../../core/effects/replica_datastore.ts";
+import { encodeLatin1 } from "../../../core/lib/bytes.ts";
+import type { Reply } from "../../../core/reply.ts";
+import { KeyList, type Request, Routing } from "../../../core/request.ts";
+import { deletionOf, overwrite } from "../effects/key_commands.ts";
+import type { RedisProtocol } from "../mod.ts";
+import { commandsOf, keysOf, textOf } from "../spanning/commands.ts";
+import { encodeCommands } from "../wire/build_request.ts";
+import { ReplyCursor } from "../wire/reply_cursor.ts";
+import { copyReply } from "./datastore_calls.ts";
+import { hashOfKey } from "./recent_overwrites.ts";
+
+/** A follower may apply a write this much later than the primary, or have a clock that differs by as much. */
+const NEAR_MS = 250;
+const SLOT_BITS = 21;
+/** The values of a request with more keys aren't logged. */
+const KEYS_MAX = 100;
+/** Their effects don't depend on the former value. */
+const replacing: ReadonlySet<string> = new Set(["set", "setex", "psetex", "mset", "del", "unlink"]);
+
+/** Takes pairs of a database and a key. Returns the expiry time of each, and its value unless that is large. */
+const QUERY = `local counters={string='STRLEN',list='LLEN',hash='HLEN',set='SCARD',zset='ZCARD'}
+local found,selected={},'0'
+for i=1,#ARGV,2 do
+  if ARGV[i]~=selected then selected=ARGV[i] redis.call('SELECT',selected) end
+  local key=ARGV[i+1]
+  local kind=redis.call('TYPE',key).ok
+  local isSmall=counters[kind] and redis.call(counters[kind],key)<=(kind=='string' and 16384 or 64)
+  found[i+1]=isSmall and redis.call('DUMP',key) or false
+  found[i]=math.min(redis.call('PEXPIRETIME',key),2^53-1)
+end
+return found`;
+
+export class ExpiringKeys {
+  /** The lower 32 bits of Unix times in ms. Undefined until a key has one. */
+  #times: Int32Array | undefined;
+  /** That of the current effect. */
+  #time = 0;
+  readonly #keys = new KeyList();
+  readonly #protocol: RedisProtocol;
+  readonly #wall: () => number;
+
+  constructor(protocol: RedisProtocol, wall: () => number) {
+    this.#protocol = protocol;
+    this.#wall = wall;
+  }
+
+  /** The current effect lets its keys expire at this time; 0 and Infinity are ignored. */
+  add(effects: EffectList, expiresAt: number): void {
+    this.#time = expiresAt;
+    if (expiresAt > 0 && expiresAt < Infinity) effects.forEachKey(this.#addKey);
+  }
+  readonly #addKey = (_database: number, bytes: Uint8Array, start: number, end: number): void => {
+    (this.#times ??= new Int32Array(1 << SLOT_BITS))[slotOf(bytes, start, end)] = this.#time;
+  };
+  /** Returns the keys of a write if one of them is about to expire, as its `ClientCommand.deadline` can also show. */
+  findKeys(write: Request, deadline: number | undefined): readonly KeyName[] | undefined {
+    if (this.#times === undefined && deadline === undefined) return undefined;
+    const { command: { name, routing }, keyArg, argCount, bytes } = write;
+    if (replacing.has(name) && !write.isWord(argCount - 1, "keepttl")) return undefined;
+    const keys = this.#keys;
+    keys.clear();
+    if (routing === Routing.Owner) keys.add(keyArg);
+    else this.#protocol.findKeys(write, keys);
+    let isNear = deadline !== undefined && this.#isNear(deadline);
+    for (let i = 0; i < keys.count && !isNear; i++) {
+      const time = this.#times?.[slotOf(bytes, write.argStart(keys.args[i]!), write.argEnd(keys.args[i]!))];
+      if (time) isNear = this.#isNear(time);
+    }
+    if (!isNear) return undefined;
+    const named = commandsOf(write, this.#protocol.table).flatMap(keysOf).filter(({ database }) =>
+      database !== LOCKS_DATABASE
+    );
+    const distinct = new Map(named.map((key) => [textOf(key), key]));
+    return distinct.size > 0 && distinct.size <= KEYS_MAX ? [...distinct.values()] : undefined;
+  }
+  #isNear(time: number): boolean {
+    return Math.abs(time - Math.floor(this.#wall()) | 0) < NEAR_MS;
+  }
+}
+
+function slotOf(bytes: Uint8Array, start: number, end: number): number {
+  return Math.imul(hashOfKey(0, bytes, start, end), 0x9e3779b1) >>> 32 - SLOT_BITS;
+}
+
+/** Holds back the outcome of a write until the server has answered the query that directly follows it. */
+export class LoggedWithValues implements ExecuteTask {
+  #state: "passing" | "waiting" | "failed" | { readonly reply: Reply | undefined; readonly effects: Effect[] } =
+    "passing";
+
+  constructor(readonly keys: readonly KeyName[], readonly task: ExecuteTask) {}
+
+  /** Returns the query. Until this is called, the outcome is passed on at once. */
+  ask(): Uint8Array {
+    this.#state = "waiting";
+    return encodeCommands([[
+      "EVAL",
+      QUERY,
+      "0",
+      ...this.keys.flatMap(({ database, key }) => [String(database), encodeLatin1(key)]),
+    ]]);
+  }
+  executed(reply: Reply | undefined, effects: EffectList): void {
+    if (this.#state === "passing") this.task.executed(reply, effects);
+    else this.#state = { reply: reply && copyReply(reply), effects: [...effects.decode()] };
+  }
+  failed(): void {
+    if (this.#state === "passing") this.task.failed();
+    else this.#state = "failed";
+  }
+  /** Without an answer, the write has only its own effects. `isShared`: other datacenters get them, too. */
+  finish(answer: Reply | undefined, isShared: boolean): void {
+    if (typeof this.#state === "string") return this.task.failed();
+    const { reply, effects } = this.#state;
+    const changed = new Set(effects.flatMap(({ database, keys }) => keys.map((key) => textOf({ database, key }))));
+    const cursor = answer && new ReplyCursor().begin(answer);
+    for (const key of cursor?.isError === false ? this.keys : []) {
+      const time = cursor!.next().integer;
+      const { isNull, value } = cursor!.next();
+      if (!changed.has(textOf(key))) continue;
+      if (time === -2) effects.push({ ...deletionOf(key), kind: EffectKind.Exact });
+      else if (!isNull) {
+        effects.push({
+          ...overwrite(key, "RESTORE", String(Math.max(0, time)), value, "REPLACE", "ABSTTL"),
+          kind: EffectKind.Exact,
+        });
+      } else if (time > 0 && !isShared) {
+        effects.push({ ...overwrite(key, "PEXPIREAT", String(time)), kind: EffectKind.Expiry });
+      }
+    }
+    this.task.executed(reply, EffectList.of(effects));
+  }
+}
