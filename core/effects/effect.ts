@@ -217,3 +217,19 @@ export interface Effect {
   /** The result also depends on other keys, or on several of its own: RENAME, SUNIONSTORE, EVAL. */
   readonly readsOtherKeys: boolean;
 }
+
+/**
+ * The element of an effect that removes an expired key (`Overwrite`) or expired fields (`Other`). Another datacenter
+ * applies it only to what has expired there, too.
+ */
+const EXPIRED = "expired";
+
+export function asExpired(removal: Effect): Effect {
+  return { ...removal, elements: [EXPIRED] };
+}
+export function isExpired({ kind, elements }: Effect): boolean {
+  return elements.length === 1 && marksExpired(kind, elements[0]!);
+}
+export function marksExpired(kind: EffectKind, element: string): boolean {
+  return element === EXPIRED && (kind === EffectKind.Overwrite || kind === EffectKind.Other);
+}

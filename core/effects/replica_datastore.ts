@@ -125,6 +125,8 @@ export interface KeyRange {
   readonly share?: number | undefined;
   /** Other datacenters have these keys, too. */
   readonly isShared?: boolean;
+  /** They are shared, and no replica is known to be too old for `asExpired`. */
+  readonly marksExpired?: boolean;
   owns(key: Uint8Array, database: number): boolean;
 }
 
@@ -203,6 +205,11 @@ export interface ReplicaDatastore {
   readonly canRefuse?: boolean;
   /** Answers a read at once, as it would at this wall time. The reply is borrowed; undefined if it would have to wait. */
   readAt?(command: ClientCommand, wallMs: number): Reply | undefined;
+  /**
+   * The part of another datacenter's `removal` (`isExpired`) that deletes nothing that is alive at this wall time. Only
+   * for a datastore that answers `apply` at once.
+   */
+  expiredPart?(removal: Effect, wallMs: number): readonly Effect[];
   /** The datastore deletes expired keys by itself, also on a follower, perhaps before the log extends their lives. */
   readonly deletesExpired?: boolean;
   /**

@@ -8,6 +8,7 @@ import type { LockHost } from "./log_node.ts";
 import type { LogLinks } from "./messages/log_links.ts";
 import type { ReplicationOptions, ReplicationParts } from "./replication_parts.ts";
 import { reportClock, reportDiscarded } from "./reports/log_reports.ts";
+import { ProtocolLevel } from "./messages/protocol_level.ts";
 import { RunningLogs } from "./running_logs.ts";
 
 /** The answers of the functions change with the ring. */
@@ -49,7 +50,7 @@ export function createRunningLogs(
     random,
     links,
     datastore: status,
-    datastoreOf: ({ id, remote }) =>
+    datastoreOf: ({ id, replicas, remote }) =>
       datastore!.openReplica({
         replicaSet: id,
         get isWhole() {
@@ -59,6 +60,10 @@ export function createRunningLogs(
           return shareOf(id);
         },
         isShared: remote.length > 0,
+        get marksExpired() {
+          const understands = (peer: number) => (peers.levelOf(peer) ?? Infinity) >= ProtocolLevel.Detailed;
+          return remote.length > 0 && remote.every(({ peer }) => understands(peer)) && replicas.every(understands);
+        },
         owns: (key, database) => owns(id, key, database),
       }),
     timings,

@@ -87,3 +87,19 @@ testWith(
       await until("the other datacenter has the same", async () => (await run(other, reads)).join() === expected);
     }),
 );
+
+testWith(
+  [LOOPBACK_ADDRESSES, "redis-server"],
+  "a key that has expired in the first datacenter comes back if the other one has renewed it",
+  () =>
+    withDatacenters({}, async (cluster, one, other) => {
+      await run(other, ["SET lease me PX 2000", "SET clock 1 PX 2500"]);
+      await until("the key has arrived", async () => (await one.call("GET", "lease")).text === "me");
+      cluster.nodes[0]!.program.kill("SIGSTOP");
+      await run(other, ["PERSIST lease"]);
+      await until("its former time has passed", async () => show(await other.call("EXISTS", "clock")) === "0");
+      cluster.nodes[0]!.program.kill("SIGCONT");
+      await until("the key is back", async () => (await one.call("GET", "lease")).text === "me");
+      assertEquals(await run(other, ["GET lease"]), ["me"]);
+    }),
+);

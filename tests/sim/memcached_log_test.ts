@@ -113,3 +113,18 @@ Deno.test("Memcached: datacenters add up their increments, and agree on the othe
   }
   for (const client of clients) client.connection.close();
 });
+
+Deno.test("Memcached: an item that one datacenter has touched survives its expiry in the other", async () => {
+  await using cluster = await start([...racks(1), ...racks(1, 1, "dc2")]);
+  for (const writer of [0, 1]) {
+    await call(cluster, writer, "set a 0 3 2\r\nme\r\n");
+    await cluster.clock.run(300);
+    cluster.cut(0, 1);
+    await call(cluster, writer, "touch a 1000\r\n");
+    const touched = itemsAt(cluster, writer);
+    await cluster.clock.run(SETTLE_MS);
+    cluster.heal(0, 1);
+    await cluster.clock.run(3 * SETTLE_MS);
+    for (const node of [0, 1]) assertEquals(itemsAt(cluster, node), touched);
+  }
+});

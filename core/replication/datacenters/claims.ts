@@ -3,7 +3,7 @@
  * do its changes again on the other's value, and the higher claim wins (copied_keys.ts). A datacenter that doesn't write
  * a key never has a higher claim to it than one that does, and has a change that it lacks.
  */
-import { EffectKind } from "../../effects/effect.ts";
+import { EffectKind, marksExpired } from "../../effects/effect.ts";
 import { decodeLatin1 } from "../../lib/bytes.ts";
 import { nameOf } from "../log/entry_log.ts";
 import { keysOfPlaceholders } from "../log/lost_entries.ts";
@@ -50,7 +50,10 @@ export class Claims {
     const add = (database: number, bytes: Uint8Array, start: number, end: number) =>
       this.#raise(nameOf(database, decodeLatin1(bytes, start, end)), Claim.Logged);
     log.forEachEffects(Math.max(this.#end, log.after), log.end, (effects, _, epoch) => {
-      while (log.isOwn!(epoch) && effects.next()) if (effects.kind !== EffectKind.Exact) effects.forEachKey(add);
+      while (log.isOwn!(epoch) && effects.next()) {
+        const { kind, firstElement } = effects;
+        if (kind !== EffectKind.Exact && !marksExpired(kind, firstElement)) effects.forEachKey(add);
+      }
     });
     this.#end = log.end;
   }

@@ -9,9 +9,12 @@
  *
  *     dc1    RPUSH k a             RPUSH k b    snapshot: a b
  *     dc2    RPUSH k b    RPUSH k a                            k is a b
+ *
+ * A copy is outlived if it has expired before a change from another datacenter arrived, which may have renewed the key.
+ * Its primary asks that datacenter for a snapshot. Until that has come, the first datacenter doesn't settle the key.
  */
 import { NO_BYTES } from "../../lib/bytes.ts";
-import { type Effect, EffectKind, type EntryId, type KeyName } from "../../effects/effect.ts";
+import { type Effect, EffectKind, type EntryId, isExpired, type KeyName } from "../../effects/effect.ts";
 import { EffectList } from "../../effects/effect_list.ts";
 import { Applying, Copying } from "../replica/datastore_link.ts";
 import { isClientKey, nameOf, toKeyName } from "../log/entry_log.ts";
@@ -19,13 +22,14 @@ import type { SharedReplica } from "../replica/shared.ts";
 import type { Primary } from "../replica/primary.ts";
 import type { RecentChanges } from "./recent_changes.ts";
 import { datacenterOf, FIRST_DATACENTER } from "../epochs.ts";
-import { isOrdered, isSnapshot, namesOf, SNAPSHOT_REQUEST, sumOf } from "../log/merge.ts";
+import { isOrdered, isSnapshot, namesOf, SNAPSHOT_REQUEST, sumOf, versionOf } from "../log/merge.ts";
 import { VersionVector } from "../log/version_vector.ts";
+import { ProtocolLevel } from "../messages/protocol_level.ts";
 
 interface SettlingReplica extends SharedReplica {
   readonly primary: Pick<Primary, "append">;
   readonly datacenters: {
-    readonly changes: Pick<RecentChanges, "hasOthers">;
+    readonly changes: Pick<RecentChanges, "hasOthers" | "hasOtherWrites">;
     readonly copied: { includedIn(name: string): readonly EntryId[] };
     readonly streams: { receivedFrom(datacenter: number): VersionVector; readonly takeSnapshots: boolean };
   };
@@ -56,9 +60,13 @@ interface Found {
   readonly hasOrdered: boolean;
   /** The name of the sum of the oldest change. */
   readonly sum: string;
+  /** The timestamp of the oldest change. */
+  readonly timestamp: number;
+  /** The oldest change is a server's report that the key has expired. */
+  readonly isReport: boolean;
 }
 /** A snapshot follows. */
-const SETTLED: Found = { epoch: -1, isMixed: false, hasOrdered: false, sum: "" };
+const SETTLED: Found = { epoch: -1, isMixed: false, hasOrdered: false, sum: "", timestamp: 0, isReport: false };
 
 interface Snapshot {
   readonly value: Effect;
@@ -72,6 +80,12 @@ export class ConflictedKeys {
   readonly #due = new Map<string, number>();
   /** The requests for snapshots that haven't come, oldest first. */
   readonly #requested = new Map<string, { readonly id: EntryId; readonly time: number }>();
+  /** The keys whose copies are outlived, with the datacenter that has the value. */
+  readonly #outlived = new Map<string, number>();
+  /** Those that get their values with the entries that are being applied. */
+  readonly #restoring = new Set<string>();
+  /** Due keys whose values another datacenter has asked for, because its copies are outlived. */
+  readonly #wanted = new Set<string>();
   /** When the next snapshot of a large value may follow. */
   readonly #notBefore = new Map<string, number>();
   #isCopying = false;
@@ -96,6 +110,7 @@ export class ConflictedKeys {
   begin(): void {
     for (const name of this.#requested.keys()) this.settle(name, REMINDER);
     this.#requested.clear();
+    this.#restoring.clear();
     this.#notBefore.clear();
     this.#received.clear();
     this.#isCopying = false;
@@ -109,7 +124,7 @@ export class ConflictedKeys {
     const found = this.#found;
     const end = Math.max(log.oldest, this.#unsearched - SEARCHED_AT_ONCE);
     for (let position = this.#unsearched; position > end; position--) {
-      const { id, effects, operations } = log.at(position);
+      const { id, effects, operations, timestamp } = log.at(position);
       const datacenter = datacenterOf(id.epoch);
       // The value of a snapshot that was taken.
       const isTaken = effects.length === 0 && !this.#settles;
@@ -124,6 +139,16 @@ export class ConflictedKeys {
         for (const name of namesOf(effect)) {
           const later = found.get(name);
           if (later === SETTLED) continue;
+          const isReport = hasExpired && effect.bytes.length > 0 && !isSnapshot(effect);
+          if (later !== undefined && (isReport || (isExpired(effect) && later.timestamp <= timestamp))) {
+            if (datacenterOf(later.epoch) !== datacenter) this.outlived(name, datacenterOf(later.epoch));
+          } else if (later?.isReport && !isOwn && effect.kind === EffectKind.Expiry) this.outlived(name, datacenter);
+          const asked = askedDatacenter(effect);
+          if (asked !== undefined) {
+            if (isOwn) this.outlived(name, asked);
+            else this.received(effect, datacenter);
+            continue;
+          }
           // The snapshot that a third datacenter asks for can have arrived before its request.
           if (effect.elements[0] === SNAPSHOT_REQUEST && isSnapshot(effect) && !this.#settles) {
             if (isOwn) this.settle(name, REMINDER);
@@ -145,7 +170,7 @@ export class ConflictedKeys {
             const sum = sumOf(effect);
             const hasOrdered = needsOrder || (later !== undefined && (later.hasOrdered || later.sum !== sum));
             if (isMixed && hasOrdered) this.add(name);
-            found.set(name, { epoch: id.epoch, isMixed, hasOrdered, sum });
+            found.set(name, { epoch: id.epoch, isMixed, hasOrdered, sum, timestamp, isReport });
           }
         }
       }
@@ -165,6 +190,22 @@ export class ConflictedKeys {
     if (this.#due.has(name) || !isClientKey(name)) return;
     if (this.#due.size === KEYS_MAX) return this.#replica.node.onMayDiffer(TOO_MANY);
     this.#due.set(name, Math.max(this.#replica.node.now + ms, this.#notBefore.get(name) ?? 0));
+  }
+  /** The key has expired here, but may live on in `datacenter`. */
+  outlived(name: string, datacenter: number): void {
+    this.#restoring.delete(name);
+    this.settle(name);
+    const hasRoom = this.#due.has(name) && this.#outlived.size < KEYS_MAX;
+    if (hasRoom && this.#canAsk(datacenter)) this.#outlived.set(name, datacenter);
+  }
+  /** False if it isn't another datacenter, or has a replica that is known to be too old to answer. */
+  #canAsk(datacenter: number): boolean {
+    const { replicaSet: { remote }, node } = this.#replica;
+    const replicas = remote.filter((other) => other.datacenter === datacenter);
+    return replicas.length > 0 &&
+      replicas.every(({ peer }) =>
+        node.understands(peer, ProtocolLevel.Detailed) || !node.understands(peer, ProtocolLevel.First)
+      );
   }
   /** Settles the keys that this datacenter has. */
   async settleAll(): Promise<void> {
@@ -197,7 +238,7 @@ export class ConflictedKeys {
     const { epoch, isDegraded } = log.epoch;
     const canLog = () =>
       this.#replica.isPrimary && log.epoch.epoch === epoch && !coordinator.isFrozen && !node.isChangingRing;
-    if (isDegraded || !canLog()) return false;
+    if (isDegraded || !canLog() || this.#outlived.has(nameOf(key.database, key.key))) return false;
     const copied = (values: readonly Effect[]) => {
       if (!canLog()) return;
       if (to.followers) this.#log([], values);
@@ -211,14 +252,56 @@ export class ConflictedKeys {
     return this.#replica.replicaSet.datacenter === FIRST_DATACENTER;
   }
 
+  /**
+   * Like `received`, for an entry that is being merged. Returns the value for an outlived copy: that is applied in the
+   * order of the entries, so the other datacenter may keep changing the key. `applied` must follow.
+   */
+  merge(value: Effect, datacenter: number): readonly Effect[] {
+    const { log, datacenters: { changes, copied } } = this.#replica;
+    const name = namesOf(value)[0]!;
+    if (value.elements[0] === SNAPSHOT_REQUEST || this.#outlived.get(name) !== datacenter) {
+      this.received(value, datacenter);
+      return [];
+    }
+    const version = versionOf(value);
+    const snapshot = { value: { ...value, elements: [] }, version };
+    const isComparable = version.ids.every((id) => datacenterOf(id.epoch) === datacenter || log.has(id)) &&
+      [...log.archiveBase.version, ...copied.includedIn(name)].every((id) => version.has(id));
+    if (changes.hasOtherWrites(name, version)) this.#endOutlived(name);
+    else if (isComparable) {
+      this.#restoring.add(name);
+      return [snapshot.value];
+    } else if (this.#received.size < KEYS_MAX) this.#received.set(name, snapshot);
+    return [];
+  }
+  /** The datastore has answered for the entries that were merged last. */
+  applied(isRefused: boolean): void {
+    if (this.#restoring.size === 0) return;
+    if (!isRefused) { for (const name of this.#restoring) this.#endOutlived(name); }
+    this.#restoring.clear();
+  }
+  /** The key is settled as usual afterwards, because two datacenters may have taken each other's values. */
+  #endOutlived(name: string): void {
+    if (!this.#outlived.delete(name)) return;
+    this.#requested.delete(name);
+    this.#received.delete(name);
+    this.settle(name, this.#settles ? PAUSE : REMINDER);
+  }
+
   received(value: Effect, datacenter: number): void {
-    if (value.elements[0] === SNAPSHOT_REQUEST) return void (this.#settles && this.add(namesOf(value)[0]!));
+    const name = namesOf(value)[0]!;
+    const asked = askedDatacenter(value);
+    if (asked !== undefined) {
+      if (asked !== this.#replica.replicaSet.datacenter) return;
+      this.settle(name, 0);
+      return void (this.#due.has(name) && this.#wanted.add(name));
+    }
+    if (value.elements[0] === SNAPSHOT_REQUEST) return void (this.#settles && this.add(name));
     if (datacenter === this.#replica.replicaSet.datacenter) return;
     // Another datacenter has stood in for this one. Its snapshot may have crossed one of this datacenter.
-    if (this.#settles) return this.settle(namesOf(value)[0]!);
+    if (this.#settles) return this.settle(name);
     const snapshot = { value: { ...value, elements: [] }, version: versionOf(value) };
     if (this.#received.size === KEYS_MAX) return this.#replica.node.onMayDiffer(TOO_MANY);
-    const name = namesOf(value)[0]!;
     this.#gotValue(name);
     this.#received.set(name, snapshot);
   }
@@ -238,7 +321,8 @@ export class ConflictedKeys {
   #gotValue(name: string): void {
     this.#noteSettled(name);
     this.#received.delete(name);
-    this.#due.delete(name);
+    this.#outlived.delete(name);
+    if (!this.#wanted.has(name)) this.#due.delete(name);
     this.#requested.delete(name);
   }
 
@@ -271,7 +355,7 @@ export class ConflictedKeys {
   #remind(): void {
     const { datacenters: { streams }, node: { now } } = this.#replica;
     for (const [name, { id, time }] of this.#requested) {
-      if (now - time < REMINDER || !streams.receivedFrom(FIRST_DATACENTER).has(id)) break;
+      if (now - time < REMINDER || !streams.receivedFrom(this.#outlived.get(name) ?? FIRST_DATACENTER).has(id)) break;
       this.#requested.delete(name);
       this.settle(name, 0);
     }
@@ -291,9 +375,11 @@ export class ConflictedKeys {
     datastore.apply(
       EffectList.of(values),
       new Applying((isRefused) => {
-        if (!isRefused) return this.#log([], values);
+        const names = values.flatMap(namesOf);
         // The datastore has no room now.
-        for (const name of values.flatMap(namesOf)) this.settle(name);
+        if (isRefused) return names.forEach((name) => this.settle(name));
+        for (const name of names) this.#endOutlived(name);
+        this.#log([], values);
       }),
     );
   }
@@ -305,12 +391,13 @@ export class ConflictedKeys {
     this.#requested.delete(name);
     if (this.#requested.size < KEYS_MAX) this.#requested.set(name, { id: log.nextId(), time: node.now });
     else node.onMayDiffer(TOO_MANY);
-    this.#hasNewRequests = true;
+    this.#hasNewRequests = !this.#settles;
+    const asked = this.#outlived.get(name);
     const request = {
       bytes: bytes.slice(start, end),
       database,
       keys: [key],
-      elements: [SNAPSHOT_REQUEST],
+      elements: asked === undefined ? [SNAPSHOT_REQUEST] : [SNAPSHOT_REQUEST, String(asked)],
       readsOtherKeys: false,
     };
     this.#log([{ ...request, kind: EffectKind.Exact }], []);
@@ -327,16 +414,23 @@ export class ConflictedKeys {
       if (time <= now && names.push(name) === KEYS_AT_ONCE) break;
     }
     if (names.length === 0) return;
-    for (const name of names) this.#due.delete(name);
-    if (!this.#settles) return names.forEach((name) => this.#request(name));
+    for (const name of names) {
+      this.#due.delete(name);
+      const asked = this.#outlived.get(name);
+      if (asked !== undefined && !this.#canAsk(asked)) this.#outlived.delete(name);
+    }
+    const wanted = new Set(names.filter((name) => this.#wanted.delete(name)));
+    const sends = (name: string) => wanted.has(name) || (this.#settles && !this.#outlived.has(name));
+    for (const name of names) if (!sends(name) || this.#outlived.has(name)) this.#request(name);
+    if (!names.some(sends)) return;
     this.#isCopying = true;
     const { epoch } = log.epoch;
     datastore.copyKeys(
-      names.map(toKeyName),
+      names.filter(sends).map(toKeyName),
       new Copying((values) => {
         if (!this.#replica.isPrimary || log.epoch.epoch !== epoch) return;
         this.#isCopying = false;
-        for (const value of values) {
+        for (const value of values.filter((value) => sends(namesOf(value)[0]!))) {
           this.#notBefore.set(namesOf(value)[0]!, now + PAUSE + value.bytes.length / RATE);
           this.#logSnapshot(value);
         }
@@ -365,12 +459,11 @@ export class ConflictedKeys {
   }
 }
 
+/** The datacenter that an effect asks for the value of an outlived copy. */
+function askedDatacenter(effect: Effect): number | undefined {
+  const [first, datacenter] = effect.elements;
+  return isSnapshot(effect) && first === SNAPSHOT_REQUEST && datacenter !== undefined ? Number(datacenter) : undefined;
+}
 function textOf({ epoch, position }: EntryId): string {
   return `${epoch}:${position}`;
-}
-function versionOf({ elements }: Effect): VersionVector {
-  return new VersionVector(elements.map((text) => {
-    const [epoch, position] = text.split(":").map(Number);
-    return { epoch: epoch!, position: position! };
-  }));
 }

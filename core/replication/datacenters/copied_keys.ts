@@ -28,7 +28,7 @@ import type { DroppedChanges } from "../log/dropped_changes.ts";
 import { datacenterOf } from "../epochs.ts";
 import { Claims } from "./claims.ts";
 import { STANDS_FOR_COPIES } from "../log/hybrid_clock.ts";
-import { namesOf, withoutExact } from "../log/merge.ts";
+import { namesOf, withoutExact, withoutExpired } from "../log/merge.ts";
 import type { Message } from "../messages/messages.ts";
 import { toKeyName } from "../log/entry_log.ts";
 import type { StoredLog } from "../log/stored_log.ts";
@@ -95,7 +95,8 @@ class MissingEntries {
     return [...positions].map((position) => log.at(position))
       .filter(({ id, timestamp }) => !version.has(id) && timestamp > overwrittenAt)
       .sort((a, b) => a.timestamp - b.timestamp)
-      .flatMap(({ effects }) => withoutExact(effects).filter((effect) => namesOf(effect).every((key) => key === name)));
+      .flatMap(({ effects }) => withoutExpired(withoutExact(effects)))
+      .filter((effect) => namesOf(effect).every((key) => key === name));
   }
 }
 

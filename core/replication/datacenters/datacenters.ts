@@ -13,7 +13,7 @@
  * order of the timestamps (log/merge.ts). Other changes are applied when they arrive. Where their order matters, such as
  * for a list that two datacenters change at the same time, one of them settles the value (conflicted_keys.ts).
  */
-import type { EntryId } from "../../effects/effect.ts";
+import { type EntryId, isExpired } from "../../effects/effect.ts";
 import { EffectList } from "../../effects/effect_list.ts";
 import type { Entry } from "../../effects/log_entry.ts";
 import { ConflictedKeys } from "./conflicted_keys.ts";
@@ -43,6 +43,8 @@ const RESTART_AFTER = 1000;
  * `primary_timeout`.
  */
 const KEPT_TIMEOUTS = 600;
+/** Entries that a new primary in front of a server indexes at once. */
+const RENEWALS_SEARCHED = 5_000;
 
 type Pulled = Message & { type: "pulled" };
 type Copied = Message & { type: "copied" };
@@ -91,7 +93,9 @@ export class Datacenters {
     this.changes = new RecentChanges(replica.log, replica.replicaSet, {
       receivedFrom: (datacenter) => this.streams.receivedFrom(datacenter),
       onConflict: (name) => this.conflicts.add(name),
-      onSnapshot: (value, datacenter) => this.conflicts.received(value, datacenter),
+      onSnapshot: (value, datacenter) => this.conflicts.merge(value, datacenter),
+      onOutlived: (name, datacenter) => this.conflicts.outlived(name, datacenter),
+      expiredPart: (removal, wallMs) => replica.datastore.expiredPart(removal, wallMs),
       onUnnoticed: (name) => this.conflicts.settle(name),
       onAllDiffer: () => replica.node.after(0, () => this.conflicts.settleAll()),
       lateForm: (effect) => replica.node.lateForm(effect),
@@ -128,6 +132,8 @@ export class Datacenters {
     this.changes.reset();
     this.copied.clear();
     this.conflicts.begin();
+    // Its server may be about to report that the last renewals from other datacenters came too late.
+    if (this.#replica.datastore.deletesExpired) this.changes.includeLast(RENEWALS_SEARCHED);
     this.#pull();
   }
   /** False for a primary that began without data, until it has what the other datacenters had then. */
@@ -280,12 +286,18 @@ export class Datacenters {
   }
   /** The datastore has answered all earlier commands, so the log shows which overwrites are newer. */
   #onPulled(from: number, message: Pulled): void {
-    if (!this.#isExpected(from, message)) return;
+    const { entries } = message;
+    for (const part of this.#replica.datastore.deletesExpired ? [entries] : splitAtExpiry(entries)) {
+      if (this.#isExpected(from, message)) this.#apply(from, part);
+    }
+  }
+  #apply(from: number, entries: readonly Entry[]): void {
     const { log, datastore } = this.#replica;
-    const merged = this.#merge(message.entries);
+    const merged = this.#merge(entries);
     for (const { id } of merged) log.willApply(id.epoch, id.position);
     const operations = merged.flatMap((entry) => entry.operations);
     const applied = (isRefused: boolean) => {
+      this.conflicts.applied(isRefused);
       // The datastore has no room. A later stream begins with these entries.
       if (!isRefused) return this.#append(merged);
       log.forgetSent();
@@ -349,4 +361,23 @@ export class Datacenters {
     for (const [datacenter, { peer }] of this.#sources) if (peer === from) this.#sources.delete(datacenter);
     this.#notBefore = this.#replica.node.now + RESTART_AFTER;
   }
+}
+
+/** The datastore can tell whether a key has expired only when it has applied the earlier changes of that key. */
+function splitAtExpiry(entries: readonly Entry[]): readonly (readonly Entry[])[] {
+  if (!entries.some(({ effects }) => effects.some(isExpired))) return [entries];
+  const parts: Entry[][] = [[]];
+  const changed = new Set<string>();
+  let areAllChanged = false;
+  for (const entry of entries) {
+    if (entry.effects.filter(isExpired).flatMap(namesOf).some((name) => areAllChanged || changed.has(name))) {
+      parts.push([]);
+      changed.clear();
+      areAllChanged = false;
+    }
+    parts.at(-1)!.push(entry);
+    for (const name of entry.effects.flatMap(namesOf)) changed.add(name);
+    areAllChanged ||= entry.effects.some(changesAllKeys);
+  }
+  return parts;
 }

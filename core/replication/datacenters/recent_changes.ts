@@ -1,12 +1,12 @@
 import { decodeLatin1, equalBytes } from "../../lib/bytes.ts";
-import { type Effect, EffectKind, type EntryId, type KeyName } from "../../effects/effect.ts";
+import { type Effect, EffectKind, type EntryId, isExpired, type KeyName, marksExpired } from "../../effects/effect.ts";
 import { DerivedKeys } from "../../effects/derived_keys.ts";
 import type { EffectList } from "../../effects/effect_list.ts";
 import type { Entry } from "../../effects/log_entry.ts";
 import { nameOf, toKeyName } from "../log/entry_log.ts";
 import type { KeyNames } from "../log/key_names.ts";
 import { STANDS_FOR_COPIES, TIMESTAMPS_PER_MS, wallTimeOf } from "../log/hybrid_clock.ts";
-import { isNewer, KeyChanges, NEVER, newer, type Time, timeOf } from "../log/key_changes.ts";
+import { type Expiration, isNewer, KeyChanges, NEVER, newer, type Time, timeOf } from "../log/key_changes.ts";
 import type { LogNode, LogReplicaSet } from "../log_node.ts";
 import { datacenterOf } from "../epochs.ts";
 import {
@@ -18,9 +18,12 @@ import {
   isSnapshot,
   mayNameSum,
   namesOf,
+  SNAPSHOT_REQUEST,
   sumOf,
+  versionOf,
   withNewer,
   withoutExact,
+  withoutExpired,
 } from "../log/merge.ts";
 import type { StoredLog } from "../log/stored_log.ts";
 import { sharedEnd, type VersionVector } from "../log/version_vector.ts";
@@ -38,8 +41,12 @@ export interface RecentChangesParts extends Pick<LogNode, "lateForm" | "keysOf">
   receivedFrom(datacenter: number): VersionVector;
   /** Two datacenters have changed this key at the same time, in a way for which the order matters. */
   onConflict(name: string): void;
-  /** Another datacenter has settled the value of a key. */
-  onSnapshot(value: Effect, datacenter: number): void;
+  /** Another datacenter has settled the value of a key. Returns what is to be applied at once. */
+  onSnapshot(value: Effect, datacenter: number): readonly Effect[];
+  /** The key has expired here, but may live on in this other datacenter. */
+  onOutlived(name: string, datacenter: number): void;
+  /** See `ReplicaDatastore`. Undefined if the datastore deletes expired keys by itself. */
+  expiredPart(removal: Effect, wallMs: number): readonly Effect[] | undefined;
   /** The key may differ from that of another datacenter, which can't notice it. */
   onUnnoticed(name: string): void;
   /** Any key may differ from that of another datacenter. */
@@ -108,7 +115,6 @@ export class RecentChanges {
   merge(entries: readonly Entry[]): readonly Entry[] {
     if (entries.length === 0) return entries;
     const merged: Entry[] = [];
-    this.#merged.clear();
     const datacenters = new Set(entries.map(({ id }) => datacenterOf(id.epoch)));
     const needsPast = (effect: Effect) =>
       effect.readsOtherKeys || (isOrdered(effect) && this.#parts.lateForm(effect) !== effect);
@@ -117,12 +123,20 @@ export class RecentChanges {
       entries.reduce((min, { timestamp }) => Math.min(min, timestamp), Infinity) - margin,
       Math.min(...datacenters.values().map((datacenter) => this.#sharedWith(datacenter))),
     );
+    for (const { effects: [first] } of entries) {
+      const hasValue = first !== undefined && isSnapshot(first) && first.elements[0] !== SNAPSHOT_REQUEST;
+      if (hasValue) this.#include(Infinity, sharedEnd(this.#log, versionOf(first)), false);
+    }
     const overwrites = lastOverwrites(entries);
     const droppedAt = this.#log.archiveBase.timestamp;
-    for (const entry of entries) {
+    for (const received of entries) {
+      const effects = withoutExpired(received.effects);
+      const entry = effects === received.effects ? received : { ...received, effects };
+      const removals = entry === received ? undefined : this.#removalsOf(received);
       // Newer changes of its keys may have left the log.
       if (entry.timestamp < droppedAt) withoutExact(entry.effects).flatMap(namesOf).forEach(this.#parts.onUnnoticed);
-      merged.push({ ...entry, operations: this.#operationsOf(entry, merged, overwrites) });
+      const operations = this.#operationsOf(this.#withoutOutlived(entry), merged, overwrites);
+      merged.push({ ...received, operations: removals?.concat(operations) ?? operations });
       this.#add(entry);
       for (const name of entry.effects.flatMap(namesOf)) {
         const others = this.#merged.get(name);
@@ -130,14 +144,12 @@ export class RecentChanges {
         else if (others.at(-1) !== entry) others.push(entry);
       }
     }
+    this.#merged.clear();
     return merged;
   }
   #operationsOf(entry: Entry, merged: readonly Entry[], overwrites: ReadonlyMap<string, Time>): readonly Effect[] {
     const [first] = entry.effects;
-    if (first !== undefined && isSnapshot(first)) {
-      this.#parts.onSnapshot(first, datacenterOf(entry.id.epoch));
-      return [];
-    }
+    if (first !== undefined && isSnapshot(first)) return this.#parts.onSnapshot(first, datacenterOf(entry.id.epoch));
     const isRecent = entry.effects.some((effect) => this.#hasNewer(effect, entry));
     const operations = isRecent ? this.#mergedWithNewer(entry, merged, overwrites) : entry.effects;
     const conflicts = new Set(entry.effects.filter((effect) => this.#conflicts(effect, entry)).flatMap(namesOf));
@@ -221,6 +233,49 @@ export class RecentChanges {
     changes.mixedAt = Math.max(changes.mixedAt, timestamp);
   }
 
+  // ---- Expiry
+  /** Of what has expired in the datacenter of the entry, the part that has expired here, too. */
+  #removalsOf(entry: Entry): readonly Effect[] {
+    const time = timeOf(entry);
+    return entry.effects.filter(isExpired).flatMap((removal) => {
+      const name = namesOf(removal)[0]!;
+      const changes = this.#changesOf(name);
+      const { written, overwritten } = changes;
+      const part = this.#parts.expiredPart(removal, wallTimeOf(entry.timestamp));
+      if (removal.kind === EffectKind.Overwrite) changes.expire({ id: entry.id, time, isCertain: false }, false);
+      if (!isNewer(written, overwritten)) return part ?? [];
+      // A server doesn't tell others what has expired, so they may have applied its last change to the old value.
+      if (part === undefined && written.timestamp > entry.timestamp - SKEW) this.#parts.onUnnoticed(name);
+      // A third datacenter may have got the removal first, and created the key again.
+      const writer = datacenterOf(written.epoch);
+      const isOvertaken = isNewer(written, time) && writer !== this.#replicaSet.datacenter;
+      if (isOvertaken && part?.length) this.#parts.onOutlived(name, writer);
+      return part ?? [];
+    });
+  }
+  /** Reports the changes of values that have expired here, and leaves out those from before the expiry. */
+  #withoutOutlived(entry: Entry): Entry {
+    let { effects } = entry;
+    for (const effect of entry.effects) {
+      const { kind, readsOtherKeys } = effect;
+      if (kind === EffectKind.Exact || (kind === EffectKind.Overwrite && !readsOtherKeys)) continue;
+      for (const { database, key } of readsOtherKeys ? this.#parts.keysOf(effect) : keysIn(effect)) {
+        const expiration = this.#missedExpiration(nameOf(database, key), entry);
+        if (expiration === undefined) continue;
+        for (const name of namesOf(effect)) this.#parts.onOutlived(name, datacenterOf(entry.id.epoch));
+        // It would create the key again, without an expiry time.
+        const isVoid = !readsOtherKeys && expiration.isCertain && isNewer(expiration.time, timeOf(entry));
+        if (isVoid) effects = effects.filter((other) => other !== effect);
+      }
+    }
+    return effects === entry.effects ? entry : { ...entry, effects };
+  }
+  /** The expiration of a key that may still have existed where the entry was logged. */
+  #missedExpiration(name: string, entry: Entry): Expiration | undefined {
+    const expiration = this.#keys.get(name)?.expirationWithout(datacenterOf(entry.id.epoch));
+    return expiration === undefined || this.#knownBy(entry)(expiration.id) ? undefined : expiration;
+  }
+
   // ---- The order of the timestamps
   #hasNewer(effect: Effect, entry: Entry): boolean {
     const time = timeOf(entry);
@@ -242,7 +297,12 @@ export class RecentChanges {
           isNewer(other, time)
         );
       if (names.every(isOverwritten)) return [];
-      return withNewer(effect, this.#newerChanges(effect.kind, names, time));
+      const newer = this.#newerChanges(effect.kind, names, time);
+      // The expiry between them isn't repeated.
+      for (const name of newer.length > 0 ? names : []) {
+        if (this.#keys.get(name)?.expiration !== undefined) this.#parts.onOutlived(name, datacenterOf(time.epoch));
+      }
+      return withNewer(effect, newer);
     });
   }
   /** The newer changes of these keys that matter for an effect of this kind. */
@@ -260,7 +320,9 @@ export class RecentChanges {
     const merged = new Set(names.flatMap((name) => this.#merged.get(name) ?? []));
     const newer = [...merged].filter((entry) => isNewer(timeOf(entry), time));
     return [...newer, ...logged.map((position) => log.at(position))].flatMap((entry) =>
-      withoutExact(entry.effects).filter((effect) => namesOf(effect).some((name) => names.includes(name)))
+      withoutExpired(withoutExact(entry.effects)).filter((effect) =>
+        namesOf(effect).some((name) => names.includes(name))
+      )
         .map((effect) => ({ ...timeOf(entry), effect }))
     );
   }
@@ -317,6 +379,13 @@ export class RecentChanges {
     // It lacks entries that have left this log, maybe those of a third datacenter.
     if (!log.archiveBase.version.every((id) => version.has(id))) return true;
     this.#include(Infinity, sharedEnd(log, version));
+    const expiration = this.#keys.get(name)?.expiration;
+    return (expiration !== undefined && !version.has(expiration.id)) || this.hasOtherWrites(name, version);
+  }
+  /** Like `hasOthers`, for the writes of clients in the index. To be called for a snapshot that is being merged. */
+  hasOtherWrites(name: string, version: VersionVector): boolean {
+    const log = this.#log;
+    if (this.#merged.get(name)?.some(({ id, effects }) => !version.has(id) && !effects.some(isSnapshot))) return true;
     const changes = this.#keys.get(name);
     return changes !== undefined &&
       [changes.overwrites, changes.sums, changes.ordered].some((positions) =>
@@ -346,7 +415,9 @@ export class RecentChanges {
         const database = effects.hasElements ? Number(effects.firstElement) : undefined;
         if (kind === EffectKind.Overwrite) this.#flushes.add(database, time);
       } else if (isAtFront && !effects.hasElements) this.#addExpired(effects, time, position);
-      else if (kind !== EffectKind.Exact || !effects.hasElements) {
+      else if (effects.hasElements && marksExpired(kind, effects.firstElement)) {
+        this.#addRemoval(effects, time, position);
+      } else if (kind !== EffectKind.Exact || !effects.hasElements) {
         const sum = mayNameSum(kind) ? effects.firstElement : "";
         const expiresAt = kind === EffectKind.Expiry ? Number(effects.firstElement) : undefined;
         effects.forEachKey((database, bytes, start, end) => {
@@ -356,11 +427,22 @@ export class RecentChanges {
       }
     }
   };
+  /** An embedded engine has removed an expired key, or fields. */
+  #addRemoval(effects: EffectList, time: Time, position: number): void {
+    const { id } = this.#log.headAt(position);
+    const isOwn = datacenterOf(id.epoch) === this.#replicaSet.datacenter;
+    effects.forEachKey((database, bytes, start, end) => {
+      const name = nameOf(database, decodeLatin1(bytes, start, end));
+      if (effects.kind === EffectKind.Overwrite) this.#changesOf(name).expire({ id, time, isCertain: isOwn }, isOwn);
+      else this.#addKey(name, EffectKind.Other, "", time, position);
+    });
+  }
   /**
    * An entry begins with what is left of keys that a server has deleted by itself. Other datacenters don't get that, and
-   * a change of theirs that arrives late creates the key again. So the order matters.
+   * a change of theirs that arrives late creates the key again. An effect without a command stands for lost writes.
    */
   #addExpired(effects: EffectList, time: Time, position: number): void {
+    const isLost = effects.start === effects.end;
     effects.forEachKey((database, bytes, start, end) => {
       const key = decodeLatin1(bytes, start, end);
       const name = nameOf(database, key);
@@ -371,9 +453,14 @@ export class RecentChanges {
         const deletion = this.#parts.deleteCommand?.({ database, key });
         const isCreated = deletion !== undefined &&
           !equalBytes(deletion.bytes, deletion.start, deletion.end, effects.bytes, effects.start, effects.end);
-        if (isCreated || changes.expiresAt > wallTimeOf(time.timestamp)) this.#parts.onUnnoticed(name);
+        if (isCreated || changes.expiresAt > wallTimeOf(time.timestamp)) {
+          if (isLost) this.#parts.onUnnoticed(name);
+          else this.#parts.onOutlived(name, datacenterOf(changes.written.epoch));
+        }
       }
-      this.#addKey(name, EffectKind.Other, "", time, position).expiresAt = 0;
+      const added = this.#addKey(name, isLost ? EffectKind.Other : EffectKind.Exact, "", time, position);
+      added.expiresAt = 0;
+      if (!isLost) added.expire({ id: this.#log.headAt(position).id, time, isCertain: false }, true);
     });
   }
   /** `position`: 0 if the log doesn't have the change yet. */
@@ -397,10 +484,13 @@ export class RecentChanges {
     log.forEachEffects(this.#end, log.end, this.#addLogged);
     this.#end = log.end;
   }
+  includeLast(count: number): void {
+    this.#include(Infinity, this.#log.end - count);
+  }
   /** Indexes all entries that may be newer than `timestamp`, and those behind `position`. */
-  #include(timestamp: number, position: number): void {
+  #include(timestamp: number, position: number, mayReset = true): void {
     const log = this.#log;
-    if (this.#keys.size > Math.max(NAMES_MAX, 2 * (log.end - log.oldest))) this.reset();
+    if (mayReset && this.#keys.size > Math.max(NAMES_MAX, 2 * (log.end - log.oldest))) this.reset();
     this.advance();
     let after = this.#after;
     while ((this.#since > timestamp || after > position) && after > log.oldest) {
@@ -425,7 +515,7 @@ function lastOverwrites(entries: readonly Entry[]): ReadonlyMap<string, Time> {
   if (entries.some(({ effects }) => effects.some(({ readsOtherKeys }) => readsOtherKeys))) return times;
   for (const entry of entries) {
     for (const effect of entry.effects) {
-      if (effect.kind !== EffectKind.Overwrite) continue;
+      if (effect.kind !== EffectKind.Overwrite || isExpired(effect)) continue;
       for (const name of namesOf(effect)) times.set(name, newer(times.get(name) ?? NEVER, timeOf(entry)));
     }
   }

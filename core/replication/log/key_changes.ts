@@ -1,5 +1,6 @@
-import { EffectKind } from "../../effects/effect.ts";
+import { EffectKind, type EntryId } from "../../effects/effect.ts";
 import type { EntryHead } from "../../effects/log_entry.ts";
+import { datacenterOf } from "../epochs.ts";
 
 /** When an entry was logged. Entries of different datacenters are merged in this order. */
 export interface Time {
@@ -18,6 +19,14 @@ export function newer(a: Time, b: Time): Time {
   return isNewer(a, b) ? a : b;
 }
 
+/** The entry that has removed a key because it had expired. */
+export interface Expiration {
+  readonly id: EntryId;
+  readonly time: Time;
+  /** The embedded engine of this datacenter has logged it, so nothing was left of the key at that point. */
+  readonly isCertain: boolean;
+}
+
 /** Positions of a key that are kept, even if the log no longer has the entries. */
 const POSITIONS_MIN = 16;
 
@@ -34,6 +43,13 @@ export class KeyChanges {
   orderedSum: { readonly name: string; readonly time: Time } | undefined;
   /** The time that the last `EffectKind.Expiry` has set, ms since 1970; 0 if it is unknown, or overwritten. */
   expiresAt = 0;
+  /** The last one, unless the key was overwritten since. */
+  expiration: Expiration | undefined;
+  /** The datacenters that have logged that expiration, too. */
+  #expiredIn: readonly number[] | undefined;
+  #isChangedSince = false;
+  /** The last change by a client, in the order of the log. */
+  written = NEVER;
   /** Changes whose order matters. */
   readonly ordered: number[] = [];
   /** Those of them that remove elements. */
@@ -52,6 +68,20 @@ export class KeyChanges {
     return this.#epoch === epoch && this.mixedAt < since;
   }
 
+  expire(expiration: Expiration, isOwn: boolean): void {
+    if (isOwn || this.#isChangedSince || this.expiration === undefined) {
+      this.expiration = expiration;
+      this.#expiredIn = [];
+      this.#isChangedSince = false;
+    }
+    const datacenter = datacenterOf(expiration.id.epoch);
+    if (!this.#expiredIn!.includes(datacenter)) this.#expiredIn = [...this.#expiredIn!, datacenter];
+  }
+  /** The last expiration, unless this datacenter has logged it, too. */
+  expirationWithout(datacenter: number): Expiration | undefined {
+    return this.#expiredIn?.includes(datacenter) ? undefined : this.expiration;
+  }
+
   /** True if a change gives the same result in any order with `sums`. */
   commutes(kind: EffectKind, sum: string): boolean {
     return kind === EffectKind.Commutative && (this.sum ?? sum) === sum;
@@ -65,7 +95,11 @@ export class KeyChanges {
     if (kind === EffectKind.Overwrite) this.overwritten = newer(this.overwritten, time);
     if (kind === EffectKind.Overwrite) this.expiresAt = 0;
     if (kind === EffectKind.Other && sum !== "") this.orderedSum = { name: sum, time };
-    if (position === 0 || kind === EffectKind.Exact) return;
+    if (kind === EffectKind.Exact) return;
+    if (kind === EffectKind.Overwrite && !isNewer(this.overwritten, time)) this.expiration = undefined;
+    this.written = time;
+    this.#isChangedSince = true;
+    if (position === 0) return;
     const positions = kind === EffectKind.Overwrite
       ? this.overwrites
       : this.commutes(kind, sum)

@@ -2,12 +2,13 @@
  * Merging: what a divergent entry still does when it gets into the log of a primary that has gone on without it. The
  * result is that of the order of the timestamps. Followers apply the logged operations, so each has the result once.
  */
-import { type Effect, EffectKind } from "../../effects/effect.ts";
+import { type Effect, EffectKind, isExpired } from "../../effects/effect.ts";
 import type { Entry } from "../../effects/log_entry.ts";
 import { nameOf, toKeyName } from "./entry_log.ts";
 import type { StoredLog } from "./stored_log.ts";
+import { VersionVector } from "./version_vector.ts";
 
-/** In place of the entries that a snapshot includes: the entry asks for one. */
+/** In place of the entries that a snapshot includes: asks the first datacenter, or that of its next element. */
 export const SNAPSHOT_REQUEST = "?";
 
 export interface Change {
@@ -76,6 +77,13 @@ export function withNewer(effect: Effect, newer: readonly Change[]): readonly Ef
 export function isSnapshot({ kind, elements }: Effect): boolean {
   return kind === EffectKind.Exact && elements.length > 0;
 }
+/** The entries that a snapshot includes. */
+export function versionOf({ elements }: Effect): VersionVector {
+  return new VersionVector(elements.map((text) => {
+    const [epoch, position] = text.split(":").map(Number);
+    return { epoch: epoch!, position: position! };
+  }));
+}
 /** The result depends on the order in which two such changes are applied, and merging can't find that out. */
 export function isOrdered({ kind }: Effect): boolean {
   return kind !== EffectKind.Overwrite && kind !== EffectKind.Commutative && kind !== EffectKind.Exact;
@@ -93,9 +101,14 @@ export function withoutExact(effects: readonly Effect[]): readonly Effect[] {
     ? effects.filter(({ kind }) => kind !== EffectKind.Exact)
     : effects;
 }
-/** What an entry has changed in its own datacenter. Values that come from others, and snapshots, are no changes. */
+export function withoutExpired(effects: readonly Effect[]): readonly Effect[] {
+  return effects.some(isExpired) ? effects.filter((effect) => !isExpired(effect)) : effects;
+}
+/** What an entry has changed in its own datacenter. Values from others, snapshots and expiry are no changes. */
 export function changesOf({ effects }: Entry): readonly Effect[] {
-  return effects.some(isSnapshot) ? [] : effects;
+  if (effects.some(isSnapshot)) return [];
+  // An `Exact` without a command stands for a write that the log has lost.
+  return withoutExpired(effects).filter(({ kind, bytes }) => kind !== EffectKind.Exact || bytes.length === 0);
 }
 export function snapshotsOf({ effects }: Entry): readonly Effect[] {
   return effects.filter((effect) => isSnapshot(effect) && effect.elements[0] !== SNAPSHOT_REQUEST);

@@ -80,6 +80,9 @@ export class DatastoreLink implements ExecuteTask, ApplyTask, CopyTask {
   get deletesExpired(): boolean {
     return this.#datastore.deletesExpired === true;
   }
+  expiredPart(removal: Effect, wallMs: number): readonly Effect[] | undefined {
+    return this.#datastore.expiredPart?.(removal, wallMs);
+  }
   get canRefuse(): boolean {
     return this.#datastore.canRefuse === true;
   }

@@ -139,22 +139,27 @@ export class Primary {
     this.followers.clear();
     this.replies.acknowledged = 0;
     replica.primaryChanged();
+    const lost = new Set(log.uncertainKeys.map(({ database, key }) => nameOf(database, key)));
     log.addUncertainKeys(this.#replica.datastore.takeWrongKeys(0));
-    if (log.uncertainKeys.length > 0) this.#logUncertainKeys();
+    if (log.uncertainKeys.length > 0) this.#logUncertainKeys(lost);
     this.transactions.begin();
     replica.coordinator.resend();
   }
   /**
    * Its datastore may have newer values than the log, so it logs them. They come before all later commands. If this
    * replica later joins a primary that lacks these values, they are lost: at `dc_one`, clients may have got replies.
+   * Keys that aren't in `lost` have only expired too early, and are logged like a server's report of that.
    */
-  #logUncertainKeys(): void {
+  #logUncertainKeys(lost: ReadonlySet<string>): void {
     const { datastore, log, node: { timestamps } } = this.#replica;
     const copied = (values: readonly Effect[]) => {
       if (!this.#replica.isPrimary) return;
       const id = log.nextId();
       // Other datacenters may have newer changes of these keys. They get copies, which they merge.
-      const effects = values.map((value) => ({ ...value, kind: EffectKind.Exact, bytes: NO_BYTES, elements: [] }));
+      const effects = values.map((value) => {
+        const bytes = lost.has(nameOf(value.database, value.keys[0]!)) ? NO_BYTES : value.bytes;
+        return { ...value, kind: EffectKind.Exact, bytes, elements: [] };
+      });
       const entry = { id, timestamp: timestamps.next(), effects, operations: values, isRepliedEarly: false };
       this.append({ ...entry, request: undefined, isRetry: false, reply: NO_BYTES });
       this.#replica.datacenters.settle(log.uncertainKeys.map(({ database, key }) => nameOf(database, key)));

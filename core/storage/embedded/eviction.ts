@@ -147,7 +147,7 @@ export class Eviction {
     if (id === 0) return false;
     keyspace.remove(id);
     this.evicted++;
-    this.#parts.expiry.onRemoved?.(number, key);
+    this.#parts.expiry.onRemoved?.(number, key, true);
     this.#parts.expiry.onDropped?.(number, key);
     this.onEvicted?.(number, key);
     return true;

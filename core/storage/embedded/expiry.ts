@@ -21,7 +21,7 @@ export class Expiry {
   /** During CLIENT PAUSE the data stays as it is: there is no sweep, and reads only hide what has expired. */
   isPaused = false;
   /** Gets each key that a lookup has removed. `key` is borrowed. */
-  onRemoved: ((database: number, key: Uint8Array) => void) | undefined;
+  onRemoved: ((database: number, key: Uint8Array, isEvicted?: boolean) => void) | undefined;
   /** Gets every expired key when it is removed. `key` is borrowed. */
   onExpired: ((database: number, key: Uint8Array) => void) | undefined;
   /** Gets the fields of a hash that a lookup has removed, some at a time. `key` is borrowed. */

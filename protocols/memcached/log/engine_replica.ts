@@ -73,7 +73,8 @@ class ItemReplica extends EngineReplica {
     task.executed(reply, this.#effects);
   }
   readonly #owns = (key: Uint8Array): boolean => this.#range.owns(key, 0);
-  readonly #onRemoved = (_: number, key: Uint8Array): void => this.#effects.add(deletionOf(decodeLatin1(key)));
+  readonly #onRemoved = (_: number, key: Uint8Array, isEvicted?: boolean): void =>
+    this.#effects.add(this.removal(deletionOf(decodeLatin1(key)), isEvicted));
 
   protected readNow(command: ClientCommand, task: ExecuteTask): void {
     task.executed(this.#answer(command), this.#effects);

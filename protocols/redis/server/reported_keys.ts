@@ -248,7 +248,7 @@ export class ReportedKeys {
     this.#expiring.length = 0;
     effects.rewind();
     while (effects.next()) {
-      if (effects.kind === EffectKind.Other && this.#parts.runsScript?.(effects)) mayMiss = true;
+      if (effects.kind === EffectKind.Other && this.#parts.runsScript?.(effects)) mayMiss ||= !this.#isPrimary;
       if (effects.readsOtherKeys) derivesKeys = true;
       else if (effects.kind === EffectKind.Overwrite || effects.kind === EffectKind.Exact) {
         this.#expiresAt = this.#parts.expiryOf(effects);
@@ -263,7 +263,7 @@ export class ReportedKeys {
         effects.forEachKey(this.#addOverwrite);
       }
     }
-    if (mayMiss && !this.#isPrimary) this.#sent.store(effects);
+    if (mayMiss) this.#sent.store(effects);
     else if (!this.#sent.isEmpty) this.#sent.clear();
     if (this.#asked.size + this.#unlogged.size > 0) this.#noteChanges(effects);
     if (!this.#isPrimary) this.#deleted.sent(effects);
@@ -295,7 +295,11 @@ export class ReportedKeys {
       if (expiresAt <= this.#parts.wall()) this.add({ database, key, isEvicted: false });
     }
     if (this.#sent.isEmpty) return;
-    for (const key of this.#parts.findMissed(this.#sent, reply)) this.#deleted.addWrong(key);
+    for (const key of this.#parts.findMissed(this.#sent, reply)) {
+      // On the primary, another datacenter has renewed a key that has expired here.
+      if (this.#isPrimary) this.add({ ...key, isEvicted: false });
+      else this.#deleted.addWrong(key);
+    }
     this.#sent.clear();
   }
 }

@@ -5,7 +5,7 @@
  *
  * All replicas of a node share one engine, and each sees only its own keys.
  */
-import type { Effect, KeyName } from "../../../effects/effect.ts";
+import { asExpired, type Effect, type KeyName } from "../../../effects/effect.ts";
 import type {
   ApplyTask,
   CopyTask,
@@ -50,6 +50,26 @@ export abstract class EngineReplica extends SequentialReplica implements Replica
   get keyCount(): number | undefined {
     const share = this.#range.isWhole ? 1 : this.#range.share;
     return share && Math.round(share * this.#parts.engine.keyCount);
+  }
+
+  /** The logged form of a removal that no client has asked for. */
+  protected removal(effect: Effect, isEvicted = false): Effect {
+    return !isEvicted && this.#range.marksExpired ? asExpired(effect) : effect;
+  }
+  expiredPart(removal: Effect, wallMs: number): readonly Effect[] {
+    const { engine } = this.#parts;
+    if (removal.database >= engine.databases) return [];
+    engine.expiry.stopAt(wallMs);
+    try {
+      return this.missingPart(removal);
+    } finally {
+      engine.expiry.stopAt(undefined);
+    }
+  }
+  /** The part of a removal that deletes only what lookups don't find. */
+  protected missingPart(removal: Effect): readonly Effect[] {
+    const { keyspace } = this.#parts.engine.dataset(removal.database);
+    return keyspace.peek(encodeLatin1(removal.keys[0]!)) === 0 ? [removal] : [];
   }
 
   protected copyKeysNow(keys: readonly KeyName[], task: CopyTask): void {

@@ -4,6 +4,7 @@ import {
   type ClientCommand,
   CommandKind,
   copyCommand,
+  type Effect,
   EffectKind,
   isBlocking,
 } from "../../../../core/effects/effect.ts";
@@ -114,15 +115,24 @@ export class EmbeddedReplica extends EngineReplica {
     task.executed(reply.start === reply.end ? undefined : reply, this.#effects);
   }
   readonly #owns = (key: Uint8Array, database: number): boolean => this.#range.owns(key, database);
-  readonly #onExpired = (database: number, key: Uint8Array): void => {
-    this.#effects.add(deletionOf({ database, key: decodeLatin1(key) }));
+  readonly #onExpired = (database: number, key: Uint8Array, isEvicted?: boolean): void => {
+    this.#effects.add(this.removal(deletionOf({ database, key: decodeLatin1(key) }), isEvicted));
   };
   readonly #onFieldsExpired = (database: number, key: Uint8Array, fields: readonly Uint8Array[]): void => {
-    this.#effects.add({
-      ...overwrite({ database, key: decodeLatin1(key) }, "HDEL", ...fields),
-      kind: EffectKind.Other,
-    });
+    const deletion = overwrite({ database, key: decodeLatin1(key) }, "HDEL", ...fields);
+    this.#effects.add(this.removal({ ...deletion, kind: EffectKind.Other }));
   };
+  protected override missingPart(removal: Effect): readonly Effect[] {
+    if (removal.kind === EffectKind.Overwrite) return super.missingPart(removal);
+    const key = { database: removal.database, key: removal.keys[0]! };
+    const request = this.#parseCommand(asWrite(removal));
+    const fields = Array.from({ length: request.argCount - 2 }, (_, i) => request.arg(2 + i));
+    const missing = fields.filter((field) => {
+      const { bytes, start, end } = this.#query(this.#parseCommand(asWrite(overwrite(key, "HEXISTS", field))));
+      return decodeLatin1(bytes, start, end) === ":0\r\n";
+    });
+    return missing.length === 0 ? [] : [{ ...removal, bytes: overwrite(key, "HDEL", ...missing).bytes }];
+  }
 
   /** Adds the effects of the writes inside a script or a transaction. */
   readonly #recorder: WriteRecorder = {

@@ -25,10 +25,12 @@ function merge(
     onAllDiffer() {},
     receivedFrom: () => new VersionVector(known),
     onConflict: (name) => void conflicts.push(name),
-    onSnapshot: () => {},
+    onSnapshot: () => [],
+    expiredPart: () => undefined,
     lateForm: (effect) => effect,
     keysOf: () => [],
     onUnnoticed() {},
+    onOutlived() {},
     now: () => 0,
   });
   for (const [i, [timestamp, effect]] of logged.entries()) log.append(entryAt(i + 1, [effect], { timestamp }));
@@ -95,15 +97,17 @@ Deno.test("RecentChanges.merge() finds no conflict only between changes of the s
 Deno.test("RecentChanges.advance() reports a key that has expired when another datacenter's change created it", () => {
   const log = new StoredLog(new MemoryDatastore(), new LogMemory(1e9, 1e9));
   const deletionOf = (key: string) => effect(EffectKind.Exact, key);
-  const unnoticed: string[] = [];
+  const outlived: string[] = [];
   const changes = new RecentChanges(log, replicaSet, {
     onAllDiffer() {},
     receivedFrom: () => new VersionVector([]),
     onConflict: () => {},
-    onSnapshot: () => {},
+    onSnapshot: () => [],
+    expiredPart: () => undefined,
     lateForm: (effect) => effect,
     keysOf: () => [],
-    onUnnoticed: (name) => void unnoticed.push(name),
+    onUnnoticed() {},
+    onOutlived: (name) => void outlived.push(name),
     now: () => 0,
     deleteCommand({ key }) {
       const { bytes } = deletionOf(key);
@@ -116,7 +120,7 @@ Deno.test("RecentChanges.advance() reports a key that has expired when another d
   log.append(entryAt(2, [increment("own")]));
   log.append(entryAt(3, [valueOf("created"), deletionOf("gone"), valueOf("own")]));
   changes.advance();
-  assertEquals(unnoticed, ["0:created"]);
+  assertEquals(outlived, ["0:created"]);
 });
 
 Deno.test("RecentChanges.hasOthers() is false for a key whose changes the other datacenter has", () => {
@@ -127,10 +131,12 @@ Deno.test("RecentChanges.hasOthers() is false for a key whose changes the other 
     onAllDiffer() {},
     receivedFrom: () => new VersionVector(received),
     onConflict: () => {},
-    onSnapshot: () => {},
+    onSnapshot: () => [],
+    expiredPart: () => undefined,
     lateForm: (effect) => effect,
     keysOf: () => [],
     onUnnoticed() {},
+    onOutlived() {},
     now: () => 0,
   });
   log.append(entryAt(1, [overwrite("a")]));
