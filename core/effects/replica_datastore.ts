@@ -238,6 +238,8 @@ export interface ReplicaDatastore {
    * exists all the time; others may be missing, or come twice.
    */
   copyNext(cursor: string | undefined, count: number, task: CopyTask): void;
+  /** Applied effects that act at a later time, such as a delayed flush. A copy of all keys begins with them. */
+  scheduledEffects?(): readonly Effect[];
   /** Deletes all keys of the replica set. */
   clear(task: ApplyTask): void;
 

@@ -128,3 +128,16 @@ Deno.test("Memcached: an item that one datacenter has touched survives its expir
     for (const node of [0, 1]) assertEquals(itemsAt(cluster, node), touched);
   }
 });
+
+Deno.test("Memcached: a replica that gets a copy of all keys carries out a pending flush_all", async () => {
+  await using cluster = await start(racks(3));
+  await call(cluster, 0, "set a 0 0 1\r\n1\r\nflush_all 30\r\n");
+  await cluster.crash(2);
+  await cluster.restart(2);
+  await cluster.clock.run(3 * SETTLE_MS);
+  assertEquals(itemsAt(cluster, 2), itemsAt(cluster, 0));
+  await cluster.clock.run(4 * SETTLE_MS);
+  await call(cluster, 0, "set b 0 0 1\r\n2\r\n");
+  await cluster.clock.run(500);
+  for (const node of [0, 1, 2]) assertEquals(itemsAt(cluster, node, ["a", "b"]).map(Boolean), [false, true]);
+});

@@ -264,7 +264,7 @@ export class CatchUp {
   /** The keys follow in further messages. */
   #sendPartly(from: number, join: Join, plan: CatchupPlan): void {
     const copy = new KeyCopy(this.#replica, this.#replica.primary.followers, from, join.number, plan.copy);
-    this.#send(from, join, plan, [], false, copy);
+    this.#send(from, join, plan, plan.hasAllKeys ? this.#replica.datastore.scheduledEffects() : [], false, copy);
     copy.continue();
   }
   #send(

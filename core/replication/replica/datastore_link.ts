@@ -95,6 +95,9 @@ export class DatastoreLink implements ExecuteTask, ApplyTask, CopyTask {
   takeWrongKeys(ageMs: number): readonly KeyName[] {
     return this.#datastore.takeWrongKeys?.(ageMs) ?? [];
   }
+  scheduledEffects(): readonly Effect[] {
+    return this.#datastore.scheduledEffects?.() ?? [];
+  }
   follow(): void {
     this.#datastore.follow?.();
   }

@@ -4,7 +4,7 @@
  */
 import type { ClientCommand, Effect, KeyName } from "../../../core/effects/effect.ts";
 import { EffectList } from "../../../core/effects/effect_list.ts";
-import type { ApplyTask, ExecuteTask, KeyRange } from "../../../core/effects/replica_datastore.ts";
+import type { ApplyTask, CopyTask, ExecuteTask, KeyRange } from "../../../core/effects/replica_datastore.ts";
 import { ByteWriter, decodeLatin1, encodeLatin1 } from "../../../core/lib/bytes.ts";
 import { Reply, ReplyKind } from "../../../core/reply.ts";
 import { Access, type Request } from "../../../core/request.ts";
@@ -119,8 +119,19 @@ class ItemReplica extends EngineReplica {
   #addCopy(write: Request): void {
     this.#effects.add(this.copyOf(this.#host.engine.dataset(0), write.arg(write.keyArg)));
   }
+  scheduledEffects(): readonly Effect[] {
+    const { items } = this.#host.engine;
+    items.flushIfDue();
+    const { flushAt } = items.metadata;
+    return flushAt === 0 ? [] : [flushEffect(Math.ceil(flushAt / 1000))];
+  }
+  protected override copyNextNow(cursor: string | undefined, count: number, task: CopyTask): void {
+    this.#host.engine.items.flushIfDue();
+    super.copyNextNow(cursor, count, task);
+  }
   #flush(time: number): void {
     const { items, datasets } = this.#host.engine;
+    items.flushIfDue();
     items.scheduleFlush(time * 1000);
     if (time === 0) this.removeKeys(datasets);
   }

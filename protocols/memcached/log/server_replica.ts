@@ -46,6 +46,8 @@ export class ServerReplica extends SequentialReplica implements ReplicaDatastore
   readonly #server: Server;
   readonly #range: KeyRange;
   readonly #requests = new RequestReader();
+  /** The time of the last `flush_all`; see `flushTimeOf`. */
+  #flushAt = 0;
 
   constructor(server: Server, range: KeyRange) {
     super();
@@ -127,9 +129,13 @@ export class ServerReplica extends SequentialReplica implements ReplicaDatastore
   }
 
   protected clearNow(task: ApplyTask): void {
-    this.#inSteps(() => this.#removeKeys(), () => task.applied(false), task);
+    this.#inSteps(() => this.#flush(0), () => task.applied(false), task);
+  }
+  scheduledEffects(): readonly Effect[] {
+    return this.#flushAt * 1000 > this.#server.parts.clock.wall() ? [flushEffect(this.#flushAt)] : [];
   }
   async #flush(time: number): Promise<void> {
+    this.#flushAt = time;
     await (time === 0 ? this.#removeKeys() : this.#server.link.ask(requestOf(["flush_all", `${time}`])));
   }
   async #removeKeys(): Promise<void> {
