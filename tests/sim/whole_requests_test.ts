@@ -116,3 +116,20 @@ testOrdered("a write in the last moment of its key survives a failover as it ran
   }
   assertEquals([...outcomes], ["1,0 [1 nil]", "6,1 [nil 5]"]);
 });
+
+Deno.test("writes that full servers hand to each other keep their places in a pipeline", async () => {
+  await using cluster = await SimCluster.start(racks(3), { delayMs: 1, hasRedis: true, conf: QUORUM });
+  await cluster.clock.run(3000);
+  for (let turn = 0; turn < 9; turn++) {
+    const client = await cluster.connect(turn % 3);
+    await client.call("SET", "k", "old");
+    await cluster.clock.run(3000);
+    for (const server of cluster.servers) server.condition = "OOM";
+    client.send([["SET", "k", "new"], ["GETDEL", "k"]]);
+    await cluster.clock.run(4 + 2 * turn);
+    for (const server of cluster.servers) server.condition = undefined;
+    await cluster.clock.until(() => client.arrived.length === 2);
+    const [set, taken] = client.arrived.map(show);
+    assertEquals([taken, await cluster.call(0, "GET", "k")], [set === "OK" ? "new" : "old", "nil"], `turn ${turn}`);
+  }
+});

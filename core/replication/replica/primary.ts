@@ -74,6 +74,8 @@ export class Primary {
    */
   #roundToConfirm = 0;
   #begunAt = 0;
+  /** Counts the requests that were logged or answered. */
+  #doneCount = 0;
   /** When a majority was last found to be up: the requests of one event needn't ask again. */
   #majorityUpAt = -Infinity;
   readonly #refused = new RefusedRequests();
@@ -385,8 +387,15 @@ export class Primary {
     this.#replica.scheduleFlush();
     if (!isPrimary) log.update({ lateEntries: 1 + log.lateEntries });
   }
-  /** Logs what a request has done, and replies. */
-  #log(from: number, request: LogRequest, reply: Reply | undefined, effects: EffectList, isLate: boolean): void {
+  /** Logs what a request has done, and replies. `isFinal`: even if the datastore had no room for it. */
+  #log(
+    from: number,
+    request: LogRequest,
+    reply: Reply | undefined,
+    effects: EffectList,
+    isLate: boolean,
+    isFinal = false,
+  ): void {
     const replica = this.#replica;
     const { log, node } = replica;
     const { id, level, command: { kind, isRecorded = false } } = request;
@@ -400,12 +409,12 @@ export class Primary {
       return;
     }
     if (isBlocking(kind)) this.blocked.remove(id);
-    if (reply.kind === ReplyKind.Error && effects.isEmpty && node.isFull(reply)) {
+    if (reply.kind === ReplyKind.Error && effects.isEmpty && !isFinal && node.isFull(reply)) {
       replica.noteFull();
-      // Another replica takes over, and then runs it.
-      if (!isServed) return void (isLate || this.#answer(from, request, RETRY));
-      if (this.#startHandOver()) return this.failed(from, request, REFUSED);
-      if (this.#awaitsSuccessor) return this.#refuse(from, request);
+      if (isLate) return;
+      if (!isServed || this.#startHandOver() || this.#awaitsSuccessor) {
+        return this.#leaveToSuccessor(from, request, reply);
+      }
     }
     const isRetry = request.isRetry || isAwaited || log.wasRetried(id);
     // A retry without effects is logged, so that its first attempt has none if it arrives later. So is a write whose
@@ -423,6 +432,7 @@ export class Primary {
       replica.scheduleFlush();
       if (!replica.isPrimary) log.update({ lateEntries: log.lateEntries + 1 });
     }
+    if (isServed || isLogged) this.#doneCount++;
     if (isServed) {
       if (reply.length >= node.sizes.value && this.#leavesRead(from, request)) return this.#serveBlocked();
       this.replies.add(level, from, request, log.end, reply, isLogged);
@@ -450,6 +460,20 @@ export class Primary {
       at: wallTimeOf(node.timestamps.wall * TIMESTAMPS_PER_MS),
     });
     return true;
+  }
+  /**
+   * Has a write sent again for which the datastore had no room, so that another replica runs it. A server may already have
+   * later commands of the same pipeline. If it runs any, the write would come too late, so it fails.
+   */
+  #leaveToSuccessor(from: number, request: LogRequest, error: Reply): void {
+    const { datastore } = this.#replica;
+    if (!request.command.isRecorded || (!datastore.isBusy && !datastore.isHolding)) return this.#refuse(from, request);
+    const [kept, reply, doneCount] = [keepRequest(request), Reply.of(error.copyBytes(), error.kind), this.#doneCount];
+    datastore.whenAnswered(
+      () =>
+        this.#doneCount === doneCount ? this.#refuse(from, kept) : this.#log(from, kept, reply, noEffects, false, true),
+      () => this.failed(from, kept),
+    );
   }
   /** The datastore has no room for writes. Returns false if that of no other replica has. */
   #startHandOver(): boolean {
