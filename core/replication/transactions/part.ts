@@ -41,7 +41,7 @@ const SMALL_KEYS_MAX = 100;
 
 export class Part {
   /** Its locked keys. */
-  readonly names = new Set<string>();
+  readonly names: Set<string> = new Set();
   /** When the other ranges were last asked about it; Infinity while they haven't answered. */
   askedAt = -Infinity;
   readonly times: ExpiryTimes = new ExpiryTimes();
