@@ -79,6 +79,11 @@ const PAUSE_WAIT_MS = 100;
 /** Time that a node may take for the reply to a long command, in units of `primaryTimeout`. */
 const LONG_REPLY_TIMEOUTS = 7;
 
+/** Its primary was elected without a majority. */
+function isDegraded({ known, replica, statuses }: LogCoordinator): boolean {
+  return replica?.isPrimary ? replica.log.epoch.isDegraded : statuses.isDegraded(known.peer);
+}
+
 export class RunningLogs implements LogNode, Flushable {
   readonly timings: LogTimings;
   readonly sizes: LogSizes;
@@ -231,9 +236,13 @@ export class RunningLogs implements LogNode, Flushable {
   /** The ends of the logs that the next mode builds on; undefined until all of them are settled. */
   findEnds(kept: readonly number[], ending: Ending): readonly LogEnd[] | undefined {
     this.wake();
+    const canTransactionsEnd = [...this.#replicaSets.values()].every((log) => {
+      const { replicas } = log.replicaSet;
+      return !isDegraded(log) && 2 * replicas.filter((peer) => !this.isDown(peer)).length > replicas.length;
+    });
     const ends = this.#others(kept).flatMap(({ replica }) => replica ?? [])
       .filter(({ isLearner }) => ending.needs(this.self, isLearner))
-      .map((replica) => findLogEnd(replica, ending));
+      .map((replica) => findLogEnd(replica, ending, canTransactionsEnd));
     return ends.every((end) => end !== undefined) ? ends : undefined;
   }
   /** The largest difference between this node's clock and that of a node that is up, ms. */
@@ -246,9 +255,8 @@ export class RunningLogs implements LogNode, Flushable {
   }
   /** Each replica set has a primary that requests reach. `needsMajority`: it must have been elected by one. */
   canServe(needsMajority: boolean): boolean {
-    return [...this.#replicaSets.values()].every(({ known, replica, statuses }) =>
-      (known.live ?? known.relay) !== undefined &&
-      !(needsMajority && (replica?.isPrimary ? replica.log.epoch.isDegraded : statuses.isDegraded(known.peer)))
+    return [...this.#replicaSets.values()].every((log) =>
+      (log.known.live ?? log.known.relay) !== undefined && !(needsMajority && isDegraded(log))
     );
   }
   /** All logs but these have primaries. */

@@ -2,6 +2,7 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { describeTopology, ringOf } from "../../core/admin/cluster.ts";
 import { Consistency } from "../../core/consistency.ts";
+import { addressOf } from "../../core/system/transport.ts";
 import { type StartOrdered, testOrdered, timeOf } from "../support/ordered_cluster.ts";
 import type { Args } from "../support/resp_client.ts";
 import { racks, show, SimCluster } from "../support/sim_cluster.ts";
@@ -195,4 +196,29 @@ Deno.test("the transaction that fills the embedded engine is completed, and a fl
   assertMatch(reply, /OOM/);
   assertEquals([await client.call("GET", first), await client.call("LLEN", locked)], [count, count].map(String));
   assertEquals([await client.call("FLUSHALL"), await client.call("DBSIZE")], ["OK", "0"]);
+});
+
+Deno.test("the removal of a dead node waits for the transactions that it has left open", async () => {
+  const { cluster, first, locked, replicasOf, holderOf } = await startRanges(async (locations, conf) => {
+    const gossip = { enableGossip: true, gossipIntervalMs: 200, primaryTimeoutMs: 10_000 };
+    const cluster = await SimCluster.start(locations!, { delayMs: 1, conf: { ...conf, ...gossip } });
+    await cluster.ready();
+    return cluster;
+  });
+  await using _ = cluster;
+  const [other, dead] = replicasOf(locked).toSorted((a, b) => led(b) - led(a)) as [number, number];
+  function led(node: number): number {
+    return cluster.nodes[node]!.running.node.logs.report()!.replicaSetsLed;
+  }
+  const address = addressOf(cluster.nodes[dead]!.running.node.topology.local);
+  (await cluster.connect(dead)).send([["MULTI"], ["INCR", first], ["INCR", locked], ["EXEC"]]);
+  await cluster.clock.until(() => holderOf(first) !== undefined);
+  const decider = cluster.nodes[holderOf(first)!]!.running.node;
+  await cluster.clock.until(() => decider.dataStore.keyCount!() === 1);
+  await cluster.crash(dead);
+  await cluster.clock.run(50);
+  const { node } = cluster.nodes[other]!.running;
+  assertEquals(node.ringChanges.remove(address), undefined);
+  await cluster.clock.run(20_000);
+  assertEquals([node.topology.owners.length, await cluster.call(other, "MGET", first, locked)], [5, "[1 1]"]);
 });

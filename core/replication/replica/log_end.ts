@@ -10,13 +10,17 @@ export interface Ending {
   readonly isForced: boolean;
 }
 
-/** Returns undefined while it lacks keys or entries, or while others lack its entries. It then hurries them. */
-export function findLogEnd(replica: LogReplica, ending: Ending): LogEnd | undefined {
+/**
+ * Returns undefined while it lacks keys or entries, or while others lack its entries. It then hurries them.
+ * `canTransactionsEnd`: no range has lost its majority.
+ */
+export function findLogEnd(replica: LogReplica, ending: Ending, canTransactionsEnd: boolean): LogEnd | undefined {
   const { node, log, role, datastore, isPrimary, replicaSet: { id, datacenter } } = replica;
   const isCurrent = !node.isDatastoreDown && !datastore.isBusy && role.joinedEpoch >= 0 && !log.isCopying &&
     log.uncertainKeys.length === 0;
   const hasQuorum = ending.isForced || (!log.epoch.isDegraded && log.canVote);
-  if (!ending.isForced && mayHaveTransactions(replica, ending)) return undefined;
+  const awaitsTransactions = !ending.isForced || (canTransactionsEnd && isPrimary);
+  if (awaitsTransactions && mayHaveTransactions(replica, ending)) return undefined;
   if (!isCurrent || !hasQuorum || (isPrimary && !isDelivered(replica, ending))) return undefined;
   return { id, datacenter, epoch: log.epoch.epoch, end: log.end };
 }
