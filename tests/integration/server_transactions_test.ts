@@ -17,7 +17,10 @@ async function start(stack: AsyncDisposableStack, program: string) {
   const options = { program, args: ["--maxmemory", LIMIT] };
   const servers = (await Promise.all([0, 1, 2, 3].map(() => startRedis(options)))).map((one) => stack.use(one));
   const nodes = (await startRacks([servers.slice(0, 2), servers.slice(2)], settings)).map((one) => stack.use(one));
-  await until("all nodes are ready", () => nodes.every(({ running }) => !running.node.insight.whyNotReady()));
+  await until(
+    "all nodes are ready",
+    () => nodes.every(({ running: { node } }) => node.logs.hasLogs && !node.insight.whyNotReady()),
+  );
   const connect = async ({ port }: { port: number }) => stack.use(await RespClient.connect(port));
   const [client, direct] = [await connect(nodes[0]!), await Promise.all(servers.map(connect))];
   const exec = async (...commands: Args[]) => (await client.pipeline([["MULTI"], ...commands, ["EXEC"]])).at(-1)!;
