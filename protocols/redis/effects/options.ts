@@ -31,7 +31,10 @@ export function options(from: number, text: string, { keyCountArg = 0, endAtValu
 
 export function hasUnknownOption(write: Request, { from, keyCountArg, words, endAtValue }: KnownOptions): boolean {
   const { bytes, argCount } = write;
-  for (let arg = from + (keyCountArg === 0 ? 0 : integerArg(write, keyCountArg)); arg < argCount; arg++) {
+  const keyCount = keyCountArg === 0 ? 0 : integerArg(write, keyCountArg);
+  // The datastore refuses such a write.
+  if (keyCount < 0) return false;
+  for (let arg = from + keyCount; arg < argCount; arg++) {
     const [start, end] = [write.argStart(arg), write.argEnd(arg)];
     let i = 0;
     while (i < words.length && !equalsIgnoreCase(bytes, start, end, words[i]![0])) i++;

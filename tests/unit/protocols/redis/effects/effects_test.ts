@@ -210,6 +210,8 @@ Deno.test("needsOf() says what the effect depends on", () => {
     ["EXPIRE k 10 NX", Needs.Reply],
     ["BITOP XOR new new2", Needs.Nothing],
     ["ZINTERSTORE k 2 new new2 WEIGHTS 1 2 AGGREGATE MAX", Needs.Nothing],
+    ["ZINTERSTORE k -2 new", Needs.Nothing],
+    ["ZUNIONSTORE k -999999999999999 new", Needs.Nothing],
     [`EVAL "return redis.call('GET', KEYS[1])" 1 k`, Needs.Reply],
     [`EVAL "return redis.call('INCR', KEYS[1])" 1 k`, Needs.Reply],
   ];
