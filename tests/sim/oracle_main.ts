@@ -22,5 +22,5 @@ export async function main(args: string[]): Promise<void> {
   });
   if (values.help) return console.log(HELP);
   const [count, from] = [integer("seeds", values.seeds), integer("from", values.from)];
-  await runSeeds(from, count, "answered requests", (seed) => simulateSessions(seed, values.regroup));
+  await runSeeds(from, count, (seed) => simulateSessions(seed, values.regroup));
 }

@@ -5,6 +5,6 @@ import { simSeeds } from "../support/sim_seeds.ts";
 
 for (const seed of simSeeds(6)) {
   Deno.test(`random pipelines get the replies of one engine under faults: seed ${seed}`, async () => {
-    assertGreater(await simulateSessions(seed), 50);
+    assertGreater((await simulateSessions(seed)).answered, 50);
   });
 }

@@ -5,12 +5,12 @@ import { runSpanningHistory } from "../support/spanning_history.ts";
 
 for (const seed of simSeeds(6)) {
   Deno.test(`transactions over several ranges are strictly serializable under faults: seed ${seed}`, async () => {
-    assertGreater(await runSpanningHistory(seed, 3), 5);
+    assertGreater((await runSpanningHistory(seed, 3)).acknowledged, 5);
   });
   Deno.test(`transactions in a single rack are strictly serializable under faults: seed ${seed}`, async () => {
-    assertGreater(await runSpanningHistory(seed, 1), 0);
+    assertGreater((await runSpanningHistory(seed, 1)).acknowledged, 0);
   });
   Deno.test(`transactions are strictly serializable under faults while keys are regrouped: seed ${seed}`, async () => {
-    assertGreater(await runSpanningHistory(seed, seed % 5 < 2 ? 1 : 3, true), 0);
+    assertGreater((await runSpanningHistory(seed, seed % 5 < 2 ? 1 : 3, true)).acknowledged, 0);
   });
 }

@@ -27,7 +27,7 @@ export async function main(args: string[]): Promise<void> {
   if (values.help) return console.log(HELP);
   const [count, from] = [integer("seeds", values.seeds), integer("from", values.from)];
   const steps = integer("steps", values.steps);
-  await runSeeds(from, count, "acknowledged transactions", (seed) => {
+  await runSeeds(from, count, (seed) => {
     return runSpanningHistory(seed, values["single-rack"] ? 1 : 3, values.regroup, steps);
   });
 }

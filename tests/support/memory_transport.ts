@@ -28,6 +28,8 @@ import {
 export interface MemoryNetworkOptions {
   /** Makes reads and writes partial. Without it, they are complete whenever possible. */
   readonly random?: Random;
+  /** Whether a new connection to this address has partial reads and writes. Default: all have. */
+  readonly splits?: ((address: Address) => boolean) | undefined;
   /** Size of a pipe. */
   readonly capacityBytes?: number;
   /** Needed for connect timeouts and delays. */
@@ -73,8 +75,9 @@ export class MemoryNetwork implements Transport {
     if (listener === undefined) throw new Deno.errors.ConnectionRefused(`connection refused: ${name}`);
     const from = address.kind === "tcp" ? `${address.host}:${this.#nextPort++}` : address.path;
     const options = isLocal(address) ? { ...this.#options, delayMs: 0, jitterMs: 0 } : { ...this.#options, delayMs };
-    const outbound = new Pipe(options);
-    const inbound = new Pipe(options);
+    const splits = options.splits?.(address) ?? true;
+    const outbound = new Pipe(options, splits);
+    const inbound = new Pipe(options, splits);
     const near = new MemoryConnection(inbound, outbound, from, name);
     const far = new MemoryConnection(outbound, inbound, name, from);
     this.links.push({ near, far });
@@ -253,7 +256,7 @@ class Pipe {
   #writerProblem = "";
   #pumping = false;
 
-  constructor(options: MemoryNetworkOptions) {
+  constructor(options: MemoryNetworkOptions, readonly splits: boolean) {
     this.#options = options;
     this.#capacity = options.capacityBytes ?? 64 * 1024;
   }
@@ -398,7 +401,7 @@ class Pipe {
   /** A random size from 1 to `max`. Often very small, because small reads find the most errors. */
   #partialSize(max: number): number {
     const { random } = this.#options;
-    if (random === undefined) return max;
+    if (random === undefined || !this.splits) return max;
     const choice = random.below(4);
     if (choice === 0) return max;
     return 1 + random.below(choice === 1 ? Math.min(max, 3) : max);

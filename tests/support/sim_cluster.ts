@@ -55,6 +55,11 @@ export interface SimClusterOptions {
   readonly remoteDelayMs?: number;
   /** Maximum of the random delay that is added. */
   readonly jitterMs?: number;
+  /**
+   * One in this many links to peers and servers has partial reads and writes, which take ten times as many events.
+   * Default: all. The connections of clients always have them.
+   */
+  readonly splitsOnceIn?: number;
   readonly tracer?: Tracer;
   /** The limit of the JavaScript heap that the nodes see. */
   readonly heapLimitBytes?: number;
@@ -103,9 +108,11 @@ export class SimCluster {
     this.#heapLimitBytes = options.heapLimitBytes;
     this.#archiveBytes = options.archiveBytes;
     this.#remoteDelayMs = options.remoteDelayMs;
+    const [random, { splitsOnceIn = 1 }] = [new SeededRandom(this.#seed), options];
     this.network = new MemoryNetwork({
       clock: this.clock,
-      random: new SeededRandom(this.#seed),
+      random,
+      splits: (to) => splitsOnceIn === 1 || (to.kind === "tcp" && to.port === 8102) || random.below(splitsOnceIn) === 0,
       ...(options.delayMs === undefined ? {} : { delayMs: options.delayMs }),
       ...(options.jitterMs === undefined ? {} : { jitterMs: options.jitterMs }),
     });

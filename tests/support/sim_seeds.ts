@@ -21,17 +21,20 @@ export function simRuns(count: number) {
   );
 }
 
-/** For `deno task sim`: prints the seeds for which `run` throws, and the sum of its results, which count `what`. */
-export async function runSeeds(from: number, count: number, what: string, run: (seed: number) => Promise<number>) {
-  let [failed, sum] = [0, 0];
+/** For `deno task sim`: prints the seeds for which `run` throws, and the sums of the counts that it returns. */
+export async function runSeeds(from: number, count: number, run: (seed: number) => Promise<Record<string, number>>) {
+  const sums = new Map<string, number>();
+  let failed = 0;
   for (let seed = from; seed < from + count; seed++) {
     try {
-      sum += await run(seed);
+      for (const [name, value] of Object.entries(await run(seed))) sums.set(name, (sums.get(name) ?? 0) + value);
     } catch (error) {
       failed++;
       console.log(`seed ${seed}: ${messageOf(error)}`);
     }
   }
-  console.log(`${count - failed} passed, ${failed} failed; ${sum} ${what}`);
+  console.log(
+    `${count - failed} passed, ${failed} failed; ${[...sums].map(([name, sum]) => `${sum} ${name}`).join(", ")}`,
+  );
   if (failed > 0) Deno.exitCode = 1;
 }

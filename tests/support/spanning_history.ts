@@ -15,6 +15,7 @@ import { runWithFaults, type Workload } from "./faulty_run.ts";
 import type { Args } from "./resp_client.ts";
 import type { RespValue } from "./resp_value.ts";
 import { type NodeLocation, racks, type SimClient, SimCluster } from "./sim_cluster.ts";
+import { countGroups } from "./spanning_keys.ts";
 import { ownsKey } from "../../core/coordinator/key_plan.ts";
 import { encodeLatin1 } from "../../core/lib/bytes.ts";
 
@@ -49,7 +50,7 @@ export async function runSpanningHistory(
   rackCount: 1 | 3,
   regroups = false,
   steps = 40,
-): Promise<number> {
+) {
   const random = new SeededRandom(seed * 31 + 7);
   const datastore = (["memory", "file", "server"] as const)[rackCount === 1 ? 1 + seed % 2 : seed % 3]!;
   const perRack = random.below(5) === 0 ? 3 : 2;
@@ -66,6 +67,7 @@ export async function runSpanningHistory(
     hasDisks: datastore === "file",
     hasRedis: datastore === "server",
     delayMs: 1,
+    splitsOnceIn: 8,
     jitterMs: random.below(4),
     conf: {
       readConsistency: Consistency.Quorum,
@@ -79,7 +81,7 @@ export async function runSpanningHistory(
   assertEquals(await cluster.call(0, "RPUSH", PURSES[0]!, ...COINS), String(COINS.length));
   const groups = regroups ? GROUPS : [];
   await runWithFaults(cluster, history, random, { rackCount, perRack, steps, changesRing, restartsAll, groups });
-  return await history.check();
+  return { acknowledged: await history.check(), ...countGroups(cluster) };
 }
 
 class History implements Workload {

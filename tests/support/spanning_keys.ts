@@ -28,6 +28,11 @@ export function regroupAtRandom({ topology, logs, map }: Node, prefixes: readonl
     map.useLearned({ version: (map.map?.learned?.version ?? 0) + 1, groups });
   } else if (automaticText(groups) !== automaticText(current)) logs.ring.requestRegrouping(groups);
 }
+/** How many different automatic groups have formed and dissolved so far. */
+export function countGroups({ logger }: SimCluster) {
+  const count = (text: string) => new Set(logger.lines.filter((line) => line.includes(text))).size;
+  return { "groups formed": count("requests use them together"), "groups dissolved": count("the automatic group ") };
+}
 /** Waits until no group of keys moves, and the former owners have deleted their copies. */
 export async function untilGrouped({ nodes, clock }: SimCluster): Promise<void> {
   const findChange = () => nodes.map(({ running }) => findMove(running.node)).find(Boolean);

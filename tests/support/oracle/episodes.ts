@@ -16,6 +16,8 @@ const PEER_PORT = 8101;
 /** Longer than `primary_timeout`, and than `timeout`. */
 const FAILOVER_MS = 1_300;
 const TIMEOUT_MS = 5_500;
+/** About how long an undisturbed regrouping takes. */
+const REGROUPING_MS = 100;
 const RECOVERY_MS_MAX = 120_000;
 /** The most sessions that begin during one change of the ring. */
 const CHANGE_SESSIONS_MAX = 60;
@@ -112,10 +114,15 @@ export class Episodes {
     await this.#changeRing(this.members);
   }
 
-  /** Automatic groups form, move and dissolve. In a single range, they are learned for the next join. */
+  /** Automatic groups form, move and dissolve while a node fails. A single range learns them for the next join. */
   async regroupAutomatically(): Promise<void> {
-    regroupAtRandom(this.#node(this.choose.of(this.members)), [..."123456789", "12"], this.choose.random);
+    const { cluster, choose, members } = this;
+    const planning = choose.of(members);
+    regroupAtRandom(this.#node(planning), [..."123456789", "12"], choose.random);
+    await cluster.clock.run(choose.below(REGROUPING_MS));
     await this.#send(4);
+    // The request would end with its node.
+    await this.#interrupt(choose.of(members.filter((node) => node !== planning)));
     await this.#changeRing(this.members);
   }
 
@@ -144,7 +151,7 @@ export class Episodes {
 
   /** Sessions begin all the time, and most of them around the moments at which logs end and begin. */
   async #changeRing(members: readonly number[]): Promise<void> {
-    const { cluster, cluster: { clock }, choose, clients: { sessions } } = this;
+    const { cluster: { clock }, choose, clients: { sessions } } = this;
     const findChange = () =>
       members.map((node) => this.#node(node)).map((node) =>
         findMove(node) ?? (node.topology.owners.length === members.length ? undefined : "the ring hasn't changed")
@@ -160,16 +167,19 @@ export class Episodes {
       const odds = pausedAt === clock.now() ? 8 : clock.now() < pausedAt + 40 ? 1 : 40;
       if (sessions.length >= sessionsMax || !choose.onceIn(odds)) continue;
       await this.clients.begin(1, [loaded], choose.of(["mixed", "appends", "appends"]));
-      if (!hasFaults || !choose.onceIn(15)) continue;
-      const victim = choose.of(members);
-      if (cluster.disks.length === 0 || choose.onceIn(2)) cluster.resetLinks(victim);
-      else await this.#faults.end(victim, choose.of(["kill", "stop"]));
-      await this.#faults.repairAll();
+      if (hasFaults && choose.onceIn(15)) await this.#interrupt(choose.of(members));
     }
     this.members = members;
     await this.#recover();
   }
 
+  /** Breaks the links of a node, or restarts it. */
+  async #interrupt(node: number): Promise<void> {
+    const { cluster, choose } = this;
+    if (cluster.disks.length === 0 || choose.onceIn(2)) cluster.resetLinks(node);
+    else await this.#faults.end(node, choose.of(["kill", "stop"]));
+    await this.#faults.repairAll();
+  }
   /** A busy machine: the node takes the next step of a change later than the others. */
   #stall(node: number): void {
     const { host } = this.cluster.nodes[node]!;

@@ -8,6 +8,7 @@ import { isOutOfMemory, outcomeOf } from "../../../conf/cli/torture/oracle/sessi
 import { Consistency } from "../../../core/pipeline/consistency.ts";
 import { SeededRandom } from "../../../core/system/random.ts";
 import { racks, SimCluster } from "../sim_cluster.ts";
+import { countGroups } from "../spanning_keys.ts";
 import { Clients } from "./clients.ts";
 import { Episodes } from "./episodes.ts";
 
@@ -24,7 +25,7 @@ const commands = { embedded: new Commands(), server: new Commands(() => false) }
 export async function simulateSessions(
   seed: number,
   regroups = seed % 6 === 0,
-): Promise<number> {
+) {
   const choose = new Choose(new SeededRandom(seed * 37 + 11));
   const datastore = choose.of(["file", "file", "memory", "memory", "server"] as const);
   const locations = choose.of([racks(3), racks(3), FOUR_NODES, FOUR_NODES, FOUR_NODES, racks(3, 2)]);
@@ -40,6 +41,7 @@ export async function simulateSessions(
     hasDisks: datastore === "file",
     hasRedis: !isEmbedded,
     delayMs: 1,
+    splitsOnceIn: 8,
     jitterMs: choose.below(4),
     conf: {
       readConsistency: Consistency.Quorum,
@@ -59,7 +61,7 @@ export async function simulateSessions(
     bytesMax: !plan.includes("killSender") ? 20_000 : isEmbedded ? 2 ** 21 : 2 ** 18,
   });
   try {
-    return await runAndCheck(new Episodes(cluster, clients, choose), plan);
+    return { answered: await runAndCheck(new Episodes(cluster, clients, choose), plan), ...countGroups(cluster) };
   } catch (error) {
     if (error instanceof Error) {
       error.message = `${locations.length} nodes, ${datastore}, ${plan.join(" ")}: ${error.message}`;
