@@ -1,5 +1,5 @@
 /** A script that a node has seen can be called by its hash with the keys of every owner. */
-import { assertEquals, assertMatch } from "@std/assert";
+import { assertEquals, assertGreater, assertLess, assertMatch } from "@std/assert";
 import { createHash } from "node:crypto";
 import { racks, show, SimCluster } from "../support/sim_cluster.ts";
 import { exec, keysOf } from "../support/spanning_keys.ts";
@@ -80,4 +80,32 @@ Deno.test("a script that one node has seen is known to all, in the order of a pi
   assertMatch(replies.map(show).join(), /^OK,6,6,OK,-NOSCRIPT/);
   await cluster.call(0, "EVAL", SCRIPT, 1, a);
   assertEquals(await exec(await cluster.connect(4), ["EVALSHA", HASH, 1, b], ["PING"]), "[7 PONG]");
+});
+
+for (const hasRedis of [false, true]) {
+  Deno.test(`loading a script aborts no WATCH (${hasRedis ? "server" : "embedded engine"})`, async () => {
+    await using cluster = await SimCluster.start(racks(2, 2), { hasRedis });
+    await cluster.ready();
+    const client = await cluster.connect(0);
+    await client.pipeline([["EVAL", SCRIPT, 1, "key"], ["WATCH", "key"]]);
+    assertEquals(await cluster.call(0, "EVALSHA", HASH, 1, "other"), "1");
+    await cluster.clock.run(100);
+    assertEquals(await exec(client, ["INCR", "key"]), "[2]");
+    assertEquals(await cluster.engines("SCRIPT", "EXISTS", HASH), cluster.nodes.map(() => "[1]"));
+  });
+}
+
+Deno.test("a slow join ends although nodes keep reloading a script", async () => {
+  await using cluster = await SimCluster.start(racks(2), { conf: { enableGossip: true, copyRate: 4096 } });
+  await cluster.ready();
+  const client = await cluster.connect(0);
+  await client.pipeline(Array.from({ length: 600 }, (_, i) => ["SET", `${i * 7919}:key`, "x".repeat(200)]));
+  await client.call("SCRIPT", "LOAD", SCRIPT);
+  await cluster.add({ datacenter: "dc1", rack: "rack1", tokens: [2 ** 31] }, [0, 1]);
+  let seconds = 0;
+  for (; cluster.nodes[0]!.running.node.topology.owners.length < 3; await cluster.clock.run(1_000)) {
+    assertEquals(await client.call("EVALSHA", HASH, 1, "count"), String(++seconds));
+    assertLess(seconds, 60);
+  }
+  assertGreater(seconds, 12);
 });

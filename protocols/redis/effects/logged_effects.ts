@@ -127,7 +127,7 @@ export class LoggedEffects extends RedisEffects {
   /** Adds the effects of a write to `out`: none if it changed nothing. See `RedisEffects.effectOf`. */
   addEffects(write: Request, nowMs: number, reply: Reply, state: Reply | undefined, out: EffectList): void {
     if (write.command.publishesTo !== undefined) {
-      return write.isWord(1, TRY_CHANNEL) ? undefined : addMessage(write, out);
+      return write.isWord(1, TRY_CHANNEL) ? undefined : addWithDummyKey(write, write.database, MESSAGE_KEYS, out);
     }
     if (state !== undefined && this.logged.logsAbsent && isLaterStreamWrite(write)) {
       return this.#addStreamChange(write, nowMs, reply, state, out);
@@ -267,6 +267,7 @@ export class LoggedEffects extends RedisEffects {
     const { name } = effect.command;
     // A command of a transaction has no array header.
     if (effect.bytes[effect.start] !== ARRAY) effect = this.#copyOf(effect);
+    if (name === "script|load") return addWithDummyKey(effect, database, SCRIPT_KEYS, out);
     const keys = this.#keys;
     keys.clear();
     findKeys(effect, keys);
@@ -291,13 +292,22 @@ export class LoggedEffects extends RedisEffects {
   }
 }
 
-/** A dummy key for published messages, because an effect without keys would count as a change of all keys. */
+/** A message that a script has published is logged, so that it reaches the clients of all racks. */
 const MESSAGE_KEYS: readonly string[] = ["dynomite:message"];
+const SCRIPT_KEYS: readonly string[] = ["dynomite:script"];
 
-/** Logs a message that a script has published, so that it reaches the clients of all racks. */
-function addMessage({ bytes, start, end, database }: Request, out: EffectList): void {
-  const message = { bytes: bytes.slice(start, end), database, keys: MESSAGE_KEYS, elements: [], readsOtherKeys: false };
-  out.add({ kind: EffectKind.Other, ...message });
+/**
+ * Logs a command that changes no key. An effect without keys would count as a change of all keys, which aborts each
+ * WATCH and restarts each resync.
+ */
+function addWithDummyKey(
+  { bytes, start, end }: Request,
+  database: number,
+  keys: readonly string[],
+  out: EffectList,
+): void {
+  const effect = { bytes: bytes.slice(start, end), database, keys, elements: [], readsOtherKeys: false };
+  out.add({ kind: EffectKind.Other, ...effect });
 }
 
 const DEL = encode("*2\r\n$3\r\nDEL\r\n$");
