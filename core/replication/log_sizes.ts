@@ -31,7 +31,7 @@ export interface MoveLimits {
   /** The minimum time between two such handovers. */
   readonly restMs: number;
 }
-export const SLOW_MOVES: MoveLimits = { periodMs: 2_000, requests: 10_000, restMs: 60_000 };
+export const SLOW_MOVES: MoveLimits = { periodMs: 2_000, requests: 2_000, restMs: 60_000 };
 
 const MB = 2 ** 20;
 

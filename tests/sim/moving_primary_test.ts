@@ -42,6 +42,17 @@ for (const [name, options] of Object.entries(setups)) {
   });
 }
 
+Deno.test("the primary moves to an application with 300 requests per second within 10 seconds", async () => {
+  const { cluster, other } = await start();
+  await using _ = cluster;
+  const client = await cluster.connect(other);
+  for (let i = 0; i < 30; i++) {
+    client.send(increments);
+    await cluster.clock.run(333);
+  }
+  assertEquals(primaryOf(cluster), other);
+});
+
 for (const lateMs of [130, 250, 700]) {
   Deno.test(`a move at dc_one leaves one primary if the first messages of the new one take ${lateMs} ms`, async () => {
     const { cluster, first, load, other, third } = await start();
