@@ -2,6 +2,7 @@
 #   peers    only nodes, because the port gives access to all data
 #   clients  pods of this namespace with the label dynomite-client: "true"
 #   stats    pods of the namespace monitoring
+# The ranges are for DYNOMITE_CONF_WORKERS. If your network plugin ignores endPort, list the port of each worker.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -17,12 +18,14 @@ spec:
             matchLabels: { app.kubernetes.io/name: dynomite-db }
       ports:
         - { port: peers }
+        - { port: 8202, endPort: 8328 }
     - from:
         - podSelector:
             matchLabels: { dynomite-client: "true" }
       ports:
         - { port: clients }
         - { port: cluster }
+        - { port: 18103, endPort: 18229 }
     - from:
         - namespaceSelector:
             matchLabels: { kubernetes.io/metadata.name: monitoring }

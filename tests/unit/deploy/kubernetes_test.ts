@@ -9,6 +9,7 @@ import { RoleBinding } from "kubernetes-models/rbac.authorization.k8s.io/v1/Role
 import { ServiceAccount } from "kubernetes-models/v1/ServiceAccount";
 import { PersistentVolumeClaim } from "kubernetes-models/v1/PersistentVolumeClaim";
 import { Service } from "kubernetes-models/v1/Service";
+import { peerPortOf, WORKERS_MAX } from "../../../core/ring/worker_tokens.ts";
 import denoJson from "../../../deno.json" with { type: "json" };
 import { container, type Manifest, manifests, services, statefulSet } from "../../support/deploy/manifests.ts";
 import { unreadKeys } from "../../support/deploy/unread_keys.ts";
@@ -61,4 +62,14 @@ Deno.test("the services select the pods and their ports, and the image has this 
       assertEquals(container.ports!.find(({ name }) => name === targetPort)?.containerPort, port);
     }
   }
+});
+
+Deno.test("the network policy opens the ports of all workers", () => {
+  const { spec } = manifests.find(({ kind }) => kind === "NetworkPolicy") as unknown as NetworkPolicy;
+  const portOf = (name: string) => container.ports!.find((port) => port.name === name)!.containerPort;
+  assertEquals(spec!.ingress!.map(({ ports }) => ports!.filter(({ endPort }) => endPort)), [
+    [{ port: peerPortOf(portOf("peers"), 2), endPort: peerPortOf(portOf("peers"), WORKERS_MAX) }],
+    [{ port: portOf("cluster") + 1, endPort: portOf("cluster") + WORKERS_MAX - 1 }],
+    [],
+  ]);
 });
