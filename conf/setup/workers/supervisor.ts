@@ -15,6 +15,7 @@
  */
 import type { JoinFacts, RunningNode } from "../running_node.ts";
 import { type Settings, withoutConsents } from "../../settings.ts";
+import { sharesToken } from "../../../core/ring/topology.ts";
 import { peerPortOf } from "../../../core/ring/worker_tokens.ts";
 import { planReload, type Reloaded } from "../../reload.ts";
 import type { Conf } from "../../schema.ts";
@@ -296,7 +297,8 @@ export class Supervisor {
           // The password and the token of the cluster decide where the ports listen.
           this.#conf = conf;
           await (this.#listening ??= this.#listen());
-        } else if (isNew) {
+        } else if (isNew || !sharesToken(conf, this.#conf)) {
+          // Otherwise the first worker could replace a member of another rack than that of the running workers.
           this.#refuse("this machine is no longer a member of its cluster; start it again to join");
           throw new Error(this.#refusal);
         }

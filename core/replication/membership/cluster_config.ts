@@ -175,13 +175,18 @@ export function withAddresses(config: ClusterConfig, nodes: readonly (RingNode &
 /**
  * Builds the topology of a configuration from this node's point of view. Joining nodes are included without tokens, and
  * so is this node if it isn't in the ring. `desired` is the ring of the seeds, and `self` is this node with the tokens
- * from its options.
+ * from its options. `former` tells the machines of leaving workers, which the seeds no longer describe.
  */
 export function topologyOf(
   { phase, ring, next, excluded, groups }: Pick<ClusterConfig, "phase" | "ring" | "next" | "excluded" | "groups">,
   desired: Topology,
   self: NodeDescription,
+  former: readonly NodeDescription[] = [],
 ): Topology {
+  const unlisted = (node: RingNode): NodeDescription => {
+    const { worker, machinePort } = findPlace(former, node) ?? {};
+    return { ...node, name: node.host, ...machinePort !== undefined && { worker, machinePort } };
+  };
   const coming = next ?? (phase === Phase.None ? desired.owners : []);
   const arriving = coming.filter((node) => !includesPlace(ring, node));
   const owners = ring.map((node) => {
@@ -196,7 +201,7 @@ export function topologyOf(
   // Prefer the addresses from this node's own options and seeds to those that are stored in the configuration.
   const nodes = [...owners, ...joining].map((node: RingNode & Place) => {
     const { tokens, claimed } = node;
-    const described = isSamePlace(self, node) ? self : findPlace(desired.nodes, node) ?? { ...node, name: node.host };
+    const described = isSamePlace(self, node) ? self : findPlace(desired.nodes, node) ?? unlisted(node);
     return { ...described, tokens, claimed };
   });
   return buildTopology(

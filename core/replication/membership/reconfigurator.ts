@@ -513,7 +513,12 @@ export class Reconfigurator {
     const isDesired = config.next === undefined && config.groups === undefined &&
       ringId(ring) === ringId(desired.nodes);
     const self = this.desired.isDisplaced ? listed.local : this.desired.self;
-    const topology = ring.length === 0 ? listed : isDesired ? desired : topologyOf({ ...config, ring }, desired, self);
+    const former = [...this.#parts.map.map?.members ?? [], ...this.topology.nodes];
+    const topology = ring.length === 0
+      ? listed
+      : isDesired
+      ? desired
+      : topologyOf({ ...config, ring }, desired, self, former);
     if (topology.nodes === this.topology.nodes) return;
     // One change of the seeds can have several steps.
     this.topology = topology.withVersion(Math.max(topology.version, this.topology.version + 1));
